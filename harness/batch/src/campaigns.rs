@@ -1,4 +1,4 @@
-//! Which campaigns a command names: those that ship, files, and folders of files.
+//! Resolves command-line arguments to campaigns: shipped names, files and directories.
 
 use std::collections::BTreeMap;
 use std::fs;
@@ -10,16 +10,16 @@ use hearsay_plan::campaign::{self, Campaign, PROCESSES_MAX};
 
 use crate::BatchError;
 
-/// Campaigns of one command.
+/// The maximum number of campaigns in one command.
 const CAMPAIGNS_MAX: usize = 1_000;
 
 /// A campaign that can be run.
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct Chosen {
-    /// As it was typed or found in a folder; empty: it is that of the plan.
+    /// The argument or file path that named the campaign. Empty if a plan file is run.
     pub typed: String,
-    /// As it calls itself.
+    /// The value of the campaign's `campaign` key.
     pub name: String,
 }
 
@@ -41,12 +41,12 @@ pub fn choose<'a>(
     if typed.len() > CAMPAIGNS_MAX {
         return Err(BatchError::TooManyCampaigns(typed.len(), CAMPAIGNS_MAX));
     }
-    let mut known: BTreeMap<String, String> = BTreeMap::new();
+    let mut sources_by_name: BTreeMap<String, String> = BTreeMap::new();
     let mut chosen = Vec::new();
     for typed in typed {
         let campaign = campaign::load(&typed)?;
         check(&campaign)?;
-        if let Some(other) = known.insert(campaign.name.clone(), typed.clone()) {
+        if let Some(other) = sources_by_name.insert(campaign.name.clone(), typed.clone()) {
             return Err(BatchError::DuplicateName(other, typed, campaign.name));
         }
         chosen.push(Chosen { typed, name: campaign.name });
@@ -54,16 +54,17 @@ pub fn choose<'a>(
     Ok(chosen)
 }
 
-/// Whether a folder is meant. A campaign that ships is meant by its name whatever lies around.
+/// Whether the argument names a directory. A shipped campaign takes precedence over a directory of
+/// the same name.
 pub fn is_directory(given: &str) -> bool {
     hearsay_workloads::campaign(given).is_none() && Path::new(given).is_dir()
 }
 
-/// Campaign files that stand in a folder itself, by name.
-fn files_in(folder: &str) -> Result<Vec<String>, BatchError> {
-    let unreadable = |error| BatchError::ReadDirectory(folder.to_owned(), error);
+/// Returns the campaign files directly in a directory, sorted by name.
+fn files_in(directory: &str) -> Result<Vec<String>, BatchError> {
+    let unreadable = |error| BatchError::ReadDirectory(directory.to_owned(), error);
     let mut files = Vec::new();
-    for entry in fs::read_dir(folder).map_err(unreadable)? {
+    for entry in fs::read_dir(directory).map_err(unreadable)? {
         let path = entry.map_err(unreadable)?.path();
         let is_campaign = path.extension().is_some_and(|ending| ending == "yaml" || ending == "yml") && path.is_file();
         if is_campaign {
@@ -73,7 +74,7 @@ fn files_in(folder: &str) -> Result<Vec<String>, BatchError> {
     }
     files.sort();
     if files.is_empty() {
-        return Err(BatchError::EmptyDirectory(folder.to_owned()));
+        return Err(BatchError::EmptyDirectory(directory.to_owned()));
     }
     Ok(files)
 }

@@ -1,4 +1,4 @@
-//! Children of this program, one after the other, to which signals are passed on.
+//! Runs `hearsay` child processes one at a time and forwards signals to them.
 
 use std::io::Read;
 use std::os::unix::process::{CommandExt, ExitStatusExt};
@@ -12,17 +12,17 @@ use nix::unistd::Pid;
 use crate::BatchError;
 use crate::signals::block_signals;
 
-enum Heard {
+enum Notification {
     Signal(Signal),
     Ended(Ended),
 }
 
 /// A process that has ended.
 pub(crate) struct Ended {
-    /// `None`: a signal ended it.
+    /// The exit code, or `None` if a signal killed the process.
     pub(crate) code: Option<u8>,
     status: Option<ExitStatus>,
-    /// What it printed, where that was asked for.
+    /// The standard output, if it was piped.
     pub(crate) printed: Vec<u8>,
 }
 
@@ -38,54 +38,54 @@ impl fmt::Display for Ended {
 
 /// Starts processes and waits for them.
 pub struct Children {
-    sender: mpsc::Sender<Heard>,
-    heard: mpsc::Receiver<Heard>,
-    /// Whether a signal came.
+    sender: mpsc::Sender<Notification>,
+    notifications: mpsc::Receiver<Notification>,
+    /// Whether a signal was received.
     pub(crate) interrupted: bool,
 }
 
 impl Children {
-    /// Blocks the signals that end a run, for good.
+    /// Creates the runner and permanently blocks SIGINT, SIGTERM and SIGHUP.
     pub fn new() -> Result<Children, BatchError> {
         let signals = block_signals()?;
-        let (sender, heard) = mpsc::channel();
+        let (sender, notifications) = mpsc::channel();
         let for_signals = sender.clone();
         // Lives as long as this process.
         thread::spawn(move || {
             while let Ok(signal) = signals.wait() {
-                if for_signals.send(Heard::Signal(signal)).is_err() {
+                if for_signals.send(Notification::Signal(signal)).is_err() {
                     return;
                 }
             }
         });
-        Ok(Children { sender, heard, interrupted: false })
+        Ok(Children { sender, notifications, interrupted: false })
     }
 
-    /// Runs the command to its end. It ends with this process, whatever ends that.
+    /// Runs the command to completion. The child exits if this process dies.
     pub(crate) fn run(&mut self, mut command: Command) -> Result<Ended, BatchError> {
         command.arg("--end-with").arg(std::process::id().to_string());
-        // Ctrl-C reaches this process alone, which passes it on.
+        // In its own process group, the child gets Ctrl-C only when this process forwards it.
         let mut child = command.process_group(0).spawn().map_err(BatchError::Spawn)?;
         let pid = Pid::from_raw(i32::try_from(child.id()).expect("a process ID fits in an i32"));
         let sender = self.sender.clone();
         thread::spawn(move || {
             let mut printed = Vec::new();
             if let Some(mut stdout) = child.stdout.take() {
-                // What is cut off is no JSON, which is noticed where it is read.
+                // Truncated output is detected when it is parsed as JSON.
                 let _ = stdout.read_to_end(&mut printed);
             }
             let status = child.wait().ok();
             let code = status.and_then(|status| status.code()).and_then(|code| u8::try_from(code).ok());
-            let _ = sender.send(Heard::Ended(Ended { code, status, printed }));
+            let _ = sender.send(Notification::Ended(Ended { code, status, printed }));
         });
         loop {
-            match self.heard.recv().expect("this value holds a sender") {
-                Heard::Signal(signal) => {
+            match self.notifications.recv().expect("this value holds a sender") {
+                Notification::Signal(signal) => {
                     self.interrupted = true;
-                    // It may have ended already; its end is then the next thing heard.
+                    // If the child has already exited, that is the next notification.
                     let _ = kill(pid, signal);
                 }
-                Heard::Ended(ended) => return Ok(ended),
+                Notification::Ended(ended) => return Ok(ended),
             }
         }
     }

@@ -5,23 +5,23 @@ use hearsay_engine::report::RunReport;
 use hearsay_engine::store::StoreError;
 use hearsay_report::night::CampaignTally;
 
-use crate::tally_file::{leave, leave_rest};
+use crate::tally_file::{write_tally, write_partial_tally};
 
-/// The runs so far.
+/// Accumulates the tally of a campaign's runs.
 pub struct Recorder {
     tally: CampaignTally,
-    /// The command that runs the campaign with the seed that follows; `None`: a plan is run.
+    /// The replay command, to which a seed is appended. `None` if a plan file is run.
     again: Option<String>,
-    /// Runs that have to come to a verdict.
+    /// The number of runs that must reach a verdict.
     at_least: Option<u64>,
     is_over: bool,
 }
 
 impl Drop for Recorder {
-    /// The command failed on its way: what was found before is not lost.
+    /// Saves the findings so far if the command failed before `end` was called.
     fn drop(&mut self) {
         if !self.is_over {
-            leave_rest(&mut self.tally);
+            write_partial_tally(&mut self.tally);
         }
     }
 }
@@ -33,30 +33,30 @@ impl Recorder {
         Recorder { tally: CampaignTally::new(campaign, command), again, at_least, is_over: false }
     }
 
-    /// A run has ended.
+    /// Records a finished run.
     pub fn add(&mut self, report: &RunReport) {
-        // What is in the store of this machine may be out of reach of whoever reads about it: a seed is not.
+        // Prefer a replay by seed, because the reader may not have access to this machine's store.
         let replay = self.replay(report.seed).unwrap_or_else(|| report.replay.clone());
         self.tally.add_run(report, &replay);
     }
 
-    /// The plan of the run `first` was carried out again.
+    /// Records a retry of the plan of the run `first`.
     pub(crate) fn add_retry(&mut self, first: &RunReport, again: &RunReport) {
         self.tally.add_retry(first, again);
     }
 
-    /// A run has ended without a verdict.
+    /// Records a run that ended without a verdict.
     pub(crate) fn add_crash(&mut self, seed: u64, why: &str) {
         let replay = self.replay(seed).unwrap_or_default();
         self.tally.add_crash(seed, why, &replay);
     }
 
-    /// Why this counts as if nothing ran, if it does.
+    /// Returns an explanation if too few runs finished for the campaign to count.
     pub(crate) fn too_few(&self) -> Option<String> {
         let (runs, finished) = (self.tally.runs(), self.tally.finished);
         match self.at_least {
-            Some(least) if finished < least => {
-                Some(format!("too few runs: {finished} reached a verdict, but --at-least requires {least}"))
+            Some(minimum) if finished < minimum => {
+                Some(format!("too few runs: {finished} reached a verdict, but --at-least requires {minimum}"))
             }
             _ if runs == 0 => Some("no run was started".to_owned()),
             _ => None,
@@ -77,7 +77,7 @@ impl Recorder {
             self.tally.fall_short("nothing ran", Outcome::NothingRan, &why);
         }
         self.tally.outcome = outcome;
-        leave(&self.tally)
+        write_tally(&self.tally)
     }
 
     fn replay(&self, seed: u64) -> Option<String> {

@@ -1,12 +1,12 @@
-//! Carries out the campaigns of a command one after the other, each in a process of its own, and reports on all of them. Whatever ends
-//! such a process, the reports say so.
+//! Runs the campaigns of a command in sequence, each in its own process. The reports account for
+//! every campaign, however its process ends.
 
 use std::path::{Path, PathBuf};
 use std::process::Command;
 use std::time::{Duration, Instant};
 
 use hearsay_engine::exit::{EXIT_USAGE, Outcome};
-use hearsay_report::night::{CampaignTally, Night};
+use hearsay_report::batch::{CampaignTally, Night};
 use serde::Serialize;
 use serde_json::Value;
 
@@ -16,9 +16,9 @@ use crate::children::{Children, Ended};
 use crate::reports::{Notice, Outputs, try_to_write};
 use crate::tally_file::{HandOver, take};
 
-/// What stands there for a campaign that printed nothing.
+/// The JSON entry of a campaign that printed no result.
 #[derive(Debug, Serialize)]
-struct Silent<'a> {
+struct MissingResult<'a> {
     campaign: &'a str,
     outcome: Outcome,
     exit_code: u8,
@@ -73,7 +73,7 @@ pub fn run(
     try_to_write(&hand_over).map_err(|error| BatchError::StoreNotWritable(store.to_owned(), error))?;
     let mut campaigns =
         Campaigns { frontend, time, hand_over, began: Instant::now(), printed: Vec::new(), usage: false };
-    let mut batch = Night { campaigns: chosen.iter().map(|it| campaigns.pending(it)).collect(), ..Night::default() };
+    let mut batch = Night { campaigns: chosen.iter().map(|campaign| campaigns.pending(campaign)).collect(), ..Night::default() };
     let ran = outputs.write_files(&batch).and_then(|()| campaigns.run(chosen, &mut batch, outputs));
     let _ = std::fs::remove_file(&campaigns.hand_over);
     let interrupted = ran?;
@@ -84,30 +84,31 @@ pub fn run(
 struct Campaigns<'a> {
     frontend: &'a dyn Frontend,
     time: Option<Duration>,
-    /// Where each process leaves its tally.
+    /// The file to which each child writes its tally.
     hand_over: PathBuf,
     began: Instant,
-    /// JSON of each campaign, where several are to be one object.
+    /// The JSON output of each campaign, to be combined into one object.
     printed: Vec<Value>,
-    /// The process that did the work found fault with the command line.
+    /// Whether a child rejected its command line.
     usage: bool,
 }
 
 impl Campaigns<'_> {
-    /// What is told of a campaign until it has ended, and for good when this process does not live to see that.
+    /// Returns the tally of an unfinished campaign. It stays in the reports if this process is
+    /// killed.
     fn pending(&self, chosen: &Chosen) -> CampaignTally {
         let mut tally = CampaignTally::new(&chosen.name, &self.frontend.command_line(chosen));
-        let said = "the campaign did not finish: its process was killed, or the machine went down";
-        tally.fall_short("did not end", Outcome::Unknown, said);
+        let message = "the campaign did not finish: its process was killed, or the machine went down";
+        tally.fall_short("did not end", Outcome::Unknown, message);
         tally.outcome = Outcome::Unknown;
         tally
     }
 
-    /// Runs them in order; whether somebody interrupted that.
-    fn run(&mut self, chosen: &[Chosen], night: &mut Night, outputs: &mut Outputs) -> Result<bool, BatchError> {
+    /// Runs the campaigns in order and returns whether a signal interrupted them.
+    fn run(&mut self, chosen: &[Chosen], batch: &mut Night, outputs: &mut Outputs) -> Result<bool, BatchError> {
         let mut processes = Children::new()?;
         for (at, campaign) in chosen.iter().enumerate() {
-            // What one leaves of its share is shared by those that follow.
+            // Time that a campaign does not use goes to the remaining ones.
             let left = u32::try_from(chosen.len() - at).expect("the number of campaigns is limited");
             let time = self.time.map(|time| time.saturating_sub(self.began.elapsed()) / left);
             let tally = if processes.interrupted {
@@ -123,8 +124,8 @@ impl Campaigns<'_> {
                 let tally = self.tally(campaign, &ended, processes.interrupted);
                 CampaignTally { real_s: started.elapsed().as_secs_f64(), ..tally }
             };
-            night.campaigns[at] = tally;
-            if let Err(error) = outputs.write_files(night) {
+            batch.campaigns[at] = tally;
+            if let Err(error) = outputs.write_files(batch) {
                 // The disk may have free space again at the end.
                 self.frontend.show(Notice::Warning(&error));
             }
@@ -132,26 +133,26 @@ impl Campaigns<'_> {
         Ok(processes.interrupted)
     }
 
-    fn not_run(&mut self, campaign: &Chosen, kind: &str, said: &str) -> CampaignTally {
+    fn not_run(&mut self, campaign: &Chosen, kind: &str, message: &str) -> CampaignTally {
         let mut tally = CampaignTally::new(&campaign.name, &self.frontend.command_line(campaign));
-        tally.fall_short(kind, Outcome::NothingRan, said);
-        self.print_silent(&campaign.name, tally.outcome, said);
+        tally.fall_short(kind, Outcome::NothingRan, message);
+        self.report_missing_result(&campaign.name, tally.outcome, message);
         tally
     }
 
-    /// Of a campaign whose process has ended, one way or another.
+    /// Returns the tally of a campaign whose process has exited, normally or not.
     fn tally(&mut self, campaign: &Chosen, ended: &Ended, interrupted: bool) -> CampaignTally {
         let mut tally = match take(&self.hand_over) {
             Some(HandOver::Tally(tally)) => CampaignTally { campaign: campaign.name.clone(), ..tally },
             left => {
                 self.usage |= ended.code == Some(EXIT_USAGE);
                 let mut tally = CampaignTally::new(&campaign.name, &self.frontend.command_line(campaign));
-                let (kind, outcome, said) = match left {
+                let (kind, outcome, message) = match left {
                     Some(HandOver::Failed(error)) => ("the harness failed", Outcome::HarnessFailed, error),
                     _ if interrupted => ("interrupted", Outcome::Unknown, "the campaign was interrupted".to_owned()),
                     _ => ("the harness failed", Outcome::HarnessFailed, format!("{ended} without a verdict")),
                 };
-                tally.fall_short(kind, outcome, &said);
+                tally.fall_short(kind, outcome, &message);
                 tally.outcome = outcome;
                 tally
             }
@@ -162,15 +163,15 @@ impl Campaigns<'_> {
         if self.frontend.collects_json() {
             match serde_json::from_slice(&ended.printed) {
                 Ok(printed) => self.printed.push(printed),
-                Err(_) => self.print_silent(&campaign.name, tally.outcome, "the process exited without a verdict"),
+                Err(_) => self.report_missing_result(&campaign.name, tally.outcome, "the process exited without a verdict"),
             }
         }
         tally
     }
 
-    fn print_silent(&mut self, campaign: &str, outcome: Outcome, error: &str) {
-        let silent = Silent { campaign, outcome, exit_code: outcome.exit_code(), error };
-        self.printed.push(serde_json::to_value(silent).expect("reports always serialize"));
+    fn report_missing_result(&mut self, campaign: &str, outcome: Outcome, error: &str) {
+        let missing = MissingResult { campaign, outcome, exit_code: outcome.exit_code(), error };
+        self.printed.push(serde_json::to_value(missing).expect("reports always serialize"));
         self.frontend.no_result(campaign, outcome, error);
     }
 }

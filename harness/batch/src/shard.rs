@@ -1,25 +1,26 @@
-//! Seeds spread over machines by their number, so that each of them is run by one, however far each machine comes.
+//! Assigns seeds to machines by remainder. Each seed belongs to exactly one shard, however many
+//! seeds each machine finishes.
 
 use std::fmt;
 use std::str::FromStr;
 
 use serde::{Deserialize, Serialize};
 
-/// Most shards of a night.
+/// The maximum number of shards.
 pub const SHARDS_MAX: u64 = 1_000;
 
-/// Part `number` of `of`, the first being 1.
+/// Shard `number` out of `of`, counted from 1.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[non_exhaustive]
 pub struct Shard {
-    /// How many there are.
+    /// The number of shards.
     pub of: u64,
-    /// Which this is.
+    /// The number of this shard.
     pub number: u64,
 }
 
 impl Shard {
-    /// All there is.
+    /// The single shard of an unsharded batch.
     pub const WHOLE: Shard = Shard { of: 1, number: 1 };
 }
 
@@ -47,7 +48,7 @@ impl FromStr for Shard {
     }
 }
 
-/// Seeds at equal distances.
+/// An arithmetic sequence of seeds.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Seeds {
     first: Option<u64>,
@@ -56,21 +57,21 @@ pub struct Seeds {
 }
 
 impl Seeds {
-    /// Those of `first`, `first + 1`, ... (`count` in all) that belong to the shard.
+    /// Returns the shard's seeds among the `count` consecutive seeds from `first`.
     pub fn new(first: u64, count: u64, shard: Option<Shard>) -> Seeds {
         let Shard { of, number } = shard.unwrap_or(Shard::WHOLE);
-        // A seed belongs to the shard that its remainder names.
+        // A seed belongs to the shard whose number has the same remainder.
         let skipped = (number % of + of - first % of) % of;
         let count = if count > skipped { (count - skipped - 1) / of + 1 } else { 0 };
         Seeds { first: first.checked_add(skipped), step: of, count }
     }
 
-    /// How many there are, those beyond the largest number included.
+    /// Returns the number of seeds, including any that would overflow a `u64`.
     pub fn count(&self) -> u64 {
         self.count
     }
 
-    /// The one at `index`, from 0; `None` behind the last.
+    /// Returns the seed at the 0-based `index`, or `None` past the end.
     pub fn get(&self, index: u64) -> Option<u64> {
         let offset = index.checked_mul(self.step).filter(|_| index < self.count)?;
         self.first?.checked_add(offset)
@@ -88,8 +89,8 @@ mod tests {
     #[test]
     fn each_seed_is_in_one_shard() {
         for (first, count) in [(0, 1), (1, 20), (7, 3), (99, 100), (u64::MAX - 5, 6)] {
-            let whole = all(Seeds::new(first, count, None));
-            assert_eq!(whole.len() as u64, count);
+            let unsharded = all(Seeds::new(first, count, None));
+            assert_eq!(unsharded.len() as u64, count);
             for of in 1..9 {
                 let shards = (1..=of).map(|number| Seeds::new(first, count, Some(Shard { of, number })));
                 let mut joined: Vec<u64> = shards
@@ -99,7 +100,7 @@ mod tests {
                     })
                     .collect();
                 joined.sort_unstable();
-                assert_eq!(joined, whole, "{count} seeds from {first} in {of} shards");
+                assert_eq!(joined, unsharded, "{count} seeds from {first} in {of} shards");
             }
         }
     }

@@ -20,22 +20,24 @@ pub fn block_signals() -> Result<SigSet, BatchError> {
     Ok(signals)
 }
 
-/// The first signal sets `stop`, so that what is under way comes to its end; the second ends everything. Threads that are there
-/// already are not covered.
+/// Handles signals and returns a flag that records an interruption. The first signal sets `stop`,
+/// so that work in progress can finish. The second exits the process. Threads that already exist
+/// are not covered.
 pub fn watch_signals(stop: Arc<AtomicBool>) -> Result<Arc<AtomicBool>, BatchError> {
     let signals = block_signals()?;
     let interrupted = Arc::new(AtomicBool::new(false));
-    let told = Arc::clone(&interrupted);
+    let was_interrupted = Arc::clone(&interrupted);
     // Lives as long as the process; the other threads inherit the blocked signals.
     thread::spawn(move || {
         let mut first: Option<Instant> = None;
         while signals.wait().is_ok() {
-            // What comes at once is the same order given twice, as by `timeout` (to the process and to its group).
+            // Ignore an immediate duplicate. `timeout`, for example, signals both the process and
+            // its group.
             if first.is_some_and(|first| first.elapsed() < DUPLICATE_WITHIN) {
                 continue;
             }
             first.get_or_insert_with(Instant::now);
-            if told.swap(true, Ordering::Relaxed) {
+            if was_interrupted.swap(true, Ordering::Relaxed) {
                 std::process::exit(i32::from(Outcome::HarnessFailed.exit_code()));
             }
             stop.store(true, Ordering::Relaxed);

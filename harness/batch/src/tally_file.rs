@@ -1,5 +1,5 @@
-//! How the process that carries out a campaign's runs tells the one that writes the reports what they brought: a file in the store.
-//! There is none when it was killed, and what it failed with when it could not do its work.
+//! The file in which a campaign's process passes its tally to the parent that writes the reports.
+//! The file is absent if the process was killed, and contains an error if it failed.
 
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -10,49 +10,49 @@ use hearsay_engine::store::{StoreError, load_json, write_json};
 use hearsay_report::night::CampaignTally;
 use serde::{Deserialize, Serialize};
 
-/// What is in the file.
+/// The content of the file.
 #[derive(Debug, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub(crate) enum HandOver {
-    /// The runs came to their end.
+    /// The tally of the finished runs.
     Tally(CampaignTally),
-    /// Why they did not.
+    /// The error that prevented the runs.
     Failed(String),
 }
 
-/// Where this process is to leave its tally.
-static EXPECTED: OnceLock<PathBuf> = OnceLock::new();
+/// The path to which this process writes its tally.
+static TALLY_PATH: OnceLock<PathBuf> = OnceLock::new();
 
-/// From now on a failure of this process is told there.
+/// Sets the file to which this process writes its tally or its failure.
 pub fn set_tally_file(path: &Path) {
-    EXPECTED.get_or_init(|| path.to_owned());
+    TALLY_PATH.get_or_init(|| path.to_owned());
 }
 
-/// Leaves the tally, if anybody waits for one.
-pub(crate) fn leave(tally: &CampaignTally) -> Result<(), StoreError> {
-    EXPECTED.get().map_or(Ok(()), |path| write_json(path, &HandOver::Tally(tally.clone())))
+/// Writes the tally, if a parent process expects one.
+pub(crate) fn write_tally(tally: &CampaignTally) -> Result<(), StoreError> {
+    TALLY_PATH.get().map_or(Ok(()), |path| write_json(path, &HandOver::Tally(tally.clone())))
 }
 
-/// Leaves the reason why there is no tally, if anybody waits for one and there is none.
+/// Writes the error, if a parent process expects a tally and none has been written.
 pub fn record_failure(error: &dyn std::fmt::Display) {
-    if let Some(path) = EXPECTED.get().filter(|path| !path.exists()) {
-        // The exit code tells the same in fewer words.
+    if let Some(path) = TALLY_PATH.get().filter(|path| !path.exists()) {
+        // If this fails, the exit code still reports the failure.
         let _ = write_json(path, &HandOver::Failed(error.to_string()));
     }
 }
 
-/// Leaves a tally that ends with the failure that was told.
-pub(crate) fn leave_rest(tally: &mut CampaignTally) {
-    let failure = EXPECTED.get().and_then(|path| load_json(path).ok().flatten());
+/// Replaces a recorded failure with the partial tally, which then includes the failure.
+pub(crate) fn write_partial_tally(tally: &mut CampaignTally) {
+    let failure = TALLY_PATH.get().and_then(|path| load_json(path).ok().flatten());
     if let Some(HandOver::Failed(error)) = failure {
         tally.fall_short("the harness failed", Outcome::HarnessFailed, &error);
-        let _ = leave(tally);
+        let _ = write_tally(tally);
     }
 }
 
-/// What was left, and nothing is left of it.
+/// Reads and deletes the file.
 pub(crate) fn take(path: &Path) -> Option<HandOver> {
-    let left = load_json(path).ok().flatten();
+    let content = load_json(path).ok().flatten();
     let _ = fs::remove_file(path);
-    left
+    content
 }

@@ -1,5 +1,6 @@
-//! Verdicts on a history of which nobody expected anything, each thing said once: one bad read breaks a dozen models, and a
-//! person wants to read of it once. `-v` has all of it ([`super::render_verdicts`]).
+//! Summarizes the verdicts on a history that has no expectations. One bad read can violate a dozen
+//! models, so each violation is explained once. `-v` shows every verdict
+//! ([`super::render_verdicts`]).
 
 use std::fmt::Write;
 
@@ -7,7 +8,8 @@ use hearsay_checkers::{Judgement, Lattice, Verdict, has_nothing_to_judge};
 
 use crate::layout::Layout;
 
-/// The worst of what was found; what has nothing to judge counts only where nothing else does.
+/// Returns the worst verdict. Checkers that had nothing to check are ignored, and the result is
+/// `unknown` if no other verdict remains.
 pub fn worst_of(verdicts: &[Verdict]) -> Judgement {
     let any =
         |judgement| verdicts.iter().any(|verdict| verdict.judgement == judgement && !has_nothing_to_judge(verdict));
@@ -95,19 +97,19 @@ fn strongest_holding(models: &[&str]) -> String {
 }
 
 fn write_each(out: &mut String, verdicts: &[Verdict]) -> std::fmt::Result {
-    let mut told: Vec<&Verdict> = Vec::new();
+    let mut reported: Vec<&Verdict> = Vec::new();
     for verdict in verdicts.iter().filter(|verdict| verdict.judgement == Judgement::Violated) {
-        // Another model that the same operations break.
-        let same = told.iter().find(|known| {
-            !verdict.operations.is_empty() && verdict.operations.iter().all(|it| known.operations.contains(it))
+        // Skip the explanation if the same operations violate a model that was already reported.
+        let same = reported.iter().find(|earlier| {
+            !verdict.operations.is_empty() && verdict.operations.iter().all(|index| earlier.operations.contains(index))
         });
-        if let Some(known) = same {
-            writeln!(out, "`{}` is violated by the same operations as `{}`.", verdict.checker, known.checker)?;
+        if let Some(earlier) = same {
+            writeln!(out, "`{}` is violated by the same operations as `{}`.", verdict.checker, earlier.checker)?;
             continue;
         }
         writeln!(out, "`{}` is violated:", verdict.checker)?;
         write_reasons(out, verdict)?;
-        told.push(verdict);
+        reported.push(verdict);
     }
     for verdict in verdicts.iter().filter(|verdict| verdict.judgement == Judgement::Holds) {
         writeln!(out, "`{}` holds:", verdict.checker)?;
@@ -116,13 +118,13 @@ fn write_each(out: &mut String, verdicts: &[Verdict]) -> std::fmt::Result {
     write_unknown(out, verdicts)
 }
 
-/// What is not known, by its reason.
+/// Writes the `unknown` verdicts, grouped by reason.
 fn write_unknown(out: &mut String, verdicts: &[Verdict]) -> std::fmt::Result {
     let mut reasons: Vec<(String, Vec<&str>)> = Vec::new();
     for verdict in verdicts.iter().filter(|verdict| verdict.judgement == Judgement::Unknown) {
         let not_known = if has_nothing_to_judge(verdict) { "" } else { "Unknown. " };
         let reason = format!("{not_known}{}", verdict.explanation.join(" "));
-        match reasons.iter_mut().find(|(known, _)| *known == reason) {
+        match reasons.iter_mut().find(|(earlier, _)| *earlier == reason) {
             Some((_, models)) => models.push(&verdict.checker),
             None => reasons.push((reason, vec![&verdict.checker])),
         }
@@ -143,7 +145,7 @@ fn write_reasons(out: &mut String, verdict: &Verdict) -> std::fmt::Result {
     verdict.assumptions.iter().try_for_each(|assumption| writeln!(out, "  assumed: {assumption}"))
 }
 
-/// `` `a`, `b` and `c` ``.
+/// Formats names as `` `a`, `b` and `c` ``.
 fn quoted(names: &[&str]) -> String {
     let names: Vec<String> = names.iter().map(|name| format!("`{name}`")).collect();
     match names.split_last() {
@@ -165,7 +167,7 @@ mod tests {
     }
 
     #[test]
-    fn a_bad_read_is_told_once() {
+    fn a_bad_read_is_explained_once() {
         let text = digest("p1 w x=5 [0..10]\np1 w x=7 [20..30]\np3 r x=7 [40..50]\np3 r x=5 [60..70]");
         assert_eq!(text.matches("read 5").count(), 1, "{text}");
         assert!(text.contains("is violated, and so are "), "{text}");
@@ -173,7 +175,7 @@ mod tests {
     }
 
     #[test]
-    fn what_holds_is_one_sentence() {
+    fn models_that_hold_are_summarized() {
         let text = digest("p1 w x=5 [0..10]\np1 w x=7 [20..30]\np2 r x=7 [40..50]\np2 r x=7 [60..70]");
         assert!(text.starts_with("`linearizable` holds, and so do all 13 weaker models:\n"), "{text}");
         assert!(text.lines().count() <= 9, "{text}");
@@ -189,7 +191,7 @@ mod tests {
     }
 
     #[test]
-    fn models_of_other_data_say_it_once_too() {
+    fn unordered_models_share_an_explanation() {
         let set = "0 :invoke :add 1\n0 :ok :add 1\n0 :invoke :read nil\n0 :ok :read []";
         let verdicts = judge(&dsl::case(set).unwrap(), &["set", "set-full"], &CheckOptions::default()).unwrap();
         let text = fitted_digest(Layout::default(), "title", &[], &verdicts, None, 1);

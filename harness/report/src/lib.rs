@@ -1,4 +1,10 @@
-//! What a run ended with, for people. The data is [`RunReport`](hearsay_engine::report::RunReport); nothing is decided here.
+//! Renders results for people and for CI systems. This crate decides no verdicts.
+//!
+//! - [`render`] and related functions format a [`RunReport`](hearsay_engine::report::RunReport) as
+//!   text.
+//! - [`page`] renders a run as a self-contained HTML page with a timeline.
+//! - [`batch`] aggregates many runs and renders them as JUnit XML, Markdown, HTML and annotations.
+//! - [`escape`] makes untrusted text safe to print.
 
 mod digest;
 pub mod escape;

@@ -1,4 +1,5 @@
-//! Whose the store is: one run with sudo must not keep its user from the next one without.
+//! Creates the directory of a run. A run under sudo must leave the store writable for later runs
+//! without sudo.
 
 use std::os::unix::fs::lchown;
 use std::path::Path;
@@ -9,20 +10,20 @@ use nix::unistd::Uid;
 
 use crate::RunsError;
 
-/// Makes the directory of a run, and gives what was made for it to the user that called sudo. Folders are enough: who owns them may also
-/// replace what is in them.
+/// Creates the directory of a run. Under sudo, the new directories are assigned to the calling
+/// user. This suffices, because the owner of a directory can replace its files.
 ///
 /// # Errors
-/// The store can't be written, with the mend.
+/// Returns an error if the store is not writable.
 pub fn make_directory(store: &Path, plan: &Plan) -> Result<RunDirectory, RunsError> {
     let is_new = !store.exists();
     let time = jiff::Zoned::now().strftime("%Y%m%dT%H%M%S").to_string();
     let directory = RunDirectory::create(store, &plan.campaign, &time, plan.seed).map_err(RunsError::Create)?;
-    give_back(is_new.then_some(store), &store.join("latest"), &directory);
+    chown_to_sudo_user(is_new.then_some(store), &store.join("latest"), &directory);
     Ok(directory)
 }
 
-fn give_back(store: Option<&Path>, latest: &Path, run: &RunDirectory) {
+fn chown_to_sudo_user(store: Option<&Path>, latest: &Path, run: &RunDirectory) {
     let caller = |name| std::env::var(name).ok()?.parse::<u32>().ok();
     let (true, Some(user), Some(group)) = (Uid::effective().is_root(), caller("SUDO_UID"), caller("SUDO_GID")) else {
         return;
@@ -30,7 +31,7 @@ fn give_back(store: Option<&Path>, latest: &Path, run: &RunDirectory) {
     let (logs, data) = (run.logs(), run.data());
     let made = [store, run.path().parent(), Some(run.path()), Some(&logs), Some(&data), Some(latest)];
     for path in made.into_iter().flatten() {
-        // A file system that knows no owners has none to keep anybody out.
+        // A file system without owners cannot lock the user out, so errors are ignored.
         let _ = lchown(path, Some(user), Some(group));
     }
 }

@@ -13,20 +13,20 @@ use serde::Serialize;
 
 use crate::RunsError;
 
-/// A run that wrote nothing for so long has ended: metrics are written every second.
-const UNDER_WAY_WITHIN: Duration = Duration::from_secs(60);
+/// A run that wrote nothing for this long has ended. Active runs write metrics every second.
+const IN_PROGRESS_WITHIN: Duration = Duration::from_secs(60);
 
 /// A stored run.
 #[derive(Debug, Serialize)]
 pub struct Stored {
     /// The name of its campaign.
     pub campaign: String,
-    /// When it began, as local time: `20261123T171103`.
+    /// The start in local time, such as `20261123T171103`.
     pub(crate) time: String,
-    /// Unknown of a run that did not end.
+    /// The seed, or `None` if the run did not finish.
     pub(crate) seed: Option<u64>,
     pub(crate) simulated: bool,
-    /// `None`: it did not end, or is still under way.
+    /// The outcome, or `None` if the run was aborted or is still in progress.
     pub(crate) outcome: Option<Outcome>,
     /// How long its cluster ran, simulated or real.
     pub(crate) seconds: Option<u64>,
@@ -35,7 +35,7 @@ pub struct Stored {
 }
 
 impl Stored {
-    /// When it began, for people: `2026-11-23 17:11:03`.
+    /// Formats the start time, such as `2026-11-23 17:11:03`.
     pub(crate) fn began(&self) -> String {
         let (date, time) = self.time.split_at(8);
         let time = &time[1..];
@@ -47,20 +47,20 @@ impl Stored {
         self.outcome != Some(Outcome::AsExpected)
     }
 
-    /// It has no verdict, and something was written lately.
-    fn may_be_under_way(&self) -> bool {
+    /// Whether the run has no verdict and wrote a file recently.
+    fn may_be_in_progress(&self) -> bool {
         let written = |path: PathBuf| fs::metadata(path).ok()?.modified().ok()?.elapsed().ok();
         let run = RunDirectory::open(&self.directory);
         self.outcome.is_none()
-            && [run.plan(), run.metrics()].into_iter().filter_map(written).any(|age| age < UNDER_WAY_WITHIN)
+            && [run.plan(), run.metrics()].into_iter().filter_map(written).any(|age| age < IN_PROGRESS_WITHIN)
     }
 }
 
-/// What `--json` prints.
+/// The runs in a store, as `--json` prints them.
 #[derive(Debug, Serialize)]
 pub struct Listing {
     runs: Vec<Stored>,
-    /// Those that were removed.
+    /// The runs that were deleted.
     removed: Vec<Stored>,
 }
 
@@ -75,7 +75,7 @@ pub fn prune(
     let (mut runs, mut removed) = (Vec::new(), Vec::new());
     for run in selected {
         let is_kept =
-            keep.is_none_or(|most| runs.len() < most) || keep_failures && run.is_failure() || run.may_be_under_way();
+            keep.is_none_or(|limit| runs.len() < limit) || keep_failures && run.is_failure() || run.may_be_in_progress();
         if is_kept {
             runs.push(run);
             continue;
@@ -84,7 +84,7 @@ pub fn prune(
         removed.push(run);
     }
     if !removed.is_empty() {
-        mend_latest(store).map_err(|error| RunsError::LinkLatest(store.join("latest"), error))?;
+        repair_latest_link(store).map_err(|error| RunsError::LinkLatest(store.join("latest"), error))?;
     }
     Ok(Listing { runs, removed })
 }
@@ -120,7 +120,7 @@ impl Listing {
     }
 }
 
-/// The time in the name of a run's directory; `None`: it is somebody else's.
+/// Extracts the start time from a directory name. Returns `None` if it is not the name of a run.
 fn begun_at(name: &str) -> Option<&str> {
     let (time, _) = name.split_once('-')?;
     let is_time =
@@ -137,15 +137,15 @@ pub fn stored(store: &Path) -> Result<Vec<Stored>, RunsError> {
     read_store(store).map_err(|error| RunsError::ReadStore(store.to_owned(), error))
 }
 
-/// All runs, the newest first. A folder without a plan is none, and is left alone.
+/// Returns all runs, newest first. Directories without a plan are ignored.
 pub(crate) fn read_store(store: &Path) -> io::Result<Vec<Stored>> {
     let mut runs = Vec::new();
-    for campaign in folders(store)? {
-        for directory in folders(&campaign)? {
+    for campaign in subdirectories(store)? {
+        for directory in subdirectories(&campaign)? {
             let run = RunDirectory::open(&directory);
             let name = directory.file_name().unwrap_or_default().to_string_lossy().into_owned();
             let Some(time) = begun_at(&name).filter(|_| run.plan().exists()) else { continue };
-            // A verdict that can't be read is as good as none.
+            // An unreadable verdict counts as missing.
             let report: Option<RunReport> = load_json(&run.verdict()).ok().flatten();
             runs.push(Stored {
                 campaign: campaign.file_name().unwrap_or_default().to_string_lossy().into_owned(),
@@ -163,8 +163,8 @@ pub(crate) fn read_store(store: &Path) -> io::Result<Vec<Stored>> {
     Ok(runs)
 }
 
-/// The folders in a folder; links are not followed.
-fn folders(path: &Path) -> io::Result<Vec<PathBuf>> {
+/// Lists the subdirectories of a directory, without following links.
+fn subdirectories(path: &Path) -> io::Result<Vec<PathBuf>> {
     let mut found = Vec::new();
     for entry in fs::read_dir(path)? {
         let entry = entry?;
@@ -175,9 +175,9 @@ fn folders(path: &Path) -> io::Result<Vec<PathBuf>> {
     Ok(found)
 }
 
-fn size(folder: &Path) -> io::Result<u64> {
+fn size(directory: &Path) -> io::Result<u64> {
     let mut bytes = 0;
-    for entry in fs::read_dir(folder)? {
+    for entry in fs::read_dir(directory)? {
         let entry = entry?;
         let kind = entry.file_type()?;
         bytes += if kind.is_dir() { size(&entry.path())? } else { entry.metadata()?.len() };
@@ -185,8 +185,8 @@ fn size(folder: &Path) -> io::Result<u64> {
     Ok(bytes)
 }
 
-/// `latest` points at the newest run that is left, or is gone with the last.
-fn mend_latest(store: &Path) -> io::Result<()> {
+/// Points a dangling `latest` link at the newest remaining run, or removes it if there is none.
+fn repair_latest_link(store: &Path) -> io::Result<()> {
     let latest = store.join("latest");
     if latest.exists() || !latest.is_symlink() {
         return Ok(());

@@ -1,16 +1,16 @@
-//! Reads files that a person named: regular ones, up to a size, so that neither a device nor a pipe nor a file that grows
-//! keeps the program reading; and cuts what is shown of them.
+//! Reads user-supplied files and truncates their lines for display. Only regular files up to a size
+//! limit are accepted, so that a device, a pipe or a growing file cannot block the program.
 
 use std::fs::File;
 use std::io::{self, Read};
 use std::path::Path;
 
-/// The text of a regular file of at most `bytes_max` bytes.
+/// Reads a regular file of at most `bytes_max` bytes.
 ///
 /// # Errors
-/// The system's, another kind of file, more bytes, or no UTF-8.
+/// Returns an error if the file is unreadable, not a regular file, too large, or not UTF-8.
 pub fn read_text(path: &Path, bytes_max: u64) -> io::Result<String> {
-    // Before it is opened: opening a pipe would wait for a writer.
+    // Check before opening, because opening a pipe waits for a writer.
     let metadata = std::fs::metadata(path)?;
     if metadata.is_dir() {
         return Err(io::ErrorKind::IsADirectory.into());
@@ -26,7 +26,8 @@ pub fn read_text(path: &Path, bytes_max: u64) -> io::Result<String> {
         return Err(too_large(metadata.len()));
     }
     let mut text = String::new();
-    // One more than allowed: it may grow, and files of the kernel say that they have no bytes at all.
+    // Read one byte past the limit: the file may grow, and kernel pseudo-files report a size of
+    // zero.
     File::open(path)?.take(bytes_max + 1).read_to_string(&mut text)?;
     if text.len() as u64 > bytes_max {
         return Err(too_large(text.len() as u64));
@@ -36,10 +37,10 @@ pub fn read_text(path: &Path, bytes_max: u64) -> io::Result<String> {
 
 /// Longest line of a file that is shown, in characters.
 const SHOWN_MAX: usize = 160;
-/// What stands where something was cut off.
+/// The marker for omitted text.
 const CUT: &str = "...";
 
-/// A line cut around a column (from 1), and the column in what is left.
+/// Truncates a line around a 1-based column. Returns the excerpt and the column within it.
 pub fn cut_around(line: &str, column: usize) -> (String, usize) {
     let length = line.chars().count();
     if length <= SHOWN_MAX {
@@ -51,7 +52,7 @@ pub fn cut_around(line: &str, column: usize) -> (String, usize) {
     (format!("{before}{shown}{after}"), column - from + before.len())
 }
 
-/// The same text with every line cut at its end where it is too long.
+/// Truncates every overlong line of a text.
 pub fn cut_lines(text: &str) -> String {
     let lines: Vec<String> = text.lines().map(|line| cut_around(line, 1).0).collect();
     lines.join("\n")
@@ -63,20 +64,20 @@ mod tests {
 
     #[test]
     fn regular_files_up_to_a_size() {
-        let folder = tempfile::tempdir().unwrap();
-        let path = folder.path().join("file");
+        let directory = tempfile::tempdir().unwrap();
+        let path = directory.path().join("file");
         std::fs::write(&path, "12345").unwrap();
         assert_eq!(read_text(&path, 5).unwrap(), "12345");
         assert_eq!(read_text(&path, 4).unwrap_err().kind(), io::ErrorKind::FileTooLarge);
         // No size is known beforehand.
         assert_eq!(read_text(Path::new("/proc/self/maps"), 10).unwrap_err().kind(), io::ErrorKind::FileTooLarge);
-        assert_eq!(read_text(folder.path(), 5).unwrap_err().kind(), io::ErrorKind::IsADirectory);
+        assert_eq!(read_text(directory.path(), 5).unwrap_err().kind(), io::ErrorKind::IsADirectory);
     }
 
     #[test]
     fn a_device_and_a_pipe_are_refused_without_waiting() {
-        let folder = tempfile::tempdir().unwrap();
-        let pipe = folder.path().join("pipe");
+        let directory = tempfile::tempdir().unwrap();
+        let pipe = directory.path().join("pipe");
         nix::unistd::mkfifo(&pipe, nix::sys::stat::Mode::S_IRWXU).unwrap();
         for path in [Path::new("/dev/zero"), &pipe] {
             let error = read_text(path, 1_000).unwrap_err();

@@ -1,10 +1,11 @@
-//! What is wrong with a campaign file: every mistake with its line and column, what is allowed there, and the mend.
+//! Diagnostics for a YAML file: each has a line and column, the allowed values, and a suggested
+//! fix.
 
 use std::fmt;
 
 use super::input::{cut_around, cut_lines};
 
-/// A place in a file, both from 1. The column counts characters.
+/// A 1-based position in a file. The column counts characters.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Place {
     /// Line.
@@ -19,21 +20,21 @@ impl From<serde_yaml::Location> for Place {
     }
 }
 
-/// One mistake.
+/// One error in a file.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Mistake {
-    /// Where.
+    /// The position of the error.
     pub place: Place,
-    /// What is wrong.
+    /// The error message.
     pub what: String,
-    /// What may stand there.
+    /// A description of the allowed values.
     pub allowed: Option<String>,
-    /// How to mend it.
+    /// The suggested fix.
     pub mend: Option<String>,
 }
 
 impl Mistake {
-    /// A mistake without more to say.
+    /// Creates an error without allowed values or a suggested fix.
     pub fn new(place: Place, what: impl Into<String>) -> Mistake {
         Mistake { place, what: cut_lines(&what.into()), allowed: None, mend: None }
     }
@@ -48,20 +49,20 @@ impl Mistake {
         Mistake::new(place, format!("the minimum of `{key}` is greater than its maximum")).mend("swap the two values")
     }
 
-    /// With what may stand there.
+    /// Adds a description of the allowed values.
     pub fn allowed(mut self, allowed: impl Into<String>) -> Mistake {
         self.allowed = Some(allowed.into());
         self
     }
 
-    /// With how to mend it.
+    /// Adds a suggested fix.
     pub fn mend(mut self, mend: impl Into<String>) -> Mistake {
         self.mend = Some(mend.into());
         self
     }
 }
 
-/// All mistakes of a file, in the order of their places. Shown as
+/// All errors in a file, sorted by position. Each is displayed like this:
 ///
 /// ```text
 /// my.yaml:9:17: `write_level: three` needs 3 replicas, but `cluster.replication` is 2
@@ -72,15 +73,15 @@ impl Mistake {
 /// ```
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Mistakes {
-    /// How the file was named.
+    /// The file's name, as the user gave it.
     pub file: String,
-    /// At least one.
+    /// The errors. There is at least one.
     pub mistakes: Vec<Mistake>,
     lines: Vec<String>,
 }
 
 impl Mistakes {
-    /// Of a file with this text.
+    /// Collects the errors of the file with this name and text.
     pub fn new(file: &str, text: &str, mut mistakes: Vec<Mistake>) -> Mistakes {
         assert!(!mistakes.is_empty(), "a report of no mistakes");
         mistakes.sort_by_key(|mistake| mistake.place);

@@ -1,7 +1,7 @@
-//! Reads values out of the tree and collects mistakes instead of stopping at the first.
+//! Converts tree nodes to values, and collects all errors instead of stopping at the first.
 //!
-//! Every function gives `None` after it noted a mistake, so that what depends on the value is left unchecked rather than
-//! reported twice.
+//! Every function returns `None` after it records an error. Checks that depend on the value are
+//! then skipped, which avoids follow-up errors.
 
 use std::ops::RangeInclusive;
 
@@ -11,27 +11,27 @@ use super::mistakes::{Mistake, Place};
 use super::spec::KeySpec;
 use super::tree::{Key, Node, Value};
 
-/// An inclusive range of lengths, in milliseconds.
+/// An inclusive range of durations, in milliseconds.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Span {
-    /// Shortest.
+    /// The minimum.
     pub min_ms: u64,
-    /// Longest.
+    /// The maximum.
     pub max_ms: u64,
 }
 
-/// A key that a map may have, and what it means.
+/// The name and description of an allowed key.
 pub type KeyDoc = (&'static str, &'static str);
 
-/// Longest duration, in milliseconds, of whatever is waited for: an hour.
+/// The maximum duration of any wait, in milliseconds: one hour.
 pub const DURATION_MAX_MS: u64 = 3_600_000;
 
 const DURATIONS_ALLOWED: &str = "a duration with a unit, such as 1500ms, 1.5s or 1m 30s; the resolution is 1ms";
 
-/// Collects the mistakes.
+/// Converts nodes to values and collects errors.
 #[derive(Default)]
 pub struct Reader {
-    /// Those found so far.
+    /// The errors found so far.
     pub mistakes: Vec<Mistake>,
 }
 
@@ -39,7 +39,7 @@ pub struct Reader {
 pub struct Fields<'a> {
     /// Where the map begins.
     pub place: Place,
-    /// What it is, such as `cluster`.
+    /// The name of the map, such as `cluster`.
     name: &'a str,
     keys: Vec<KnownKey>,
     entries: &'a [(Key, Node)],
@@ -70,7 +70,7 @@ impl<'a> Fields<'a> {
         self.entries.iter().find(|(found, _)| known.matches(found)).map(|(_, node)| node)
     }
 
-    /// Whether there may be such a key at all.
+    /// Whether the map allows this key.
     pub fn knows(&self, key: &str) -> bool {
         self.keys.iter().any(|known| known.name == key)
     }
@@ -87,23 +87,23 @@ impl<'a> Fields<'a> {
 }
 
 impl Reader {
-    /// Notes a mistake.
+    /// Records an error.
     pub fn note(&mut self, mistake: Mistake) {
         self.mistakes.push(mistake);
     }
 
-    /// Notes a mistake, with the nearest of the right words as its mend.
+    /// Records an error and suggests the candidate that is closest to `word`.
     pub fn note_nearest(&mut self, mistake: Mistake, word: &str, candidates: &[&str]) {
         self.note(with_nearest(mistake, word, candidates.iter().copied()));
     }
 
-    /// Notes that something of another type belongs there.
+    /// Records that the node has the wrong type.
     pub fn wrong_type(&mut self, node: &Node, name: &str, allowed: impl Into<String>) {
-        let what = format!("{} cannot be {}", quoted(name), node.describe());
-        self.note(Mistake::new(node.place, what).allowed(allowed));
+        let message = format!("{} cannot be {}", quoted(name), node.describe());
+        self.note(Mistake::new(node.place, message).allowed(allowed));
     }
 
-    /// A map with known keys; unknown ones are noted.
+    /// Reads a map with the given keys and records an error for each unknown key.
     pub fn fields<'a>(&mut self, node: &'a Node, name: &'a str, keys: &'static [KeyDoc]) -> Option<Fields<'a>> {
         let keys = keys.iter().map(|&(name, description)| KnownKey { name, alias: None, description });
         self.known_fields(node, name, keys.collect())
@@ -130,17 +130,17 @@ impl Reader {
                 Some(known @ KnownKey { alias: Some(alias), .. })
                     if entries[..position].iter().any(|(earlier, _)| known.matches(earlier)) =>
                 {
-                    let what = format!("`{}` and `{alias}` are two names for the same key", known.name);
-                    self.note(Mistake::new(key.place, what).mend(format!("remove `{alias}`")));
+                    let message = format!("`{}` and `{alias}` are two names for the same key", known.name);
+                    self.note(Mistake::new(key.place, message).mend(format!("remove `{alias}`")));
                 }
                 Some(_) => {}
             }
         }
-        // Of an empty or nested map the place is where its first key would be: the line is what matters.
+        // The position of an empty or nested map is that of its first key. Only the line matters.
         Some(Fields { place: node.place, name, keys, entries })
     }
 
-    /// A map with exactly one key, out of known ones: (key, value).
+    /// Reads a map with exactly one key out of `choices`. Returns the key and its value.
     pub fn choice<'a>(
         &mut self,
         node: &'a Node,
@@ -151,8 +151,8 @@ impl Reader {
         let Value::Map(entries) = &node.value else {
             let example = choices[0].0;
             let allowed = format!("{}, with its parameters, such as {{{example}: {{...}}}}", allowed());
-            let what = format!("a {name} must be a map, but this is {}", node.describe());
-            self.note(Mistake::new(node.place, what).allowed(allowed));
+            let message = format!("a {name} must be a map, but this is {}", node.describe());
+            self.note(Mistake::new(node.place, message).allowed(allowed));
             return None;
         };
         let mut known = None;
@@ -177,7 +177,7 @@ impl Reader {
         known
     }
 
-    /// A list with something in it.
+    /// Reads a non-empty list.
     pub fn list<'a>(&mut self, node: &'a Node, name: &str, allowed: &str) -> Option<&'a [Node]> {
         match &node.value {
             Value::List(items) if items.is_empty() => {
@@ -200,7 +200,7 @@ impl Reader {
         }
     }
 
-    /// A map with something in it, whatever its keys.
+    /// Reads a non-empty map with arbitrary keys.
     pub fn map<'a>(&mut self, node: &'a Node, name: &str, allowed: &str) -> Option<&'a [(Key, Node)]> {
         match &node.value {
             Value::Map(entries) if !entries.is_empty() => Some(entries),
@@ -228,7 +228,7 @@ impl Reader {
         inside.and_then(|number| T::try_from(number).ok())
     }
 
-    /// A whole number, or a smallest and a largest such as `[3, 7]`.
+    /// Reads an integer, or a minimum and maximum such as `[3, 7]`.
     pub fn range<T>(&mut self, node: &Node, name: &str, range: RangeInclusive<u64>) -> Option<(T, T)>
     where
         T: TryFrom<u64> + Copy + PartialOrd,
@@ -238,20 +238,20 @@ impl Reader {
         };
         let allowed =
             format!("an integer from {} to {}, or a range [min, max] such as [3, 7]", range.start(), range.end());
-        let [least, most] = ends.as_slice() else {
+        let [minimum, maximum] = ends.as_slice() else {
             self.note(Mistake::range_length(node.place, name, ends.len()).allowed(allowed));
             return None;
         };
-        let (least, most) = (self.number::<T>(least, name, range.clone()), self.number::<T>(most, name, range));
-        let (least, most) = (least?, most?);
-        if least > most {
+        let (minimum, maximum) = (self.number::<T>(minimum, name, range.clone()), self.number::<T>(maximum, name, range));
+        let (minimum, maximum) = (minimum?, maximum?);
+        if minimum > maximum {
             self.note(Mistake::range_order(node.place, name).allowed(allowed));
             return None;
         }
-        Some((least, most))
+        Some((minimum, maximum))
     }
 
-    /// A text.
+    /// Reads a string.
     pub fn text<'a>(&mut self, node: &'a Node, name: &str, allowed: &str) -> Option<&'a str> {
         match &node.value {
             Value::Text(text) => Some(text),
@@ -262,7 +262,7 @@ impl Reader {
         }
     }
 
-    /// A word, or a number written as one, that `parse` understands.
+    /// Reads a string or an integer and converts its text with `parse`.
     pub fn word<T>(&mut self, node: &Node, name: &str, allowed: &str, parse: impl Fn(&str) -> Option<T>) -> Option<T> {
         let word = match &node.value {
             Value::Text(text) => text.clone(),
@@ -280,7 +280,7 @@ impl Reader {
         parsed
     }
 
-    /// A flag.
+    /// Reads a boolean.
     pub fn flag(&mut self, node: &Node, name: &str) -> Option<bool> {
         match &node.value {
             Value::Bool(flag) => Some(*flag),
@@ -306,14 +306,14 @@ impl Reader {
         };
         if !range_ms.contains(&duration_ms) {
             let allowed = format!("a duration from {} to {}", show_ms(*range_ms.start()), show_ms(*range_ms.end()));
-            let way = if duration_ms < *range_ms.start() { "short" } else { "long" };
-            self.note(Mistake::new(node.place, format!("`{name}` is too {way}: {text}")).allowed(allowed));
+            let direction = if duration_ms < *range_ms.start() { "short" } else { "long" };
+            self.note(Mistake::new(node.place, format!("`{name}` is too {direction}: {text}")).allowed(allowed));
             return None;
         }
         Some(duration_ms)
     }
 
-    /// `3s`, or `[2s, 4s]` for anything between.
+    /// Reads a duration such as `3s`, or a range such as `[2s, 4s]`.
     pub fn span(&mut self, node: &Node, name: &str, range_ms: RangeInclusive<u64>) -> Option<Span> {
         const ALLOWED: &str = "a duration such as 3s, or a range [min, max] such as [2s, 4s]";
         match &node.value {
@@ -356,19 +356,20 @@ fn quoted(name: &str) -> String {
     if name.contains(' ') { name.to_owned() } else { format!("`{name}`") }
 }
 
-/// `a, b, c`.
+/// Joins words with commas.
 pub fn join<'a>(words: impl IntoIterator<Item = &'a str>) -> String {
     words.into_iter().collect::<Vec<_>>().join(", ")
 }
 
-/// `1500ms`, `1.5s`, `1h 30m`, `10 days` in milliseconds, as on the command line; `None` of what is no whole number of them.
+/// Parses a duration such as `1500ms`, `1.5s`, `1h 30m` or `10 days`, as on the command line.
+/// Returns `None` unless it is a non-negative integer number of milliseconds.
 fn parse_duration_ms(text: &str) -> Option<u64> {
     let span = text.parse::<jiff::Span>().ok()?;
     let exact = span.to_duration(jiff::SpanRelativeTo::days_are_24_hours()).ok()?;
     u64::try_from(exact.as_millis()).ok().filter(|_| !exact.is_negative() && exact.subsec_nanos() % 1_000_000 == 0)
 }
 
-/// The shortest way to write a duration.
+/// Formats a duration in its shortest form.
 pub fn show_ms(duration_ms: u64) -> String {
     let units = [(86_400_000, "d"), (3_600_000, "h"), (60_000, "m"), (1_000, "s")];
     let fits = units.into_iter().find(|(factor, _)| duration_ms > 0 && duration_ms.is_multiple_of(*factor));

@@ -1,7 +1,7 @@
-//! YAML as a tree in which every node knows where it stands, so that *every* mistake of a file can be reported with its
-//! line and column, also one that only shows when two values are compared.
+//! Parses YAML into a tree whose nodes record their position.
 //!
-//! Typed deserialization stops at the first mistake; reading a tree does not.
+//! Typed deserialization stops at the first error. With a tree, every error can be reported with
+//! its line and column, including errors that involve several values.
 
 use std::fmt;
 
@@ -10,47 +10,47 @@ use serde_yaml::Spanned;
 
 use super::mistakes::{Mistake, Place};
 
-/// A node of a YAML file with its place.
+/// A YAML value and its position.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Node {
-    /// Where it begins.
+    /// The position at which the value starts.
     pub place: Place,
-    /// What it holds.
+    /// The value.
     pub value: Value,
 }
 
-/// What stands there. Scalars are kept as the YAML core schema resolves them.
+/// A YAML value. Scalars are resolved with the YAML core schema.
 #[derive(Clone, Debug, PartialEq)]
 pub enum Value {
-    /// Nothing.
+    /// Null, or an empty value.
     Null,
-    /// A flag.
+    /// A boolean.
     Bool(bool),
-    /// A whole number.
+    /// An integer.
     Integer(i128),
-    /// Another number.
+    /// A floating-point number.
     Float(f64),
-    /// A text.
+    /// A string.
     Text(String),
     /// A list.
     List(Vec<Node>),
-    /// In the order of the file.
+    /// A map, with its entries in file order.
     Map(Vec<(Key, Node)>),
 }
 
-/// A key of a map with its place.
+/// A map key and its position.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Key {
-    /// Where it begins.
+    /// The position at which the key starts.
     pub place: Place,
     /// The key itself.
     pub name: String,
 }
 
 impl Node {
-    /// Parses a whole file.
+    /// Parses a YAML document.
     pub fn parse(text: &str) -> Result<Node, Mistake> {
-        // `off` and `yes` are words here, not flags.
+        // Treat `off` and `yes` as strings, not booleans.
         let options = serde_yaml::options! { strict_booleans: true };
         serde_yaml::from_str_with_options::<Node>(text, options).map_err(|error| {
             let place = error.location().map_or(Place { line: 1, column: 1 }, Place::from);
@@ -59,7 +59,7 @@ impl Node {
         })
     }
 
-    /// What it is, for messages: `the number 5`, `a list`, ...
+    /// Describes the value for an error message, such as `the number 5` or `a list`.
     pub fn describe(&self) -> String {
         match &self.value {
             Value::Null => "empty".to_owned(),
@@ -73,13 +73,14 @@ impl Node {
     }
 }
 
-/// The parser repeats the place in its messages; ours stands in front already.
+/// Returns the first line of a parser message without the position, which the diagnostic already
+/// has.
 fn first_line(message: &str) -> &str {
     let line = message.lines().next().unwrap_or_default();
-    let behind_place = line.strip_prefix("error: ").unwrap_or(line);
-    // Neither the place again, nor advice to those who call the parser.
-    let end = [" at line ", ", set DuplicateKeyPolicy"].iter().filter_map(|part| behind_place.find(part)).min();
-    end.map_or(behind_place, |end| &behind_place[..end])
+    let without_prefix = line.strip_prefix("error: ").unwrap_or(line);
+    // Also drop advice that is meant for users of the parser library.
+    let end = [" at line ", ", set DuplicateKeyPolicy"].iter().filter_map(|part| without_prefix.find(part)).min();
+    end.map_or(without_prefix, |end| &without_prefix[..end])
 }
 
 impl<'de> Deserialize<'de> for Node {

@@ -1,4 +1,4 @@
-//! What a shrinking must not lose: a checker's kind of violation, or another thing that no plan may bring about.
+//! The failure that shrinking must preserve: a violation, a node crash, or a failure to recover.
 
 use std::fmt;
 
@@ -8,23 +8,23 @@ use hearsay_engine::report::{ProblemKind, RunReport};
 use hearsay_workloads::Expectation;
 use serde::Serialize;
 
-/// Something a run showed.
+/// A failure that a run exhibited.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum Anomaly {
-    /// A node's process ended by itself.
+    /// A node's process exited unexpectedly.
     NodeDied {
-        /// Its last words, with `#` for numbers; empty: whatever they are.
+        /// The panic message, with each number replaced by `#`. An empty message matches any crash.
         words: String,
     },
     /// A checker found a violation.
     Violation {
-        /// Its name.
+        /// The checker's name.
         checker: String,
         /// The kind of violation.
         kind: String,
     },
-    /// The cluster was not whole again after the faults.
+    /// The cluster did not recover after the faults.
     NotWhole,
 }
 
@@ -42,43 +42,43 @@ impl fmt::Display for Anomaly {
 /// An anomaly of a run, and whether the run's expectations allow it.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Found {
-    /// What it is.
+    /// The anomaly.
     pub anomaly: Anomaly,
-    /// Whether it was to be found.
+    /// Whether the campaign allows the anomaly.
     pub expected: bool,
 }
 
-/// What to shrink, of several anomalies.
+/// Selects the anomaly to shrink when a run has several.
 #[derive(Clone, Debug, Default)]
 pub struct Choice {
-    /// One of this checker, expected or not.
+    /// Selects a violation found by this checker, even if it was expected.
     pub checker: Option<String>,
-    /// One of this kind.
+    /// Selects a violation of this kind.
     pub kind: Option<String>,
 }
 
-/// Why there is nothing to shrink, with the mend.
+/// The reason why a run has nothing to shrink.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum NothingToShrink {
-    /// Nothing was found that nobody expected.
+    /// The run has no unexpected failure.
     #[error("{run} has no unexpected failure, so there is nothing to shrink\nhelp: {mend}")]
     AsExpected {
         /// The run.
         run: String,
-        /// What could be shrunk instead.
+        /// The help text, which suggests an alternative.
         mend: String,
     },
-    /// What was asked for was not found.
+    /// The run does not have the requested violation.
     #[error("{run} has no {asked}\nhelp: {allowed}")]
     NotFound {
         /// The run.
         run: String,
-        /// What was asked for.
+        /// The requested violation.
         asked: String,
-        /// What it has.
+        /// A description of the anomalies that the run has.
         allowed: String,
     },
-    /// It failed by what it did not show.
+    /// The run failed because an expected violation did not occur.
     #[error(
         "{run} failed because {checker} did not find the expected violation, which shrinking cannot \
          explain\n\
@@ -92,7 +92,8 @@ pub enum NothingToShrink {
     },
 }
 
-/// Everything that a run showed, what matters most first: a death, what is stored or read wrongly, what did not come in time.
+/// Returns all anomalies of a run, most important first: node crashes, safety violations, liveness
+/// violations, and a failure to recover.
 pub fn anomalies_of(report: &RunReport) -> Vec<Found> {
     let problems = |kind| report.problems.iter().filter(move |problem| problem.kind == kind);
     let deaths = problems(ProblemKind::NodeDied)
@@ -107,15 +108,15 @@ pub fn anomalies_of(report: &RunReport) -> Vec<Found> {
             expected: judged.outcome == Outcome::AsExpected,
         })
     });
-    let not_whole = problems(ProblemKind::HealNotProven).take(1);
-    let not_whole = not_whole.map(|_| Found { anomaly: Anomaly::NotWhole, expected: false });
-    deaths.chain(violations).chain(not_whole).collect()
+    let not_recovered = problems(ProblemKind::HealNotProven).take(1);
+    let not_recovered = not_recovered.map(|_| Found { anomaly: Anomaly::NotWhole, expected: false });
+    deaths.chain(violations).chain(not_recovered).collect()
 }
 
-/// The anomaly to shrink.
+/// Returns the anomaly to shrink.
 ///
 /// # Errors
-/// There is none, or not the one asked for.
+/// Returns an error if the run has no unexpected anomaly, or none that matches `choice`.
 pub fn choose(run: &str, report: &RunReport, choice: &Choice) -> Result<Anomaly, NothingToShrink> {
     let found = anomalies_of(report);
     let is_asked_for = |anomaly: &Anomaly| match anomaly {
@@ -157,26 +158,27 @@ pub fn choose(run: &str, report: &RunReport, choice: &Choice) -> Result<Anomaly,
     Err(NothingToShrink::AsExpected { run, mend })
 }
 
-/// What a dead node said last: the panic's own sentence, with `#` for numbers, so that another run's is equal.
+/// Extracts a crashed node's panic message. Numbers become `#`, so that the messages of different
+/// runs compare equal.
 pub(super) fn last_words(message: &str) -> String {
     let text = match message.split_once("panicked at ") {
-        // A real node's log: place, then the sentence on the next line.
-        Some((_, told)) => told.lines().nth(1).unwrap_or_default(),
+        // In a real node's log, the message is on the line after the location.
+        Some((_, rest)) => rest.lines().nth(1).unwrap_or_default(),
         // Stored runs of earlier releases use the second wording.
         None => match message.split_once("exited unexpectedly: ").or_else(|| message.split_once("ended by itself: ")) {
-            Some((_, told)) => told.lines().next().unwrap_or_default(),
+            Some((_, rest)) => rest.lines().next().unwrap_or_default(),
             None => "",
         },
     };
-    let mut words = String::new();
+    let mut normalized = String::new();
     for c in text.trim().chars() {
         if !c.is_ascii_digit() {
-            words.push(c);
-        } else if !words.ends_with('#') {
-            words.push('#');
+            normalized.push(c);
+        } else if !normalized.ends_with('#') {
+            normalized.push('#');
         }
     }
-    words
+    normalized
 }
 
 #[cfg(test)]
@@ -184,7 +186,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn last_words_are_the_same_in_both_worlds() {
+    fn real_and_simulated_panic_messages_are_equal() {
         let simulated = "n3 ended by itself: entry 17 of 5 is missing";
         let real = "n1 ended by itself (exit status: 101); the end of its log:\nthread 'main' panicked at node/x.rs:1:2:\n\
                     entry 4 of 12 is missing\nnote: more";

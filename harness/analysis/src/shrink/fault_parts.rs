@@ -1,7 +1,8 @@
-//! Smaller faults, and faults of a smaller cluster.
+//! Makes faults smaller and adapts them to a smaller cluster.
 //!
-//! Faults are taken apart as the data that they are saved as: a list can lose elements, and a node is named `n3`, alone or in
-//! a pair `n3 -> n1`. So a new kind of fault needs no line here; what comes out and is no fault is no candidate.
+//! Faults are edited in their serialized form: any list can lose elements, and a node is a string
+//! such as `n3`, alone or in a pair `n3 -> n1`. A new kind of fault therefore needs no code here. A
+//! result that does not deserialize as a fault is discarded.
 
 use std::ops::Range;
 
@@ -12,13 +13,14 @@ use serde_json::Value;
 /// Lengths of all lists in a fault, such as its nodes or its pairs.
 pub(super) fn lists(fault: &Fault) -> Vec<usize> {
     let mut lengths = Vec::new();
-    visit_lists(&mut data_of(fault), &mut |list| lengths.push(list.len()));
+    visit_lists(&mut to_json(fault), &mut |list| lengths.push(list.len()));
     lengths
 }
 
-/// The fault without a part of one of its lists; `None` when that is no fault.
+/// Removes the range `part` from the fault's list number `list`. Returns `None` if the result is
+/// invalid or unchanged.
 pub(super) fn without(fault: &Fault, list: usize, part: &Range<usize>) -> Option<Fault> {
-    let mut data = data_of(fault);
+    let mut data = to_json(fault);
     let mut number = 0;
     visit_lists(&mut data, &mut |elements| {
         if number == list && part.end <= elements.len() {
@@ -29,12 +31,13 @@ pub(super) fn without(fault: &Fault, list: usize, part: &Range<usize>) -> Option
     serde_json::from_value(data).ok().filter(|smaller| smaller != fault)
 }
 
-/// The fault in the cluster that `node` has left, those above it renumbered; `None` when nothing of it is left.
+/// Removes `node` from the fault and renumbers the higher nodes. Returns `None` if the fault has no
+/// target left.
 pub(super) fn without_node(fault: &Fault, node: NodeId) -> Option<Fault> {
-    serde_json::from_value(renumbered(data_of(fault), node)?).ok()
+    serde_json::from_value(renumbered(to_json(fault), node)?).ok()
 }
 
-/// The number that a node has when `removed` has left.
+/// Returns the ID of `node` after `removed` is dropped from the cluster.
 pub(super) fn renumber(node: NodeId, removed: NodeId) -> Option<NodeId> {
     match node.0.cmp(&removed.0) {
         std::cmp::Ordering::Less => Some(node),
@@ -43,7 +46,7 @@ pub(super) fn renumber(node: NodeId, removed: NodeId) -> Option<NodeId> {
     }
 }
 
-fn data_of(fault: &Fault) -> Value {
+fn to_json(fault: &Fault) -> Value {
     serde_json::to_value(fault).expect("a fault always serializes")
 }
 
@@ -58,7 +61,8 @@ fn visit_lists(data: &mut Value, visit: &mut impl FnMut(&mut Vec<Value>)) {
     }
 }
 
-/// `None`: it named the node that has left.
+/// Renumbers the nodes in `data`. Returns `None` if the value cannot exist without the removed
+/// node.
 fn renumbered(data: Value, removed: NodeId) -> Option<Value> {
     Some(match data {
         Value::String(text) => {
@@ -97,7 +101,7 @@ mod tests {
     }
 
     #[test]
-    fn a_crash_of_fewer_nodes_and_in_a_smaller_cluster() {
+    fn removing_nodes_shrinks_and_renumbers_a_fault() {
         let crash = Fault::Crash { nodes: vec![n(1), n(3), n(5)] };
         assert_eq!(lists(&crash), [3]);
         assert_eq!(without(&crash, 0, &(1..3)), Some(Fault::Crash { nodes: vec![n(1)] }));

@@ -1,29 +1,34 @@
-//! The first candidates: a few operations around those that the verdict names, in place of blind halving.
+//! The first shrinking pass: tries a few operations around those that the verdict names, instead of
+//! halving the plan blindly.
 //!
-//! They are tried from the smallest to the largest, and each in many variations before a larger one is: what a few operations
-//! show only now and then is found quicker than what thousands show every time is taken apart. Operations begin when they
-//! really began, not when they were planned: a client is not kept busy any more by what is gone.
+//! Candidates are tried from smallest to largest, each in many variations. Retrying a tiny plan
+//! that rarely fails is faster than reducing a huge plan that always fails. Operations are
+//! scheduled at their observed start times, because the removed operations no longer delay their
+//! clients.
 
 use hearsay_plan::{Plan, PlannedOperation};
 
 use super::times::{gaps, with_fitting_phases, with_gaps};
 use super::{Focus, Search, Witness};
 
-/// Variations that each small candidate is tried in, by round.
+/// The number of variations of each small candidate, per round.
 const ROUNDS: [u64; 4] = [2, 8, 32, 128];
-/// Operations that a candidate's variations of one round may have in all: large ones are not tried often.
+/// The maximum total number of operations in a candidate's variations in one round. Large
+/// candidates thus get fewer variations.
 const OPERATIONS_MAX: u64 = 24_000;
-/// Variations of candidates that keep operations of all keys.
+/// The number of variations of candidates that keep operations on all keys.
 const LARGE_VARIATIONS: u64 = 2;
-/// What begins later beside an operation that is still open is left to larger candidates, milliseconds.
+/// The maximum length of the time window around a focus operation. Later concurrent operations are
+/// left to larger candidates.
 const OPEN_MAX_MS: u64 = 400;
-/// How much of what went on before a violation is tried alone on real processes, milliseconds.
-const MOMENTS_MS: [u64; 4] = [5_000, 10_000, 20_000, 40_000];
-/// Before the first thing that happens, milliseconds.
+/// The lengths of the time windows before a violation that are tried on real processes.
+const WINDOWS_MS: [u64; 4] = [5_000, 10_000, 20_000, 40_000];
+/// The maximum idle time before a candidate's first event.
 const LEAD_IN_MS: u64 = 200;
 
 impl Search<'_> {
-    /// Leaves only what the violation's own operations suggest, as long as that works.
+    /// Repeatedly reduces the plan to the surroundings of the violation's operations, until that
+    /// fails.
     pub(super) fn jump(&mut self) {
         while self.jump_once() {}
         self.variations = 1;
@@ -31,9 +36,10 @@ impl Search<'_> {
 
     fn jump_once(&mut self) -> bool {
         let (best, witness) = (self.best().clone(), self.witness().clone());
-        // What real processes show may need all that goes on around it, and each try takes as long as its plan.
+        // A failure on real processes may depend on all concurrent load, and each trial takes as
+        // long as its plan. So try short windows with full load first.
         if self.variations_max() == 1 {
-            let last = smaller_than(&best, last_moments(&best, &witness));
+            let last = smaller_than(&best, final_windows(&best, &witness));
             if last.iter().any(|candidate| self.first(1, &|_, _| Some(candidate.clone())).is_some()) {
                 return true;
             }
@@ -54,7 +60,7 @@ impl Search<'_> {
     }
 }
 
-/// Those that take something away, without repetitions.
+/// Returns the distinct candidates that are smaller than `best`.
 fn smaller_than(best: &Plan, candidates: Vec<Plan>) -> Vec<Plan> {
     let size = |plan: &Plan| (plan.operations.len(), plan.faults.len());
     let mut smaller: Vec<Plan> = Vec::new();
@@ -68,24 +74,25 @@ fn smaller_than(best: &Plan, candidates: Vec<Plan>) -> Vec<Plan> {
     smaller
 }
 
-/// The operations of each focus alone, then more and more of those on its keys, then those at the same time.
+/// Returns candidates of growing size: the operations of each focus alone, then more operations on
+/// its keys, then concurrent operations on any key.
 fn around_focuses(plan: &Plan, witness: &Witness) -> Vec<Plan> {
     let mut candidates = Vec::new();
     type Chosen = fn(&Focus, usize, &PlannedOperation) -> bool;
     let choices: [Chosen; 7] = [
-        |focus, place, _| focus.places.contains(&place),
+        |focus, position, _| focus.places.contains(&position),
         |focus, _, operation| is_near(focus, operation, 300),
         |focus, _, operation| is_near(focus, operation, 2_000),
         |focus, _, operation| is_near(focus, operation, u64::MAX),
-        |focus, _, operation| is_beside(focus, operation, 10),
-        |focus, _, operation| is_beside(focus, operation, 50),
-        |focus, _, operation| is_beside(focus, operation, 200),
+        |focus, _, operation| is_concurrent(focus, operation, 10),
+        |focus, _, operation| is_concurrent(focus, operation, 50),
+        |focus, _, operation| is_concurrent(focus, operation, 200),
     ];
     for chosen in choices {
         for focus in &witness.focuses {
             for overlapping in [true, false] {
                 let mut candidate = plan.clone();
-                candidate.operations = straightened(plan, witness, |place, operation| chosen(focus, place, operation));
+                candidate.operations = at_observed_times(plan, witness, |position, operation| chosen(focus, position, operation));
                 candidate.faults.retain(|fault| {
                     let overlaps = fault.at_ms <= focus.until_ms && fault.until_ms() + 100 >= focus.from_ms;
                     if overlapping { overlaps } else { fault.at_ms <= focus.until_ms.max(witness.until_ms) }
@@ -97,14 +104,16 @@ fn around_focuses(plan: &Plan, witness: &Witness) -> Vec<Plan> {
     candidates
 }
 
-/// On a key of the focus, and at most so long before it. What is after the last one named may still decide what is stored.
+/// Whether the operation uses a key of the focus and starts between `before_ms` before the focus
+/// and its end. Operations that the verdict does not name may still determine the stored value.
 fn is_near(focus: &Focus, operation: &PlannedOperation, before_ms: u64) -> bool {
     let from_ms = focus.from_ms.saturating_sub(before_ms);
     focus.keys.contains(operation.action.key()) && (from_ms..=focus.until_ms).contains(&operation.at_ms)
 }
 
-/// On whatever key, while one of the focus was open or up to so long before it: what matters may be how busy a node was.
-fn is_beside(focus: &Focus, operation: &PlannedOperation, before_ms: u64) -> bool {
+/// Whether the operation starts during a focus operation or up to `before_ms` earlier. The key is
+/// ignored, because the failure may depend on a node's load.
+fn is_concurrent(focus: &Focus, operation: &PlannedOperation, before_ms: u64) -> bool {
     let is_within = |&(from_ms, until_ms): &(u64, u64)| {
         let from_ms = from_ms.saturating_sub(before_ms);
         (from_ms..=until_ms.min(from_ms + OPEN_MAX_MS)).contains(&operation.at_ms)
@@ -112,10 +121,10 @@ fn is_beside(focus: &Focus, operation: &PlannedOperation, before_ms: u64) -> boo
     focus.spans.iter().any(is_within)
 }
 
-/// Everything that went on shortly before the last operation of the focus had ended.
-fn last_moments(plan: &Plan, witness: &Witness) -> Vec<Plan> {
+/// Returns candidates that keep everything in a short window before the end of the first focus.
+fn final_windows(plan: &Plan, witness: &Witness) -> Vec<Plan> {
     let Some(focus) = witness.focuses.first() else { return Vec::new() };
-    let moments = MOMENTS_MS.map(|before_ms| {
+    let moments = WINDOWS_MS.map(|before_ms| {
         let moment = focus.until_ms.saturating_sub(before_ms)..=focus.until_ms;
         let mut candidate = plan.clone();
         candidate.operations.retain(|operation| moment.contains(&operation.at_ms));
@@ -125,7 +134,7 @@ fn last_moments(plan: &Plan, witness: &Witness) -> Vec<Plan> {
     moments.into()
 }
 
-/// Operations of all keys, up to the witness's time.
+/// Returns larger candidates that end at the time of the witness.
 fn around_times(plan: &Plan, witness: &Witness) -> Vec<Plan> {
     let mut candidates = Vec::new();
     let until_ms = witness.until_ms;
@@ -134,7 +143,7 @@ fn around_times(plan: &Plan, witness: &Witness) -> Vec<Plan> {
         let mut candidate = plan.clone();
         let from_ms = focus.from_ms.saturating_sub(1_000);
         candidate.operations =
-            straightened(plan, witness, |_, operation| (from_ms..=focus.until_ms).contains(&operation.at_ms));
+            at_observed_times(plan, witness, |_, operation| (from_ms..=focus.until_ms).contains(&operation.at_ms));
         before(&mut candidate);
         candidates.push(without_lead_in(&candidate));
     }
@@ -151,15 +160,15 @@ fn around_times(plan: &Plan, witness: &Witness) -> Vec<Plan> {
     candidates
 }
 
-/// The chosen ones of the operations that were started, at the times when they were.
-fn straightened(
+/// Returns the chosen operations among those that started, scheduled at their observed start times.
+fn at_observed_times(
     plan: &Plan,
     witness: &Witness,
     chosen: impl Fn(usize, &PlannedOperation) -> bool,
 ) -> Vec<PlannedOperation> {
-    let started = witness.started.iter().filter_map(|(&place, &at_ms)| {
-        let operation = PlannedOperation { at_ms, ..plan.operations.get(place)?.clone() };
-        chosen(place, &operation).then_some(operation)
+    let started = witness.started.iter().filter_map(|(&position, &at_ms)| {
+        let operation = PlannedOperation { at_ms, ..plan.operations.get(position)?.clone() };
+        chosen(position, &operation).then_some(operation)
     });
     started.collect()
 }

@@ -1,22 +1,27 @@
-//! Shrinking: from a plan that shows an anomaly to the few faults and operations that matter.
+//! Reduces a failing plan to the few faults and operations that cause the failure.
 //!
-//! Delta debugging (Zeller and Hildebrandt, *Simplifying and isolating failure-inducing input*, 2002) that knows what a plan
-//! is made of. First the operations that the verdict names are tried alone, then with more and more of those around them
-//! (`jump`). What is left is taken apart: whole faults first, then nodes, keys, clients and operations in chunks, then times
-//! and parts of faults, and all again until nothing can be taken away any more.
+//! The algorithm is delta debugging (Zeller and Hildebrandt, *Simplifying and isolating
+//! failure-inducing input*, 2002), adapted to the structure of a plan. It first tries the
+//! operations that the verdict names, alone and then with more of their surroundings (`jump`). It
+//! then removes faults, nodes, keys, clients and chunks of operations, shortens idle times and
+//! removes parts of faults (`passes`). These passes repeat until none makes progress.
 //!
-//! Less traffic meets at other moments, so a smaller plan seldom fails as it stands. Each candidate is therefore tried in several
-//! variations (`vary`): other seeds of the world, operations moved a little. Small plans take milliseconds, so that is cheap.
-//! The variation that failed is the plan that is kept: it replays to the bit.
+//! Removing traffic changes the timing, so a smaller plan seldom fails unchanged. Each candidate is
+//! therefore tried in several variations (`vary`), with other seeds and slightly shifted
+//! operations. This is cheap, because small plans simulate in milliseconds. The failing variation
+//! is kept, so the result replays exactly.
 //!
 //! Invariants:
-//! - A step is kept only when the same checker finds the same kind of violation ([`Anomaly`]) in a run of the smaller plan.
-//! - What is tried is a valid plan ([`hearsay_plan::Plan::validate`]), and nothing that a verdict could blame on the plan gets
-//!   smaller: replication, levels, time-outs and the time to converge stay.
-//! - Of several candidates the first in order that shows the anomaly is kept, however many are tried at once. Only a budget
-//!   that ends makes the result depend on the machine.
+//! - A candidate is accepted only if the same checker finds the same kind of violation
+//!   ([`Anomaly`]) in a run of it.
+//! - Every candidate is a valid plan ([`hearsay_plan::Plan::validate`]). Settings that could cause
+//!   a violation on their own never shrink: replication, consistency levels, timeouts and the
+//!   convergence deadline.
+//! - The first failing candidate in order is accepted, however many are tried in parallel. The
+//!   result depends on the machine only if the budget expires.
 //!
-//! Left out: other values and keys than the plan's (keys decide over the replicas), changed levels, rounded times.
+//! Shrinking does not change values, keys (which determine the replicas) or consistency levels, and
+//! does not round times.
 
 mod anomaly;
 mod fault_parts;

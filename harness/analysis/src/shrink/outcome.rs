@@ -1,4 +1,4 @@
-//! What a shrinking brought: the smaller plan, and a text that says it all.
+//! The result of shrinking, as data and as text.
 
 use std::fmt::Write;
 
@@ -9,60 +9,60 @@ use serde::Serialize;
 use super::passes::with_other_expectations_open;
 use super::{Anomaly, PlanSize, Search};
 
-/// A plan with more faults and operations than these is not told line by line.
+/// The maximum number of timeline lines. A larger plan is not printed.
 const LINES_MAX: usize = 40;
 
 /// Why a search ended.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum Ended {
-    /// Nothing that is tried takes anything more away.
+    /// No candidate made the plan smaller.
     Minimal,
-    /// The budget ended first.
+    /// The budget expired.
     Budget,
-    /// Somebody ended it first.
+    /// The user interrupted the search.
     Interrupted,
 }
 
-/// What a shrinking brought, as `--json` prints it.
+/// The result of shrinking, as `--json` prints it.
 #[derive(Clone, Debug, Serialize)]
 pub struct Shrunk {
-    /// What was shrunk.
+    /// The run or plan that was shrunk.
     pub run: String,
-    /// What every kept step showed.
+    /// The anomaly that every accepted plan reproduced.
     pub anomaly: Anomaly,
     /// Where candidates were tried: `simulated`, or `real`.
     pub world: String,
-    /// The plan as it was.
+    /// The size of the original plan.
     pub before: PlanSize,
-    /// The plan as it is.
+    /// The size of the shrunk plan.
     pub after: PlanSize,
-    /// Why it ended.
+    /// Why the search ended.
     pub ended: Ended,
-    /// Plans that were tried.
+    /// The number of plans tried.
     pub tried: u64,
-    /// Plans that were kept.
+    /// The number of plans accepted.
     pub kept: u64,
-    /// Time it took.
+    /// The wall-clock duration of the search, in seconds.
     pub real_s: f64,
-    /// Seed of the world in the plan as it was.
+    /// The seed of the original plan.
     pub seed_before: u64,
-    /// Seed of the world in the smaller plan.
+    /// The seed of the shrunk plan.
     pub seed: u64,
-    /// Where the smaller plan is, with a run of it.
+    /// The directory that contains the shrunk plan and a run of it.
     pub directory: String,
-    /// The line that runs the smaller plan.
+    /// The command that runs the shrunk plan.
     pub replay: String,
-    /// The exit code of that line.
+    /// The exit code of the replay command.
     pub replay_exit_code: u8,
-    /// What the checker says of the smaller plan's run.
+    /// The checker's explanation of the violation in the shrunk plan.
     pub explanation: Vec<String>,
-    /// Anything else to know.
+    /// Additional notes for the user.
     pub notes: Vec<String>,
 }
 
 impl Search<'_> {
-    /// The smaller plan, ready to be saved, and how the search ended.
+    /// Returns the shrunk plan, ready to be saved, and the reason why the search ended.
     pub fn into_plan(self, anomaly: &Anomaly) -> (Plan, Ended) {
         let ended = match (self.is_cut_off(), self.is_interrupted()) {
             (false, _) => Ended::Minimal,
@@ -73,7 +73,7 @@ impl Search<'_> {
     }
 }
 
-/// The text for people; `plan` is the smaller one.
+/// Renders the result as text. `plan` is the shrunk plan.
 pub fn render(shrunk: &Shrunk, plan: &Plan) -> String {
     let mut text = String::new();
     let written = write_text(&mut text, shrunk, plan);
@@ -117,15 +117,15 @@ fn write_text(out: &mut String, shrunk: &Shrunk, plan: &Plan) -> std::fmt::Resul
     writeln!(out, "shrunk to {faults} and {operations} (the replay exits with code {code})")
 }
 
-/// The plan as a story, by time.
+/// Returns the plan's faults and operations as lines, sorted by time.
 fn lines(plan: &Plan) -> Vec<(u64, String)> {
     let mut lines = Vec::new();
     for planned in &plan.faults {
         let targets = targets(&planned.fault);
-        // Names such as `crash n1` say whom already.
+        // Names such as `crash n1` already include the targets.
         let name = planned.fault.name();
-        let whom = if name.ends_with(&targets) { String::new() } else { format!(" {targets}") };
-        lines.push((planned.at_ms, 1, format!("{} {name}{whom}", planned.id)));
+        let suffix = if name.ends_with(&targets) { String::new() } else { format!(" {targets}") };
+        lines.push((planned.at_ms, 1, format!("{} {name}{suffix}", planned.id)));
         lines.push((planned.until_ms(), 0, format!("{} healed", planned.id)));
     }
     for operation in &plan.operations {

@@ -1,4 +1,4 @@
-//! What is tried, and in which order: what takes away most comes first.
+//! The shrinking passes and their order. Passes that remove the most run first.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -11,19 +11,21 @@ use super::sweep::sweep;
 use super::times::{gaps, with_fitting_phases, with_gaps};
 use super::{Anomaly, Search};
 
-/// Variations that each candidate is tried in, once fewer have nothing more to give.
+/// The number of variations per candidate. The search moves to the next value when it stalls.
 const VARIATIONS: [u64; 4] = [1, 4, 16, 64];
-/// Events that the variations of one candidate may cost in all: a plan that takes long to try is not tried that often.
+/// The maximum total number of simulated events in the variations of one candidate. Slow plans thus
+/// get fewer variations.
 const EVENTS_MAX: u64 = 1_500_000;
-/// Variations where only time or parts of faults are to win.
+/// The maximum number of variations in the passes that only shorten times or remove parts of
+/// faults.
 const VARIATIONS_OF_TIMES: u64 = 4;
-/// Longest times between two things that happen, milliseconds: the shortest that works is taken.
+/// The caps on the gap between two events. The smallest cap that preserves the failure is used.
 const GAPS_MS: [u64; 12] = [1, 5, 20, 50, 100, 200, 400, 800, 1_500, 3_000, 5_000, 8_000];
-/// Gaps up to this are not worth a try, milliseconds.
+/// Gaps up to this length are not worth shortening individually.
 const GAP_SHORT_MS: u64 = 20;
 
 impl Search<'_> {
-    /// Takes away what can be taken away, until nothing can, or the budget has ended.
+    /// Shrinks the plan until no pass makes progress or the budget expires.
     pub fn run(&mut self) {
         self.jump();
         for variations in VARIATIONS {
@@ -93,24 +95,24 @@ impl Search<'_> {
             self.first(chunks.len(), &|best, number| {
                 let gone: BTreeSet<usize> = by_time(best)[chunks[number].clone()].iter().copied().collect();
                 let mut plan = best.clone();
-                let mut place = 0;
+                let mut position = 0;
                 plan.operations.retain(|_| {
-                    place += 1;
-                    !gone.contains(&(place - 1))
+                    position += 1;
+                    !gone.contains(&(position - 1))
                 });
                 Some(plan)
             })
         });
     }
 
-    /// Shorter phases, shorter faults, less idle time.
+    /// Shortens phases, faults and idle time.
     fn shorten(&mut self) {
         self.first(1, &|best, _| Some(with_fitting_phases(best.clone())));
         self.first(GAPS_MS.len(), &|best, number| {
             let shorter: Vec<u64> = gaps(best).into_iter().map(|gap| gap.min(GAPS_MS[number])).collect();
             Some(with_gaps(best, &shorter))
         });
-        // Each long one by itself, to a twentieth, then to a half, as often as that works.
+        // Divide each long gap by 20, and then by 2, for as long as the failure persists.
         for divisor in [20, 2] {
             let mut from = 0;
             loop {
@@ -130,11 +132,11 @@ impl Search<'_> {
         }
     }
 
-    /// A smaller cluster, down to as many nodes as there are replicas of each key.
+    /// Removes nodes, down to the replication factor.
     fn drop_nodes(&mut self) {
         while self.best().cluster.members.len() > usize::from(self.best().cluster.replication) {
             let members = self.best().cluster.members.clone();
-            // The same without the operations of the node, and with them, at another one.
+            // Each node gives two candidates: its operations are dropped, or move to another node.
             let dropped = self.first(2 * members.len(), &|best, number| {
                 let node = members[members.len() - 1 - number / 2];
                 Some(smaller_cluster(best, node, number % 2 == 1))
@@ -145,7 +147,7 @@ impl Search<'_> {
         }
     }
 
-    /// Fewer nodes in a fault, fewer pairs in a partition.
+    /// Removes nodes from faults and pairs from partitions.
     fn drop_parts_of_faults(&mut self) {
         for fault in 0..self.best().faults.len() {
             for (list, length) in lists(&self.best().faults[fault].fault).into_iter().enumerate() {
@@ -160,20 +162,21 @@ impl Search<'_> {
         }
     }
 
-    /// Clients are called c0, c1, ... again, and the workload says how many there are.
+    /// Renumbers the clients from c0 and updates the counts in the workload.
     fn renumber_clients(&mut self) {
         self.first(1, &|best, _| Some(renumbered_clients(best)));
     }
 }
 
-/// Places of the operations in the plan, by time.
+/// Returns the indices of the plan's operations, sorted by time.
 fn by_time(plan: &Plan) -> Vec<usize> {
-    let mut places: Vec<usize> = (0..plan.operations.len()).collect();
-    places.sort_by_key(|place| plan.operations[*place].at_ms);
-    places
+    let mut positions: Vec<usize> = (0..plan.operations.len()).collect();
+    positions.sort_by_key(|position| plan.operations[*position].at_ms);
+    positions
 }
 
-/// Without a node: its operations go, or go to its neighbour.
+/// Removes a node. Its operations move to the next node if `moved` is set, and are dropped
+/// otherwise.
 fn smaller_cluster(plan: &Plan, node: NodeId, moved: bool) -> Plan {
     let mut plan = plan.clone();
     plan.cluster.members.pop();
@@ -209,7 +212,8 @@ fn renumbered_clients(plan: &Plan) -> Plan {
     plan
 }
 
-/// The plan with what is expected of other checkers left open: what is left of it says little about them.
+/// Sets the expectations of all other checkers to `any`, because they do not apply to a shrunk
+/// plan.
 pub(super) fn with_other_expectations_open(mut plan: Plan, anomaly: &Anomaly) -> Plan {
     if let Anomaly::Violation { checker, .. } = anomaly {
         for (name, expectation) in &mut plan.expect {

@@ -1,8 +1,9 @@
-//! Trying plans on real processes: each try is a run by the program itself, in a sandbox of its own.
+//! Tries plans on real processes. Each run is a `hearsay` child process with its own sandbox.
 //!
-//! Real runs differ from each other, so a plan is run several times and counts when enough of them show the anomaly. Runs mostly wait, so
-//! several go on at once, and end when it is decided. A run that could not be carried out shows nothing; why is kept for whoever finds
-//! that no run shows anything.
+//! Real runs are not deterministic, so a plan runs several times and is accepted if enough runs
+//! reproduce the anomaly. Runs mostly wait, so several run in parallel, and the rest are killed
+//! once the result is decided. A run that cannot be executed counts as not reproducing. Its error
+//! is saved, so that the caller can explain why nothing reproduced.
 
 use std::path::{Path, PathBuf};
 use std::process::{Child, Command, ExitStatus, Stdio};
@@ -18,38 +19,40 @@ use hearsay_plan::Plan;
 use super::witness::{is_of_limits, reported, witness_of};
 use super::{Anomaly, Trial, Witness};
 
-/// Between two looks whether a run has ended.
-const LOOK_INTERVAL: Duration = Duration::from_millis(20);
+/// The interval at which a child is polled for its exit.
+const POLL_INTERVAL: Duration = Duration::from_millis(20);
 
-/// Tries on real processes.
+/// A [`Trial`] that runs plans on real processes.
 #[derive(Debug)]
 pub struct RealProcesses {
-    /// The program that is `hearsay`.
+    /// The path of the `hearsay` executable.
     pub program: PathBuf,
-    /// Runs of each plan, at most.
+    /// The maximum number of runs of each plan.
     pub repeats: u32,
-    /// So many of them have to show the anomaly.
+    /// The number of runs that must reproduce the anomaly.
     pub needed: u32,
-    /// So many of them go on at once.
+    /// The number of runs in parallel.
     pub at_once: u32,
-    /// A run that goes on then is ended, and shows nothing.
+    /// The deadline. A run still in progress is killed and counts as not reproducing.
     pub until: Option<Instant>,
-    /// Where its runs are while they are looked at.
+    /// The directory for temporary runs.
     pub folder: PathBuf,
-    /// Why a run could not be carried out, the last time that one could not.
+    /// The error of the most recent run that could not be executed.
     broken: Mutex<Option<String>>,
     /// A plan that was run before, and where that run is stored.
     stored: Option<(Plan, PathBuf)>,
 }
 
 impl RealProcesses {
-    /// Tries with `program` in `folder`, which has to exist; of `repeats` runs of a plan `needed` have to show the anomaly.
+    /// Creates a trial that runs `program` in the existing directory `folder`. Out of `repeats`
+    /// runs of a plan, `needed` must reproduce the anomaly.
     pub fn new(program: PathBuf, (repeats, needed): (u32, u32), until: Option<Instant>, folder: PathBuf) -> Self {
         assert!((1..=repeats).contains(&needed), "`needed` must be between 1 and `repeats`");
         RealProcesses { program, repeats, needed, at_once: 1, until, folder, broken: Mutex::new(None), stored: None }
     }
 
-    /// The same, with a run of this plan in `folder`. What that shows need not be shown again, which may take most of a budget.
+    /// Registers a stored run of `plan` in `folder`. Its anomaly then need not be reproduced, which
+    /// could take most of the budget.
     pub fn with_stored(self, plan: Plan, folder: PathBuf) -> Self {
         RealProcesses { stored: Some((plan, folder)), ..self }
     }
@@ -60,25 +63,26 @@ impl RealProcesses {
         stored_witness(plan, &directory, &load_json(&directory.verdict()).ok()??, anomaly)
     }
 
-    /// The same, with so many runs at once.
+    /// Sets the number of runs in parallel.
     pub fn with_at_once(self, at_once: u32) -> Self {
         RealProcesses { at_once: at_once.max(1), ..self }
     }
 
-    /// Why a run could not be carried out, the last time that one could not.
+    /// Returns the error of the most recent run that could not be executed.
     pub fn broken(&self) -> Option<String> {
         self.broken.lock().expect("the lock is not poisoned").clone()
     }
 
-    /// Runs a plan once; everything of the run is below `store`. `None`: it was not carried out, or ended at the deadline.
+    /// Runs a plan once and stores the run under `store`. Returns `None` if the run could not be
+    /// executed or was killed at the deadline.
     pub fn run(&self, plan: &Path, store: &Path) -> Option<(RunDirectory, RunReport)> {
         self.run_unless(plan, store, &AtomicBool::new(false))
     }
 
-    /// The same; `None` also when it is `decided` before the run has ended.
+    /// Runs a plan like `run`, but kills the run as soon as `decided` is set.
     fn run_unless(&self, plan: &Path, store: &Path, decided: &AtomicBool) -> Option<(RunDirectory, RunReport)> {
-        let said = store.with_extension("stderr");
-        let ended = self.start(plan, store, &said).and_then(|mut child| self.wait(&mut child, decided));
+        let stderr_path = store.with_extension("stderr");
+        let ended = self.start(plan, store, &stderr_path).and_then(|mut child| self.wait(&mut child, decided));
         let directory = fs::canonicalize(store.join("latest")).ok();
         let report = directory.as_ref().and_then(|path| {
             let directory = RunDirectory::open(path);
@@ -89,52 +93,52 @@ impl RealProcesses {
         let reason = match (&ended, &report) {
             (Err(error), _) => Some(format!("cannot run {}: {error}", self.program.display())),
             (Ok(Some(_)), None) => {
-                let stderr = fs::read_to_string(&said).unwrap_or_default();
+                let stderr = fs::read_to_string(&stderr_path).unwrap_or_default();
                 // The caller prints this as part of an error of its own.
                 Some(stderr.trim().trim_start_matches("error: ").to_owned())
             }
             (Ok(_), Some((_, report))) if failed(report) => {
-                report.problems.iter().find(|problem| problem.kind == ProblemKind::Harness).map(told)
+                report.problems.iter().find(|problem| problem.kind == ProblemKind::Harness).map(message_of)
             }
             _ => None,
         };
-        let _ = fs::remove_file(&said);
+        let _ = fs::remove_file(&stderr_path);
         if reason.is_some() {
             *self.broken.lock().expect("the lock is not poisoned") = reason;
         }
         report
     }
 
-    fn start(&self, plan: &Path, store: &Path, said: &Path) -> std::io::Result<Child> {
-        let said = fs::File::create(said)?;
+    fn start(&self, plan: &Path, store: &Path, stderr_path: &Path) -> std::io::Result<Child> {
+        let stderr_path = fs::File::create(stderr_path)?;
         let mut command = Command::new(&self.program);
         command.args(["run", "--json", "--end-with", &std::process::id().to_string(), "--plan"]);
         command.arg(plan).arg("--store").arg(store);
-        command.stdin(Stdio::null()).stdout(Stdio::null()).stderr(said).spawn()
+        command.stdin(Stdio::null()).stdout(Stdio::null()).stderr(stderr_path).spawn()
     }
 
-    /// `None`: the time was over before the run was, or nobody asks any more.
+    /// Waits for the child. Kills it and returns `None` at the deadline or when `decided` is set.
     fn wait(&self, child: &mut Child, decided: &AtomicBool) -> std::io::Result<Option<ExitStatus>> {
         loop {
             if let Some(status) = child.try_wait()? {
                 return Ok(Some(status));
             }
             if decided.load(Ordering::Relaxed) || self.until.is_some_and(|until| Instant::now() >= until) {
-                // Its sandbox ends with it.
+                // The sandbox ends with the child.
                 child.kill()?;
                 child.wait()?;
                 return Ok(None);
             }
-            thread::sleep(LOOK_INTERVAL);
+            thread::sleep(POLL_INTERVAL);
         }
     }
 
-    /// Whether one run of the plan shows the anomaly, and where.
+    /// Runs the plan once and returns a witness if the anomaly occurs.
     fn once(&self, plan: &Plan, anomaly: &Anomaly, decided: &AtomicBool) -> Option<Witness> {
-        let place = tempfile::Builder::new().prefix("try-").tempdir_in(&self.folder).ok()?;
-        let file = place.path().join("plan.yaml");
+        let temporary = tempfile::Builder::new().prefix("try-").tempdir_in(&self.folder).ok()?;
+        let file = temporary.path().join("plan.yaml");
         plan.save(&file).ok()?;
-        let (directory, report) = self.run_unless(&file, &place.path().join("store"), decided)?;
+        let (directory, report) = self.run_unless(&file, &temporary.path().join("store"), decided)?;
         stored_witness(plan, &directory, &report, anomaly)
     }
 }
@@ -148,7 +152,7 @@ fn stored_witness(plan: &Plan, directory: &RunDirectory, report: &RunReport, ano
     witness_of(plan, case.as_ref(), ended, &report.problems, anomaly)
 }
 
-fn told(problem: &Problem) -> String {
+fn message_of(problem: &Problem) -> String {
     problem.message.clone()
 }
 
@@ -193,15 +197,15 @@ mod tests {
     use hearsay_plan::make_plan;
     use hearsay_sim::{Settings, simulate};
 
-    /// A program that stands in for runs on real processes: it copies what a simulated run left, in as many of its runs as
-    /// `shows` says, and counts them.
-    fn stand_in(here: &Path, plan: &Plan, script: &str) -> PathBuf {
-        let directory = RunDirectory::create(&here.join("made"), &plan.campaign, "run", 1).unwrap();
+    /// Writes a fake `hearsay` that counts its invocations and runs `script`. The script can copy a
+    /// simulated run of `plan` from `made/`.
+    fn fake_hearsay(scratch_dir: &Path, plan: &Plan, script: &str) -> PathBuf {
+        let directory = RunDirectory::create(&scratch_dir.join("made"), &plan.campaign, "run", 1).unwrap();
         let simulated = simulate(plan, Settings::default());
         simulated.write(&directory).unwrap();
         let report = simulated.report(plan, String::new(), String::new());
         hearsay_engine::store::write_json(&directory.verdict(), &report).unwrap();
-        let program = here.join("program");
+        let program = scratch_dir.join("program");
         let head = "#!/bin/sh\ncd \"$(dirname \"$0\")\"\nfor last; do :; done\necho >> runs\nruns=$(wc -l < runs)\n";
         fs::write(&program, format!("{head}{script}\n")).unwrap();
         fs::set_permissions(&program, fs::Permissions::from_mode(0o755)).unwrap();
@@ -212,57 +216,57 @@ mod tests {
         Anomaly::Violation { checker: "monotonic-reads".to_owned(), kind: "stale-read".to_owned() }
     }
 
-    fn runs(here: &Path) -> usize {
-        fs::read_to_string(here.join("runs")).unwrap().lines().count()
+    fn runs(scratch_dir: &Path) -> usize {
+        fs::read_to_string(scratch_dir.join("runs")).unwrap().lines().count()
     }
 
     #[test]
-    fn enough_of_the_runs_have_to_show_it() {
+    fn enough_runs_must_reproduce_the_anomaly() {
         let plan = make_plan(&hearsay_plan::campaign::load("stale-reads").unwrap(), 4);
-        // Every second run leaves something.
+        // Only every second run produces results.
         let script = "mkdir -p \"$last\"; [ $((runs % 2)) = 1 ] || cp -r made/. \"$last\"";
         for (repeats, needed, shown, made) in [(3, 1, true, 2), (3, 2, false, 3), (4, 2, true, 4), (5, 3, false, 5)] {
-            let here = tempfile::tempdir().unwrap();
-            let program = stand_in(here.path(), &plan, script);
-            let real = RealProcesses::new(program, (repeats, needed), None, here.path().to_owned());
+            let scratch_dir = tempfile::tempdir().unwrap();
+            let program = fake_hearsay(scratch_dir.path(), &plan, script);
+            let real = RealProcesses::new(program, (repeats, needed), None, scratch_dir.path().to_owned());
             assert_eq!(real.shows(&plan, &stale_read()).is_some(), shown, "{needed} of {repeats}");
-            assert_eq!(runs(here.path()), made, "{needed} of {repeats}");
+            assert_eq!(runs(scratch_dir.path()), made, "{needed} of {repeats}");
         }
     }
 
     #[test]
-    fn a_stored_run_speaks_for_its_own_plan_alone() {
+    fn a_stored_run_counts_only_for_its_own_plan() {
         let plan = make_plan(&hearsay_plan::campaign::load("stale-reads").unwrap(), 4);
-        let here = tempfile::tempdir().unwrap();
-        let real = RealProcesses::new(stand_in(here.path(), &plan, ""), (1, 1), None, here.path().to_owned());
-        let real = real.with_stored(plan.clone(), here.path().join("made/latest"));
+        let scratch_dir = tempfile::tempdir().unwrap();
+        let real = RealProcesses::new(fake_hearsay(scratch_dir.path(), &plan, ""), (1, 1), None, scratch_dir.path().to_owned());
+        let real = real.with_stored(plan.clone(), scratch_dir.path().join("made/latest"));
         assert!(real.shows(&plan, &stale_read()).is_some());
         assert!(real.shows(&Plan { faults: Vec::new(), ..plan }, &stale_read()).is_none());
-        assert_eq!(runs(here.path()), 1);
+        assert_eq!(runs(scratch_dir.path()), 1);
     }
 
     #[test]
-    fn runs_go_on_at_once_and_end_when_it_is_decided() {
+    fn parallel_runs_stop_once_the_result_is_decided() {
         let plan = make_plan(&hearsay_plan::campaign::load("stale-reads").unwrap(), 4);
-        let here = tempfile::tempdir().unwrap();
-        // One run leaves something once all are there; the others would never end.
+        let scratch_dir = tempfile::tempdir().unwrap();
+        // One run produces results after all three have started. The others never exit.
         let script = "if mkdir first 2> /dev/null\nthen until [ \"$(wc -l < runs)\" = 3 ]; do sleep 0.01; done\n\
                       mkdir -p \"$last\"; cp -r made/. \"$last\"\nelse exec tail -f /dev/null\nfi";
-        let program = stand_in(here.path(), &plan, script);
-        let real = RealProcesses::new(program, (3, 1), None, here.path().to_owned()).with_at_once(3);
+        let program = fake_hearsay(scratch_dir.path(), &plan, script);
+        let real = RealProcesses::new(program, (3, 1), None, scratch_dir.path().to_owned()).with_at_once(3);
         assert!(real.shows(&plan, &stale_read()).is_some());
-        assert_eq!(runs(here.path()), 3);
+        assert_eq!(runs(scratch_dir.path()), 3);
     }
 
     #[test]
-    fn what_keeps_runs_from_being_made_is_told() {
+    fn errors_that_prevent_a_run_are_reported() {
         let plan = make_plan(&hearsay_plan::campaign::load("stale-reads").unwrap(), 4);
-        let here = tempfile::tempdir().unwrap();
-        let program = stand_in(here.path(), &plan, "echo no sandbox here >&2; exit 70");
-        let real = RealProcesses::new(program, (1, 1), None, here.path().to_owned());
+        let scratch_dir = tempfile::tempdir().unwrap();
+        let program = fake_hearsay(scratch_dir.path(), &plan, "echo no sandbox here >&2; exit 70");
+        let real = RealProcesses::new(program, (1, 1), None, scratch_dir.path().to_owned());
         assert!(real.shows(&plan, &stale_read()).is_none());
         assert_eq!(real.broken().as_deref(), Some("no sandbox here"));
-        let real = RealProcesses::new(here.path().join("nothing"), (1, 1), None, here.path().to_owned());
+        let real = RealProcesses::new(scratch_dir.path().join("nothing"), (1, 1), None, scratch_dir.path().to_owned());
         assert!(real.shows(&plan, &stale_read()).is_none());
         assert!(real.broken().unwrap().starts_with("cannot run "));
     }
@@ -270,12 +274,12 @@ mod tests {
     #[test]
     fn a_run_ends_with_the_budget() {
         let plan = make_plan(&hearsay_plan::campaign::load("stale-reads").unwrap(), 4);
-        let here = tempfile::tempdir().unwrap();
-        let program = stand_in(here.path(), &plan, "exec tail -f /dev/null");
+        let scratch_dir = tempfile::tempdir().unwrap();
+        let program = fake_hearsay(scratch_dir.path(), &plan, "exec tail -f /dev/null");
         let until = Instant::now().checked_add(Duration::from_secs(1));
-        let real = RealProcesses::new(program, (3, 1), until, here.path().to_owned());
+        let real = RealProcesses::new(program, (3, 1), until, scratch_dir.path().to_owned());
         assert!(real.shows(&plan, &stale_read()).is_none());
-        assert_eq!(runs(here.path()), 1);
+        assert_eq!(runs(scratch_dir.path()), 1);
         assert_eq!(real.broken(), None);
     }
 }

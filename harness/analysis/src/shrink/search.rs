@@ -1,4 +1,5 @@
-//! The search: candidates are tried, several at once, and the first in order that shows the anomaly is kept.
+//! The state of a search. Tries candidates in parallel and accepts the first in order that
+//! reproduces the anomaly.
 
 use std::collections::BTreeSet;
 use std::sync::atomic::{AtomicBool, AtomicU64, AtomicUsize, Ordering};
@@ -12,19 +13,19 @@ use nix::time::{ClockId, clock_gettime};
 use super::vary::varied;
 use super::{Anomaly, Trial, Witness};
 
-/// When a search ends, whether or not there is more to take away.
+/// The limits at which a search stops, even if the plan could shrink further.
 #[derive(Clone, Copy, Debug)]
 pub struct Budget {
-    /// Nothing is tried after this.
+    /// The wall-clock deadline.
     pub until: Option<Instant>,
-    /// Nothing is tried once the thread that searches has used so much processor time since the search began: what else the
-    /// machine does has no say. Only of a search that tries one plan at a time.
+    /// The CPU time that the searching thread may use. Unlike the deadline, this does not depend on
+    /// machine load. It requires a search with a single job.
     pub processor: Option<Duration>,
-    /// Most plans that are tried.
+    /// The maximum number of plans to try.
     pub trials_max: u64,
 }
 
-/// Processor time that this thread has used so far; zero where the system does not say.
+/// Returns the CPU time that this thread has used, or zero if the system does not report it.
 pub fn processor_time() -> Duration {
     clock_gettime(ClockId::CLOCK_THREAD_CPUTIME_ID).map_or(Duration::ZERO, Duration::from)
 }
@@ -35,7 +36,7 @@ pub struct Search<'a> {
     anomaly: &'a Anomaly,
     jobs: usize,
     budget: Budget,
-    /// Processor time of the searching thread when the search began.
+    /// The CPU time of the searching thread when the search began.
     began: Duration,
     best: Plan,
     witness: Witness,
@@ -43,7 +44,7 @@ pub struct Search<'a> {
     refuted: Mutex<BTreeSet<[u8; 32]>>,
     tried: AtomicU64,
     kept: u64,
-    /// Variations that each candidate is tried in, the candidate itself first.
+    /// The number of variations of each candidate, starting with the candidate itself.
     pub(super) variations: u64,
     cut_off: AtomicBool,
     stop: Option<Arc<AtomicBool>>,
@@ -51,10 +52,11 @@ pub struct Search<'a> {
 }
 
 impl<'a> Search<'a> {
-    /// A search that begins with `plan`, tried with its own seed and, when that does not show the anomaly, with up to
-    /// `seeds` in all. `on_kept` hears of each smaller plan, with the number of plans tried so far.
+    /// Starts a search from `plan`. If the plan's own seed does not reproduce the anomaly, up to
+    /// `seeds` seeds are tried in total. `on_kept` receives each accepted plan and the number of
+    /// plans tried so far.
     ///
-    /// `None`: the plan does not show the anomaly.
+    /// Returns `None` if the plan does not reproduce the anomaly.
     pub fn begin(
         trial: &'a dyn Trial,
         anomaly: &'a Anomaly,
@@ -81,7 +83,7 @@ impl<'a> Search<'a> {
             stop: None,
             on_kept,
         };
-        // However short the budget is, the plan itself is tried: otherwise it would seem not to show the anomaly.
+        // Try the original plan even without budget. Otherwise it would appear not to fail.
         match search.try_plan(plan) {
             Some(witness) => {
                 search.witness = witness;
@@ -95,17 +97,17 @@ impl<'a> Search<'a> {
                 })?;
             }
         }
-        // Another seed takes nothing away.
+        // Changing the seed does not count as progress.
         search.kept = 0;
         Some(search)
     }
 
-    /// Ends the search, as a budget does, once this is set.
+    /// Makes the search stop once `stop` is set.
     pub fn end_on(&mut self, stop: Arc<AtomicBool>) {
         self.stop = Some(stop);
     }
 
-    /// Whether somebody has ended the search.
+    /// Whether the search was interrupted.
     pub fn is_interrupted(&self) -> bool {
         self.stop.as_ref().is_some_and(|stop| stop.load(Ordering::Relaxed))
     }
@@ -120,7 +122,7 @@ impl<'a> Search<'a> {
         &self.witness
     }
 
-    /// Variations of a candidate that are worth a try, at most.
+    /// The maximum useful number of variations of a candidate.
     pub(super) fn variations_max(&self) -> u64 {
         self.trial.variations_max()
     }
@@ -135,7 +137,7 @@ impl<'a> Search<'a> {
         self.kept
     }
 
-    /// Whether the budget has ended before the search has.
+    /// Whether the search stopped early, because of its budget or an interruption.
     pub fn is_cut_off(&self) -> bool {
         self.cut_off.load(Ordering::Relaxed)
     }
@@ -145,15 +147,15 @@ impl<'a> Search<'a> {
         let over = self.is_interrupted()
             || self.tried() >= trials_max
             || until.is_some_and(|until| Instant::now() >= until)
-            || processor.is_some_and(|most| processor_time().saturating_sub(self.began) >= most);
+            || processor.is_some_and(|limit| processor_time().saturating_sub(self.began) >= limit);
         if over {
             self.cut_off.store(true, Ordering::Relaxed);
         }
         over
     }
 
-    /// Tries `count` candidates made from the best plan (`None`: there is no such one) and keeps the first that shows the
-    /// anomaly; its number.
+    /// Tries `count` candidates that `make` derives from the best plan, skipping those for which it
+    /// returns `None`. Accepts the first that reproduces the anomaly and returns its index.
     pub(super) fn first(
         &mut self,
         count: usize,
@@ -161,17 +163,18 @@ impl<'a> Search<'a> {
     ) -> Option<usize> {
         let best = self.best.clone();
         let variations = self.variations.min(self.variations_max());
-        let places =
+        let attempts =
             count.saturating_mul(usize::try_from(variations).expect("the number of variations fits in a usize"));
-        // All candidates as they are, then all in their next variation: what goes easily goes first.
-        let place = self.first_of(places, &|place| {
-            let candidate = make(&best, place % count).filter(|candidate| *candidate != best)?;
-            Some(varied(&candidate, (place / count) as u64))
+        // Try all candidates unchanged, then all in their next variation, so that easy reductions
+        // come first.
+        let attempt = self.first_of(attempts, &|attempt| {
+            let candidate = make(&best, attempt % count).filter(|candidate| *candidate != best)?;
+            Some(varied(&candidate, (attempt / count) as u64))
         })?;
-        Some(place % count)
+        Some(attempt % count)
     }
 
-    /// Tries `count` plans and keeps the first that shows the anomaly; its number.
+    /// Tries `count` plans, accepts the first that reproduces the anomaly, and returns its index.
     fn first_of(&mut self, count: usize, make: &(dyn Fn(usize) -> Option<Plan> + Sync)) -> Option<usize> {
         let (next, winner) = (AtomicUsize::new(0), AtomicUsize::new(usize::MAX));
         let won: Mutex<Option<(usize, Plan, Witness)>> = Mutex::new(None);
@@ -186,7 +189,7 @@ impl<'a> Search<'a> {
                 if let Some(witness) = this.try_plan(&candidate) {
                     winner.fetch_min(number, Ordering::Relaxed);
                     let mut won = won.lock().expect("the lock is not poisoned");
-                    if won.as_ref().is_none_or(|(known, ..)| number < *known) {
+                    if won.as_ref().is_none_or(|(earliest, ..)| number < *earliest) {
                         *won = Some((number, candidate, witness));
                     }
                 }

@@ -1,29 +1,29 @@
-//! How large a plan is, in the terms of the table that a shrinking ends with.
+//! The size of a plan, as shown in the summary table after shrinking.
 
 use std::collections::BTreeSet;
 
 use hearsay_plan::Plan;
 use serde::Serialize;
 
-/// What is counted of a plan.
+/// The counts that describe the size of a plan.
 #[derive(Clone, Copy, Debug, PartialEq, Serialize)]
 pub struct PlanSize {
     /// Faults.
     pub faults: usize,
     /// Operations.
     pub operations: usize,
-    /// Clients that do something.
+    /// Clients that have at least one operation.
     pub clients: usize,
     /// Keys that are used.
     pub keys: usize,
     /// Nodes of the cluster.
     pub nodes: usize,
-    /// Length of the load.
+    /// The duration of the load.
     pub seconds: f64,
 }
 
 impl PlanSize {
-    /// Of a plan.
+    /// Measures a plan.
     pub fn of(plan: &Plan) -> PlanSize {
         let clients: BTreeSet<u32> = plan.operations.iter().map(|operation| operation.client).collect();
         let keys: BTreeSet<&str> = plan.operations.iter().map(|operation| operation.action.key()).collect();

@@ -1,9 +1,11 @@
-//! Taking chunks out of a list, the larger ones first: the complements of delta debugging, without its restarts.
+//! Removes chunks from a list, largest first. This is the complement step of delta debugging,
+//! without its restarts.
 
-/// Takes away from `count` things what can be taken away. `first` is asked with chunks of positions (among those left, each
-/// chunk in order) and answers which of them, the first in order, can go; it has taken that one out then. Returns how many
-/// things are left. With a chunk size of one at the end, none of what is left could be taken out by itself when it was
-/// tried last.
+/// Removes as many of `count` elements as possible and returns the number that remain.
+///
+/// `first` receives ranges of positions among the remaining elements. It removes the first range
+/// that can be removed and returns that range's index. The last round uses chunks of one element,
+/// so every remaining element was necessary when it was last tried.
 pub(super) fn sweep(count: usize, mut first: impl FnMut(&[std::ops::Range<usize>]) -> Option<usize>) -> usize {
     let mut left = count;
     let mut size = left;
@@ -28,7 +30,8 @@ pub(super) fn sweep(count: usize, mut first: impl FnMut(&[std::ops::Range<usize>
 mod tests {
     use super::*;
 
-    /// Sweeps a list that must keep `needed`; what is left, and how many chunks were tried.
+    /// Sweeps a list that must keep `needed`. Returns the remaining elements and the number of
+    /// chunks tried.
     fn swept(count: usize, needed: &[usize]) -> (Vec<usize>, usize) {
         let mut list: Vec<usize> = (0..count).collect();
         let mut tried = 0;
@@ -45,7 +48,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_needed_stays_and_nothing_else() {
+    fn only_the_needed_elements_remain() {
         for (count, needed) in [
             (0, &[][..]),
             (1, &[]),
@@ -60,7 +63,7 @@ mod tests {
     }
 
     #[test]
-    fn few_of_many_are_found_in_few_tries() {
+    fn a_long_list_needs_few_trials() {
         let (_, tried) = swept(30_000, &[100, 15_000, 29_000]);
         assert!(tried < 150, "{tried} tries");
     }

@@ -1,4 +1,4 @@
-//! Tests of shrinking: what is left is small, shows the same, and is the same however many are tried at once.
+//! Tests that shrunk plans are small, reproduce the anomaly, and do not depend on parallelism.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -39,19 +39,19 @@ fn shrunk(plan: &Plan, jobs: usize, budget: Budget) -> (Plan, Ended, u64) {
 #[test]
 fn a_stale_read_needs_one_fault_and_three_operations() {
     for seed in [4, 5] {
-        let whole = stale_reads(seed);
-        let (small, ended, _) = shrunk(&whole, 2, NO_LIMIT);
+        let original = stale_reads(seed);
+        let (small, ended, _) = shrunk(&original, 2, NO_LIMIT);
         let size = PlanSize::of(&small);
         // A write that one replica misses, a read that sees it, and one that does not.
         assert_eq!((ended, size.faults, size.operations), (Ended::Minimal, 1, 3), "{}", small.to_yaml());
         assert!(size.seconds < 1.0 && size.keys == 1, "{}", small.to_yaml());
         assert_eq!(small.validate(), [""; 0]);
         assert!(Simulator::default().shows(&small, &stale_read()).is_some());
-        // Nothing that the verdict could be blamed on was touched.
-        assert_eq!(small.cluster.replication, whole.cluster.replication);
-        assert_eq!(small.phases.converge_within_ms, whole.phases.converge_within_ms);
-        assert_eq!(small.workload.read_level(), whole.workload.read_level());
-        // It is as expected for the one checker that matters; what is left says nothing of the others.
+        // Settings that could cause the violation on their own are unchanged.
+        assert_eq!(small.cluster.replication, original.cluster.replication);
+        assert_eq!(small.phases.converge_within_ms, original.phases.converge_within_ms);
+        assert_eq!(small.workload.read_level(), original.workload.read_level());
+        // Only the expectation of the targeted checker is kept.
         assert_eq!(small.expect["monotonic-reads"], Expectation::Violated);
         assert_eq!(small.expect["convergence"], Expectation::Any);
         assert_eq!(report(&small).outcome, Outcome::AsExpected);
@@ -60,78 +60,78 @@ fn a_stale_read_needs_one_fault_and_three_operations() {
 
 #[test]
 fn replicas_that_stay_unequal_need_one_write_that_one_of_them_missed() {
-    let mut whole = stale_reads(4);
-    whole.cluster.merkle_interval_ms = 0;
+    let mut original = stale_reads(4);
+    original.cluster.merkle_interval_ms = 0;
     // Later writes would hide what one node missed.
-    let healed_ms = whole.faults[0].until_ms();
-    whole.operations.retain(|operation| operation.at_ms < healed_ms);
+    let healed_ms = original.faults[0].until_ms();
+    original.operations.retain(|operation| operation.at_ms < healed_ms);
     let anomaly = Anomaly::Violation { checker: "convergence".to_owned(), kind: "not-equal".to_owned() };
     let simulator = Simulator::default();
-    let mut search = Search::begin(&simulator, &anomaly, &whole, (2, 1), NO_LIMIT, &|_, _| {}).unwrap();
+    let mut search = Search::begin(&simulator, &anomaly, &original, (2, 1), NO_LIMIT, &|_, _| {}).unwrap();
     search.run();
     let (small, ended) = search.into_plan(&anomaly);
     let size = PlanSize::of(&small);
     assert_eq!((ended, size.faults, size.operations), (Ended::Minimal, 1, 1), "{}", small.to_yaml());
-    assert_eq!(small.phases.converge_within_ms, whole.phases.converge_within_ms);
+    assert_eq!(small.phases.converge_within_ms, original.phases.converge_within_ms);
     assert_eq!(report(&small).outcome, Outcome::NotConverged);
 }
 
 #[test]
 fn the_result_is_the_same_however_many_are_tried_at_once() {
-    let whole = stale_reads(6);
-    let (alone, ..) = shrunk(&whole, 1, NO_LIMIT);
-    let (together, ..) = shrunk(&whole, 3, NO_LIMIT);
+    let original = stale_reads(6);
+    let (alone, ..) = shrunk(&original, 1, NO_LIMIT);
+    let (together, ..) = shrunk(&original, 3, NO_LIMIT);
     assert_eq!(alone, together);
 }
 
 #[test]
-fn a_budget_ends_the_search_with_what_there_is() {
-    let whole = stale_reads(4);
-    let (small, ended, tried) = shrunk(&whole, 1, Budget { until: None, processor: None, trials_max: 4 });
+fn an_expired_budget_returns_the_best_plan_so_far() {
+    let original = stale_reads(4);
+    let (small, ended, tried) = shrunk(&original, 1, Budget { until: None, processor: None, trials_max: 4 });
     assert_eq!((ended, tried), (Ended::Budget, 4));
     assert!(Simulator::default().shows(&small, &stale_read()).is_some());
-    assert!(small.operations.len() < whole.operations.len(), "the first steps take away most");
-    // Without any budget it is the plan itself, which still shows it.
-    let (same, ended, tried) = shrunk(&whole, 1, Budget { until: None, processor: None, trials_max: 0 });
+    assert!(small.operations.len() < original.operations.len(), "the first steps take away most");
+    // With no budget, the result is the original plan.
+    let (same, ended, tried) = shrunk(&original, 1, Budget { until: None, processor: None, trials_max: 0 });
     assert_eq!((ended, tried), (Ended::Budget, 1));
-    assert_eq!(same.operations, whole.operations);
-    // Processor time is counted, and it runs.
+    assert_eq!(same.operations, original.operations);
+    // A CPU time budget is enforced, and the CPU clock advances.
     let nothing = Budget { until: None, processor: Some(Duration::ZERO), trials_max: u64::MAX };
-    assert_eq!(shrunk(&whole, 1, nothing), (same, Ended::Budget, 1));
+    assert_eq!(shrunk(&original, 1, nothing), (same, Ended::Budget, 1));
     let before = processor_time();
     let (.., tried) =
-        shrunk(&whole, 1, Budget { until: None, processor: Some(Duration::from_secs(3_600)), trials_max: 9 });
+        shrunk(&original, 1, Budget { until: None, processor: Some(Duration::from_secs(3_600)), trials_max: 9 });
     assert_eq!(tried, 9);
     assert!(processor_time() > before);
 }
 
 #[test]
-fn who_ends_a_search_keeps_what_was_found_so_far() {
-    let whole = stale_reads(4);
+fn an_interrupted_search_returns_the_best_plan_so_far() {
+    let original = stale_reads(4);
     let (simulator, anomaly, stop) = (Simulator::default(), stale_read(), Arc::new(AtomicBool::new(false)));
-    let on_kept = |plan: &Plan, _| stop.store(plan.operations.len() < whole.operations.len(), Ordering::Relaxed);
-    let mut search = Search::begin(&simulator, &anomaly, &whole, (1, 1), NO_LIMIT, &on_kept).unwrap();
+    let on_kept = |plan: &Plan, _| stop.store(plan.operations.len() < original.operations.len(), Ordering::Relaxed);
+    let mut search = Search::begin(&simulator, &anomaly, &original, (1, 1), NO_LIMIT, &on_kept).unwrap();
     search.end_on(Arc::clone(&stop));
     search.run();
     assert_eq!(search.kept(), 1, "nothing is tried after the first smaller plan");
     let (small, ended) = search.into_plan(&anomaly);
     assert_eq!(ended, Ended::Interrupted);
-    assert!(small.operations.len() < whole.operations.len());
+    assert!(small.operations.len() < original.operations.len());
     assert!(simulator.shows(&small, &anomaly).is_some());
 }
 
 #[test]
-fn nothing_is_kept_that_shows_another_kind() {
-    let whole = stale_reads(4);
+fn a_different_anomaly_does_not_count() {
+    let original = stale_reads(4);
     let other = Anomaly::Violation { checker: "monotonic-reads".to_owned(), kind: "thin-air".to_owned() };
     let simulator = Simulator::default();
-    assert!(Search::begin(&simulator, &other, &whole, (1, 2), NO_LIMIT, &|_, _| {}).is_none());
+    assert!(Search::begin(&simulator, &other, &original, (1, 2), NO_LIMIT, &|_, _| {}).is_none());
     let gone = Anomaly::NodeDied { words: String::new() };
-    assert!(Search::begin(&simulator, &gone, &whole, (1, 1), NO_LIMIT, &|_, _| {}).is_none());
+    assert!(Search::begin(&simulator, &gone, &original, (1, 1), NO_LIMIT, &|_, _| {}).is_none());
 }
 
 #[test]
-fn what_to_shrink_is_what_nobody_expected_or_what_is_asked_for() {
+fn the_unexpected_or_requested_anomaly_is_chosen() {
     let mut report = report(&stale_reads(4));
     let choice = |checker: Option<&str>, kind: Option<&str>| Choice {
         checker: checker.map(str::to_owned),
@@ -149,7 +149,7 @@ fn what_to_shrink_is_what_nobody_expected_or_what_is_asked_for() {
     }
     let first = choose("a run", &report, &Choice::default()).unwrap();
     assert!(matches!(first, Anomaly::Violation { .. }), "{first}");
-    // A death comes first.
+    // A node crash takes priority.
     let message = "n2 ended by itself: row 7 is missing".to_owned();
     report
         .problems

@@ -1,10 +1,10 @@
-//! Making a plan shorter without changing the order of anything in it.
+//! Changes the times in a plan without changing the order of its events.
 
 use std::collections::BTreeSet;
 
 use hearsay_plan::Plan;
 
-/// Every time that the plan names, in order, its begin included.
+/// Returns every time that occurs in the plan, including zero, in ascending order.
 pub(super) fn instants(plan: &Plan) -> Vec<u64> {
     let operations = plan.operations.iter().map(|operation| operation.at_ms);
     let faults = plan.faults.iter().flat_map(|fault| [fault.at_ms, fault.until_ms()]);
@@ -17,7 +17,7 @@ pub(super) fn gaps(plan: &Plan) -> Vec<u64> {
     instants(plan).windows(2).map(|pair| pair[1] - pair[0]).collect()
 }
 
-/// The plan with these gaps in place of its own, in phases that fit it.
+/// Replaces the plan's gaps with `gaps` and fits the phases to the result.
 pub(super) fn with_gaps(plan: &Plan, gaps: &[u64]) -> Plan {
     let before = instants(plan);
     assert_eq!(before.len(), gaps.len() + 1, "there must be one gap between each pair of instants");
@@ -40,13 +40,13 @@ pub(super) fn with_gaps(plan: &Plan, gaps: &[u64]) -> Plan {
     with_fitting_phases(plan)
 }
 
-/// The plan with at least so much time between any two things that happen.
+/// Returns the plan with at least `least_ms` between consecutive event times.
 pub fn with_more_time(plan: &Plan, least_ms: u64) -> Plan {
     let longer: Vec<u64> = gaps(plan).into_iter().map(|gap| gap.max(least_ms)).collect();
     with_gaps(plan, &longer)
 }
 
-/// The plan in the shortest phases that hold it.
+/// Shortens the phases to the minimum that contains the plan's faults and operations.
 pub(super) fn with_fitting_phases(mut plan: Plan) -> Plan {
     let load_ms = plan.operations.iter().map(|operation| operation.at_ms + 1).max().unwrap_or(0);
     let from_ms = plan.faults.iter().map(|fault| fault.at_ms).min();

@@ -1,4 +1,4 @@
-//! Whether a plan still shows the anomaly: a run of it, judged by the one checker that matters.
+//! Runs a candidate plan and checks whether it still reproduces the anomaly.
 
 use hearsay_plan::Plan;
 use hearsay_sim::{Settings, simulate};
@@ -6,21 +6,21 @@ use hearsay_sim::{Settings, simulate};
 use super::witness::{is_of_limits, reported, witness_of};
 use super::{Anomaly, Witness};
 
-/// A way to try a plan.
+/// An environment in which candidate plans run.
 pub trait Trial: Sync {
-    /// Whether a run of the plan shows the anomaly, and where.
+    /// Runs the plan and returns a witness if the anomaly occurs.
     fn shows(&self, plan: &Plan, anomaly: &Anomaly) -> Option<Witness>;
 
-    /// Variations of a candidate that are worth a try, at most.
+    /// The maximum useful number of variations of a candidate.
     fn variations_max(&self) -> u64 {
         u64::MAX
     }
 }
 
-/// Tries in the simulator.
+/// A [`Trial`] that runs plans in the simulator.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct Simulator {
-    /// The world to try in.
+    /// The simulator's settings.
     pub settings: Settings,
 }
 

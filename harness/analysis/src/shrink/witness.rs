@@ -1,4 +1,5 @@
-//! Where a run showed the anomaly: what of the plan the verdict is about, and when its operations really began.
+//! Locates an anomaly in a run: the planned operations that the verdict concerns, and their
+//! observed start times.
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
@@ -12,44 +13,47 @@ use hearsay_workloads::{Action, Expectation, LIMITS};
 use super::Anomaly;
 use super::anomaly::{anomalies_of, last_words};
 
-/// Keys that a verdict without operations is followed on, at most.
+/// The maximum number of keys that get a focus when the verdict names no operations.
 const FOCUSES_MAX: usize = 6;
-/// The last writes and deletes of such a key, at most.
+/// The maximum number of final writes and deletes in the focus of such a key.
 const LAST_WRITES: usize = 3;
 
-/// Where a run showed the anomaly: a hint for what of the plan matters.
+/// The location of an anomaly in a run. It hints at the parts of the plan that matter.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Witness {
-    /// Keys involved; empty: not known.
+    /// The keys involved, or empty if unknown.
     pub keys: BTreeSet<String>,
-    /// Clients involved, final readers not among them; empty: not known.
+    /// The clients involved, excluding final readers, or empty if unknown.
     pub clients: BTreeSet<u32>,
-    /// Nothing of the plan after this mattered to what clients saw, milliseconds from the start of the warm-up.
+    /// The time after which the plan no longer affects the anomaly, in milliseconds from the start
+    /// of the warm-up.
     pub until_ms: u64,
-    /// The operations that the verdict is about, or may be; of several the first is the likeliest.
+    /// The groups of operations that the verdict may concern, most likely first.
     pub focuses: Vec<Focus>,
-    /// Places in the plan of the operations that were started, with the time, milliseconds from the start of the warm-up.
+    /// The start time of each operation that started, by index in the plan, in milliseconds from
+    /// the start of the warm-up.
     pub started: BTreeMap<usize, u64>,
-    /// Events of the simulated run: what trying it costs. 0: not simulated.
+    /// The number of simulated events, which measures the cost of a trial. Zero for a real run.
     pub events: u64,
 }
 
-/// A few operations.
+/// A small group of operations that may cause the anomaly.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Focus {
-    /// Their places in the plan.
+    /// The indices of the operations in the plan.
     pub places: BTreeSet<usize>,
-    /// Their keys.
+    /// The keys of the operations.
     pub keys: BTreeSet<String>,
-    /// When the first of them began, milliseconds from the start of the warm-up.
+    /// The start of the first operation, in milliseconds from the start of the warm-up.
     pub from_ms: u64,
-    /// When the last of them had ended.
+    /// The end of the last operation.
     pub until_ms: u64,
-    /// When each of them began and had ended.
+    /// The start and end of each operation.
     pub spans: Vec<(u64, u64)>,
 }
 
-/// Where the case of a run that ended at `ended` (nanoseconds), or its problems, show the anomaly.
+/// Looks for the anomaly in a run's case and problems. `ended` is the end of the run in
+/// nanoseconds.
 pub fn witness_of(
     plan: &Plan,
     case: Option<&Case>,
@@ -71,8 +75,8 @@ pub fn witness_of(
             died.map(|_| Witness { until_ms, ..Witness::default() })
         }
         Anomaly::NotWhole => {
-            let is_not_whole = |problem: &Problem| problem.kind == ProblemKind::HealNotProven;
-            problems.iter().any(is_not_whole).then(|| Witness { until_ms: load_ms, ..Witness::default() })
+            let is_not_recovered = |problem: &Problem| problem.kind == ProblemKind::HealNotProven;
+            problems.iter().any(is_not_recovered).then(|| Witness { until_ms: load_ms, ..Witness::default() })
         }
         Anomaly::Violation { checker, kind } => {
             let broken = |problem: &Problem| matches!(problem.kind, ProblemKind::Cluster | ProblemKind::Harness);
@@ -89,24 +93,26 @@ pub fn witness_of(
     }
 }
 
-/// Whether the anomaly is a broken limit of the campaign, which no history shows.
+/// Whether the anomaly violates one of the campaign's limits. Such violations are not visible in
+/// the history.
 pub(super) fn is_of_limits(anomaly: &Anomaly) -> bool {
     matches!(anomaly, Anomaly::Violation { checker, .. } if checker == LIMITS)
 }
 
-/// Whether a report has the anomaly. All of the plan may matter to it.
+/// Returns a witness that covers the entire plan if the report contains the anomaly.
 pub(super) fn reported(plan: &Plan, report: &RunReport, anomaly: &Anomaly) -> Option<Witness> {
     let is_there = anomalies_of(report).iter().any(|found| found.anomaly == *anomaly);
     is_there.then(|| Witness { until_ms: plan.phases.load_ms(), ..Witness::default() })
 }
 
-/// Keys, clients and times of the operations that a verdict names; of keys that differ where it names none.
+/// Collects the keys, clients and times of the operations that a verdict names. If it names none,
+/// uses the keys whose replicas differ.
 fn involved(plan: &Plan, case: &Case, verdict: &Verdict) -> Witness {
     let mut witness = Witness::default();
     let load_ms = plan.phases.load_ms();
     let slots = Load::of(plan).slots();
-    let carried_out = carried_out(plan, case);
-    witness.started = carried_out.iter().map(|(&place, operation)| (place, operation.invoked / 1_000_000)).collect();
+    let executed = executed(plan, case);
+    witness.started = executed.iter().map(|(&position, operation)| (position, operation.invoked / 1_000_000)).collect();
     let named = case.history.operations.iter().filter(|operation| verdict.operations.contains(&operation.index));
     for operation in named {
         witness.keys.insert(operation.key.clone());
@@ -116,7 +122,7 @@ fn involved(plan: &Plan, case: &Case, verdict: &Verdict) -> Witness {
         }
         witness.until_ms = witness.until_ms.max(operation.invoked / 1_000_000 + 1);
     }
-    let named = carried_out.iter().filter(|(_, operation)| verdict.operations.contains(&operation.index));
+    let named = executed.iter().filter(|(_, operation)| verdict.operations.contains(&operation.index));
     witness.focuses.extend(focus_of(named));
     if witness.keys.is_empty() {
         witness.keys = differing_keys(case);
@@ -124,7 +130,7 @@ fn involved(plan: &Plan, case: &Case, verdict: &Verdict) -> Witness {
     }
     if witness.focuses.is_empty() {
         let last_of = |key: &String| {
-            let writes = carried_out.iter().filter(|(_, done)| done.key == *key && !done.f.is_read());
+            let writes = executed.iter().filter(|(_, done)| done.key == *key && !done.f.is_read());
             let mut writes: Vec<_> = writes.collect();
             writes.sort_by_key(|(_, operation)| operation.invoked);
             let from = writes.len().saturating_sub(LAST_WRITES);
@@ -132,14 +138,14 @@ fn involved(plan: &Plan, case: &Case, verdict: &Verdict) -> Witness {
         };
         witness.focuses = witness.keys.iter().filter_map(last_of).take(FOCUSES_MAX).collect();
     }
-    // Data that our own nodes have not: only the recording knows when it was.
+    // Workloads of other systems have their operation times only in the recording.
     if witness.focuses.is_empty()
         && let Some(focus) = recorded_focus(case, verdict)
     {
         witness.until_ms = focus.until_ms;
         witness.focuses.push(focus);
     }
-    // What is stored at the end may be decided by any later write of the key.
+    // Any later write of the key may determine the final state.
     if verdict.checker == "convergence" || verdict.checker == "acknowledged-writes" {
         witness.until_ms = load_ms;
         witness.clients.clear();
@@ -148,11 +154,11 @@ fn involved(plan: &Plan, case: &Case, verdict: &Verdict) -> Witness {
     witness
 }
 
-/// These operations as one focus; `None`: there are none.
+/// Combines operations into a focus. Returns `None` if there are no operations.
 fn focus_of<'a>(operations: impl Iterator<Item = (&'a usize, &'a &'a Operation)>) -> Option<Focus> {
     let mut focus = Focus { from_ms: u64::MAX, ..Focus::default() };
-    for (&place, operation) in operations {
-        focus.places.insert(place);
+    for (&position, operation) in operations {
+        focus.places.insert(position);
         focus.keys.insert(operation.key.clone());
         let ended = operation.completed.unwrap_or(operation.invoked);
         let (from_ms, until_ms) = (operation.invoked / 1_000_000, ended / 1_000_000 + 1);
@@ -163,24 +169,26 @@ fn focus_of<'a>(operations: impl Iterator<Item = (&'a usize, &'a &'a Operation)>
     (!focus.places.is_empty()).then_some(focus)
 }
 
-/// The planned operations that were started, by their place in the plan. Those that were overdue are not in the history.
-fn carried_out<'a>(plan: &Plan, case: &'a Case) -> BTreeMap<usize, &'a Operation> {
+/// Returns the planned operations that started, by index in the plan. Overdue operations were
+/// skipped and are not in the history.
+fn executed<'a>(plan: &Plan, case: &'a Case) -> BTreeMap<usize, &'a Operation> {
     let slots = Load::of(plan).slots();
     let mut of_clients: BTreeMap<u64, VecDeque<&Operation>> = BTreeMap::new();
     for operation in &case.history.operations {
         of_clients.entry(operation.process.0 % slots).or_default().push_back(operation);
     }
-    let mut carried_out = BTreeMap::new();
-    for (place, planned) in plan.operations.iter().enumerate() {
+    let mut executed = BTreeMap::new();
+    for (position, planned) in plan.operations.iter().enumerate() {
         let Some(done) = of_clients.get_mut(&u64::from(planned.client)) else { continue };
-        if done.front().is_some_and(|operation| is_of(planned, operation)) {
-            carried_out.extend(done.pop_front().map(|operation| (place, operation)));
+        if done.front().is_some_and(|operation| matches_planned(planned, operation)) {
+            executed.extend(done.pop_front().map(|operation| (position, operation)));
         }
     }
-    carried_out
+    executed
 }
 
-/// When the operations that a verdict names were open, without their places in the plan.
+/// Returns a focus with the time spans of the operations that a verdict names, but without plan
+/// indices.
 fn recorded_focus(case: &Case, verdict: &Verdict) -> Option<Focus> {
     let operations = case.recording.as_ref()?.operations().ok()?;
     let named = operations.all.iter().filter(|operation| verdict.operations.contains(&operation.index()));
@@ -194,8 +202,8 @@ fn recorded_focus(case: &Case, verdict: &Verdict) -> Option<Focus> {
     Some(Focus { from_ms, until_ms, spans, ..Focus::default() })
 }
 
-/// Whether an operation of the history may be this one of the plan.
-fn is_of(planned: &PlannedOperation, operation: &Operation) -> bool {
+/// Whether an operation in the history matches the planned operation.
+fn matches_planned(planned: &PlannedOperation, operation: &Operation) -> bool {
     let same = match (&planned.action, operation.f) {
         (Action::Read { .. }, Function::Read) | (Action::Delete { .. }, Function::Delete) => true,
         (Action::Write { value, .. }, Function::Write)

@@ -1,84 +1,86 @@
-//! A sequence chart as data: columns of lifelines, rows in the order of time. The renderers know nothing else.
+//! A sequence diagram as data: one column per lifeline, and rows in time order. It is the only
+//! input of the renderers.
 
-/// The chart.
+/// A sequence diagram.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Chart {
-    /// Lines above it.
+    /// The lines above the diagram.
     pub title: Vec<String>,
     /// Names of the columns, clients first.
     pub columns: Vec<String>,
-    /// In the order of time.
+    /// The rows, in time order.
     pub rows: Vec<Row>,
-    /// Lines below it.
+    /// The lines below the diagram.
     pub notes: Vec<String>,
 }
 
-/// A row.
+/// One event in the diagram.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Row {
     /// Nanoseconds since the start of the run.
     pub time: u64,
-    /// What is drawn.
+    /// The shape to draw.
     pub shape: Shape,
-    /// What is said.
+    /// The description of the event.
     pub text: String,
-    /// What kind of thing it is.
+    /// The category of the event.
     pub tone: Tone,
-    /// How every column is, from this row on.
+    /// The state of each column's process from this row on.
     pub lives: Vec<Life>,
 }
 
-/// What is drawn; numbers are columns.
+/// The shape of a row. Numbers are column indices.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Shape {
-    /// A message leaves. `arrives`: nanoseconds since the start of the run; `None`: it never does.
+    /// A message is sent.
     Arrow {
         /// Sender.
         from: usize,
         /// Receiver.
         to: usize,
-        /// When it arrives.
+        /// The arrival time in nanoseconds since the start of the run, or `None` if the message is
+        /// lost.
         arrives: Option<u64>,
     },
-    /// A message that left long before arrives.
+    /// A delayed message arrives.
     Arrival {
         /// Sender.
         from: usize,
         /// Receiver.
         to: usize,
     },
-    /// Something happens at a column.
+    /// A local event in one column.
     Point(usize),
-    /// Something about the whole cluster: a fault.
+    /// A cluster-wide event, such as a fault.
     Band,
-    /// Nothing is shown for a while.
+    /// A period without visible events.
     Gap,
 }
 
-/// Kinds of rows.
+/// The category of a row, which determines its color.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Tone {
     /// Between client and coordinator.
     Client,
-    /// Work for an operation.
+    /// Messages between nodes on behalf of an operation.
     Work,
     /// Repair, by reads or by anti-entropy.
     Repair,
-    /// To and from the disk.
+    /// Disk activity.
     Disk,
-    /// Lost, dropped, given up, killed.
+    /// A fault, a lost message, a client timeout or a killed process.
     Trouble,
-    /// Around it: links, opinions, starts.
+    /// Context: connections, failure detection and process starts.
     Around,
 }
 
-/// How a process is.
+/// The state of a process.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Life {
-    /// It runs.
+    /// The process is running.
     Up,
-    /// It stands still.
+    /// The process is paused.
     Paused,
-    /// There is none.
+    /// The process is not running.
     Down,
 }

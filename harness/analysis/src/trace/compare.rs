@@ -1,7 +1,8 @@
-//! The first event in which two runs differ.
+//! Finds the first event in which two simulated runs differ.
 //!
-//! Two simulations run side by side and hand over their events chunk by chunk; nothing is kept but the chunk in which they
-//! differ, with its words, so what is shown is what these two runs did, also when neither could ever be repeated.
+//! The simulations run in parallel and stream their events in chunks. The differing events are
+//! described from those chunks and not from a replay, so the output is accurate even if neither run
+//! is reproducible.
 
 use std::collections::VecDeque;
 use std::fmt::Write;
@@ -15,25 +16,25 @@ use hearsay_sim::{Events, LoggedEvent, Settings, Simulated, Watch, simulate_with
 use super::event_file::{EventFile, EventsError, EventsHeader, write_events};
 use super::labels::seconds;
 
-/// Lines of an event that are shown.
+/// The maximum number of lines shown per event.
 const LINES_MAX: usize = 12;
-/// Letters of a line that are shown.
+/// The maximum number of characters shown per line.
 const LINE_MAX: usize = 240;
 
-/// Where two runs part.
+/// The point at which two runs diverge.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Difference {
-    /// Position of the event, from 0: so many are equal.
+    /// The index of the differing event, which is also the number of equal events.
     pub position: u64,
-    /// What the first run does there; `None`: it has ended.
+    /// The event of the first run, or `None` if that run has ended.
     pub first: Option<LoggedEvent>,
-    /// What the second does there.
+    /// The event of the second run, or `None` if that run has ended.
     pub second: Option<LoggedEvent>,
     /// The last event that both share.
     pub before: Option<LoggedEvent>,
 }
 
-/// Carries out both plans side by side: both runs, and where they part; `None`: nowhere.
+/// Simulates both plans in parallel. Returns both runs and their first difference, if any.
 pub fn run_both(first: (&Plan, Settings), second: (&Plan, Settings)) -> ([Simulated; 2], Option<Difference>) {
     thread::scope(|scope| {
         let (events, receivers): (Vec<_>, Vec<_>) = (0..2).map(|_| Events::channel(0..u64::MAX)).unzip();
@@ -47,7 +48,7 @@ pub fn run_both(first: (&Plan, Settings), second: (&Plan, Settings)) -> ([Simula
             .collect();
         let mut streams = receivers.into_iter().map(Stream::new);
         let (one, other) = (streams.next().expect("two streams"), streams.next().expect("two streams"));
-        // Whoever still runs then goes on without being heard.
+        // This drops the receivers. The simulations then finish without reporting events.
         let difference = first_difference(one, other);
         let mut simulated =
             runs.into_iter().map(|run| run.join().unwrap_or_else(|panic| std::panic::resume_unwind(panic)));
@@ -56,10 +57,10 @@ pub fn run_both(first: (&Plan, Settings), second: (&Plan, Settings)) -> ([Simula
     })
 }
 
-/// Carries out a plan and writes its events to a file.
+/// Simulates a plan and writes its events to a file.
 ///
 /// # Errors
-/// The file can't be written.
+/// Returns an error if the file cannot be written.
 pub fn record_events(
     plan: &Plan,
     settings: Settings,
@@ -76,7 +77,7 @@ pub fn record_events(
     })
 }
 
-/// Events one by one.
+/// An iterator over the events that a simulation sends in chunks.
 pub(super) struct Stream {
     receiver: Receiver<Vec<LoggedEvent>>,
     chunk: VecDeque<LoggedEvent>,
@@ -99,7 +100,8 @@ impl Iterator for Stream {
     }
 }
 
-/// Where two streams of events part. Words are not compared: only one may have them.
+/// Returns the first difference between two event streams. Descriptions are not compared, because a
+/// stream may lack them.
 pub(super) fn first_difference(
     mut first: impl Iterator<Item = LoggedEvent>,
     mut second: impl Iterator<Item = LoggedEvent>,
@@ -122,7 +124,7 @@ pub(super) fn is_same(one: &LoggedEvent, other: &LoggedEvent) -> bool {
 }
 
 impl Difference {
-    /// The difference for people. `names` of the two runs.
+    /// Renders the difference as text. `names` are the names of the two runs.
     pub fn render(&self, names: [&str; 2]) -> String {
         let mut out = String::new();
         let written = self.write(&mut out, names);
@@ -130,7 +132,7 @@ impl Difference {
         out
     }
 
-    /// Its first event alone.
+    /// Renders only the event of the first run.
     pub fn render_first(&self) -> String {
         let mut out = String::new();
         let written = self.first.iter().try_for_each(|event| write_event(&mut out, event));
@@ -155,7 +157,7 @@ impl Difference {
     }
 }
 
-/// An event with its words, indented.
+/// Writes an event and its description, indented.
 pub(super) fn write_event(out: &mut String, event: &LoggedEvent) -> std::fmt::Result {
     let LoggedEvent { time, sequence, node, digest, words } = event;
     let place = node.map_or("clients and faults".to_owned(), |node| node.to_string());
@@ -176,10 +178,10 @@ pub(super) fn write_event(out: &mut String, event: &LoggedEvent) -> std::fmt::Re
     }
 }
 
-/// Where two files of events part.
+/// Returns the first difference between two event files.
 ///
 /// # Errors
-/// One of them can't be read to its end.
+/// Returns an error if either file is unreadable or truncated.
 pub fn both_files(first: &mut EventFile, second: &mut EventFile) -> Result<Option<Difference>, EventsError> {
     let mut before = None;
     for position in 0.. {
@@ -192,13 +194,14 @@ pub fn both_files(first: &mut EventFile, second: &mut EventFile) -> Result<Optio
     unreachable!("no file has that many events")
 }
 
-/// The event at a position of a run of this plan, in words; `None`: the run ends before.
+/// Simulates the plan and returns the event at `position` with its description, or `None` if the
+/// run ends earlier.
 pub fn words_at(plan: &Plan, settings: Settings, position: u64) -> Option<LoggedEvent> {
     thread::scope(|scope| {
         let (events, receiver) = Events::channel(position..position + 1);
         let watch = Watch { events: Some(events), ..Watch::default() };
         scope.spawn(move || simulate_with(plan, settings, watch));
-        // The run goes on unheard.
+        // The simulation finishes without reporting further events.
         Stream::new(receiver).nth(usize::try_from(position).unwrap_or(usize::MAX))
     })
 }

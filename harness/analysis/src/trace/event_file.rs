@@ -1,10 +1,10 @@
-//! The events of a run in a file, to be compared with those of a run in another process, or on another machine: about
-//! a dozen bytes an event.
+//! The file format for a run's events, used to compare runs across processes or machines. An event
+//! takes about a dozen bytes.
 //!
 //! ```text
-//! {"format":"hearsay events 1", ...}\n         what was run
-//! record *                                    varints: node + 1 (1: none), time since the one before, sequence; digest, 4 bytes
-//! 0, count                                    varints: the end
+//! {"format":"hearsay events 1", ...}\n  header
+//! record *    varints: node + 1 (1 if none), time delta, sequence; then a 4-byte digest
+//! 0, count    varints that mark the end
 //! ```
 
 use std::fs::File;
@@ -16,10 +16,10 @@ use hearsay_sim::LoggedEvent;
 use serde::{Deserialize, Serialize};
 
 const FORMAT: &str = "hearsay events 1";
-/// Longest first line.
+/// The maximum length of the header line, in bytes.
 const HEADER_MAX: u64 = 1 << 16;
 
-/// What was run.
+/// The header of an event file, which identifies the run.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct EventsHeader {
     format: String,
@@ -29,12 +29,12 @@ pub struct EventsHeader {
     pub seed: u64,
     /// Commit of the program.
     pub commit: String,
-    /// Where its plan is.
+    /// The path of the run's plan.
     pub plan: PathBuf,
 }
 
 impl EventsHeader {
-    /// Of a run with this plan, by this program.
+    /// Creates the header for a run by this build.
     pub fn new(campaign: &str, seed: u64, plan: PathBuf) -> EventsHeader {
         let (format, commit) = (FORMAT.to_owned(), hearsay_engine::COMMIT.to_owned());
         EventsHeader { format, campaign: campaign.to_owned(), seed, commit, plan }
@@ -53,10 +53,10 @@ fn failed(path: &Path, reason: impl ToString) -> EventsError {
     EventsError { path: path.to_owned(), reason: reason.to_string() }
 }
 
-/// Writes events; how many there were.
+/// Writes an event file and returns the number of events.
 ///
 /// # Errors
-/// The file can't be written.
+/// Returns an error if the file cannot be written.
 pub fn write_events(
     path: &Path,
     header: &EventsHeader,
@@ -73,7 +73,7 @@ pub fn write_events(
             record.clear();
             let node = event.node.map_or(0, |node| u64::from(node.0));
             for number in [node + 1, event.time - before, event.sequence] {
-                push_number(&mut record, number);
+                push_varint(&mut record, number);
             }
             record.extend_from_slice(&(event.digest as u32).to_le_bytes());
             out.write_all(&record)?;
@@ -81,8 +81,8 @@ pub fn write_events(
             count += 1;
         }
         record.clear();
-        push_number(&mut record, 0);
-        push_number(&mut record, count);
+        push_varint(&mut record, 0);
+        push_varint(&mut record, count);
         out.write_all(&record)?;
         out.flush()?;
         Ok(count)
@@ -90,10 +90,10 @@ pub fn write_events(
     write().map_err(|error| failed(path, format!("cannot write the file: {error}")))
 }
 
-/// A file of events, open.
+/// A reader of an event file.
 pub struct EventFile {
     path: PathBuf,
-    /// What was run.
+    /// The file's header.
     pub header: EventsHeader,
     input: BufReader<File>,
     time: u64,
@@ -101,10 +101,10 @@ pub struct EventFile {
 }
 
 impl EventFile {
-    /// Opens a file; `None`: it is something else.
+    /// Opens a file. Returns `None` if it is not an event file.
     ///
     /// # Errors
-    /// It can't be read.
+    /// Returns an error if the file cannot be read.
     pub fn open(path: &Path) -> Result<Option<EventFile>, EventsError> {
         let file = File::open(path).map_err(|error| failed(path, format!("cannot read the file: {error}")))?;
         let mut input = BufReader::new(file);
@@ -115,14 +115,15 @@ impl EventFile {
         Ok(header.map(|header| EventFile { path: path.to_owned(), header, input, time: 0, count: 0 }))
     }
 
-    /// The next event, its digest cut to 32 bits and without words; `None`: that was the last.
+    /// Returns the next event, or `None` at the end. The event has a 32-bit digest and no
+    /// description.
     ///
     /// # Errors
-    /// The file can't be read, or does not end as it should.
+    /// Returns an error if the file is unreadable, truncated or damaged.
     pub fn next_event(&mut self) -> Result<Option<LoggedEvent>, EventsError> {
         let path = self.path.clone();
         let cut = || failed(&path, "the file is truncated: the run that wrote it did not finish");
-        let mut number = || read_number(&mut self.input).ok_or_else(cut);
+        let mut number = || read_varint(&mut self.input).ok_or_else(cut);
         let node = match number()? {
             0 => {
                 let count = number()?;
@@ -149,7 +150,7 @@ impl EventFile {
     }
 }
 
-fn push_number(bytes: &mut Vec<u8>, mut number: u64) {
+fn push_varint(bytes: &mut Vec<u8>, mut number: u64) {
     while number >= 0x80 {
         bytes.push(number as u8 | 0x80);
         number >>= 7;
@@ -157,7 +158,7 @@ fn push_number(bytes: &mut Vec<u8>, mut number: u64) {
     bytes.push(number as u8);
 }
 
-fn read_number(input: &mut impl Read) -> Option<u64> {
+fn read_varint(input: &mut impl Read) -> Option<u64> {
     let mut number = 0_u64;
     for shift in (0..64).step_by(7) {
         let mut byte = [0];
@@ -184,9 +185,9 @@ mod tests {
     }
 
     #[test]
-    fn what_was_written_is_read_back_and_a_cut_file_is_not_taken_for_whole() {
-        let folder = tempfile::tempdir().unwrap();
-        let path = folder.path().join("events");
+    fn events_round_trip_and_truncation_is_detected() {
+        let directory = tempfile::tempdir().unwrap();
+        let path = directory.path().join("events");
         let events: Vec<LoggedEvent> = (0..5_000).map(|time| event(time * time, (time % 4 > 0).then_some(7))).collect();
         let header = EventsHeader::new("quickstart", 7, "plan.yaml".into());
         assert_eq!(write_events(&path, &header, events.iter().cloned()).unwrap(), 5_000);
@@ -194,8 +195,8 @@ mod tests {
         assert_eq!(read(&path).unwrap(), events.iter().map(cut_to_32_bits).collect::<Vec<_>>());
         assert_eq!(EventFile::open(&path).unwrap().unwrap().header, header);
 
-        let whole = std::fs::read(&path).unwrap();
-        std::fs::write(&path, &whole[..whole.len() - 1]).unwrap();
+        let bytes_written = std::fs::read(&path).unwrap();
+        std::fs::write(&path, &bytes_written[..bytes_written.len() - 1]).unwrap();
         assert!(read(&path).unwrap_err().to_string().contains("is truncated"));
         std::fs::write(&path, b"campaign: quickstart\n").unwrap();
         assert!(EventFile::open(&path).unwrap().is_none(), "a plan is no file of events");

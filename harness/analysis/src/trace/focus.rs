@@ -1,4 +1,4 @@
-//! What is to be shown: which operations, of which keys, in which stretch of time.
+//! Selects the operations, keys and time span that a trace shows.
 
 use std::collections::BTreeSet;
 
@@ -9,24 +9,24 @@ use hearsay_workloads::Expectation;
 
 use super::labels::seconds;
 
-/// Operations of one violation that are shown at most.
+/// The maximum number of operations shown for one violation.
 const OPERATIONS_MAX: usize = 16;
-/// So many operations on the keys of a violation are shown without being named by it.
-const STORY_MAX: usize = 8;
+/// If a violation's keys have at most this many operations, all of them are shown.
+const RELATED_MAX: usize = 8;
 
-/// Where to look.
+/// The subject of a trace, as given with `--around`.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Around {
     /// An operation by its index in the history.
     Operation(u64),
-    /// All that happens to a key.
+    /// All activity on a key.
     Key(String),
     /// The operations that the first violation names.
     FirstViolation,
 }
 
 impl Around {
-    /// From the command line: `3204`, `op 3204`, or the name of a key.
+    /// Parses a command-line value: `3204`, `op 3204`, or the name of a key.
     pub fn parse(text: &str) -> Around {
         let number = text.strip_prefix("op").map_or(text, str::trim_start);
         match number.parse() {
@@ -36,18 +36,18 @@ impl Around {
     }
 }
 
-/// What is to be shown.
+/// The part of a run that a trace shows.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Focus {
-    /// By index of the invocation.
+    /// The operations, by invocation index.
     pub operations: BTreeSet<OpIndex>,
-    /// Their keys.
+    /// The keys of the operations.
     pub keys: BTreeSet<String>,
-    /// From and to, nanoseconds since the start of the run.
+    /// The start and end, in nanoseconds since the start of the run.
     pub span: (u64, u64),
-    /// Whether everything about the keys in that time is shown, not only what belongs to the operations.
+    /// Whether to show all activity on the keys within the span, not only that of the operations.
     pub everything: bool,
-    /// Why these, in sentences.
+    /// Lines that explain why these operations were selected.
     pub why: Vec<String>,
 }
 
@@ -59,10 +59,10 @@ pub enum FocusError {
         "the history has no operation {0}\nhelp: use the index of the operation's invocation, as verdicts print it{1}"
     )]
     NoOperation(u64, String),
-    /// Nobody asked for that key.
+    /// No operation uses the key.
     #[error("no operation in the history uses the key {0}\nhelp: {1}")]
     NoKey(String, String),
-    /// Nobody asked for that key at that time.
+    /// No operation uses the key within the time window.
     #[error(
         "no operation uses {key} between {from} s and {to} s\n\
          help: set --at between {first} s and {last} s, when the first and last operations on that key \
@@ -71,13 +71,13 @@ pub enum FocusError {
     NothingThere {
         /// The key.
         key: String,
-        /// The window.
+        /// The start of the window.
         from: String,
-        /// The window.
+        /// The end of the window.
         to: String,
-        /// Its first invocation.
+        /// The time of the first invocation on the key.
         first: String,
-        /// Its last invocation.
+        /// The time of the last invocation on the key.
         last: String,
     },
     /// There is no violation to show.
@@ -86,16 +86,17 @@ pub enum FocusError {
          help: select an operation or a key with --around, as in `--around 12` or `--around k7`"
     )]
     NoViolation,
-    /// The violation names nothing.
+    /// The violation names neither an operation nor a key.
     #[error("the violation does not name an operation: {0}\nhelp: select a key with --around, as in `--around k7`")]
     NothingNamed(String),
 }
 
-/// Finds what is meant. `window`: show everything about the keys so many nanoseconds before and after; `at`: the middle of
-/// it, nanoseconds since the start of the run. `timeout`: nanoseconds after which a client gives up.
+/// Resolves `around` to a focus. With `window`, the focus covers all activity on the keys for that
+/// long before and after the operations, or around the time `at` if it is given. `timeout` is the
+/// client timeout. All times are in nanoseconds.
 ///
 /// # Errors
-/// There is no such thing in this history.
+/// Returns an error if the run has no matching operation, key or violation.
 pub fn find_focus(
     around: &Around,
     (at, window): (Option<u64>, Option<u64>),
@@ -127,26 +128,26 @@ pub fn find_focus(
         }
         Around::FirstViolation => {
             let verdict = first_violation(report).ok_or(FocusError::NoViolation)?;
-            let said = verdict.verdict.explanation.join(" ");
+            let explanation_text = verdict.verdict.explanation.join(" ");
             let mut named: Vec<&Operation> =
                 verdict.verdict.operations.iter().filter_map(|index| find(index.0)).take(OPERATIONS_MAX).collect();
             if named.is_empty() {
-                let words: BTreeSet<&str> =
-                    said.split(|c: char| !(c.is_ascii_alphanumeric() || "-_/.".contains(c))).collect();
-                named.extend(operations.iter().filter(|operation| words.contains(operation.key.as_str())));
+                let tokens: BTreeSet<&str> =
+                    explanation_text.split(|c: char| !(c.is_ascii_alphanumeric() || "-_/.".contains(c))).collect();
+                named.extend(operations.iter().filter(|operation| tokens.contains(operation.key.as_str())));
                 let key = named.first().map(|operation| operation.key.clone());
                 named.retain(|operation| Some(&operation.key) == key.as_ref());
             }
             if named.is_empty() {
-                return Err(FocusError::NothingNamed(said));
+                return Err(FocusError::NothingNamed(explanation_text));
             }
             let keys: BTreeSet<&str> = named.iter().map(|operation| operation.key.as_str()).collect();
             let last = named.iter().map(|&operation| ended(operation)).max().unwrap_or_default();
             let about = |operation: &&Operation| keys.contains(operation.key.as_str()) && operation.invoked <= last;
-            let story: Vec<&Operation> = operations.iter().filter(about).collect();
-            // Of a plan that was shrunk, what the verdict does not name matters as well.
-            if story.len() <= STORY_MAX {
-                named = story;
+            let related: Vec<&Operation> = operations.iter().filter(about).collect();
+            // In a shrunk plan, operations that the verdict does not name matter too.
+            if related.len() <= RELATED_MAX {
+                named = related;
             }
             let mut why = vec![format!("{}: {}", verdict.verdict.checker, verdict.verdict.judgement)];
             why.extend(verdict.verdict.explanation.iter().map(|sentence| format!("  {sentence}")));
@@ -160,8 +161,8 @@ pub fn find_focus(
         Some(at) => (at.saturating_sub(wide), at.saturating_add(wide)),
         None => (first.saturating_sub(wide), last.saturating_add(wide)),
     };
-    let whole_key = matches!(around, Around::Key(_));
-    let within = |operation: &&&Operation| !whole_key || (operation.invoked <= span.1 && ended(operation) >= span.0);
+    let is_key_trace = matches!(around, Around::Key(_));
+    let within = |operation: &&&Operation| !is_key_trace || (operation.invoked <= span.1 && ended(operation) >= span.0);
     let shown: BTreeSet<OpIndex> = named.iter().filter(within).map(|operation| operation.index).collect();
     if let (Around::Key(key), true) = (around, shown.is_empty()) {
         let (from, to) = (seconds(span.0), seconds(span.1));
@@ -173,13 +174,13 @@ pub fn find_focus(
         operations: shown,
         keys: named.iter().map(|operation| operation.key.clone()).collect(),
         span,
-        everything: whole_key || window.is_some(),
+        everything: is_key_trace || window.is_some(),
         why,
     })
 }
 
-/// The operation of another run of the same plan that stands for this one: of the same client, function and key, and of a
-/// write the same value; the nearest in time. `slots`: clients of the run.
+/// Finds the operation that corresponds to `of` in another run of the same plan. It is the nearest
+/// in time with the same client, function, key and written value. `slots` is the number of clients.
 pub fn counterpart<'a>(of: &Operation, history: &'a History, slots: u64) -> Option<&'a Operation> {
     let same = |other: &&Operation| {
         other.f == of.f
@@ -190,7 +191,8 @@ pub fn counterpart<'a>(of: &Operation, history: &'a History, slots: u64) -> Opti
     history.operations.iter().filter(same).min_by_key(|other| other.invoked.abs_diff(of.invoked))
 }
 
-/// One that was not expected before one that was, and that before one of which nothing was.
+/// Picks the violation to trace: unexpected ones first, then expected ones, then those whose
+/// expectation is `any`.
 fn first_violation(report: &RunReport) -> Option<&JudgedVerdict> {
     let violated = report.verdicts.iter().filter(|judged| judged.verdict.judgement == Judgement::Violated);
     violated.min_by_key(|judged| (judged.outcome == Outcome::AsExpected, judged.expectation == Expectation::Any))

@@ -1,4 +1,4 @@
-//! Messages, requests and answers in a few words.
+//! Short labels for the messages, requests and responses in a trace.
 
 use hearsay_checkers::{Event as HistoryEvent, EventType, Function, Operation, Outcome};
 use hearsay_core::message::ReadAnswer;
@@ -6,7 +6,7 @@ use hearsay_core::{ClientResponse, Event as NodeEvent, Key, Value, Version};
 use hearsay_engine::client::decode_value;
 use hearsay_sim::{DropReason, Say};
 
-/// Such as `k7`.
+/// Formats a key, such as `k7`.
 pub(super) fn key(key: &Key) -> String {
     String::from_utf8_lossy(&key.0).into_owned()
 }
@@ -15,7 +15,7 @@ fn value(value: &Value) -> String {
     decode_value(value).map_or_else(|_| format!("\"{}\"", value.0.escape_ascii()), |number| number.to_string())
 }
 
-/// Such as `k7=311`.
+/// Formats a version of a key, such as `k7=311`.
 pub(super) fn version(of: &Key, version: &Version) -> String {
     match &version.value {
         Some(stored) => format!("{}={}", key(of), value(stored)),
@@ -23,13 +23,13 @@ pub(super) fn version(of: &Key, version: &Version) -> String {
     }
 }
 
-/// What an invocation asks.
+/// Describes a client's request.
 pub(super) fn invocation(event: &HistoryEvent) -> String {
     let value = event.value.map_or(String::new(), |value| format!("={value}"));
     format!("{} {}{value}", event.f.as_str(), event.key)
 }
 
-/// What a client hears.
+/// Describes the response to a request for the key `of`.
 pub(super) fn response(of: &str, response: &ClientResponse) -> String {
     match response {
         ClientResponse::Written { .. } => "ok".to_owned(),
@@ -57,7 +57,7 @@ pub(super) fn response(of: &str, response: &ClientResponse) -> String {
     }
 }
 
-/// What a node says to another about a key; `repair`: a write that a read caused.
+/// Describes a message between nodes about a key. `repair` marks writes caused by read repair.
 pub(super) fn say(say: &Say, of: &str, repair: bool) -> String {
     match say {
         Say::Write(_, of, written) if repair => format!("repair: {}", version(of, written)),
@@ -79,7 +79,7 @@ pub(super) fn say(say: &Say, of: &str, repair: bool) -> String {
     }
 }
 
-/// Why something did not arrive.
+/// Describes why a message did not arrive.
 pub(super) fn lost(why: Option<DropReason>) -> &'static str {
     match why {
         Some(DropReason::Blocked) => "blocked, never arrives",
@@ -91,7 +91,7 @@ pub(super) fn lost(why: Option<DropReason>) -> &'static str {
     }
 }
 
-/// How late something is, and why.
+/// Describes a message's delay and its cause.
 pub(super) fn late(why: Option<DropReason>, nanoseconds: u64) -> String {
     let why = match why {
         Some(DropReason::Blocked) => "blocked, ",
@@ -101,7 +101,7 @@ pub(super) fn late(why: Option<DropReason>, nanoseconds: u64) -> String {
     format!("{why}arrives {} later", length(nanoseconds))
 }
 
-/// A line of a node's log.
+/// Describes an event in a node's log.
 pub(super) fn event(event: &NodeEvent) -> String {
     match event {
         NodeEvent::PeerUp(peer) => format!("marks {peer} as up"),
@@ -113,7 +113,7 @@ pub(super) fn event(event: &NodeEvent) -> String {
     }
 }
 
-/// An operation of a history in a line.
+/// Describes an operation in one line.
 pub(super) fn operation(operation: &Operation) -> String {
     let Operation { index, process, f, key, value, invoked, completed, outcome, node, error } = operation;
     let value = match (f, value, outcome) {
@@ -138,12 +138,12 @@ pub(super) fn operation(operation: &Operation) -> String {
     )
 }
 
-/// Nanoseconds as seconds, to the microsecond.
+/// Formats nanoseconds as seconds with six decimals.
 pub(super) fn seconds(nanoseconds: u64) -> String {
     format!("{}.{:06}", nanoseconds / 1_000_000_000, nanoseconds % 1_000_000_000 / 1_000)
 }
 
-/// Nanoseconds as a length of time.
+/// Formats a duration with a suitable unit.
 pub(super) fn length(nanoseconds: u64) -> String {
     match nanoseconds {
         0..1_000_000 => format!("{} us", nanoseconds / 1_000),

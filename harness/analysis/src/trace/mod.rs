@@ -1,12 +1,12 @@
-//! `hearsay trace`: what happened around an operation, as a sequence chart.
+//! `hearsay trace`: shows the activity around an operation as a sequence diagram.
 //!
 //! ```text
-//! plan -> simulated once: history, verdicts -> focus (operations, keys, window)
-//!      -> simulated again with a trace for these keys -> story: what belongs together -> chart -> text, SVG
+//! plan -> first simulation: history, verdicts -> focus (operations, keys, window)
+//!      -> second simulation, tracing these keys -> related events -> chart -> text, SVG
 //! ```
 //!
-//! Invariants: the second run is the first to the bit (their hashes are compared); a run on real processes is never said to
-//! have been traced: its plan is.
+//! Invariants: the second simulation repeats the first exactly, which their run hashes verify. The
+//! trace of a run on real processes always states that it shows a simulation of the plan.
 
 mod chart;
 mod compare;

@@ -16,7 +16,7 @@ use super::{Around, Chart, counterpart, find_focus, render_svg, tell};
 /// Writes the SVG diagram of the first violation of a stored run.
 pub fn draw(run: &Path, diagram: &Path) -> Result<(), ReplayError> {
     let chart = chart_of(run, Around::FirstViolation, (None, None))?;
-    write_whole(diagram, render_svg(&chart).as_bytes()).map_err(wrong)
+    write_whole(diagram, render_svg(&chart).as_bytes()).map_err(input_error)
 }
 
 /// A run could not be traced.
@@ -31,7 +31,7 @@ pub enum ReplayError {
     Simulation(String),
 }
 
-fn wrong(error: impl ToString) -> ReplayError {
+fn input_error(error: impl ToString) -> ReplayError {
     ReplayError::Input(error.to_string())
 }
 
@@ -45,7 +45,7 @@ pub fn chart_of(
     let recorded = Recorded::load(run)?;
     let plan = &recorded.plan;
     plan.can_be_simulated().map_err(|reason| {
-        wrong(format!(
+        input_error(format!(
             "{reason}, so there are no messages to trace\nhelp: read the run's report.html and the node logs instead"
         ))
     })?;
@@ -76,7 +76,7 @@ pub fn chart_of(
         }
     }
     let timeout = u64::try_from(Load::of(plan).timeout().as_nanos()).unwrap_or(u64::MAX);
-    let focus = find_focus(&around, (at, window), case, &report, timeout).map_err(wrong)?;
+    let focus = find_focus(&around, (at, window), case, &report, timeout).map_err(input_error)?;
     let watch = Watch { tape: Some(Trace::of(focus.keys.iter().cloned())), ..Watch::default() };
     let traced = simulate_with(plan, Settings::default(), watch);
     if traced.run_hash() != simulated.run_hash() {
@@ -94,13 +94,13 @@ pub fn chart_of(
     Ok(chart)
 }
 
-/// What is known of the run to be shown.
+/// The stored run or plan file to trace.
 struct Recorded {
     plan: Plan,
     path: PathBuf,
-    /// Of a stored run.
+    /// The report, if the input is a stored run.
     report: Option<RunReport>,
-    /// Of a run on real processes, when there is a history.
+    /// The history, if the input is a run on real processes that has one.
     real: Option<Case>,
 }
 
@@ -108,20 +108,20 @@ impl Recorded {
     fn load(path: &Path) -> Result<Recorded, ReplayError> {
         let directory = RunDirectory::open(path);
         let file = if path.is_dir() { directory.plan() } else { path.to_owned() };
-        let plan = Plan::load(&file).map_err(wrong)?;
+        let plan = Plan::load(&file).map_err(input_error)?;
         let report: Option<RunReport> = match path.is_dir() {
-            true => load_json(&directory.verdict()).map_err(wrong)?,
+            true => load_json(&directory.verdict()).map_err(input_error)?,
             false => None,
         };
         let simulated = report.as_ref().is_some_and(|report| report.simulation.is_some());
         let real = match path.is_dir() && !simulated && plain_or_packed(&directory.history()).exists() {
-            true => Some(load_case(path).map_err(wrong)?),
+            true => Some(load_case(path).map_err(input_error)?),
             false => None,
         };
         Ok(Recorded { plan, path: path.to_owned(), report, real })
     }
 
-    /// A stored simulated run must be the one that the simulator makes now.
+    /// Verifies that `simulated` has the same run hash as the stored simulated run.
     fn check(&self, simulated: &Simulated) -> Result<(), ReplayError> {
         let Some(report) = &self.report else { return Ok(()) };
         let Some(simulation) = &report.simulation else { return Ok(()) };
@@ -138,7 +138,7 @@ impl Recorded {
                  `hearsay run --sim --plan {path}/plan.yaml --twice` checks for the latter",
                 report.commit
             )),
-            false => wrong(format!(
+            false => input_error(format!(
                 "{path} was recorded by commit {} with run hash {stored}, but this build (commit {}) \
                  gives run hash {now}\n\
                  help: build the recorded commit to trace that run, or trace {path}/plan.yaml with this \
@@ -150,13 +150,14 @@ impl Recorded {
     }
 }
 
-/// An operation of the simulated run that stands for one of a real run.
+/// The operation of the simulation that corresponds to an operation of a real run.
 struct Counterpart<'a> {
     of: String,
     operation: &'a Operation,
 }
 
-/// Operations of a real run have other indices in the simulated one. `None`: nothing has to be translated.
+/// Maps an operation of a real run to the simulation, where it has another index. Returns `None` if
+/// `around` is not an operation.
 fn counterpart_of<'a>(
     around: &Around,
     real: &Case,
@@ -166,10 +167,10 @@ fn counterpart_of<'a>(
     let Around::Operation(index) = around else {
         return Ok(None);
     };
-    let known = real.history.operations.iter().find(|operation| operation.index.0 == *index);
-    let known = known.ok_or_else(|| wrong(format!("the run has no operation {index}")))?;
-    match counterpart(known, &case.history, slots) {
-        Some(operation) => Ok(Some(Counterpart { of: known.index.to_string(), operation })),
-        None => Err(wrong(format!("{} of the real run did not occur in the simulation", known.index))),
+    let original = real.history.operations.iter().find(|operation| operation.index.0 == *index);
+    let original = original.ok_or_else(|| input_error(format!("the run has no operation {index}")))?;
+    match counterpart(original, &case.history, slots) {
+        Some(operation) => Ok(Some(Counterpart { of: original.index.to_string(), operation })),
+        None => Err(input_error(format!("{} of the real run did not occur in the simulation", original.index))),
     }
 }

@@ -1,12 +1,13 @@
-//! From notes to rows: which of them belong to the operations in focus, and in what words.
+//! Converts the simulator's trace notes to chart rows. Notes are attributed to operations along
+//! this chain:
 //!
 //! ```text
 //! operation -> call -> request at its coordinator -> work (operation id of the coordinator) -> messages by number
 //!   -> steps in which they are handled -> what is stored in these steps -> batches made durable or lost
 //! ```
 //!
-//! What does not belong to an operation is shown when it explains one: repairs of the same key, starts and ends of the
-//! nodes that take part, their links and opinions of each other, and faults.
+//! Events outside an operation are shown if they help to explain it: repairs of the same key,
+//! faults, and the starts, exits, connections and failure detection of the nodes involved.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -20,14 +21,14 @@ use super::chart::{Chart, Life, Row, Shape, Tone};
 use super::focus::Focus;
 use super::labels;
 
-/// An arrival later than this gets a row of its own, nanoseconds.
+/// A message delayed by more than this gets a separate row for its arrival.
 const SLOW_NS: u64 = 3_000_000;
-/// A silence longer than this is said, nanoseconds.
+/// A pause longer than this gets a gap row.
 const GAP_NS: u64 = 20_000_000;
-/// Columns for clients of their own; more share one.
+/// The maximum number of client columns. If there are more clients, they share one column.
 const CLIENT_COLUMNS_MAX: usize = 4;
 
-/// Whose doing something is.
+/// The activity that caused a message or a step.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Owner {
     Operation(u64),
@@ -48,7 +49,7 @@ struct Message {
     dropped: Option<DropReason>,
 }
 
-/// What the notes say, by name.
+/// Lookup tables built from the notes.
 #[derive(Debug, Default)]
 struct Index {
     /// Operation, slot and coordinator of a call.
@@ -57,9 +58,9 @@ struct Index {
     answered: BTreeMap<u64, u64>,
     dropped: BTreeMap<MessageRef, DropReason>,
     messages: BTreeMap<u64, Message>,
-    /// Whose doing a step is.
+    /// The owner of each step.
     steps: BTreeMap<u64, Owner>,
-    /// By operation.
+    /// The completion events, by operation.
     completions: BTreeMap<u64, HistoryEvent>,
     invocations: BTreeMap<u64, HistoryEvent>,
     replies: BTreeMap<u64, String>,
@@ -151,7 +152,7 @@ impl Index {
         index
     }
 
-    /// Whether this is a write that a read caused.
+    /// Whether the owner is a read, so that its writes are read repairs.
     fn is_repair(&self, owner: Option<Owner>) -> bool {
         let Some(Owner::Operation(operation)) = owner else { return false };
         self.invocations.get(&operation).is_some_and(|event| event.f == Function::Read)
@@ -162,32 +163,32 @@ impl Index {
     }
 }
 
-/// What a node stores of a key, in memory and on its disk.
+/// A node's stored versions of a key, in memory and on disk.
 #[derive(Debug, Default)]
-struct Held {
+struct StoredVersions {
     durable: Option<Version>,
-    /// By batch.
+    /// The versions that are not yet durable, with their write batch.
     unsynced: Vec<(u64, Option<Version>)>,
 }
 
-impl Held {
+impl StoredVersions {
     fn now(&self) -> Option<&Version> {
         self.unsynced.last().map_or(self.durable.as_ref(), |(_, version)| version.as_ref())
     }
 }
 
-/// The chart of what is in focus.
+/// Builds the chart of the operations in focus.
 pub fn tell(trace: &Trace, focus: &Focus, history: &History, faults: &[FaultReport]) -> Chart {
     let index = Index::of(trace.notes());
-    let mut teller = Teller::new(trace, focus, &index);
+    let mut builder = RowBuilder::new(trace, focus, &index);
     for note in trace.notes() {
-        teller.take(note);
+        builder.take(note);
     }
-    let mut rows = teller.rows;
-    add_faults(&mut rows, faults, focus, &teller.lives);
-    // What happens at one moment stays in the order in which it happened.
+    let mut rows = builder.rows;
+    add_faults(&mut rows, faults, focus, &builder.lives);
+    // The sort is stable, so simultaneous events keep their order.
     rows.sort_by_key(|row| row.time);
-    settle_lives(&mut rows, teller.columns.len());
+    propagate_states(&mut rows, builder.columns.len());
     add_gaps(&mut rows, focus, history);
     let mut title = focus.why.clone();
     let shown = history.operations.iter().filter(|operation| focus.operations.contains(&operation.index));
@@ -202,29 +203,29 @@ pub fn tell(trace: &Trace, focus: &Focus, history: &History, faults: &[FaultRepo
     if trace.left_out() > 0 {
         notes.push(format!("the trace buffer was full, so {} later events are missing", trace.left_out()));
     }
-    Chart { title, columns: teller.columns, rows, notes }
+    Chart { title, columns: builder.columns, rows, notes }
 }
 
 fn fault_name(fault: &FaultReport) -> String {
     format!("{} {} {}", fault.id, fault.name, fault.nodes)
 }
 
-/// Makes rows of notes.
-struct Teller<'a> {
+/// Builds rows from notes.
+struct RowBuilder<'a> {
     index: &'a Index,
     focus: &'a Focus,
     start: u64,
     columns: Vec<String>,
     clients: BTreeMap<u32, usize>,
     nodes: BTreeMap<NodeId, usize>,
-    held: BTreeMap<(NodeId, Key), Held>,
+    held: BTreeMap<(NodeId, Key), StoredVersions>,
     rows: Vec<Row>,
-    /// By column, at the time reached.
+    /// The current state of each column's process.
     lives: Vec<Life>,
 }
 
-impl<'a> Teller<'a> {
-    fn new(trace: &Trace, focus: &'a Focus, index: &'a Index) -> Teller<'a> {
+impl<'a> RowBuilder<'a> {
+    fn new(trace: &Trace, focus: &'a Focus, index: &'a Index) -> RowBuilder<'a> {
         let start = trace.start();
         let mut clients = BTreeSet::new();
         let mut nodes = BTreeSet::new();
@@ -250,7 +251,7 @@ impl<'a> Teller<'a> {
         columns.extend(nodes.iter().map(NodeId::to_string));
         let nodes = nodes.into_iter().enumerate().map(|(place, node)| (node, first + place)).collect();
         let lives = vec![Life::Up; columns.len()];
-        Teller { index, focus, start, columns, clients, nodes, held: BTreeMap::new(), rows: Vec::new(), lives }
+        RowBuilder { index, focus, start, columns, clients, nodes, held: BTreeMap::new(), rows: Vec::new(), lives }
     }
 
     fn row(&mut self, time: u64, shape: Shape, tone: Tone, text: impl Into<String>) {
@@ -264,7 +265,7 @@ impl<'a> Teller<'a> {
         }
     }
 
-    /// World times of what is shown.
+    /// Returns the span of the focus in simulator time.
     fn span(&self) -> (u64, u64) {
         (self.start + self.focus.span.0, self.start + self.focus.span.1)
     }
@@ -278,11 +279,12 @@ impl<'a> Teller<'a> {
         self.focus.operations.contains(&OpIndex(operation))
     }
 
-    /// Whether what this step does is shown.
+    /// Whether the effects of this step are shown.
     fn shows_step(&self, step: u64, time: u64) -> bool {
         match self.index.steps.get(&step) {
             Some(Owner::Operation(operation)) if self.owns(*operation) => true,
-            // Other writes are only shown with everything; repairs by other reads and by anti-entropy explain.
+            // Other writes are shown only with `everything`. Repairs are shown anyway, because they
+            // explain the stored values.
             Some(owner @ Owner::Operation(_)) => {
                 self.is_in_span(time) && (self.focus.everything || self.index.is_repair(Some(*owner)))
             }
@@ -345,7 +347,7 @@ impl<'a> Teller<'a> {
         }
     }
 
-    /// Call, its columns and those that are shown.
+    /// Returns a call's operation, client column and node column, if the call is in focus.
     fn columns_of(&self, call: u64) -> Option<(u64, usize, usize)> {
         let &(operation, slot, node) = self.index.calls.get(&call)?;
         if !self.owns(operation) {
@@ -431,7 +433,7 @@ impl<'a> Teller<'a> {
         }
         for say in &message.says {
             let (Say::Write(_, key, version) | Say::Hands(key, version)) = say else { continue };
-            let held = self.held.get(&(node, key.clone())).and_then(Held::now);
+            let held = self.held.get(&(node, key.clone())).and_then(StoredVersions::now);
             if let Some(held) = held.filter(|held| *held >= version) {
                 let text = match held == version {
                     true => format!("already has {}", labels::version(key, version)),
@@ -443,21 +445,21 @@ impl<'a> Teller<'a> {
     }
 
     fn synced(&mut self, time: u64, node: NodeId, batch: u64) {
-        let mut told = Vec::new();
+        let mut descriptions = Vec::new();
         for ((of, key), held) in &mut self.held {
             if *of != node {
                 continue;
             }
             let done = held.unsynced.iter().take_while(|(of, _)| *of <= batch).count();
             for (_, version) in held.unsynced.drain(..done) {
-                told.push(match &version {
+                descriptions.push(match &version {
                     Some(version) => labels::version(key, version),
                     None => format!("the removal of {}", labels::key(key)),
                 });
                 held.durable = version;
             }
         }
-        // Shown when the storing was.
+        // Show a sync only if the corresponding store was shown.
         let stored = |text: &String| {
             let column = self.nodes.get(&node);
             self.rows.iter().rev().any(|row| {
@@ -465,7 +467,7 @@ impl<'a> Teller<'a> {
                     && row.text.contains(&format!("stores {text} "))
             })
         };
-        let shown: Vec<String> = told.into_iter().filter(stored).collect();
+        let shown: Vec<String> = descriptions.into_iter().filter(stored).collect();
         if !shown.is_empty() {
             self.point(time, node, Tone::Disk, &format!("has synced {}", shown.join(", ")));
         }
@@ -491,7 +493,7 @@ impl<'a> Teller<'a> {
         self.changes(time, node, Life::Down, &text);
     }
 
-    /// A process begins, ends, stands still or goes on.
+    /// Records that a process starts, exits, pauses or resumes.
     fn changes(&mut self, time: u64, node: NodeId, life: Life, text: &str) {
         let Some(&column) = self.nodes.get(&node) else { return };
         self.lives[column] = life;
@@ -499,7 +501,7 @@ impl<'a> Teller<'a> {
         let from = self.rows.len();
         self.point(time, node, tone, text);
         if !self.is_in_span(time) {
-            // Not shown, but the columns must know.
+            // The row is hidden, but must still update the column's state.
             self.rows[from].text.clear();
         }
     }
@@ -532,8 +534,9 @@ fn add_faults(rows: &mut Vec<Row>, faults: &[FaultReport], focus: &Focus, lives:
     }
 }
 
-/// Rows without words only say how their column is from then on.
-fn settle_lives(rows: &mut Vec<Row>, columns: usize) {
+/// Propagates process states through the rows, then removes the rows without text, which only carry
+/// state.
+fn propagate_states(rows: &mut Vec<Row>, columns: usize) {
     let mut lives = vec![Life::Up; columns];
     for row in rows.iter_mut() {
         if let Shape::Point(column) = row.shape {

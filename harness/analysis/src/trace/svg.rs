@@ -1,7 +1,7 @@
-//! The chart as a picture: lifelines from top to bottom, messages as slanting arrows, words on the right.
+//! Renders a chart as SVG, with vertical lifelines, slanted message arrows and labels on the right.
 //!
-//! Time runs downward by rows, not to scale: each row is one thing that happened, so that a microsecond and a second of
-//! silence take the same room and nothing overlaps. An arrow ends where its arrival falls between the rows.
+//! Time runs downward and is not to scale: every event gets one row, so nothing overlaps. An arrow
+//! ends at the position of its arrival time between the rows.
 
 use hearsay_checkers::svg::{LETTER, LINE, MARGIN, Panel, SOFT, WRONG, arrow, heading, picture, px, shortened};
 use maud::{Markup, html};
@@ -12,9 +12,9 @@ use super::labels::seconds;
 const ROW: f64 = 20.0;
 const COLUMN: f64 = 84.0;
 const TIMES: f64 = 96.0;
-/// Letters of a row's text that are shown; all of it is in its tool tip.
+/// The maximum number of characters shown of a row's text. The tooltip has the full text.
 const TEXT_MAX: usize = 110;
-/// An arrow falls by so much at least.
+/// The minimum vertical drop of an arrow.
 const FALL_MIN: f64 = 7.0;
 /// Where the rows begin, below the names of the columns.
 const TOP: f64 = 46.0;
@@ -38,7 +38,7 @@ impl Drawing<'_> {
         TOP + ROW * (row as f64 + 0.5)
     }
 
-    /// Where a time falls that comes after `row`.
+    /// Returns the y coordinate of a time that is later than `row`.
     fn y_of(&self, time: u64, row: usize) -> f64 {
         let rows = &self.chart.rows;
         let next = (row + 1..rows.len()).find(|&next| rows[next].time >= time && rows[next].shape != Shape::Gap);
@@ -57,23 +57,23 @@ impl Drawing<'_> {
     fn panel(&self) -> Panel {
         let Chart { columns, rows, notes, .. } = self.chart;
         let letters = rows.iter().map(|row| row.text.chars().count().min(TEXT_MAX)).max().unwrap_or(0);
-        let words = MARGIN + TIMES + COLUMN * columns.len() as f64 + 12.0;
-        let width = (words + LETTER * letters as f64).max(640.0) + MARGIN;
+        let label_x = MARGIN + TIMES + COLUMN * columns.len() as f64 + 12.0;
+        let width = (label_x + LETTER * letters as f64).max(640.0) + MARGIN;
         let bottom = TOP + ROW * rows.len() as f64 + 8.0;
         let body = html! {
             g font-size="12" {
-                // Stripes to lead the eye to the words, and the faults across everything.
+                // Stripes lead the eye to the labels. Fault bands span all columns.
                 @for (number, row) in rows.iter().enumerate().filter(|(number, row)| row.shape == Shape::Band || number % 2 == 1) {
                     @let fill = if row.shape == Shape::Band { "#fbe3df" } else { "#f7f8fa" };
                     rect x=(MARGIN) y=(self.y(number) - ROW / 2.0) width=(px(width - 2.0 * MARGIN)) height=(ROW) fill=(fill) {}
                 }
                 (self.names(12.0))
                 @for column in 0..columns.len() { (self.lifeline(column)) }
-                @for (number, row) in rows.iter().enumerate() { (self.row(number, row, words)) }
+                @for (number, row) in rows.iter().enumerate() { (self.row(number, row, label_x)) }
                 (self.names(bottom))
                 @for (at, tone) in TONES.into_iter().enumerate() {
-                    @let (x, (colour, meaning)) = (MARGIN + 120.0 * at as f64, key(tone));
-                    circle cx=(x + 4.0) cy=(bottom + 42.0) r="4" fill=(colour) {}
+                    @let (x, (color, meaning)) = (MARGIN + 120.0 * at as f64, legend(tone));
+                    circle cx=(x + 4.0) cy=(bottom + 42.0) r="4" fill=(color) {}
                     text x=(x + 13.0) y=(bottom + 46.0) font-size="11" fill=(SOFT) { (meaning) }
                 }
                 @for (line, y) in notes.iter().zip((1_u32..).map(|at| bottom + 46.0 + LINE * f64::from(at))) {
@@ -93,7 +93,7 @@ impl Drawing<'_> {
         }
     }
 
-    /// One line for each time that a process is in one state. Before the first row it is as in it.
+    /// Draws one line segment per process state. The state of the first row extends to the top.
     fn lifeline(&self, column: usize) -> Markup {
         let rows = &self.chart.rows;
         let mut end = 0;
@@ -112,8 +112,8 @@ impl Drawing<'_> {
         }
     }
 
-    fn row(&self, number: usize, row: &Row, words: f64) -> Markup {
-        let (y, (colour, _)) = (self.y(number), key(row.tone));
+    fn row(&self, number: usize, row: &Row, label_x: f64) -> Markup {
+        let (y, (color, _)) = (self.y(number), legend(row.tone));
         let is_gap = row.shape == Shape::Gap;
         html! {
             @if !is_gap {
@@ -123,19 +123,19 @@ impl Drawing<'_> {
                 Shape::Arrow { from, to, arrives: Some(arrives) } => {
                     @let (begin, end) = ((self.x(from), y), (self.x(to), self.y_of(arrives, number)));
                     @let is_late = end.1 - y > 3.5 * ROW;
-                    (arrow(format_args!("M{} {y}", begin.0), begin, end, colour, is_late.then_some("5 3")))
+                    (arrow(format_args!("M{} {y}", begin.0), begin, end, color, is_late.then_some("5 3")))
                 }
                 Shape::Arrow { from, to, arrives: None } => {
                     @let (x, end, low) = (self.x(from), f64::midpoint(self.x(from), self.x(to)), y + FALL_MIN / 2.0);
-                    path d={ "M" (x) " " (y) "L" (end) " " (low) } stroke=(colour) stroke-width="1.4" {}
-                    (cross((end, low), colour))
+                    path d={ "M" (x) " " (y) "L" (end) " " (low) } stroke=(color) stroke-width="1.4" {}
+                    (cross((end, low), color))
                 }
-                Shape::Point(column) if row.tone == Tone::Trouble => { (cross((self.x(column), y), colour)) }
-                Shape::Point(column) => { circle cx=(self.x(column)) cy=(y) r="4.2" fill=(colour) {} }
+                Shape::Point(column) if row.tone == Tone::Trouble => { (cross((self.x(column), y), color)) }
+                Shape::Point(column) => { circle cx=(self.x(column)) cy=(y) r="4.2" fill=(color) {} }
                 // The arrow itself ends there.
                 Shape::Arrival { .. } | Shape::Band | Shape::Gap => {}
             }
-            text x=(words) y=(y + 4.0) fill=(colour) font-style=[is_gap.then_some("italic")] {
+            text x=(label_x) y=(y + 4.0) fill=(color) font-style=[is_gap.then_some("italic")] {
                 @if is_gap { "… " }
                 (shortened(&row.text, TEXT_MAX))
                 title { (row.text) }
@@ -144,14 +144,14 @@ impl Drawing<'_> {
     }
 }
 
-fn cross((x, y): (f64, f64), colour: &str) -> Markup {
-    html! { path d={ "M" (x - 4.5) " " (y - 4.5) "l9 9m0 -9l-9 9" } stroke=(colour) stroke-width="2.2" {} }
+fn cross((x, y): (f64, f64), color: &str) -> Markup {
+    html! { path d={ "M" (x - 4.5) " " (y - 4.5) "l9 9m0 -9l-9 9" } stroke=(color) stroke-width="2.2" {} }
 }
 
 const TONES: [Tone; 6] = [Tone::Client, Tone::Work, Tone::Repair, Tone::Disk, Tone::Trouble, Tone::Around];
 
-/// Colour and meaning.
-fn key(tone: Tone) -> (&'static str, &'static str) {
+/// Returns the color and legend text of a tone.
+fn legend(tone: Tone) -> (&'static str, &'static str) {
     match tone {
         Tone::Client => ("#1f5fa8", "client"),
         Tone::Work => ("#444444", "between nodes"),
@@ -190,7 +190,7 @@ mod tests {
     }
 
     #[test]
-    fn words_from_outside_are_escaped_and_long_ones_cut() {
+    fn labels_are_escaped_and_truncated() {
         let long = "x".repeat(300);
         let chart = Chart {
             title: vec!["a < b & c".to_owned()],

@@ -1,4 +1,4 @@
-//! Tests of the trace and of the story: what belongs to an operation is shown, in words that a person can follow.
+//! Tests of trace charts and of the comparison of runs.
 
 use std::collections::BTreeSet;
 
@@ -30,7 +30,7 @@ fn event(index: u64, time: u64, kind: EventType) -> HistoryEvent {
     HistoryEvent { index, time, kind, process, f, key, value: Some(311), items: None, node, error: None }
 }
 
-/// A write by c4 at n1: n2 takes it late, n3 never; n2 is killed before it has synced.
+/// A write by c4 at n1. It reaches n2 late and n3 never, and n2 is killed before it syncs.
 fn a_write() -> (Trace, Focus, History) {
     const MS: u64 = 1_000_000;
     let key = Key(b"k7".to_vec());
@@ -83,7 +83,7 @@ fn a_write() -> (Trace, Focus, History) {
 }
 
 #[test]
-fn a_write_is_told_from_the_request_to_the_reply() {
+fn a_write_is_shown_from_request_to_reply() {
     let (trace, focus, history) = a_write();
     let fault = serde_json::from_value(serde_json::json!({
         "id": "f1", "name": "crash", "nodes": "n2", "from": 10_000_000, "to": 50_000_000,
@@ -154,14 +154,14 @@ fn a_violation_of_a_simulated_run_is_shown_from_write_to_stale_read() {
     }
 }
 
-/// Like others until wall clocks gain a microsecond per second, from this second on.
+/// Returns default settings, except that wall clocks gain 1 µs per second from `second` on.
 fn drifting_from(second: u64) -> Settings {
     let clock = ClockSettings { drift_ns_per_s: 1_000, since_ns: second * 1_000_000_000, ..ClockSettings::default() };
     Settings { clock, ..Settings::default() }
 }
 
 #[test]
-fn two_runs_that_part_are_shown_at_the_first_event_that_differs() {
+fn diverging_runs_report_the_first_differing_event() {
     let mut plan = make_plan(&campaign::load("stale-reads").unwrap(), 2);
     plan.operations.truncate(1_500);
     let same = Settings::default();
@@ -175,27 +175,27 @@ fn two_runs_that_part_are_shown_at_the_first_event_that_differs() {
     let [first, second] = [&difference.first, &difference.second].map(|event| event.as_ref().unwrap());
     assert!(first.time.abs_diff(second.time) <= 1_000_000, "{difference:?}");
     assert!(difference.position > 1_000 && difference.before.is_some(), "{difference:?}");
-    // What both have done before it must be what the first alone does, event for event.
+    // The reported event must match a separate simulation of the first run.
     let alone = words_at(&plan, same, difference.position).unwrap();
     assert_eq!(&alone, first);
-    let told = difference.render(["one", "other"]);
+    let rendered = difference.render(["one", "other"]);
     assert!(
-        told.contains("first differing event in one\n") && told.contains("first differing event in other\n"),
-        "{told}"
+        rendered.contains("first differing event in one\n") && rendered.contains("first differing event in other\n"),
+        "{rendered}"
     );
-    assert!(!first.words.is_empty() && told.contains(&first.words[0][..20.min(first.words[0].len())]), "{told}");
+    assert!(!first.words.is_empty() && rendered.contains(&first.words[0][..20.min(first.words[0].len())]), "{rendered}");
 }
 
 #[test]
-fn files_of_events_tell_where_two_runs_part() {
-    let folder = tempfile::tempdir().unwrap();
+fn event_files_locate_the_first_difference() {
+    let directory = tempfile::tempdir().unwrap();
     let mut plan = make_plan(&campaign::load("stale-reads").unwrap(), 3);
     plan.operations.truncate(600);
     let same = Settings::default();
     let altered = drifting_from(6);
-    let header = EventsHeader::new(&plan.campaign, plan.seed, folder.path().join("plan.yaml"));
+    let header = EventsHeader::new(&plan.campaign, plan.seed, directory.path().join("plan.yaml"));
     let record = |name: &str, settings| {
-        let path = folder.path().join(name);
+        let path = directory.path().join(name);
         let hash = record_events(&plan, settings, &path, &header).unwrap().run_hash().to_owned();
         (EventFile::open(&path).unwrap().unwrap(), hash)
     };

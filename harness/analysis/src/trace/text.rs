@@ -1,7 +1,7 @@
-//! The chart as text: time, a column for each lifeline, words on the right. One row, one line, so nothing overlaps.
+//! Renders a chart as text, one line per row: the time, a column per lifeline, and a label.
 //!
-//! `>`, `<` message; `x` it never arrives; `*` something happens there; `|` the process runs; `:` it stands still; nothing: there
-//! is none.
+//! `>` and `<` are messages, `x` is a loss or failure, and `*` is a local event. A lifeline is `|`
+//! while the process runs, `:` while it is paused, and blank while it is down.
 
 use std::fmt::Write;
 
@@ -13,7 +13,7 @@ const COLUMN: usize = 8;
 /// Width of the times.
 const TIMES: usize = 12;
 
-/// The chart, at most `rows_max` rows of it; the last line says what is missing.
+/// Renders at most `rows_max` rows of the chart, followed by the number of omitted rows.
 pub fn render_text(chart: &Chart, rows_max: usize) -> String {
     let mut text = String::new();
     let written = write_text(&mut text, chart, rows_max);
@@ -88,7 +88,7 @@ fn cells(row: &Row) -> String {
     line.into_iter().collect()
 }
 
-/// A line with a head next to its end; a lost one ends half way.
+/// Draws an arrow. The arrow of a lost message ends halfway in the character `lost`.
 fn draw(line: &mut [char], from: usize, to: usize, stroke: char, lost: Option<char>) {
     let end = if lost.is_some() { (from + to) / 2 } else { to };
     let (low, high) = (from.min(end), from.max(end));

@@ -1,5 +1,5 @@
-//! `hearsay merge`: the results of many machines as those of one night. What is missing, there twice or damaged is named, and the night
-//! is not green then.
+//! `hearsay merge`: combines the results of several machines into one batch. Missing, duplicate or
+//! damaged results are reported and prevent the batch from passing.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
@@ -9,35 +9,35 @@ use hearsay_report::night::Night;
 use super::results::{Results, find, read};
 use crate::Shard;
 
-/// Results with the place they are from.
+/// The results in a file, with the file's path.
 type Found = (PathBuf, Results);
 
 /// Merges the results files at or below `places`, and returns the batch and the number of files.
 /// `shards` is the number of shards that must be present; by default the files state it.
 pub fn merge(places: &[PathBuf], shards: Option<u64>) -> (Night, usize) {
-    let mut night = Night::default();
-    let found = collect(places, &mut night.problems);
-    join(&found, shards, &mut night);
-    (night, found.len())
+    let mut batch = Night::default();
+    let found = collect(places, &mut batch.problems);
+    join(&found, shards, &mut batch);
+    (batch, found.len())
 }
 
-/// Reads every file of results once.
+/// Reads each results file once.
 fn collect(places: &[PathBuf], problems: &mut BTreeMap<String, String>) -> Vec<Found> {
     let mut paths = BTreeSet::new();
     for place in places {
         match find(place) {
             Ok(found) if found.is_empty() => {
-                let said = "the directory contains no results file: nothing ran, or the upload failed".to_owned();
-                problems.insert(format!("{} is empty", place.display()), said);
+                let message = "the directory contains no results file: nothing ran, or the upload failed".to_owned();
+                problems.insert(format!("{} is empty", place.display()), message);
             }
-            // One folder may be below another that is given.
+            // Canonicalize to deduplicate, because one argument may contain another.
             Ok(found) => paths.extend(found.into_iter().map(|path| path.canonicalize().unwrap_or(path))),
             Err(error) => {
-                let said = format!(
+                let message = format!(
                     "cannot read the path: {error}; its runs did not happen, or their results were \
                          not copied here"
                 );
-                problems.insert(format!("{} is missing", place.display()), said);
+                problems.insert(format!("{} is missing", place.display()), message);
             }
         }
     }
@@ -55,65 +55,65 @@ fn collect(places: &[PathBuf], problems: &mut BTreeMap<String, String>) -> Vec<F
     all
 }
 
-/// Adds all up, and says what does not fit together.
+/// Adds up the tallies and records inconsistencies as problems.
 fn join(found: &[Found], shards: Option<u64>, night: &mut Night) {
-    // A campaign that is run in two ways, such as simulated and on real processes, is two.
+    // A campaign that runs with two commands, such as simulated and real, counts as two.
     let mut by_campaign: BTreeMap<(&str, &str), Vec<&Found>> = BTreeMap::new();
-    for one in found {
-        for tally in &one.1.night.campaigns {
+    for file in found {
+        for tally in &file.1.night.campaigns {
             let key = (tally.campaign.as_str(), tally.command.as_str());
-            by_campaign.entry(key).or_default().push(one);
-            match night.campaigns.iter_mut().find(|known| (known.campaign.as_str(), known.command.as_str()) == key) {
-                Some(known) => known.add(tally.clone()),
+            by_campaign.entry(key).or_default().push(file);
+            match night.campaigns.iter_mut().find(|existing| (existing.campaign.as_str(), existing.command.as_str()) == key) {
+                Some(existing) => existing.add(tally.clone()),
                 None => night.campaigns.push(tally.clone()),
             }
         }
     }
     let of = shards.or_else(|| found.iter().map(|(_, results)| results.shard.of).max()).unwrap_or(1);
-    let is_there = |shard: &Shard| found.iter().any(|(_, results)| results.shard == *shard);
-    // Results of whole runs beside those of shards are complete by themselves.
+    let is_present = |shard: &Shard| found.iter().any(|(_, results)| results.shard == *shard);
+    // Unsharded results are complete on their own, even next to sharded ones.
     let is_sharded = shards.is_some() || of > 1;
     let expected: Vec<Shard> = (1..=of).filter(|_| is_sharded).map(|number| Shard { of, number }).collect();
-    for shard in expected.iter().filter(|shard| !is_there(shard)) {
-        let said = "the shard has no results: it did not run, or its results were not copied here".to_owned();
-        night.problems.insert(format!("shard {shard} is missing"), said);
+    for shard in expected.iter().filter(|shard| !is_present(shard)) {
+        let message = "the shard has no results: it did not run, or its results were not copied here".to_owned();
+        night.problems.insert(format!("shard {shard} is missing"), message);
     }
     for ((name, command), parts) in &by_campaign {
-        let is_whole = shards.is_none() && parts.iter().all(|(_, results)| results.shard == Shard::WHOLE);
+        let is_unsharded = shards.is_none() && parts.iter().all(|(_, results)| results.shard == Shard::WHOLE);
         let has = |shard: &Shard| parts.iter().any(|(_, results)| results.shard == *shard);
-        for shard in expected.iter().filter(|shard| !is_whole && is_there(shard) && !has(shard)) {
+        for shard in expected.iter().filter(|shard| !is_unsharded && is_present(shard) && !has(shard)) {
             night
                 .problems
                 .insert(format!("shard {shard} did not run {name}"), format!("other shards ran it with: {command}"));
         }
         for (at, (path, results)) in parts.iter().enumerate() {
             let (shard, path) = (results.shard, path.display());
-            if !is_whole && shard.of != of {
-                let said = format!("the results of {name} should come from {of} shards");
-                night.problems.insert(format!("{path} belongs to shard {shard}"), said);
+            if !is_unsharded && shard.of != of {
+                let message = format!("the results of {name} should come from {of} shards");
+                night.problems.insert(format!("{path} belongs to shard {shard}"), message);
             }
             if let Some((other, _)) = parts[..at].iter().find(|(_, other)| other.shard == shard) {
-                let said = format!("{name} is in both {} and {path}, so its runs are counted twice", other.display());
-                night.problems.insert(format!("shard {shard} appears twice"), said);
+                let message = format!("{name} is in both {} and {path}, so its runs are counted twice", other.display());
+                night.problems.insert(format!("shard {shard} appears twice"), message);
             }
         }
         let seeds = differing(parts, "", |results| results.seeds.clone().unwrap_or_else(|| "random seeds".to_owned()));
-        if let Some(said) = seeds.filter(|_| !is_whole) {
-            let said = format!(
-                "the shards used different seed ranges: {said}; give every shard the same --seed and \
+        if let Some(message) = seeds.filter(|_| !is_unsharded) {
+            let message = format!(
+                "the shards used different seed ranges: {message}; give every shard the same --seed and \
                  --seeds"
             );
-            night.problems.insert(format!("the seeds of {name} differ"), said);
+            night.problems.insert(format!("the seeds of {name} differ"), message);
         }
         let texts = differing(parts, "hash ", |results| results.campaigns.get(*name).cloned().unwrap_or_default());
-        night.notes.extend(texts.map(|said| format!("The campaign {name} differs between results files: {said}.")));
+        night.notes.extend(texts.map(|message| format!("The campaign {name} differs between results files: {message}.")));
     }
     let all: Vec<&Found> = found.iter().collect();
     let commits = differing(&all, "", |results| results.commit.clone());
-    night.notes.extend(commits.map(|said| format!("The results come from different commits: {said}.")));
+    night.notes.extend(commits.map(|message| format!("The results come from different commits: {message}.")));
 }
 
-/// Where files do not agree: what the first says, and the first that says something else.
+/// Describes the first two files that disagree about `value`, if any.
 fn differing(parts: &[&Found], what: &str, value: impl Fn(&Results) -> String) -> Option<String> {
     let (path, first) = parts.first().map(|(path, results)| (path, value(results)))?;
     let (other, second) =
@@ -127,7 +127,7 @@ mod tests {
     use hearsay_engine::exit::Outcome;
     use hearsay_report::night::CampaignTally;
 
-    /// Results of a shard that ran these campaigns, all as expected.
+    /// Returns the results of a shard whose campaigns all ran as expected.
     fn part(number: u64, of: u64, campaigns: &[&str]) -> Found {
         let tally = |name: &&str| {
             let mut tally = CampaignTally::new(name, "hearsay run");
@@ -141,13 +141,13 @@ mod tests {
     }
 
     fn joined(parts: &[Found], shards: Option<u64>) -> (Outcome, Vec<String>) {
-        let mut night = Night::default();
-        join(parts, shards, &mut night);
-        (night.outcome(), night.problems.into_keys().chain(night.notes).collect())
+        let mut batch = Night::default();
+        join(parts, shards, &mut batch);
+        (batch.outcome(), batch.problems.into_keys().chain(batch.notes).collect())
     }
 
     #[test]
-    fn all_shards_make_a_green_night_and_one_less_does_not() {
+    fn a_batch_passes_only_with_all_shards() {
         let all = [part(1, 3, &["a"]), part(2, 3, &["a"]), part(3, 3, &["a"])];
         for shards in [None, Some(3)] {
             assert_eq!(joined(&all, shards), (Outcome::AsExpected, vec![]));
@@ -158,7 +158,7 @@ mod tests {
     }
 
     #[test]
-    fn what_does_not_fit_together_is_named() {
+    fn inconsistent_results_are_reported() {
         let twice = [part(1, 2, &["a"]), part(2, 2, &["a"]), part(2, 2, &["a"])];
         assert_eq!(joined(&twice, None), (Outcome::Unknown, vec!["shard 2/2 appears twice".to_owned()]));
         let other = [part(1, 2, &["a", "b"]), part(2, 2, &["a"])];
@@ -168,13 +168,13 @@ mod tests {
         assert_eq!(joined(&seeds, None), (Outcome::Unknown, vec!["the seeds of a differ".to_owned()]));
         let mut commits = [part(1, 2, &["a"]), part(2, 2, &["a"])];
         commits[1].1.commit = "other".to_owned();
-        let (outcome, said) = joined(&commits, None);
+        let (outcome, message) = joined(&commits, None);
         assert_eq!(outcome, Outcome::AsExpected);
-        assert!(said[0].contains("different commits"), "{said:?}");
+        assert!(message[0].contains("different commits"), "{message:?}");
     }
 
     #[test]
-    fn whole_runs_of_different_campaigns_are_joined_too() {
+    fn unsharded_results_are_merged_too() {
         assert_eq!(joined(&[part(1, 1, &["a"]), part(1, 1, &["b"])], None), (Outcome::AsExpected, vec![]));
         assert_eq!(joined(&[part(1, 1, &["a"]), part(1, 1, &["a"])], None).0, Outcome::Unknown);
         let mixed = [part(1, 1, &["b"]), part(1, 2, &["a"]), part(2, 2, &["a"])];

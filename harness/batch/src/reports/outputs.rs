@@ -1,20 +1,23 @@
-//! Where a night is reported: files that are asked for, and what GitHub Actions reads. All of them are tried before the first run, and
-//! tell of a night that did not end until it has.
+//! Writes the reports of a batch: the requested files, and the summary and annotations for GitHub
+//! Actions.
+//!
+//! The files are tested for writability before the first run. They describe the batch as unfinished
+//! until it ends.
 
 use std::fs::{self, File, OpenOptions};
 use std::io::{self, Write};
 use std::path::{Path, PathBuf};
 
 use hearsay_engine::store::write_whole;
-use hearsay_report::night::{Night, annotations, html, junit, markdown};
+use hearsay_report::batch::{Night, annotations, html, junit, markdown};
 
 use super::known::KnownFile;
 use super::results::ResultsFile;
 use crate::BatchError;
 
-/// GitHub shows no summary of a step that is larger.
+/// The largest step summary that GitHub displays.
 const SUMMARY_BYTES_MAX: usize = 1 << 20;
-/// Where GitHub Actions wants the summary of a step.
+/// The environment variable that names the step summary file in GitHub Actions.
 const STEP_SUMMARY: &str = "GITHUB_STEP_SUMMARY";
 
 /// The report files that the user asked for.
@@ -61,26 +64,27 @@ fn annotates() -> bool {
     std::env::var_os("GITHUB_ACTIONS").is_some_and(|value| value == "true")
 }
 
-/// Reports that can be written.
+/// The report destinations of a batch.
 pub struct Outputs {
     junit: Option<PathBuf>,
     summary: Option<PathBuf>,
     html: Option<PathBuf>,
-    /// Written though nobody named it, because GitHub offers it: nothing is red for its sake.
+    /// GitHub's step summary file. The user did not request it, so a write error is only a warning.
     offered: Option<PathBuf>,
-    /// For `hearsay merge`.
+    /// The results file for `hearsay merge`.
     results: Option<ResultsFile>,
-    /// Of earlier nights.
+    /// The findings of earlier batches.
     known: Option<KnownFile>,
     annotates: bool,
 }
 
 impl Outputs {
-    /// Tries each file. `json`: the standard output is for a program. `is_part`: others report on the whole night.
+    /// Checks that each requested file is usable. `json` suppresses annotations on standard output.
+    /// `is_shard` makes the file of known findings read-only.
     ///
     /// # Errors
-    /// One that was asked for can't be written, or read.
-    pub fn open(args: &OutputPaths, json: bool, is_part: bool) -> Result<Outputs, BatchError> {
+    /// Returns an error if a file cannot be read or written, or if two options name the same file.
+    pub fn open(args: &OutputPaths, json: bool, is_shard: bool) -> Result<Outputs, BatchError> {
         let files =
             [("--junit", &args.junit), ("--summary", &args.summary), ("--html", &args.html), ("--known", &args.known)];
         for (at, (option, path)) in files.iter().enumerate() {
@@ -88,7 +92,7 @@ impl Outputs {
                 return Err(BatchError::SameFile(other, option));
             }
         }
-        let known = args.known.as_ref().map(|path| KnownFile::open(path, is_part)).transpose()?;
+        let known = args.known.as_ref().map(|path| KnownFile::open(path, is_shard)).transpose()?;
         for (option, path) in &files[..3] {
             if let Some(path) = path {
                 try_to_write(path).map_err(|error| BatchError::OutputNotWritable(option, path.clone(), error))?;
@@ -99,49 +103,50 @@ impl Outputs {
         Ok(Outputs { junit, summary, html, offered, results: None, known, annotates: !json && annotates() })
     }
 
-    /// With the file for `hearsay merge`, where there is to be one.
+    /// Adds the results file for `hearsay merge`.
     pub fn with_results(self, results: Option<ResultsFile>) -> Outputs {
         Outputs { results, ..self }
     }
 
-    /// Has the night say what of it earlier nights had found.
-    pub fn mark_known(&self, night: &mut Night) {
+    /// Marks the findings that earlier batches also had.
+    pub fn mark_known(&self, batch: &mut Night) {
         if let Some(known) = &self.known {
-            known.mark(night);
+            known.mark(batch);
         }
     }
 
-    /// Writes what is replaced as the night goes on, one whatever becomes of the other.
-    pub(crate) fn write_files(&mut self, night: &Night) -> Result<(), BatchError> {
-        let results = self.results.as_mut().map_or(Ok(()), |file| file.write(night).map_err(BatchError::WriteResults));
+    /// Rewrites the files that track the batch's progress. A failure of one does not prevent the
+    /// others.
+    pub(crate) fn write_files(&mut self, batch: &Night) -> Result<(), BatchError> {
+        let results = self.results.as_mut().map_or(Ok(()), |file| file.write(batch).map_err(BatchError::WriteResults));
         // A pipe gets one report, not one for each campaign.
-        results.and(self.write_reports(night, |path| !is_stream(path)))
+        results.and(self.write_reports(batch, |path| !is_stream(path)))
     }
 
-    fn write_reports(&self, night: &Night, is_due: fn(&Path) -> bool) -> Result<(), BatchError> {
-        let junit = self.junit.as_deref().filter(|path| is_due(path)).map_or(Ok(()), |path| write_junit(path, night));
-        junit.and(self.html.as_deref().filter(|path| is_due(path)).map_or(Ok(()), |path| write_html(path, night)))
+    fn write_reports(&self, batch: &Night, is_due: fn(&Path) -> bool) -> Result<(), BatchError> {
+        let junit = self.junit.as_deref().filter(|path| is_due(path)).map_or(Ok(()), |path| write_junit(path, batch));
+        junit.and(self.html.as_deref().filter(|path| is_due(path)).map_or(Ok(()), |path| write_html(path, batch)))
     }
 
-    /// Writes all there is to write at the end, one whatever becomes of the other.
-    pub fn end(&mut self, night: &Night, notify: impl Fn(Notice<'_>)) -> Result<(), BatchError> {
-        let files = self.write_files(night).and(self.write_reports(night, is_stream));
-        let summary = self.summary.as_ref().map_or(Ok(()), |path| append_summary(path, night));
-        if let Some(Err(error)) = self.offered.as_ref().map(|path| append_summary(path, night)) {
+    /// Writes the final reports. A failure of one does not prevent the others.
+    pub fn end(&mut self, batch: &Night, notify: impl Fn(Notice<'_>)) -> Result<(), BatchError> {
+        let files = self.write_files(batch).and(self.write_reports(batch, is_stream));
+        let summary = self.summary.as_ref().map_or(Ok(()), |path| append_summary(path, batch));
+        if let Some(Err(error)) = self.offered.as_ref().map(|path| append_summary(path, batch)) {
             notify(Notice::Warning(&error));
         }
         if self.annotates {
-            notify(Notice::Annotations(&annotations(night)));
+            notify(Notice::Annotations(&annotations(batch)));
         }
-        let known = self.known.as_mut().map_or(Ok(()), |known| known.add(night));
+        let known = self.known.as_mut().map_or(Ok(()), |known| known.add(batch));
         files.and(summary).and(known)
     }
 }
 
-/// Makes folders and file if need be, and changes nothing that is there.
+/// Checks that the file is writable. Creates it and its parents if needed, but changes no content.
 pub(crate) fn try_to_write(path: &Path) -> io::Result<()> {
-    if let Some(folder) = path.parent().filter(|folder| !folder.as_os_str().is_empty()) {
-        fs::create_dir_all(folder)?;
+    if let Some(directory) = path.parent().filter(|directory| !directory.as_os_str().is_empty()) {
+        fs::create_dir_all(directory)?;
     }
     if path.is_dir() || path.as_os_str().is_empty() {
         return Err(io::Error::other("it is a directory"));
@@ -149,51 +154,51 @@ pub(crate) fn try_to_write(path: &Path) -> io::Result<()> {
     OpenOptions::new().append(true).create(true).open(path).map(drop)
 }
 
-fn write_junit(path: &Path, night: &Night) -> Result<(), BatchError> {
-    write_file(path, junit(night).as_bytes()).map_err(BatchError::WriteJunit)
+fn write_junit(path: &Path, batch: &Night) -> Result<(), BatchError> {
+    write_file(path, junit(batch).as_bytes()).map_err(BatchError::WriteJunit)
 }
 
-fn write_html(path: &Path, night: &Night) -> Result<(), BatchError> {
-    let page = html(night, &|directory| way(path, &Path::new(directory).join("report.html")));
+fn write_html(path: &Path, batch: &Night) -> Result<(), BatchError> {
+    let page = html(batch, &|directory| relative_path(path, &Path::new(directory).join("report.html")));
     write_file(path, page.as_bytes()).map_err(BatchError::WriteHtml)
 }
 
-/// How one file names another, so that both can be moved together; `None`: one of them is not there.
-fn way(from: &Path, to: &Path) -> Option<String> {
+/// Returns the path of `to` relative to the file `from`, or `None` if either does not exist.
+fn relative_path(from: &Path, to: &Path) -> Option<String> {
     let (from, to) = (from.canonicalize().ok()?, to.canonicalize().ok()?);
     let mut above = from.ancestors().skip(1).enumerate();
-    above.find_map(|(up, folder)| Some("../".repeat(up) + to.strip_prefix(folder).ok()?.to_str()?))
+    above.find_map(|(up, directory)| Some("../".repeat(up) + to.strip_prefix(directory).ok()?.to_str()?))
 }
 
-/// What is no file of its own: a device, a pipe, or whatever `/dev/stdout` leads to.
+/// Whether the path is a device, a pipe, or an open descriptor such as `/dev/stdout`.
 fn is_stream(path: &Path) -> bool {
     let is_open_already =
         ["/dev/stdout", "/dev/stderr", "/dev/fd", "/proc"].iter().any(|place| path.starts_with(place));
     is_open_already || path.exists() && !path.is_file()
 }
 
-/// Whole or not at all, where that can be.
+/// Replaces a regular file atomically, or appends to a stream.
 pub(super) fn write_file(path: &Path, content: &[u8]) -> io::Result<()> {
     if is_stream(path) {
         let written = OpenOptions::new().append(true).open(path).and_then(|mut stream| stream.write_all(content));
         return written.map_err(|error| io::Error::other(format!("cannot write {}: {error}", path.display())));
     }
-    // A link stays one.
+    // Resolve links, so that the target is replaced and not the link.
     let path = path.canonicalize().unwrap_or_else(|_| path.to_owned());
     write_whole(&path, content).map_err(io::Error::other)
 }
 
-/// Commands of one step that write to GitHub's file share its room.
-fn append_summary(path: &Path, night: &Night) -> Result<(), BatchError> {
-    append_within(path, night, step_summary().is_some_and(|shared| shared == path))
+/// Appends the Markdown summary. All commands of a GitHub step share the size limit of its file.
+fn append_summary(path: &Path, batch: &Night) -> Result<(), BatchError> {
+    append_within(path, batch, step_summary().is_some_and(|shared| shared == path))
 }
 
-fn append_within(path: &Path, night: &Night, is_shared: bool) -> Result<(), BatchError> {
+fn append_within(path: &Path, batch: &Night, is_shared: bool) -> Result<(), BatchError> {
     let failed = |error| BatchError::WriteSummary(path.to_owned(), error);
     let mut file: File = OpenOptions::new().append(true).create(true).open(path).map_err(failed)?;
-    let there = if is_shared { file.metadata().map_or(0, |metadata| metadata.len()) } else { 0 };
-    let room = SUMMARY_BYTES_MAX.saturating_sub(usize::try_from(there).unwrap_or(usize::MAX));
-    match markdown(night, room) {
+    let used_bytes = if is_shared { file.metadata().map_or(0, |metadata| metadata.len()) } else { 0 };
+    let capacity = SUMMARY_BYTES_MAX.saturating_sub(usize::try_from(used_bytes).unwrap_or(usize::MAX));
+    match markdown(batch, capacity) {
         Some(text) => file.write_all(text.as_bytes()).map_err(failed),
         None => Err(BatchError::SummaryFull(path.to_owned(), SUMMARY_BYTES_MAX)),
     }
@@ -208,10 +213,10 @@ mod tests {
         let place = tempfile::tempdir().expect("a folder");
         let file = place.path().join("file");
         fs::write(&file, "kept").expect("it is written");
-        for (bad, said) in [(file.join("junit.xml"), "exists"), (place.path().to_owned(), "it is a directory")] {
+        for (bad, expected) in [(file.join("junit.xml"), "exists"), (place.path().to_owned(), "it is a directory")] {
             let args = OutputPaths { junit: Some(bad), ..OutputPaths::default() };
             let error = Outputs::open(&args, true, false).err().expect("it can't be written").to_string();
-            assert!(error.contains("--junit") && error.contains(said), "{error}");
+            assert!(error.contains("--junit") && error.contains(expected), "{error}");
         }
         let junit = Some(place.path().join("new/junit.xml"));
         let args = OutputPaths { junit: junit.clone(), summary: Some(file.clone()), ..OutputPaths::default() };
@@ -225,7 +230,7 @@ mod tests {
     }
 
     #[test]
-    fn a_summary_has_no_more_than_its_room_and_says_when_there_is_none() {
+    fn a_summary_respects_the_size_limit() {
         let place = tempfile::tempdir().expect("a folder");
         let path = place.path().join("summary.md");
         fs::write(&path, "x".repeat(SUMMARY_BYTES_MAX - 260)).expect("it is written");

@@ -1,5 +1,5 @@
-//! What many runs found, by kind: the checker and the kind of violation, or what else went wrong. The names are stable, so
-//! that continuous integration can wait for one of them.
+//! Groups the findings of many runs by checker and kind of violation, or by kind of problem. The
+//! names are stable, so that CI can pass them to `--stop-on`.
 
 use std::collections::BTreeMap;
 use std::fmt::Write;
@@ -11,7 +11,7 @@ use hearsay_engine::report::{ProblemKind, RunReport};
 use hearsay_plan::Plan;
 use serde::Serialize;
 
-/// Seeds named for each finding.
+/// The maximum number of seeds listed per finding.
 const SEEDS_NAMED_MAX: usize = 5;
 
 /// Stable names that JSON output and `--stop-on` use, with the titles that the text summary shows.
@@ -33,29 +33,29 @@ pub(super) struct Findings {
     by_name: BTreeMap<String, Finding>,
 }
 
-/// One kind of thing that was not as expected.
+/// One kind of unexpected result.
 #[derive(Debug, Serialize)]
 pub(super) struct Finding {
-    /// Runs that showed it.
+    /// The number of runs with this finding.
     pub(super) count: u64,
-    /// Their seeds, in order.
+    /// The seeds of those runs, sorted.
     pub(super) seeds: Vec<u64>,
-    /// The one of them with the fewest faults, then operations.
+    /// The run with the fewest faults, then the fewest operations.
     pub(super) shortest: Shortest,
 }
 
-/// The shortest plan that showed something. The order is by size, then seed.
+/// The run with the smallest plan for a finding. Ordered by size, then by seed.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize)]
 pub(super) struct Shortest {
     pub(super) faults: usize,
     pub(super) operations: usize,
     pub(super) seed: u64,
-    /// Where it is stored.
+    /// The run's directory.
     pub(super) directory: String,
 }
 
 impl Shortest {
-    /// Of a run that was stored, with this plan.
+    /// Describes a stored run of this plan.
     pub(super) fn of(plan: &Plan, report: &RunReport) -> Shortest {
         Shortest {
             faults: plan.faults.len(),
@@ -67,12 +67,12 @@ impl Shortest {
 }
 
 impl Findings {
-    /// Notes what a run found. Whether anything of it is called `stop_on`: a finding's name, or its checker or kind alone.
+    /// Records a run's findings. Returns whether one matches `stop_on` by name, checker or kind.
     pub(super) fn add(&mut self, report: &RunReport, shortest: &Shortest, stop_on: Option<&str>) -> bool {
-        // Whoever waits for a finding gets it where the campaign expects it, too.
+        // `stop_on` also matches violations that the campaign expects.
         let is_awaited = stop_on.is_some_and(|awaited| {
             let found = anomalies_of(report).into_iter().map(|found| stable_name(&found.anomaly));
-            found.chain(names(report)).any(|name| is_called(&name, awaited))
+            found.chain(names(report)).any(|name| matches_name(&name, awaited))
         });
         for name in names(report) {
             let finding = self.by_name.entry(name).or_insert_with(|| Finding {
@@ -81,8 +81,8 @@ impl Findings {
                 shortest: shortest.clone(),
             });
             finding.count += 1;
-            let place = finding.seeds.binary_search(&report.seed).unwrap_or_else(|place| place);
-            finding.seeds.insert(place, report.seed);
+            let position = finding.seeds.binary_search(&report.seed).unwrap_or_else(|position| position);
+            finding.seeds.insert(position, report.seed);
             if *shortest < finding.shortest {
                 finding.shortest = shortest.clone();
             }
@@ -90,7 +90,7 @@ impl Findings {
         is_awaited
     }
 
-    /// A line and a half for each; `command` runs the campaign with the seed that follows.
+    /// Writes two lines per finding. `command` is the replay command, to which a seed is appended.
     pub(super) fn write(&self, out: &mut String, command: &str) -> std::fmt::Result {
         if self.by_name.is_empty() {
             return Ok(());
@@ -112,7 +112,7 @@ impl Findings {
     }
 }
 
-/// Names of what was not as expected, such as `convergence: not-equal`.
+/// Returns the names of a run's unexpected results, such as `convergence: not-equal`.
 pub(super) fn names(report: &RunReport) -> Vec<String> {
     let anomalies = anomalies_of(report).into_iter().filter(|found| !found.expected);
     let mut names: Vec<String> = anomalies.map(|found| stable_name(&found.anomaly)).collect();
@@ -126,7 +126,7 @@ pub(super) fn names(report: &RunReport) -> Vec<String> {
     }
     for problem in &report.problems {
         names.push(match problem.kind {
-            // They are anomalies.
+            // These were already added as anomalies.
             ProblemKind::NodeDied | ProblemKind::HealNotProven => continue,
             ProblemKind::FaultDidNotBite => NO_EFFECT.to_owned(),
             ProblemKind::Cluster => "the cluster was not ready to serve".to_owned(),
@@ -153,7 +153,7 @@ fn title(name: &str) -> &str {
     TITLES.iter().find(|(stable, _)| *stable == name).map_or(name, |(_, title)| title)
 }
 
-fn is_called(name: &str, awaited: &str) -> bool {
+fn matches_name(name: &str, awaited: &str) -> bool {
     name == awaited
         || title(name) == awaited
         || name.split_once(": ").is_some_and(|(checker, kind)| checker == awaited || kind == awaited)
@@ -171,7 +171,7 @@ mod tests {
         let name = stable_name(&Anomaly::NotWhole);
         assert_eq!(name, "the cluster was not whole again after the faults");
         assert_eq!(title(&name), Anomaly::NotWhole.to_string());
-        assert!(is_called(&name, &name) && is_called(&name, title(&name)));
+        assert!(matches_name(&name, &name) && matches_name(&name, title(&name)));
     }
 
     #[test]

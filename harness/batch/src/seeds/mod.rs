@@ -12,8 +12,8 @@ use hearsay_report::counted;
 
 use crate::Seeds;
 
-/// Letters of a reason in a summary.
-const REASON_LETTERS_MAX: usize = 300;
+/// The maximum number of characters of a reason in a summary.
+const REASON_CHARS_MAX: usize = 300;
 
 /// The seeds to run, and the conditions for stopping early.
 #[derive(Clone, Debug)]
@@ -56,7 +56,7 @@ impl SeedLoop {
     }
 }
 
-/// The first reason for an outcome that was not expected.
+/// Returns the first reason for an unexpected outcome, as an indented line.
 fn why(report: &RunReport) -> String {
     if report.outcome == Outcome::AsExpected {
         return String::new();
@@ -74,9 +74,9 @@ fn why(report: &RunReport) -> String {
     format!("\n    {reason}")
 }
 
-/// As much as stands on a few lines of a terminal; the run's report has all of it.
+/// Truncates text to a few terminal lines. The run's report has the full text.
 fn shortened(text: &str) -> String {
-    match text.char_indices().nth(REASON_LETTERS_MAX) {
+    match text.char_indices().nth(REASON_CHARS_MAX) {
         Some((end, _)) => format!("{}...", &text[..end]),
         None => text.to_owned(),
     }

@@ -28,15 +28,15 @@ pub struct Summary {
     exit_code: u8,
     /// Whether a signal interrupted the loop.
     pub interrupted: bool,
-    /// What was found, by kind.
+    /// The findings, by name.
     findings: Findings,
-    /// Why no further run was started, though more were asked for.
+    /// The reason for stopping before the last seed.
     stopped: Option<String>,
-    /// Why this counts as if nothing ran.
+    /// An explanation, if too few runs finished for the campaign to count.
     #[serde(skip_serializing_if = "Option::is_none")]
     too_few: Option<String>,
     runs: Vec<Line>,
-    /// How many runs there were; with the next two as of simulated runs.
+    /// The number of runs. This field and the next two match the summary of simulated runs.
     finished: u64,
     by_outcome: BTreeMap<Outcome, u64>,
     /// Runs that were not as expected, by seed.
@@ -49,7 +49,7 @@ impl Summary {
         text(self, seed_loop.seeds.count(), &seed_loop.replay)
     }
 
-    /// What follows from the runs.
+    /// Derives the totals from `runs`.
     fn count(&mut self) {
         self.finished = self.runs.len() as u64;
         for run in &self.runs {
@@ -66,7 +66,7 @@ struct Line {
     outcome: Outcome,
     directory: String,
     why: String,
-    /// Of a run that was not as expected and was tried again.
+    /// The result of retries, if the run failed and was retried.
     #[serde(skip_serializing_if = "Option::is_none")]
     again: Option<Retries>,
 }
@@ -119,11 +119,11 @@ pub fn run(
             None => recorder.add_crash(seed, line.why.trim()),
         }
         if let (Some(times), Some(report)) = (retry, &report) {
-            line.tried_again(try_again(report, times, recorder, |job| Ok(run(job)?.1))?);
+            line.tried_again(retry_failed_run(report, times, recorder, |job| Ok(run(job)?.1))?);
         }
         summary.interrupted = children.interrupted;
         let is_awaited =
-            report.is_some_and(|report| note(&mut summary.findings, &report, seed_loop.stop_on.as_deref()));
+            report.is_some_and(|report| record_findings(&mut summary.findings, &report, seed_loop.stop_on.as_deref()));
         let text = format!("seed {}: {}  {}{}\n", line.seed, line.outcome.words(), line.directory, line.why);
         summary.outcome = summary.outcome.max(line.outcome);
         summary.runs.push(line);
@@ -135,7 +135,7 @@ pub fn run(
         }
     }
     if summary.interrupted {
-        // What was asked for is not what was run.
+        // Not all requested runs finished.
         summary.outcome = summary.outcome.max(Outcome::Unknown);
     }
     summary.too_few = recorder.too_few();
@@ -156,9 +156,9 @@ impl Line {
     }
 }
 
-/// How often the plan of a run that was not as expected brings something of the same kind. `None`: it was as expected, or the user wants
-/// an end.
-fn try_again(
+/// Replays a failed run's plan and counts how often a finding recurs. Returns `None` if the run
+/// passed or was interrupted before a retry finished.
+fn retry_failed_run(
     report: &RunReport,
     times: u64,
     recorder: &mut Recorder,
@@ -200,12 +200,12 @@ fn run_one(children: &mut Children, mut command: Command, seed: u64) -> Result<(
     Ok((Line { seed, outcome, directory, why, again: None }, report))
 }
 
-/// Notes what a run found; whether it is what is waited for.
-fn note(findings: &mut Findings, report: &RunReport, stop_on: Option<&str>) -> bool {
+/// Records a run's findings and returns whether one matches `stop_on`.
+fn record_findings(findings: &mut Findings, report: &RunReport, stop_on: Option<&str>) -> bool {
     if stop_on.is_none() && names(report).is_empty() {
         return false;
     }
-    // How large the plan is stands in the plan alone.
+    // The report does not contain the size of the plan.
     let plan = Plan::load(&RunDirectory::open(Path::new(&report.directory)).plan());
     let (faults, operations) = plan.map_or((0, 0), |plan| (plan.faults.len(), plan.operations.len()));
     let shortest = Shortest { faults, operations, seed: report.seed, directory: report.directory.clone() };
@@ -245,11 +245,11 @@ mod tests {
     use hearsay_sim::{Settings, simulate};
 
     #[test]
-    fn what_is_expected_can_be_waited_for() {
+    fn stop_on_matches_expected_violations() {
         let plan = make_plan(&campaign::load("stale-reads").unwrap(), 4);
         let report = simulate(&plan, Settings::default()).report(&plan, String::new(), String::new());
         for (awaited, found) in [(Some("stale-read"), true), (Some("lost-write"), false), (None, false)] {
-            assert_eq!(note(&mut Findings::default(), &report, awaited), found, "{awaited:?}");
+            assert_eq!(record_findings(&mut Findings::default(), &report, awaited), found, "{awaited:?}");
         }
     }
 

@@ -31,20 +31,20 @@ pub struct Summary {
     exit_code: u8,
     /// Whether a signal interrupted the loop.
     pub interrupted: bool,
-    /// How many runs there were; under both names.
+    /// The number of runs. `finished` has the same value.
     runs: u64,
     finished: u64,
     by_outcome: BTreeMap<Outcome, u64>,
-    /// What was found, by kind.
+    /// The findings, by name.
     findings: Findings,
-    /// Why no further run was started, though more were asked for.
+    /// The reason for stopping before the last seed.
     stopped: Option<String>,
-    /// Why this counts as if nothing ran.
+    /// An explanation, if too few runs finished for the campaign to count.
     #[serde(skip_serializing_if = "Option::is_none")]
     too_few: Option<String>,
     /// Runs that were not as expected, by seed.
     failing: Vec<Failing>,
-    /// How often each rare branch was taken in all runs, by name.
+    /// The total hits of each coverage probe, by name.
     marks: BTreeMap<String, u64>,
     /// Hash over the hashes of all runs, in the order of their seeds.
     hash_of_all: String,
@@ -62,12 +62,12 @@ struct Failing {
     why: String,
 }
 
-/// What a worker brings back.
+/// The result that a worker sends for one seed.
 struct Done {
     report: RunReport,
     shortest: Shortest,
-    /// Of a run that is to be kept.
-    kept: Option<Box<(Plan, Simulated)>>,
+    /// The plan and the simulation, if the run must be stored.
+    to_store: Option<Box<(Plan, Simulated)>>,
 }
 
 /// The state of the loop after a run.
@@ -134,8 +134,8 @@ impl Workers {
             }
             drop(sender);
             let mut gathered = Gathered::default();
-            for Done { mut report, mut shortest, kept } in done {
-                let stored = kept.map_or(Ok(()), |kept| store(&kept.0, &kept.1, &mut report));
+            for Done { mut report, mut shortest, to_store } in done {
+                let stored = to_store.map_or(Ok(()), |to_store| store(&to_store.0, &to_store.1, &mut report));
                 recorder.add(&report);
                 stored.inspect_err(|_| self.stop.store(true, Ordering::Relaxed))?;
                 shortest.directory.clone_from(&report.directory);
@@ -167,12 +167,12 @@ impl Workers {
         let simulated = simulate(&plan, Settings::default());
         let report = simulated.report(&plan, String::new(), replay);
         let shortest = Shortest::of(&plan, &report);
-        let keeps = self.store_all || report.outcome != Outcome::AsExpected;
-        Done { report, shortest, kept: keeps.then(|| Box::new((plan, simulated))) }
+        let must_store = self.store_all || report.outcome != Outcome::AsExpected;
+        Done { report, shortest, to_store: must_store.then(|| Box::new((plan, simulated))) }
     }
 }
 
-/// What the runs so far brought.
+/// The totals of the runs so far.
 #[derive(Default)]
 struct Gathered {
     hashes: BTreeMap<u64, String>,
@@ -187,7 +187,7 @@ struct Gathered {
 }
 
 impl Gathered {
-    /// Whether it found what is waited for.
+    /// Adds a run and returns whether one of its findings matches `stop_on`.
     fn add(&mut self, report: &RunReport, shortest: &Shortest, stop_on: Option<&str>) -> bool {
         let seed = report.seed;
         *self.by_outcome.entry(report.outcome).or_default() += 1;
@@ -214,9 +214,9 @@ impl Gathered {
         real_s: f64,
     ) -> Summary {
         let worst = self.by_outcome.keys().max().copied().unwrap_or(Outcome::NothingRan);
-        // Interrupted: what was asked for is not what was run.
-        let short = interrupted || (require_marks && !never_hit(&self.marks).is_empty());
-        let outcome = if short { worst.max(Outcome::Unknown) } else { worst };
+        // After an interruption, not all requested runs finished.
+        let is_incomplete = interrupted || (require_marks && !never_hit(&self.marks).is_empty());
+        let outcome = if is_incomplete { worst.max(Outcome::Unknown) } else { worst };
         let outcome = if self.too_few.is_some() { outcome.max(Outcome::NothingRan) } else { outcome };
         let mut hasher = blake3::Hasher::new();
         for (seed, hash) in &self.hashes {

@@ -1,8 +1,8 @@
-//! Packed files, unpacked: gzip (RFC 1952) and Zstandard (RFC 8878), several members or frames in a row too, as log shippers
-//! append them.
+//! Decompresses gzip (RFC 1952) and Zstandard (RFC 8878), including the concatenated members or
+//! frames that log shippers produce.
 //!
-//! A file that is cut off gives what is there, with a note; one that is damaged is refused. A small file that unpacks to a huge one
-//! is refused as soon as that is plain.
+//! A truncated file yields its readable part and a warning. A corrupt file is rejected. A
+//! decompression bomb is rejected as soon as it exceeds the allowed ratio.
 
 use std::io::{self, BufRead, BufReader, Read, Write};
 
@@ -14,33 +14,34 @@ use super::text::Writer;
 
 /// Any file may decompress to a sixteenth of the memory limit, which is what can be checked in memory, within this range.
 const ALWAYS_ALLOWED_BYTES: (u64, u64) = (4 << 20, 1 << 30);
-/// Beyond that, a file may unpack to so many times its size: histories pack to a tenth, the dullest to a hundredth.
+/// The maximum compression ratio beyond that size. Histories typically reach 10, and very
+/// repetitive ones 100.
 const RATIO_MAX: u64 = 300;
 /// The range of the largest accepted window: what `zstd -19` needs, and what `zstd --long` needs.
 const WINDOW_BYTES: (u64, u64) = (8 << 20, 128 << 20);
-/// Bytes that are unpacked at a time.
+/// The number of bytes decompressed at a time.
 const PIECE_BYTES: usize = 64 << 10;
 
-/// A way of packing that is undone here.
+/// A supported compression format.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Packing {
+pub(super) enum CompressionFormat {
     Gzip,
     Zstd,
 }
 
-impl Packing {
-    /// How a file that begins so is packed; `None`: it is not, or in another way.
-    pub(super) fn of(beginning: &[u8]) -> Option<Packing> {
+impl CompressionFormat {
+    /// Detects the format from a file's first bytes. Returns `None` for any other content.
+    pub(super) fn of(beginning: &[u8]) -> Option<CompressionFormat> {
         match beginning {
-            [0x1f, 0x8b, ..] => Some(Packing::Gzip),
-            // A frame, or one that is to be skipped, as parallel packers put in front.
-            [0x28, 0xb5, 0x2f, 0xfd, ..] | [0x50..=0x5f, 0x2a, 0x4d, 0x18, ..] => Some(Packing::Zstd),
+            [0x1f, 0x8b, ..] => Some(CompressionFormat::Gzip),
+            // A regular frame, or the skippable frame that parallel compressors write first.
+            [0x28, 0xb5, 0x2f, 0xfd, ..] | [0x50..=0x5f, 0x2a, 0x4d, 0x18, ..] => Some(CompressionFormat::Zstd),
             _ => None,
         }
     }
 }
 
-/// A reader that knows how much it gave and whether that was all.
+/// A reader that counts its bytes and records whether it reached the end.
 #[derive(Debug)]
 pub(super) struct Counted<R> {
     reader: R,
@@ -63,39 +64,39 @@ impl<R: Read> Read for Counted<R> {
     }
 }
 
-type Packed<R> = BufReader<Counted<R>>;
+type CompressedInput<R> = BufReader<Counted<R>>;
 
 /// How a member or frame ended.
 enum End {
-    Whole,
-    CutOff,
-    /// It never began: what stands there is of another kind.
+    Complete,
+    Truncated,
+    /// The data does not start with a valid header.
     Other,
 }
 
-/// Gives the text of a file to `text`; returns what is to be said about it.
-pub(super) fn unpack<R: Read>(
-    packing: Option<Packing>,
-    mut source: Packed<R>,
+/// Writes the decompressed content of `source` to `text`. Returns a warning, if there is one.
+pub(super) fn decompress_into<R: Read>(
+    compression: Option<CompressionFormat>,
+    mut source: CompressedInput<R>,
     text: &mut Writer,
 ) -> Result<Option<String>, String> {
-    let Some(packing) = packing else {
+    let Some(compression) = compression else {
         copy(&mut source, text)?;
         return Ok(None);
     };
-    let name = match packing {
-        Packing::Gzip => "gzip",
-        Packing::Zstd => "zstd",
+    let name = match compression {
+        CompressionFormat::Gzip => "gzip",
+        CompressionFormat::Zstd => "zstd",
     };
     let mut members = 0_u64;
     loop {
-        let end = match packing {
-            Packing::Gzip => gzip(&mut source, text)?,
-            Packing::Zstd => zstd(&mut source, text)?,
+        let end = match compression {
+            CompressionFormat::Gzip => gzip(&mut source, text)?,
+            CompressionFormat::Zstd => zstd(&mut source, text)?,
         };
         match end {
-            End::Whole => members += 1,
-            End::CutOff => {
+            End::Complete => members += 1,
+            End::Truncated => {
                 return Ok(Some(format!("warning: the {name} file is cut off, so only its first part was read.")));
             }
             End::Other if members == 0 => {
@@ -105,9 +106,9 @@ pub(super) fn unpack<R: Read>(
                 return Ok(Some(format!("warning: skipped the bytes after the end of the {name} data.")));
             }
         }
-        // Zeros fill up the last block of a tape or a disk.
+        // Skip zeros, which pad the last block of a tape or disk.
         loop {
-            let rest = source.fill_buf().map_err(directory)?;
+            let rest = source.fill_buf().map_err(read_error)?;
             if rest.is_empty() {
                 return Ok(None);
             }
@@ -120,7 +121,7 @@ pub(super) fn unpack<R: Read>(
     }
 }
 
-fn directory(error: io::Error) -> String {
+fn read_error(error: io::Error) -> String {
     format!("cannot read the file: {error}")
 }
 
@@ -131,16 +132,16 @@ fn copy(source: &mut impl Read, text: &mut Writer) -> Result<(), String> {
             Ok(0) => return Ok(()),
             Ok(read) => text.write(&piece[..read])?,
             Err(error) if error.kind() == io::ErrorKind::Interrupted => {}
-            Err(error) => return Err(directory(error)),
+            Err(error) => return Err(read_error(error)),
         }
     }
 }
 
-/// Refuses a file that unpacks to far more than a history does.
-fn bound<R>(source: &Packed<R>, text: &Writer) -> Result<(), String> {
-    let packed = source.get_ref().read;
+/// Rejects a file whose compression ratio is implausible for a history.
+fn check_ratio<R>(source: &CompressedInput<R>, text: &Writer) -> Result<(), String> {
+    let compressed_bytes = source.get_ref().read;
     let always_allowed = (text.memory_max / 16).clamp(ALWAYS_ALLOWED_BYTES.0, ALWAYS_ALLOWED_BYTES.1);
-    if text.taken() <= always_allowed.max(packed.saturating_mul(RATIO_MAX)) {
+    if text.taken() <= always_allowed.max(compressed_bytes.saturating_mul(RATIO_MAX)) {
         return Ok(());
     }
     Err(format!(
@@ -150,21 +151,21 @@ fn bound<R>(source: &Packed<R>, text: &Writer) -> Result<(), String> {
     ))
 }
 
-fn gzip<R: Read>(source: &mut Packed<R>, text: &mut Writer) -> Result<End, String> {
-    if source.fill_buf().map_err(directory)?.first() != Some(&0x1f) {
+fn gzip<R: Read>(source: &mut CompressedInput<R>, text: &mut Writer) -> Result<End, String> {
+    if source.fill_buf().map_err(read_error)?.first() != Some(&0x1f) {
         return Ok(End::Other);
     }
     let mut member = GzDecoder::new(source);
     let mut piece = vec![0; PIECE_BYTES];
     loop {
         match member.read(&mut piece) {
-            Ok(0) => return Ok(End::Whole),
+            Ok(0) => return Ok(End::Complete),
             Ok(read) => {
                 text.write(&piece[..read])?;
-                bound(member.get_ref(), text)?;
+                check_ratio(member.get_ref(), text)?;
             }
             Err(error) if error.kind() == io::ErrorKind::Interrupted => {}
-            Err(_) if member.get_ref().get_ref().ended => return Ok(End::CutOff),
+            Err(_) if member.get_ref().get_ref().ended => return Ok(End::Truncated),
             Err(_) if member.header().is_none() => return Ok(End::Other),
             Err(error) => return Err(damaged("gzip", text, &error)),
         }
@@ -178,17 +179,17 @@ fn damaged(name: &str, text: &Writer, error: &dyn std::fmt::Display) -> String {
     )
 }
 
-fn zstd<R: Read>(source: &mut Packed<R>, text: &mut Writer) -> Result<End, String> {
+fn zstd<R: Read>(source: &mut CompressedInput<R>, text: &mut Writer) -> Result<End, String> {
     let mut frame = FrameDecoder::new();
     // The decoder's buffer can be twice the size of the window, and more while it grows.
     frame.set_max_window_size((text.memory_max / 4).clamp(WINDOW_BYTES.0, WINDOW_BYTES.1));
     match frame.init(&mut *source) {
         Ok(()) => {}
         Err(FrameDecoderError::ReadFrameHeaderError(ReadFrameHeaderError::SkipFrame { length, .. })) => {
-            let skipped = io::copy(&mut source.take(u64::from(length)), &mut io::sink()).map_err(directory)?;
-            return Ok(if skipped == u64::from(length) { End::Whole } else { End::CutOff });
+            let skipped = io::copy(&mut source.take(u64::from(length)), &mut io::sink()).map_err(read_error)?;
+            return Ok(if skipped == u64::from(length) { End::Complete } else { End::Truncated });
         }
-        Err(_) if source.get_ref().ended => return Ok(End::CutOff),
+        Err(_) if source.get_ref().ended => return Ok(End::Truncated),
         Err(FrameDecoderError::ReadFrameHeaderError(_)) => return Ok(End::Other),
         Err(FrameDecoderError::WindowSizeTooBig { .. }) => {
             return Err(
@@ -197,13 +198,14 @@ fn zstd<R: Read>(source: &mut Packed<R>, text: &mut Writer) -> Result<End, Strin
         }
         Err(error) => return Err(damaged("zstd", text, &error)),
     }
-    let mut is_cut_off = false;
+    let mut is_truncated = false;
     while !frame.is_finished() {
         match frame.decode_blocks(&mut *source, BlockDecodingStrategy::UptoBytes(PIECE_BYTES)) {
             Ok(_) => {}
-            // The decoder holds back what later blocks may refer to, until the last one: an empty one, with any checksum.
-            Err(_) if source.get_ref().ended && !is_cut_off => {
-                is_cut_off = true;
+            // The decoder withholds its window until the last block. Feed it an empty last block
+            // with an arbitrary checksum.
+            Err(_) if source.get_ref().ended && !is_truncated => {
+                is_truncated = true;
                 let ended = frame.decode_blocks([1, 0, 0, 0, 0, 0, 0].as_slice(), BlockDecodingStrategy::All);
                 ended.map_err(|error| damaged("zstd", text, &error))?;
             }
@@ -214,20 +216,20 @@ fn zstd<R: Read>(source: &mut Packed<R>, text: &mut Writer) -> Result<End, Strin
         if let Some(problem) = problem {
             return Err(problem);
         }
-        collected.map_err(directory)?;
-        bound(source, text)?;
+        collected.map_err(read_error)?;
+        check_ratio(source, text)?;
     }
-    if is_cut_off {
-        return Ok(End::CutOff);
+    if is_truncated {
+        return Ok(End::Truncated);
     }
     let expected = frame.get_checksum_from_data();
     if expected.is_some() && expected != frame.get_calculated_checksum() {
         return Err(damaged("zstd", text, &"the checksum does not match"));
     }
-    Ok(End::Whole)
+    Ok(End::Complete)
 }
 
-/// A [`Writer`] for those who write in the way of the system; its own sentence about a problem is kept.
+/// Adapts a [`Writer`] to [`io::Write`] and preserves its error message.
 struct Sink<'a> {
     text: &'a mut Writer,
     problem: &'a mut Option<String>,

@@ -1,7 +1,7 @@
-//! How the text of a file is encoded: UTF-8, or UTF-16 of either order, as its byte order mark says. Without a mark, UTF-16 is
-//! plain from the zero byte that it has beside each ASCII character.
+//! Detects whether text is UTF-8, UTF-16LE or UTF-16BE from its byte order mark. Without a mark,
+//! UTF-16 is recognized by the zero byte in each ASCII character.
 
-/// An encoding, with the length of the mark in front.
+/// An encoding and the length of its byte order mark.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Encoding {
     Utf8 { mark_bytes: usize },
@@ -10,11 +10,11 @@ pub(super) enum Encoding {
 }
 
 impl Encoding {
-    /// The encoding of a text that begins so.
+    /// Detects the encoding from the first bytes of a text.
     pub(super) fn of(beginning: &[u8]) -> Encoding {
         match beginning {
             [0xef, 0xbb, 0xbf, ..] => Encoding::Utf8 { mark_bytes: 3 },
-            // UTF-32, which is left to the refusal of zero bytes.
+            // UTF-32 is rejected later because of its zero bytes.
             [0xff, 0xfe, 0, 0, ..] => Encoding::Utf8 { mark_bytes: 0 },
             [0xff, 0xfe, ..] => Encoding::Utf16Le { mark_bytes: 2 },
             [0xfe, 0xff, ..] => Encoding::Utf16Be { mark_bytes: 2 },
@@ -46,7 +46,7 @@ impl Encoding {
         }
     }
 
-    /// What turns it into UTF-8; `None`: it is.
+    /// Returns a decoder to UTF-8, or `None` if the text is already UTF-8.
     pub(super) fn decoder(self) -> Option<encoding_rs::Decoder> {
         match self {
             Encoding::Utf8 { .. } => None,

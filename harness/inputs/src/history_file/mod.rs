@@ -1,15 +1,18 @@
-//! The history that a person named, as clean UTF-8 text that can be read from its beginning as often as wanted.
+//! Opens a history file as UTF-8 text that can be read from the start any number of times.
 //!
 //! ```text
-//! a plain file            -> its readers read the file itself
-//! gzip, zstd, UTF-16      -> unpacked and decoded once, kept in memory or in a temporary file
-//! `-`, pipes, `<(...)`    -> read once, kept the same way
+//! a plain file            -> read directly
+//! gzip, zstd, UTF-16      -> decoded once, into memory or a temporary file
+//! `-`, pipes, `<(...)`    -> read once, into memory or a temporary file
 //! ```
 //!
-//! Invariants: every reader gives the same text, also of a file that still grows: it ends where it ended when it was opened.
-//! The temporary file has no name, so nothing is left of it after any end. What a packed file unpacks to is bounded by its
-//! own size. What can't be a history is refused here, with an error that says how to fix it. Left out: archives of several files,
-//! and legacy code pages, which nothing in a file marks.
+//! Invariants:
+//! - Every reader returns the same text. A growing file ends at the length that it had when opened.
+//! - The temporary file has no name, so it disappears however the process exits.
+//! - The decompressed size is bounded relative to the compressed size.
+//! - Content that cannot be a history is rejected with a suggested fix.
+//!
+//! Archives and legacy code pages, which cannot be detected, are not supported.
 
 mod decompress;
 mod encoding;
@@ -27,22 +30,22 @@ use std::path::Path;
 use encoding::Encoding;
 use hearsay_engine::store::plain_or_packed;
 
-use decompress::{Counted, Packing};
-use text::{Kept, Writer};
+use decompress::{Counted, CompressionFormat};
+use text::{Storage, Writer};
 
-/// Bytes at the beginning that tell what a file is.
+/// The number of leading bytes used to detect a file's format.
 const BEGINNING_BYTES: u64 = 128 << 10;
 
 /// A history that was opened.
 #[derive(Debug)]
 pub struct HistoryFile {
-    kept: Kept,
-    /// Where the text begins and ends in what is kept.
+    storage: Storage,
+    /// The start and end offsets of the text in its storage.
     from: u64,
     to: u64,
     beginning: Vec<u8>,
     notes: Vec<String>,
-    /// Its lines end in carriage returns alone, which readers turn into newlines.
+    /// Whether lines end in a bare carriage return, which readers convert to a newline.
     ends_in_returns: bool,
 }
 
@@ -52,37 +55,37 @@ impl HistoryFile {
     /// of a run is found under its plain name even if it was compressed.
     ///
     /// # Errors
-    /// A sentence with the name of the file: it can't be read, or is certainly no history.
+    /// Returns a message that names the file if it cannot be read or is clearly not a history.
     pub fn open(path: &Path, memory_max: u64) -> Result<HistoryFile, String> {
         let shown = || if is_standard_input(path) { "standard input".to_owned() } else { path.display().to_string() };
-        let (file, from) = named(path).map_err(|error| format!("cannot read {}: {error}", shown()))?;
+        let (file, from) = open_path(path).map_err(|error| format!("cannot read {}: {error}", shown()))?;
         HistoryFile::of(file, from, memory_max).map_err(|problem| format!("{}: {problem}", shown()))
     }
 
     fn of(file: File, from: u64, memory_max: u64) -> Result<HistoryFile, String> {
-        let directory = |error: io::Error| format!("cannot read the file: {error}");
-        let about = file.metadata().map_err(directory)?;
-        if about.is_dir() {
+        let read_error = |error: io::Error| format!("cannot read the file: {error}");
+        let file_metadata = file.metadata().map_err(read_error)?;
+        if file_metadata.is_dir() {
             return Err("this is a directory\nhelp: name a file in it".to_owned());
         }
-        // Files of the system say that they are empty, and are not.
-        let is_plain = about.is_file() && about.len() > from;
+        // Kernel pseudo-files report a size of zero although they have content.
+        let is_plain = file_metadata.is_file() && file_metadata.len() > from;
         let mut beginning = Vec::new();
         if is_plain {
             let mut reader =
-                HistoryReader { place: Place::File { file: &file, at: from, to: about.len() }, ends_in_returns: false };
-            (&mut reader).take(BEGINNING_BYTES).read_to_end(&mut beginning).map_err(directory)?;
+                HistoryReader { place: Source::File { file: &file, at: from, to: file_metadata.len() }, ends_in_returns: false };
+            (&mut reader).take(BEGINNING_BYTES).read_to_end(&mut beginning).map_err(read_error)?;
         } else {
-            (&file).take(BEGINNING_BYTES).read_to_end(&mut beginning).map_err(directory)?;
+            (&file).take(BEGINNING_BYTES).read_to_end(&mut beginning).map_err(read_error)?;
         }
-        let packing = Packing::of(&beginning);
+        let compression = CompressionFormat::of(&beginning);
         let encoding = Encoding::of(&beginning);
-        if is_plain && packing.is_none() && encoding.is_utf8() {
+        if is_plain && compression.is_none() && encoding.is_utf8() {
             let mark = encoding.mark_bytes();
             beginning.drain(..mark);
-            let (from, to) = (from + mark as u64, about.len());
-            return HistoryFile::refuse(HistoryFile {
-                kept: Kept::File(file),
+            let (from, to) = (from + mark as u64, file_metadata.len());
+            return HistoryFile::validate(HistoryFile {
+                storage: Storage::File(file),
                 from,
                 to,
                 beginning,
@@ -93,21 +96,21 @@ impl HistoryFile {
         let (mut text, mut notes) = (Writer::new(memory_max), Vec::new());
         if is_plain {
             let all =
-                HistoryReader { place: Place::File { file: &file, at: from, to: about.len() }, ends_in_returns: false };
-            notes.extend(decompress::unpack(packing, BufReader::new(Counted::new(all)), &mut text)?);
+                HistoryReader { place: Source::File { file: &file, at: from, to: file_metadata.len() }, ends_in_returns: false };
+            notes.extend(decompress::decompress_into(compression, BufReader::new(Counted::new(all)), &mut text)?);
         } else {
             let all = beginning.as_slice().chain(&file);
-            notes.extend(decompress::unpack(packing, BufReader::new(Counted::new(all)), &mut text)?);
+            notes.extend(decompress::decompress_into(compression, BufReader::new(Counted::new(all)), &mut text)?);
         }
-        let (kept, to) = text.finish()?;
-        let mut opened = HistoryFile { kept, from: 0, to, beginning: Vec::new(), notes, ends_in_returns: false };
+        let (storage, to) = text.finish()?;
+        let mut opened = HistoryFile { storage, from: 0, to, beginning: Vec::new(), notes, ends_in_returns: false };
         let mut beginning = Vec::new();
-        opened.reader().take(BEGINNING_BYTES).read_to_end(&mut beginning).map_err(directory)?;
+        opened.reader().take(BEGINNING_BYTES).read_to_end(&mut beginning).map_err(read_error)?;
         opened.beginning = beginning;
-        HistoryFile::refuse(opened)
+        HistoryFile::validate(opened)
     }
 
-    fn refuse(mut self) -> Result<HistoryFile, String> {
+    fn validate(mut self) -> Result<HistoryFile, String> {
         self.ends_in_returns = self.beginning.contains(&b'\r') && !self.beginning.contains(&b'\n');
         if self.ends_in_returns {
             newlines(&mut self.beginning);
@@ -120,24 +123,24 @@ impl HistoryFile {
 
     /// A reader of the whole text from its beginning. Any number of them may be in use at the same time.
     pub fn reader(&self) -> HistoryReader<'_> {
-        let place = match &self.kept {
-            Kept::File(file) => Place::File { file, at: self.from, to: self.to },
-            Kept::Memory(text) => Place::Memory(text),
+        let place = match &self.storage {
+            Storage::File(file) => Source::File { file, at: self.from, to: self.to },
+            Storage::Memory(text) => Source::Memory(text),
         };
         HistoryReader { place, ends_in_returns: self.ends_in_returns }
     }
 
-    /// Bytes of the text.
+    /// Returns the length of the text in bytes.
     pub fn bytes(&self) -> u64 {
         self.to - self.from
     }
 
-    /// The first bytes of the text, 128 KiB at most: enough to tell its format.
+    /// Returns the first 128 KiB of the text at most, which is enough to detect its format.
     pub fn beginning(&self) -> &[u8] {
         &self.beginning
     }
 
-    /// What the reader of a verdict should know of the file, in sentences: that its packed data was cut off.
+    /// Returns warnings about the file, for example that its compressed data is truncated.
     pub fn notes(&self) -> &[String] {
         &self.notes
     }
@@ -146,7 +149,7 @@ impl HistoryFile {
 /// Reads the text of a [`HistoryFile`].
 #[derive(Debug)]
 pub struct HistoryReader<'a> {
-    place: Place<'a>,
+    place: Source<'a>,
     ends_in_returns: bool,
 }
 
@@ -155,7 +158,7 @@ fn newlines(text: &mut [u8]) {
 }
 
 #[derive(Debug)]
-enum Place<'a> {
+enum Source<'a> {
     File { file: &'a File, at: u64, to: u64 },
     Memory(&'a [u8]),
 }
@@ -163,13 +166,13 @@ enum Place<'a> {
 impl Read for HistoryReader<'_> {
     fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
         let read = match &mut self.place {
-            Place::File { file, at, to } => {
+            Source::File { file, at, to } => {
                 let wanted = usize::try_from(*to - *at).unwrap_or(usize::MAX).min(buffer.len());
                 let read = file.read_at(&mut buffer[..wanted], *at)?;
                 *at += read as u64;
                 read
             }
-            Place::Memory(rest) => rest.read(buffer)?,
+            Source::Memory(rest) => rest.read(buffer)?,
         };
         if self.ends_in_returns {
             newlines(&mut buffer[..read]);
@@ -178,13 +181,14 @@ impl Read for HistoryReader<'_> {
     }
 }
 
-/// Whether a name means the standard input by itself.
+/// Whether the path is `-`.
 fn is_standard_input(path: &Path) -> bool {
     path == Path::new("-")
 }
 
-/// What was named, and where it begins: a file on the standard input goes on where its last reader stopped.
-fn named(path: &Path) -> io::Result<(File, u64)> {
+/// Opens the path and returns the offset to start at. A file on standard input continues at its
+/// current position.
+fn open_path(path: &Path) -> io::Result<(File, u64)> {
     if !is_standard_input(path) {
         return File::open(plain_or_packed(path)).map(|file| (file, 0));
     }

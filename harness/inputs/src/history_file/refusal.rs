@@ -1,17 +1,18 @@
-//! What is certainly no history, by the first bytes of its text: said in words of its own, with a fix, before any format is
-//! tried.
+//! Rejects files whose first bytes show that they are not a history. This runs before format
+//! detection, so that the error can be specific.
 
-/// What every message ends in.
+/// The help line of most messages.
 pub(super) const EXPECTED: &str = "help: give a history, such as a run's history.jsonl or Jepsen's history.edn";
 
-/// Why a text that begins so can't be a history; `None`: it may be one. `is_all`: nothing follows the beginning.
+/// Returns an error message if text with this beginning cannot be a history. `is_all` means that
+/// the beginning is the entire text.
 pub(super) fn refusal(beginning: &[u8], is_all: bool) -> Option<String> {
     if beginning.is_empty() && is_all {
         return Some(format!("the file is empty\n{EXPECTED}"));
     }
-    if let Some((what, command)) = packed(beginning) {
+    if let Some((format_name, command)) = unsupported_archive(beginning) {
         return Some(format!(
-            "the file is compressed or archived with {what}\nhelp: extract the history with `{command}`"
+            "the file is compressed or archived with {format_name}\nhelp: extract the history with `{command}`"
         ));
     }
     let is_control = |byte: &u8| matches!(byte, 0..=8 | 14..=26 | 28..=31);
@@ -32,8 +33,9 @@ pub(super) fn refusal(beginning: &[u8], is_all: bool) -> Option<String> {
     None
 }
 
-/// The program that packed a file in a way that is not undone here, and how to unpack it.
-fn packed(beginning: &[u8]) -> Option<(&'static str, &'static str)> {
+/// Recognizes unsupported compression and archive formats. Returns the format's name and the
+/// command that extracts it.
+fn unsupported_archive(beginning: &[u8]) -> Option<(&'static str, &'static str)> {
     Some(match beginning {
         [0x1f, 0x8b, ..] => ("gzip twice", "gunzip -k FILE"),
         [0x28, 0xb5, 0x2f, 0xfd, ..] => ("zstd twice", "unzstd FILE"),

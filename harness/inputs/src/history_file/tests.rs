@@ -1,4 +1,4 @@
-//! Files as people have them, opened: packed, in other encodings, from pipes, cut off, damaged, exploding.
+//! Tests of opening histories that are compressed, UTF-16, piped, truncated, corrupt or oversized.
 
 use std::io::{Read, Write};
 
@@ -28,9 +28,9 @@ fn open(content: &[u8], memory_max: u64) -> Result<HistoryFile, String> {
 }
 
 fn gzip(text: &[u8]) -> Vec<u8> {
-    let mut packed = GzEncoder::new(Vec::new(), Compression::default());
-    packed.write_all(text).expect("it is packed");
-    packed.finish().expect("it is packed")
+    let mut compressed = GzEncoder::new(Vec::new(), Compression::default());
+    compressed.write_all(text).expect("it is packed");
+    compressed.finish().expect("it is packed")
 }
 
 fn zstd(text: &[u8]) -> Vec<u8> {
@@ -42,7 +42,7 @@ fn utf16(text: &str, unit: fn(u16) -> [u8; 2]) -> Vec<u8> {
 }
 
 #[test]
-fn every_form_of_a_text_is_that_text() {
+fn all_encodings_yield_the_same_text() {
     let marked = format!("\u{feff}{TEXT}");
     let (first, second) = TEXT.split_at(30);
     let forms = [
@@ -73,7 +73,7 @@ fn every_form_of_a_text_is_that_text() {
 }
 
 #[test]
-fn a_pipe_is_read_once_and_given_as_often_as_wanted() {
+fn piped_text_can_be_read_repeatedly() {
     let long = TEXT.repeat(4_000);
     for memory_max in [1_000, 1 << 30] {
         for content in [long.as_bytes().to_vec(), gzip(long.as_bytes())] {
@@ -88,14 +88,14 @@ fn a_pipe_is_read_once_and_given_as_often_as_wanted() {
     }
 }
 
-/// A run that crashed leaves a packed file without its end; a damaged one is another matter.
+/// A crashed run leaves a truncated file, which is accepted. A corrupt file is rejected.
 #[test]
-fn packed_files_that_are_cut_off_give_what_is_there() {
+fn truncated_compressed_files_yield_their_readable_part() {
     let numbers: String = (0..40_000_u32).map(|at| format!("{:x}\n", at.wrapping_mul(2_654_435_761))).collect();
-    for (name, packed) in [("gzip", gzip(numbers.as_bytes())), ("zstd", zstd(numbers.as_bytes()))] {
+    for (name, compressed) in [("gzip", gzip(numbers.as_bytes())), ("zstd", zstd(numbers.as_bytes()))] {
         for part in [2, 3, 5] {
-            let end = packed.len() - packed.len() / part;
-            let opened = open(&packed[..end], 1 << 20).unwrap_or_else(|problem| panic!("{name}: {problem}"));
+            let end = compressed.len() - compressed.len() / part;
+            let opened = open(&compressed[..end], 1 << 20).unwrap_or_else(|problem| panic!("{name}: {problem}"));
             let text = read(&opened);
             assert!(numbers.starts_with(&text) && text.len() > numbers.len() / 4, "{name}: {}", text.len());
             assert_eq!(
@@ -103,12 +103,12 @@ fn packed_files_that_are_cut_off_give_what_is_there() {
                 [format!("warning: the {name} file is cut off, so only its first part was read.")]
             );
         }
-        let mut damaged = packed.clone();
-        let middle = packed.len() / 2;
+        let mut damaged = compressed.clone();
+        let middle = compressed.len() / 2;
         damaged[middle..middle + 8].iter_mut().for_each(|byte| *byte ^= 0x55);
         let problem = open(&damaged, 1 << 20).expect_err("it is damaged");
         assert!(problem.contains(&format!("the {name} data is corrupt after")), "{problem}");
-        let more = [packed.as_slice(), b"something else"].concat();
+        let more = [compressed.as_slice(), b"something else"].concat();
         let opened = open(&more, 1 << 20).expect("it is read");
         assert_eq!(opened.notes(), [format!("warning: skipped the bytes after the end of the {name} data.")]);
     }
@@ -131,8 +131,8 @@ fn other_files_are_refused_with_a_fix() {
         (&gzip(&tar), "archived with tar"),
         (&gzip(&gzip(TEXT.as_bytes())), "archived with gzip twice"),
     ] {
-        let told = open(content, 1 << 20).expect_err("it is refused");
-        assert!(told.contains(expected) && told.starts_with('/'), "{told}");
+        let message = open(content, 1 << 20).expect_err("it is refused");
+        assert!(message.contains(expected) && message.starts_with('/'), "{message}");
     }
     for good in [&b"{:type :ok}\n"[..], b"#{1}", b"; a comment\n0\t:invoke\t:read\tnil\n", "caf\u{e9}".as_bytes()] {
         assert!(open(good, 1 << 20).is_ok());
@@ -141,14 +141,14 @@ fn other_files_are_refused_with_a_fix() {
     assert!(HistoryFile::open("/".as_ref(), 0).unwrap_err().contains("this is a directory"));
 }
 
-/// What a file of zeros packs to, a thousandth, is no history; the work ends where that is plain.
+/// A compression ratio of about 1000 is implausible for a history.
 #[test]
-fn packed_files_that_explode_are_refused() {
-    let mut packed = GzEncoder::new(Vec::new(), Compression::best());
+fn decompression_bombs_are_rejected() {
+    let mut compressed = GzEncoder::new(Vec::new(), Compression::best());
     let blanks = vec![b' '; 1 << 20];
     for _ in 0..8 {
-        packed.write_all(&blanks).expect("it is packed");
+        compressed.write_all(&blanks).expect("it is packed");
     }
-    let problem = open(&packed.finish().expect("it is packed"), 1 << 20).expect_err("it is refused");
+    let problem = open(&compressed.finish().expect("it is packed"), 1 << 20).expect_err("it is refused");
     assert!(problem.contains("over 300 times its size"), "{problem}");
 }

@@ -1,4 +1,4 @@
-//! Text on its way to where it is kept: decoded, and in memory until it grows too large for that.
+//! Decodes text to UTF-8 and stores it in memory, or in a temporary file once it grows too large.
 
 use std::fs::File;
 use std::io::Write;
@@ -15,20 +15,20 @@ const DECODED_BYTES: usize = 64 << 10;
 /// The most text that is held in memory. The page cache serves a temporary file nearly as fast, and can be reclaimed.
 const IN_MEMORY_BYTES_MAX: u64 = 16 << 20;
 
-/// Where a text is.
+/// The storage of a text.
 #[derive(Debug)]
-pub(super) enum Kept {
+pub(super) enum Storage {
     File(File),
     Memory(Vec<u8>),
 }
 
-/// Takes the bytes of a file, one piece after the other.
+/// Decodes and stores a file's bytes, chunk by chunk.
 pub(super) struct Writer {
-    /// The first bytes, until they tell the encoding.
+    /// The first bytes, buffered until the encoding can be detected.
     beginning: Vec<u8>,
-    is_known: bool,
+    has_encoding: bool,
     decoder: Option<Decoder>,
-    /// Bytes that came, for the place of a mistake.
+    /// The number of bytes received, used for offsets in errors.
     taken: u64,
     written: u64,
     out: SpooledTempFile,
@@ -40,7 +40,7 @@ impl Writer {
     pub(super) fn new(memory_max: u64) -> Writer {
         Writer {
             beginning: Vec::new(),
-            is_known: false,
+            has_encoding: false,
             decoder: None,
             taken: 0,
             written: 0,
@@ -49,14 +49,14 @@ impl Writer {
         }
     }
 
-    /// Bytes that came so far.
+    /// Returns the number of bytes received so far.
     pub(super) fn taken(&self) -> u64 {
         self.taken
     }
 
     pub(super) fn write(&mut self, piece: &[u8]) -> Result<(), String> {
         self.taken += piece.len() as u64;
-        if self.is_known {
+        if self.has_encoding {
             return self.decode(piece, false);
         }
         self.beginning.extend_from_slice(piece);
@@ -64,41 +64,41 @@ impl Writer {
     }
 
     /// The text and its length.
-    pub(super) fn finish(mut self) -> Result<(Kept, u64), String> {
-        if !self.is_known {
+    pub(super) fn finish(mut self) -> Result<(Storage, u64), String> {
+        if !self.has_encoding {
             self.begin()?;
         }
         self.decode(&[], true)?;
-        let kept = match self.out.into_inner() {
+        let storage = match self.out.into_inner() {
             SpooledData::InMemory(text) => {
                 let mut text = text.into_inner();
                 text.shrink_to_fit();
-                Kept::Memory(text)
+                Storage::Memory(text)
             }
-            SpooledData::OnDisk(file) => Kept::File(file),
+            SpooledData::OnDisk(file) => Storage::File(file),
         };
-        Ok((kept, self.written))
+        Ok((storage, self.written))
     }
 
     fn begin(&mut self) -> Result<(), String> {
         let beginning = std::mem::take(&mut self.beginning);
         let encoding = Encoding::of(&beginning);
         self.decoder = encoding.decoder();
-        self.is_known = true;
+        self.has_encoding = true;
         self.decode(&beginning[encoding.mark_bytes()..], false)
     }
 
     fn decode(&mut self, mut piece: &[u8], is_last: bool) -> Result<(), String> {
-        let Some(mut decoder) = self.decoder.take() else { return self.keep(piece) };
+        let Some(mut decoder) = self.decoder.take() else { return self.store(piece) };
         let mut text = vec![0; DECODED_BYTES];
         loop {
             let (result, read, written) = decoder.decode_to_utf8_without_replacement(piece, &mut text, is_last);
-            self.keep(&text[..written])?;
+            self.store(&text[..written])?;
             piece = &piece[read..];
             match result {
                 DecoderResult::InputEmpty => break,
                 DecoderResult::OutputFull => {}
-                // Half of a character at the very end: the file is cut off there, and so is its last record.
+                // The file is truncated in the middle of a character, and so is its last record.
                 DecoderResult::Malformed(..) if is_last => break,
                 DecoderResult::Malformed(..) => {
                     let at = self.taken - piece.len() as u64;
@@ -112,13 +112,13 @@ impl Writer {
         Ok(())
     }
 
-    fn keep(&mut self, text: &[u8]) -> Result<(), String> {
+    fn store(&mut self, text: &[u8]) -> Result<(), String> {
         self.written += text.len() as u64;
         self.out.write_all(text).map_err(|error| {
-            let folder = std::env::temp_dir();
+            let directory = std::env::temp_dir();
             format!(
                 "cannot write the text to a temporary file in {}: {error}\nhelp: set TMPDIR to a directory with more free space",
-                folder.display()
+                directory.display()
             )
         })
     }

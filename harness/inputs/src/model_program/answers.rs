@@ -1,7 +1,7 @@
-//! What a model program answers, remembered: each question is asked once.
+//! Adapts a model program to the model trait and caches its responses.
 //!
-//! A question takes as long as the way to the program and back, whatever it asks. So when the search lacks one step, the same
-//! state is asked for all operations that overlap that one, too: those are what the search tries next.
+//! The cost of a request is dominated by the round trip. When the search needs an unknown step, the
+//! request therefore also includes the overlapping operations, which the search will try next.
 
 use std::collections::HashMap;
 use std::sync::{Mutex, MutexGuard, PoisonError};
@@ -13,39 +13,39 @@ use hearsay_checkers::record::Process;
 use hearsay_checkers::{Budget, Case, Outcome};
 use serde_json::Value;
 
-use super::process::{Silence, Talk};
+use super::process::{RequestError, ModelProcess};
 
-/// Operations asked for at once, beside the one that is needed.
-const BESIDE_MAX: usize = 24;
-/// Indeterminate operations that later ones are taken to overlap.
+/// The maximum number of overlapping operations added to a request.
+const OVERLAPPING_MAX: usize = 24;
+/// The maximum number of indeterminate operations that count as overlapping later operations.
 const OPEN_MAX: usize = 8;
-/// Questions asked twice, to see whether the answers are the same.
-const AGAIN_MAX: usize = 50;
-/// What is shown of a question or answer, in characters.
+/// The maximum number of requests that are repeated to check that the program is deterministic.
+const REPEATED_MAX: usize = 50;
+/// The maximum number of characters shown of a request or response.
 const SHOWN_MAX: usize = 160;
 
-/// A program as a model; its states are numbers.
+/// A model backed by a program. States are interned as numbers.
 #[derive(Debug)]
 pub(super) struct ProgramModel {
     command: String,
     budget: Budget,
-    patience: Duration,
+    timeout: Duration,
     initial: u32,
-    known: Mutex<Known>,
+    cache: Mutex<Cache>,
 }
 
 #[derive(Debug)]
-struct Known {
-    talk: Talk,
+struct Cache {
+    child_process: ModelProcess,
     questions: u64,
-    /// As JSON.
+    /// The JSON text of each state.
     states: Vec<Box<str>>,
     numbers: HashMap<Box<str>, u32>,
-    /// As JSON.
+    /// The JSON text of each call.
     calls: Vec<Box<str>>,
     call_numbers: HashMap<Call, u32>,
-    /// Of each call those that overlap it.
-    beside: Vec<Vec<u32>>,
+    /// For each call, the calls that overlap it.
+    overlapping: Vec<Vec<u32>>,
     after: HashMap<(u32, u32), Box<[u32]>>,
     /// Steps in the order in which they were asked for.
     asked: Vec<(u32, u32)>,
@@ -54,63 +54,63 @@ struct Known {
 }
 
 impl ProgramModel {
-    /// Asks for the initial state.
+    /// Creates the model and requests the initial state.
     ///
     /// # Errors
-    /// The program gave none: why.
+    /// Returns an error if the program does not provide one.
     pub(super) fn new(
         command: &str,
-        talk: Talk,
+        child_process: ModelProcess,
         case: &Case,
         budget: Budget,
-        patience: Duration,
+        timeout: Duration,
     ) -> Result<ProgramModel, String> {
-        let known = Known {
-            talk,
+        let cache = Cache {
+            child_process,
             questions: 0,
             states: Vec::new(),
             numbers: HashMap::new(),
             calls: Vec::new(),
             call_numbers: HashMap::new(),
-            beside: Vec::new(),
+            overlapping: Vec::new(),
             after: HashMap::new(),
             asked: Vec::new(),
             bytes: 0,
             failure: None,
         };
         let mut model =
-            ProgramModel { command: command.to_owned(), budget, patience, initial: 0, known: Mutex::new(known) };
+            ProgramModel { command: command.to_owned(), budget, timeout, initial: 0, cache: Mutex::new(cache) };
         let initial = {
-            let mut known = model.known();
-            known.look_at(case);
-            model.ask_initial(&mut known)?
+            let mut cache = model.cache();
+            cache.record_overlaps(case);
+            model.ask_initial(&mut cache)?
         };
         model.initial = initial;
         Ok(model)
     }
 
-    /// Asks some questions a second time.
+    /// Repeats a sample of the requests to check that the program is deterministic.
     ///
     /// # Errors
-    /// An answer differs.
+    /// Returns an error if a response differs.
     pub(super) fn ask_again(&self) -> Result<(), String> {
-        let known = &mut *self.known();
-        if known.failure.is_some() || self.budget.is_over() {
+        let cache = &mut *self.cache();
+        if cache.failure.is_some() || self.budget.is_over() {
             return Ok(());
         }
-        let initial = self.ask_initial(known)?;
+        let initial = self.ask_initial(cache)?;
         let mut differs = initial != self.initial;
         let mut question = r#"{"initial":true}"#.to_owned();
-        let every = known.asked.len().div_ceil(AGAIN_MAX).max(1);
-        // Backwards, so that what the program keeps between questions shows.
-        let again: Vec<(u32, u32)> = known.asked.iter().rev().step_by(every).copied().collect();
+        let every = cache.asked.len().div_ceil(REPEATED_MAX).max(1);
+        // Reverse the order to expose state that the program keeps between requests.
+        let again: Vec<(u32, u32)> = cache.asked.iter().rev().step_by(every).copied().collect();
         for step in again {
             if differs || self.budget.is_over() {
                 break;
             }
-            question = known.question(step.0, &[step.1]);
-            let after = self.ask_steps(known, step.0, &[step.1])?;
-            differs = after[0] != known.after[&step];
+            question = cache.question(step.0, &[step.1]);
+            let after = self.ask_steps(cache, step.0, &[step.1])?;
+            differs = after[0] != cache.after[&step];
         }
         if differs {
             return Err(format!(
@@ -123,31 +123,31 @@ impl ProgramModel {
         Ok(())
     }
 
-    /// The last line that it wrote to standard error.
-    pub(super) fn last_words(&self) -> Option<String> {
-        self.known().talk.last_words()
+    /// Returns the last line of the program's standard error.
+    pub(super) fn stderr_tail(&self) -> Option<String> {
+        self.cache().child_process.stderr_tail()
     }
 
-    fn known(&self) -> MutexGuard<'_, Known> {
-        self.known.lock().unwrap_or_else(PoisonError::into_inner)
+    fn cache(&self) -> MutexGuard<'_, Cache> {
+        self.cache.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    fn ask_initial(&self, known: &mut Known) -> Result<u32, String> {
+    fn ask_initial(&self, cache: &mut Cache) -> Result<u32, String> {
         let question = r#"{"initial":true}"#;
-        let answer = self.ask(known, question)?;
+        let answer = self.ask(cache, question)?;
         let state = match serde_json::from_str::<Value>(&answer) {
             Ok(Value::Object(mut fields)) => fields.remove("initial"),
             _ => None,
         };
         let expected = r#"an object with the initial state, such as {"initial":[]}"#;
-        let state = state.ok_or_else(|| self.rubbish(known, question, &answer, expected))?;
-        Ok(known.number(&state))
+        let state = state.ok_or_else(|| self.invalid_response(cache, question, &answer, expected))?;
+        Ok(cache.number(&state))
     }
 
-    /// All states after each of the calls.
-    fn ask_steps(&self, known: &mut Known, state: u32, calls: &[u32]) -> Result<Vec<Box<[u32]>>, String> {
-        let question = known.question(state, calls);
-        let answer = self.ask(known, &question)?;
+    /// Requests the possible next states for each call.
+    fn ask_steps(&self, cache: &mut Cache, state: u32, calls: &[u32]) -> Result<Vec<Box<[u32]>>, String> {
+        let question = cache.question(state, calls);
+        let answer = self.ask(cache, &question)?;
         let states_after = |value: Value| match value {
             Value::Null => Some(Vec::new()),
             Value::String(word) if word == "impossible" => Some(Vec::new()),
@@ -167,10 +167,10 @@ impl ProgramModel {
                 format!("a list of {} lists", calls.len())
             };
             let expected = format!("{lists}: for each operation, the states that are possible after it");
-            return Err(self.rubbish(known, &question, &answer, &expected));
+            return Err(self.invalid_response(cache, &question, &answer, &expected));
         };
         let numbers = lists.into_iter().map(|states| {
-            let mut numbers: Vec<u32> = states.iter().map(|state| known.number(state)).collect();
+            let mut numbers: Vec<u32> = states.iter().map(|state| cache.number(state)).collect();
             numbers.sort_unstable();
             numbers.dedup();
             numbers.into_boxed_slice()
@@ -178,35 +178,35 @@ impl ProgramModel {
         Ok(numbers.collect())
     }
 
-    fn ask(&self, known: &mut Known, question: &str) -> Result<String, String> {
-        known.questions += 1;
-        known.talk.ask(question, self.patience, || self.budget.is_over()).map_err(|silence| {
-            if let Silence::Over = silence {
-                return silence.to_string();
+    fn ask(&self, cache: &mut Cache, question: &str) -> Result<String, String> {
+        cache.questions += 1;
+        cache.child_process.ask(question, self.timeout, || self.budget.is_over()).map_err(|request_error| {
+            if let RequestError::Over = request_error {
+                return request_error.to_string();
             }
-            let mend = match silence {
-                Silence::Hangs(_) => "Make it respond to each line with one line, and flush its output",
+            let help = match request_error {
+                RequestError::Hangs(_) => "Make it respond to each line with one line, and flush its output",
                 _ => "To debug it, run it manually with that line as input",
             };
-            let words =
-                known.talk.last_words().map(|words| format!(" The last line of its standard error was: {words}."));
+            let stderr_line =
+                cache.child_process.stderr_tail().map(|stderr_line| format!(" The last line of its standard error was: {stderr_line}."));
             format!(
-                "The model program `{}` {silence} on request {}, {}.{} {mend}.",
+                "The model program `{}` {request_error} on request {}, {}.{} {help}.",
                 self.command,
-                known.questions,
+                cache.questions,
                 shown(question),
-                words.unwrap_or_default()
+                stderr_line.unwrap_or_default()
             )
         })
     }
 
-    fn rubbish(&self, known: &Known, question: &str, answer: &str, expected: &str) -> String {
+    fn invalid_response(&self, cache: &Cache, question: &str, answer: &str, expected: &str) -> String {
         format!(
             "The model program `{}` returned the invalid response {} to request {}, {}. It must respond \
              with {expected}.",
             self.command,
             shown(answer),
-            known.questions,
+            cache.questions,
             shown(question)
         )
     }
@@ -220,46 +220,46 @@ impl NondeterministicModel for ProgramModel {
     }
 
     fn step(&self, state: &u32, call: &Call) -> Vec<u32> {
-        let known = &mut *self.known();
-        let number = known.number_of(call);
-        if let Some(after) = known.after.get(&(*state, number)) {
+        let cache = &mut *self.cache();
+        let number = cache.number_of(call);
+        if let Some(after) = cache.after.get(&(*state, number)) {
             return after.to_vec();
         }
-        if known.failure.is_some() {
+        if cache.failure.is_some() {
             return Vec::new();
         }
-        let beside = known.beside[number as usize].iter().copied();
-        let unknown = beside.filter(|other| *other != number && !known.after.contains_key(&(*state, *other)));
+        let overlapping = cache.overlapping[number as usize].iter().copied();
+        let unknown = overlapping.filter(|other| *other != number && !cache.after.contains_key(&(*state, *other)));
         let calls: Vec<u32> = std::iter::once(number).chain(unknown).collect();
-        match self.ask_steps(known, *state, &calls) {
+        match self.ask_steps(cache, *state, &calls) {
             Ok(lists) => {
                 let first = lists[0].to_vec();
                 for (call, after) in calls.into_iter().zip(lists) {
-                    known.bytes += 64 + 4 * after.len() as u64;
-                    known.asked.push((*state, call));
-                    known.after.insert((*state, call), after);
+                    cache.bytes += 64 + 4 * after.len() as u64;
+                    cache.asked.push((*state, call));
+                    cache.after.insert((*state, call), after);
                 }
-                if known.bytes > self.budget.memory_bytes_max {
+                if cache.bytes > self.budget.memory_bytes_max {
                     let megabytes = self.budget.memory_bytes_max >> 20;
-                    known.failure = Some(format!("The check exceeded its memory limit of {megabytes} MB."));
+                    cache.failure = Some(format!("The check exceeded its memory limit of {megabytes} MB."));
                 }
                 first
             }
             Err(failure) => {
-                known.failure = Some(failure);
+                cache.failure = Some(failure);
                 Vec::new()
             }
         }
     }
 
     fn failure(&self) -> Option<String> {
-        self.known().failure.clone()
+        self.cache().failure.clone()
     }
 }
 
-impl Known {
-    /// Learns which operations overlap.
-    fn look_at(&mut self, case: &Case) {
+impl Cache {
+    /// Records which operations overlap.
+    fn record_overlaps(&mut self, case: &Case) {
         let Some(Ok(operations)) = case.recording.as_ref().map(|recording| recording.operations()) else { return };
         let mut open: Vec<(Option<u32>, u32, Call)> = Vec::new();
         for operation in operations.all.iter().filter(|operation| operation.outcome != Outcome::Fail) {
@@ -275,9 +275,9 @@ impl Known {
             }
             for (_, other, _) in open.iter().filter(|(.., other)| other.key == call.key) {
                 for (one, other) in [(number, *other), (*other, number)] {
-                    let beside = &mut self.beside[one as usize];
-                    if beside.len() < BESIDE_MAX && !beside.contains(&other) {
-                        beside.push(other);
+                    let overlapping = &mut self.overlapping[one as usize];
+                    if overlapping.len() < OVERLAPPING_MAX && !overlapping.contains(&other) {
+                        overlapping.push(other);
                     }
                 }
             }
@@ -292,7 +292,7 @@ impl Known {
         let number = self.calls.len() as u32;
         self.call_numbers.insert(call.clone(), number);
         self.calls.push(call_as_json(call).into());
-        self.beside.push(Vec::new());
+        self.overlapping.push(Vec::new());
         number
     }
 

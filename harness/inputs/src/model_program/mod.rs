@@ -1,19 +1,21 @@
-//! A model of one's own in any language: a program that says what an operation makes of a state.
+//! Checks a history against a model program, in any language, that computes state transitions.
 //!
-//! The program reads questions from standard input and writes answers to standard output, one JSON value a line, and ends
-//! when its input does. It must write each answer at once (flush), and answer equal questions alike: answers are remembered.
+//! The program reads requests from standard input and writes responses to standard output, one JSON
+//! value per line. It exits at the end of its input. It must flush each response and must be
+//! deterministic, because responses are cached.
 //! `harness/models/stack.py` is an example to copy.
 //!
-//! **The first question** asks for the object before any operation. A state is any JSON value that says all that matters:
+//! **The first request** asks for the initial state. A state is any JSON value that fully describes
+//! the object:
 //!
 //! ```text
 //! {"initial":true}
 //! {"initial":[]}
 //! ```
 //!
-//! **All others** give one state and several operations. The answer has for each operation, which is taken by itself and not
-//! after the others, the list of all states that are possible after it. The list is empty (`null` and `"impossible"` say the
-//! same) if the operation can't have returned what it did:
+//! **Every other request** contains one state and several operations. The response lists, for each
+//! operation on its own, all states that are possible after it. The list is empty (or `null`, or
+//! `"impossible"`) if the operation cannot have returned its result:
 //!
 //! ```text
 //! {"state":[1],"operations":[{"process":0,"f":"push","value":2,"ok":true,"result":2},{"process":1,"f":"pop","value":null,"ok":true,"result":7}]}
@@ -22,18 +24,18 @@
 //!
 //! | field of an operation | |
 //! |---|---|
-//! | `process` | who did it: a number, a name, or `null` |
-//! | `f` | what was done |
+//! | `process` | the client: a number, a name, or `null` |
+//! | `f` | the function |
 //! | `key` | the key, only where the history has keys: each key is an object of its own |
-//! | `value` | what was asked for: the value of the invocation |
-//! | `ok` | whether it is known how it ended; if not, it may have returned anything |
-//! | `result` | what it returned: the value of the completion; only if `ok` |
+//! | `value` | the value of the invocation |
+//! | `ok` | whether the result is known; if not, the operation may have returned anything |
+//! | `result` | the value of the completion; present only if `ok` |
 //!
-//! Keywords of EDN are strings, sets are arrays. Operations that certainly failed are not asked for.
+//! EDN keywords become strings, and sets become arrays. Failed operations are never sent.
 //!
-//! The history is judged for linearizability by [`hearsay_checkers::model`]. A program that ends, is silent for too long,
-//! answers anything else, or answers equal questions differently is named with the question, and the verdict is `unknown`.
-//! It ends with the check: its process group is killed, also when this process is.
+//! [`hearsay_checkers::model`] checks the history for linearizability. If the program exits, times
+//! out, or responds invalidly or inconsistently, the verdict is `unknown` and names the request.
+//! The program's process group is killed when the check ends, even if this process is killed.
 
 mod answers;
 mod process;
@@ -44,15 +46,15 @@ use hearsay_checkers::model::{AnyOf, judge_model};
 use hearsay_checkers::{Case, CheckOptions, Judgement, Verdict};
 
 use answers::ProgramModel;
-use process::Talk;
+use process::ModelProcess;
 
-/// What verdicts call the model.
+/// The name of the model in verdicts.
 pub const NAME: &str = "model-program";
 
-/// How long a program may take.
+/// The time limits of a model program.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct ProgramLimits {
-    /// For one answer.
+    /// The timeout for one response, in milliseconds.
     pub answer_ms_max: u64,
 }
 
@@ -62,11 +64,12 @@ impl Default for ProgramLimits {
     }
 }
 
-/// Judges the recording of a case by a program. The command is split into words as a shell does it, and no shell is started.
-/// What is wrong with the program while it answers makes the verdict `unknown`.
+/// Checks a case's recording against a model program. The command is split with shell quoting
+/// rules, but no shell is started. A program that misbehaves after it starts makes the verdict
+/// `unknown`.
 ///
 /// # Errors
-/// The command can't be split or started: why, and the mend.
+/// Returns an error if the command cannot be parsed or started.
 pub fn judge_by_program(
     command: &str,
     case: &Case,
@@ -79,14 +82,14 @@ pub fn judge_by_program(
     let Some((program, arguments)) = words.split_first() else {
         return Err("the model program command is empty\nhelp: give a command, such as 'python3 stack.py'".to_owned());
     };
-    let talk = Talk::start(program, arguments).map_err(|error| {
+    let child_process = ModelProcess::start(program, arguments).map_err(|error| {
         format!(
             "cannot start the model program `{program}`: {error}\n\
              help: give a command that exists, such as 'python3 stack.py'"
         )
     })?;
-    let patience = Duration::from_millis(limits.answer_ms_max);
-    let model = match ProgramModel::new(command, talk, case, options.budget.clone(), patience) {
+    let timeout = Duration::from_millis(limits.answer_ms_max);
+    let model = match ProgramModel::new(command, child_process, case, options.budget.clone(), timeout) {
         Ok(model) => AnyOf(model),
         Err(failure) => return Ok(unknown(failure)),
     };
@@ -95,7 +98,7 @@ pub fn judge_by_program(
         return Ok(unknown(failure));
     }
     verdict.assumptions.push(format!("`{command}` defines the semantics of each operation."));
-    if let Some(words) = model.0.last_words() {
+    if let Some(words) = model.0.stderr_tail() {
         verdict.assumptions.push(format!("The model program wrote to standard error: {words}"));
     }
     Ok(verdict)

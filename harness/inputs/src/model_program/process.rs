@@ -1,7 +1,7 @@
-//! The process of a model program: one line in, one line out.
+//! Runs a model program and exchanges request and response lines with it.
 //!
-//! Its pipes are never waited for without a limit, whatever the program does with them. It has a process group of its own,
-//! which is killed when this value is dropped. Where this process is killed itself, a small shell that waits for that does it.
+//! All pipe I/O is non-blocking and has a timeout. The program runs in its own process group, which
+//! is killed on drop. If this process is killed first, a watchdog shell kills the group.
 
 use std::io::{ErrorKind, Read, Write};
 use std::os::fd::AsFd;
@@ -18,20 +18,20 @@ use thiserror::Error;
 
 use crate::platform::peek_exit_status;
 
-/// Between two questions whether the time is over.
-const LOOK_MS: u16 = 50;
-/// Longest answer.
+/// The interval between timeout checks.
+const POLL_INTERVAL_MS: u16 = 50;
+/// The maximum size of a response.
 const ANSWER_BYTES_MAX: usize = 64 << 20;
-/// What is kept of standard error.
-const LAST_WORDS_BYTES_MAX: usize = 4 << 10;
-/// For a program that closed its output to end.
+/// The number of trailing bytes of standard error that are retained.
+const STDERR_BYTES_MAX: usize = 4 << 10;
+/// The time that a program gets to exit after it closes its output.
 const END_MS_MAX: u64 = 500;
-/// Waits until its input ends, which it does with this process, and then kills the group.
-const WATCH: &str = "read -r _; kill -s KILL -- \"-$1\"";
+/// The watchdog script. Its input closes when this process exits, and it then kills the group.
+const WATCHDOG_SCRIPT: &str = "read -r _; kill -s KILL -- \"-$1\"";
 
 /// Why there is no answer.
 #[derive(Debug, Error)]
-pub(super) enum Silence {
+pub(super) enum RequestError {
     #[error("exited ({0})")]
     Ended(String),
     #[error("closed its output")]
@@ -46,74 +46,74 @@ pub(super) enum Silence {
     Over,
 }
 
-/// A program that answers.
+/// A running model program and its pipes.
 #[derive(Debug)]
-pub(super) struct Talk {
+pub(super) struct ModelProcess {
     program: Child,
-    watch: Option<Child>,
+    watchdog: Option<Child>,
     input: ChildStdin,
     output: ChildStdout,
     errors: ChildStderr,
     received: Vec<u8>,
-    last_words: Vec<u8>,
+    stderr_tail: Vec<u8>,
 }
 
-impl Talk {
-    pub(super) fn start(program: &str, arguments: &[String]) -> std::io::Result<Talk> {
+impl ModelProcess {
+    pub(super) fn start(program: &str, arguments: &[String]) -> std::io::Result<ModelProcess> {
         let mut command = Command::new(program);
         command.args(arguments).process_group(0);
         let mut program = command.stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::piped()).spawn()?;
-        let mut watch = Command::new("sh");
-        watch.args(["-c", WATCH, "sh"]).arg(program.id().to_string()).process_group(0);
-        let watch = watch.stdin(Stdio::piped()).stdout(Stdio::null()).stderr(Stdio::null()).spawn().ok();
+        let mut watchdog = Command::new("sh");
+        watchdog.args(["-c", WATCHDOG_SCRIPT, "sh"]).arg(program.id().to_string()).process_group(0);
+        let watchdog = watchdog.stdin(Stdio::piped()).stdout(Stdio::null()).stderr(Stdio::null()).spawn().ok();
         let (input, output, errors) = (program.stdin.take(), program.stdout.take(), program.stderr.take());
-        let talk = Talk {
+        let child_process = ModelProcess {
             program,
-            watch,
+            watchdog,
             input: input.expect("the stream is piped"),
             output: output.expect("the stream is piped"),
             errors: errors.expect("the stream is piped"),
             received: Vec::new(),
-            last_words: Vec::new(),
+            stderr_tail: Vec::new(),
         };
-        for pipe in [talk.input.as_fd(), talk.output.as_fd(), talk.errors.as_fd()] {
+        for pipe in [child_process.input.as_fd(), child_process.output.as_fd(), child_process.errors.as_fd()] {
             fcntl(pipe, FcntlArg::F_SETFL(OFlag::O_NONBLOCK))?;
         }
-        Ok(talk)
+        Ok(child_process)
     }
 
-    /// Asks a question of one line, and waits for a line.
+    /// Sends a request line and waits for the response line.
     pub(super) fn ask(
         &mut self,
         question: &str,
-        patience: Duration,
+        timeout: Duration,
         is_over: impl Fn() -> bool,
-    ) -> Result<String, Silence> {
+    ) -> Result<String, RequestError> {
         let mut unsent = question.as_bytes();
         let mut end_of_line: &[u8] = b"\n";
         let began = Instant::now();
-        let mut looked = 0;
+        let mut scanned = 0;
         loop {
             if unsent.is_empty() {
                 unsent = std::mem::take(&mut end_of_line);
             }
             if unsent.is_empty()
-                && let Some(end) = self.received[looked..].iter().position(|byte| *byte == b'\n')
+                && let Some(end) = self.received[scanned..].iter().position(|byte| *byte == b'\n')
             {
-                let rest = self.received.split_off(looked + end + 1);
+                let rest = self.received.split_off(scanned + end + 1);
                 let mut line = std::mem::replace(&mut self.received, rest);
                 line.pop();
                 return Ok(String::from_utf8_lossy(&line).into_owned());
             }
-            looked = if unsent.is_empty() { self.received.len() } else { 0 };
+            scanned = if unsent.is_empty() { self.received.len() } else { 0 };
             if self.received.len() > ANSWER_BYTES_MAX {
-                return Err(Silence::Endless);
+                return Err(RequestError::Endless);
             }
             if is_over() {
-                return Err(Silence::Over);
+                return Err(RequestError::Over);
             }
-            if began.elapsed() > patience {
-                return Err(Silence::Hangs(patience));
+            if began.elapsed() > timeout {
+                return Err(RequestError::Hangs(timeout));
             }
             let mut pipes = vec![
                 PollFd::new(self.output.as_fd(), PollFlags::POLLIN),
@@ -122,17 +122,17 @@ impl Talk {
             if !unsent.is_empty() {
                 pipes.push(PollFd::new(self.input.as_fd(), PollFlags::POLLOUT));
             }
-            match poll(&mut pipes, PollTimeout::from(LOOK_MS)) {
+            match poll(&mut pipes, PollTimeout::from(POLL_INTERVAL_MS)) {
                 Ok(_) | Err(Errno::EINTR) => {}
                 Err(error) => return Err(std::io::Error::from(error).into()),
             }
-            self.hear_errors();
+            self.read_stderr();
             let is_closed = read_all(&mut self.output, &mut self.received)?;
             if !unsent.is_empty() {
                 match self.input.write(unsent) {
                     Ok(sent) => unsent = &unsent[sent..],
                     Err(error) if matches!(error.kind(), ErrorKind::WouldBlock | ErrorKind::Interrupted) => {}
-                    // It reads no more; how it ended says more than that.
+                    // The exit status is more informative than the broken pipe.
                     Err(error) if error.kind() == ErrorKind::BrokenPipe => return Err(self.end()),
                     Err(error) => return Err(error.into()),
                 }
@@ -143,27 +143,27 @@ impl Talk {
         }
     }
 
-    /// The last line that it wrote to standard error, if it wrote any.
-    pub(super) fn last_words(&mut self) -> Option<String> {
-        self.hear_errors();
-        let words = String::from_utf8_lossy(&self.last_words).into_owned();
-        words.lines().map(str::trim).rfind(|line| !line.is_empty()).map(str::to_owned)
+    /// Returns the last non-empty line of the program's standard error.
+    pub(super) fn stderr_tail(&mut self) -> Option<String> {
+        self.read_stderr();
+        let stderr_text = String::from_utf8_lossy(&self.stderr_tail).into_owned();
+        stderr_text.lines().map(str::trim).rfind(|line| !line.is_empty()).map(str::to_owned)
     }
 
-    fn hear_errors(&mut self) {
-        // That nobody can hear them changes nothing about the answers.
-        let _ = read_all(&mut self.errors, &mut self.last_words);
-        let surplus = self.last_words.len().saturating_sub(LAST_WORDS_BYTES_MAX);
-        self.last_words.drain(..surplus);
+    fn read_stderr(&mut self) {
+        // A failure to read standard error does not affect the responses.
+        let _ = read_all(&mut self.errors, &mut self.stderr_tail);
+        let surplus = self.stderr_tail.len().saturating_sub(STDERR_BYTES_MAX);
+        self.stderr_tail.drain(..surplus);
     }
 
-    /// How a program that talks no more has ended. It is not waited for in a way that would free its number.
-    fn end(&mut self) -> Silence {
+    /// Determines how the program exited. It is not reaped, so its process ID stays reserved.
+    fn end(&mut self) -> RequestError {
         let began = Instant::now();
         loop {
             match peek_exit_status(self.pid()) {
-                Some(status) => return Silence::Ended(status),
-                _ if began.elapsed() > Duration::from_millis(END_MS_MAX) => return Silence::Closed,
+                Some(status) => return RequestError::Ended(status),
+                _ if began.elapsed() > Duration::from_millis(END_MS_MAX) => return RequestError::Closed,
                 _ => std::thread::sleep(Duration::from_millis(2)),
             }
         }
@@ -174,20 +174,20 @@ impl Talk {
     }
 }
 
-impl Drop for Talk {
+impl Drop for ModelProcess {
     fn drop(&mut self) {
-        // First the one that would kill the group later, when its number may be another's.
-        if let Some(watch) = &mut self.watch {
-            let _ = watch.kill();
-            let _ = watch.wait();
+        // Kill the watchdog first. Otherwise it could later kill a group that reuses the ID.
+        if let Some(watchdog) = &mut self.watchdog {
+            let _ = watchdog.kill();
+            let _ = watchdog.wait();
         }
-        // It has not been waited for, so the number is still its own.
+        // The program has not been reaped, so the ID is still its own.
         let _ = killpg(self.pid(), Signal::SIGKILL);
         let _ = self.program.wait();
     }
 }
 
-/// Reads what there is; whether the other side is closed.
+/// Reads the available bytes and returns whether the pipe is closed.
 fn read_all(pipe: &mut impl Read, into: &mut Vec<u8>) -> std::io::Result<bool> {
     let mut piece = [0; 1 << 14];
     loop {
@@ -198,7 +198,7 @@ fn read_all(pipe: &mut impl Read, into: &mut Vec<u8>) -> std::io::Result<bool> {
             Err(error) if error.kind() == ErrorKind::Interrupted => {}
             Err(error) => return Err(error),
         }
-        // A program that never stops must not keep this one here.
+        // Endless output must not keep this loop running.
         if into.len() > ANSWER_BYTES_MAX {
             return Ok(false);
         }

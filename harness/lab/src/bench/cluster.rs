@@ -1,4 +1,5 @@
-//! Time from nothing to a sandboxed cluster in which every node serves, and what an idle node of it weighs.
+//! Measures the time until every node of a new sandboxed cluster is ready, and the memory use of an
+//! idle node.
 
 use std::fs;
 use std::process::Command;
@@ -29,7 +30,7 @@ fn goals(nodes: u16) -> (f64, f64) {
     }
 }
 
-/// Resident memory of a process, MiB.
+/// Returns the resident memory of a process, in MiB.
 pub(super) fn resident_mib(pid: u32) -> Result<f64> {
     let status = fs::read_to_string(format!("/proc/{pid}/status"))?;
     let line =
@@ -38,7 +39,8 @@ pub(super) fn resident_mib(pid: u32) -> Result<f64> {
     Ok(kib / 1024.0)
 }
 
-/// The time this program takes to start and end, seconds: what a cluster of that many processes costs at least.
+/// Returns the time in seconds to start and exit this program, which is a lower bound on the cost
+/// of starting a node.
 fn program_start() -> Result<f64> {
     let mut times = Vec::new();
     for _ in 0..STARTS {
@@ -54,10 +56,10 @@ fn program_start() -> Result<f64> {
     Ok(median(times))
 }
 
-/// Starts that many nodes and measures. Once per sandbox.
+/// Starts a cluster of `nodes` nodes and measures it. It can be called once per sandbox.
 ///
 /// # Errors
-/// A cluster that is not ready in time, or what the system says.
+/// Returns an error if the cluster is not ready in time or a system call fails.
 pub(super) async fn cluster(sandbox: &Sandbox, nodes: u16, _options: &Options) -> Result<Vec<Figure>> {
     let start = program_start()?;
     let text = format!(
@@ -67,9 +69,9 @@ pub(super) async fn cluster(sandbox: &Sandbox, nodes: u16, _options: &Options) -
     );
     let campaign = campaign::parse("bench", &text).map_err(|mistakes| anyhow!("{mistakes}"))?;
     let plan = make_plan(&campaign, 1);
-    // The disks are those of a run.
-    let folder = tempfile::tempdir_in(".").context("the working directory must be writable")?;
-    let directory = RunDirectory::create(folder.path(), "bench", "now", 1)?;
+    // Use the same kind of disk as a real run.
+    let scratch = tempfile::tempdir_in(".").context("the working directory must be writable")?;
+    let directory = RunDirectory::create(scratch.path(), "bench", "now", 1)?;
 
     let begin = Instant::now();
     let (cluster, _died) = Cluster::start(&plan, &directory, sandbox, DiskKind::Auto)?;
@@ -77,17 +79,17 @@ pub(super) async fn cluster(sandbox: &Sandbox, nodes: u16, _options: &Options) -
     cluster.prove_whole(&plan).await.map_err(|missing| anyhow!("the cluster did not become ready: {missing}"))?;
     let ready = begin.elapsed().as_secs_f64();
     tokio::time::sleep(IDLE).await;
-    let weights: Result<Vec<f64>> = plan
+    let memory_mib: Result<Vec<f64>> = plan
         .cluster
         .members
         .iter()
         .map(|&node: &NodeId| resident_mib(cluster.nodes.pid(node).with_context(|| format!("{node} is not running"))?))
         .collect();
-    let weights = weights?;
-    let heaviest = weights.iter().copied().fold(0.0, f64::max);
+    let memory_mib = memory_mib?;
+    let largest = memory_mib.iter().copied().fold(0.0, f64::max);
     cluster.stop().await?;
 
-    let (ready_goal_s, weight_goal_mib) = goals(nodes);
+    let (ready_goal_s, memory_goal_mib) = goals(nodes);
     let reference = start * f64::from(nodes) / 2.0;
     Ok(vec![
         Figure {
@@ -100,11 +102,11 @@ pub(super) async fn cluster(sandbox: &Sandbox, nodes: u16, _options: &Options) -
         },
         Figure {
             what: format!("resident memory of an idle node, {nodes} nodes"),
-            measured: format!("median {:.1} MiB, maximum {heaviest:.1} MiB", median(weights)),
+            measured: format!("median {:.1} MiB, maximum {largest:.1} MiB", median(memory_mib)),
             reference: "none".to_string(),
             ratio: None,
-            goal: (nodes != 50).then(|| format!("at most {weight_goal_mib} MiB")),
-            met: (nodes != 50).then_some(heaviest <= weight_goal_mib),
+            goal: (nodes != 50).then(|| format!("at most {memory_goal_mib} MiB")),
+            met: (nodes != 50).then_some(largest <= memory_goal_mib),
         },
     ])
 }

@@ -1,4 +1,4 @@
-//! What ten broadcasts among 10,000 simulated nodes cost: processor time of one core, and memory.
+//! Measures the CPU time and memory of ten broadcasts among 10,000 simulated nodes.
 
 use std::process::{Command, Stdio};
 
@@ -9,9 +9,9 @@ use serde::{Deserialize, Serialize};
 use super::Figure;
 use super::simulator::{cpu_s, resident_max_bytes};
 
-/// Nodes.
+/// The number of simulated nodes.
 const NODES: u16 = 10_000;
-/// How long the overlay settles, simulated.
+/// The simulated time that the overlay gets to settle.
 const SETTLED_MS: u64 = 120_000;
 
 #[derive(Serialize, Deserialize)]
@@ -23,10 +23,11 @@ struct Rounds {
     resident_max_bytes: u64,
 }
 
-/// Measures in this process and prints what came out as JSON: its memory is to be that of the simulation alone.
+/// Runs the measurement and prints it as JSON. This needs its own process, so that peak memory
+/// covers only the simulation.
 ///
 /// # Errors
-/// What the system says.
+/// Returns an error if resource usage cannot be read.
 pub(super) fn measure() -> Result<()> {
     let begun = cpu_s()?;
     let mut world = grown(NODES, 1, SETTLED_MS);
@@ -38,10 +39,10 @@ pub(super) fn measure() -> Result<()> {
     Ok(())
 }
 
-/// The figures.
+/// Runs the measurement in a child process and returns its results.
 ///
 /// # Errors
-/// What the system says, or a broadcast that did not reach everybody.
+/// Returns an error if the child fails or a broadcast misses a node.
 pub(super) fn figures() -> Result<Vec<Figure>> {
     let output = Command::new("/proc/self/exe")
         .args(["bench-simulated", &NODES.to_string(), "--dissemination"])

@@ -1,7 +1,8 @@
-//! The reference for every key-value figure: a bare quinn echo. One bidirectional stream per request, as the node's client
-//! protocol has it; mutual TLS of the same strength; a process of its own on a current-thread runtime, as the node is.
+//! A bare quinn echo server, which is the reference for the key-value benchmarks.
 //!
-//! Left out on purpose: everything else. What it reaches is what the transport alone can do on this machine, now.
+//! Like the node, it uses one bidirectional stream per request, mutual TLS, and its own process
+//! with a current-thread runtime. It does nothing else, so it measures the limit of the transport
+//! on this machine.
 
 use std::net::SocketAddr;
 use std::sync::Arc;
@@ -14,15 +15,15 @@ use rustls::pki_types::pem::PemObject;
 use rustls::pki_types::{CertificateDer, PrivateKeyDer};
 use rustls::server::WebPkiClientVerifier;
 
-/// Protocol name of the echo: neither a client nor a peer of the cluster.
+/// The ALPN name of the echo protocol, which differs from the client and peer protocols.
 const PROTOCOL: &[u8] = b"hearsay-echo/1";
 /// Longest echoed message, bytes.
 const MESSAGE_LENGTH_MAX: usize = 1 << 20;
-/// Streams that quinn by itself lets a client have open.
+/// The default limit of quinn on a client's concurrent streams.
 pub(super) const STREAMS_DEFAULT: u32 = 100;
 
-/// Streams that the echo allows so that it holds back none of so many requests. Not more than quinn's own where those are enough:
-/// with more it is a tenth slower, which would flatter the node.
+/// Returns a stream limit that does not throttle `in_flight` requests. The default is used if it
+/// suffices, because a higher limit makes the echo 10% slower and would flatter the node.
 pub(super) fn streams_for(in_flight: usize) -> u32 {
     // Far more than a node's client has in flight.
     let in_flight = in_flight.min(1_024) as u32;
@@ -43,10 +44,10 @@ fn chain(identity: &Identity) -> Result<(Vec<CertificateDer<'static>>, PrivateKe
     Ok((vec![certificate], key))
 }
 
-/// Serves until the process ends. Prints its port on stdout first.
+/// Prints the server's port to standard output, then serves until the process exits.
 ///
 /// # Errors
-/// What rustls, quinn or the socket say.
+/// Returns an error if TLS or the socket cannot be set up.
 pub(super) async fn serve(authority_pem: &str, identity: &Identity, streams: u32) -> Result<()> {
     let provider = Arc::new(rustls::crypto::ring::default_provider());
     let verifier =
@@ -71,7 +72,7 @@ pub(super) async fn serve(authority_pem: &str, identity: &Identity, streams: u32
                     if let Ok(message) = receive.read_to_end(MESSAGE_LENGTH_MAX).await
                         && send.write_all(&message).await.is_ok()
                     {
-                        // A client that is gone by now has nothing left to be told.
+                        // This fails only if the client has disconnected.
                         let _ = send.finish();
                     }
                 });
@@ -89,10 +90,10 @@ pub(super) struct EchoClient {
 }
 
 impl EchoClient {
-    /// Connects to the echo of `server_name` on a loopback port.
+    /// Connects to the echo server `server_name` on a loopback port.
     ///
     /// # Errors
-    /// What rustls, quinn or the socket say.
+    /// Returns an error if the TLS setup or the connection fails.
     pub(super) async fn connect(
         port: u16,
         server_name: &str,
@@ -112,10 +113,10 @@ impl EchoClient {
         Ok(EchoClient { connection, _endpoint: endpoint })
     }
 
-    /// Sends `message` and waits for all of it to come back.
+    /// Sends `message` and waits for the complete echo.
     ///
     /// # Errors
-    /// The connection broke, or something else came back.
+    /// Returns an error if the connection fails or the response differs.
     pub(super) async fn echo(&self, message: &[u8]) -> Result<()> {
         let (mut send, mut receive) = self.connection.open_bi().await?;
         send.write_all(message).await?;

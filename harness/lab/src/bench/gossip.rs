@@ -1,9 +1,10 @@
-//! Broadcasts of real nodes in a sandbox: how long the overlay takes to form, how fast news is everywhere, what a node costs while
-//! nothing happens, and whether halves that were parted find together again.
+//! Measures broadcasts among real nodes in a sandbox: the time to form the overlay, delivery
+//! latency, the cost of an idle node, and whether partitioned halves merge again.
 //!
-//! Latency is counted by the harness's clock from just before the publication was asked, and by each node's own clock from its
-//! delivery to its report; so it is too long by the way of the report, never too short. Of a cluster on one machine, all of
-//! whose nodes share its cores: the processor time beside it is what another machine would be compared by.
+//! The harness measures the time from the publish request to a node's report, and subtracts the age
+//! of the delivery that the node reports. Latency is therefore overestimated by the report's
+//! transit time, and never underestimated. All nodes share one machine's cores, so use the CPU
+//! times to compare machines.
 
 use std::collections::BTreeMap;
 use std::time::{Duration, Instant};
@@ -26,80 +27,84 @@ use super::Figure;
 use super::idle::Sent;
 use super::measure::median;
 
-/// Broadcasts that are timed; no more than an overlay report holds.
+/// The number of timed broadcasts. An overlay report must be able to hold them all.
 const BROADCASTS: usize = 20;
-/// Before the first one, that a tree is made.
+/// The number of warm-up broadcasts that build the tree.
 const WARM: usize = 5;
-/// Before those of a settled overlay: as many as a node learns from how long the tree may take, and a few.
+/// The number of warm-up broadcasts before the settled measurement. It slightly exceeds the number
+/// that a node needs to learn the tree's delays.
 const SETTLED: usize = 40;
-/// Between two.
-const APART: Duration = Duration::from_millis(400);
-/// Longest wait for the overlay to be one.
+/// The interval between broadcasts.
+const BROADCAST_INTERVAL: Duration = Duration::from_millis(400);
+/// The timeout for the overlay to become connected.
 const FORMED_WITHIN: Duration = Duration::from_secs(120);
-/// Longest wait for broadcasts that somebody lacks; from then on they are missed.
+/// The timeout after which an outstanding delivery counts as missed.
 const INFORMED_WITHIN: Duration = Duration::from_secs(30);
-/// Without a payload for so long it is quiet.
-const STILL: Duration = Duration::from_secs(3);
+/// A broadcast has ended once no payload is sent for this long.
+const QUIET_PERIOD: Duration = Duration::from_secs(3);
 /// How long the idle cluster is watched.
 const IDLE: Duration = Duration::from_secs(10);
-/// How long an overlay settles that carries no broadcasts: at first it trades links to mix, and for most of a minute the exchange
-/// names the news of every start.
+/// The time for an overlay without broadcasts to settle. It first swaps links to randomize itself,
+/// and anti-entropy announces the node starts for almost a minute.
 const AT_REST: Duration = Duration::from_secs(60);
-/// How long halves are parted; a silent peer is given up after a few seconds.
-const PARTED: Duration = Duration::from_secs(30);
-/// Longest wait of one request.
+/// The duration of the partition. Nodes drop a silent peer after a few seconds.
+const PARTITION_DURATION: Duration = Duration::from_secs(30);
+/// The timeout of one request.
 const ANSWER_TIMEOUT: Duration = Duration::from_secs(5);
-/// How often a node is asked that does not answer.
-const ASKED_AT_MOST: usize = 10;
+/// The maximum number of attempts to query a node.
+const ATTEMPTS_MAX: usize = 10;
 /// Bytes of a broadcast.
 const PAYLOAD: usize = 64;
 
-/// What a real cluster did.
+/// The broadcast measurements of a real cluster.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub struct Gossiped {
-    /// Nodes.
+    /// The number of nodes.
     pub nodes: u16,
-    /// From the start of the first process until the overlay was one component and every node had a neighbour, seconds.
+    /// The seconds from the first process start until the overlay was connected and every node had
+    /// a neighbor.
     pub formed_s: f64,
-    /// Processor time of all nodes until then, seconds.
+    /// The CPU seconds of all nodes until the overlay had formed.
     pub formed_cpu_s: f64,
-    /// Broadcasts timed.
+    /// The number of timed broadcasts.
     pub broadcasts: usize,
-    /// Deliveries that there should be: of each broadcast at each node but the origin.
+    /// The number of expected deliveries: one per broadcast and node, except the origin.
     pub deliveries: usize,
-    /// Of those, how many there were not.
+    /// The number of expected deliveries that did not occur.
     pub missed: usize,
-    /// Milliseconds until 99 % of the deliveries of as many broadcasts, right after the overlay had formed.
+    /// The p99 delivery latency right after the overlay formed, in milliseconds.
     pub fresh_p99_ms: f64,
-    /// Milliseconds until a delivery, over all broadcasts and nodes, once the overlay had settled: half.
+    /// The median delivery latency in the settled overlay, over all broadcasts and nodes, in
+    /// milliseconds.
     pub half_ms: f64,
-    /// 99 %.
+    /// The p99 delivery latency in the settled overlay.
     pub p99_ms: f64,
-    /// The last.
+    /// The maximum delivery latency in the settled overlay.
     pub last_ms: f64,
-    /// Payloads that the origin sent for each broadcast, mean.
+    /// The mean number of payloads that the origin sent per broadcast.
     pub origin_sent: f64,
-    /// Payloads that all sent.
+    /// The mean number of payloads that all nodes sent per broadcast.
     pub sent: f64,
-    /// Of one more broadcast: until the last node heard of it, milliseconds.
+    /// The milliseconds until one additional broadcast reached the last node.
     pub informed_ms: f64,
-    /// Until nobody sent a payload any more; looked at every few milliseconds, and as late as the looking takes.
+    /// The milliseconds until the last payload of that broadcast was sent. Its precision is limited
+    /// by polling.
     pub quiet_ms: f64,
-    /// Processor time of an idle node, milliseconds in each second, mean.
+    /// The mean CPU time of an idle node, in milliseconds per second.
     pub idle_cpu_ms: f64,
-    /// Memory of an idle node, MiB, median.
+    /// The median memory of an idle node, in MiB.
     pub idle_mib: f64,
-    /// What an idle node sends each second, mean.
+    /// The mean traffic of an idle node per second.
     pub idle: Sent,
-    /// Parts into which the overlay fell while halves were cut off from each other; 0: they never were.
+    /// The number of connected components during the partition, or 0 if there was no partition.
     pub parts: usize,
-    /// From the healing until the overlay was one again, seconds.
+    /// The seconds from the healing until the overlay was connected again.
     pub merged_s: Option<f64>,
-    /// Nodes that a broadcast after that did not reach.
+    /// The number of nodes that a broadcast after the healing missed.
     pub missed_after: usize,
 }
 
-/// How much of it is measured.
+/// The parts of the gossip benchmark to run.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
 pub enum Scope {
     /// Measure broadcasts and idle nodes.
@@ -110,8 +115,8 @@ pub enum Scope {
     Idle,
 }
 
-/// Ways to spread news, each with the campaign that says how its cluster is set.
-pub(crate) const WAYS: [(&str, &str); 5] = [
+/// The broadcast protocols, each with the campaign that configures it.
+pub(crate) const PROTOCOLS: [(&str, &str); 5] = [
     ("direct", "claims/02-notification"),
     ("periodic", "claims/03-three-ways"),
     ("rumor", "claims/15-quiet"),
@@ -119,39 +124,40 @@ pub(crate) const WAYS: [(&str, &str); 5] = [
     ("plumtree", "claims/18-hyparview"),
 ];
 
-/// The configuration of a way to spread news, as its campaign has it.
+/// Returns a protocol's configuration from its campaign.
 ///
 /// # Errors
-/// There is no such way, or its campaign is damaged.
-pub(crate) fn configuration(way: &str) -> Result<DisseminationConfig> {
-    let Some((_, name)) = WAYS.iter().find(|(known, _)| *known == way) else {
-        bail!("unknown protocol `{way}`\nhelp: use direct, periodic, rumor, tree or plumtree");
+/// Returns an error if the protocol is unknown or its campaign is invalid.
+pub(crate) fn configuration(protocol_name: &str) -> Result<DisseminationConfig> {
+    let Some((_, name)) = PROTOCOLS.iter().find(|(known, _)| *known == protocol_name) else {
+        bail!("unknown protocol `{protocol_name}`\nhelp: use direct, periodic, rumor, tree or plumtree");
     };
     let campaign = campaign::load(name)?;
     campaign.cluster.dissemination.with_context(|| format!("the campaign {name} has no `dissemination` settings"))
 }
 
-/// Measures a cluster of that many nodes that spreads news in that way, in a sandbox and a process of its own.
+/// Measures a cluster of `nodes` nodes with the given protocol, in a child process with its own
+/// sandbox.
 ///
 /// # Errors
-/// What could not be measured, as a sentence.
-pub fn gossiped(nodes: u16, way: &str, scope: Scope) -> Result<Gossiped, String> {
+/// Returns an error if the child fails or its output is invalid.
+pub fn gossiped(nodes: u16, protocol_name: &str, scope: Scope) -> Result<Gossiped, String> {
     let mut command = std::process::Command::new("/proc/self/exe");
     let scope = scope.to_possible_value().expect("no scope is hidden");
-    command.args(["bench-inside", "gossip", &nodes.to_string(), "--rounds", "1", "--protocol", way]);
+    command.args(["bench-inside", "gossip", &nodes.to_string(), "--rounds", "1", "--protocol", protocol_name]);
     command.args(["--scope", scope.get_name()]);
     let output = command.stderr(std::process::Stdio::inherit()).output().map_err(|error| error.to_string())?;
     if !output.status.success() {
-        return Err(format!("the {way} benchmark with {nodes} real nodes failed: {}", output.status));
+        return Err(format!("the {protocol_name} benchmark with {nodes} real nodes failed: {}", output.status));
     }
     serde_json::from_slice(&output.stdout)
-        .map_err(|error| format!("could not parse the output of the {way} benchmark with {nodes} real nodes: {error}"))
+        .map_err(|error| format!("could not parse the output of the {protocol_name} benchmark with {nodes} real nodes: {error}"))
 }
 
-/// The figures of a benchmark: a hundred nodes that broadcast, two hundred whose halves are parted.
+/// Measures broadcasts among 100 nodes, and a partition of 200 nodes.
 ///
 /// # Errors
-/// A cluster that could not be measured.
+/// Returns an error if either measurement fails.
 pub(super) fn figures() -> Result<Vec<Figure>> {
     let hundred = gossiped(100, "plumtree", Scope::Broadcasts).map_err(|error| anyhow!(error))?;
     let halves = gossiped(200, "plumtree", Scope::Halves).map_err(|error| anyhow!(error))?;
@@ -161,7 +167,7 @@ pub(super) fn figures() -> Result<Vec<Figure>> {
 }
 
 impl Gossiped {
-    /// As lines of a benchmark.
+    /// Converts the measurements to rows of the benchmark table.
     pub(crate) fn figures(&self) -> Vec<Figure> {
         let nodes = self.nodes;
         let cpu = self.formed_cpu_s;
@@ -203,7 +209,7 @@ impl Gossiped {
         if self.parts > 0 {
             let merged = self.merged_s.map_or("did not merge in time".to_owned(), |s| format!("merged after {s:.1} s"));
             figures.push(line(
-                format!("{nodes} real nodes: partitioned into halves for {} s, then healed", PARTED.as_secs()),
+                format!("{nodes} real nodes: partitioned into halves for {} s, then healed", PARTITION_DURATION.as_secs()),
                 format!("{} components; {merged}; the next broadcast missed {} nodes", self.parts, self.missed_after),
                 "none".to_owned(),
                 Some(("merged, none missed", self.merged_s.is_some() && self.missed_after == 0)),
@@ -213,7 +219,7 @@ impl Gossiped {
     }
 }
 
-struct Room {
+struct GossipCluster {
     cluster: Cluster,
     members: Vec<NodeId>,
     connections: BTreeMap<NodeId, ClientConnection>,
@@ -221,8 +227,8 @@ struct Room {
 
 type Reports = BTreeMap<NodeId, OverlayReport>;
 
-impl Room {
-    /// One connection to each node: the clients' own path could be cut.
+impl GossipCluster {
+    /// Publishes a broadcast at a node. The connection to each node is reused.
     async fn publish(&mut self, node: NodeId) -> Result<(MessageId, Instant)> {
         if !self.connections.contains_key(&node) {
             let address = self.cluster.addresses[&node];
@@ -237,13 +243,14 @@ impl Room {
         }
     }
 
-    /// What every node says, and when its report was there. Those that do not answer are left out.
+    /// Returns each node's overlay report and the time at which it arrived. Nodes that do not
+    /// respond are omitted.
     async fn reports(&self) -> BTreeMap<NodeId, (OverlayReport, Instant)> {
         let mut all = BTreeMap::new();
         for part in self.members.chunks(20) {
             let asked = part.iter().map(|node| async move {
-                // On a machine with much to do an answer may take longer than the observer waits.
-                for _ in 0..ASKED_AT_MOST {
+                // On a busy machine, a response may exceed the observer's timeout.
+                for _ in 0..ATTEMPTS_MAX {
                     if let Ok(report) = self.cluster.observer.overlay(*node).await {
                         return Some((*node, (report, Instant::now())));
                     }
@@ -255,7 +262,7 @@ impl Room {
         all
     }
 
-    /// The same as soon as everybody has these broadcasts, or after the longest wait for them.
+    /// Polls the reports until every node has these broadcasts, or until the timeout.
     async fn reports_with(&self, broadcasts: &[(MessageId, Instant)]) -> BTreeMap<NodeId, (OverlayReport, Instant)> {
         let begun = Instant::now();
         loop {
@@ -275,8 +282,8 @@ impl Room {
         self.reports().await.into_iter().map(|(node, (report, _))| (node, report)).collect()
     }
 
-    /// Waits until the overlay is one; whether it became so in time.
-    async fn until_one(&self, within: Duration) -> bool {
+    /// Waits until the overlay is connected, and returns whether that happened in time.
+    async fn until_connected(&self, within: Duration) -> bool {
         let begun = Instant::now();
         loop {
             let views = self.views().await;
@@ -305,7 +312,7 @@ impl Room {
         Ok(sum as f64)
     }
 
-    /// What all nodes say that they have sent.
+    /// Returns the total traffic that the nodes report.
     async fn sent(&self) -> Result<Sent> {
         let mut sent = Sent::default();
         for &node in &self.members {
@@ -316,7 +323,7 @@ impl Room {
 
     async fn status(&self, node: NodeId) -> Result<StatusReport> {
         let mut status = self.cluster.observer.status(node).await;
-        for _ in 1..ASKED_AT_MOST {
+        for _ in 1..ATTEMPTS_MAX {
             if status.is_ok() {
                 break;
             }
@@ -326,91 +333,92 @@ impl Room {
     }
 }
 
-/// Components of the overlay; a node without neighbours is one by itself.
+/// Counts the connected components of the overlay. An isolated node is a component.
 fn parts(views: &Reports) -> usize {
     let last = views.keys().next_back().map_or(0, |node| usize::from(node.0));
     let mut peers: Vec<Option<Vec<NodeId>>> = vec![None; last];
     for (node, report) in views {
-        peers[usize::from(node.0) - 1] = Some(report.active.iter().map(|neighbour| neighbour.peer).collect());
+        peers[usize::from(node.0) - 1] = Some(report.active.iter().map(|neighbor| neighbor.peer).collect());
     }
     let numbers = components_of(&peers.iter().map(Option::as_deref).collect::<Vec<_>>());
     numbers.into_iter().flatten().max().map_or(0, |most| most + 1)
 }
 
-/// Measures inside `sandbox`, once.
+/// Runs the measurement inside `sandbox`. It can be called once per sandbox.
 ///
 /// # Errors
-/// A cluster that does not start or whose overlay does not form, or what the system says.
-pub(super) async fn measure(sandbox: &Sandbox, nodes: u16, way: &str, scope: Scope) -> Result<Gossiped> {
+/// Returns an error if the cluster does not start, the overlay does not form, or a system call
+/// fails.
+pub(super) async fn measure(sandbox: &Sandbox, nodes: u16, protocol_name: &str, scope: Scope) -> Result<Gossiped> {
     let text = format!(
         "campaign: gossip\ncluster: {{nodes: {nodes}, replication: 3}}\nworkload: {{register: {{keys: 1, clients: 1, rate: 1, \
          mix: {{read: 1}}, read_level: one, write_level: one}}}}\nphases: {{warmup: 1s}}\nexpect: {{convergence: any}}\n"
     );
     let campaign = campaign::parse("gossip", &text).map_err(|mistakes| anyhow!("{mistakes}"))?;
     let mut plan = make_plan(&campaign, 1);
-    let dissemination = configuration(way)?;
+    let dissemination = configuration(protocol_name)?;
     if dissemination.membership == MembershipKind::HyParView {
-        // The cluster itself says how often, not the campaign.
+        // Use the default heartbeat settings instead of the campaign's.
         let ClusterConfig { heartbeat_interval_ms, heartbeat_timeout_ms, .. } = ClusterConfig::default();
         (plan.cluster.heartbeat_interval_ms, plan.cluster.heartbeat_timeout_ms) =
             (heartbeat_interval_ms, heartbeat_timeout_ms);
     }
     plan.cluster.dissemination = Some(dissemination);
-    let folder = tempfile::tempdir_in(".").context("the working directory must be writable")?;
-    let directory = RunDirectory::create(folder.path(), "gossip", "now", 1)?;
+    let scratch = tempfile::tempdir_in(".").context("the working directory must be writable")?;
+    let directory = RunDirectory::create(scratch.path(), "gossip", "now", 1)?;
 
     let begun = Instant::now();
     let (cluster, _died) = Cluster::start(&plan, &directory, sandbox, DiskKind::Auto)?;
     let members = plan.cluster.members.clone();
-    let mut room = Room { cluster, members, connections: BTreeMap::new() };
+    let mut gossip = GossipCluster { cluster, members, connections: BTreeMap::new() };
     ensure!(
-        room.until_one(FORMED_WITHIN).await,
+        gossip.until_connected(FORMED_WITHIN).await,
         "the overlay of {nodes} nodes was still disconnected after {FORMED_WITHIN:?}"
     );
     let mut result =
-        Gossiped { nodes, formed_s: begun.elapsed().as_secs_f64(), formed_cpu_s: room.cpu_s()?, ..Gossiped::default() };
+        Gossiped { nodes, formed_s: begun.elapsed().as_secs_f64(), formed_cpu_s: gossip.cpu_s()?, ..Gossiped::default() };
     if scope == Scope::Idle {
         tokio::time::sleep(AT_REST).await;
     } else {
-        broadcasts(&mut room, WARM, &mut result).await?;
+        broadcasts(&mut gossip, WARM, &mut result).await?;
         result.fresh_p99_ms = result.p99_ms;
-        broadcasts(&mut room, SETTLED, &mut result).await?;
-        until_quiet(&mut room, &mut result).await?;
+        broadcasts(&mut gossip, SETTLED, &mut result).await?;
+        until_quiet(&mut gossip, &mut result).await?;
     }
-    idle(&room, &mut result).await?;
+    idle(&gossip, &mut result).await?;
     if scope == Scope::Halves {
-        part_and_heal(&mut room, &mut result).await?;
+        partition_and_heal(&mut gossip, &mut result).await?;
     }
-    let running = room.cluster.nodes.running().len();
-    ensure!(running == room.members.len(), "{} nodes exited unexpectedly", room.members.len() - running);
-    room.cluster.stop().await?;
+    let running = gossip.cluster.nodes.running().len();
+    ensure!(running == gossip.members.len(), "{} nodes exited unexpectedly", gossip.members.len() - running);
+    gossip.cluster.stop().await?;
     Ok(result)
 }
 
-/// After so many that are not counted.
-async fn broadcasts(room: &mut Room, warm: usize, result: &mut Gossiped) -> Result<()> {
-    let origin = room.members[0];
+/// Measures broadcasts after `warm` warm-up broadcasts.
+async fn broadcasts(gossip: &mut GossipCluster, warm: usize, result: &mut Gossiped) -> Result<()> {
+    let origin = gossip.members[0];
     for _ in 0..warm {
-        room.publish(origin).await?;
-        tokio::time::sleep(APART).await;
+        gossip.publish(origin).await?;
+        tokio::time::sleep(BROADCAST_INTERVAL).await;
     }
-    // Whatever is still on its way is not counted as sent later: the exchange comes round every 2 s.
+    // Let warm-up traffic finish, so that it is not counted. Anti-entropy runs every 2 s.
     tokio::time::sleep(Duration::from_secs(5)).await;
-    let all = room.members.clone();
+    let all = gossip.members.clone();
     let before = (
-        room.counter(&all, "dissemination_payloads_sent").await?,
-        room.counter(&all[..1], "dissemination_payloads_sent").await?,
+        gossip.counter(&all, "dissemination_payloads_sent").await?,
+        gossip.counter(&all[..1], "dissemination_payloads_sent").await?,
     );
     let mut published = Vec::new();
     for _ in 0..BROADCASTS {
-        published.push(room.publish(origin).await?);
-        tokio::time::sleep(APART).await;
+        published.push(gossip.publish(origin).await?);
+        tokio::time::sleep(BROADCAST_INTERVAL).await;
     }
     tokio::time::sleep(Duration::from_secs(5)).await;
-    let reports = room.reports_with(&published).await;
+    let reports = gossip.reports_with(&published).await;
     let after = (
-        room.counter(&all, "dissemination_payloads_sent").await?,
-        room.counter(&all[..1], "dissemination_payloads_sent").await?,
+        gossip.counter(&all, "dissemination_payloads_sent").await?,
+        gossip.counter(&all[..1], "dissemination_payloads_sent").await?,
     );
     let mut latencies_ms = Vec::new();
     for (id, begun) in &published {
@@ -437,21 +445,21 @@ async fn broadcasts(room: &mut Room, warm: usize, result: &mut Gossiped) -> Resu
     Ok(())
 }
 
-/// One more broadcast, watched until nothing is sent any more.
-async fn until_quiet(room: &mut Room, result: &mut Gossiped) -> Result<()> {
-    let (origin, all) = (room.members[0], room.members.clone());
-    let (id, begun) = room.publish(origin).await?;
+/// Publishes one more broadcast and polls until no payload is sent any more.
+async fn until_quiet(gossip: &mut GossipCluster, result: &mut Gossiped) -> Result<()> {
+    let (origin, all) = (gossip.members[0], gossip.members.clone());
+    let (id, begun) = gossip.publish(origin).await?;
     let (mut sent, mut changed) = (0.0, Instant::now());
-    while changed.elapsed() < STILL {
-        let looked = Instant::now();
-        let now = room.counter(&all, "dissemination_payloads_sent").await?;
+    while changed.elapsed() < QUIET_PERIOD {
+        let polled_at = Instant::now();
+        let now = gossip.counter(&all, "dissemination_payloads_sent").await?;
         if now > sent {
             (sent, changed) = (now, Instant::now());
-            result.quiet_ms = looked.duration_since(begun).as_secs_f64() * 1e3;
+            result.quiet_ms = polled_at.duration_since(begun).as_secs_f64() * 1e3;
         }
         tokio::time::sleep(Duration::from_millis(20)).await;
     }
-    for (report, at) in room.reports().await.into_values() {
+    for (report, at) in gossip.reports().await.into_values() {
         let broadcast = report.broadcasts.iter().find(|broadcast| broadcast.id == id);
         let heard = broadcast.and_then(|broadcast| at.checked_sub(Duration::from_micros(broadcast.age_us)));
         let ms = heard.map_or(0.0, |at| at.saturating_duration_since(begun).as_secs_f64() * 1e3);
@@ -460,45 +468,45 @@ async fn until_quiet(room: &mut Room, result: &mut Gossiped) -> Result<()> {
     Ok(())
 }
 
-async fn idle(room: &Room, result: &mut Gossiped) -> Result<()> {
-    let all = &room.members;
-    let pid = |node: NodeId| room.cluster.nodes.pid(node).with_context(|| format!("{node} is not running"));
+async fn idle(gossip: &GossipCluster, result: &mut Gossiped) -> Result<()> {
+    let all = &gossip.members;
+    let pid = |node: NodeId| gossip.cluster.nodes.pid(node).with_context(|| format!("{node} is not running"));
     let packets = |sent: &mut Sent| all.iter().try_for_each(|node| sent.add_packets(pid(*node)?));
-    let mut before = room.sent().await?;
+    let mut before = gossip.sent().await?;
     packets(&mut before)?;
-    let (cpu, begun) = (room.cpu_s()?, Instant::now());
+    let (cpu, begun) = (gossip.cpu_s()?, Instant::now());
     tokio::time::sleep(IDLE).await;
     let node_seconds = begun.elapsed().as_secs_f64() * all.len() as f64;
-    result.idle_cpu_ms = (room.cpu_s()? - cpu) * 1e3 / node_seconds;
+    result.idle_cpu_ms = (gossip.cpu_s()? - cpu) * 1e3 / node_seconds;
     let mut packets_after = Sent::default();
     packets(&mut packets_after)?;
-    let after = Sent { packets: packets_after.packets, ..room.sent().await? };
+    let after = Sent { packets: packets_after.packets, ..gossip.sent().await? };
     result.idle = after.since(before, node_seconds);
-    let weights: Result<Vec<f64>> = all.iter().map(|node| super::cluster::resident_mib(pid(*node)?)).collect();
-    result.idle_mib = median(weights?);
+    let memory_mib: Result<Vec<f64>> = all.iter().map(|node| super::cluster::resident_mib(pid(*node)?)).collect();
+    result.idle_mib = median(memory_mib?);
     Ok(())
 }
 
-async fn part_and_heal(room: &mut Room, result: &mut Gossiped) -> Result<()> {
-    let mut firewall = FirewallKind::Auto.open(pairs_max(room.members.len()))?;
-    let address = |node: NodeId| room.cluster.network.node_address(node);
+async fn partition_and_heal(gossip: &mut GossipCluster, result: &mut Gossiped) -> Result<()> {
+    let mut firewall = FirewallKind::Auto.open(pairs_max(gossip.members.len()))?;
+    let address = |node: NodeId| gossip.cluster.network.node_address(node);
     let mut blocked = std::collections::BTreeSet::<AddressPair>::new();
-    for &from in &room.members {
-        blocked.extend(room.members.iter().filter(|to| to.0 % 2 != from.0 % 2).map(|to| (address(from), address(*to))));
+    for &from in &gossip.members {
+        blocked.extend(gossip.members.iter().filter(|to| to.0 % 2 != from.0 % 2).map(|to| (address(from), address(*to))));
     }
     firewall.apply(&blocked)?;
-    tokio::time::sleep(PARTED).await;
-    result.parts = parts(&room.views().await);
+    tokio::time::sleep(PARTITION_DURATION).await;
+    result.parts = parts(&gossip.views().await);
     firewall.apply(&std::collections::BTreeSet::new())?;
     let healed = Instant::now();
-    let one = room.until_one(FORMED_WITHIN).await;
+    let one = gossip.until_connected(FORMED_WITHIN).await;
     result.merged_s = one.then(|| healed.elapsed().as_secs_f64());
-    let (id, _) = room.publish(room.members[0]).await?;
+    let (id, _) = gossip.publish(gossip.members[0]).await?;
     let deadline = Instant::now() + Duration::from_secs(30);
     loop {
-        let views = room.views().await;
+        let views = gossip.views().await;
         let has = |report: &OverlayReport| report.broadcasts.iter().any(|broadcast| broadcast.id == id);
-        result.missed_after = room.members.len() - views.values().filter(|report| has(report)).count();
+        result.missed_after = gossip.members.len() - views.values().filter(|report| has(report)).count();
         if result.missed_after == 0 || Instant::now() > deadline {
             return Ok(());
         }
@@ -514,16 +522,16 @@ mod tests {
     use hearsay_plan::campaign::Variant;
 
     #[test]
-    fn the_campaigns_of_the_claims_say_how_simulated_and_real_clusters_spread_news() {
-        for way in hearsay_overlay::ways::WAYS {
-            let config = configuration(way.name).expect("each way has its campaign");
-            assert_eq!(config.protocol, way.protocol, "{}", way.name);
+    fn claim_campaigns_match_the_simulated_protocols() {
+        for protocol_name in hearsay_overlay::ways::WAYS {
+            let config = configuration(protocol_name.name).expect("each way has its campaign");
+            assert_eq!(config.protocol, protocol_name.protocol, "{}", protocol_name.name);
             let small = config.membership == MembershipKind::HyParView;
-            assert_eq!(small, way.protocol == BroadcastKind::Plumtree, "{}", way.name);
+            assert_eq!(small, protocol_name.protocol == BroadcastKind::Plumtree, "{}", protocol_name.name);
         }
         assert!(configuration("carrier-pigeon").is_err());
         let world = hearsay_overlay::WorldConfig::default();
-        for (_, name) in WAYS {
+        for (_, name) in PROTOCOLS {
             let faults = campaign::load(name).expect("it ships").faults.expect("links are bad there");
             let links = faults.kinds.iter().flat_map(|kind| &kind.variants).find_map(|variant| match variant {
                 Variant::Links(_, ranges) => {

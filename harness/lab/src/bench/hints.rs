@@ -1,8 +1,8 @@
-//! How fast a node hands its hints over: a node is killed, the other takes writes for it, and both are real processes with
-//! their stores when it is back.
+//! Measures hint replay between two real nodes. One node is killed, the other accepts writes for
+//! it, and the first restarts.
 //!
-//! The configured pace is set so high that it limits nothing. Stands beside the rate of the durable writes that made the
-//! hints, in the same run.
+//! The replay rate limit is set too high to matter. The reference is the rate of the durable writes
+//! that created the hints.
 
 use std::sync::Arc;
 use std::time::{Duration, Instant};
@@ -19,14 +19,14 @@ use super::{Figure, Options};
 const VALUE_LENGTH: usize = 128;
 /// Requests in flight while the hints are made.
 const IN_FLIGHT: usize = 64;
-/// Hints handed over a second that are wanted.
+/// The target rate, in hints replayed per second.
 const GOAL: f64 = 20_000.0;
-/// How long the hints may take to be made, and to be handed over.
+/// The timeout for storing the hints, and for replaying them.
 const WITHIN: Duration = Duration::from_secs(60);
 const TIMEOUT: Duration = Duration::from_secs(5);
 
-/// Waits until a counter of a node's has reached `wanted`, and says where it stands. A status sums up all that the node stores:
-/// the questions take at most a tenth of the time, so that it is not them that are measured.
+/// Waits until a node's counter reaches `wanted`, and returns its value. A status request is
+/// expensive, so polling uses at most 10% of the time.
 async fn reached(connection: &ClientConnection, counter: &str, wanted: u64) -> Result<u64> {
     let end = Instant::now() + WITHIN;
     loop {
@@ -45,10 +45,10 @@ async fn reached(connection: &ClientConnection, counter: &str, wanted: u64) -> R
     }
 }
 
-/// Hints of one node for another, handed over.
+/// Measures the rate at which one node replays its hints to another.
 ///
 /// # Errors
-/// A process that does not start, a request that fails, hints that never arrive.
+/// Returns an error if a process does not start, a request fails, or the hints do not arrive.
 pub(super) async fn replay(options: &Options) -> Result<Vec<Figure>> {
     let settings = ClusterConfig {
         replication: 2,
@@ -61,7 +61,8 @@ pub(super) async fn replay(options: &Options) -> Result<Vec<Figure>> {
     let mut cluster = LocalCluster::start_with(2, settings).await?;
     let connection = Arc::new(cluster.connect(NodeId(1)).await?);
     cluster.kill(NodeId(2));
-    // The first writes are sent and wait for an acknowledgement; once it is held for dead a write makes its hint at once.
+    // The first writes wait for an acknowledgment. Once n2 is marked down, each write stores its
+    // hint immediately.
     let writes = load(cluster.process(1), IN_FLIGHT, options.duration, |number| {
         let request = ClientRequest::Put {
             key: Key(format!("key-{number:08}").into_bytes()),

@@ -1,7 +1,7 @@
-//! What a node sends while nobody asks anything of the cluster, by the size of the cluster: heartbeats, digests, shuffles, and on
-//! real nodes all that the transport adds.
+//! Measures the traffic of an idle node at several cluster sizes: heartbeats, digests, shuffles,
+//! and transport overhead on real nodes.
 //!
-//! Over HyParView it must not grow with the cluster; where every member knows every other it does.
+//! With HyParView, this traffic must not grow with the cluster. With full membership, it does.
 
 use std::collections::BTreeMap;
 use std::{fmt, fs};
@@ -15,20 +15,20 @@ use serde::{Deserialize, Serialize};
 use super::Figure;
 use super::gossip::{Scope, gossiped};
 
-/// Simulated nodes.
+/// The sizes of simulated clusters with partial views.
 const SIMULATED: [u16; 4] = [10, 50, 200, 1_000];
-/// Simulated nodes that all know each other.
+/// The sizes of simulated clusters with full membership.
 const SIMULATED_FULL: [u16; 2] = [10, 50];
-/// Real nodes.
+/// The sizes of real clusters.
 const REAL: [u16; 4] = [10, 50, 100, 200];
 /// How long a simulated overlay settles.
 const SETTLED_MS: u64 = 90_000;
-/// How long it is watched then.
+/// The duration of the measurement after settling.
 const WATCHED_MS: u64 = 30_000;
-/// Nothing grows that stays below so many times what a node of the smallest cluster sends.
-const GROWN: f64 = 1.2;
+/// Traffic counts as constant up to this multiple of the traffic in the smallest cluster.
+const GROWTH_MAX: f64 = 1.2;
 
-/// What nodes have sent, all together; or a node in a second.
+/// Sent traffic, either as a total or per node and second.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Serialize, Deserialize)]
 pub struct Sent {
     /// Messages between nodes.
@@ -37,12 +37,12 @@ pub struct Sent {
     pub heartbeats: f64,
     /// Bytes of the messages as framed.
     pub bytes: f64,
-    /// Datagrams that left real nodes: messages, acknowledgements, what keeps links alive.
+    /// UDP datagrams of real nodes, including acknowledgments and keep-alives.
     pub packets: f64,
 }
 
 impl Sent {
-    /// Adds what a node says that it has sent.
+    /// Adds the traffic in a node's counters.
     pub(super) fn add(&mut self, counters: &BTreeMap<String, u64>) {
         for (name, count) in counters.iter().filter(|(name, _)| name.starts_with("sent_")) {
             let count = *count as f64;
@@ -56,10 +56,10 @@ impl Sent {
         }
     }
 
-    /// Adds the datagrams that left the network namespace of a process.
+    /// Adds the datagrams sent from a process's network namespace.
     ///
     /// # Errors
-    /// What the system says.
+    /// Returns an error if the kernel's counters cannot be read.
     pub(super) fn add_packets(&mut self, pid: u32) -> Result<()> {
         let counters = fs::read_to_string(format!("/proc/{pid}/net/snmp"))?;
         let mut lines = counters.lines().filter_map(|line| line.strip_prefix("Udp: "));
@@ -72,7 +72,7 @@ impl Sent {
         Ok(())
     }
 
-    /// What was sent since `before`, by a node in a second.
+    /// Returns the traffic since `before`, per node and second.
     pub(super) fn since(self, before: Sent, node_seconds: f64) -> Sent {
         let rate = |now: f64, before: f64| (now - before) / node_seconds;
         Sent {
@@ -104,7 +104,7 @@ fn sent_by(cluster: &mut SimulatedCluster, members: &[NodeId]) -> Result<Sent, S
     Ok(sent)
 }
 
-/// What an idle simulated node sends in a second.
+/// Measures the traffic of an idle simulated node per second.
 fn simulated(nodes: u16, membership: MembershipKind) -> Result<Sent, String> {
     let config = ClusterConfig {
         members: (1..=nodes).map(NodeId).collect(),
@@ -119,10 +119,10 @@ fn simulated(nodes: u16, membership: MembershipKind) -> Result<Sent, String> {
     Ok(after.since(before, f64::from(nodes) * WATCHED_MS as f64 / 1e3))
 }
 
-/// The figures.
+/// Measures all cluster sizes.
 ///
 /// # Errors
-/// A cluster that could not be measured.
+/// Returns an error if a measurement fails.
 pub(super) fn figures() -> Result<Vec<Figure>> {
     let mut measured = Vec::new();
     for (membership, sizes) in [(MembershipKind::HyParView, &SIMULATED[..]), (MembershipKind::Full, &SIMULATED_FULL)] {
@@ -136,9 +136,9 @@ pub(super) fn figures() -> Result<Vec<Figure>> {
     }
     let line = |(real, membership, nodes, sent): &(bool, MembershipKind, u16, Sent)| {
         let same = |other: &&(bool, MembershipKind, u16, Sent)| other.0 == *real && other.1 == *membership;
-        let (.., smallest, least) = measured.iter().find(same).expect("the list contains this measurement");
+        let (.., smallest, baseline) = measured.iter().find(same).expect("the list contains this measurement");
         let all = |sent: &Sent| if *real { sent.packets } else { sent.messages };
-        let ratio = all(sent) / all(least);
+        let ratio = all(sent) / all(baseline);
         let goal = *membership == MembershipKind::HyParView && nodes != smallest;
         Figure {
             what: format!(
@@ -150,7 +150,7 @@ pub(super) fn figures() -> Result<Vec<Figure>> {
             reference: format!("the traffic with {smallest} nodes"),
             ratio: Some(ratio),
             goal: goal.then(|| "does not grow".to_owned()),
-            met: goal.then_some(ratio <= GROWN),
+            met: goal.then_some(ratio <= GROWTH_MAX),
         }
     };
     Ok(measured.iter().map(line).collect())
@@ -161,16 +161,16 @@ mod tests {
     use super::*;
 
     #[test]
-    fn an_idle_node_says_no_more_in_a_larger_cluster_unless_all_know_all() {
+    fn idle_traffic_grows_only_with_full_membership() {
         let messages = |nodes, membership| simulated(nodes, membership).expect("it is measured").messages;
         let [few, many] = [10, 80].map(|nodes| messages(nodes, MembershipKind::HyParView));
-        assert!(few > 1.0 && many < GROWN * few, "{few:.1} messages of 10 nodes, {many:.1} of 80");
+        assert!(few > 1.0 && many < GROWTH_MAX * few, "{few:.1} messages of 10 nodes, {many:.1} of 80");
         let [few, many] = [10, 40].map(|nodes| messages(nodes, MembershipKind::Full));
         assert!(many > 3.0 * few, "{few:.1} messages of 10 nodes, {many:.1} of 40");
     }
 
     #[test]
-    fn what_a_node_says_that_it_sent_is_added_up() {
+    fn traffic_counters_are_summed() {
         let counters =
             [("sent_heartbeat_messages", 5), ("sent_write_messages", 2), ("sent_write_bytes", 70), ("keys", 9)];
         let mut sent = Sent::default();

@@ -1,7 +1,9 @@
-//! Key-value rates at ONE with N=1 against the bare echo, and quorum latencies of three nodes.
+//! Measures key-value throughput of one node against a bare echo server, and quorum latencies of
+//! three nodes.
 //!
-//! Every figure stands beside its reference from the same minute: rounds go echo, read, write, echo, read, write, and the
-//! ratio is the median over the rounds. Server and client are processes of their own, on loopback, sharing the machine.
+//! Each round measures the echo, reads and writes in turn, so that all see similar machine load.
+//! The reported ratio is the median over the rounds. Server and client are separate processes on
+//! loopback.
 
 use std::io::Write;
 use std::sync::Arc;
@@ -24,7 +26,7 @@ const KEYS: u64 = 1_000;
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(5);
 
 fn key(number: u64) -> Key {
-    // A fixed stride visits all keys without favouring neighbours.
+    // A fixed stride visits all keys without favoring adjacent ones.
     Key(format!("key-{:06}", number.wrapping_mul(7_919) % KEYS).into_bytes())
 }
 
@@ -45,10 +47,10 @@ async fn get(connection: &ClientConnection, number: u64, level: Level) -> Result
     }
 }
 
-/// Reads and durable writes at ONE of one node, against the echo.
+/// Measures reads and durable writes at ONE on a single node, against the echo server.
 ///
 /// # Errors
-/// A process that does not start, a request that fails.
+/// Returns an error if a process does not start or a request fails.
 pub(super) async fn against_echo(options: &Options) -> Result<Vec<Figure>> {
     let mut cluster = LocalCluster::start(1, 1).await?;
     let connection = cluster.connect(NodeId(1)).await?;
@@ -78,7 +80,7 @@ pub(super) async fn against_echo(options: &Options) -> Result<Vec<Figure>> {
             ]);
         }
         let duration = options.duration;
-        // Beside the runtime: a connection that is not served for so long is given up.
+        // Run off the runtime's thread. Blocking it this long would time out the connections.
         let syncs = tokio::task::spawn_blocking(move || syncs_per_s(duration)).await??;
         for (which, name, goal) in [(1, "reads at ONE", 0.5), (2, "durable writes at ONE", 0.5)] {
             let ratio = median(rounds.iter().map(|round| round[which].rate() / round[0].rate()).collect());
@@ -106,7 +108,8 @@ pub(super) async fn against_echo(options: &Options) -> Result<Vec<Figure>> {
     Ok(figures)
 }
 
-/// Appends of one page a second, each synced: the most commits any store can make on this disk, now.
+/// Measures synced one-page appends per second, which bounds the commit rate of any store on this
+/// disk.
 fn syncs_per_s(duration: Duration) -> Result<f64> {
     let mut file = tempfile::tempfile()?;
     let begin = Instant::now();
@@ -119,10 +122,10 @@ fn syncs_per_s(duration: Duration) -> Result<f64> {
     Ok(syncs / begin.elapsed().as_secs_f64())
 }
 
-/// Quorum reads and writes of three nodes with three replicas, against the same at ONE.
+/// Measures quorum reads and writes on three replicas, against reads at ONE.
 ///
 /// # Errors
-/// A process that does not start, a request that fails.
+/// Returns an error if a process does not start or a request fails.
 pub(super) async fn quorum(options: &Options) -> Result<Vec<Figure>> {
     let cluster = LocalCluster::start(3, 3).await?;
     let connection = cluster.connect(NodeId(1)).await?;

@@ -1,5 +1,5 @@
-//! Nodes and an echo as processes of their own on loopback, for measurements that need no sandbox. Everything ends when
-//! the value is dropped; the files are in a temporary folder that goes with it.
+//! Runs nodes and echo servers as processes on loopback, for measurements that need no sandbox.
+//! Dropping the cluster kills the processes and deletes their files.
 
 use std::collections::BTreeMap;
 use std::io::BufRead;
@@ -30,24 +30,24 @@ pub struct EchoServerArgs {
     streams: u32,
 }
 
-/// Serves the echo until the process is ended.
+/// Runs the echo server until the process is killed.
 ///
 /// # Errors
-/// Certificates that can't be read, or what the transport says.
+/// Returns an error if the certificates cannot be read or the transport fails.
 pub fn serve_echo(arguments: &EchoServerArgs) -> Result<()> {
-    let folder = &arguments.certificates;
-    let authority = std::fs::read_to_string(folder.join("ca.pem")).context("could not read ca.pem")?;
-    let identity = Identity::read(&folder.join("echo.pem"), &folder.join("echo.key"))?;
+    let directory = &arguments.certificates;
+    let authority = std::fs::read_to_string(directory.join("ca.pem")).context("could not read ca.pem")?;
+    let identity = Identity::read(&directory.join("echo.pem"), &directory.join("echo.key"))?;
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
     runtime.block_on(super::echo::serve(&authority, &identity, arguments.streams))
 }
 
-/// A process that ends with its owner.
+/// A child process that is killed on drop.
 struct Process(Child);
 
 impl Drop for Process {
     fn drop(&mut self) {
-        // It may have ended by itself; then there is nothing left to end.
+        // The process may have exited already.
         let _ = self.0.kill();
         let _ = self.0.wait();
     }
@@ -60,56 +60,57 @@ pub(crate) struct LocalCluster {
     authority: Authority,
     client: Identity,
     endpoint: ClientEndpoint,
-    folder: tempfile::TempDir,
+    directory: tempfile::TempDir,
 }
 
 impl LocalCluster {
-    /// Starts `nodes` nodes that keep `replication` replicas and waits until all of them are ready.
+    /// Starts `nodes` nodes with the given replication factor and waits until all are ready.
     ///
     /// # Errors
-    /// A process that does not start or is not ready in time.
+    /// Returns an error if a process does not start or is not ready in time.
     pub(super) async fn start(nodes: u16, replication: u8) -> Result<LocalCluster> {
         LocalCluster::start_with(nodes, ClusterConfig { replication, ..ClusterConfig::default() }).await
     }
 
-    /// The same with these settings, whose members are left out of account.
+    /// Starts `nodes` nodes with these settings, ignoring `settings.members`, and waits until all
+    /// are ready.
     ///
     /// # Errors
-    /// As [`LocalCluster::start`].
+    /// Returns an error if a process does not start or is not ready in time.
     pub(crate) async fn start_with(nodes: u16, settings: ClusterConfig) -> Result<LocalCluster> {
         let settings = ClusterConfig { members: Vec::new(), ..settings };
-        let folder = tempfile::tempdir()?;
+        let directory = tempfile::tempdir()?;
         let authority = Authority::generate(CLUSTER)?;
         let client = authority.client("bench")?;
         let members: BTreeMap<Member, SocketAddr> =
             free_ports(nodes)?.into_iter().zip(1..).map(|(address, id)| (Member(NodeId(id)), address)).collect();
-        std::fs::write(folder.path().join("ca.pem"), authority.certificate_pem())?;
+        std::fs::write(directory.path().join("ca.pem"), authority.certificate_pem())?;
         let mut processes = Vec::new();
         for &member in members.keys() {
             let name = member.0.to_string();
-            authority.node(member.0)?.write(folder.path(), &name)?;
+            authority.node(member.0)?.write(directory.path(), &name)?;
             let config = NodeConfig {
                 join: None,
                 clock_correction: None,
                 cluster: CLUSTER.to_string(),
                 node: member,
                 listen: None,
-                data: folder.path().join(format!("{name}-data")),
+                data: directory.path().join(format!("{name}-data")),
                 certificates: CertificatePaths {
-                    authority: folder.path().join("ca.pem"),
-                    certificate: folder.path().join(format!("{name}.pem")),
-                    key: folder.path().join(format!("{name}.key")),
+                    authority: directory.path().join("ca.pem"),
+                    certificate: directory.path().join(format!("{name}.pem")),
+                    key: directory.path().join(format!("{name}.key")),
                 },
                 members: members.clone(),
                 settings: settings.clone(),
                 log: "warn".to_string(),
             };
-            std::fs::write(config_path(&folder, member.0), serde_yaml::to_string(&config)?)?;
-            processes.push(spawn(&folder, member.0)?);
+            std::fs::write(config_path(&directory, member.0), serde_yaml::to_string(&config)?)?;
+            processes.push(spawn(&directory, member.0)?);
         }
         let socket = UdpSocket::bind(("127.0.0.1", 0))?;
         let endpoint = ClientEndpoint::new(socket, &client, authority.certificate_pem(), CLUSTER)?;
-        let cluster = LocalCluster { processes, members, authority, client, endpoint, folder };
+        let cluster = LocalCluster { processes, members, authority, client, endpoint, directory };
         cluster.wait_until_ready().await?;
         Ok(cluster)
     }
@@ -117,17 +118,17 @@ impl LocalCluster {
     /// Kills a node. Its disk stays.
     pub(crate) fn kill(&mut self, node: NodeId) {
         let Process(child) = &mut self.processes[usize::from(node.0) - 1];
-        // It may have ended by itself; then there is nothing left to end.
+        // The process may have exited already.
         let _ = child.kill();
         let _ = child.wait();
     }
 
-    /// Starts a node again that was killed, with its disk. It is not waited for.
+    /// Restarts a killed node with its data, without waiting for it.
     ///
     /// # Errors
-    /// The process does not start.
+    /// Returns an error if the process does not start.
     pub(crate) fn start_again(&mut self, node: NodeId) -> Result<()> {
-        self.processes[usize::from(node.0) - 1] = spawn(&self.folder, node)?;
+        self.processes[usize::from(node.0) - 1] = spawn(&self.directory, node)?;
         Ok(())
     }
 
@@ -153,30 +154,30 @@ impl LocalCluster {
         Ok(())
     }
 
-    /// A connection to a node.
+    /// Connects to a node.
     ///
     /// # Errors
-    /// The node can't be reached.
+    /// Returns an error if the node is unreachable.
     pub(crate) async fn connect(&self, node: NodeId) -> Result<ClientConnection> {
         let address =
             self.members.get(&Member(node)).with_context(|| format!("{node} is not a member of the cluster"))?;
         Ok(self.endpoint.connect(node, *address, Duration::from_secs(1)).await?)
     }
 
-    /// Starts an echo beside the nodes: its port and the name in its certificate.
+    /// Starts an echo server and returns its port and the name in its certificate.
     ///
     /// # Errors
-    /// The process does not start.
+    /// Returns an error if the process does not start.
     pub(super) async fn start_echo(&mut self, streams: u32) -> Result<(u16, String)> {
         // A server needs a node's certificate; no node of the cluster has this number.
         let node = NodeId(u16::MAX);
         // All echoes share it.
-        if !self.folder.path().join("echo.pem").exists() {
-            self.authority.node(node)?.write(self.folder.path(), "echo")?;
+        if !self.directory.path().join("echo.pem").exists() {
+            self.authority.node(node)?.write(self.directory.path(), "echo")?;
         }
         let mut child = Command::new(std::env::current_exe()?)
             .arg("bench-echo-server")
-            .arg(self.folder.path())
+            .arg(self.directory.path())
             .arg(streams.to_string())
             .stdin(Stdio::null())
             .stdout(Stdio::piped())
@@ -191,7 +192,7 @@ impl LocalCluster {
         ))
     }
 
-    /// Process number of a node, from 1 on; echoes come after the nodes.
+    /// Returns the ID of process `number`, counted from 1. Echo servers come after the nodes.
     pub(super) fn process(&self, number: usize) -> u32 {
         self.processes[number - 1].0.id()
     }
@@ -207,12 +208,12 @@ impl LocalCluster {
     }
 }
 
-fn config_path(folder: &tempfile::TempDir, node: NodeId) -> PathBuf {
-    folder.path().join(format!("{node}.yaml"))
+fn config_path(directory: &tempfile::TempDir, node: NodeId) -> PathBuf {
+    directory.path().join(format!("{node}.yaml"))
 }
 
-fn spawn(folder: &tempfile::TempDir, node: NodeId) -> Result<Process> {
-    let path = config_path(folder, node);
+fn spawn(directory: &tempfile::TempDir, node: NodeId) -> Result<Process> {
+    let path = config_path(directory, node);
     let program = std::env::current_exe()?;
     Ok(Process(Command::new(program).arg("node").arg("--config").arg(path).stdin(Stdio::null()).spawn()?))
 }

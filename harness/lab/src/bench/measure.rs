@@ -1,4 +1,4 @@
-//! Closed-loop load: so many requests in flight for so long, and what came of it.
+//! Generates closed-loop load with a fixed number of requests in flight, and records the results.
 
 use std::future::Future;
 use std::time::{Duration, Instant};
@@ -7,15 +7,15 @@ use anyhow::{Context, Result, ensure};
 use futures::future::try_join_all;
 use hdrhistogram::Histogram;
 
-/// What one measurement gave.
+/// The result of one load measurement.
 pub(super) struct Load {
     /// Requests answered.
     pub(super) requests: u64,
-    /// How long it took.
+    /// The duration of the measurement.
     pub(super) elapsed: Duration,
     /// Latencies, microseconds.
     pub(super) latency_us: Histogram<u64>,
-    /// Processor time of the server and of this process, the client.
+    /// The CPU time of the server and of this process, which is the client.
     pub(super) cpu: [Duration; 2],
 }
 
@@ -31,31 +31,34 @@ impl Load {
         format!("{} / {} / {} us", at(50.0), at(99.0), at(99.9))
     }
 
-    /// Processor time of a request, server and client: unlike the rate, it does not suffer much from a busy machine.
+    /// Formats the server's and the client's CPU time per request. Unlike the rate, it barely
+    /// depends on machine load.
     pub(super) fn cpu_per_request(&self) -> String {
         let [server, client] = self.cpu.map(|cpu| cpu.as_secs_f64() * 1e6 / self.requests as f64);
         format!("CPU {server:.1} + {client:.1} us")
     }
 }
 
-/// Processor time that a process has used: user and system, all threads, in steps of 10 ms.
+/// Returns the user and system CPU time of all threads of a process, with a resolution of 10 ms.
 ///
 /// # Errors
-/// There is no such process.
+/// Returns an error if the process does not exist.
 pub(super) fn cpu_time(process: u32) -> Result<Duration> {
     let path = format!("/proc/{process}/stat");
     let stat = std::fs::read_to_string(&path).with_context(|| path.clone())?;
-    // The name in parentheses may hold anything; then come single words, user and system time as the 12th and 13th.
-    let mut words = stat.rsplit(')').next().unwrap_or_default().split_whitespace().skip(11);
-    let mut ticks = || words.next().and_then(|word| word.parse::<u64>().ok()).context(path.clone());
+    // The name in parentheses may contain anything. User and system time are the 12th and 13th
+    // fields after it.
+    let mut fields = stat.rsplit(')').next().unwrap_or_default().split_whitespace().skip(11);
+    let mut ticks = || fields.next().and_then(|word| word.parse::<u64>().ok()).context(path.clone());
     Ok(Duration::from_millis(10 * (ticks()? + ticks()?)))
 }
 
-/// Keeps `in_flight` requests to the process `server` going for `duration`. `request` is called with the number of the
-/// request, from 0 on, unique in this measurement. An error ends the measurement: a benchmark of failures says nothing.
+/// Keeps `in_flight` requests to the process `server` running for `duration`. `request` receives a
+/// number that is unique in this measurement.
 ///
 /// # Errors
-/// What a request said; `server` has ended.
+/// Returns an error if a request fails, which would invalidate the benchmark, or if the server has
+/// exited.
 pub(super) async fn load<F, R>(server: u32, in_flight: usize, duration: Duration, request: F) -> Result<Load>
 where
     F: Fn(u64) -> R,
@@ -90,7 +93,7 @@ where
     Ok(Load { requests: latency_us.len(), elapsed, latency_us, cpu })
 }
 
-/// The median of some figures.
+/// Returns the median of the values.
 pub(super) fn median(mut figures: Vec<f64>) -> f64 {
     assert!(!figures.is_empty(), "the median needs at least one value");
     figures.sort_by(f64::total_cmp);

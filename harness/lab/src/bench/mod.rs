@@ -1,7 +1,8 @@
-//! `hearsay bench`: every figure that the project claims, each against a reference in the same run.
+//! `hearsay bench`: measures the project's performance figures, each against a reference in the
+//! same run.
 //!
-//! Machines are shared and noisy: the ratio to the reference is what counts, absolute times are shown for orientation.
-//! Nothing here judges a change by itself; the goals are printed beside the figures.
+//! Machines are shared and noisy, so the ratio to the reference matters more than absolute times.
+//! Targets are printed next to the results, but do not affect the exit code.
 
 mod cluster;
 mod dissemination;
@@ -31,7 +32,7 @@ pub use idle::Sent;
 pub use local_cluster::{EchoServerArgs, serve_echo};
 pub use simulator::{BenchSimulatedArgs, measure_size};
 
-/// What to measure.
+/// A group of benchmarks.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
 pub enum What {
     /// Reads and durable writes on one node, compared with a bare QUIC echo server.
@@ -74,7 +75,7 @@ pub struct BenchArgs {
     json: bool,
 }
 
-/// A length of time, or a bare number of seconds.
+/// Parses a duration, or a bare number of seconds.
 fn seconds(text: &str) -> Result<Duration, String> {
     match text.parse() {
         Ok(seconds) => Duration::try_from_secs_f64(seconds).map_err(|error| error.to_string()),
@@ -90,13 +91,13 @@ struct Options {
     in_flight: Vec<usize>,
 }
 
-/// A line of the result.
+/// One row of the results.
 #[derive(Debug, Serialize, Deserialize)]
 pub(crate) struct Figure {
     pub(crate) what: String,
     pub(crate) measured: String,
     pub(crate) reference: String,
-    /// Measured over reference, where the two are of one kind.
+    /// The measured value divided by the reference, if they are comparable.
     ratio: Option<f64>,
     pub(crate) goal: Option<String>,
     pub(crate) met: Option<bool>,
@@ -118,10 +119,10 @@ pub struct BenchInsideArgs {
     scope: Scope,
 }
 
-/// Runs the benchmarks that were asked for and prints their figures.
+/// Runs the requested benchmarks and prints their results.
 ///
 /// # Errors
-/// A benchmark that could not be measured; the figures before it are printed.
+/// Returns an error if a benchmark fails. Earlier results have already been printed.
 pub fn run(args: &BenchArgs) -> Result<ExitCode> {
     anyhow::ensure!(
         !args.time.is_zero() && args.rounds > 0 && !args.in_flight.contains(&0),
@@ -130,7 +131,7 @@ pub fn run(args: &BenchArgs) -> Result<ExitCode> {
     let options = Options { duration: args.time, rounds: args.rounds, in_flight: args.in_flight.clone() };
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
     let begun = Instant::now();
-    let mut left_out = Vec::new();
+    let mut skipped = Vec::new();
     if !args.json {
         print!("{}", row(&["benchmark", "measured", "reference", "ratio", "target", ""]));
     }
@@ -140,7 +141,7 @@ pub fn run(args: &BenchArgs) -> Result<ExitCode> {
             continue;
         }
         if !is_named && (benchmark.takes_minutes || begun.elapsed() > BEGIN_WITHIN) {
-            left_out.push(benchmark.of);
+            skipped.push(benchmark.of);
             continue;
         }
         eprintln!("measuring {} ({:.0} s elapsed)", benchmark.name, begun.elapsed().as_secs_f64());
@@ -151,27 +152,28 @@ pub fn run(args: &BenchArgs) -> Result<ExitCode> {
             }
         }
     }
-    left_out.dedup();
-    if !left_out.is_empty() {
-        let names: Vec<String> = left_out.into_iter().map(name_of).collect();
+    skipped.dedup();
+    if !skipped.is_empty() {
+        let names: Vec<String> = skipped.into_iter().map(name_of).collect();
         eprintln!("note: some slow benchmarks were skipped; to run them, use `hearsay bench {}`", names.join(" "));
     }
     Ok(ExitCode::SUCCESS)
 }
 
-/// Nothing is begun later when nothing is named: all of it ends within five minutes.
+/// If no benchmark is named, none starts after this time, so that the command ends within five
+/// minutes.
 const BEGIN_WITHIN: Duration = Duration::from_secs(200);
 
 /// One measurement.
 struct Benchmark<'a> {
     of: What,
     name: String,
-    /// Left out unless it is named.
+    /// Whether the benchmark is so slow that it runs only when named.
     takes_minutes: bool,
     measure: Box<dyn Fn() -> Result<Vec<Figure>> + 'a>,
 }
 
-/// All of them, in the order in which they are measured.
+/// Returns all benchmarks in the order in which they run.
 fn benchmarks<'a>(options: &'a Options, runtime: &'a Runtime) -> Vec<Benchmark<'a>> {
     let mut all = Vec::new();
     let mut add = |of: What, name: &str, takes_minutes, measure: Box<dyn Fn() -> Result<Vec<Figure>> + 'a>| {
@@ -195,7 +197,7 @@ fn benchmarks<'a>(options: &'a Options, runtime: &'a Runtime) -> Vec<Benchmark<'
     all
 }
 
-/// As it is typed.
+/// Returns the command-line name of a benchmark group.
 fn name_of(what: What) -> String {
     what.to_possible_value().expect("no benchmark is hidden").get_name().to_owned()
 }
@@ -212,10 +214,10 @@ fn in_sandbox(what: What, nodes: u16, options: &Options) -> Result<Vec<Figure>> 
         .with_context(|| format!("could not parse the output of the {name} benchmark with {nodes} nodes"))
 }
 
-/// Measures one thing inside `sandbox` and prints its figures as JSON.
+/// Runs one benchmark inside `sandbox` and prints its results as JSON.
 ///
 /// # Errors
-/// What could not be measured.
+/// Returns an error if the benchmark fails or does not run in a sandbox.
 pub fn run_inside(args: &BenchInsideArgs, sandbox: &Sandbox) -> Result<ExitCode> {
     let options = Options { duration: Duration::from_secs(1), rounds: args.rounds, in_flight: Vec::new() };
     let figures = match args.what {
@@ -246,7 +248,7 @@ impl Figure {
     }
 }
 
-/// A row of a table that is printed as it is measured: nobody knows yet how wide its columns will be.
+/// Formats a table row. Widths are fixed because rows are printed as they are measured.
 fn row(cells: &[&str; 6]) -> String {
     let [what, measured, reference, ratio, goal, met] = cells;
     let line = format!("{what:<52}  {measured:<34}  {reference:<44}  {ratio:>6}  {goal:<22}  {met}");

@@ -1,9 +1,9 @@
-//! Time to make the star network, and of one partition change, inside a sandbox of its own.
+//! Measures the time to create the star network and to change a partition.
 //!
-//! The change that is measured is the largest a plan has: the majorities ring, replaced by the ring of another order. It
-//! is in force everywhere when the kernel has taken the transaction, because every packet passes the one router; that it
-//! is in force is checked by reading it back (outside of the measured time). The reference is the smallest transaction,
-//! one blocked pair, in the same rounds.
+//! The measured change is the largest that a plan can have: one majorities ring replaces another.
+//! Every packet passes through one router, so the change is active everywhere once the kernel
+//! commits the transaction. The rules are read back to verify this, outside the measured time. The
+//! reference is a change of one pair.
 
 use std::collections::BTreeSet;
 use std::time::Instant;
@@ -16,14 +16,15 @@ use hearsay_sandbox::{Network, Sandbox};
 use super::measure::median;
 use super::{Figure, Options};
 
-/// Every node sees a majority, itself included, of a ring that begins at `shift`.
+/// Returns the blocked pairs of a ring in which every node sees a majority, including itself.
+/// `shift` selects the order of the ring.
 fn majorities_ring(network: &Network, nodes: u16, shift: u16) -> BTreeSet<AddressPair> {
     let reach = nodes / 4;
-    let place = |node: u16| (node * (1 + 2 * shift)) % nodes;
+    let position = |node: u16| (node * (1 + 2 * shift)) % nodes;
     let mut blocked = BTreeSet::new();
     for from in 0..nodes {
         for to in 0..nodes {
-            let apart = place(from).abs_diff(place(to));
+            let apart = position(from).abs_diff(position(to));
             if apart.min(nodes - apart) > reach.max(1) {
                 let address = |node: u16| network.node_address(NodeId(node + 1));
                 blocked.insert((address(from), address(to)));
@@ -41,10 +42,10 @@ fn timed(firewall: &mut dyn Firewall, blocked: &BTreeSet<AddressPair>) -> Result
     Ok(milliseconds)
 }
 
-/// Measures with that many nodes. Once per sandbox.
+/// Runs the benchmark with `nodes` nodes. It can be called once per sandbox.
 ///
 /// # Errors
-/// What the kernel says.
+/// Returns an error if the network or the firewall cannot be set up.
 pub(super) fn partition(sandbox: &Sandbox, nodes: u16, options: &Options) -> Result<Vec<Figure>> {
     let ids: Vec<NodeId> = (1..=nodes).map(NodeId).collect();
     let begin = Instant::now();
@@ -60,7 +61,7 @@ pub(super) fn partition(sandbox: &Sandbox, nodes: u16, options: &Options) -> Res
         heals.push(timed(firewall.as_mut(), &BTreeSet::new())?);
         smallest_changes.push(timed(firewall.as_mut(), &smallest)?);
     }
-    let most = changes.iter().copied().fold(0.0, f64::max);
+    let slowest = changes.iter().copied().fold(0.0, f64::max);
     let (change, smallest, heal) = (median(changes), median(smallest_changes), median(heals));
     let goal_ms = if nodes <= 5 { 5.0 } else { 30.0 };
     Ok(vec![
@@ -74,7 +75,7 @@ pub(super) fn partition(sandbox: &Sandbox, nodes: u16, options: &Options) -> Res
         },
         Figure {
             what: format!("one partition change, {nodes} nodes, {} pairs, {}", rings[0].len(), firewall.name()),
-            measured: format!("{change:.2} ms (maximum {most:.2}), heal {heal:.2} ms"),
+            measured: format!("{change:.2} ms (maximum {slowest:.2}), heal {heal:.2} ms"),
             reference: format!("changing one pair: {smallest:.2} ms"),
             ratio: Some(change / smallest),
             goal: Some(format!("within {goal_ms} ms")),

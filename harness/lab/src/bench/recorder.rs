@@ -1,5 +1,5 @@
-//! How fast the recorder takes what clients saw, and whether it ever makes them wait, against writing the same bytes to a
-//! file with nothing around it.
+//! Measures the history recorder's throughput and how long it blocks clients. The reference writes
+//! the same bytes to a plain file.
 
 use std::io::Write;
 use std::time::{Duration, Instant};
@@ -33,13 +33,13 @@ fn event(kind: EventType, process: u64, number: u64) -> Event {
     }
 }
 
-/// Offers 200k operations (400k events) a second for the measured time.
+/// Offers 200,000 operations (400,000 events) per second for the configured duration.
 ///
 /// # Errors
-/// The disk, or a recorder that gave up.
+/// Returns an error if writing fails or the recorder loses events.
 pub(super) fn recorder(options: &Options) -> Result<Vec<Figure>> {
-    let folder = tempfile::tempdir()?;
-    let path = folder.path().join("history.jsonl");
+    let directory = tempfile::tempdir()?;
+    let path = directory.path().join("history.jsonl");
     let operations_each = (OFFERED_PER_S as f64 * options.duration.as_secs_f64()) as u64 / CLIENTS;
     let gap = Duration::from_secs_f64(CLIENTS as f64 / OFFERED_PER_S as f64);
     let begin = Instant::now();
@@ -80,7 +80,7 @@ pub(super) fn recorder(options: &Options) -> Result<Vec<Figure>> {
 
     let bytes = std::fs::read(&path)?;
     let before = Instant::now();
-    let mut plain = std::io::BufWriter::new(std::fs::File::create(folder.path().join("plain"))?);
+    let mut plain = std::io::BufWriter::new(std::fs::File::create(directory.path().join("plain"))?);
     for line in bytes.split_inclusive(|byte| *byte == b'\n') {
         plain.write_all(line)?;
     }

@@ -1,8 +1,9 @@
-//! How fast the simulator is, and whether it stays so with many nodes.
+//! Measures the simulator's speed and how it scales with the number of nodes.
 //!
-//! Everything runs on one core and is measured in the CPU time of its thread, so that other work on the machine counts as
-//! little as possible. The reference is the bare event queue: pop the next event, plan another one; no simulator of ordered
-//! events can be faster. Sizes have a process each, so that one's memory is not another's.
+//! Everything runs on one thread and is measured in that thread's CPU time, to minimize the effect
+//! of other load. The reference is a bare event queue that pops one event and pushes another, which
+//! no discrete-event simulator can beat. Each cluster size runs in its own process, so that peak
+//! memory is measured separately.
 
 use std::fs;
 use std::hint::black_box;
@@ -20,23 +21,24 @@ use serde::{Deserialize, Serialize};
 use super::measure::median;
 use super::{Figure, Options};
 
-/// Simulated events per second and core, at least.
+/// The minimum target of simulated events per second on one core.
 const EVENTS_GOAL_PER_S: f64 = 500e3;
-/// Virtual seconds in a real second, at least.
-const FASTER_GOAL: f64 = 100.0;
+/// The minimum target of virtual seconds per real second.
+const SPEEDUP_GOAL: f64 = 100.0;
 /// Events that wait in the bare queue, about as many as in a run of five nodes.
 const PENDING_SMALL: usize = 256;
-/// The same for each node of a large cluster.
+/// The number of waiting events per node of a large cluster.
 const PENDING_PER_NODE: usize = 16;
-/// Turns of the bare queue in one measurement.
+/// The number of iterations of the bare queue in one measurement.
 const TURNS: u64 = 2_000_000;
 /// The campaign that is measured at several sizes.
 const LARGE: &str = "ten-thousand";
-/// Its sizes; the first is what the others are compared with.
+/// The cluster sizes. The first is the baseline.
 const SIZES: [u16; 3] = [100, 1_000, 10_000];
-/// An event of the largest cluster may cost so many times one of the smallest: the queue is deeper, and caches are missed.
+/// The allowed cost of an event in the largest cluster relative to the smallest. The queue is
+/// deeper, and there are more cache misses.
 const GROWTH_GOAL: f64 = 4.0;
-/// Resident memory of the largest, at most.
+/// The allowed resident memory of the largest cluster.
 const RESIDENT_GOAL_GIB: f64 = 2.0;
 
 /// Arguments of the hidden command that measures one size in a process of its own.
@@ -48,9 +50,9 @@ pub struct BenchSimulatedArgs {
     dissemination: bool,
 }
 
-/// What one size brought.
+/// The measurements of one cluster size.
 #[derive(Debug, Serialize, Deserialize)]
-struct Sized {
+struct SizeResult {
     events: u64,
     virtual_s: f64,
     cpu_s: f64,
@@ -72,13 +74,13 @@ fn turn_ns(pending: usize) -> Result<f64> {
     Ok((cpu_s()? - before) * 1e9 / TURNS as f64)
 }
 
-/// Five nodes under load and faults.
+/// Measures five nodes under load and faults.
 ///
 /// # Errors
-/// A run that was not as expected, or what the system says.
+/// Returns an error if a run has an unexpected result or resource usage cannot be read.
 pub(super) fn quickstart(options: &Options) -> Result<Vec<Figure>> {
     let campaign = campaign::load("quickstart")?;
-    let (mut rates, mut bare_rates, mut fasters) = (Vec::new(), Vec::new(), Vec::new());
+    let (mut rates, mut bare_rates, mut speedups) = (Vec::new(), Vec::new(), Vec::new());
     for seed in 1..=options.rounds.max(3) as u64 {
         bare_rates.push(1e9 / turn_ns(PENDING_SMALL)?);
         let begun = cpu_s()?;
@@ -87,7 +89,7 @@ pub(super) fn quickstart(options: &Options) -> Result<Vec<Figure>> {
         let simulated = simulate(&plan, Settings::default());
         let simulated_s = cpu_s()? - planned;
         let report = simulated.report(&plan, String::new(), String::new());
-        let judged_s = cpu_s()? - begun;
+        let total_s = cpu_s()? - begun;
         ensure!(
             report.outcome == Outcome::AsExpected,
             "seed {seed} had an unexpected result: {}",
@@ -95,9 +97,9 @@ pub(super) fn quickstart(options: &Options) -> Result<Vec<Figure>> {
         );
         let simulation = report.simulation.context("the simulated run reported no event count")?;
         rates.push(simulation.events as f64 / simulated_s);
-        fasters.push(simulation.virtual_ns as f64 / 1e9 / judged_s);
+        speedups.push(simulation.virtual_ns as f64 / 1e9 / total_s);
     }
-    let (rate, bare, faster) = (median(rates), median(bare_rates), median(fasters));
+    let (rate, bare, speedup) = (median(rates), median(bare_rates), median(speedups));
     Ok(vec![
         Figure {
             what: "simulator, quickstart: 5 nodes under load and faults".to_owned(),
@@ -109,24 +111,24 @@ pub(super) fn quickstart(options: &Options) -> Result<Vec<Figure>> {
         },
         Figure {
             what: "simulator, quickstart: plan, run and check".to_owned(),
-            measured: format!("{faster:.0} times real time"),
+            measured: format!("{speedup:.0} times real time"),
             reference: "real time".to_owned(),
-            ratio: Some(faster),
-            goal: Some(format!("at least {FASTER_GOAL:.0} times")),
-            met: Some(faster >= FASTER_GOAL),
+            ratio: Some(speedup),
+            goal: Some(format!("at least {SPEEDUP_GOAL:.0} times")),
+            met: Some(speedup >= SPEEDUP_GOAL),
         },
     ])
 }
 
-/// The same campaign with more and more nodes.
+/// Measures one campaign at increasing cluster sizes.
 ///
 /// # Errors
-/// A run that was not as expected, or what the system says.
+/// Returns an error if a run has an unexpected result or a child process fails.
 pub(super) fn sizes() -> Result<Vec<Figure>> {
     let mut figures = Vec::new();
     let mut first_ns = None;
     for nodes in SIZES {
-        let Sized { events, virtual_s, cpu_s, turn_ns, resident_max_bytes, outcome } = in_process(nodes)?;
+        let SizeResult { events, virtual_s, cpu_s, turn_ns, resident_max_bytes, outcome } = in_process(nodes)?;
         ensure!(
             outcome == Outcome::AsExpected,
             "the simulation of {nodes} nodes had an unexpected result: {}",
@@ -164,7 +166,7 @@ pub(super) fn sizes() -> Result<Vec<Figure>> {
     Ok(figures)
 }
 
-fn in_process(nodes: u16) -> Result<Sized> {
+fn in_process(nodes: u16) -> Result<SizeResult> {
     let output = Command::new("/proc/self/exe")
         .args(["bench-simulated", &nodes.to_string()])
         .stderr(Stdio::inherit())
@@ -174,10 +176,10 @@ fn in_process(nodes: u16) -> Result<Sized> {
         .with_context(|| format!("could not parse the output of the simulator benchmark with {nodes} nodes"))
 }
 
-/// Measures one size and prints what it brought as JSON.
+/// Measures one cluster size and prints the result as JSON.
 ///
 /// # Errors
-/// What the system says.
+/// Returns an error if the campaign or the resource usage cannot be read.
 pub fn measure_size(args: &BenchSimulatedArgs) -> Result<()> {
     if args.dissemination {
         return super::dissemination::measure();
@@ -191,7 +193,7 @@ pub fn measure_size(args: &BenchSimulatedArgs) -> Result<()> {
     let cpu_s = cpu_s()? - begun;
     let report = simulated.report(&plan, String::new(), String::new());
     let simulation = report.simulation.context("the simulated run reported no event count")?;
-    let sized = Sized {
+    let result = SizeResult {
         events: simulation.events,
         virtual_s: simulation.virtual_ns as f64 / 1e9,
         cpu_s,
@@ -199,11 +201,11 @@ pub fn measure_size(args: &BenchSimulatedArgs) -> Result<()> {
         resident_max_bytes: resident_max_bytes()?,
         outcome: report.outcome,
     };
-    println!("{}", serde_json::to_string(&sized)?);
+    println!("{}", serde_json::to_string(&result)?);
     Ok(())
 }
 
-/// The most memory that this process ever had resident.
+/// Returns the peak resident memory of this process.
 pub(super) fn resident_max_bytes() -> Result<u64> {
     let status = fs::read_to_string("/proc/self/status")?;
     let figure =

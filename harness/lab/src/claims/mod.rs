@@ -1,8 +1,9 @@
-//! What the literature says of anti-entropy and gossip, each claim beside figures of the node's own code. The source of the list
-//! is chapter 12 of *Database Internals*.
+//! Tests published claims about anti-entropy and gossip against the node's own code. The claims
+//! come from chapter 12 of *Database Internals*.
 //!
-//! A claim is a file here and a line in [`CLAIMS`]. It measures, prints what it measured, and compares that with what the
-//! chapter says: *agrees* or *DIFFERS*. Whatever can't be judged by a number has no verdict.
+//! Each claim has one file and one line in [`CLAIMS`]. It takes measurements and compares them with
+//! the chapter, with the result *agrees* or *DIFFERS*. A measurement without a numeric criterion
+//! has no verdict.
 
 mod gossip;
 mod replication;
@@ -36,33 +37,33 @@ pub const CLAIMS: &[Claim] = &[
     gossip::hyparview::CLAIM,
 ];
 
-/// A claim and what measures it.
+/// A claim and the function that measures it.
 #[derive(Clone, Copy, Debug)]
 pub struct Claim {
     /// Its number in the list.
     pub number: u8,
-    /// What is claimed, a sentence.
+    /// The claim, as a sentence.
     pub sentence: &'static str,
-    /// Measures it. An error ends the command: the harness could not do its work.
+    /// Measures the claim. An error means that the harness failed, and ends the command.
     pub run: fn(&Options) -> Result<Vec<Section>, String>,
 }
 
-/// How claims are measured, as the command line has it.
+/// The command-line options for measuring claims.
 #[derive(Clone, Debug)]
 pub struct Options {
-    /// Trials of each row of the tables of 1987.
+    /// The number of trials per row of the tables of Demers et al. (1987).
     pub trials: u64,
     /// Nodes of the large simulated clusters.
     pub nodes: u16,
-    /// Where pictures go.
+    /// The SVG file for plots.
     pub svg: Option<PathBuf>,
-    /// On real processes instead of in the simulator.
+    /// Whether to use real processes instead of the simulator.
     pub real: bool,
     /// Seed of the first run of each variant.
     pub seed: u64,
     /// Runs of each variant.
     pub seeds: u64,
-    /// Where real runs leave their evidence.
+    /// The store for real runs.
     pub store: PathBuf,
     /// Name of the bug that is planted in every node.
     pub plant: Option<String>,
@@ -74,18 +75,18 @@ impl Options {
         self.plant.as_deref().and_then(Planted::named).unwrap_or_default()
     }
 
-    /// Where it happens, for the title.
-    fn world_words(&self) -> String {
+    /// Describes the environment, for a title.
+    fn describe_environment(&self) -> String {
         let world = if self.real { "real processes" } else { "simulated" };
         let planted = self.plant.as_ref().map_or(String::new(), |bug| format!(", WITH THE PLANTED BUG {bug}"));
         format!("{world}{planted}")
     }
 
-    /// How many runs of what kind, for the title.
-    fn runs_words(&self) -> String {
+    /// Describes the environment and the seeds, for a title.
+    fn describe_runs(&self) -> String {
         let last = self.seed.saturating_add(self.seeds).saturating_sub(1);
         let seeds = if self.seeds == 1 { format!("seed {last}") } else { format!("seeds {} to {last}", self.seed) };
-        format!("{}, {seeds}", self.world_words())
+        format!("{}, {seeds}", self.describe_environment())
     }
 
     #[cfg(test)]
@@ -95,36 +96,36 @@ impl Options {
     }
 }
 
-/// A part of a claim: what was measured, and what that says of the claim.
+/// One experiment of a claim, with its measurements and conclusions.
 #[derive(Clone, Debug)]
 pub struct Section {
-    /// What was measured, under which circumstances.
+    /// A description of the experiment.
     pub title: String,
-    /// Raw figures, a row per variant; empty where the figures below say it all.
+    /// The raw measurements, with one row per variant. Empty if `figures` contains them all.
     pub measured: Measured,
-    /// What the claim stands or falls by.
+    /// The results that decide whether the claim holds.
     pub figures: Vec<Figure>,
 }
 
 /// A table of raw figures.
 #[derive(Clone, Debug, Default, Serialize)]
 pub struct Measured {
-    /// What stands in each column.
+    /// The column headings.
     pub columns: Vec<String>,
     /// A row per variant, as wide as the columns.
     pub rows: Vec<Vec<String>>,
 }
 
-/// A figure beside its reference.
+/// A measured value and its reference.
 #[derive(Clone, Debug, Serialize)]
 pub struct Figure {
     /// Number of the claim.
     pub claim: u8,
-    /// What it is.
+    /// The name of the metric.
     pub what: String,
-    /// What came out.
+    /// The measured value.
     pub measured: String,
-    /// What the claim says, or what others measured.
+    /// The value that the claim predicts, or that others measured.
     pub reference: String,
     /// Whether the figure agrees with the claim. `None`: there is no goal.
     pub met: Option<bool>,
@@ -143,7 +144,7 @@ impl Section {
 }
 
 impl Figure {
-    /// A figure beside its reference.
+    /// Creates a figure.
     pub fn new(claim: u8, what: &str, measured: String, reference: &str, met: Option<bool>) -> Figure {
         Figure { claim, what: what.to_owned(), measured, reference: reference.to_owned(), met }
     }
@@ -181,7 +182,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn claims_stand_in_order_and_once() {
+    fn claims_are_sorted_and_unique() {
         assert!(CLAIMS.is_sorted_by(|one, next| one.number < next.number), "by number, each once");
     }
 

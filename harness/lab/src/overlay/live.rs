@@ -18,8 +18,8 @@ use super::snapshots::Round;
 pub fn watch(config: &Path, count: u64, interval_s: f64) -> anyhow::Result<(Vec<Round>, Vec<NodeId>)> {
     use anyhow::{Context, anyhow, ensure};
     let config = NodeConfig::read(config).map_err(|error| anyhow!("{error}"))?;
-    let beside = config.certificates.authority.parent().map(PathBuf::from).unwrap_or_default();
-    let identity = Identity::read(&beside.join("client.pem"), &beside.join("client.key"))?;
+    let certificate_dir = config.certificates.authority.parent().map(PathBuf::from).unwrap_or_default();
+    let identity = Identity::read(&certificate_dir.join("client.pem"), &certificate_dir.join("client.key"))?;
     let authority = std::fs::read_to_string(&config.certificates.authority)
         .with_context(|| config.certificates.authority.display().to_string())?;
     let any: SocketAddr = match config.members[&config.node] {
@@ -35,7 +35,8 @@ pub fn watch(config: &Path, count: u64, interval_s: f64) -> anyhow::Result<(Vec<
         let mut rounds = Vec::new();
         let mut refusal = None;
         for number in 0..count {
-            // A node that does not answer takes time; the moments are as far apart as was said all the same.
+            // Schedule from the start time, so that an unresponsive node does not shift later
+            // snapshots.
             let due = Duration::from_secs_f64(interval_s * number as f64);
             tokio::time::sleep(due.saturating_sub(begun.elapsed())).await;
             let asked = addresses.keys().map(|&node| {

@@ -1,6 +1,7 @@
-//! The overlay of nodes over time, as their own reports have it: from a stored run's samples, or from a running cluster.
+//! Draws the overlay over time from the nodes' reports, which come from a stored run or a running
+//! cluster.
 //!
-//! A node that does not report does not run, for all the picture knows. Where all nodes know all members there is nothing to draw.
+//! A node without a report is drawn as down. A cluster with full membership has no overlay to draw.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::io::BufRead;
@@ -12,28 +13,28 @@ use hearsay_engine::store::open_lines;
 use hearsay_overlay::pictures::{Moment, Views, moment_of, places_of, strip};
 use serde::Deserialize;
 
-/// What the nodes reported at one time.
+/// The nodes' reports at one time.
 #[derive(Clone, Debug, Default)]
 pub struct Round {
     /// Nanoseconds since the beginning.
     pub time_ns: u64,
-    /// The reports of those that run.
+    /// The reports of the running nodes.
     pub reports: BTreeMap<NodeId, OverlayReport>,
 }
 
-/// A picture, and what it shows in words.
+/// A diagram and its textual summary.
 #[derive(Clone, Debug)]
 pub struct Drawn {
-    /// SVG.
+    /// The SVG document.
     pub picture: String,
-    /// A few lines.
+    /// A few lines that describe the diagram.
     pub summary: String,
 }
 
-/// The rounds in `metrics.jsonl` of a run.
+/// Reads the rounds from a run's `metrics.jsonl`.
 ///
 /// # Errors
-/// The file cannot be read, or contains no overlay data.
+/// Returns an error if the file cannot be read or contains no overlay data.
 pub fn stored(path: &Path) -> Result<Vec<Round>, String> {
     #[derive(Deserialize)]
     struct Line {
@@ -50,7 +51,7 @@ pub fn stored(path: &Path) -> Result<Vec<Round>, String> {
         let line = line.map_err(|error| format!("{}:{number}: could not read the line: {error}", file.display()))?;
         let Line { time, overlay } = match serde_json::from_slice(&line) {
             Ok(read) => read,
-            // The last line of a run that was killed may be cut.
+            // The last line of a killed run may be truncated.
             Err(_) if lines.peek().is_none() => break,
             Err(error) => {
                 return Err(format!(
@@ -72,7 +73,7 @@ pub fn stored(path: &Path) -> Result<Vec<Round>, String> {
     Ok(rounds.into_values().collect())
 }
 
-/// So many of the rounds, evenly over time, the first with a report and the last among them.
+/// Selects `count` evenly spaced rounds, from the first that has a report to the last.
 pub fn choose(rounds: &[Round], count: usize) -> Vec<&Round> {
     let begin = rounds.iter().position(|round| !round.reports.is_empty()).unwrap_or(0);
     let rounds = &rounds[begin..];
@@ -82,16 +83,16 @@ pub fn choose(rounds: &[Round], count: usize) -> Vec<&Round> {
     (0..count).map(|number| &rounds[number * (rounds.len() - 1) / (count - 1)]).collect()
 }
 
-/// Draws rounds side by side. Nodes stand where the newest broadcast of the first round that knows one put them. Of `members` that
-/// never report, and of those that others only name, there is a cross.
+/// Draws the rounds side by side. The layout follows the broadcast tree of the first round that has
+/// one. Nodes that never report, whether in `members` or named by a peer, are drawn as crosses.
 ///
 /// # Panics
-/// Without a round.
+/// Panics if `rounds` is empty.
 pub fn draw(rounds: &[&Round], members: &[NodeId]) -> Drawn {
     assert!(!rounds.is_empty(), "a diagram needs at least one round");
     let reports = || rounds.iter().flat_map(|round| &round.reports);
-    let named = reports().flat_map(|(_, report)| report.active.iter().map(|neighbour| neighbour.peer));
-    let everybody: BTreeSet<NodeId> =
+    let named = reports().flat_map(|(_, report)| report.active.iter().map(|neighbor| neighbor.peer));
+    let all_nodes: BTreeSet<NodeId> =
         reports().map(|(node, _)| *node).chain(named).chain(members.iter().copied()).collect();
     let mut summary = String::new();
     let begin_ns = rounds[0].time_ns;
@@ -100,13 +101,13 @@ pub fn draw(rounds: &[&Round], members: &[NodeId]) -> Drawn {
         let title = format!("after {:.1} s", (round.time_ns - begin_ns) as f64 / 1e9);
         let views: Views = round.reports.iter().map(|(node, report)| (*node, view(report))).collect();
         let moment = moment_of(&views, &title);
-        let tree = tree(round).map_or("no broadcast".to_owned(), |(id, ways)| {
-            let deepest = ways.values().map(|(_, hops)| *hops).max().unwrap_or(0);
+        let tree = tree(round).map_or("no broadcast".to_owned(), |(id, paths)| {
+            let deepest = paths.values().map(|(_, hops)| *hops).max().unwrap_or(0);
             format!(
                 "the latest broadcast (number {} from {}) reached {} nodes, maximum hop count {deepest}",
                 id.sequence,
                 id.origin,
-                ways.len()
+                paths.len()
             )
         });
         let eager = views.values().flatten().filter(|(_, eager)| *eager).count();
@@ -118,34 +119,34 @@ pub fn draw(rounds: &[&Round], members: &[NodeId]) -> Drawn {
         ));
         moments.push(moment);
     }
-    let known = rounds.iter().find_map(|round| tree(round));
-    let origin = known.as_ref().map_or_else(|| everybody.first().copied().unwrap_or(NodeId(1)), |(id, _)| id.origin);
-    let ways = everybody
+    let first_tree = rounds.iter().find_map(|round| tree(round));
+    let origin = first_tree.as_ref().map_or_else(|| all_nodes.first().copied().unwrap_or(NodeId(1)), |(id, _)| id.origin);
+    let paths = all_nodes
         .into_iter()
         .map(|node| {
-            let way = known.as_ref().and_then(|(_, ways)| ways.get(&node)).map(|(from, _)| *from);
-            (node, if known.is_none() && node == origin { Some(None) } else { way })
+            let parent = first_tree.as_ref().and_then(|(_, paths)| paths.get(&node)).map(|(from, _)| *from);
+            (node, if first_tree.is_none() && node == origin { Some(None) } else { parent })
         })
         .collect();
-    Drawn { picture: strip(&moments, &places_of(&ways, origin)), summary }
+    Drawn { picture: strip(&moments, &places_of(&paths, origin)), summary }
 }
 
 fn view(report: &OverlayReport) -> Vec<(NodeId, bool)> {
-    report.active.iter().map(|neighbour| (neighbour.peer, neighbour.eager)).collect()
+    report.active.iter().map(|neighbor| (neighbor.peer, neighbor.eager)).collect()
 }
 
-/// Where a broadcast came from, and over how many hops, by node.
-type Ways = BTreeMap<NodeId, (Option<NodeId>, u16)>;
+/// For each node, the sender of a broadcast and its hop count.
+type Paths = BTreeMap<NodeId, (Option<NodeId>, u16)>;
 
-/// Of the newest broadcasts that nodes report the one that most of them have, and its ways.
-fn tree(round: &Round) -> Option<(MessageId, Ways)> {
-    let mut all: BTreeMap<MessageId, Ways> = BTreeMap::new();
+/// Returns the recent broadcast that reached the most nodes, and its paths.
+fn tree(round: &Round) -> Option<(MessageId, Paths)> {
+    let mut all: BTreeMap<MessageId, Paths> = BTreeMap::new();
     for report in round.reports.values() {
         for broadcast in &report.broadcasts {
             all.entry(broadcast.id).or_default().insert(report.node, (broadcast.from, broadcast.hops));
         }
     }
-    all.into_iter().max_by_key(|(id, ways)| (ways.len(), id.sequence))
+    all.into_iter().max_by_key(|(id, paths)| (paths.len(), id.sequence))
 }
 
 #[cfg(test)]
@@ -181,18 +182,18 @@ mod tests {
         let (first, last) = (round(0, &all), round(2_000_000_000, &all[..2]));
         let drawn = draw(&[&first, &last], &[]);
         assert_eq!((drawn.picture.matches("<circle").count(), drawn.picture.matches(", dead</title>").count()), (5, 1));
-        for words in [
+        for expected in [
             "3 nodes, 2 links, 0 dead, 1 component",
             "2 nodes, 1 links, 1 dead",
             "reached 3 nodes, maximum hop count 1",
         ] {
-            assert!(drawn.summary.contains(words), "{words}: {}", drawn.summary);
+            assert!(drawn.summary.contains(expected), "{expected}: {}", drawn.summary);
         }
     }
 
     #[test]
-    fn who_never_reports_has_a_place_and_a_cross() {
-        // n3 is only named, n4 not even that.
+    fn nodes_without_reports_are_drawn_as_crosses() {
+        // n3 is only named as a peer, and n4 only as a member.
         let round = round(0, &[report(1, &[2, 3], None), report(2, &[1], Some(1))]);
         let drawn = draw(&[&round], &[NodeId(1), NodeId(4)]);
         assert_eq!((drawn.picture.matches("<circle").count(), drawn.picture.matches(", dead</title>").count()), (2, 2));
@@ -210,10 +211,10 @@ mod tests {
 
     #[test]
     fn a_run_without_an_overlay_says_so() {
-        let folder = tempfile::tempdir().expect("a folder");
-        let path = folder.path().join("metrics.jsonl");
+        let directory = tempfile::tempdir().expect("a folder");
+        let path = directory.path().join("metrics.jsonl");
         std::fs::write(&path, "{\"time\":1,\"node\":\"n1\",\"counters\":{}}\n").expect("written");
-        assert!(stored(folder.path()).expect_err("no overlay").contains("no overlay"));
+        assert!(stored(directory.path()).expect_err("no overlay").contains("no overlay"));
         let line =
             format!("{{\"time\":7,\"overlay\":{}}}\n", serde_json::to_string(&report(1, &[2], None)).expect("json"));
         std::fs::write(&path, &line).expect("written");

@@ -1,4 +1,5 @@
-//! The catalogue: each planted bug with the system that made the mistake and the campaign that finds it.
+//! The catalog of planted bugs, each with a real system that had the bug and the campaign that
+//! finds it.
 
 use hearsay_core::Bug;
 
@@ -7,31 +8,31 @@ use hearsay_core::Bug;
 pub struct Case {
     /// The bug.
     pub bug: Bug,
-    /// The system that made this mistake, or one like it; `-`: none that is known.
+    /// A system that had this bug or a similar one, or `-` if none is known.
     pub seen_in: &'static str,
-    /// Where that is written; `None`: no report at hand.
+    /// The URL of the bug report, if there is one.
     pub source: Option<&'static str>,
     /// The campaign that finds it.
     pub campaign: &'static str,
-    /// The checker that has to find it; others may, too.
+    /// The checker that must find the bug. Others may find it too.
     pub checker: &'static str,
-    /// Seeds within which it has to be found.
+    /// The number of seeds within which the bug must be found.
     pub within: u64,
 }
 
 impl Case {
-    /// A mistake that no system is known for.
+    /// Creates the case of a bug that is not known from any real system.
     const fn of(bug: Bug, campaign: &'static str, checker: &'static str, within: u64) -> Case {
         Case { bug, seen_in: "-", source: None, campaign, checker, within }
     }
 }
 
-/// The case of a bug; each has one.
+/// Returns the case of a bug. Every bug has one.
 pub fn case(bug: Bug) -> Option<&'static Case> {
     CASES.iter().find(|case| case.bug == bug)
 }
 
-/// All of them.
+/// The cases of all planted bugs.
 pub const CASES: [Case; Bug::ALL.len()] = [
     Case {
         bug: Bug::AcknowledgeBeforeDurable,

@@ -1,4 +1,4 @@
-//! Hunting one bug.
+//! Runs a planted bug's campaign until its checker finds the bug.
 
 use std::ops::RangeInclusive;
 
@@ -21,7 +21,7 @@ pub struct Found {
     pub seed: u64,
     /// Every checker whose verdict was not as expected.
     pub checkers: Vec<String>,
-    /// The last sentence of the checker that had to find it.
+    /// The last sentence of the required checker's explanation.
     pub said: String,
 }
 
@@ -30,10 +30,11 @@ pub fn seeds(case: &Case) -> RangeInclusive<u64> {
     FIRST_SEED..=FIRST_SEED + case.within - 1
 }
 
-/// Runs the bug's campaign with one seed after the other until the bug's checker finds it; `None`: it never does.
+/// Runs the bug's campaign with successive seeds until the required checker finds it. Returns
+/// `None` if no allowed seed does.
 ///
 /// # Errors
-/// There is no such campaign.
+/// Returns an error if the campaign cannot be loaded.
 pub fn hunt(case: &Case) -> Result<Option<Found>, CampaignError> {
     for seed in seeds(case) {
         let report = run(case.campaign, Some(case.bug), seed)?;
@@ -48,10 +49,10 @@ pub fn hunt(case: &Case) -> Result<Option<Found>, CampaignError> {
     Ok(None)
 }
 
-/// Whether a run without any bug is as expected.
+/// Whether a run without a planted bug has the expected outcome.
 ///
 /// # Errors
-/// There is no such campaign.
+/// Returns an error if the campaign cannot be loaded.
 pub fn is_as_expected(campaign: &str, seed: u64) -> Result<bool, CampaignError> {
     Ok(run(campaign, None, seed)?.outcome == Outcome::AsExpected)
 }

@@ -1,8 +1,9 @@
-//! Planted bugs: is every one of them found, and nothing without them? Only with the feature `planted-bugs`.
+//! Checks that every planted bug is found, and that the same campaigns pass without it. Requires
+//! the feature `planted-bugs`.
 //!
-//! A bug is in the node's core, chosen when a process starts; the catalogue says who made the mistake, which campaign finds
-//! it, which checker has to say so, and within how many seeds. Hunts run in the simulator, so that a hunt that found its bug
-//! finds it again, as long as program and campaign stay the same.
+//! The bugs are in the node's core and are selected at process start. The catalog lists the
+//! campaign and the checker that must find each bug, and within how many seeds. Hunts run in the
+//! simulator, so they are reproducible for a given build and campaign.
 
 mod catalogue;
 mod hunt;

@@ -1,4 +1,4 @@
-//! Shrinking what a hunt found: how little of its campaign shows a bug.
+//! Shrinks the plan with which a hunt found a planted bug.
 
 use hearsay_analysis::shrink::{
     Anomaly, Budget, Choice, Ended, NothingToShrink, PlanSize, Search, Simulator, Trial, Witness, choose,
@@ -14,11 +14,11 @@ use super::Case;
 /// A bug's failing plan, shrunk.
 #[derive(Clone, Debug, PartialEq)]
 pub struct ShrunkBug {
-    /// What every step showed.
+    /// The anomaly that every accepted plan reproduced.
     pub anomaly: Anomaly,
-    /// The campaign's plan.
+    /// The size of the original plan.
     pub before: PlanSize,
-    /// What is left of it.
+    /// The size of the shrunk plan.
     pub after: PlanSize,
     /// Why the search ended.
     pub ended: Ended,
@@ -26,9 +26,10 @@ pub struct ShrunkBug {
     pub tried: u64,
     /// The smaller plan.
     pub plan: Plan,
-    /// Saved, read again and run twice it showed the same, with equal hashes.
+    /// Whether the plan, after saving and loading, reproduces the anomaly and gives the same run
+    /// hash twice.
     pub replays: bool,
-    /// The same plan without the bug does not show it.
+    /// Whether the anomaly disappears without the bug.
     pub needs_bug: bool,
 }
 
@@ -41,24 +42,25 @@ pub enum ShrinkBugError {
     /// The checker does not find the bug with that seed.
     #[error(transparent)]
     Nothing(#[from] NothingToShrink),
-    /// The plan shows the same without the bug.
+    /// The plan has the same anomaly without the bug.
     #[error(
         "{0} fails in the same way without the planted bug\nhelp: fix that failure first, or choose another campaign"
     )]
     AlsoWithout(String),
 }
 
-/// The plan that a hunt with this seed carries out.
+/// Returns the plan that a hunt runs for this seed.
 ///
 /// # Errors
-/// There is no such campaign.
+/// Returns an error if the campaign cannot be loaded.
 pub fn planted_plan(case: &Case, seed: u64) -> Result<Plan, CampaignError> {
     let planted = Some(case.bug.name().to_owned());
     Ok(Plan { planted, ..make_plan(&campaign::load(case.campaign)?, seed) })
 }
 
-/// Tries in the simulator, with the bug and without: what fails either way says nothing of the bug, and a search that is led
-/// by it ends at another mistake, most often one of the smaller plan itself (a rare value that nobody can read any more).
+/// A trial that accepts a plan only if it fails with the bug and not without it. Otherwise the
+/// search could drift to an unrelated failure, usually one caused by shrinking itself, such as a
+/// rare value that can no longer be read.
 #[derive(Debug, Default)]
 struct OnlyWithBug(Simulator);
 
@@ -70,10 +72,11 @@ impl Trial for OnlyWithBug {
     }
 }
 
-/// Shrinks the plan with which the bug's checker found it, `jobs` plans at a time.
+/// Shrinks the plan of a seed that finds the bug, trying `jobs` plans in parallel.
 ///
 /// # Errors
-/// The checker does not find the bug with that seed.
+/// Returns an error if the checker does not find the bug with this seed, or if the plan also fails
+/// without the bug.
 pub fn shrink_planted(case: &Case, seed: u64, jobs: usize, budget: Budget) -> Result<ShrunkBug, ShrinkBugError> {
     let plan = planted_plan(case, seed)?;
     let trial = OnlyWithBug::default();

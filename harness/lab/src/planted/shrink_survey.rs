@@ -13,9 +13,9 @@ use serde::Serialize;
 
 use super::{Case, ShrinkBugError, ShrunkBug, hunt, shrink_planted};
 
-/// A shrunk plan is to have so many faults at most.
+/// The target maximum number of faults in a shrunk plan.
 const FAULTS_GOAL: usize = 5;
-/// And so many operations at most.
+/// The target maximum number of operations in a shrunk plan.
 const OPERATIONS_GOAL: usize = 20;
 
 /// The table, as `--json` prints it.
@@ -24,7 +24,7 @@ pub struct Summary {
     /// 0 if every plan met the goals, 1 if any did not, and 2 if the survey was interrupted.
     pub exit_code: u8,
     bugs: Vec<Line>,
-    /// Bugs that were asked for; with fewer lines than these it was interrupted.
+    /// The number of requested bugs. `bugs` has fewer entries after an interruption.
     asked: usize,
     seconds: f64,
 }
@@ -34,19 +34,19 @@ pub struct Summary {
 struct Line {
     bug: &'static str,
     campaign: &'static str,
-    /// The seed that found it; `null`: none did.
+    /// The seed that found the bug, if any did.
     seed: Option<u64>,
     anomaly: Option<Anomaly>,
     before: Option<PlanSize>,
     after: Option<PlanSize>,
     tried: u64,
-    /// Of processor time, without the hunt.
+    /// The CPU time of shrinking, excluding the hunt.
     seconds: f64,
-    /// The smaller plan, saved and read again, shows the same twice with equal hashes.
+    /// Whether the saved plan reproduces the anomaly and gives the same run hash twice.
     replays: bool,
-    /// Without the bug it does not.
+    /// Whether the anomaly disappears without the bug.
     needs_bug: bool,
-    /// All that, and few enough faults and operations.
+    /// Whether the plan replays, needs the bug and meets the size targets.
     good: bool,
 }
 
@@ -92,7 +92,7 @@ pub fn run(
         })
     });
     let bugs: Vec<Line> = done.into_iter().flatten().collect::<Result<_, _>>()?;
-    // Interrupted: nothing is known of the rest.
+    // After an interruption, the remaining bugs are unknown.
     let outcome = match interrupted.load(Ordering::Relaxed) {
         _ if !bugs.iter().all(|line| line.good) => Outcome::Violation,
         true => Outcome::Unknown,

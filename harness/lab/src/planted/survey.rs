@@ -17,7 +17,7 @@ pub struct Summary {
     /// 0 if every bug was found and every control run was as expected, and 1 otherwise.
     pub exit_code: u8,
     bugs: Vec<Line>,
-    without: Vec<Without>,
+    without: Vec<Control>,
     seconds: f64,
 }
 
@@ -32,7 +32,7 @@ struct Line {
     checker: &'static str,
     /// Seeds within which it has to be found.
     within: u64,
-    /// Seeds until it was found; `null`: it was not.
+    /// The number of seeds needed to find the bug, if it was found.
     seeds: Option<u64>,
     /// Every checker that found it.
     checkers: Vec<String>,
@@ -42,7 +42,7 @@ struct Line {
 
 /// A campaign's runs without any bug.
 #[derive(Debug, Serialize)]
-struct Without {
+struct Control {
     campaign: &'static str,
     runs: u64,
     /// Seeds that were not as expected.
@@ -51,22 +51,22 @@ struct Without {
 
 enum Task {
     Hunt(&'static Case),
-    Without(&'static str, u64),
+    Control(&'static str, u64),
 }
 
 enum Done {
     Hunted(&'static Case, Option<Found>, f64),
-    Without(&'static str, u64, bool),
+    Control(&'static str, u64, bool),
 }
 
 /// Runs the hunts and the control runs on `jobs` threads.
 pub fn run(cases: &[&'static Case], jobs: usize) -> Result<Summary, CampaignError> {
     let began = Instant::now();
-    let done = carry_out(&tasks(cases), jobs)?;
+    let done = run_tasks(&tasks(cases), jobs)?;
     Ok(summary(done, began.elapsed().as_secs_f64()))
 }
 
-/// The hunts, and each campaign without a bug with all seeds that any hunt in it may need.
+/// Returns the hunts, and a control run for every campaign and seed that a hunt may use.
 fn tasks(cases: &[&'static Case]) -> Vec<Task> {
     let mut campaigns: BTreeMap<&str, u64> = BTreeMap::new();
     for case in cases {
@@ -76,42 +76,42 @@ fn tasks(cases: &[&'static Case]) -> Vec<Task> {
     let hunts = cases.iter().map(|case| Task::Hunt(case));
     let without = campaigns
         .into_iter()
-        .flat_map(|(campaign, until)| (FIRST_SEED..=until).map(move |seed| Task::Without(campaign, seed)));
+        .flat_map(|(campaign, until)| (FIRST_SEED..=until).map(move |seed| Task::Control(campaign, seed)));
     hunts.chain(without).collect()
 }
 
-fn carry_out(tasks: &[Task], jobs: usize) -> Result<Vec<Done>, CampaignError> {
+fn run_tasks(tasks: &[Task], jobs: usize) -> Result<Vec<Done>, CampaignError> {
     let failed = AtomicBool::new(false);
     let unless_failed = |task: &Task| {
-        let done = (!failed.load(Ordering::Relaxed)).then(|| carry_out_one(task))?;
+        let done = (!failed.load(Ordering::Relaxed)).then(|| run_task(task))?;
         failed.fetch_or(done.is_err(), Ordering::Relaxed);
         Some(done)
     };
     parallel::map(tasks, jobs as u64, unless_failed).into_iter().flatten().collect()
 }
 
-fn carry_out_one(task: &Task) -> Result<Done, CampaignError> {
+fn run_task(task: &Task) -> Result<Done, CampaignError> {
     match task {
         Task::Hunt(case) => {
             let began = Instant::now();
             let found = hunt(case)?;
             Ok(Done::Hunted(case, found, began.elapsed().as_secs_f64()))
         }
-        Task::Without(campaign, seed) => {
+        Task::Control(campaign, seed) => {
             let good = is_as_expected(campaign, *seed)?;
-            Ok(Done::Without(campaign, *seed, good))
+            Ok(Done::Control(campaign, *seed, good))
         }
     }
 }
 
 fn summary(done: Vec<Done>, seconds: f64) -> Summary {
     let mut bugs = Vec::new();
-    let mut without: BTreeMap<&str, Without> = BTreeMap::new();
+    let mut without: BTreeMap<&str, Control> = BTreeMap::new();
     for one in done {
         match one {
             Done::Hunted(case, found, seconds) => bugs.push(line(case, found, seconds)),
-            Done::Without(campaign, seed, good) => {
-                let runs = Without { campaign, runs: 0, not_as_expected: Vec::new() };
+            Done::Control(campaign, seed, good) => {
+                let runs = Control { campaign, runs: 0, not_as_expected: Vec::new() };
                 let runs = without.entry(campaign).or_insert(runs);
                 runs.runs += 1;
                 if !good {
@@ -120,9 +120,9 @@ fn summary(done: Vec<Done>, seconds: f64) -> Summary {
             }
         }
     }
-    let place = |line: &Line| CASES.iter().position(|case| case.bug.name() == line.bug);
-    bugs.sort_by_key(place);
-    let mut without: Vec<Without> = without.into_values().collect();
+    let position = |line: &Line| CASES.iter().position(|case| case.bug.name() == line.bug);
+    bugs.sort_by_key(position);
+    let mut without: Vec<Control> = without.into_values().collect();
     without.iter_mut().for_each(|runs| runs.not_as_expected.sort_unstable());
     let all_found = bugs.iter().all(|line| line.seeds.is_some());
     let good = all_found && without.iter().all(|runs| runs.not_as_expected.is_empty());
@@ -166,7 +166,7 @@ pub fn text(summary: &Summary) -> String {
     let mut text: String = table.lines().map(|line| format!("{}\n", line.trim())).collect();
     text.push('\n');
     for runs in &summary.without {
-        let Without { campaign, runs, not_as_expected } = runs;
+        let Control { campaign, runs, not_as_expected } = runs;
         text += &match not_as_expected.as_slice() {
             [] => format!("{campaign} without a bug: {runs} seeds, all as expected\n"),
             seeds => format!("{campaign} without a bug: {runs} seeds, NOT AS EXPECTED with {seeds:?}\n"),
@@ -187,9 +187,9 @@ mod tests {
         let hunted = |found: &Option<Found>| Done::Hunted(&CASES[0], found.clone(), 0.5);
         let found = Some(found);
         for (done, exit_code, said) in [
-            (vec![hunted(&found), Done::Without("quickstart", 1, true)], 0, "1 of 1 planted bugs found"),
-            (vec![hunted(&None), Done::Without("quickstart", 1, true)], 1, "NOT FOUND"),
-            (vec![hunted(&found), Done::Without("quickstart", 1, false)], 1, "NOT AS EXPECTED with [1]"),
+            (vec![hunted(&found), Done::Control("quickstart", 1, true)], 0, "1 of 1 planted bugs found"),
+            (vec![hunted(&None), Done::Control("quickstart", 1, true)], 1, "NOT FOUND"),
+            (vec![hunted(&found), Done::Control("quickstart", 1, false)], 1, "NOT AS EXPECTED with [1]"),
         ] {
             let summary = summary(done, 1.0);
             assert_eq!(summary.exit_code, exit_code, "{said}");

@@ -1,8 +1,8 @@
-//! Proves in the simulator what a configuration promises: what is promised has to hold over all seeds, and of what is not a
-//! counterexample is looked for.
+//! Tests a configuration's guarantees in the simulator. Guaranteed models must hold for all seeds.
+//! For the other models, the runs search for a counterexample.
 //!
-//! The campaigns are made from the configuration ([`trials`]); one of them has wall clocks that are off, for what is promised only while
-//! none is.
+//! The campaigns are derived from the configuration ([`trials`]). One of them skews wall clocks,
+//! for guarantees that need synchronized clocks.
 
 use std::ops::Add;
 
@@ -19,49 +19,50 @@ use serde::Serialize;
 
 use crate::cores::on_all_cores;
 
-/// How often a model was judged so, in runs.
+/// The number of runs with each verdict for a model.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize)]
 pub struct Tally {
-    /// It held.
+    /// Runs in which the model held.
     pub held: u64,
-    /// It was broken.
+    /// Runs in which the model was violated.
     pub violated: u64,
-    /// There was too little evidence.
+    /// Runs with too little evidence.
     pub unknown: u64,
 }
 
-/// What was measured of a promise.
+/// The measurements of one model.
 #[derive(Clone, Debug, Serialize)]
 pub struct Measured {
-    /// What is measured.
+    /// The model and its guarantee.
     #[serde(flatten)]
     pub promise: Promise,
-    /// While all clocks agreed.
+    /// The verdicts of runs with synchronized clocks.
     pub clocks_agree: Tally,
-    /// While some were off.
+    /// The verdicts of runs with skewed clocks.
     pub clocks_off: Tally,
-    /// The run that broke it with the fewest operations to tell, if one did; one that broke a promise first.
+    /// The violating run whose verdict names the fewest operations. A violated guarantee takes
+    /// priority over an allowed violation.
     #[serde(skip)]
     pub example: Option<Example>,
 }
 
-/// A run that breaks a model.
+/// A run that violates a model.
 #[derive(Clone, Debug)]
 pub struct Example {
-    /// What it shows.
+    /// The violation.
     pub anomaly: Anomaly,
-    /// Its plan.
+    /// The run's plan.
     pub plan: Plan,
     /// Whether the configuration allows it, and how many operations the verdict names.
     rank: (bool, usize),
 }
 
-/// What was measured of a configuration.
+/// The measurements of a configuration.
 #[derive(Clone, Debug, Serialize)]
 pub struct Measurement {
-    /// By model.
+    /// The measurements of each model.
     pub models: Vec<Measured>,
-    /// What makes a run worth less than it should be: a node that died, a fault that never bit.
+    /// Problems that weaken the evidence, such as a crashed node or an ineffective fault.
     pub problems: Vec<Problem>,
 }
 
@@ -77,12 +78,12 @@ impl Add for Tally {
 }
 
 impl Measured {
-    /// Whether any run was about it.
+    /// Whether any run checked this model.
     pub fn is_judged(&self) -> bool {
         self.clocks_agree + self.clocks_off != Tally::default()
     }
 
-    /// Whether it was promised, and broken all the same.
+    /// Whether the model was violated although it is guaranteed.
     pub fn is_broken(&self) -> bool {
         match self.promise.standing {
             Standing::Promised => self.clocks_agree.violated + self.clocks_off.violated > 0,
@@ -107,7 +108,7 @@ impl Measured {
             Standing::NotPromised => true,
         };
         let rank = (is_allowed, verdict.operations.len());
-        if self.example.as_ref().is_none_or(|known| rank < known.rank) {
+        if self.example.as_ref().is_none_or(|current| rank < current.rank) {
             let anomaly = Anomaly::Violation { checker: self.promise.model.to_owned(), kind: kind.kind.clone() };
             self.example = Some(Example { anomaly, plan: plan.clone(), rank });
         }
@@ -115,7 +116,8 @@ impl Measured {
 }
 
 impl Measurement {
-    /// A promise that was broken, or a node that died, is a violation; a promise of which no run says anything is unknown.
+    /// Returns a violation if a guarantee was violated or a node crashed, and `unknown` if a
+    /// checked guarantee held in no run.
     pub fn outcome(&self) -> Outcome {
         let died = self.problems.iter().any(|problem| problem.kind.outcome() == Outcome::Violation);
         let is_unproven = |model: &Measured| {
@@ -132,10 +134,11 @@ impl Measurement {
     }
 }
 
-/// Runs the campaigns of a configuration, or those of one workload, with so many seeds from `first` on. `on_run` hears of each run.
+/// Runs a configuration's campaigns, optionally for one workload only, with `count` seeds from
+/// `first`. `on_run` is called after each run.
 ///
 /// # Errors
-/// There can be no such cluster, or a run brought nothing that could be judged.
+/// Returns an error if the configuration is invalid.
 pub fn measure(
     configuration: &Configuration,
     workload: Option<&str>,
@@ -161,16 +164,16 @@ pub fn measure(
     let mut models: Vec<Measured> = promises(configuration).into_iter().map(measured).collect();
     let mut problems = Vec::new();
     for ((trial, seed), (plan, report)) in runs.iter().zip(&reports) {
-        let told = |message: &str| format!("{}, seed {seed}: {message}", plan.workload.name());
+        let with_context = |message: &str| format!("{}, seed {seed}: {message}", plan.workload.name());
         problems.extend(
-            report.problems.iter().map(|problem| Problem { message: told(&problem.message), ..problem.clone() }),
+            report.problems.iter().map(|problem| Problem { message: with_context(&problem.message), ..problem.clone() }),
         );
         models.iter_mut().for_each(|model| model.add(trial, plan, report));
     }
     Ok(Measurement { models, problems })
 }
 
-/// The smallest plan found that shows what the example does. A run of it is as expected.
+/// Shrinks the example's plan. The result expects the violation, so a run of it passes.
 pub fn shrink(example: &Example, jobs: usize, budget: Budget) -> Plan {
     let Example { anomaly, plan, .. } = example;
     let simulator = Simulator::default();
@@ -195,7 +198,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn what_is_not_promised_breaks_and_a_promise_that_breaks_is_a_violation() {
+    fn only_violated_guarantees_fail_a_measurement() {
         let cluster = ClusterConfig { members: (1..=4).map(NodeId).collect(), ..ClusterConfig::default() };
         let configuration = Configuration::new(&cluster, Level::One, Level::One);
         let mut measured = measure(&configuration, Some("register"), (1, 1), &|| {}).expect("it runs");

@@ -1,4 +1,5 @@
-//! `hearsay promises`: what a configuration promises, proven in the simulator, and as a page.
+//! `hearsay promises`: tests a configuration's guarantees in the simulator, and generates their
+//! reference page.
 
 mod measure;
 mod page;

@@ -1,4 +1,5 @@
-//! The page with what every pair of levels promises, and what was measured of it. The text is Markdown.
+//! Generates the Markdown page that lists the guarantees and measurements of every pair of
+//! consistency levels.
 
 use std::collections::BTreeMap;
 use std::fmt::Write;
@@ -12,11 +13,12 @@ use super::Measurement;
 /// Replicas of each key of the clusters on the page.
 const REPLICATIONS: [u8; 3] = [3, 4, 5];
 
-/// Kinds of repair, and whether reads wait for it.
+/// The read repair modes and their names.
 const REPAIRS: [(ReadRepair, &str); 3] =
     [(ReadRepair::Blocking, "blocking"), (ReadRepair::Async, "async"), (ReadRepair::None, "none")];
 
-/// What a cell says, by the strongest model that is promised of these; else [`EVENTUAL`].
+/// The models that a cell can name, strongest first. If none is guaranteed, the cell names
+/// [`EVENTUAL`].
 const STRONGEST: [&str; 3] = ["linearizable", "regular", "monotonic-quorum-reads"];
 const EVENTUAL: &str = "convergence";
 
@@ -26,7 +28,8 @@ pub fn all_cells() -> Vec<Configuration> {
     REPLICATIONS.into_iter().flat_map(each).collect()
 }
 
-/// Every pair of levels with so many replicas and this repair: by writes, then reads.
+/// Returns the configurations of all pairs of levels, ordered by write level and then by read
+/// level.
 fn cells(replication: u8, read_repair: ReadRepair) -> Vec<Configuration> {
     let members = (1..=u16::from(replication) + 1).map(NodeId).collect();
     let cluster = ClusterConfig { members, replication, read_repair, ..ClusterConfig::default() };
@@ -37,7 +40,7 @@ fn cells(replication: u8, read_repair: ReadRepair) -> Vec<Configuration> {
         .collect()
 }
 
-/// Names of the level that asks so many of the replicas.
+/// Returns the names of the levels that need `count` replicas.
 fn names(count: u8, replication: u8) -> String {
     let named = [Level::One, Level::Two, Level::Three, Level::Quorum, Level::All];
     let names: Vec<String> =
@@ -53,7 +56,7 @@ fn strongest(configuration: &Configuration) -> &'static str {
     STRONGEST.into_iter().find(is_promised).unwrap_or(EVENTUAL)
 }
 
-/// The page, with what was measured of each configuration behind it if there is anything.
+/// Renders the page, followed by the measurements if there are any.
 pub fn page(measured: &[(Configuration, Measurement)], seeds: u64) -> String {
     let mut text = String::new();
     let written = write_tables(&mut text).and_then(|()| match measured {
@@ -115,7 +118,8 @@ fn write_tables(out: &mut String) -> std::fmt::Result {
     Ok(())
 }
 
-/// A line for each number of replicas and kind of repair, and what no run has broken though it may be.
+/// Writes one row per replication factor and repair mode, then lists the unguaranteed models that
+/// have no counterexample.
 fn write_measured(out: &mut String, measured: &[(Configuration, Measurement)], seeds: u64) -> std::fmt::Result {
     writeln!(
         out,

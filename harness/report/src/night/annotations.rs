@@ -1,15 +1,15 @@
-//! Annotations as GitHub Actions takes them from the standard output (workflow commands): `::error title=TITLE::MESSAGE`.
+//! Renders findings as GitHub Actions workflow commands: `::error title=TITLE::MESSAGE`.
 
 use super::{Night, Row};
 
-/// GitHub shows so many errors of a step.
+/// The number of errors that GitHub shows per step.
 const ANNOTATIONS_MAX: usize = 10;
-/// Characters of a message.
+/// The maximum number of characters in a message.
 const MESSAGE_CHARS_MAX: usize = 1_000;
 
-/// A line for each of the worst findings; nothing when all was as expected.
-pub fn annotations(night: &Night) -> String {
-    night.rows().iter().take(ANNOTATIONS_MAX).map(annotation).collect()
+/// Returns one annotation for each of the worst findings, or an empty string if there are none.
+pub fn annotations(batch: &Night) -> String {
+    batch.rows().iter().take(ANNOTATIONS_MAX).map(annotation).collect()
 }
 
 fn annotation(row: &Row<'_>) -> String {
@@ -23,13 +23,14 @@ fn annotation(row: &Row<'_>) -> String {
     format!("::error title={}::{}\n", escape_property(&row.title()), escape(&message))
 }
 
-/// What GitHub reads back in a message. Other ends of lines than its own are none of it, but end a line in some logs.
+/// Escapes a message for GitHub. Other control characters are replaced, because some log viewers
+/// treat them as line ends.
 fn escape(text: &str) -> String {
     let text = text.replace('%', "%25").replace('\r', "%0D").replace('\n', "%0A");
     text.chars().map(|c| if c.is_control() { '\u{fffd}' } else { c }).collect()
 }
 
-/// The same in the value of a property, which a comma or a colon would end.
+/// Escapes a property value, in which commas and colons are also special.
 fn escape_property(text: &str) -> String {
     escape(text).replace(':', "%3A").replace(',', "%2C")
 }
@@ -37,23 +38,23 @@ fn escape_property(text: &str) -> String {
 #[cfg(test)]
 mod tests {
     use super::super::CampaignTally;
-    use super::super::tally::tests::red;
+    use super::super::tally::tests::failing;
     use super::*;
 
     #[test]
     fn an_annotation_is_one_line_whatever_text_is_in_it() {
-        let night = Night {
-            campaigns: vec![red("a,b: 5%\n::error::x", "100% \u{1b}[31m,: sure\nSo it is.")],
+        let batch = Night {
+            campaigns: vec![failing("a,b: 5%\n::error::x", "100% \u{1b}[31m,: sure\nSo it is.")],
             ..Night::default()
         };
         let expected = "::error title=a%2Cb%3A 5%25%0A%3A%3Aerror%3A%3Ax%3A monotonic-reads%3A stale-read::100%25 \u{fffd}[31m,: \
             sure%0Aseeds 4, 7, 9%0Areplay: hearsay run small --sim --seed 4\n";
-        assert_eq!(annotations(&night), expected);
+        assert_eq!(annotations(&batch), expected);
     }
 
     #[test]
     fn there_are_ten_at_most_and_none_when_all_is_well() {
-        let campaigns: Vec<CampaignTally> = (0..30).map(|n| red(&format!("c{n}"), "")).collect();
+        let campaigns: Vec<CampaignTally> = (0..30).map(|n| failing(&format!("c{n}"), "")).collect();
         assert_eq!(annotations(&Night { campaigns, ..Night::default() }).lines().count(), 10);
         assert_eq!(annotations(&Night::default()), "");
     }

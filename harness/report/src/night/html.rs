@@ -1,4 +1,5 @@
-//! The page of a night: what is new, worst first, then what earlier nights had found, then the campaigns.
+//! The HTML page of a batch: new findings from worst to least severe, known findings, and the
+//! campaigns.
 
 use std::cmp::Reverse;
 
@@ -9,14 +10,14 @@ use super::tally::count;
 use super::{CampaignTally, Night, Row};
 use crate::page::document::{command, document, tone};
 
-/// New findings that are unfolded at first: one mistake often breaks a dozen models.
+/// The number of new findings that start expanded. One bug often violates a dozen models.
 const UNFOLDED_MAX: usize = 3;
 
-/// The night as one HTML file that loads nothing. `page_of` gives the way from there to the page of the run that was stored in a
-/// folder, as a relative path; `None`: that page is not at hand.
-pub fn html(night: &Night, page_of: &dyn Fn(&str) -> Option<String>) -> String {
-    let (outcome, rows) = (night.outcome(), night.rows());
-    // What is missing of the night stands above all findings: it says how much they are worth.
+/// Renders the batch as a self-contained HTML page. `page_of` maps a run's directory to the
+/// relative path of its page, or to `None` if that page is not available.
+pub fn html(batch: &Night, page_of: &dyn Fn(&str) -> Option<String>) -> String {
+    let (outcome, rows) = (batch.outcome(), batch.rows());
+    // Missing results come first, because they limit what the findings prove.
     let part = |row: &Row<'_>| match (row.finding, row.known_since()) {
         (None, _) => 0,
         (_, None) => 1,
@@ -25,8 +26,8 @@ pub fn html(night: &Night, page_of: &dyn Fn(&str) -> Option<String>) -> String {
     let body = html! {
         header {
             p.run { b { "Hearsay" } " batch report" }
-            h1 { span.badge.(tone(outcome)) { (outcome.words()) } " " (night.headline()) }
-            @for note in &night.notes { p.about { (note) } }
+            h1 { span.badge.(tone(outcome)) { (outcome.words()) } " " (batch.headline()) }
+            @for note in &batch.notes { p.about { (note) } }
         }
         main {
             @for (number, title) in ["Incomplete results", "Findings", "Known from earlier batches"].iter().enumerate() {
@@ -42,11 +43,11 @@ pub fn html(night: &Night, page_of: &dyn Fn(&str) -> Option<String>) -> String {
                     }
                 }
             }
-            @if !night.campaigns.is_empty() { (campaigns(night)) }
+            @if !batch.campaigns.is_empty() { (campaigns(batch)) }
         }
         footer { "Exit code " (outcome.exit_code()) "." }
     };
-    document(&format!("{}: {}", outcome.words(), night.headline()), &body, "")
+    document(&format!("{}: {}", outcome.words(), batch.headline()), &body, "")
 }
 
 fn finding(row: &Row<'_>, id: &str, is_open: bool, page_of: &dyn Fn(&str) -> Option<String>) -> Markup {
@@ -78,8 +79,8 @@ fn finding(row: &Row<'_>, id: &str, is_open: bool, page_of: &dyn Fn(&str) -> Opt
     }
 }
 
-fn campaigns(night: &Night) -> Markup {
-    let mut tallies: Vec<&CampaignTally> = night.campaigns.iter().collect();
+fn campaigns(batch: &Night) -> Markup {
+    let mut tallies: Vec<&CampaignTally> = batch.campaigns.iter().collect();
     tallies.sort_by_key(|tally| Reverse(tally.outcome));
     html! {
         section.scroll {
@@ -91,7 +92,7 @@ fn campaigns(night: &Night) -> Markup {
                         tr {
                             th scope="row" { (tally.campaign) }
                             td.(tone(tally.outcome)) { (tally.outcome.words()) }
-                            td { (tally.runs_words()) }
+                            td { (tally.describe_runs()) }
                             td.number { (format!("{:.0} s", tally.real_s)) }
                             td { code { (tally.command) } }
                         }
@@ -102,7 +103,7 @@ fn campaigns(night: &Night) -> Markup {
     }
 }
 
-/// A relative path as a URL, in which no name can pass for a scheme, a host or a query.
+/// Encodes a relative path as a URL, so that no part is read as a scheme, host or query.
 fn link(path: &str) -> String {
     let encoded = path.bytes().map(|byte| match byte.is_ascii_alphanumeric() || b"/-_.".contains(&byte) {
         true => char::from(byte).to_string(),
@@ -116,15 +117,15 @@ mod tests {
     use super::*;
 
     #[test]
-    fn what_campaigns_and_results_say_stays_text() {
+    fn names_and_messages_are_escaped() {
         let evil = "</script><img src=x>";
         let mut tally = CampaignTally::new(evil, evil);
         tally.add_crash(4, evil, evil);
         let findings = tally.problems.values_mut().flat_map(|check| check.findings.values_mut());
         findings.for_each(|finding| finding.example.directory = "javascript:a#b".to_owned());
         let problems = [(evil.to_owned(), evil.to_owned())].into();
-        let night = Night { campaigns: vec![tally], problems, notes: vec![evil.to_owned()] };
-        let page = html(&night, &|directory| Some(directory.to_owned()));
+        let batch = Night { campaigns: vec![tally], problems, notes: vec![evil.to_owned()] };
+        let page = html(&batch, &|directory| Some(directory.to_owned()));
         assert!(!page.contains("<img") && page.contains("&lt;img src=x&gt;"), "{page}");
         assert!(page.contains(r#"href="./javascript%3Aa%23b""#), "{page}");
     }

@@ -1,6 +1,8 @@
-//! JUnit XML, as continuous integration reads it: a suite for each campaign, in it a case for each checker, all seeds together.
+//! Renders a batch as JUnit XML, with one suite per campaign and one test case per checker,
+//! covering all seeds.
 //!
-//! What was found is a `failure`; what kept a checker from judging is an `error`. Both are red.
+//! A violation or a failure to converge is a `failure`. Anything that prevents a verdict is an
+//! `error`.
 
 use std::time::Duration;
 
@@ -10,14 +12,14 @@ use quick_junit::{NonSuccessKind, Report, TestCase, TestCaseStatus, TestSuite};
 use super::labels::label;
 use super::{Check, Finding, Night};
 
-/// The suite of what concerns the night as a whole.
-const NIGHT: &str = "night";
+/// The name of the suite for problems of the batch itself.
+const BATCH_SUITE: &str = "night";
 
-/// The night as an XML document.
-pub fn junit(night: &Night) -> String {
+/// Renders the batch as a JUnit XML document.
+pub fn junit(batch: &Night) -> String {
     let mut report = Report::new("hearsay");
     let mut seconds = 0.0;
-    for tally in &night.campaigns {
+    for tally in &batch.campaigns {
         let campaign = clean(&tally.campaign);
         let mut suite = TestSuite::new(&campaign);
         suite.set_time(duration(tally.real_s));
@@ -29,13 +31,13 @@ pub fn junit(night: &Night) -> String {
         }
         report.add_test_suite(suite);
     }
-    if !night.problems.is_empty() {
-        let mut suite = TestSuite::new(NIGHT);
-        for (name, said) in &night.problems {
+    if !batch.problems.is_empty() {
+        let mut suite = TestSuite::new(BATCH_SUITE);
+        for (name, message) in &batch.problems {
             let mut status = TestCaseStatus::non_success(NonSuccessKind::Error);
-            status.set_type(clean(name)).set_message(clean(said));
+            status.set_type(clean(name)).set_message(clean(message));
             let mut case = TestCase::new(clean(name), status);
-            case.set_classname(NIGHT);
+            case.set_classname(BATCH_SUITE);
             suite.add_test_case(case);
         }
         report.add_test_suite(suite);
@@ -44,7 +46,8 @@ pub fn junit(night: &Night) -> String {
     report.to_string().expect("a String takes all that is written")
 }
 
-/// A damaged file may say anything.
+/// Converts seconds to a duration. A damaged results file may contain invalid values, which become
+/// zero.
 fn duration(seconds: f64) -> Duration {
     Duration::try_from_secs_f64(seconds).unwrap_or_default()
 }
@@ -65,7 +68,7 @@ fn headline(kind: &str, finding: &Finding, runs: u64) -> String {
     let kind = label(kind);
     match finding.seeds_words() {
         seeds if seeds.is_empty() => format!("{kind}: {}", finding.example.said),
-        // A problem is looked for in no run in particular.
+        // Problems are not checked per run, so they have no total.
         seeds if runs == 0 => format!("{kind}: {seeds}"),
         seeds => format!("{kind} in {} of {runs} runs: {seeds}", finding.runs),
     }
@@ -82,7 +85,8 @@ fn details(kind: &str, finding: &Finding, runs: u64) -> String {
     lines.join("\n")
 }
 
-/// What XML has no way to write stands as `�`. The crate would drop it, and with some of it the text that follows.
+/// Replaces characters that XML cannot represent with `�`. `quick_junit` would drop them, sometimes
+/// along with the following text.
 fn clean(text: &str) -> String {
     let is_bad = |c: char| c.is_control() || matches!(c, '\u{fffe}' | '\u{ffff}');
     text.chars()
@@ -97,12 +101,12 @@ fn clean(text: &str) -> String {
 
 #[cfg(test)]
 mod tests {
-    use super::super::tally::tests::red;
+    use super::super::tally::tests::failing;
     use super::*;
 
     #[test]
     fn a_checker_is_a_case_and_a_failure_says_how_to_see_it_again() {
-        let xml = junit(&Night { campaigns: vec![red("small", "It went backward.")], ..Night::default() });
+        let xml = junit(&Night { campaigns: vec![failing("small", "It went backward.")], ..Night::default() });
         for expected in [
             r#"<testsuite name="small" tests="3" skipped="0" errors="0" failures="1""#,
             r#"<testcase name="convergence" classname="small""#,
@@ -116,9 +120,9 @@ mod tests {
 
     #[test]
     fn any_text_is_valid_xml_and_comes_back() {
-        let odd = "a\u{0}b\u{1b}]0;c\u{7}d ]]> <e> &amp; \"f\" 🦀 \u{ffff} \u{9b}31m\ng\u{b}h\ti";
-        let night = Night { campaigns: vec![red(odd, odd)], ..Night::default() };
-        let xml = junit(&night);
+        let hostile = "a\u{0}b\u{1b}]0;c\u{7}d ]]> <e> &amp; \"f\" 🦀 \u{ffff} \u{9b}31m\ng\u{b}h\ti";
+        let batch = Night { campaigns: vec![failing(hostile, hostile)], ..Night::default() };
+        let xml = junit(&batch);
         assert!(xml.chars().all(|c| c == '\n' || !c.is_control() && c != '\u{ffff}'), "{xml:?}");
         let read = Report::deserialize_from_str(&xml).expect("it is valid");
         let kept = "a\u{fffd}b\u{fffd}]0;c\u{fffd}d ]]> <e> &amp; \"f\" 🦀 \u{fffd} \u{fffd}31m\ng\u{fffd}h i";
@@ -130,7 +134,7 @@ mod tests {
     }
 
     #[test]
-    fn what_concerns_the_night_is_red() {
+    fn batch_problems_are_errors() {
         let problems = [("shard 3 of 3 is missing".to_owned(), "none of its results".to_owned())].into();
         let xml = junit(&Night { problems, ..Night::default() });
         assert!(xml.contains(r#"<testcase name="shard 3 of 3 is missing" classname="night""#), "{xml}");

@@ -1,5 +1,7 @@
-//! What earlier nights found, so that a morning begins with what is new. Two findings are the same when campaign, checker and kind are;
-//! how a night itself went, such as that it was interrupted, is not remembered.
+//! Tracks the findings of earlier batches, so that reports can list new findings first.
+//!
+//! A finding is identified by campaign, checker and kind. Problems with the execution of a batch,
+//! such as an interruption, are not tracked.
 
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
@@ -9,30 +11,30 @@ use serde_json::Value;
 
 use super::{CampaignTally, Check, Finding, Night, RUNS};
 
-/// Findings that are remembered; beyond that, those that came least lately are forgotten.
+/// The maximum number of findings. Beyond it, the least recently seen are dropped.
 const FINDINGS_MAX: usize = 10_000;
 
-/// Findings of earlier nights, in order of their names.
+/// The findings of earlier batches, sorted by name.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct KnownFindings {
-    /// One for each campaign, checker and kind.
+    /// One entry per campaign, checker and kind.
     pub findings: Vec<KnownFinding>,
 }
 
-/// A finding that came in earlier nights.
+/// A finding of an earlier batch.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct KnownFinding {
     /// The campaign that showed it.
     pub campaign: String,
-    /// The checker that found it, or the problem that is no checker's.
+    /// The checker, or the kind of problem.
     pub check: String,
-    /// Such as `stale-read`.
+    /// The kind of finding, such as `stale-read`.
     pub kind: String,
-    /// The night it first came, as a date such as `2026-12-23`.
+    /// The date on which it was first seen, such as `2026-12-23`.
     pub first: String,
-    /// The night it last came.
+    /// The date on which it was last seen.
     pub last: String,
-    /// What somebody wrote beside it, such as the number of an issue.
+    /// Fields that the user added, such as an issue number.
     #[serde(flatten)]
     pub notes: BTreeMap<String, Value>,
 }
@@ -44,14 +46,15 @@ impl KnownFinding {
 }
 
 impl KnownFindings {
-    /// Has the findings of a night say since when they are known, and the night how many are new.
-    pub fn mark(&self, night: &mut Night) {
+    /// Sets `known_since` on the batch's known findings, and adds a note that counts new and known
+    /// ones.
+    pub fn mark(&self, batch: &mut Night) {
         let (mut new, mut known) = (0, 0);
-        for tally in &mut night.campaigns {
+        for tally in &mut batch.campaigns {
             let campaign = tally.campaign.clone();
             for (check, kind, finding) in findings_mut(tally) {
                 let earlier = self.findings.iter().find(|known| known.name() == (campaign.as_str(), check, kind));
-                // Parts of the night may have known it already.
+                // A shard may have marked the finding already.
                 let dates = finding.known_since.take().into_iter().chain(earlier.map(|known| known.first.clone()));
                 finding.known_since = dates.min();
                 if finding.known_since.is_some() {
@@ -62,13 +65,13 @@ impl KnownFindings {
             }
         }
         if new + known > 0 {
-            night.notes.push(format!("Findings: {new} new, {known} known from earlier batches."));
+            batch.notes.push(format!("Findings: {new} new, {known} known from earlier batches."));
         }
     }
 
-    /// Remembers what the night of this date found.
-    pub fn add(&mut self, night: &Night, date: &str) {
-        for tally in &night.campaigns {
+    /// Records the findings of a batch that ran on `date`.
+    pub fn add(&mut self, batch: &Night, date: &str) {
+        for tally in &batch.campaigns {
             let campaign = &tally.campaign;
             for (check, kind, finding) in findings(tally) {
                 let name = (campaign.as_str(), check, kind);
@@ -111,22 +114,22 @@ fn findings_mut(tally: &mut CampaignTally) -> impl Iterator<Item = (&str, &str, 
 mod tests {
     use hearsay_engine::exit::Outcome;
 
-    use super::super::tally::tests::red;
+    use super::super::tally::tests::failing;
     use super::*;
 
-    fn night(campaigns: &[&str]) -> Night {
-        Night { campaigns: campaigns.iter().map(|name| red(name, "")).collect(), ..Night::default() }
+    fn batch(campaigns: &[&str]) -> Night {
+        Night { campaigns: campaigns.iter().map(|name| failing(name, "")).collect(), ..Night::default() }
     }
 
     #[test]
-    fn a_finding_is_new_once_and_then_known_since_its_first_night() {
+    fn a_finding_is_new_only_in_its_first_batch() {
         let mut known = KnownFindings::default();
-        let mut first = night(&["a"]);
+        let mut first = batch(&["a"]);
         first.campaigns[0].fall_short("interrupted", Outcome::Unknown, "it was interrupted");
         known.mark(&mut first);
         assert_eq!(first.notes, ["Findings: 1 new, 0 known from earlier batches."]);
         known.add(&first, "2026-12-01");
-        known.add(&night(&["a"]), "2026-12-02");
+        known.add(&batch(&["a"]), "2026-12-02");
         let expected = KnownFinding {
             campaign: "a".to_owned(),
             check: "monotonic-reads".to_owned(),
@@ -136,7 +139,7 @@ mod tests {
             notes: BTreeMap::new(),
         };
         assert_eq!(known.findings, [expected]);
-        let mut third = night(&["a", "b"]);
+        let mut third = batch(&["a", "b"]);
         known.mark(&mut third);
         assert_eq!(third.notes, ["Findings: 1 new, 1 known from earlier batches."]);
         let rows = third.rows();
@@ -145,7 +148,7 @@ mod tests {
     }
 
     #[test]
-    fn what_came_least_lately_is_forgotten_at_the_bound() {
+    fn the_least_recent_finding_is_dropped_at_the_limit() {
         let names: Vec<String> = (0..=FINDINGS_MAX).map(|n| format!("c{n}")).collect();
         let finding = |name: &String| KnownFinding {
             campaign: name.clone(),

@@ -1,28 +1,30 @@
-//! Markdown for the summary of a CI job: what was found, worst first, then what earlier nights had found, then the campaigns. Text of campaigns stays text.
+//! Renders a batch as Markdown for a CI job summary: new findings from worst to least severe, known
+//! findings, and the campaigns. All untrusted text is escaped.
 
 use std::fmt::Write;
 
 use super::tally::count;
 use super::{CampaignTally, Night, Row};
 
-/// Characters of a cell; what was said in full stands in the JUnit file and the store.
+/// The maximum number of characters in a cell. The JUnit file and the store have the full text.
 const CELL_CHARS_MAX: usize = 400;
-/// Room that is kept for the lines that say what was left out.
+/// The bytes reserved for the lines that count omitted rows.
 const REMARKS_BYTES: usize = 200;
 
-/// The night as Markdown of at most `bytes_max` bytes; what has no room in them is counted. `None`: not even the headline has.
-pub fn markdown(night: &Night, bytes_max: usize) -> Option<String> {
+/// Renders the batch in at most `bytes_max` bytes, and counts the rows that do not fit. Returns
+/// `None` if the headline does not fit.
+pub fn markdown(batch: &Night, bytes_max: usize) -> Option<String> {
     let mut page = Page { text: String::new(), bytes_max: bytes_max.saturating_sub(REMARKS_BYTES) };
-    let outcome = night.outcome();
-    let head = format!("## Hearsay: {}\n\n{}\n\n", outcome.words(), night.headline());
+    let outcome = batch.outcome();
+    let head = format!("## Hearsay: {}\n\n{}\n\n", outcome.needle(), batch.headline());
     if !page.push(&head) {
         return None;
     }
-    for note in &night.notes {
+    for note in &batch.notes {
         page.push(&format!("{}\n\n", cell(note)));
     }
     let (known, new): (Vec<Row<'_>>, Vec<Row<'_>>) =
-        night.rows().into_iter().partition(|row| row.known_since().is_some());
+        batch.rows().into_iter().partition(|row| row.known_since().is_some());
     if !new.is_empty() {
         let header = "| verdict | finding | runs | explanation | replay |\n|---|---|---|---|---|\n";
         page.table(header, "finding", new.iter().map(finding_line));
@@ -31,7 +33,7 @@ pub fn markdown(night: &Night, bytes_max: usize) -> Option<String> {
         let header = "| runs | known finding | since | replay |\n|---|---|---|---|\n";
         page.table(header, "known finding", known.iter().map(known_line));
     }
-    let mut tallies: Vec<&CampaignTally> = night.campaigns.iter().collect();
+    let mut tallies: Vec<&CampaignTally> = batch.campaigns.iter().collect();
     tallies.sort_by_key(|tally| std::cmp::Reverse(tally.outcome));
     if !tallies.is_empty() {
         let header = "| campaign | verdict | runs |\n|---|---|---|\n";
@@ -47,7 +49,7 @@ struct Page {
 }
 
 impl Page {
-    /// Whether there was room for it.
+    /// Appends the text if it fits, and returns whether it did.
     fn push(&mut self, more: &str) -> bool {
         let fits = self.text.len() + more.len() <= self.bytes_max;
         if fits {
@@ -56,7 +58,7 @@ impl Page {
         fits
     }
 
-    /// As many lines as fit, and how many did not.
+    /// Appends as many rows as fit, followed by the number of omitted rows.
     fn table(&mut self, header: &str, name: &str, lines: impl ExactSizeIterator<Item = String>) {
         let all = lines.len() as u64;
         let mut written = 0;
@@ -64,9 +66,9 @@ impl Page {
             written = lines.take_while(|line| self.push(line)).count() as u64;
         }
         if written < all {
-            // There is room for two such remarks beyond the limit of the page.
-            let left_out = count(all - written, name);
-            write!(self.text, "\nOmitted because of the size limit: {left_out}.\n").expect("a String takes all");
+            // `REMARKS_BYTES` reserves space for these lines.
+            let omitted = count(all - written, name);
+            write!(self.text, "\nOmitted because of the size limit: {omitted}.\n").expect("a String takes all");
         }
         self.text.push('\n');
     }
@@ -77,17 +79,16 @@ fn finding_line(row: &Row<'_>) -> String {
         (Some(finding), seeds) if !seeds.is_empty() => format!("{} ({seeds})", finding.runs),
         _ => String::new(),
     };
-    // The last sentence is the contradiction.
-    let outcome = row.outcome.words();
-    format!("| {outcome} | {} | {} | {} | {} |\n", cell(&row.title()), cell(&runs), cell(row.gist()), again(row))
+    let outcome = row.outcome.needle();
+    format!("| {outcome} | {} | {} | {} | {} |\n", cell(&row.title()), cell(&runs), cell(row.gist()), replay_cell(row))
 }
 
 fn known_line(row: &Row<'_>) -> String {
     let runs = row.finding.map_or(0, |finding| finding.runs);
-    format!("| {runs} | {} | {} | {} |\n", cell(&row.title()), cell(row.known_since().unwrap_or_default()), again(row))
+    format!("| {runs} | {} | {} | {} |\n", cell(&row.title()), cell(row.known_since().unwrap_or_default()), replay_cell(row))
 }
 
-fn again(row: &Row<'_>) -> String {
+fn replay_cell(row: &Row<'_>) -> String {
     match row.replay() {
         "" => String::new(),
         replay => format!("<code>{}</code>", escape(replay)),
@@ -95,7 +96,7 @@ fn again(row: &Row<'_>) -> String {
 }
 
 fn campaign_line(tally: &CampaignTally) -> String {
-    format!("| {} | {} | {} |\n", cell(&tally.campaign), tally.outcome.words(), tally.runs_words())
+    format!("| {} | {} | {} |\n", cell(&tally.campaign), tally.outcome.needle(), tally.describe_runs())
 }
 
 /// Text for a cell of a table, shortened.
@@ -105,8 +106,8 @@ fn cell(text: &str) -> String {
     escape(&short) + rest
 }
 
-/// Text that Markdown and HTML take for nothing but text. Character references do it in tables, too, where a backslash does not
-/// always.
+/// Escapes text for Markdown and HTML. Character references also work in tables, where backslash
+/// escapes are unreliable.
 fn escape(text: &str) -> String {
     let mut escaped = String::with_capacity(text.len());
     for c in text.chars() {
@@ -127,31 +128,31 @@ mod tests {
 
     use std::collections::BTreeMap;
 
-    use super::super::tally::tests::red;
+    use super::super::tally::tests::failing;
     use super::super::{KnownFinding, KnownFindings};
     use super::*;
 
-    const ROOM: usize = 1 << 20;
+    const CAPACITY: usize = 1 << 20;
 
     #[test]
     fn findings_come_first_with_the_command() {
         let mut green = CampaignTally::new("calm", "");
         green.outcome = Outcome::AsExpected;
         green.by_outcome.insert(Outcome::AsExpected, 7);
-        let night =
-            Night { campaigns: vec![green, red("small", "It went backward.\nSo no order fits.")], ..Night::default() };
+        let batch =
+            Night { campaigns: vec![green, failing("small", "It went backward.\nSo no order fits.")], ..Night::default() };
         let expected = "## Hearsay: VIOLATION\n\n2 campaigns (1 not as expected), 11 runs\n\n\
             | verdict | finding | runs | explanation | replay |\n|---|---|---|---|---|\n\
             | VIOLATION | small: monotonic-reads: stale-read | 3 (seeds 4, 7, 9) | It went backward. | \
             <code>hearsay run small --sim --seed 4</code> |\n\n\
             | campaign | verdict | runs |\n|---|---|---|\n| small | VIOLATION | 3 VIOLATION, 1 as expected |\n\
             | calm | as expected | 7 as expected |\n\n";
-        assert_eq!(markdown(&night, ROOM).expect("there is room"), expected);
+        assert_eq!(markdown(&batch, CAPACITY).expect("there is room"), expected);
     }
 
     #[test]
-    fn what_earlier_nights_had_comes_after_what_is_new() {
-        let mut night = Night { campaigns: vec![red("old", ""), red("new", "")], ..Night::default() };
+    fn known_findings_follow_new_ones() {
+        let mut batch = Night { campaigns: vec![failing("old", ""), failing("new", "")], ..Night::default() };
         let known = KnownFinding {
             campaign: "old".to_owned(),
             check: "monotonic-reads".to_owned(),
@@ -160,21 +161,21 @@ mod tests {
             last: "2026-12-22".to_owned(),
             notes: BTreeMap::new(),
         };
-        KnownFindings { findings: vec![known] }.mark(&mut night);
-        let text = markdown(&night, ROOM).expect("there is room");
-        let place = |words: &str| text.find(words).unwrap_or_else(|| panic!("{words} is not in\n{text}"));
+        KnownFindings { findings: vec![known] }.mark(&mut batch);
+        let text = markdown(&batch, CAPACITY).expect("there is room");
+        let position = |needle: &str| text.find(needle).unwrap_or_else(|| panic!("{needle} is not in\n{text}"));
         let known =
             "| 3 | old: monotonic-reads: stale-read | 2026-12-01 | <code>hearsay run small --sim --seed 4</code> |";
-        assert!(place("Findings: 1 new, 1 known from earlier batches.") < place("| VIOLATION | new: monotonic-reads"));
-        assert!(place("| VIOLATION | new: monotonic-reads") < place(known));
+        assert!(position("Findings: 1 new, 1 known from earlier batches.") < position("| VIOLATION | new: monotonic-reads"));
+        assert!(position("| VIOLATION | new: monotonic-reads") < position(known));
         assert_eq!(text.matches("old: monotonic-reads").count(), 1, "{text}");
     }
 
     #[test]
-    fn text_stays_text() {
-        let odd = "a|b `c` <img src=x> [d](e) *f* __g__ \\| & ~~h~~\u{1b}\r\n| i |";
-        let night = Night { campaigns: vec![red(odd, odd)], ..Night::default() };
-        let text = markdown(&night, ROOM).expect("there is room");
+    fn untrusted_text_is_escaped() {
+        let hostile = "a|b `c` <img src=x> [d](e) *f* __g__ \\| & ~~h~~\u{1b}\r\n| i |";
+        let batch = Night { campaigns: vec![failing(hostile, hostile)], ..Night::default() };
+        let text = markdown(&batch, CAPACITY).expect("there is room");
         for line in text.lines().filter(|line| line.starts_with('|')) {
             assert!([4, 6].contains(&line.matches('|').count()), "{line}");
             let line = line.replace("<code>", "").replace("</code>", "");
@@ -183,11 +184,11 @@ mod tests {
     }
 
     #[test]
-    fn what_has_no_room_is_counted() {
-        let campaigns: Vec<CampaignTally> = (0..500).map(|n| red(&format!("c{n}"), &"x".repeat(900))).collect();
-        let night = Night { campaigns, ..Night::default() };
+    fn omitted_rows_are_counted() {
+        let campaigns: Vec<CampaignTally> = (0..500).map(|n| failing(&format!("c{n}"), &"x".repeat(900))).collect();
+        let batch = Night { campaigns, ..Night::default() };
         for bytes_max in [300, 1_000, 10_000, 100_000] {
-            let text = markdown(&night, bytes_max).expect("there is room for the headline");
+            let text = markdown(&batch, bytes_max).expect("there is room for the headline");
             assert!(text.len() <= bytes_max, "{} of {bytes_max}", text.len());
             let written = text.matches("monotonic-reads").count();
             assert!(
@@ -196,6 +197,6 @@ mod tests {
             );
             assert!(text.trim_end().ends_with(" campaigns."), "{text}");
         }
-        assert_eq!(markdown(&night, 200), None);
+        assert_eq!(markdown(&batch, 200), None);
     }
 }

@@ -1,4 +1,5 @@
-//! What many runs ended with, for continuous integration: a [`Night`] as data, as JUnit XML, as Markdown, as a page and as annotations.
+//! The aggregate results of a batch of runs ([`Night`]), and their rendering as JUnit XML,
+//! Markdown, HTML and GitHub annotations.
 
 mod annotations;
 mod html;

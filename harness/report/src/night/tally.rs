@@ -1,5 +1,5 @@
-//! Many runs of campaigns, counted by campaign, checker and kind of finding. Tallies of the same campaign can be added up, so that a
-//! night may be spread over many machines.
+//! Counts runs by campaign, checker and kind of finding. Tallies of the same campaign can be added,
+//! so that a batch can be sharded across machines.
 
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
@@ -11,100 +11,102 @@ use serde::{Deserialize, Serialize};
 
 use super::labels::label;
 
-/// Seeds that a finding names; there may have been more.
+/// The maximum number of seeds recorded per finding.
 const SEEDS_NAMED_MAX: usize = 20;
-/// Characters of an explanation that are kept.
-const SAID_CHARS_MAX: usize = 2_000;
+/// The maximum number of characters recorded of an explanation.
+const EXPLANATION_CHARS_MAX: usize = 2_000;
 
-/// The check of whether runs took place at all; every campaign has it.
+/// The name of the check that the requested runs took place. Every campaign has this check.
 pub const RUNS: &str = "runs";
 
-/// All campaigns of a night.
+/// The results of a batch of campaigns, such as a nightly run.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 pub struct Night {
     /// One tally for each campaign.
     pub campaigns: Vec<CampaignTally>,
-    /// What is wrong with the night as a whole, such as a part of it that is missing.
+    /// Problems of the batch itself, such as a missing shard, as titles and messages.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub problems: BTreeMap<String, String>,
-    /// What is worth knowing and makes nothing red.
+    /// Notes that do not affect the outcome.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub notes: Vec<String>,
 }
 
-/// What all runs of one campaign brought.
+/// The aggregate results of all runs of one campaign.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct CampaignTally {
-    /// Its name.
+    /// The campaign's name.
     pub campaign: String,
     /// The command that runs it, without a seed.
     pub command: String,
-    /// The worst of its runs, or why there were too few.
+    /// The worst outcome of its runs, or the outcome for having too few runs.
     pub outcome: Outcome,
-    /// Runs that came to a verdict.
+    /// The number of runs that reached a verdict.
     pub finished: u64,
-    /// Runs by how they ended.
+    /// The number of runs per outcome.
     pub by_outcome: BTreeMap<Outcome, u64>,
-    /// How long they took, seconds.
+    /// The total wall-clock time, in seconds.
     pub real_s: f64,
-    /// By name of the checker.
+    /// The results of each checker, by name.
     pub checkers: BTreeMap<String, Check>,
-    /// What went wrong that is no checker's to judge, by kind, such as `a node died`; and [`RUNS`].
+    /// Problems that no checker covers, by kind, such as `a node died`. Also contains [`RUNS`].
     pub problems: BTreeMap<String, Check>,
 }
 
-/// One thing that was looked at in each run.
+/// The results of one checker, or one kind of problem, across runs.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Check {
-    /// The worst of all runs.
+    /// The worst outcome.
     pub outcome: Outcome,
-    /// Runs in which it was judged.
+    /// The number of runs that were checked.
     pub runs: u64,
-    /// What was not as expected, by kind, such as `stale-read`.
+    /// The unexpected results, by kind, such as `stale-read`.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub findings: BTreeMap<String, Finding>,
 }
 
-/// One kind of thing that was not as expected.
+/// One kind of unexpected result.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Finding {
-    /// What it makes of a run.
+    /// The outcome that this finding gives a run.
     pub outcome: Outcome,
-    /// Runs that showed it.
+    /// The number of runs with this finding.
     pub runs: u64,
-    /// The lowest of their seeds.
+    /// The lowest seeds of those runs.
     pub seeds: Vec<u64>,
-    /// The easiest of them to look into.
+    /// The run that is easiest to investigate.
     pub example: Example,
-    /// The date of the night it first came; `None`: it is new, or nobody compared.
+    /// The date on which the finding was first seen. `None` if it is new or no known findings were
+    /// given.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub known_since: Option<String>,
-    /// What the plans of its runs brought when they were carried out again; `None`: none was.
+    /// The result of replaying the failed plans, if any were replayed.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub retries: Option<Retries>,
 }
 
-/// How often a finding came again: faults and load are the same each time, the machine is not.
+/// How often a finding recurred in replays. Faults and load repeat exactly, but the timing of real
+/// processes does not.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Retries {
-    /// Runs of the same plans.
+    /// The number of replays.
     pub times: u64,
-    /// Those that found it again.
+    /// The number of replays that had the finding.
     pub found: u64,
 }
 
-/// A run that showed something. The order is by faults, then seed.
+/// A run that exhibits a finding. Ordered by number of faults, then by seed.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub struct Example {
     /// Faults in its plan.
     pub faults: usize,
-    /// Its seed; `None`: it is about no single run.
+    /// The seed, or `None` if the finding does not concern a single run.
     pub seed: Option<u64>,
-    /// What was said of it.
+    /// The explanation of the finding.
     pub said: String,
-    /// The command that does it again; may be empty.
+    /// The replay command, which may be empty.
     pub replay: String,
-    /// Where its evidence was stored; may be empty.
+    /// The run's directory, which may be empty.
     pub directory: String,
 }
 
@@ -122,23 +124,23 @@ impl Check {
 
     fn add_finding(&mut self, kind: &str, other: Finding) {
         self.outcome = self.outcome.max(other.outcome);
-        let Some(known) = self.findings.get_mut(kind) else {
+        let Some(existing) = self.findings.get_mut(kind) else {
             self.findings.insert(kind.to_owned(), other);
             return;
         };
-        known.outcome = known.outcome.max(other.outcome);
-        known.runs += other.runs;
-        known.seeds.extend(other.seeds);
-        known.seeds.sort_unstable();
-        known.seeds.dedup();
-        known.seeds.truncate(SEEDS_NAMED_MAX);
-        // What one part of a night has known since then is no news to the other.
-        known.known_since = known.known_since.take().into_iter().chain(other.known_since).min();
+        existing.outcome = existing.outcome.max(other.outcome);
+        existing.runs += other.runs;
+        existing.seeds.extend(other.seeds);
+        existing.seeds.sort_unstable();
+        existing.seeds.dedup();
+        existing.seeds.truncate(SEEDS_NAMED_MAX);
+        // A finding that is known to one shard is known to the batch.
+        existing.known_since = existing.known_since.take().into_iter().chain(other.known_since).min();
         if let Some(retries) = other.retries {
-            known.add_retries(retries);
+            existing.add_retries(retries);
         }
-        if other.example < known.example {
-            known.example = other.example;
+        if other.example < existing.example {
+            existing.example = other.example;
         }
     }
 
@@ -150,7 +152,7 @@ impl Check {
         }
     }
 
-    /// Its findings, worst first.
+    /// Returns the findings, worst first.
     pub fn worst_first(&self) -> Vec<(&str, &Finding)> {
         let mut findings: Vec<_> = self.findings.iter().map(|(kind, finding)| (kind.as_str(), finding)).collect();
         findings.sort_by_key(|(_, finding)| (Reverse(finding.outcome), Reverse(finding.runs)));
@@ -165,7 +167,8 @@ impl Finding {
         retries.found += more.found;
     }
 
-    /// Such as `seeds 4, 9, 11 and 7 more`, or `seed 4; reproduced in 3 of 10 retries`; empty when it is about no single run.
+    /// Describes the seeds, such as `seeds 4, 9, 11 and 7 more` or `seed 4; reproduced in 3 of 10
+    /// retries`. Empty if the finding does not concern a single run.
     pub fn seeds_words(&self) -> String {
         let named: Vec<String> = self.seeds.iter().map(ToString::to_string).collect();
         let more = self.runs.saturating_sub(named.len() as u64);
@@ -181,7 +184,7 @@ impl Finding {
 }
 
 impl CampaignTally {
-    /// Of a campaign that has not run yet. `command` runs it, a seed aside.
+    /// Creates an empty tally. `command` runs the campaign and does not include a seed.
     pub fn new(campaign: &str, command: &str) -> CampaignTally {
         CampaignTally {
             campaign: campaign.to_owned(),
@@ -195,13 +198,13 @@ impl CampaignTally {
         }
     }
 
-    /// Counts a run. `replay` does it again, on any machine.
+    /// Counts a run. `replay` is a command that repeats it on any machine.
     pub fn add_run(&mut self, report: &RunReport, replay: &str) {
         self.end_run(report.outcome);
         let example = |said: &str| Example {
             faults: report.faults.len(),
             seed: Some(report.seed),
-            said: said.chars().take(SAID_CHARS_MAX).collect(),
+            said: said.chars().take(EXPLANATION_CHARS_MAX).collect(),
             replay: replay.to_owned(),
             directory: report.directory.clone(),
         };
@@ -228,13 +231,14 @@ impl CampaignTally {
             let outcome = problem.kind.outcome();
             self.problems.entry(name.to_owned()).or_default().find(name, outcome, example(&problem.message));
         }
-        let is_whole = !report.interrupted && report.problems.iter().all(|it| it.kind != ProblemKind::DidNotEnd);
-        if is_whole && !matches!(report.outcome, Outcome::NothingRan | Outcome::HarnessFailed) {
+        let is_complete = !report.interrupted && report.problems.iter().all(|it| it.kind != ProblemKind::DidNotEnd);
+        if is_complete && !matches!(report.outcome, Outcome::NothingRan | Outcome::HarnessFailed) {
             self.finished += 1;
         }
     }
 
-    /// Notes of each finding of the run `first`, which was counted, whether `again`, a run of the same plan, has it too.
+    /// Records, for each finding of the already counted run `first`, whether its replay `again` has
+    /// it too.
     pub fn add_retry(&mut self, first: &RunReport, again: &RunReport) {
         let [first, again] = [first, again].map(|report| {
             let mut alone = CampaignTally::new("", "");
@@ -267,13 +271,14 @@ impl CampaignTally {
     }
 
     fn end_run(&mut self, outcome: Outcome) {
-        // A tally begins with the outcome of no runs at all.
+        // The first run replaces the initial outcome, `NothingRan`.
         self.outcome = if self.by_outcome.is_empty() { outcome } else { self.outcome.max(outcome) };
         *self.by_outcome.entry(outcome).or_default() += 1;
         self.problems.entry(RUNS.to_owned()).or_default().runs += 1;
     }
 
-    /// Notes that the runs are not those that were asked for: `kind`, such as `interrupted`.
+    /// Records that the requested runs did not all take place. `kind` names the cause, such as
+    /// `interrupted`, and `said` explains it.
     pub fn fall_short(&mut self, kind: &str, outcome: Outcome, said: &str) {
         let (said, replay, directory) = (said.to_owned(), String::new(), String::new());
         let example = Example { faults: 0, seed: None, said, replay, directory };
@@ -281,19 +286,19 @@ impl CampaignTally {
         self.outcome = self.outcome.max(outcome);
     }
 
-    /// How many runs there were.
+    /// Returns the number of runs.
     pub fn runs(&self) -> u64 {
         self.by_outcome.values().sum()
     }
 
-    /// Such as `2 VIOLATION, 98 as expected`.
-    pub(super) fn runs_words(&self) -> String {
+    /// Describes the runs, such as `2 VIOLATION, 98 as expected`.
+    pub(super) fn describe_runs(&self) -> String {
         let by_outcome = self.by_outcome.iter().rev();
         let runs: Vec<String> = by_outcome.map(|(outcome, runs)| format!("{runs} {}", outcome.words())).collect();
         if runs.is_empty() { "none".to_owned() } else { runs.join(", ") }
     }
 
-    /// Adds the runs of another part of the same campaign.
+    /// Adds the runs of another shard of the same campaign.
     pub fn add(&mut self, other: CampaignTally) {
         self.outcome = self.outcome.max(other.outcome);
         self.finished += other.finished;
@@ -310,46 +315,46 @@ impl CampaignTally {
     }
 }
 
-/// One finding with where it belongs.
+/// A finding with its campaign and checker, as one row of a report.
 #[derive(Clone, Copy, Debug)]
 pub struct Row<'a> {
-    /// What it makes of the night.
+    /// The outcome that this finding gives the batch.
     pub outcome: Outcome,
-    /// The campaign; empty: it is about the whole night.
+    /// The campaign, or empty for a problem of the batch itself.
     pub campaign: &'a str,
-    /// The checker, or the kind of problem; empty where `campaign` is.
+    /// The checker or the kind of problem, or empty for a problem of the batch itself.
     pub check: &'a str,
     /// The kind of finding.
     pub kind: &'a str,
-    /// `None`: it is about the whole night, and `said` is all there is.
+    /// The finding, or `None` for a problem of the batch itself.
     pub finding: Option<&'a Finding>,
-    /// What was said of it.
+    /// The explanation.
     pub said: &'a str,
 }
 
 impl Night {
-    /// The worst of all; a night without a campaign is one in which nothing ran.
+    /// Returns the worst outcome. A batch without campaigns has the outcome `NothingRan`.
     pub fn outcome(&self) -> Outcome {
         let campaigns = self.campaigns.iter().map(|tally| tally.outcome);
         let worst = campaigns.max().unwrap_or(Outcome::NothingRan);
         if self.problems.is_empty() { worst } else { worst.max(Outcome::Unknown) }
     }
 
-    /// How many runs there were.
+    /// Returns the number of runs.
     pub fn runs(&self) -> u64 {
         self.campaigns.iter().map(CampaignTally::runs).sum()
     }
 
-    /// Such as `2 campaigns (1 not as expected), 8 runs`.
+    /// Returns a summary such as `2 campaigns (1 not as expected), 8 runs`.
     pub(super) fn headline(&self) -> String {
-        let red = self.campaigns.iter().filter(|tally| tally.outcome != Outcome::AsExpected).count();
-        let verdict = if red == 0 { String::new() } else { format!(" ({red} not as expected)") };
+        let failing = self.campaigns.iter().filter(|tally| tally.outcome != Outcome::AsExpected).count();
+        let verdict = if failing == 0 { String::new() } else { format!(" ({failing} not as expected)") };
         format!("{}{verdict}, {}", count(self.campaigns.len() as u64, "campaign"), count(self.runs(), "run"))
     }
 
-    /// All that was not as expected, worst first; then what earlier nights had, too, the most frequent first.
+    /// Returns the new findings, worst first, followed by the known findings, most frequent first.
     pub fn rows(&self) -> Vec<Row<'_>> {
-        let whole = self.problems.iter().map(|(kind, said)| Row {
+        let batch_problems = self.problems.iter().map(|(kind, said)| Row {
             outcome: Outcome::Unknown,
             campaign: "",
             check: "",
@@ -369,7 +374,7 @@ impl Night {
                 })
             })
         });
-        let mut rows: Vec<Row<'_>> = whole.chain(of_campaigns).collect();
+        let mut rows: Vec<Row<'_>> = batch_problems.chain(of_campaigns).collect();
         rows.sort_by_key(|row| {
             let runs = row.finding.map_or(u64::MAX, |finding| finding.runs);
             let is_known = row.known_since().is_some();
@@ -380,14 +385,14 @@ impl Night {
 }
 
 impl Row<'_> {
-    /// The line of what was said that stands by itself: a violation begins with what was seen, and of anything else the last line says
-    /// what was missing.
+    /// Returns the key line of the explanation. For a violation it is the first, which states the
+    /// observation. Otherwise it is the last, which states what was missing.
     pub fn gist(&self) -> &str {
         let mut lines = self.said.lines();
         if self.outcome == Outcome::Violation { lines.next() } else { lines.last() }.unwrap_or_default()
     }
 
-    /// Where and what, such as `small: monotonic-reads: stale-read`.
+    /// Returns a title such as `small: monotonic-reads: stale-read`.
     pub fn title(&self) -> String {
         let mut parts = vec![self.campaign, label(self.check), label(self.kind)];
         parts.retain(|part| !part.is_empty());
@@ -395,25 +400,25 @@ impl Row<'_> {
         parts.join(": ")
     }
 
-    /// The command that does it again; may be empty.
+    /// Returns the replay command, which may be empty.
     pub fn replay(&self) -> &str {
         self.finding.map_or("", |finding| &finding.example.replay)
     }
 
-    /// The date of the earlier night that it first came in.
+    /// Returns the date on which an earlier batch first had this finding.
     pub fn known_since(&self) -> Option<&str> {
         self.finding.and_then(|finding| finding.known_since.as_deref())
     }
 
-    /// Such as `seeds 4, 9`; may be empty.
+    /// Describes the seeds, such as `seeds 4, 9`. The result may be empty.
     pub fn seeds(&self) -> String {
         self.finding.map_or_else(String::new, Finding::seeds_words)
     }
 }
 
-/// Such as `1 run`, or `2 runs`.
-pub(super) fn count(number: u64, one: &str) -> String {
-    if number == 1 { format!("1 {one}") } else { format!("{number} {one}s") }
+/// Formats a count with its noun, such as `1 run` or `2 runs`.
+pub(super) fn count(number: u64, noun: &str) -> String {
+    if number == 1 { format!("1 {noun}") } else { format!("{number} {noun}s") }
 }
 
 /// Returns the name under which a problem is stored. Stored results depend on it; reword its [`label`] instead.
@@ -438,8 +443,8 @@ fn problem_name(kind: ProblemKind) -> &'static str {
 pub(super) mod tests {
     use super::*;
 
-    /// A tally with a finding, in which everything that was said is `text`.
-    pub(in super::super) fn red(campaign: &str, text: &str) -> CampaignTally {
+    /// Returns a failing tally whose finding has the explanation `text`.
+    pub(in super::super) fn failing(campaign: &str, text: &str) -> CampaignTally {
         let mut tally = CampaignTally::new(campaign, "hearsay run small --sim");
         let example = |seed, faults| Example {
             faults,
@@ -462,20 +467,20 @@ pub(super) mod tests {
 
     #[test]
     fn a_finding_names_its_seeds_and_the_easiest_run() {
-        let tally = red("small", "It went backward.");
+        let tally = failing("small", "It went backward.");
         assert_eq!((tally.outcome, tally.runs()), (Outcome::Violation, 4));
         let finding = &tally.checkers["monotonic-reads"].findings["stale-read"];
         assert_eq!((finding.seeds_words().as_str(), finding.example.seed), ("seeds 4, 7, 9", Some(4)));
     }
 
     #[test]
-    fn parts_add_up_to_the_whole() {
-        let mut whole = red("small", "");
-        whole.add(red("small", ""));
-        assert_eq!((whole.runs(), whole.finished), (8, 6));
-        let finding = &whole.checkers["monotonic-reads"].findings["stale-read"];
+    fn tallies_of_shards_add_up() {
+        let mut total = failing("small", "");
+        total.add(failing("small", ""));
+        assert_eq!((total.runs(), total.finished), (8, 6));
+        let finding = &total.checkers["monotonic-reads"].findings["stale-read"];
         assert_eq!(finding.runs, 6);
-        assert_eq!(whole.problems[RUNS].runs, 8);
+        assert_eq!(total.problems[RUNS].runs, 8);
     }
 
     #[test]
@@ -483,16 +488,16 @@ pub(super) mod tests {
         let stored = "a fault never bit";
         assert_eq!(problem_name(ProblemKind::FaultDidNotBite), stored);
         let mut tally = CampaignTally::new("small", "");
-        let example = red("", "").checkers["monotonic-reads"].findings["stale-read"].example.clone();
+        let example = failing("", "").checkers["monotonic-reads"].findings["stale-read"].example.clone();
         tally.problems.entry(stored.to_owned()).or_default().find(stored, Outcome::Unknown, example);
-        let night = Night { campaigns: vec![tally], ..Night::default() };
-        assert_eq!(night.rows()[0].title(), "small: a fault did not take effect");
-        let xml = super::super::junit(&night);
+        let batch = Night { campaigns: vec![tally], ..Night::default() };
+        assert_eq!(batch.rows()[0].title(), "small: a fault did not take effect");
+        let xml = super::super::junit(&batch);
         assert!(xml.contains(r#"message="a fault did not take effect: seed 4" type="a fault never bit""#), "{xml}");
     }
 
     #[test]
-    fn a_night_without_runs_is_not_green() {
+    fn a_batch_without_runs_does_not_pass() {
         assert_eq!(Night::default().outcome(), Outcome::NothingRan);
         let campaigns = vec![CampaignTally::new("small", "")];
         assert_eq!(Night { campaigns, ..Night::default() }.outcome(), Outcome::NothingRan);

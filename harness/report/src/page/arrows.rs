@@ -1,8 +1,9 @@
-//! Why one operation of a counterexample comes before another: what the arrows of the timeline say.
+//! Derives the ordering arrows that the timeline draws between the operations of a counterexample.
 //!
-//! A verdict names operations, not how they hang together. Three relations can be read from them: a client does one thing after
-//! another, a read comes after the write that it returns, and a read of an older value comes before the write that it missed. Other data
-//! have theirs ([`super::reasons`]). Where those join nothing, real time does. A circle of arrows is the contradiction.
+//! A verdict names operations but not their relations. For registers, three relations can be
+//! derived: a client's operations are in program order, a read follows the write that it returns,
+//! and a stale read precedes the write that it missed. [`super::reasons`] covers other data types.
+//! Real-time order connects any remaining operations. A cycle of arrows is the contradiction.
 
 use std::collections::btree_map::Entry;
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
@@ -11,24 +12,24 @@ use hearsay_checkers::Outcome;
 use serde::Serialize;
 
 use super::PageOperation;
-use super::reasons::{element_arrows, puts_of, told_arrows};
+use super::reasons::{element_arrows, puts_of, explained_arrows};
 
-/// Operations of one counterexample that are joined; of more the page marks the first.
+/// The maximum number of a counterexample's operations that get arrows.
 const JOINED_MAX: usize = 12;
 
-/// One operation comes before another.
+/// An ordering constraint between two operations.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub(super) struct Arrow {
-    /// Place of the earlier one among all operations.
+    /// The position of the earlier operation in the page's list.
     pub(super) from: usize,
-    /// Place of the later one.
+    /// The position of the later operation.
     pub(super) to: usize,
-    /// Why, as a sentence.
+    /// The reason for the order, as a sentence.
     pub(super) why: String,
 }
 
-/// The arrows between the `named` operations (their places), and the places of the writes that belong to them. `explanation`: what
-/// the verdict says.
+/// Returns the arrows between the operations at the positions `named`, and the positions of the
+/// additional writes that the arrows need. `explanation` is the verdict's explanation.
 pub(super) fn arrows(
     operations: &[PageOperation],
     named: &[usize],
@@ -38,15 +39,15 @@ pub(super) fn arrows(
     let writers = writers_of(operations, &shown);
     let puts = puts_of(operations, &shown);
     let added: BTreeSet<usize> = writers.values().flatten().chain(puts.values()).copied().collect();
-    let mut added: Vec<usize> = added.into_iter().filter(|place| !shown.contains(place)).collect();
+    let mut added: Vec<usize> = added.into_iter().filter(|position| !shown.contains(position)).collect();
     shown.extend(&added);
     shown.sort_unstable();
     shown.dedup();
 
-    let mut arrows = told_arrows(operations, &shown, explanation);
+    let mut arrows = explained_arrows(operations, &shown, explanation);
     arrows.extend(element_arrows(operations, &shown, &puts));
     let mut join = |from: usize, to: usize, why: String| arrows.push(Arrow { from, to, why });
-    let name = |place: usize| format!("op {}", operations[place].index);
+    let name = |position: usize| format!("op {}", operations[position].index);
     for (at, &one) in shown.iter().enumerate() {
         let same = |other: &&usize| operations[**other].process == operations[one].process;
         if let Some(&next) = shown[at + 1..].iter().find(same) {
@@ -63,7 +64,7 @@ pub(super) fn arrows(
                 format!("{} before {}: the read returned the written value {value}.", name(writer), name(read)),
             );
         }
-        for &write in shown.iter().filter(|place| is_write(&operations[**place])) {
+        for &write in shown.iter().filter(|position| is_write(&operations[**position])) {
             let same_key = operations[write].key == operations[read].key;
             let is_newer = match *writer {
                 Some(writer) => writer != write && ended_before(&operations[writer], &operations[write]),
@@ -82,31 +83,31 @@ pub(super) fn arrows(
     }
     for pair in named.iter().copied().take(JOINED_MAX).collect::<Vec<_>>().windows(2) {
         let (one, other) = (pair[0].min(pair[1]), pair[0].max(pair[1]));
-        if ended_before(&operations[one], &operations[other]) && !arrows_lead(&arrows, one, other) {
+        if ended_before(&operations[one], &operations[other]) && !has_path(&arrows, one, other) {
             let why =
                 format!("{} before {}: the first completed before the second was invoked.", name(one), name(other));
             arrows.push(Arrow { from: one, to: other, why });
         }
     }
-    let arrows = shortest_circle(&arrows).unwrap_or(arrows);
-    added.retain(|place| arrows.iter().any(|arrow| arrow.from == *place || arrow.to == *place));
+    let arrows = shortest_cycle(&arrows).unwrap_or(arrows);
+    added.retain(|position| arrows.iter().any(|arrow| arrow.from == *position || arrow.to == *position));
     (arrows, added)
 }
 
-/// The fewest arrows that lead from an operation back to itself: they are the contradiction, and the others only beside it.
-fn shortest_circle(arrows: &[Arrow]) -> Option<Vec<Arrow>> {
-    let circle = |first: &Arrow| {
-        // Breadth first: where each operation was come to from, until the beginning of the first arrow is met again.
+/// Returns the shortest cycle, which shows the contradiction without irrelevant arrows.
+fn shortest_cycle(arrows: &[Arrow]) -> Option<Vec<Arrow>> {
+    let cycle = |first: &Arrow| {
+        // Search breadth-first for a path back to the start of the first arrow.
         let (mut came_by, mut next) = (BTreeMap::from([(first.to, first)]), VecDeque::from([first.to]));
-        while let Some(place) = next.pop_front() {
-            if place == first.from {
-                let mut circle = vec![came_by[&place]];
-                while circle[circle.len() - 1] != first {
-                    circle.push(came_by[&circle[circle.len() - 1].from]);
+        while let Some(position) = next.pop_front() {
+            if position == first.from {
+                let mut cycle = vec![came_by[&position]];
+                while cycle[cycle.len() - 1] != first {
+                    cycle.push(came_by[&cycle[cycle.len() - 1].from]);
                 }
-                return Some(circle.into_iter().rev().cloned().collect::<Vec<_>>());
+                return Some(cycle.into_iter().rev().cloned().collect::<Vec<_>>());
             }
-            for arrow in arrows.iter().filter(|arrow| arrow.from == place) {
+            for arrow in arrows.iter().filter(|arrow| arrow.from == position) {
                 if let Entry::Vacant(entry) = came_by.entry(arrow.to) {
                     entry.insert(arrow);
                     next.push_back(arrow.to);
@@ -115,13 +116,13 @@ fn shortest_circle(arrows: &[Arrow]) -> Option<Vec<Arrow>> {
         }
         None
     };
-    arrows.iter().filter_map(circle).min_by_key(Vec::len)
+    arrows.iter().filter_map(cycle).min_by_key(Vec::len)
 }
 
-/// Of each read that returned something, the one write of that value; `None`: it returned nothing.
+/// Maps each read to the only write of its value, or to `None` if it returned no value.
 fn writers_of(operations: &[PageOperation], shown: &[usize]) -> BTreeMap<usize, Option<usize>> {
     let mut writers = BTreeMap::new();
-    for &read in shown.iter().filter(|place| operations[**place].f == "read" && is_ok(&operations[**place])) {
+    for &read in shown.iter().filter(|position| operations[**position].f == "read" && is_ok(&operations[**position])) {
         let value = &operations[read].value;
         if value.is_none() {
             writers.insert(read, None);
@@ -129,8 +130,8 @@ fn writers_of(operations: &[PageOperation], shown: &[usize]) -> BTreeMap<usize, 
         }
         let wrote =
             |other: &PageOperation| other.f == "write" && other.key == operations[read].key && other.value == *value;
-        let mut found = operations.iter().enumerate().filter(|(_, other)| wrote(other)).map(|(place, _)| place);
-        // Of a value that was written twice nobody knows which write was read.
+        let mut found = operations.iter().enumerate().filter(|(_, other)| wrote(other)).map(|(position, _)| position);
+        // If the value was written twice, the writer is ambiguous.
         if let (Some(writer), None) = (found.next(), found.next()) {
             writers.insert(read, Some(writer));
         }
@@ -150,7 +151,8 @@ pub(super) fn ended_before(one: &PageOperation, other: &PageOperation) -> bool {
     is_ok(one) && one.ended.is_some_and(|ended| ended < other.invoked)
 }
 
-/// Whether a read of nothing can only mean that nothing had been written.
+/// Whether no delete can precede the read, so that an empty result means that it preceded all
+/// writes.
 fn nothing_was_deleted(operations: &[PageOperation], read: usize) -> bool {
     let read = &operations[read];
     let until = read.ended.unwrap_or(u64::MAX);
@@ -168,11 +170,11 @@ pub(super) fn shown_value(operation: &PageOperation) -> String {
     short
 }
 
-/// Whether arrows lead from one to the other, over others too.
-fn arrows_lead(arrows: &[Arrow], from: usize, to: usize) -> bool {
+/// Whether a path of arrows leads from `from` to `to`.
+fn has_path(arrows: &[Arrow], from: usize, to: usize) -> bool {
     let (mut seen, mut next) = (BTreeSet::from([from]), vec![from]);
-    while let Some(place) = next.pop() {
-        for arrow in arrows.iter().filter(|arrow| arrow.from == place) {
+    while let Some(position) = next.pop() {
+        for arrow in arrows.iter().filter(|arrow| arrow.from == position) {
             if arrow.to == to {
                 return true;
             }

@@ -7,7 +7,7 @@ for (const button of document.querySelectorAll("[data-copy]")) {
       await navigator.clipboard.writeText(code.textContent);
       button.textContent = "Copied";
     } catch {
-      // A page from a file may not be let: then it is selected, and a key copies it.
+      // Clipboard access may be denied for local files. Select the text so that it can be copied.
       getSelection().selectAllChildren(code);
       button.textContent = document.execCommand("copy") ? "Copied" : "Selected";
     }

@@ -1,4 +1,5 @@
-//! What the page's script draws, as JSON: operations in columns, as 50,000 objects would take three times the room.
+//! The JSON data for the page's script. Operations are stored in columns, because objects would
+//! take three times the space.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -12,14 +13,14 @@ use super::{Page, PageOperation};
 use hearsay_engine::exit::Outcome;
 use hearsay_engine::report::{FaultReport, JudgedVerdict, RunReport};
 
-/// Operations that a page holds at most. Of a longer history it keeps what is around its violations, then what did not succeed, then
-/// evenly thinned out what did.
+/// The maximum number of operations on a page. For a longer history, the page keeps the operations
+/// around violations, then unsuccessful operations, then an even sample of the rest.
 pub const OPERATIONS_MAX: usize = 100_000;
-/// Operations before and after each that a verdict names, which are always kept.
-const NEIGHBOURS: usize = 1_000;
-/// Characters of all keys, values and errors of a page.
+/// The number of operations kept before and after each operation that a verdict names.
+const NEIGHBORS: usize = 1_000;
+/// The maximum total length of all keys, values and errors on a page.
 const TEXT_MAX: usize = 1_500_000;
-/// How long a single text may be: the first of these with which all fit.
+/// The possible length limits for a single text. The largest that satisfies `TEXT_MAX` is used.
 const LENGTHS: [usize; 5] = [2_000, 400, 80, 30, 12];
 
 #[derive(Debug, Serialize)]
@@ -38,12 +39,12 @@ pub(super) struct Data<'a> {
     pub(super) findings: Vec<Finding<'a>>,
     pub(super) series: Series,
     pub(super) samples: Samples,
-    /// Operations that are not here.
+    /// The number of operations omitted from the page.
     #[serde(skip)]
     pub(super) left_out: usize,
 }
 
-/// A value each for every operation. Times and indexes are the difference to the operation before.
+/// One value per operation in each column. `invoked` and `index` are delta-encoded.
 #[derive(Debug, Default, Serialize)]
 struct Columns {
     index: Vec<i64>,
@@ -53,12 +54,12 @@ struct Columns {
     key: Vec<usize>,
     value: Vec<Option<String>>,
     invoked: Vec<u64>,
-    /// Nanoseconds that it took; `None`: it never ended.
+    /// The duration in nanoseconds, or `None` if the operation never completed.
     took: Vec<Option<u64>>,
-    /// A letter each: `o`, `f`, `i`.
+    /// One letter per operation: `o` (ok), `f` (fail) or `i` (info).
     outcome: String,
     node: Vec<Option<usize>>,
-    /// By place, as few have one.
+    /// Errors by operation position. This is a map because few operations have one.
     error: BTreeMap<usize, usize>,
 }
 
@@ -66,17 +67,17 @@ struct Columns {
 #[derive(Debug, Serialize)]
 pub(super) struct Finding<'a> {
     pub(super) checker: &'a str,
-    /// The timeline does not open with it.
+    /// Whether the campaign allows the violation. The timeline then does not open on it.
     allowed: bool,
-    /// Places of the operations that the verdict names.
+    /// The positions of the operations that the verdict names.
     named: Vec<usize>,
-    /// Places of others that arrows need.
+    /// The positions of other operations that the arrows need.
     added: Vec<usize>,
     pub(super) arrows: Vec<Arrow>,
 }
 
 impl<'a> Data<'a> {
-    /// Of a page, as much as it may hold.
+    /// Builds the data of a page within its size limits.
     pub(super) fn of(page: &Page<'a>) -> Data<'a> {
         let all = page.operations;
         let report = page.report;
@@ -88,12 +89,12 @@ impl<'a> Data<'a> {
         let mut findings = findings(page);
         let marked = findings.iter().flat_map(|finding| finding.named.iter().chain(&finding.added)).copied();
         let kept = select(all, &marked.collect());
-        let place = |old: &usize| kept.binary_search(old).expect("what a verdict names is kept");
+        let position = |old: &usize| kept.binary_search(old).expect("what a verdict names is kept");
         for finding in &mut findings {
-            finding.named = finding.named.iter().map(place).collect();
-            finding.added = finding.added.iter().map(place).collect();
+            finding.named = finding.named.iter().map(position).collect();
+            finding.added = finding.added.iter().map(position).collect();
             for arrow in &mut finding.arrows {
-                (arrow.from, arrow.to) = (place(&arrow.from), place(&arrow.to));
+                (arrow.from, arrow.to) = (position(&arrow.from), position(&arrow.to));
             }
         }
         let mut data = Data {
@@ -111,7 +112,7 @@ impl<'a> Data<'a> {
             samples: Samples::of(page.samples),
             left_out: all.len() - kept.len(),
         };
-        data.fill(page.slots, &kept.iter().map(|&place| &all[place]).collect::<Vec<_>>());
+        data.fill(page.slots, &kept.iter().map(|&position| &all[position]).collect::<Vec<_>>());
         data
     }
 
@@ -125,14 +126,14 @@ impl<'a> Data<'a> {
             <(Table<'a>, Table<'a>, Table<'a>, Table<'a>)>::default();
         let (mut index, mut invoked) = (0, 0);
         let columns = &mut self.operations;
-        for (place, operation) in operations.iter().enumerate() {
+        for (position, operation) in operations.iter().enumerate() {
             columns.index.push(operation.index.wrapping_sub(index).cast_signed());
             columns.invoked.push(operation.invoked - invoked);
             (index, invoked) = (operation.index, operation.invoked);
             columns.process.push(operation.process);
             columns.lane.push(lanes[&slot_of(operation.process)]);
-            columns.f.push(functions.place(&operation.f));
-            columns.key.push(keys.place(&operation.key));
+            columns.f.push(functions.position(&operation.f));
+            columns.key.push(keys.position(&operation.key));
             columns.value.push(operation.value.as_deref().map(|value| clip.clipped(value)));
             columns.took.push(operation.ended.map(|ended| ended.saturating_sub(operation.invoked)));
             columns.outcome.push(match operation.outcome {
@@ -140,9 +141,9 @@ impl<'a> Data<'a> {
                 OperationOutcome::Fail => 'f',
                 OperationOutcome::Info => 'i',
             });
-            columns.node.push(operation.node.as_deref().map(|node| nodes.place(node)));
+            columns.node.push(operation.node.as_deref().map(|node| nodes.position(node)));
             if let Some(error) = &operation.error {
-                columns.error.insert(place, errors.place(error));
+                columns.error.insert(position, errors.position(error));
             }
         }
         self.functions = functions.texts;
@@ -151,19 +152,20 @@ impl<'a> Data<'a> {
         self.errors = errors.texts.into_iter().map(|text| clip.clipped(text)).collect();
     }
 
-    /// As JSON that may stand between the tags of a script: no `<` can end them, nor begin a comment.
+    /// Serializes the data for a `<script>` element. `<` is escaped, so it cannot close the element
+    /// or start a comment.
     pub(super) fn to_json(&self) -> String {
         serde_json::to_string(self).expect("numbers and texts always serialize").replace('<', "\\u003c")
     }
 
-    /// The arrows of a checker's violation, with its number.
+    /// Returns the index and the arrows of a checker's violation.
     pub(super) fn arrows_of(&self, checker: &str) -> Option<(usize, &[Arrow])> {
         let number = self.findings.iter().position(|finding| finding.checker == checker)?;
         Some((number, &self.findings[number].arrows))
     }
 }
 
-/// Texts by number.
+/// A string interning table.
 #[derive(Default)]
 struct Table<'a> {
     numbers: BTreeMap<&'a str, usize>,
@@ -171,7 +173,7 @@ struct Table<'a> {
 }
 
 impl<'a> Table<'a> {
-    fn place(&mut self, text: &'a str) -> usize {
+    fn position(&mut self, text: &'a str) -> usize {
         *self.numbers.entry(text).or_insert_with(|| {
             self.texts.push(text);
             self.texts.len() - 1
@@ -179,16 +181,16 @@ impl<'a> Table<'a> {
     }
 }
 
-/// How much of a text is shown.
+/// The maximum displayed length of a text.
 struct Clip(usize);
 
 impl Clip {
     fn fitting(operations: &[&PageOperation]) -> Clip {
-        let fits = |most: &usize| {
-            let length = |text: &Option<String>| text.as_ref().map_or(0, |text| text.len().min(*most));
+        let fits = |limit: &usize| {
+            let length = |text: &Option<String>| text.as_ref().map_or(0, |text| text.len().min(*limit));
             let all = operations
                 .iter()
-                .map(|operation| operation.key.len().min(*most) + length(&operation.value) + length(&operation.error));
+                .map(|operation| operation.key.len().min(*limit) + length(&operation.value) + length(&operation.error));
             all.sum::<usize>() <= TEXT_MAX
         };
         Clip(LENGTHS.into_iter().find(fits).unwrap_or(LENGTHS[LENGTHS.len() - 1]))
@@ -205,7 +207,8 @@ impl Clip {
     }
 }
 
-/// What is violated: first what nobody expected, then what was wanted, then what nobody had asked for.
+/// Returns the violated verdicts: unexpected ones first, then expected ones, then those whose
+/// expectation is `any`.
 pub(super) fn violations(report: &RunReport) -> impl Iterator<Item = &Verdict> {
     let mut judged: Vec<&JudgedVerdict> = report.verdicts.iter().collect();
     judged.retain(|judged| judged.verdict.judgement == Judgement::Violated);
@@ -213,7 +216,8 @@ pub(super) fn violations(report: &RunReport) -> impl Iterator<Item = &Verdict> {
     judged.into_iter().map(|judged| &judged.verdict)
 }
 
-/// Whether a run was as expected, and its campaign had said nothing of this model: then the violation is not what the page is about.
+/// Whether the run passed and the checker's expectation is `any`. The page does not highlight such
+/// a violation.
 pub(super) fn is_allowed(report: &RunReport, verdict: &Verdict) -> bool {
     let is_free =
         |judged: &JudgedVerdict| judged.verdict.checker == verdict.checker && judged.expectation == Expectation::Any;
@@ -224,7 +228,7 @@ fn findings<'a>(page: &Page<'a>) -> Vec<Finding<'a>> {
     let mut findings = Vec::new();
     for verdict in violations(page.report) {
         let indexes: BTreeSet<u64> = verdict.operations.iter().map(|index| index.0).collect();
-        let is_named = |place: &usize| indexes.contains(&page.operations[*place].index);
+        let is_named = |position: &usize| indexes.contains(&page.operations[*position].index);
         let named: Vec<usize> = (0..page.operations.len()).filter(is_named).collect();
         if !named.is_empty() {
             let (arrows, added) = arrows(page.operations, &named, &verdict.explanation);
@@ -240,24 +244,24 @@ fn findings<'a>(page: &Page<'a>) -> Vec<Finding<'a>> {
     findings
 }
 
-/// Places of the operations that the page holds, sorted.
+/// Returns the sorted positions of the operations that the page includes.
 fn select(operations: &[PageOperation], marked: &BTreeSet<usize>) -> Vec<usize> {
     if operations.len() <= OPERATIONS_MAX {
         return (0..operations.len()).collect();
     }
     let mut kept: BTreeSet<usize> = marked.clone();
-    for place in marked {
-        let around = place.saturating_sub(NEIGHBOURS)..(place + NEIGHBOURS).min(operations.len());
+    for position in marked {
+        let around = position.saturating_sub(NEIGHBORS)..(position + NEIGHBORS).min(operations.len());
         kept.extend(around);
         if kept.len() > OPERATIONS_MAX / 2 {
             break;
         }
     }
-    let mut thin_out = |wanted: &dyn Fn(&PageOperation) -> bool, room: usize| {
+    let mut thin_out = |wanted: &dyn Fn(&PageOperation) -> bool, capacity: usize| {
         let others: Vec<usize> =
-            (0..operations.len()).filter(|place| wanted(&operations[*place]) && !kept.contains(place)).collect();
-        let room = room.saturating_sub(kept.len()).min(others.len());
-        kept.extend((0..room).map(|at| others[at * others.len() / room]));
+            (0..operations.len()).filter(|position| wanted(&operations[*position]) && !kept.contains(position)).collect();
+        let capacity = capacity.saturating_sub(kept.len()).min(others.len());
+        kept.extend((0..capacity).map(|at| others[at * others.len() / capacity]));
     };
     thin_out(&|operation| operation.outcome != OperationOutcome::Ok, OPERATIONS_MAX * 3 / 4);
     thin_out(&|operation| operation.outcome == OperationOutcome::Ok, OPERATIONS_MAX);

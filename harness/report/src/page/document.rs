@@ -1,4 +1,5 @@
-//! What all pages have in common: one file that loads nothing, and runs no script but its own.
+//! The frame shared by all HTML pages. A page is a single file that loads nothing and runs only its
+//! own script.
 
 use hearsay_engine::exit::Outcome;
 use maud::{DOCTYPE, Markup, PreEscaped, html};
@@ -6,9 +7,9 @@ use maud::{DOCTYPE, Markup, PreEscaped, html};
 const STYLE: &str = include_str!("page.css");
 const COPY: &str = include_str!("copy.js");
 
-/// A whole page. `script` runs when `body` is there.
+/// Renders a complete document. `script` runs after `body` has loaded.
 pub(crate) fn document(title: &str, body: &Markup, script: &'static str) -> String {
-    // What stands in the body can't know the hash of all of it, and so can't pass for the page's own script.
+    // The body cannot contain its own hash, so injected markup cannot have a valid nonce.
     let nonce = blake3::hash(body.0.as_bytes()).to_hex();
     let policy = format!(
         "default-src 'none'; img-src data:; script-src 'nonce-{nonce}'; style-src 'nonce-{nonce}'; base-uri 'none'; form-action 'none'"
@@ -30,7 +31,7 @@ pub(crate) fn document(title: &str, body: &Markup, script: &'static str) -> Stri
     .into_string()
 }
 
-/// The class that gives an outcome its colour.
+/// Returns the CSS class that colors an outcome.
 pub(crate) fn tone(outcome: Outcome) -> &'static str {
     match outcome {
         Outcome::AsExpected => "good",

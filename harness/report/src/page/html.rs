@@ -1,4 +1,4 @@
-//! The page's text: what it says without scripts, on paper and to a screen reader.
+//! Renders the page's HTML, which is readable without scripts, in print and with a screen reader.
 
 use base64::prelude::{BASE64_STANDARD, Engine};
 use hearsay_checkers::{Judgement, Outcome as OperationOutcome, Verdict};
@@ -9,16 +9,16 @@ use super::arrows::Arrow;
 use super::data::{Data, is_allowed, violations};
 use super::document::{command, document, tone};
 use super::plots::{self, Plots, short};
-use super::series::{Chart, longest_silence};
+use super::series::{Chart, longest_outage};
 use super::{Drawing, OPERATIONS_MAX, Page, SmallerPlan};
 use hearsay_engine::exit::Outcome;
 use hearsay_engine::report::{FaultReport, JudgedVerdict, PhaseOperations, RunReport};
 
 const SCRIPT: &str = concat!(include_str!("page.js"), include_str!("input.js"));
-/// A larger drawing has thousands of rows, which nobody reads on a page.
+/// The size limit of an embedded diagram. A larger one has thousands of rows.
 const DRAWING_BYTES_MAX: usize = 512 << 10;
 
-/// The whole page.
+/// Renders the complete HTML page.
 pub fn render_page(page: &Page<'_>) -> String {
     let report = page.report;
     let data = Data::of(page);
@@ -29,7 +29,7 @@ pub fn render_page(page: &Page<'_>) -> String {
         header {
             p.run {
                 "Hearsay report: " b { (report.campaign) } (simulated)
-                // What was no run is called by its place, and was not drawn.
+                // An imported history is named by its path and has no seed.
                 @if report.campaign != report.directory { ", seed " (report.seed) }
                 ", commit " (report.commit)
             }
@@ -41,7 +41,7 @@ pub fn render_page(page: &Page<'_>) -> String {
             (checkers(report))
             (explanations(report, &data))
             (remarks(report))
-            // What is left after shrinking is the quickest to understand.
+            // The shrunk plan comes first, because it is the easiest to understand.
             @if let Some(smaller) = &page.smaller { (smaller_plan(smaller)) }
             @if let Some(drawing) = &page.drawing && drawing.is_of_smaller { (messages(drawing)) }
             @if !page.operations.is_empty() {
@@ -65,7 +65,7 @@ pub fn render_page(page: &Page<'_>) -> String {
     document(&format!("{}: {}", report.outcome.words(), report.campaign), &body, SCRIPT)
 }
 
-/// What the run ended with, and the first reason.
+/// Returns the headline sentence, which gives the first reason for the outcome.
 fn sentence(report: &RunReport) -> String {
     let worst = |judged: &&JudgedVerdict| judged.outcome == report.outcome;
     if report.outcome != Outcome::AsExpected {
@@ -76,7 +76,7 @@ fn sentence(report: &RunReport) -> String {
         if let Some(first) = problem.and_then(|problem| problem.message.lines().next()) {
             return first.to_owned();
         }
-        // Of a history by itself nobody expects anything.
+        // An imported history has no expectations.
         let violated = violations(report).next();
         return violated.map_or("There is not enough evidence for a verdict.".to_owned(), |verdict| {
             format!("{} is violated.", verdict.checker)
@@ -159,19 +159,19 @@ fn evidence(verdict: &Verdict) -> String {
     }
 }
 
-/// Violations with their counterexample. Several models may be broken by the same one.
+/// Renders the violations. Models with the same counterexample share one entry.
 fn explanations(report: &RunReport, data: &Data<'_>) -> Markup {
-    let mut told: Vec<(Vec<&str>, &Verdict)> = Vec::new();
+    let mut groups: Vec<(Vec<&str>, &Verdict)> = Vec::new();
     for verdict in violations(report) {
-        match told.iter_mut().find(|(_, other)| other.explanation == verdict.explanation) {
+        match groups.iter_mut().find(|(_, other)| other.explanation == verdict.explanation) {
             Some((names, _)) => names.push(&verdict.checker),
-            None => told.push((vec![&verdict.checker], verdict)),
+            None => groups.push((vec![&verdict.checker], verdict)),
         }
     }
     html! {
-        @for (place, (names, verdict)) in told.iter().enumerate() {
+        @for (position, (names, verdict)) in groups.iter().enumerate() {
             @let is_allowed = is_allowed(report, verdict);
-            details.violation.allowed[is_allowed] open[place == 0 && !is_allowed] {
+            details.violation.allowed[is_allowed] open[position == 0 && !is_allowed] {
                 summary { (names.join(", ")) ": violated" @if is_allowed { span.soft { ", which this campaign allows" } } }
                 div.columns {
                     div {
@@ -286,7 +286,7 @@ fn faults(page: &Page<'_>, end: u64) -> Markup {
     successes.sort_unstable();
     let shown = |nanoseconds| seconds(nanoseconds, end);
     let silence = |fault: &FaultReport| {
-        fault.from.and_then(|from| longest_silence(&successes, (from, fault.to), end)).map_or("-".to_owned(), shown)
+        fault.from.and_then(|from| longest_outage(&successes, (from, fault.to), end)).map_or("-".to_owned(), shown)
     };
     html! {
         @if !faults.is_empty() {
@@ -331,7 +331,7 @@ fn proof(is_proven: bool, evidence: &str) -> Markup {
     html! { @if !is_proven { b.open { "Not verified: " } } (evidence) }
 }
 
-/// Seconds of a run that lasted until `end`: one of a few milliseconds needs more digits.
+/// Formats a time in seconds. Runs that end within a second get more decimals.
 fn seconds(nanoseconds: u64, end: u64) -> String {
     let digits = if end < 1_000_000_000 { 4 } else { 1 };
     format!("{:.digits$}", nanoseconds as f64 / 1e9)
@@ -381,7 +381,7 @@ fn smaller_plan(smaller: &SmallerPlan) -> Markup {
     }
 }
 
-/// As an image, in which nothing runs, whatever the file holds.
+/// Embeds the diagram as an image, so that scripts in the SVG cannot run.
 fn messages(drawing: &Drawing) -> Markup {
     html! {
         section {

@@ -1,5 +1,5 @@
 
-  // ---- What is under the pointer --------------------------------------------------------------------------------------------
+  // ---- Hit testing ----
 
   function operationAt(px, py) {
     const lane = ops.lanes[Math.floor((py - top) / laneHeight)];
@@ -10,7 +10,7 @@
       const op = lane.ops[place];
       if (ops.start[op] > at + reach) break;
       const away = Math.max(ops.start[op] - at, at - ops.end[op], 0);
-      // Of equals the shorter one, which is harder to hit.
+      // On a tie, prefer the shorter operation, which is harder to hit.
       if (away < nearest || (away === nearest && ops.end[op] - ops.start[op] < ops.end[best] - ops.start[best])) [best, nearest] = [op, away];
     }
     return best;
@@ -72,7 +72,7 @@
     redraw();
   }
 
-  // ---- Pointer, wheel, keys -------------------------------------------------------------------------------------------------
+  // ---- Pointer, wheel and keyboard ----
 
   const lanes = $("lanes");
   const pointers = new Map();
@@ -109,7 +109,7 @@
   lanes.addEventListener("pointercancel", release);
   lanes.addEventListener("pointerleave", () => { tip.hidden = true; if (hovered !== null) { hovered = null; redraw(); } });
   lanes.addEventListener("dblclick", (event) => zoom(0.4, time(event.offsetX)));
-  // The plain wheel scrolls the page, as everywhere.
+  // Without a modifier key, the wheel scrolls the page.
   lanes.addEventListener("wheel", (event) => {
     if (event.ctrlKey || event.metaKey) zoom(Math.exp(event.deltaY * (event.deltaMode ? 0.05 : 0.004)), time(event.offsetX));
     else if (event.shiftKey || Math.abs(event.deltaX) > Math.abs(event.deltaY)) pan((event.deltaX || event.deltaY) / width);
@@ -124,7 +124,7 @@
     else tip.hidden = true;
   }
 
-  // The overview and the plots show the whole run: a part is chosen by dragging over it.
+  // The overview and the plots show the entire run. Dragging across them selects a range.
   for (const element of [$("overview"), ...plots]) {
     let grabbed = null;
     const timeAt = (clientX) => {
@@ -152,7 +152,7 @@
     element.addEventListener("pointercancel", () => { grabbed = null; });
     element.addEventListener("pointerleave", () => { tip.hidden = true; });
   }
-  // A heading and rows for what a plot shows at a time; nothing where it shows none.
+  // Returns the tooltip heading and rows of a plot at a time, or nothing outside its data.
   function figuresAt(plot, wanted) {
     if (!plot || wanted < 0 || wanted > data.end) return [];
     if (plot === "series") {
@@ -195,7 +195,7 @@
     event.preventDefault();
   });
 
-  // ---- Buttons --------------------------------------------------------------------------------------------------------------
+  // ---- Buttons ----
 
   function jump(number) {
     if (!data.findings[number]) return;
@@ -214,7 +214,7 @@
   }
   for (const [id, key] of [["closer", "+"], ["wider", "-"], ["all", 0]]) $(id).addEventListener("click", KEYS[key]);
 
-  // ---- Theme, size, paper ---------------------------------------------------------------------------------------------------
+  // ---- Theme, resizing and printing ----
 
   const restyle = () => { readColors(); drawAll(); };
   matchMedia("(prefers-color-scheme: dark)").addEventListener("change", restyle);
@@ -229,7 +229,7 @@
   readColors();
   if (data.findings.length && !data.findings[0].allowed) jump(0);
   drawAll();
-  // Where an operation is on the screen, by the number that verdicts give it.
+  // Returns the screen position of the operation with this history index.
   window.hearsay = {
     place(index) {
       const op = ops.index.indexOf(index), area = lanes.getBoundingClientRect();

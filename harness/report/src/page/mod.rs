@@ -1,4 +1,4 @@
-//! The report as one HTML file that loads nothing: data in, text out.
+//! Renders a run as a self-contained HTML file. The module does no I/O.
 //!
 //! ```text
 //! Page (a RunReport, operations, samples) -> html.rs   text that can be read without scripts, and printed
@@ -8,10 +8,11 @@
 //! ```
 //!
 //! Invariants:
-//! - What histories and campaigns say stays text: HTML is written by `maud`, which escapes, and JSON holds no `<`.
-//! - The page has a bound, however long the run was ([`OPERATIONS_MAX`]); it says what it left out. Rates and latencies are of
-//!   all operations.
-//! - Equal runs give equal pages: no time of day, nothing random.
+//! - Text from histories and campaigns is escaped: `maud` escapes HTML, and the JSON contains no
+//!   `<`.
+//! - The page size is bounded ([`OPERATIONS_MAX`]), and the page states what it omits. Rates and
+//!   latencies cover all operations.
+//! - Equal runs give equal pages, which contain no timestamps or random values.
 
 mod arrows;
 mod data;

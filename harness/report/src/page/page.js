@@ -1,15 +1,15 @@
-// The timeline of a run's report. Everything on the page comes from the JSON in #data, and goes into it as text.
+// Draws a run's timeline from the JSON in #data. Data is inserted only as text, never as HTML.
 "use strict";
 (() => {
   const $ = (id) => document.getElementById(id);
-  // Of a run without operations there is no timeline.
+  // A run without operations has no timeline.
   if (!$("lanes")) return;
   const data = JSON.parse($("data").textContent);
   const ops = decode(data.operations);
   const GUTTER = 54, RIGHT = 10, AXIS = 20, FAULT_ROW = 16;
   const OUTCOMES = { o: "ok", f: "fail", i: "info" };
 
-  // ---- Operations, in columns -----------------------------------------------------------------------------------------------
+  // ---- Decoding the columns of operations ----
 
   function decode(columns) {
     const count = columns.index.length;
@@ -43,7 +43,7 @@
     return low;
   }
 
-  // ---- Time and what is shown of it -----------------------------------------------------------------------------------------
+  // ---- The visible time range ----
 
   const whole = { from: 0, to: Math.max(data.end, 1) * 1.005 };
   const view = { ...whole };
@@ -78,7 +78,7 @@
     return found;
   }
 
-  // ---- Drawing --------------------------------------------------------------------------------------------------------------
+  // ---- Drawing ----
 
   const faults = data.faults.filter((fault) => fault.from !== null).map((fault) => ({ ...fault, to: fault.to ?? data.end }));
   const rowEnds = [];
@@ -89,7 +89,7 @@
     fault.row = row;
   }
   const top = AXIS + rowEnds.length * FAULT_ROW + 6;
-  // Between few lanes there is room for words.
+  // With few lanes, the lanes are tall enough for labels.
   const laneHeight = Math.max(4, Math.min(data.lanes.length > 6 ? 22 : 38, Math.floor(640 / Math.max(1, data.lanes.length))));
   const barHeight = Math.min(laneHeight - 2, 20);
 
@@ -98,7 +98,7 @@
     canvas($("overview"), 30, drawOverview),
     canvas($("lanes"), top + data.lanes.length * laneHeight + 8, drawLanes),
   ];
-  // The plots show the whole run, each with a frame around what the timeline shows of it.
+  // Each plot shows the entire run, with a frame around the timeline's visible range.
   const plots = [...document.querySelectorAll(".plot")], frames = plots.map((plot) => plot.appendChild(document.createElement("i")));
   const [plotWidth, plotLeft, plotRight] = ["width", "left", "right"].map((name) => Number($("plots").dataset[name]));
   const plotShare = (time) => (plotLeft + Math.min(1, time / Math.max(data.end, 1)) * (plotWidth - plotLeft - plotRight)) / plotWidth;
@@ -156,7 +156,7 @@
     return count < 2 ? "" : `${label.slice(0, count)}…`;
   }
 
-  // Half a number would be that of another fault.
+  // Never truncate a fault's ID, because the rest would name another fault.
   const named = (g, { id, name }, room) => {
     const own = g.measureText(id).width;
     return own > room ? "" : own + 30 > room ? id : fitted(g, `${id} ${name}`, room);
@@ -195,7 +195,7 @@
     });
   }
 
-  // What succeeded is a low bar, what failed a hollow one with a cross, what is unknown a dashed line.
+  // `ok` is a low bar, `fail` a hollow bar with a cross, and `info` a dashed line.
   function drawLane(g, lane, y) {
     const bar = Math.max(2, Math.round(barHeight * 0.6)), low = y + (laneHeight - bar) / 2;
     const others = [], wide = [];
@@ -223,7 +223,7 @@
       const begin = Math.max(left, GUTTER) + 4;
       g.fillText(fitted(g, title(op), Math.min(right, width - RIGHT) - begin - 4), begin, y + laneHeight / 2 + 0.5);
     }
-    // One stroke for all of a kind, and one mark for all in a pixel: a partition leaves thousands.
+    // Draw one path per outcome and one mark per pixel: a partition causes thousands.
     const middle = y + laneHeight / 2;
     for (const [outcome, color, dash] of [["i", colors.info, [3, 2]], ["f", colors.fail, []]]) {
       g.fillStyle = g.strokeStyle = color;
@@ -233,7 +233,7 @@
       let marked = -Infinity;
       for (const op of others) {
         if (ops.outcome[op] !== outcome) continue;
-        // Dashes are worked out for the whole line, however far it leaves the view.
+        // Clip the line, because the browser computes dashes for its entire length.
         const left = Math.max(x(ops.start[op]), 0), right = Math.min(x(ops.end[op]), width);
         if (outcome === "i") {
           g.fillRect(left, low, 2, bar);
@@ -279,9 +279,9 @@
     if (marked.size > 1 && box(Math.max(...marked)).left - box(Math.min(...marked)).left < 60) { drawFar(g, marked); return; }
     arrows.forEach(({ from, to }, number) => {
       const one = box(from), other = box(to), back = other.left < one.right - 1, centre = ({ left, right }) => (left + right) / 2;
-      // Where they overlap there is no later end to point at.
+      // If the operations overlap, connect their centers.
       const [ax, bx] = !back ? [one.right, other.left] : other.right <= one.left ? [one.left, other.right] : [centre(one), centre(other)];
-      // Of two that lead to and fro each has a side of its own.
+      // Two arrows in opposite directions bend to opposite sides.
       const side = from > to && arrows.some((arrow) => arrow.from === to && arrow.to === from) ? -1 : 1;
       const bend = side * ((one.middle === other.middle ? 26 : 0) + (back ? 34 : 0)), cx = (ax + bx) / 2, cy = (one.middle + other.middle) / 2 + bend;
       g.strokeStyle = g.fillStyle = colors.ink;
@@ -308,7 +308,7 @@
       label(g, words, left, middle, colors.mark);
     }
   }
-  // From so far away that arrows would be a blot.
+  // Marks a violation when the view is zoomed out too far for arrows.
   function drawFar(g, marked) {
     const left = box(Math.min(...marked)).left;
     g.fillStyle = colors.mark;
@@ -317,9 +317,9 @@
   }
 
   const { step } = data.series, steps = data.series.ok.length;
-  // The last reads come all at once: a chart that had room for them would be flat everywhere else.
+  // The final reads come in a burst. Scaling to that peak would flatten the rest of the chart.
   const usual = (values) => Math.max(1, 1.5 * [...values].sort((a, b) => a - b)[Math.floor(values.length * 0.9)]);
-  // The whole run, and a frame around what is in view.
+  // Draws the entire run, with a frame around the visible range.
   function drawOverview(g, height) {
     const { ok, fail, info } = data.series, high = usual(ok), shown = { ...view };
     Object.assign(view, whole);

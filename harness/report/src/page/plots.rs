@@ -1,7 +1,7 @@
-//! Rates, latencies and what the nodes said, over the whole run and under its faults: SVG by `plotters`, which needs no script.
+//! Plots rates, latencies and node metrics as static SVG, with faults as shaded bands.
 //!
-//! Colours are those of the light theme; the style sheet knows them by their values and replaces them in the dark. Lines and marks
-//! differ in shape as well.
+//! The colors are those of the light theme. The style sheet matches them by value and replaces them
+//! in the dark theme. Series also differ in line style.
 
 use hearsay_engine::report::FaultReport;
 use plotters::coord::types::RangedCoordf64;
@@ -10,21 +10,23 @@ use plotters::style::text_anchor::{HPos, Pos, VPos};
 
 use super::series::{Chart, Series};
 
-/// Of every plot, in its own units; the script finds a time under the pointer by these.
+/// The width of every plot in SVG units. The script uses it and the margins to map the pointer to a
+/// time.
 pub(super) const WIDTH: u32 = 1_300;
-/// Left of the time axis.
+/// The margin to the left of the time axis.
 pub(super) const LEFT: u32 = 70;
-/// Right of it.
+/// The margin to the right of the time axis.
 pub(super) const RIGHT: u32 = 10;
 const ABOVE: u32 = 6;
 const BELOW: u32 = 20;
 const HEIGHT: u32 = 110;
-/// Of a link.
+/// The height of a link's row.
 const ROW: u32 = 12;
-/// Points of a line and cells of a row at most: a day of samples would be megabytes.
+/// The maximum number of points per line and of cells per row. A day of samples would take
+/// megabytes.
 const POINTS_MAX: usize = 400;
 const CELLS_MAX: usize = 120;
-/// Cells of equal shade side by side are one rectangle.
+/// The number of shades. Adjacent cells of equal shade merge into one rectangle.
 const SHADES: f64 = 8.0;
 
 const INK: RGBColor = RGBColor(0x1d, 0x23, 0x29);
@@ -42,7 +44,7 @@ type Area<'a, 'b> = ChartContext<'a, SVGBackend<'b>, Cartesian2d<RangedCoordf64,
 /// Nanoseconds and a value.
 type Point = (f64, f64);
 
-/// What all plots of a run have in common.
+/// The time range and faults that all plots of a run share.
 pub(super) struct Plots<'a> {
     /// When the run ended, nanoseconds.
     pub(super) end: u64,
@@ -50,11 +52,11 @@ pub(super) struct Plots<'a> {
 }
 
 impl Plots<'_> {
-    /// Operations a second: those that succeeded as an area, those that failed and are unknown as lines.
+    /// Plots operations per second: `ok` as an area, `fail` and `info` as lines.
     pub(super) fn rates(&self, series: &Series) -> String {
         let per_second = |counts: &[u64]| counts.iter().map(|count| *count as f64 * 1e9 / series.step as f64).collect();
         let [ok, fail, info]: [Vec<f64>; 3] = [&series.ok, &series.fail, &series.info].map(|counts| per_second(counts));
-        // The last reads come all at once: a plot that had room for them would be flat everywhere else.
+        // The final reads come in a burst. Scaling to that peak would flatten the rest of the plot.
         let mut all: Vec<f64> = (0..ok.len()).map(|at| ok[at] + fail[at] + info[at]).filter(|all| *all > 0.0).collect();
         all.sort_by(f64::total_cmp);
         let high = all.get(all.len() * 9 / 10).map_or(1.0, |usual| usual * 1.5);
@@ -65,7 +67,7 @@ impl Plots<'_> {
             {
                 let rates = rates.iter().map(|rate| Some(*rate).filter(|rate| *rate > 0.0));
                 for mut points in stairs(series.step, rates) {
-                    // From the ground and back, so that a single failure is a mark.
+                    // Start and end at zero, so that a single failure is visible.
                     points.insert(0, (points[0].0, 0.0));
                     points.push((points[points.len() - 1].0, 0.0));
                     line(area, points, style, is_dashed);
@@ -77,8 +79,8 @@ impl Plots<'_> {
     /// Percentiles of the latency, on a logarithmic axis.
     pub(super) fn latency(&self, series: &Series) -> String {
         let decades = |microseconds: u64| (microseconds.max(1) as f64).log10();
-        let low = series.p50.iter().flatten().min().map_or(0.0, |least| decades(*least).floor());
-        let high = series.p99.iter().flatten().max().map_or(0.0, |most| decades(*most).ceil()).max(low + 1.0);
+        let low = series.p50.iter().flatten().min().map_or(0.0, |minimum| decades(*minimum).floor());
+        let high = series.p99.iter().flatten().max().map_or(0.0, |limit| decades(*limit).ceil()).max(low + 1.0);
         let label =
             |above: f64| if above.fract() == 0.0 { time(10_f64.powf(low + above + 3.0)) } else { String::new() };
         self.plot(HEIGHT, high - low, &label, &|area| {
@@ -91,17 +93,18 @@ impl Plots<'_> {
         })
     }
 
-    /// A figure of the nodes as a line; one of each link as a row that is the darker, the more went over it.
+    /// Plots a node metric. A single series is a line. Several series form a heat map with one row
+    /// per link.
     pub(super) fn samples(&self, times: &[u64], chart: &Chart) -> String {
         let high = chart.highest().max(1) as f64;
         if let [(_, values)] = chart.lines.as_slice() {
-            // Nobody counts half a hint.
-            let whole = |value: f64| if value.fract() == 0.0 { short(value) } else { String::new() };
-            return self.plot(HEIGHT, high, &whole, &|area| {
+            // Counts get only integer labels.
+            let integer_label = |value: f64| if value.fract() == 0.0 { short(value) } else { String::new() };
+            return self.plot(HEIGHT, high, &integer_label, &|area| {
                 let peaks: Vec<_> = peaks(times, values, POINTS_MAX).collect();
-                for known in peaks.split(|(_, value)| value.is_none()) {
+                for segment in peaks.split(|(_, value)| value.is_none()) {
                     let point = |(time, value): &(f64, Option<u64>)| Some((*time, (*value)? as f64));
-                    match known.iter().filter_map(point).collect::<Vec<Point>>() {
+                    match segment.iter().filter_map(point).collect::<Vec<Point>>() {
                         points if points.len() == 1 => {
                             area.draw_series([Circle::new(points[0], 2, ACCENT.filled())]).expect(WRITTEN);
                         }
@@ -116,7 +119,7 @@ impl Plots<'_> {
                 let (row, right) = (row as f64, Pos::new(HPos::Right, VPos::Center));
                 let name = Text::new(name.clone(), (-6, 0), font().pos(right));
                 area.draw_series([EmptyElement::at((0.0, row + 0.5)) + name]).expect(WRITTEN);
-                // The root lets a tenth of the most be seen, too; only a silent link is blank.
+                // The square root keeps low traffic visible. Only an idle link is blank.
                 let shade = |value: Option<u64>| ((value.unwrap_or(0) as f64 / high).sqrt() * SHADES).ceil() / SHADES;
                 let cells: Vec<Point> = peaks(times, values, CELLS_MAX).map(|(to, value)| (to, shade(value))).collect();
                 let mut from = 0.0;
@@ -130,7 +133,7 @@ impl Plots<'_> {
         })
     }
 
-    /// Axes from nothing to `high`, the faults as bands, and over them what `draw` adds.
+    /// Draws axes from zero to `high` and the fault bands, then calls `draw` to add the data.
     fn plot(&self, height: u32, high: f64, label: &dyn Fn(f64) -> String, draw: &dyn Fn(&mut Area<'_, '_>)) -> String {
         let (mut svg, end) = (String::new(), self.end.max(1) as f64);
         {
@@ -164,7 +167,7 @@ fn line(area: &mut Area<'_, '_>, points: Vec<Point>, style: ShapeStyle, is_dashe
     drawn.expect(WRITTEN);
 }
 
-/// A value for each step of time as level lines, one for each stretch of steps that have one.
+/// Converts one value per time step to step lines. A missing value starts a new line.
 fn stairs(step: u64, values: impl Iterator<Item = Option<f64>>) -> Vec<Vec<Point>> {
     let mut stretches = vec![Vec::new()];
     for (at, value) in values.enumerate() {
@@ -177,21 +180,21 @@ fn stairs(step: u64, values: impl Iterator<Item = Option<f64>>) -> Vec<Vec<Point
     stretches
 }
 
-/// At most `most` groups of samples in a row: when each ended, and its highest value.
-fn peaks(times: &[u64], values: &[Option<u64>], most: usize) -> impl Iterator<Item = (f64, Option<u64>)> {
-    let size = times.len().div_ceil(most).max(1);
+/// Downsamples to at most `limit` groups, and returns the end time and maximum of each.
+fn peaks(times: &[u64], values: &[Option<u64>], limit: usize) -> impl Iterator<Item = (f64, Option<u64>)> {
+    let size = times.len().div_ceil(limit).max(1);
     let groups = times.chunks(size).zip(values.chunks(size));
     groups.map(|(times, values)| (times[times.len() - 1] as f64, values.iter().flatten().copied().max()))
 }
 
-/// Nanoseconds in the largest unit of which they are one.
+/// Formats nanoseconds in the largest unit that gives a value of at least one.
 fn time(nanoseconds: f64) -> String {
     let units = [(1e9, "s"), (1e6, "ms"), (1e3, "µs")];
     let (size, unit) = units.into_iter().find(|(size, _)| nanoseconds.round() >= *size).unwrap_or((1.0, "ns"));
     if nanoseconds == 0.0 { "0".to_owned() } else { format!("{} {unit}", (nanoseconds / size * 1e3).round() / 1e3) }
 }
 
-/// A number in a few letters.
+/// Formats a number compactly, such as `12k`.
 pub(super) fn short(number: f64) -> String {
     match number {
         1e7.. => format!("{:.0}M", number / 1e6),
@@ -217,7 +220,7 @@ mod tests {
     }
 
     #[test]
-    fn the_style_sheet_knows_every_colour() {
+    fn the_style_sheet_matches_every_color() {
         for RGBColor(red, green, blue) in [INK, SOFT, LINE, OK, FAIL, INFO, BAND, ACCENT] {
             let selector = format!("=\"#{red:02X}{green:02X}{blue:02X}\"]");
             assert!(include_str!("page.css").contains(&selector), "{selector}");

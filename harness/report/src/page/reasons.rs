@@ -1,5 +1,5 @@
-//! Why operations on other data than registers follow each other: elements that are put in, read and taken out, and what a verdict
-//! says of transactions.
+//! Derives ordering arrows for collections, from inserted and removed elements, and for
+//! transactions, from the verdict's explanation.
 
 use std::collections::BTreeMap;
 
@@ -10,27 +10,27 @@ use super::arrows::{Arrow, ended_before, is_ok, shown_value};
 
 /// Functions that put an element into a set, a queue or the like.
 const PUTS: [&str; 4] = ["add", "enqueue", "push", "insert"];
-/// Functions that take one out.
+/// Functions that remove an element.
 const TAKES: [&str; 3] = ["dequeue", "pop", "delete-min"];
 
-/// Of each operation shown that took an element the only one that put it in.
+/// Maps each shown removal to the only operation that inserted its element.
 pub(super) fn puts_of(operations: &[PageOperation], shown: &[usize]) -> BTreeMap<usize, usize> {
     let is_take = |at: &usize| {
         let operation = &operations[*at];
         TAKES.contains(&operation.f.as_str()) && is_ok(operation) && operation.value.is_some()
     };
     let put_of = |take: usize| {
-        let is_it = |other: &PageOperation| {
+        let is_matching_put = |other: &PageOperation| {
             let is_same = (&other.key, &other.value) == (&operations[take].key, &operations[take].value);
             is_same && PUTS.contains(&other.f.as_str()) && other.outcome != Outcome::Fail
         };
-        let mut found = (0..operations.len()).filter(|at| is_it(&operations[*at]));
+        let mut found = (0..operations.len()).filter(|at| is_matching_put(&operations[*at]));
         found.next().filter(|_| found.next().is_none()).map(|put| (take, put))
     };
     shown.iter().copied().filter(is_take).filter_map(put_of).collect()
 }
 
-/// The arrows of elements among the operations shown; `puts` as [`puts_of`] gives them.
+/// Returns the arrows between the shown collection operations. `puts` comes from [`puts_of`].
 pub(super) fn element_arrows(
     operations: &[PageOperation],
     shown: &[usize],
@@ -66,7 +66,8 @@ pub(super) fn element_arrows(
     arrows
 }
 
-/// Whether a read of a collection returned the element; `None`: it is no such read.
+/// Whether a collection read contains the element. Returns `None` if the operation is not a
+/// successful collection read.
 fn has_element(read: &PageOperation, element: &str) -> Option<bool> {
     let all = read.value.as_deref().filter(|_| is_ok(read))?;
     let inner = all.trim_start_matches('#').strip_prefix(['[', '{', '('])?.strip_suffix([']', '}', ')'])?;
@@ -74,16 +75,16 @@ fn has_element(read: &PageOperation, element: &str) -> Option<bool> {
     Some(inner.split(is_between).any(|one| one == element))
 }
 
-/// The order of transactions as checkers tell it: `Op 1 must come before op 4, because ...`.
-pub(super) fn told_arrows(operations: &[PageOperation], shown: &[usize], explanation: &[String]) -> Vec<Arrow> {
-    let place = |name: &str| {
+/// Parses arrows from sentences of the form `Op 1 must come before op 4, because ...`.
+pub(super) fn explained_arrows(operations: &[PageOperation], shown: &[usize], explanation: &[String]) -> Vec<Arrow> {
+    let position = |name: &str| {
         let index: u64 = name.rsplit(' ').next()?.parse().ok()?;
         shown.iter().copied().find(|at| operations[*at].index == index)
     };
     let arrow = |sentence: &String| {
         let (before, rest) = sentence.split_once(" must come before ")?;
         let (after, why) = rest.split_once(", because ")?;
-        let (from, to) = (place(before)?, place(after)?);
+        let (from, to) = (position(before)?, position(after)?);
         let why = why.trim_end_matches(": a contradiction.").trim_end_matches('.');
         Some(Arrow { from, to, why: format!("op {} before {after}: {why}.", operations[from].index) })
     };

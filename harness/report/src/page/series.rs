@@ -1,4 +1,4 @@
-//! Rates, latencies and silences over time, of all operations of a run.
+//! Computes rates, latencies and outages over time from all operations of a run.
 
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
@@ -9,29 +9,29 @@ use serde::Serialize;
 
 use super::{PageOperation, Sample};
 
-/// Steps of a chart at most: more than that a screen does not show.
+/// The maximum number of time steps in a chart. A screen cannot show more.
 const STEPS_MAX: u64 = 400;
-/// Rows of traffic at most: the links of eight nodes.
+/// The maximum number of traffic rows, which covers the links of eight nodes.
 const SENDERS_MAX: usize = 56;
-/// How long after its end a fault is held to account for a silence, nanoseconds.
+/// The time after a fault's end during which an outage is attributed to it, in nanoseconds.
 const AFTERMATH: u64 = 5_000_000_000;
 
-/// Counts and latencies by time. Operations count where they ended.
+/// Counts and latencies per time step. An operation counts in the step in which it ended.
 #[derive(Debug, PartialEq, Serialize)]
 pub(super) struct Series {
-    /// Nanoseconds of a step.
+    /// The length of a step, in nanoseconds.
     pub(super) step: u64,
     pub(super) ok: Vec<u64>,
     pub(super) fail: Vec<u64>,
     pub(super) info: Vec<u64>,
-    /// Microseconds; `None`: nothing was answered.
+    /// The median latency in microseconds, or `None` if no operation succeeded in the step.
     pub(super) p50: Vec<Option<u64>>,
     pub(super) p95: Vec<Option<u64>>,
     pub(super) p99: Vec<Option<u64>>,
 }
 
 impl Series {
-    /// Of a run that lasted until `end`.
+    /// Computes the series of a run that lasted until `end`.
     pub(super) fn of(operations: &[PageOperation], end: u64) -> Series {
         let step = round_step(end);
         let steps = usize::try_from(end / step + 1).expect("a chart has few steps");
@@ -70,7 +70,7 @@ impl Series {
     }
 }
 
-/// What the nodes said of themselves, a chart for each figure that was ever more than nothing.
+/// The nodes' metrics, with one chart for each metric that was ever nonzero.
 #[derive(Debug, PartialEq, Serialize)]
 pub(super) struct Samples {
     /// Nanoseconds since the start of the run.
@@ -78,18 +78,18 @@ pub(super) struct Samples {
     pub(super) charts: Vec<Chart>,
 }
 
-/// A figure over time.
+/// One metric over time.
 #[derive(Debug, PartialEq, Serialize)]
 pub(super) struct Chart {
     pub(super) name: &'static str,
-    /// What its numbers count, such as `B/s`.
+    /// The unit, such as `B/s`.
     pub(super) unit: &'static str,
-    /// Name and values, one for each sample.
+    /// The name of each series and its value in each sample.
     pub(super) lines: Vec<(String, Vec<Option<u64>>)>,
 }
 
 impl Chart {
-    /// Its highest value.
+    /// Returns the highest value of any series.
     pub(super) fn highest(&self) -> u64 {
         self.lines.iter().flat_map(|(_, values)| values).flatten().copied().max().unwrap_or(0)
     }
@@ -105,7 +105,7 @@ impl Samples {
         let mut senders: Vec<&String> = totals.keys().copied().collect();
         senders.sort_by_key(|sender| Reverse(totals[sender]));
         senders.truncate(SENDERS_MAX);
-        // n2 before n10.
+        // Sort n2 before n10.
         senders.sort_by_key(|sender| (sender.len(), *sender));
         let traffic =
             if senders.len() < totals.len() { "Traffic sent by the busiest nodes" } else { "Traffic between nodes" };
@@ -114,7 +114,7 @@ impl Samples {
             (sender.to_string(), values)
         };
         let chart = |name, unit, lines| Chart { name, unit, lines };
-        // One state is nothing: all are equal.
+        // A single state means that no node diverges.
         let others = |sample: &Sample| sample.states.map(|states| states - 1).filter(|_| sample.differing.is_none());
         let mut charts = vec![
             chart("Keys whose replicas differ (estimate)", "", line(|sample| sample.differing)),
@@ -128,16 +128,18 @@ impl Samples {
     }
 }
 
-/// 1, 2 or 5 times a power of ten, so that a chart of `end` nanoseconds has as many steps as it can show.
+/// Returns the smallest step of 1, 2 or 5 times a power of ten that gives at most about `STEPS_MAX`
+/// steps.
 fn round_step(end: u64) -> u64 {
-    let least = (end / STEPS_MAX).max(1_000);
-    let power = 10_u64.pow(least.ilog10());
-    [1, 2, 5, 10].into_iter().map(|factor| factor * power).find(|step| *step >= least).expect("ten times is enough")
+    let minimum = (end / STEPS_MAX).max(1_000);
+    let power = 10_u64.pow(minimum.ilog10());
+    [1, 2, 5, 10].into_iter().map(|factor| factor * power).find(|step| *step >= minimum).expect("ten times is enough")
 }
 
-/// Nanoseconds without any success, at their longest, from the beginning of a fault until shortly after its end; `successes` are
-/// the times of all, sorted, and the run lasted until `end`.
-pub(super) fn longest_silence(successes: &[u64], (from, to): (u64, Option<u64>), end: u64) -> Option<u64> {
+/// Returns the longest interval without a success, in nanoseconds, from the start of a fault until
+/// shortly after its end. `successes` holds the sorted completion times, and `end` is the end of
+/// the run.
+pub(super) fn longest_outage(successes: &[u64], (from, to): (u64, Option<u64>), end: u64) -> Option<u64> {
     if successes.is_empty() {
         return None;
     }
@@ -165,12 +167,12 @@ mod tests {
     }
 
     #[test]
-    fn a_silence_belongs_to_the_fault_that_it_began_under() {
+    fn an_outage_is_attributed_to_the_active_fault() {
         let second = 1_000_000_000;
         let successes: Vec<u64> = [0, 1, 2, 6, 7, 8, 20, 21].map(|time| time * second).into();
-        let silence = |from, to| longest_silence(&successes, (from * second, Some(to * second)), 21 * second);
+        let silence = |from, to| longest_outage(&successes, (from * second, Some(to * second)), 21 * second);
         assert_eq!(silence(2, 5), Some(4 * second), "from 2 to 6");
         assert_eq!(silence(10, 11), Some(6 * second), "neither what was before nor what comes long after is its doing");
-        assert_eq!(longest_silence(&[], (0, None), 5), None);
+        assert_eq!(longest_outage(&[], (0, None), 5), None);
     }
 }

@@ -1,4 +1,4 @@
-//! Pages of runs that are empty, hostile or long.
+//! Tests of the HTML page, including empty runs, hostile text and long histories.
 
 use std::collections::BTreeMap;
 
@@ -10,7 +10,7 @@ use super::{OPERATIONS_MAX, Page, PageOperation, Sample, SmallerPlan, render_pag
 use hearsay_engine::exit::Outcome;
 use hearsay_engine::report::{FaultReport, JudgedVerdict, Problem, ProblemKind, RunReport};
 
-/// What ends a script, a comment or an attribute where text is not kept text.
+/// Text that would end a script, a comment or an attribute if it were not escaped.
 const HOSTILE: &str = "</script><script>alert(1)</script><!-- ]]> \" ' & \u{2028} 🦀 \\u003c";
 
 fn report() -> RunReport {
@@ -73,13 +73,13 @@ fn page<'a>(report: &'a RunReport, operations: &'a [PageOperation]) -> Page<'a> 
     Page { report, operations, slots: Some(10), samples: &[], smaller: None, drawing: None }
 }
 
-/// The JSON in a page, as a browser finds it: up to the first end of a script.
+/// Extracts the page's JSON as a browser would, up to the first closing script tag.
 fn data_of(html: &str) -> Value {
     let begin = html.split_once("type=\"application/json\">").expect("a page has data").1;
     serde_json::from_str(begin.split("</script").next().expect("it ends")).expect("it is JSON")
 }
 
-/// What is between tags, with no script, as a reader sees it.
+/// Returns the visible text of the page.
 fn text_of(html: &str) -> String {
     let body =
         html.split_once("<body>").expect("a page has a body").1.split("<script").next().expect("text comes first");
@@ -149,14 +149,14 @@ fn a_crashed_run_shows_what_never_ended() {
     (open.ended, open.outcome) = (None, OperationOutcome::Info);
     let html = render_page(&page(&report, &[operation(0, 1, "read", None, (5, 8)), open]));
     let data = data_of(&html);
-    // Process 11 is client 1 after it got no answer.
+    // Process 11 is client 1 after an indeterminate operation.
     assert_eq!(data["lanes"], serde_json::json!(["c1"]));
     assert_eq!(data["operations"]["took"], serde_json::json!([3, null]));
     assert_eq!(data["operations"]["outcome"], "oi");
 }
 
 #[test]
-fn arrows_close_the_circle_of_a_stale_read() {
+fn arrows_form_the_cycle_of_a_stale_read() {
     let mut report = report();
     (report.outcome, report.verdicts) = (Outcome::Violation, vec![violated(&[2, 4])]);
     let operations = [
@@ -193,7 +193,7 @@ fn explains(operations: &[PageOperation], explanation: &[String], sentences: &[&
 }
 
 #[test]
-fn arrows_tell_of_elements() {
+fn arrows_explain_lost_and_duplicate_elements() {
     let lost = [of_key(0, "add", "12", (10, 20)), of_key(2, "read", "[1, 112]", (30, 40))];
     explains(
         &lost,
@@ -228,7 +228,7 @@ fn arrows_of_transactions_are_those_of_their_cycle() {
 }
 
 #[test]
-fn figures_of_the_nodes_have_a_chart_each_if_there_ever_was_any() {
+fn only_nonzero_metrics_get_a_chart() {
     let report = report();
     let sample = |time, differing, bytes| Sample {
         time,
@@ -272,12 +272,12 @@ fn a_green_page_does_not_open_with_a_violation_that_is_allowed() {
         let allowed = JudgedVerdict { expectation: Expectation::Any, outcome: Outcome::AsExpected, ..violated(&[0]) };
         render_page(&page(&RunReport { outcome, verdicts: vec![allowed], ..report() }, &operations))
     };
-    let (green, foreign) = (html_of(Outcome::AsExpected), html_of(Outcome::Violation));
+    let (green, imported) = (html_of(Outcome::AsExpected), html_of(Outcome::Violation));
     assert!(
         green.contains("<details class=\"violation allowed\">") && data_of(&green)["findings"][0]["allowed"] == true
     );
     assert!(
-        foreign.contains("<details class=\"violation\" open>") && data_of(&foreign)["findings"][0]["allowed"] == false
+        imported.contains("<details class=\"violation\" open>") && data_of(&imported)["findings"][0]["allowed"] == false
     );
 }
 
@@ -289,7 +289,7 @@ fn names_in_plots_stay_text() {
     assert!(html.contains("&lt;script&gt;alert(1)") && !html.contains("<script>alert"));
 }
 
-/// Operations of 50 clients, some of which fail.
+/// Returns operations of 50 clients, some of which fail.
 fn many(count: u64) -> Vec<PageOperation> {
     let one = |at: u64| {
         let began = at * 1_234_567;

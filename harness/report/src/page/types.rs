@@ -1,4 +1,4 @@
-//! What a page is made of.
+//! The input of the HTML page.
 
 use std::collections::BTreeMap;
 
@@ -6,79 +6,81 @@ use hearsay_checkers::Outcome;
 
 use hearsay_engine::report::RunReport;
 
-/// All that a page shows. Only the report has to be there: a run that crashed has little else.
+/// The content of a page. Only the report is required, because a crashed run may have little else.
 #[derive(Clone, Debug)]
 pub struct Page<'a> {
     /// Verdicts, faults, phases, notes.
     pub report: &'a RunReport,
-    /// What clients did, by their beginnings.
+    /// The operations, sorted by invocation time.
     pub operations: &'a [PageOperation],
-    /// So many clients began, final readers among them. A client that got no answer goes on under its number plus this one;
-    /// `None`: not known, each process is a client.
+    /// The number of clients, including final readers. After an indeterminate operation, a client
+    /// continues with its process number increased by this value. With `None`, each process is a
+    /// client.
     pub slots: Option<u64>,
-    /// What the nodes said of themselves, by time.
+    /// The nodes' metrics, sorted by time.
     pub samples: &'a [Sample],
-    /// What `hearsay shrink` made of the plan, if somebody asked.
+    /// The result of `hearsay shrink`, if it was run.
     pub smaller: Option<SmallerPlan>,
-    /// The messages around the violation, where they are known.
+    /// The diagram of the messages around the violation, if there is one.
     pub drawing: Option<Drawing>,
 }
 
 /// An operation as the page shows it.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct PageOperation {
-    /// What verdicts call it.
+    /// The index by which verdicts name the operation.
     pub index: u64,
     /// Number of its process.
     pub process: u64,
-    /// Such as `read`.
+    /// The function, such as `read`.
     pub f: String,
-    /// What it is about; empty: nothing that has a name.
+    /// The key, or empty if there is none.
     pub key: String,
-    /// What was written, or read if it is known.
+    /// The value written or read, if known.
     pub value: Option<String>,
-    /// Nanoseconds since the start of the run.
+    /// The invocation time, in nanoseconds since the start of the run.
     pub invoked: u64,
-    /// When the client had an answer or gave up, nanoseconds; `None`: the history ends before.
+    /// The time of the response or timeout, in nanoseconds. `None` if the history ends first.
     pub ended: Option<u64>,
-    /// How it ended.
+    /// The outcome.
     pub outcome: Outcome,
-    /// The node that was asked.
+    /// The node that received the request.
     pub node: Option<String>,
-    /// Why it failed or is unknown.
+    /// The error of a failed or indeterminate operation.
     pub error: Option<String>,
 }
 
-/// The nodes at one moment. `None`: nobody knows.
+/// The nodes' metrics at one time. `None` means that a metric is unavailable.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Sample {
     /// Nanoseconds since the start of the run.
     pub time: u64,
-    /// About how many keys differ between their replicas.
+    /// The estimated number of keys whose replicas differ.
     pub differing: Option<u64>,
-    /// How many different states the nodes hold, where each holds all keys: 1 when they are equal.
+    /// The number of distinct node states, if every node holds all keys. It is 1 when all are
+    /// equal.
     pub states: Option<u64>,
-    /// Writes that wait for a node that was away.
+    /// The number of hints that await delivery.
     pub hints: Option<u64>,
-    /// Copies of keys that hold values written side by side.
+    /// The number of key replicas that have siblings.
     pub siblings: Option<u64>,
-    /// Bytes a second that went over each link, or that each node sent where there are many, since the moment before.
+    /// Bytes per second since the previous sample, per link, or per node in a large cluster.
     pub sent: BTreeMap<String, u64>,
 }
 
 /// The result of shrinking.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct SmallerPlan {
-    /// As `shrink.txt` tells it.
+    /// The content of `shrink.txt`.
     pub text: String,
-    /// The command that runs it.
+    /// The command that runs the shrunk plan.
     pub replay: String,
 }
 
-/// What `hearsay trace` draws.
+/// A sequence diagram from `hearsay trace`.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Drawing {
-    /// The picture.
+    /// The SVG document.
     pub svg: Vec<u8>,
     /// Whether it shows the run of the [`SmallerPlan`], not the page's own.
     pub is_of_smaller: bool,

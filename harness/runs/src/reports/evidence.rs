@@ -1,4 +1,4 @@
-//! What the page of a run needs besides its report: read from the run's directory, whatever release wrote it.
+//! Reads the data for a run's HTML page from its directory. Runs of all releases are supported.
 
 use std::collections::BTreeMap;
 use std::io::{BufRead, ErrorKind};
@@ -11,7 +11,8 @@ use hearsay_report::page::{Drawing, PageOperation, SmallerPlan};
 use serde::Deserialize;
 use serde::de::DeserializeOwned;
 
-/// A value of the lines of a file, one after the other; a last line that was cut off is none. No file, no lines.
+/// Calls `take` with each JSON line of a file. A truncated last line is ignored, and a missing file
+/// counts as empty.
 pub(super) fn each_line<T: DeserializeOwned>(path: &Path, mut take: impl FnMut(T)) -> Result<(), StoreError> {
     let failed = |source| StoreError::Io { action: "cannot read", path: path.to_owned(), source };
     let mut file = match open_lines(path) {
@@ -37,7 +38,8 @@ pub(super) fn each_line<T: DeserializeOwned>(path: &Path, mut take: impl FnMut(T
     Ok(())
 }
 
-/// The operations of a run's history. Unlike those that checkers see, they know when a client gave up.
+/// Reads the operations of a run's history. Unlike the checkers' operations, these include the time
+/// at which a client gave up.
 pub(super) fn operations(run: &RunDirectory) -> Result<Vec<PageOperation>, StoreError> {
     let mut operations: Vec<PageOperation> = Vec::new();
     let mut open: BTreeMap<u64, usize> = BTreeMap::new();
@@ -64,8 +66,8 @@ pub(super) fn operations(run: &RunDirectory) -> Result<Vec<PageOperation>, Store
             EventType::Fail => Outcome::Fail,
             EventType::Info => Outcome::Info,
         };
-        // A completion without its invocation has no beginning to draw.
-        let Some(operation) = open.remove(&event.process.0).map(|place| &mut operations[place]) else { return };
+        // A completion without an invocation has no start to draw.
+        let Some(operation) = open.remove(&event.process.0).map(|position| &mut operations[position]) else { return };
         operation.ended = Some(event.time);
         operation.outcome = outcome;
         operation.error = event.error;
@@ -87,7 +89,7 @@ fn value_of(event: &Event) -> Option<String> {
     }
 }
 
-/// The faults of a run that did not come to its end, as far as it wrote them down.
+/// Reconstructs the fault reports of an unfinished run from its fault log.
 pub(super) fn faults(run: &RunDirectory) -> Result<Vec<FaultReport>, StoreError> {
     #[derive(Deserialize)]
     struct Line {
@@ -106,7 +108,7 @@ pub(super) fn faults(run: &RunDirectory) -> Result<Vec<FaultReport>, StoreError>
     }
     let mut faults: Vec<FaultReport> = Vec::new();
     each_line(&run.faults(), |line: Line| {
-        let place = faults.iter().position(|fault| fault.id == line.fault).unwrap_or_else(|| {
+        let position = faults.iter().position(|fault| fault.id == line.fault).unwrap_or_else(|| {
             faults.push(FaultReport {
                 id: line.fault.clone(),
                 name: line.name.clone(),
@@ -121,36 +123,37 @@ pub(super) fn faults(run: &RunDirectory) -> Result<Vec<FaultReport>, StoreError>
             });
             faults.len() - 1
         });
-        let fault = &mut faults[place];
+        let fault = &mut faults[position];
         let Some(evidence) = line.evidence else { return };
         fault.bit |= evidence.bit == Some(true);
         fault.healed |= evidence.healed == Some(true);
-        let told = evidence.sentences.join(" ");
+        let description = evidence.sentences.join(" ");
         match line.step.as_str() {
-            "inject" => (fault.from, fault.bit_evidence) = (Some(line.time), told),
-            "heal" => (fault.to, fault.heal_evidence) = (Some(line.time), told),
+            "inject" => (fault.from, fault.bit_evidence) = (Some(line.time), description),
+            "heal" => (fault.to, fault.heal_evidence) = (Some(line.time), description),
             _ => {}
         }
     })?;
     Ok(faults)
 }
 
-/// What `hearsay shrink` left: in the directory itself, if it is of a smaller plan, or beside the plan.
+/// Reads the result of `hearsay shrink` from the run's directory or its `shrunk` subdirectory.
 pub(super) fn smaller_plan(run: &RunDirectory) -> Result<Option<SmallerPlan>, StoreError> {
     #[derive(Deserialize)]
     struct Shrunk {
         replay: String,
     }
-    for folder in [run.path().to_owned(), run.path().join("shrunk")] {
-        if let Some(Shrunk { replay }) = load_json(&folder.join("shrink.json"))? {
-            let text = std::fs::read_to_string(folder.join("shrink.txt")).unwrap_or_default();
+    for directory in [run.path().to_owned(), run.path().join("shrunk")] {
+        if let Some(Shrunk { replay }) = load_json(&directory.join("shrink.json"))? {
+            let text = std::fs::read_to_string(directory.join("shrink.txt")).unwrap_or_default();
             return Ok(Some(SmallerPlan { text, replay }));
         }
     }
     Ok(None)
 }
 
-/// The drawing of the smaller plan, which has nothing beside the violation, or else the run's own.
+/// Reads the run's diagram. That of the shrunk plan is preferred, because it shows only the
+/// violation.
 pub(super) fn drawing(run: &RunDirectory) -> Option<Drawing> {
     let read =
         |run: &RunDirectory, is_of_smaller| Some(Drawing { svg: std::fs::read(run.drawing()).ok()?, is_of_smaller });

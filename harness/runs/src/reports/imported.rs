@@ -1,4 +1,5 @@
-//! A history of any system as a page: `hearsay check FILE --html OUT`.
+//! Converts an imported history to the operations of an HTML page, for `hearsay check FILE --html
+//! OUT`.
 
 use std::collections::BTreeMap;
 
@@ -10,11 +11,11 @@ use crate::RunsError;
 /// Nanoseconds between two events where the file has no times.
 const STEP: u64 = 1_000_000;
 
-/// The operations of a recording, and whether their times are those of the file: without times, or with some that go backward, each
-/// event is a millisecond after the one before.
+/// Returns the operations of a recording, and whether their times come from the file. If times are
+/// missing or not monotonic, events are placed 1 ms apart.
 ///
 /// # Errors
-/// Records that do not fit together.
+/// Returns an error if the records cannot be paired into operations.
 pub(super) fn operations(recording: &Recording) -> Result<(Vec<PageOperation>, bool), RunsError> {
     let recorded = recording.operations().map_err(|error| RunsError::History(error.into()))?;
     let has_times = recording.has_times() && recording.client_records().is_sorted_by_key(|record| record.time);
@@ -54,11 +55,11 @@ fn text(datum: &Datum) -> String {
     datum.as_name().map_or_else(|| datum.to_string(), str::to_owned)
 }
 
-/// Numbers for clients that have names, or nothing.
+/// Assigns numbers to named and anonymous clients.
 #[derive(Default)]
 struct Clients {
     named: BTreeMap<Process, u64>,
-    /// Of operations without a process: until when each line of the timeline is taken.
+    /// For operations without a process, the time until which each timeline row is occupied.
     taken: Vec<u64>,
 }
 

@@ -24,14 +24,15 @@ use hearsay_workloads::Expectation;
 
 use crate::RunsError;
 
-/// A drawing takes two more simulations of the run: about a second at this length.
+/// The longest run that gets a diagram. A diagram needs two more simulations, which take about a
+/// second at this length.
 const DRAWN_EVENTS_MAX: u64 = 500_000;
 
-/// Writes what a run ended with: for programs, for people, and as a page. A page that can't be made is a note in the other two:
-/// it takes nothing from the verdict.
+/// Writes the JSON, text and HTML reports of a run. A failure to render the HTML page becomes a
+/// note in the other two and does not affect the verdict.
 ///
 /// # Errors
-/// `verdict.json` or `report.txt` can't be written.
+/// Returns an error if `verdict.json` or `report.txt` cannot be written.
 pub fn write_reports(run: &RunDirectory, plan: &Plan, report: &mut RunReport) -> Result<(), StoreError> {
     let write = |report: &RunReport| {
         write_json(&run.verdict(), report)
@@ -55,8 +56,8 @@ pub fn write_reports(run: &RunDirectory, plan: &Plan, report: &mut RunReport) ->
     write(report)
 }
 
-/// Draws the messages around a simulated violation that matters to the campaign. Not every violation has messages to show, so a run is
-/// whole without.
+/// Writes the diagram of a simulated violation whose expectation is not `any`. Errors are ignored,
+/// because not every violation has messages to show.
 fn draw_violation(run: &RunDirectory, report: &RunReport) {
     let matters = |judged: &JudgedVerdict| {
         judged.verdict.judgement == Judgement::Violated && judged.expectation != Expectation::Any
@@ -67,16 +68,16 @@ fn draw_violation(run: &RunDirectory, report: &RunReport) {
     }
 }
 
-/// The page of a stored run.
+/// Renders the HTML page of a stored run.
 pub fn page_of(run: &RunDirectory) -> Result<String, RunsError> {
     let plan = if run.plan().exists() { Plan::load(&run.plan()).map(Some) } else { Ok(None) };
     let report: Option<RunReport> = load_json(&run.verdict())?;
     let (report, plan) = match report {
-        // The plan only says which processes are of one client: a page is made without, too.
+        // The plan only maps processes to clients, so the page can be rendered without it.
         Some(report) => (report, plan.unwrap_or_default()),
         None => {
             let plan = plan?;
-            (unended(run, plan.as_ref())?, plan)
+            (unfinished_report(run, plan.as_ref())?, plan)
         }
     };
     html_of(run, &report, plan.map(|plan| Load::of(&plan).slots())).map_err(RunsError::Store)
@@ -84,7 +85,7 @@ pub fn page_of(run: &RunDirectory) -> Result<String, RunsError> {
 
 fn html_of(run: &RunDirectory, report: &RunReport, slots: Option<u64>) -> Result<String, StoreError> {
     let operations = match evidence::operations(run) {
-        // Of other data than our own nodes have.
+        // Histories of other systems' workloads have another event format.
         Err(error @ StoreError::Damaged { .. }) => match load_case(run.path())?.recording {
             Some(recording) => imported::operations(&recording).map_err(|_| error)?.0,
             None => return Err(error),
@@ -103,8 +104,8 @@ fn html_of(run: &RunDirectory, report: &RunReport, slots: Option<u64>) -> Result
     }))
 }
 
-/// The report of a run that was ended before it could write one: what it left is judged now.
-fn unended(run: &RunDirectory, plan: Option<&Plan>) -> Result<RunReport, StoreError> {
+/// Builds the report of an unfinished run by checking the files that it left.
+fn unfinished_report(run: &RunDirectory, plan: Option<&Plan>) -> Result<RunReport, StoreError> {
     let observed: Observed = load_json(&run.phases())?.unwrap_or_default();
     let faults = evidence::faults(run)?;
     let message = "the run did not finish: it has no verdict.json".to_owned();
@@ -118,7 +119,7 @@ fn unended(run: &RunDirectory, plan: Option<&Plan>) -> Result<RunReport, StoreEr
     Ok(RunReport { phases, faults, problems, ..bare_report(name, about, Outcome::Unknown) })
 }
 
-/// The report of something that was no run.
+/// Returns an empty report for a history that has no plan.
 fn bare_report(name: String, about: String, outcome: Outcome) -> RunReport {
     RunReport {
         outcome,
@@ -145,10 +146,11 @@ fn bare_report(name: String, about: String, outcome: Outcome) -> RunReport {
     }
 }
 
-/// Writes the page of a history by itself: `file` is how it is called, `replay` judges it again.
+/// Writes the HTML page of an imported history. `file` is its name, and `replay` is the command
+/// that checks it again.
 ///
 /// # Errors
-/// Its records do not fit together, or the page can't be written.
+/// Returns an error if the records cannot be paired or the page cannot be written.
 pub fn write_history_page(
     page: &Path,
     (file, replay): (&Path, String),

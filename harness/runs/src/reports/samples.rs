@@ -1,4 +1,5 @@
-//! The nodes over time, from a run's `metrics.jsonl`: what differs between them, what waits, and what they send.
+//! Derives time series from a run's `metrics.jsonl`: replica divergence, pending hints, siblings
+//! and traffic.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -9,18 +10,19 @@ use serde::Deserialize;
 
 use super::evidence::each_line;
 
-/// Links of a node that have a row each on the page: of eight nodes these are 56.
+/// The maximum number of links per node that get their own row on the page. Eight nodes give 56
+/// rows.
 const LINKS_SHOWN_MAX: usize = 7;
 
-/// What a node said.
+/// One node's status in `metrics.jsonl`.
 #[derive(Clone, Debug, Default, Deserialize)]
 struct Line {
     time: u64,
     node: String,
-    /// Another one means another process, whose counters begin anew.
+    /// Changes when the node restarts, which resets its counters.
     #[serde(default)]
     incarnation: u64,
-    /// Of a node that did not answer there is none, nor counters.
+    /// Absent, like the counters, if the node did not respond.
     state_digest: Option<String>,
     #[serde(default)]
     counters: BTreeMap<String, u64>,
@@ -31,7 +33,7 @@ impl Line {
         self.counters.get(name).copied().unwrap_or(0)
     }
 
-    /// Bytes sent on each link; the sum of them where the node does not tell links apart.
+    /// Returns the bytes sent per link, or the total if the node reports no links or too many.
     fn sent(&self) -> BTreeMap<String, u64> {
         let to = |(name, bytes): (&String, &u64)| {
             let peer = name.strip_prefix("link_bytes_to_")?;
@@ -46,17 +48,18 @@ impl Line {
         BTreeMap::from([(self.node.clone(), sum)])
     }
 
-    /// A byte for each group of keys, which all nodes together bring to 0 where replicas are equal; none: an earlier release.
+    /// Returns one byte per group of keys. The bytes of all nodes sum to zero if the group's
+    /// replicas are equal. Earlier releases report no such bytes.
     fn balance(&self) -> impl Iterator<Item = u8> {
         self.counters.iter().filter(|(name, _)| name.starts_with("balance_")).flat_map(|(_, bytes)| bytes.to_be_bytes())
     }
 }
 
-/// What the nodes said of themselves: one sample for each round in which all were asked, and one of what they held at the end.
+/// Returns one sample per polling round, and one for the final state.
 pub(super) fn samples(run: &RunDirectory) -> Result<Vec<Sample>, StoreError> {
     let mut rounds: Vec<BTreeMap<String, Line>> = Vec::new();
     each_line(&run.metrics(), |line: Line| {
-        // All lines of a round have one time.
+        // All lines of a round have the same time.
         if rounds.last().and_then(|round| round.values().next()).is_none_or(|other| other.time != line.time) {
             rounds.push(BTreeMap::new());
         }
@@ -76,7 +79,7 @@ pub(super) fn samples(run: &RunDirectory) -> Result<Vec<Sample>, StoreError> {
     Ok(samples)
 }
 
-/// Keys whose replicas were not equal at the end. What was deleted may be gone from any of them.
+/// Counts the keys whose replicas differ at the end. A deleted key may be absent from any replica.
 fn differing_at_end(state: &FinalState) -> u64 {
     let mut copies: BTreeMap<&str, Vec<&FinalEntry>> = BTreeMap::new();
     state.entries.iter().for_each(|entry| copies.entry(&entry.key).or_default().push(entry));
@@ -90,20 +93,21 @@ fn differing_at_end(state: &FinalState) -> u64 {
 
 fn samples_of(rounds: &[BTreeMap<String, Line>], replication: usize) -> Vec<Sample> {
     let nodes = rounds.iter().map(BTreeMap::len).max().unwrap_or(0);
-    // Until when each node answers at all: one that is down meanwhile holds what it held, one that left holds nothing.
+    // The last round in which each node responded. A node that is temporarily down keeps its data,
+    // but a node that left has none.
     let answers = |line: &&Line| line.state_digest.is_some();
     let last_round: BTreeMap<&str, usize> = (0..)
         .zip(rounds)
         .flat_map(|(at, round)| round.values().filter(answers).map(move |line| (line.node.as_str(), at)))
         .collect();
-    let mut known: BTreeMap<&str, &Line> = BTreeMap::new();
+    let mut latest: BTreeMap<&str, &Line> = BTreeMap::new();
     let mut samples = Vec::new();
     for (at, round) in rounds.iter().enumerate() {
         let mut sample = Sample { time: round.values().map(|line| line.time).max().unwrap_or(0), ..Sample::default() };
         for line in round.values().filter(answers) {
             *sample.hints.get_or_insert(0) += line.count("hints_pending");
             *sample.siblings.get_or_insert(0) += line.count("causal_keys_with_siblings");
-            if let Some(before) = known.insert(&line.node, line) {
+            if let Some(before) = latest.insert(&line.node, line) {
                 let sent_before = if before.incarnation == line.incarnation { before.sent() } else { BTreeMap::new() };
                 let seconds = line.time.saturating_sub(before.time).max(1) as f64 / 1e9;
                 let rate = |(link, bytes): (String, u64)| {
@@ -114,16 +118,17 @@ fn samples_of(rounds: &[BTreeMap<String, Line>], replication: usize) -> Vec<Samp
             }
         }
         let digests: BTreeSet<&String> = round.values().filter_map(|line| line.state_digest.as_ref()).collect();
-        // Only nodes that hold the same keys can be told to differ by a digest of all.
+        // State digests are comparable only if all nodes hold all keys.
         sample.states = Some(digests.len() as u64).filter(|states| replication >= nodes && *states > 0);
-        known.retain(|node, _| last_round.get(node).is_some_and(|last| *last >= at));
-        sample.differing = differing(known.values().copied());
+        latest.retain(|node, _| last_round.get(node).is_some_and(|last| *last >= at));
+        sample.differing = differing(latest.values().copied());
         samples.push(sample);
     }
     samples
 }
 
-/// About how many keys differ between their replicas. `None`: the nodes do not tell.
+/// Estimates the number of keys whose replicas differ. Returns `None` if the nodes report no
+/// balance bytes.
 fn differing<'l>(lines: impl Iterator<Item = &'l Line>) -> Option<u64> {
     let mut sums: Vec<u8> = Vec::new();
     for line in lines {
@@ -133,7 +138,8 @@ fn differing<'l>(lines: impl Iterator<Item = &'l Line>) -> Option<u64> {
     }
     let groups = sums.len() as f64;
     let equal = sums.iter().filter(|sum| **sum == 0).count() as f64;
-    // Of keys that fall into groups by chance several may share one. Where no group is equal it is at least so many.
+    // Linear counting corrects for keys that share a group. If no group is equal, the result is a
+    // lower bound.
     (groups > 0.0).then(|| (groups * (groups / equal.max(0.5)).ln()).round() as u64)
 }
 
@@ -162,7 +168,7 @@ mod tests {
         let missed = balance([251, 9, 0, 0, 0, 0, 0, 0]);
         let of =
             |time, n1, n2| round(&[line("n1", time, &[("balance_00", n1)]), line("n2", time, &[("balance_00", n2)])]);
-        // n2 is away in the third round and holds what it held; after the last n1 is gone for good.
+        // n2 is down in the third round and keeps its data. In the last round, n1 has left.
         let away = round(&[line("n1", 3, &[("balance_00", one)])]);
         let rounds = [
             of(1, one, other),
@@ -210,9 +216,9 @@ mod tests {
         let on_links = |time, bytes| {
             line("n1", time, &[("sent_write_bytes", 9), ("link_bytes_to_n2", bytes), ("link_bytes_to_n3", 40)])
         };
-        let told = samples_of(&[on_links(1, 100), on_links(2, 300)].map(|line| round(&[line])), 3);
-        assert_eq!(told[1].sent, BTreeMap::from([("n1→n2".to_owned(), 200), ("n1→n3".to_owned(), 0)]));
-        // Nodes of earlier releases tell no more than whether all they hold is equal.
+        let link_samples = samples_of(&[on_links(1, 100), on_links(2, 300)].map(|line| round(&[line])), 3);
+        assert_eq!(link_samples[1].sent, BTreeMap::from([("n1→n2".to_owned(), 200), ("n1→n3".to_owned(), 0)]));
+        // Nodes of earlier releases report only a digest of their entire state.
         assert_eq!((samples[1].differing, samples[1].states, samples[1].hints), (None, Some(1), Some(3)));
     }
 }

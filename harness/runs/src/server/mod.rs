@@ -1,7 +1,7 @@
-//! `hearsay serve`: the stored runs in a browser, for the people of this machine.
+//! `hearsay serve`: a local web server for browsing stored runs.
 //!
-//! Invariants: it listens on 127.0.0.1 alone, answers to its own host name only (a page elsewhere could otherwise have a browser read the
-//! store under a name that it points here), reads and never writes, and gives nothing that lies outside the store.
+//! Invariants: the server listens only on 127.0.0.1, never writes, and serves nothing outside the
+//! store. It accepts only its own host name, which prevents DNS rebinding attacks.
 
 mod pages;
 
@@ -40,7 +40,7 @@ pub fn serve(store: &Path, port: u16, on_ready: impl FnOnce(SocketAddr)) -> Resu
 
 async fn accept(listener: &TcpListener, address: SocketAddr, store: &Arc<PathBuf>) {
     loop {
-        // A connection that fails is the browser's to make again.
+        // The browser retries a failed connection.
         let Ok((stream, _)) = listener.accept().await else { continue };
         let store = Arc::clone(store);
         let answer = service_fn(move |request: Request<Incoming>| {
@@ -57,13 +57,13 @@ fn answer<B>(request: &Request<B>, address: SocketAddr, store: &Path) -> Answer 
     let host = request.headers().get(HOST).and_then(|host| host.to_str().ok()).unwrap_or_default();
     let own = [format!("127.0.0.1:{}", address.port()), format!("localhost:{}", address.port())];
     if !own.iter().any(|name| name == host) {
-        return told(
+        return text_response(
             StatusCode::MISDIRECTED_REQUEST,
             format!("This server accepts requests only for http://{}/.\n", own[0]),
         );
     }
     if ![Method::GET, Method::HEAD].contains(request.method()) {
-        return told(
+        return text_response(
             StatusCode::METHOD_NOT_ALLOWED,
             "This server is read-only. It accepts only GET and HEAD requests.\n".to_owned(),
         );
@@ -71,40 +71,41 @@ fn answer<B>(request: &Request<B>, address: SocketAddr, store: &Path) -> Answer 
     let (path, query) = (request.uri().path(), request.uri().query().unwrap_or_default());
     match path {
         "/" => match pages::list(store, query) {
-            Ok(page) => page_of(page, "default-src 'none'; style-src 'unsafe-inline'; form-action 'self'"),
-            Err(error) => told(StatusCode::INTERNAL_SERVER_ERROR, format!("Cannot read the store: {error}\n")),
+            Ok(page) => html_response(page, "default-src 'none'; style-src 'unsafe-inline'; form-action 'self'"),
+            Err(error) => text_response(StatusCode::INTERNAL_SERVER_ERROR, format!("Cannot read the store: {error}\n")),
         },
         "/compare" => match pages::compare(query) {
-            Ok(page) => page_of(page, "default-src 'none'; style-src 'unsafe-inline'; frame-src 'self'"),
-            Err(mend) => told(StatusCode::BAD_REQUEST, format!("{mend}\n")),
+            Ok(page) => html_response(page, "default-src 'none'; style-src 'unsafe-inline'; frame-src 'self'"),
+            Err(help) => text_response(StatusCode::BAD_REQUEST, format!("{help}\n")),
         },
         _ => file(store, path),
     }
 }
 
-fn told(status: StatusCode, words: String) -> Answer {
-    let mut answer = Response::new(Full::new(Bytes::from(words)));
+fn text_response(status: StatusCode, message: String) -> Answer {
+    let mut answer = Response::new(Full::new(Bytes::from(message)));
     *answer.status_mut() = status;
     answer.headers_mut().insert(CONTENT_TYPE, "text/plain; charset=utf-8".parse().expect("the header value is valid"));
     answer
 }
 
-fn page_of(page: String, policy: &'static str) -> Answer {
-    let mut answer = told(StatusCode::OK, page);
+fn html_response(page: String, policy: &'static str) -> Answer {
+    let mut answer = text_response(StatusCode::OK, page);
     answer.headers_mut().insert(CONTENT_TYPE, "text/html; charset=utf-8".parse().expect("the header value is valid"));
     answer.headers_mut().insert(CONTENT_SECURITY_POLICY, policy.parse().expect("the header value is valid"));
     answer
 }
 
-/// A file of a run, such as `/quickstart/20261123T171103-7/report.html`, unpacked. Links are followed as long as they stay in the store.
+/// Serves a file of a run, such as `/quickstart/20261123T171103-7/report.html`, decompressed. Links
+/// are followed only within the store.
 fn file(store: &Path, path: &str) -> Answer {
-    let nothing = || told(StatusCode::NOT_FOUND, format!("{path} was not found in the store.\n"));
-    let Some(name) = pages::decoded(path.trim_start_matches('/')) else { return nothing() };
+    let not_found = || text_response(StatusCode::NOT_FOUND, format!("{path} was not found in the store.\n"));
+    let Some(name) = pages::decoded(path.trim_start_matches('/')) else { return not_found() };
     let found = plain_or_packed(&store.join(name)).canonicalize().ok();
-    let Some(found) = found.filter(|found| found.starts_with(store) && found.is_file()) else { return nothing() };
+    let Some(found) = found.filter(|found| found.starts_with(store) && found.is_file()) else { return not_found() };
     let mut content = Vec::new();
     if open_lines(&found).and_then(|mut file| file.read_to_end(&mut content)).is_err() {
-        return nothing();
+        return not_found();
     }
     let kind = match found.extension().and_then(|extension| extension.to_str()) {
         Some("html") => "text/html; charset=utf-8",
@@ -123,7 +124,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn only_what_is_in_the_store_is_given_and_only_to_its_own_host_name() {
+    fn serves_only_store_files_and_only_to_its_own_host_name() {
         let place = tempfile::tempdir().unwrap();
         std::fs::write(place.path().join("secret"), "s").unwrap();
         let store = place.path().join("store");

@@ -10,13 +10,13 @@ use crate::listing::{Stored, megabytes, read_store};
 
 const STYLE: &str = include_str!("pages.css");
 
-/// What the address asks for.
+/// The parsed query string of a URL.
 #[derive(Default)]
 struct Query {
     campaign: String,
     failures: bool,
     sort: String,
-    /// Of the comparison.
+    /// The runs to compare.
     runs: Vec<String>,
 }
 
@@ -36,14 +36,14 @@ impl Query {
         query
     }
 
-    /// The address of the same list in another order.
+    /// Returns the URL of the same list with another sort order.
     fn sorted(&self, sort: &str) -> String {
         let failures = if self.failures { "&failures=on" } else { "" };
         format!("/?sort={sort}&campaign={}{failures}", encoded(&self.campaign))
     }
 }
 
-/// `%41` as `A`; `None`: it is no text.
+/// Decodes percent escapes. Returns `None` if the result is not valid text.
 pub(super) fn decoded(text: &str) -> Option<String> {
     let mut bytes = Vec::with_capacity(text.len());
     let mut rest = text.bytes();
@@ -64,20 +64,20 @@ fn encoded(text: &str) -> String {
     text.bytes().map(|byte| if plain(byte) { char::from(byte).to_string() } else { format!("%{byte:02X}") }).collect()
 }
 
-/// All runs, the newest first unless asked otherwise.
+/// Renders the list of runs, newest first by default.
 ///
 /// # Errors
-/// The store can't be read.
+/// Returns an error if the store cannot be read.
 pub(super) fn list(store: &Path, query: &str) -> io::Result<String> {
     let query = Query::parse(query);
     let all = read_store(store)?;
     let mut campaigns: Vec<&str> = all.iter().map(|run| run.campaign.as_str()).collect();
     campaigns.sort_unstable();
     campaigns.dedup();
-    let is_meant = |run: &&Stored| {
+    let is_selected = |run: &&Stored| {
         (query.campaign.is_empty() || query.campaign == run.campaign) && (!query.failures || run.is_failure())
     };
-    let mut runs: Vec<&Stored> = all.iter().filter(is_meant).collect();
+    let mut runs: Vec<&Stored> = all.iter().filter(is_selected).collect();
     match query.sort.as_str() {
         "campaign" => runs.sort_by(|a, b| a.campaign.cmp(&b.campaign)),
         "seed" => runs.sort_by_key(|run| run.seed),
@@ -86,7 +86,7 @@ pub(super) fn list(store: &Path, query: &str) -> io::Result<String> {
         "size" => runs.sort_by_key(|run| std::cmp::Reverse(run.bytes)),
         _ => {}
     }
-    // Whether numbers stand below it, its words, and what it sorts by.
+    // For each column: whether it is numeric, its heading, and its sort key.
     let heads = [
         (false, "started", "time"),
         (false, "campaign", "campaign"),
@@ -141,10 +141,10 @@ fn row(store: &Path, run: &Stored) -> Markup {
     }
 }
 
-/// Two reports beside each other.
+/// Renders two reports side by side.
 ///
 /// # Errors
-/// It names not two; what to do.
+/// Returns a help message unless the query names exactly two runs.
 pub(super) fn compare(query: &str) -> Result<String, &'static str> {
     let [first, second] = &Query::parse(query).runs[..] else {
         return Err("Select exactly two runs in the list to compare them.");
@@ -177,7 +177,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn addresses_keep_what_is_in_them() {
+    fn percent_encoding_round_trips() {
         for text in ["plain", "a b&c=d", "ä/ö%41", "<script>"] {
             assert_eq!(decoded(&encoded(text)).as_deref(), Some(text));
         }
@@ -190,7 +190,7 @@ mod tests {
     }
 
     #[test]
-    fn names_stay_text_and_two_runs_are_two() {
+    fn comparison_escapes_names_and_needs_two_runs() {
         let page = compare("run=%3Cscript%3E&run=b").unwrap();
         assert!(page.contains("&lt;script&gt;") && !page.contains("<script>"), "{page}");
         assert!(compare("run=a").is_err() && compare("").is_err());

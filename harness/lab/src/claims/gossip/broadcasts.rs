@@ -1,4 +1,4 @@
-//! What the claims on broadcasts share: rows of a broadcast's figures, simulated or of real processes.
+//! Measurements and tables that the claims about broadcasts share.
 
 use std::sync::OnceLock;
 
@@ -7,20 +7,20 @@ use hearsay_overlay::ways::{Spreading, WAYS, Way};
 use crate::bench::{Gossiped, Scope, gossiped};
 use crate::claims::{Measured, Options};
 
-/// Real nodes.
+/// The size of a real cluster if the requested size exceeds 200 nodes.
 const REAL_NODES: u16 = 100;
 
-/// The way of that name.
+/// Returns the broadcast protocol with this name.
 pub(super) fn way(name: &str) -> Way {
     *WAYS.iter().find(|way| way.name == name).expect("claims use only known protocols")
 }
 
-/// Nodes of a real cluster.
+/// Returns the number of nodes for a real cluster.
 pub(super) fn real_nodes(options: &Options) -> u16 {
     if options.nodes > 200 { REAL_NODES } else { options.nodes }
 }
 
-/// A table of simulated broadcasts, a row each, by the circumstances.
+/// Builds a table of simulated broadcasts, with one row per scenario.
 pub(super) fn table(rows: &[(String, Spreading)]) -> Measured {
     let columns = ["scenario", "sent by origin", "sent in total", "missed", "p50", "p99", "last delivery", "last send"];
     let row = |(name, spreading): &(String, Spreading)| {
@@ -32,24 +32,24 @@ pub(super) fn table(rows: &[(String, Spreading)]) -> Measured {
     Measured { columns: columns.map(str::to_owned).into(), rows: rows.iter().map(row).collect() }
 }
 
-/// Broadcasts of real clusters, one in each way; measured once for all claims of one command.
-pub(super) fn real_ways(options: &Options) -> Result<&'static [(&'static str, Gossiped)], String> {
+/// Measures every protocol on real nodes. The result is cached for all claims of one command.
+pub(super) fn real_measurements(options: &Options) -> Result<&'static [(&'static str, Gossiped)], String> {
     static MEASURED: OnceLock<Result<Vec<(&'static str, Gossiped)>, String>> = OnceLock::new();
     let nodes = real_nodes(options);
     let measure = || WAYS.iter().map(|way| Ok((way.name, gossiped(nodes, way.name, Scope::Broadcasts)?))).collect();
     MEASURED.get_or_init(measure).as_deref().map_err(Clone::clone)
 }
 
-/// What was measured in one of them.
-pub(super) fn real_way(options: &Options, name: &str) -> Result<&'static Gossiped, String> {
-    Ok(real_ways(options)?
+/// Returns the real measurement of one protocol.
+pub(super) fn real_measurement(options: &Options, name: &str) -> Result<&'static Gossiped, String> {
+    Ok(real_measurements(options)?
         .iter()
         .find(|(way, _)| *way == name)
         .map(|(_, real)| real)
         .expect("every protocol is measured"))
 }
 
-/// A table of them.
+/// Builds a table of the real measurements of all protocols.
 pub(super) fn real_table(options: &Options) -> Result<Measured, String> {
     let columns = ["protocol", "sent by origin", "sent in total", "missed", "p50", "p99", "last delivery"];
     let row = |(name, real): &(&str, Gossiped)| {
@@ -62,5 +62,5 @@ pub(super) fn real_table(options: &Options) -> Result<Measured, String> {
         row.extend([real.half_ms, real.p99_ms, real.last_ms].map(|ms| format!("{ms:.0} ms")));
         row
     };
-    Ok(Measured { columns: columns.map(str::to_owned).into(), rows: real_ways(options)?.iter().map(row).collect() })
+    Ok(Measured { columns: columns.map(str::to_owned).into(), rows: real_measurements(options)?.iter().map(row).collect() })
 }

@@ -30,7 +30,8 @@ fn run(options: &Options) -> Result<Vec<Section>, String> {
     Ok(sections)
 }
 
-/// Real processes: the overlay forms, carries broadcasts, falls into halves and becomes one again.
+/// Measures real nodes that form an overlay, broadcast, are partitioned into halves and merge
+/// again.
 fn real(options: &Options) -> Result<Vec<Section>, String> {
     let nodes = real_nodes(options);
     let figures = gossiped(nodes, "plumtree", Scope::Halves)?.figures().into_iter().map(|figure| Figure {
@@ -45,9 +46,9 @@ fn real(options: &Options) -> Result<Vec<Section>, String> {
     Ok(vec![Section::of(title, figures.collect())])
 }
 
-/// It must not grow with the cluster.
-fn idle_traffic(most: u16) -> Vec<Figure> {
-    let sizes = [100, 1_000, 10_000].into_iter().filter(|nodes| *nodes <= most);
+/// Measures idle traffic, which must not grow with the cluster.
+fn idle_traffic(max_nodes: u16) -> Vec<Figure> {
+    let sizes = [100, 1_000, 10_000].into_iter().filter(|nodes| *nodes <= max_nodes);
     let idles: Vec<_> = sizes.map(|nodes| (nodes, idle(nodes, 1))).collect();
     let first = idles.first().map_or(0.0, |(_, idle)| idle.messages);
     let line = |(nodes, idle): &(u16, hearsay_overlay::scenarios::Idle)| {
@@ -58,9 +59,10 @@ fn idle_traffic(most: u16) -> Vec<Figure> {
     idles.iter().map(line).collect()
 }
 
-/// Whether the first broadcast was everywhere when the overlay had recovered, or a second later: it takes half a second from there.
+/// Whether the first broadcast reached all survivors within 1 s after the overlay recovered.
+/// Delivery takes about 0.5 s from then.
 fn within_recovery(after: &Aftermath) -> bool {
-    after.first_missed == 0 && after.recovered_ms.is_some_and(|whole| after.first_ms <= whole as f64 + 1_000.0)
+    after.first_missed == 0 && after.recovered_ms.is_some_and(|recovered_ms| after.first_ms <= recovered_ms as f64 + 1_000.0)
 }
 
 /// Measures recovery from mass failures, and lists the quoted results of the iroh-gossip 0.101 simulator for comparison.

@@ -1,4 +1,4 @@
-//! Claim 1: metadata goes before data, whatever bulk repair is under way.
+//! Claim 1: metadata takes priority over data, even during bulk repair.
 
 use hearsay_core::ClusterConfig;
 use hearsay_sim::lanes::{BANDWIDTH, FEW, Latencies, dissemination, latencies};
@@ -10,35 +10,36 @@ use crate::claims::{Claim, Figure, Measured, Options, Section};
 pub(crate) const CLAIM: Claim =
     Claim { number: 1, sentence: "Cluster metadata must spread faster and more reliably than data records.", run };
 
-/// A broadcast may wait for the message of the repair that is on the line, and no more: so long, milliseconds. (The simulator's line
-/// carries a message at a stretch; QUIC would turn to the more urgent stream with the next packet.)
+/// The allowed delay of a broadcast: the time to transmit one repair message. A simulated link
+/// sends each message in one piece, whereas QUIC would switch to the urgent stream at the next
+/// packet.
 const DELAYED_MAX_MS: f64 = FRAME_BYTES_MAX as f64 * 1e3 / BANDWIDTH as f64;
-/// Bytes of the longest message of a repair: a batch of versions, and its frame.
+/// The size of the largest repair message: a batch of versions and its frame.
 const FRAME_BYTES_MAX: u64 = 260 * 1024;
 
-/// Real processes on loopback, set as the campaign of this claim says.
+/// Measures real processes on loopback, configured by this claim's campaign.
 fn real(nodes: u16) -> Result<Section, String> {
     let campaign = hearsay_plan::campaign::load("claims/01-lanes").map_err(|error| error.to_string())?;
-    // So many nodes keep no links to all others, and leave the times of their heartbeats to the cluster.
+    // Large clusters use partial views and the default heartbeat settings.
     let ClusterConfig { heartbeat_interval_ms, heartbeat_timeout_ms, .. } = ClusterConfig::default();
     let dissemination = Some(dissemination(nodes));
     let settings = ClusterConfig { heartbeat_interval_ms, heartbeat_timeout_ms, dissemination, ..campaign.cluster };
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build();
     let runtime = runtime.map_err(|error| format!("could not start the async runtime: {error}"))?;
-    let beside = runtime.block_on(lanes_real::measure(nodes, settings)).map_err(|error| format!("{error:#}"))?;
+    let during_repair = runtime.block_on(lanes_real::measure(nodes, settings)).map_err(|error| format!("{error:#}"))?;
     let row = |name: &str, list: &[f64]| {
         let at = |share| format!("{:.1} ms", Latencies::at(list, share));
         vec![name.to_owned(), at(0.5), at(0.99), at(1.0)]
     };
-    let rows = vec![row("metadata during repair", &beside.metadata_ms), row("data during repair", &beside.data_ms)];
-    // Few samples, on processors that have much to do: the slowest ones are chance.
-    let mut figures = order(nodes, 0.5, &beside.metadata_ms, &beside.data_ms, beside.half_back_ms);
+    let rows = vec![row("metadata during repair", &during_repair.metadata_ms), row("data during repair", &during_repair.data_ms)];
+    // Compare medians. With few samples on busy CPUs, the tail is noise.
+    let mut figures = order(nodes, 0.5, &during_repair.metadata_ms, &during_repair.data_ms, during_repair.half_back_ms);
     figures.push(Figure::new(
         1,
         "keys still to repair after the last delivery",
-        beside.lacking.to_string(),
+        during_repair.lacking.to_string(),
         "more than 0, so the repair ran throughout",
-        Some(beside.lacking > 0),
+        Some(during_repair.lacking > 0),
     ));
     let columns = ["traffic", "p50", "p99", "maximum"].map(str::to_owned).into();
     let title = format!(
@@ -48,7 +49,7 @@ fn real(nodes: u16) -> Result<Section, String> {
     Ok(Section { title, measured: Measured { columns, rows }, figures })
 }
 
-/// What came first, so great a share of it.
+/// Compares the latencies of metadata and data at the quantile `share`.
 fn order(nodes: u16, share: f64, metadata_ms: &[f64], data_ms: &[f64], half_back_ms: f64) -> Vec<Figure> {
     let (metadata, data) = (Latencies::at(metadata_ms, share), Latencies::at(data_ms, share));
     let new = Figure::new(
@@ -68,7 +69,7 @@ fn order(nodes: u16, share: f64, metadata_ms: &[f64], data_ms: &[f64], half_back
     vec![new, missed]
 }
 
-/// Three nodes, whose lines the repair fills and where all goes straight; and a large cluster.
+/// Measures three nodes, whose direct links the repair saturates, and a large cluster.
 fn run(options: &Options) -> Result<Vec<Section>, String> {
     if options.real { [3, real_nodes(options)].map(real) } else { [3, options.nodes].map(simulated) }
         .into_iter()
@@ -76,18 +77,18 @@ fn run(options: &Options) -> Result<Vec<Section>, String> {
 }
 
 fn simulated(nodes: u16) -> Result<Section, String> {
-    let beside = latencies(nodes, true, 1)?;
-    // Alone on the line: what the repair makes of it is told from a small cluster.
+    let during_repair = latencies(nodes, true, 1)?;
+    // The baseline without repair is measured only in a small cluster.
     let idle = if nodes > FEW { None } else { Some(latencies(nodes, false, 1)?) };
     let row = |name: &str, list: &[f64]| {
         let at = |share| format!("{:.2} ms", Latencies::at(list, share));
         vec![name.to_owned(), at(0.5), at(0.99), at(1.0)]
     };
-    let mut rows = vec![row("metadata during repair", &beside.metadata_ms), row("data during repair", &beside.data_ms)];
-    let mut figures = order(nodes, 0.99, &beside.metadata_ms, &beside.data_ms, beside.half_back_ms);
+    let mut rows = vec![row("metadata during repair", &during_repair.metadata_ms), row("data during repair", &during_repair.data_ms)];
+    let mut figures = order(nodes, 0.99, &during_repair.metadata_ms, &during_repair.data_ms, during_repair.half_back_ms);
     if let Some(idle) = idle {
         rows.extend([row("metadata without repair", &idle.metadata_ms), row("data without repair", &idle.data_ms)]);
-        let delayed = Latencies::at(&beside.metadata_ms, 0.99) - Latencies::at(&idle.metadata_ms, 0.99);
+        let delayed = Latencies::at(&during_repair.metadata_ms, 0.99) - Latencies::at(&idle.metadata_ms, 0.99);
         figures.push(Figure::new(
             1,
             "increase in p99 metadata latency during repair",
@@ -99,9 +100,9 @@ fn simulated(nodes: u16) -> Result<Section, String> {
     figures.push(Figure::new(
         1,
         "keys still to repair at the end; fraction of two links used by repair",
-        format!("{}; {:.2}", beside.lacking, beside.filled),
+        format!("{}; {:.2}", during_repair.lacking, during_repair.filled),
         "more than 0, so the repair ran throughout",
-        Some(beside.lacking > 0),
+        Some(during_repair.lacking > 0),
     ));
     let columns = ["traffic", "p50", "p99", "maximum"].map(str::to_owned).into();
     let title = format!(

@@ -1,8 +1,8 @@
-//! Claim 1 on real processes: broadcasts and writes to a node that anti-entropy brings a large store back to.
+//! Claim 1 on real processes: broadcasts and writes to a node that anti-entropy is repairing.
 //!
-//! Nodes on loopback. One was away while many values of its ranges were written, and comes back; from then on the first node publishes and
-//! writes in turn, and it is noted when the other has either, by looking at both in the same rounds. There is no thin line as in the
-//! simulator: what fills is the processor, so only the order of the two is judged.
+//! One node on loopback misses many writes and restarts. The first node then sends pairs of a
+//! broadcast and a write, and the restarted node is polled for both. The bottleneck is the CPU and
+//! not a slow link as in the simulator, so only the order of the two is checked.
 
 use std::time::{Duration, Instant};
 
@@ -14,31 +14,31 @@ use hearsay_sim::lanes::{FIRST, Pair};
 
 use crate::bench::local_cluster::LocalCluster;
 
-/// Values that the node that was away lacks.
+/// The number of keys that the restarted node missed.
 const KEYS: u32 = 40_000;
-/// Bytes of each.
+/// The size of each value.
 const VALUE_BYTES: usize = 1_000;
-/// Writes under way at once while they are made.
-const AT_ONCE: usize = 64;
+/// The number of concurrent writes while those keys are written.
+const CONCURRENT_WRITES: usize = 64;
 /// Pairs of a broadcast and a write.
 const PAIRS: u32 = 60;
-/// From one to the next.
-const APART: Duration = Duration::from_millis(5);
-/// Longest wait for anything.
-const LONGEST: Duration = Duration::from_secs(60);
-/// Of one request.
+/// The interval between pairs.
+const PAIR_INTERVAL: Duration = Duration::from_millis(5);
+/// The timeout of each phase.
+const PHASE_TIMEOUT: Duration = Duration::from_secs(60);
+/// The timeout of one request.
 const TIMEOUT: Duration = Duration::from_secs(5);
 
-/// What came out.
+/// The measured latencies.
 #[derive(Debug, Default)]
 pub(super) struct RealLanes {
-    /// Milliseconds until the node that was away had a broadcast, ascending.
+    /// The sorted latencies of broadcasts to the restarted node, in milliseconds.
     pub(super) metadata_ms: Vec<f64>,
-    /// The same of writes.
+    /// The sorted latencies of writes to the restarted node, in milliseconds.
     pub(super) data_ms: Vec<f64>,
-    /// From the first of them until half of what the node had missed was back.
+    /// The time from the first pair until half of the missed keys were repaired.
     pub(super) half_back_ms: f64,
-    /// Keys that the node that was away still lacked when all of them were there.
+    /// The number of keys still missing after all pairs had arrived.
     pub(super) lacking: u64,
 }
 
@@ -57,20 +57,20 @@ async fn keys(connection: &ClientConnection) -> Result<u64> {
     }
 }
 
-/// Measures with so many nodes, at least three, and the settings of the cluster but its members.
+/// Runs the measurement with at least three nodes. `settings.members` is ignored.
 ///
 /// # Errors
-/// What did not work, or a wait that was too long.
+/// Returns an error if a request fails or a wait times out.
 pub(super) async fn measure(nodes: u16, settings: ClusterConfig) -> Result<RealLanes> {
     let members: Vec<NodeId> = (1..=nodes).map(NodeId).collect();
-    // One range each: enough keys are found soon that two certain nodes hold.
+    // With one range per node, it is quick to find keys that two given nodes both hold.
     let settings = ClusterConfig { members, vnodes: 1, ..settings };
     let pair = Pair::of(&settings);
-    let (away, missed, news) = (pair.away, pair.keys("k", KEYS), pair.keys("m", PAIRS));
+    let (away, missed, new_keys) = (pair.away, pair.keys("k", KEYS), pair.keys("m", PAIRS));
     let mut cluster = LocalCluster::start_with(nodes, settings).await?;
     let first = cluster.connect(FIRST).await?;
     cluster.kill(away);
-    for keys in missed.chunks(AT_ONCE) {
+    for keys in missed.chunks(CONCURRENT_WRITES) {
         let puts = keys.iter().map(|key| put(&first, key.clone(), VALUE_BYTES));
         futures::future::try_join_all(puts).await?;
     }
@@ -82,10 +82,10 @@ pub(super) async fn measure(nodes: u16, settings: ClusterConfig) -> Result<RealL
         {
             break connection;
         }
-        ensure!(begun.elapsed() < LONGEST, "{away} did not start to catch up within {LONGEST:?}");
+        ensure!(begun.elapsed() < PHASE_TIMEOUT, "{away} did not start to catch up within {PHASE_TIMEOUT:?}");
         tokio::time::sleep(Duration::from_millis(5)).await;
     };
-    pairs(&first, &connection, &news).await
+    pairs(&first, &connection, &new_keys).await
 }
 
 async fn pairs(first: &ClientConnection, away: &ClientConnection, to_write: &[Key]) -> Result<RealLanes> {
@@ -95,14 +95,14 @@ async fn pairs(first: &ClientConnection, away: &ClientConnection, to_write: &[Ke
     let (mut to_write, begun) = (to_write.iter(), Instant::now());
     let mut next = begun;
     while !to_write.as_slice().is_empty() || !published.is_empty() || !written.is_empty() {
-        let (news, values) = (published.len(), written.len());
-        ensure!(begun.elapsed() < LONGEST, "{news} broadcasts and {values} writes did not arrive within {LONGEST:?}");
+        let (broadcast_count, values) = (published.len(), written.len());
+        ensure!(begun.elapsed() < PHASE_TIMEOUT, "{broadcast_count} broadcasts and {values} writes did not arrive within {PHASE_TIMEOUT:?}");
         if Instant::now() >= next
             && let Some(key) = to_write.next()
         {
             let at = Instant::now();
             let publish = ClientRequest::Publish { payload: Value(vec![b'm'; 100]) };
-            // Both at once: who is asked for first would seem to take longer.
+            // Send both concurrently, so that their order does not bias the latencies.
             let (answer, put) = tokio::join!(first.request(&publish, TIMEOUT), put(first, key.clone(), 100));
             match answer? {
                 ClientResponse::Published { id } => published.push((id, at)),
@@ -110,7 +110,7 @@ async fn pairs(first: &ClientConnection, away: &ClientConnection, to_write: &[Ke
             }
             put?;
             written.push((key.clone(), at));
-            next = at + APART;
+            next = at + PAIR_INTERVAL;
         }
         let scan = ClientRequest::LocalScan { after: Some(Key(b"l".to_vec())), limit: PAIRS };
         let (overlay, entries) =
@@ -133,7 +133,7 @@ async fn pairs(first: &ClientConnection, away: &ClientConnection, to_write: &[Ke
     }
     result.lacking = u64::from(KEYS + PAIRS).saturating_sub(keys(away).await?);
     while keys(away).await? < u64::from(KEYS / 2) {
-        ensure!(begun.elapsed() < LONGEST, "less than half of the missed data was repaired within {LONGEST:?}");
+        ensure!(begun.elapsed() < PHASE_TIMEOUT, "less than half of the missed data was repaired within {PHASE_TIMEOUT:?}");
         tokio::time::sleep(Duration::from_millis(50)).await;
     }
     result.half_back_ms = begun.elapsed().as_secs_f64() * 1e3;

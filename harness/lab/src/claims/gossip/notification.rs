@@ -1,8 +1,8 @@
-//! Claim 2: the origin tells everybody by itself.
+//! Claim 2: in direct notification, the origin sends to every node itself.
 
 use hearsay_overlay::ways::{Trouble, spread};
 
-use super::broadcasts::{real_table, real_way, real_ways, table, way};
+use super::broadcasts::{real_table, real_measurement, real_measurements, table, way};
 use crate::claims::{Claim, Figure, Options, Section};
 
 pub(crate) const CLAIM: Claim = Claim {
@@ -14,7 +14,7 @@ pub(crate) const CLAIM: Claim = Claim {
 
 fn run(options: &Options) -> Result<Vec<Section>, String> {
     if options.real {
-        let (direct, plumtree) = (real_way(options, "direct")?, real_way(options, "plumtree")?);
+        let (direct, plumtree) = (real_measurement(options, "direct")?, real_measurement(options, "plumtree")?);
         let others = f64::from(direct.nodes) - 1.0;
         let mut figures = vec![
             Figure::new(
@@ -32,7 +32,7 @@ fn run(options: &Options) -> Result<Vec<Section>, String> {
                 Some(plumtree.origin_sent <= 6.0),
             ),
         ];
-        figures.extend(real_ways(options)?.iter().map(|(name, real)| {
+        figures.extend(real_measurements(options)?.iter().map(|(name, real)| {
             let missed = format!("{} of {}", real.missed, real.deliveries);
             Figure::new(
                 2,
@@ -45,8 +45,8 @@ fn run(options: &Options) -> Result<Vec<Section>, String> {
         let title = format!("Claim 2, {} real nodes, means of {} broadcasts", direct.nodes, direct.broadcasts);
         return Ok(vec![Section { title, measured: real_table(options)?, figures }]);
     }
-    let most = options.nodes;
-    let sizes: Vec<u16> = [10, 100, 1_000, 10_000].into_iter().filter(|size| *size <= most).collect();
+    let max_nodes = options.nodes;
+    let sizes: Vec<u16> = [10, 100, 1_000, 10_000].into_iter().filter(|size| *size <= max_nodes).collect();
     let mut rows = Vec::new();
     let mut figures = Vec::new();
     for &nodes in &sizes {
@@ -66,7 +66,7 @@ fn run(options: &Options) -> Result<Vec<Section>, String> {
         "Claim 2, cost: one broadcast, with a link latency of 10 to 50 ms and 0.1 ms to send each message".to_owned();
     let cost = Section { title, measured: table(&rows), figures };
 
-    let nodes = most;
+    let nodes = max_nodes;
     let (alone, backed) = (
         spread(way("direct"), nodes, 1, Trouble::OriginDies, false),
         spread(way("direct"), nodes, 1, Trouble::OriginDies, true),

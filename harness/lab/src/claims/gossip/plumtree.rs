@@ -1,8 +1,9 @@
-//! Claim 17: Plumtree, eager push on a tree and lazy announcements beside it, after it has settled.
+//! Claim 17: Plumtree pushes eagerly along a tree and announces lazily on the other links. It is
+//! measured after the tree has settled.
 
 use hearsay_overlay::scenarios::{Series, series};
 
-use super::broadcasts::{real_table, real_way};
+use super::broadcasts::{real_table, real_measurement};
 use crate::claims::{Claim, Figure, Measured, Options, Section};
 
 pub(crate) const CLAIM: Claim = Claim {
@@ -12,9 +13,9 @@ pub(crate) const CLAIM: Claim = Claim {
     run,
 };
 
-/// Real processes: what comes twice, and what is missed.
+/// Measures redundant and missed deliveries on real processes.
 fn real(options: &Options) -> Result<Vec<Section>, String> {
-    let plumtree = real_way(options, "plumtree")?;
+    let plumtree = real_measurement(options, "plumtree")?;
     let redundancy = plumtree.sent / (f64::from(plumtree.nodes) - 1.0) - 1.0;
     let missed = plumtree.missed;
     let figures = vec![
@@ -48,27 +49,27 @@ const PEER: [(u16, bool, [f64; 3]); 7] = [
     (10_000, false, [0.22, 32.0, 896.0]),
 ];
 
-/// Figures of a settled tree, over four seeds (one of 10,000 nodes), beside those.
-fn plumtree(most: u16) -> (Measured, Vec<Figure>) {
+/// Measures a settled tree for each row of `PEER`, over four seeds (one seed at 10,000 nodes).
+fn plumtree(max_nodes: u16) -> (Measured, Vec<Figure>) {
     let mut rows = Vec::new();
     let mut lines = Vec::new();
-    for (nodes, many, peer) in PEER.into_iter().filter(|(nodes, ..)| *nodes <= most) {
+    for (nodes, many, peer) in PEER.into_iter().filter(|(nodes, ..)| *nodes <= max_nodes) {
         let seeds = if nodes > 1_000 { 1 } else { 4 };
         let runs: Vec<Series> = (1..=seeds).map(|seed| series(nodes, seed, many)).collect();
         let mean = |figure: fn(&Series) -> f64| runs.iter().map(figure).sum::<f64>() / runs.len() as f64;
         let missed: usize = runs.iter().map(|run| run.missed).sum();
         let (redundancy, hop, ms) = (mean(|run| run.redundancy), mean(|run| run.last_hop), mean(|run| run.duration_ms));
-        let who = format!("{nodes} nodes, {}", if many { "many senders" } else { "one sender" });
+        let scenario = format!("{nodes} nodes, {}", if many { "many senders" } else { "one sender" });
         let control = format!("{:.1} messages, {:.0} bytes", mean(|run| run.control), mean(|run| run.control_bytes));
         rows.push(vec![
-            who.clone(),
+            scenario.clone(),
             format!("{redundancy:.3} ({})", peer[0]),
             format!("{hop:.1} ({})", peer[1]),
             format!("{ms:.0} ms ({})", peer[2]),
             missed.to_string(),
             control,
         ]);
-        lines.push(Figure::new(17, &format!("{who}: missed deliveries"), missed.to_string(), "0", Some(missed == 0)));
+        lines.push(Figure::new(17, &format!("{scenario}: missed deliveries"), missed.to_string(), "0", Some(missed == 0)));
         if nodes == 1_000 && !many {
             let what = "1,000 nodes, one sender: payload redundancy";
             lines.push(Figure::new(17, what, format!("{redundancy:.4}"), "at most 0.05", Some(redundancy <= 0.05)));

@@ -1,10 +1,10 @@
-//! Claim 15: all are informed before it is quiet.
+//! Claim 15: gossip continues after every node has received the message.
 
 use hearsay_core::dissemination::RumorConfig;
 use hearsay_overlay::ways::{Trouble, WAYS, spread};
 
-use super::broadcasts::{real_way, real_ways, table};
-use super::rumors::carry_out;
+use super::broadcasts::{real_measurement, real_measurements, table};
+use super::rumors::run_trials;
 use crate::bench::Gossiped;
 use crate::claims::{Claim, Figure, Measured, Options, Section};
 
@@ -14,10 +14,10 @@ pub(crate) const CLAIM: Claim = Claim {
     run,
 };
 
-/// Real processes: when the last node heard, and when the last payload was sent.
+/// Measures the times of the last delivery and the last send on real processes.
 fn real(options: &Options) -> Result<Vec<Section>, String> {
-    let ways = real_ways(options)?;
-    let rumor = real_way(options, "rumor")?;
+    let ways = real_measurements(options)?;
+    let rumor = real_measurement(options, "rumor")?;
     let row = |(name, real): &(&str, Gossiped)| {
         vec![(*name).to_owned(), format!("{:.0} ms", real.informed_ms), format!("{:.0} ms", real.quiet_ms)]
     };
@@ -46,7 +46,7 @@ fn run(options: &Options) -> Result<Vec<Section>, String> {
         let rumor = RumorConfig { k, ..set.clone() };
         let trials: Vec<_> =
             (1..=trials).map(|seed| hearsay_overlay::Trial { nodes: 1_000, rumor: rumor.clone(), seed }).collect();
-        let outcomes = carry_out(&trials);
+        let outcomes = run_trials(&trials);
         let mean = |figure: fn(&hearsay_overlay::Outcome) -> f64| {
             outcomes.iter().map(figure).sum::<f64>() / outcomes.len() as f64
         };

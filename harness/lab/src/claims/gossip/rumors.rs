@@ -1,11 +1,12 @@
-//! Claim 14: rumors are susceptible, infective, removed; the tables of 1987 beside the node's own rumor code.
+//! Claim 14: rumor mongering, in which nodes are susceptible, infective or removed. Compares the
+//! node's rumor code with the tables of Demers et al. (1987).
 
 use hearsay_core::dissemination::{Interest, LossBy, RumorConfig};
 use hearsay_overlay::pictures::{Line, Plot, plots};
 use hearsay_overlay::tables::{Estimate, MeasuredRow, PAPER_TRIALS, PaperTable, TABLES, blind_coin_limit, trials};
 use hearsay_overlay::{Outcome, Trial, trial};
 
-use super::broadcasts::{real_table, real_way};
+use super::broadcasts::{real_table, real_measurement};
 use crate::claims::{Claim, Figure, Options, Section};
 
 pub(crate) const CLAIM: Claim = Claim {
@@ -15,20 +16,20 @@ pub(crate) const CLAIM: Claim = Claim {
     run,
 };
 
-/// Real processes: in how many rounds a rumor spreads, and what it costs.
+/// Measures the rounds and the cost of a rumor on real processes.
 fn real(options: &Options) -> Result<Vec<Section>, String> {
-    let rumor = real_way(options, "rumor")?;
+    let rumor = real_measurement(options, "rumor")?;
     let config = crate::bench::configuration("rumor").map_err(|error| error.to_string())?.rumor;
     let nodes = f64::from(rumor.nodes);
-    let (rounds, most) = (rumor.half_ms / config.round_ms as f64, nodes.log2() + nodes.ln());
+    let (rounds, rounds_max) = (rumor.half_ms / config.round_ms as f64, nodes.log2() + nodes.ln());
     let each = rumor.sent / nodes;
     let figures = vec![
         Figure::new(
             14,
             "rounds until the median delivery",
             format!("{rounds:.1}"),
-            &format!("below log2 N + ln N = {most:.1}, the expected round of the last delivery"),
-            Some(rounds < most),
+            &format!("below log2 N + ln N = {rounds_max:.1}, the expected round of the last delivery"),
+            Some(rounds < rounds_max),
         ),
         Figure::new(
             14,
@@ -77,14 +78,14 @@ fn run(options: &Options) -> Result<Vec<Section>, String> {
 fn rumors(paper: &PaperTable, count: u64) -> Vec<Figure> {
     let mut lines = Vec::new();
     for row in paper.rows {
-        let measured = MeasuredRow::of(&carry_out(&trials(paper, row.k, count)));
+        let measured = MeasuredRow::of(&run_trials(&trials(paper, row.k, count)));
         for (what, measured, reference) in [
             ("residue", measured.residue, row.residue),
             ("traffic", measured.traffic, row.traffic),
             ("last delivery (cycles)", measured.last, row.last),
         ] {
             let Estimate { mean, half, .. } = measured;
-            // As many digits as make sense beside the interval.
+            // Show only the digits that the confidence interval supports.
             let digits = (2.0 - half.max(1e-6).log10().ceil()).clamp(0.0, 6.0) as usize;
             let blind_coin = (paper.interest, paper.loss_by) == (Interest::Blind, LossBy::Coin);
             let limit = match what {
@@ -108,7 +109,7 @@ fn rumors(paper: &PaperTable, count: u64) -> Vec<Figure> {
 fn spreading(nodes: u16, fan_out: usize, count: u64) -> Vec<Outcome> {
     let rumor = RumorConfig { fan_out, k: 4, ..RumorConfig::default() };
     let trials: Vec<Trial> = (1..=count).map(|seed| Trial { nodes, rumor: rumor.clone(), seed }).collect();
-    carry_out(&trials)
+    run_trials(&trials)
 }
 
 fn by_cycle() -> Plot {
@@ -153,7 +154,7 @@ fn by_nodes() -> Plot {
     }
 }
 
-/// Carries out trials on all cores; the outcomes in their order.
-pub(super) fn carry_out(trials: &[Trial]) -> Vec<Outcome> {
+/// Runs the trials on all cores and returns their outcomes in order.
+pub(super) fn run_trials(trials: &[Trial]) -> Vec<Outcome> {
     crate::cores::on_all_cores(trials, trial)
 }

@@ -2,7 +2,7 @@
 
 use hearsay_overlay::ways::{Trouble, spread};
 
-use super::broadcasts::{real_table, real_way, table, way};
+use super::broadcasts::{real_table, real_measurement, table, way};
 use crate::claims::{Claim, Figure, Options, Section};
 
 pub(crate) const CLAIM: Claim = Claim {
@@ -13,7 +13,7 @@ pub(crate) const CLAIM: Claim = Claim {
 
 fn run(options: &Options) -> Result<Vec<Section>, String> {
     if options.real {
-        let tree = real_way(options, "tree")?;
+        let tree = real_measurement(options, "tree")?;
         let fewest = f64::from(tree.nodes) - 1.0;
         let figure = Figure::new(
             16,
@@ -26,7 +26,7 @@ fn run(options: &Options) -> Result<Vec<Section>, String> {
         return Ok(vec![Section { title, measured: real_table(options)?, figures: vec![figure] }]);
     }
     let nodes = options.nodes;
-    let whole = spread(way("tree"), nodes, 1, Trouble::None, false);
+    let intact = spread(way("tree"), nodes, 1, Trouble::None, false);
     let cut = spread(way("tree"), nodes, 1, Trouble::LinkBreaks, false);
     let backed = spread(way("tree"), nodes, 1, Trouble::LinkBreaks, true);
     let plumtree = spread(way("plumtree"), nodes, 1, Trouble::LinkBreaks, false);
@@ -35,9 +35,9 @@ fn run(options: &Options) -> Result<Vec<Section>, String> {
         Figure::new(
             16,
             "tree: payloads per broadcast",
-            whole.sent.to_string(),
+            intact.sent.to_string(),
             &format!("N - 1 = {fewest}"),
-            Some(whole.sent == fewest && whole.missed == 0),
+            Some(intact.sent == fewest && intact.missed == 0),
         ),
         Figure::new(
             16,
@@ -62,7 +62,7 @@ fn run(options: &Options) -> Result<Vec<Section>, String> {
         ),
     ];
     let rows = [
-        ("tree".to_owned(), whole),
+        ("tree".to_owned(), intact),
         ("tree, one link cut".to_owned(), cut),
         ("tree, one link cut, anti-entropy".to_owned(), backed),
         ("plumtree, one link cut".to_owned(), plumtree),

@@ -1,8 +1,9 @@
-//! Claim 3: notification, periodic exchange and cooperative broadcast side by side, under the same faults.
+//! Claim 3: compares direct notification, periodic exchange and cooperative broadcast under the
+//! same faults.
 
 use hearsay_overlay::ways::{Spreading, Trouble, WAYS, spread};
 
-use super::broadcasts::{real_table, real_way, table};
+use super::broadcasts::{real_table, real_measurement, table};
 use crate::claims::{Claim, Figure, Options, Section};
 
 pub(crate) const CLAIM: Claim = Claim {
@@ -14,7 +15,7 @@ pub(crate) const CLAIM: Claim = Claim {
 
 fn run(options: &Options) -> Result<Vec<Section>, String> {
     if options.real {
-        let (plumtree, periodic) = (real_way(options, "plumtree")?, real_way(options, "periodic")?);
+        let (plumtree, periodic) = (real_measurement(options, "plumtree")?, real_measurement(options, "periodic")?);
         let figures = vec![
             faster(plumtree.last_ms, periodic.last_ms),
             Figure::new(3, "plumtree: missed deliveries", plumtree.missed.to_string(), "0", Some(plumtree.missed == 0)),
@@ -28,7 +29,7 @@ fn run(options: &Options) -> Result<Vec<Section>, String> {
         (Trouble::OriginDies, "the origin is killed halfway through sending"),
         (Trouble::NodesDie(0.2), "20% of the nodes are killed when the broadcast starts"),
     ];
-    let sections = troubles.map(|(trouble, words)| {
+    let sections = troubles.map(|(trouble, scenario)| {
         let all = WAYS.map(|way| (way.name.to_owned(), spread(way, nodes, 1, trouble, false)));
         let of = |name: &str| -> &Spreading {
             &all.iter().find(|(way, _)| way == name).expect("every protocol is measured").1
@@ -53,7 +54,7 @@ fn run(options: &Options) -> Result<Vec<Section>, String> {
             "0",
             Some(plumtree.missed == 0),
         ));
-        let title = format!("Claim 3, {nodes} nodes, {words}; only `periodic` uses anti-entropy, every 2 s");
+        let title = format!("Claim 3, {nodes} nodes, {scenario}; only `periodic` uses anti-entropy, every 2 s");
         Section { title, measured: table(&all), figures }
     });
     Ok(sections.into())

@@ -1,11 +1,12 @@
-//! Claim 10: with two of three replicas down a quorum write fails though it left hints; with all three down a write at level any
-//! succeeds by a hint, and its value can't be read until the hint was replayed.
+//! Claim 10: hints count only at level ANY. With two of three replicas down, a quorum write fails
+//! although it stores hints. With all three down, a write at ANY succeeds, but is unreadable until
+//! its hint is replayed.
 
 use std::collections::BTreeSet;
 
 use hearsay_core::{ClientRequest, ClientResponse, ClusterConfig, Hints, Key, Level, NodeId, Value};
 
-use super::scenario::{Stage, cluster_of, ending, keys, value};
+use super::scenario::{ScenarioCluster, cluster_of, result_label, keys, value};
 use crate::claims::{Claim, Figure, Measured, Options, Section};
 
 pub(crate) const CLAIM: Claim = Claim {
@@ -15,7 +16,7 @@ pub(crate) const CLAIM: Claim = Claim {
 };
 
 const CAMPAIGN: &str = "claims/10-any";
-/// Keys looked at for some that share their replicas.
+/// The number of keys searched for some that share their replicas.
 const CANDIDATES: usize = 400;
 /// Keys that are written.
 const KEYS: usize = 10;
@@ -24,22 +25,22 @@ fn run(options: &Options) -> Result<Vec<Section>, String> {
     section(options, Level::Any).map(|section| vec![section])
 }
 
-/// How requests for every key ended, in words: `10 written`.
-fn endings(answers: &[Result<ClientResponse, String>]) -> String {
-    let mut words: Vec<&str> = answers.iter().map(ending).collect();
-    words.sort_unstable();
-    let counted = words.chunk_by(|one, other| one == other).map(|same| format!("{} {}", same.len(), same[0]));
+/// Summarizes the results of requests, such as `10 written`.
+fn result_summary(answers: &[Result<ClientResponse, String>]) -> String {
+    let mut labels: Vec<&str> = answers.iter().map(result_label).collect();
+    labels.sort_unstable();
+    let counted = labels.chunk_by(|one, other| one == other).map(|same| format!("{} {}", same.len(), same[0]));
     counted.collect::<Vec<_>>().join(", ")
 }
 
-/// `last`: the level of the writes that only a hint can take.
+/// Runs the scenario. `last` is the level of the writes made while all replicas are down.
 fn section(options: &Options, last: Level) -> Result<Section, String> {
     let config = ClusterConfig { hints: Hints::Coordinator, ..cluster_of(CAMPAIGN)? };
-    let mut stage = Stage::start(&config, options)?;
+    let mut stage = ScenarioCluster::start(&config, options)?;
     let (keys, replicas, coordinator) = keys_of_one_range(&mut stage, &config)?;
     let mut rows: Vec<Vec<String>> = Vec::new();
-    let mut note = |what: &str, endings: &str, hints: u64| {
-        rows.push(vec![what.to_owned(), endings.to_owned(), hints.to_string()]);
+    let mut note = |what: &str, result_summary: &str, hints: u64| {
+        rows.push(vec![what.to_owned(), result_summary.to_owned(), hints.to_string()]);
     };
     let puts = |level: Level, value: &Value| {
         let put = |key: &Key| ClientRequest::Put { key: key.clone(), value: value.clone(), level };
@@ -48,20 +49,21 @@ fn section(options: &Options, last: Level) -> Result<Section, String> {
     let gets = |level: Level| {
         keys.iter().map(|key| (coordinator, ClientRequest::Get { key: key.clone(), level })).collect::<Vec<_>>()
     };
-    let pending = |stage: &mut Stage| Ok::<u64, String>(stage.counted()?.of("hints_pending"));
+    let pending = |stage: &mut ScenarioCluster| Ok::<u64, String>(stage.counted()?.of("hints_pending"));
 
-    // Before the failure detector knows: the writes are sent, and two replicas never answer.
+    // Write before the failure detector reacts, so that the writes are sent to the two dead
+    // replicas.
     replicas[..2].iter().for_each(|&node| stage.kill_unnoticed(node));
-    let quorum = endings(&stage.requests(puts(Level::Quorum, &value(20, 1))));
+    let quorum = result_summary(&stage.requests(puts(Level::Quorum, &value(20, 1))));
     let quorum_hints = pending(&mut stage)?;
     note("write at quorum, 2 of 3 replicas down", &quorum, quorum_hints);
 
     stage.kill(replicas[2])?;
     let written = value(20, 2);
-    let any = endings(&stage.requests(puts(last, &written)));
+    let any = result_summary(&stage.requests(puts(last, &written)));
     let any_hints = pending(&mut stage)?;
     note(&format!("write at {last}, 3 of 3 replicas down"), &any, any_hints);
-    let hidden = endings(&stage.requests(gets(Level::One)));
+    let hidden = result_summary(&stage.requests(gets(Level::One)));
     note("read at one", &hidden, any_hints);
 
     for node in &replicas {
@@ -75,7 +77,7 @@ fn section(options: &Options, last: Level) -> Result<Section, String> {
         .filter(|answer| matches!(answer, Ok(ClientResponse::Read { value: Some(value), .. }) if *value == written));
     let found = found.count();
     let left = pending(&mut stage)?;
-    note("read at quorum, all replicas up, hints replayed", &endings(&answers), left);
+    note("read at quorum, all replicas up, hints replayed", &result_summary(&answers), left);
 
     let none_written = !quorum.contains("written");
     let figures = vec![
@@ -110,19 +112,19 @@ fn section(options: &Options, last: Level) -> Result<Section, String> {
     ];
     let title = format!(
         "Claim 10, {CAMPAIGN}, {}: {KEYS} keys share the same replicas; the coordinator, {coordinator}, is not a replica",
-        options.world_words()
+        options.describe_environment()
     );
     let columns = ["step", "results", "pending hints"];
     Ok(Section { title, measured: Measured { columns: columns.map(str::to_owned).into(), rows }, figures })
 }
 
-/// Keys that have the same replicas, these, and a node that is none of them.
-fn keys_of_one_range(stage: &mut Stage, config: &ClusterConfig) -> Result<(Vec<Key>, Vec<NodeId>, NodeId), String> {
+/// Returns keys that share their replicas, those replicas, and a node that is not one of them.
+fn keys_of_one_range(stage: &mut ScenarioCluster, config: &ClusterConfig) -> Result<(Vec<Key>, Vec<NodeId>, NodeId), String> {
     let candidates = keys("key", CANDIDATES);
     let asks = candidates.iter().map(|key| (NodeId(1), ClientRequest::Locate { key: key.clone() })).collect();
     let mut found: Vec<Key> = Vec::new();
     let mut replicas: BTreeSet<NodeId> = BTreeSet::new();
-    for (key, answer) in candidates.into_iter().zip(stage.carry_out(asks)?) {
+    for (key, answer) in candidates.into_iter().zip(stage.execute_all(asks)?) {
         let ClientResponse::Replicas(located) = answer else {
             return Err("unexpected response to a locate request".to_owned());
         };

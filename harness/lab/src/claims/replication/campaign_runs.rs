@@ -1,7 +1,9 @@
-//! The same plan under several variants of the cluster's settings: what the claims about behaviour under faults compare.
+//! Runs the same plans under several variants of the cluster's settings, for the claims about
+//! behavior under faults.
 //!
-//! Operations and faults of a plan depend on campaign and seed alone, so all variants meet the same. In the simulator many runs go on
-//! at once; a real run is a process of its own in its own sandbox, one after the other, and stays in the store.
+//! A plan's operations and faults depend only on the campaign and the seed, so all variants face
+//! the same ones. Simulated runs execute in parallel. Real runs execute one at a time, each in its
+//! own sandbox, and are stored.
 
 use std::io::Read;
 use std::path::Path;
@@ -21,38 +23,38 @@ use crate::cores::on_all_cores;
 /// Settings that are compared with others.
 #[derive(Clone, Copy)]
 pub(super) struct Variant {
-    /// What it is called in the table.
+    /// The variant's name in the table.
     pub(super) name: &'static str,
-    /// What it changes of the campaign's cluster.
+    /// Applies the variant to the campaign's cluster settings.
     pub(super) change: fn(&mut ClusterConfig),
 }
 
-/// What a run brought.
+/// A finished run.
 pub(super) struct Run {
     /// Its report, verdicts of every checker included.
     pub(super) report: RunReport,
-    /// What was judged.
+    /// The history and the other evidence that was checked.
     pub(super) case: Case,
 }
 
 impl Run {
-    /// Operations that were started while faults were drawn: those that succeeded, and all.
+    /// Returns the numbers of successful and of all operations that started in the fault phase.
     pub(super) fn during_faults(&self) -> (u64, u64) {
         let phase = self.report.operations.iter().find(|operations| operations.phase == "faults");
         phase.map_or((0, 0), |phase| (phase.ok, phase.ok + phase.fail + phase.info))
     }
 
-    /// Reads that were answered.
+    /// Counts the successful reads.
     pub(super) fn reads(&self) -> u64 {
         let is_read = |f: Function| f == Function::Read;
         let operations = self.case.history.operations.iter();
         operations.filter(|operation| is_read(operation.f) && operation.outcome == OperationOutcome::Ok).count() as u64
     }
 
-    /// Operations that ended with an error that says this.
-    pub(super) fn failed_with(&self, words: &str) -> u64 {
+    /// Counts the operations whose error contains `needle`.
+    pub(super) fn failed_with(&self, needle: &str) -> u64 {
         let errors = self.case.history.operations.iter().filter_map(|operation| operation.error.as_ref());
-        errors.filter(|error| error.contains(words)).count() as u64
+        errors.filter(|error| error.contains(needle)).count() as u64
     }
 
     /// Violations that a checker found.
@@ -65,18 +67,19 @@ impl Run {
             .sum()
     }
 
-    /// What makes the run worth less than it should be: a fault that never bit, a node that died.
+    /// Returns the problems that weaken the run's evidence, such as an ineffective fault or a
+    /// crashed node.
     fn problems(&self) -> Vec<String> {
         let seed = self.report.seed;
         self.report.problems.iter().map(|problem| format!("seed {seed}: {}", problem.message)).collect()
     }
 }
 
-/// What was measured of a variant, in the order of the seeds.
+/// The measurements of one variant, in seed order.
 pub(super) struct Measurements<T> {
     /// A value per run.
     pub(super) runs: Vec<T>,
-    /// Where real runs left their evidence.
+    /// The directories of real runs.
     pub(super) directories: Vec<String>,
     /// Problems of all runs, a sentence each.
     pub(super) problems: Vec<String>,
@@ -89,10 +92,10 @@ impl<T> Measurements<T> {
     }
 }
 
-/// Runs the campaign with every seed under every variant, and takes a measurement of each run.
+/// Runs the campaign with every seed under every variant, and measures each run.
 ///
 /// # Errors
-/// A campaign that can't be loaded, or a run that brought nothing to look at.
+/// Returns an error if the campaign cannot be loaded or a run produces no history.
 pub(super) fn run_variants<T: Send>(
     options: &Options,
     campaign: &str,
@@ -104,7 +107,8 @@ pub(super) fn run_variants<T: Send>(
         let mut plan = make_plan(&campaign, seed);
         (variant.change)(&mut plan.cluster);
         plan.planted.clone_from(&options.plant);
-        // Whether it is as the campaign expects is not the question; every checker is to be heard.
+        // The campaign's expectations do not apply to the variants, but every checker must still
+        // run.
         plan.expect.values_mut().for_each(|expectation| *expectation = Expectation::Any);
         plan
     };
@@ -132,7 +136,7 @@ pub(super) fn run_variants<T: Send>(
         .collect())
 }
 
-/// Says whether every run was worth its figures.
+/// Returns a figure that is met if no run had a problem.
 pub(super) fn sound<T>(claim: u8, measurements: &[Measurements<T>]) -> Figure {
     let problems: Vec<&String> = measurements.iter().flat_map(|variant| &variant.problems).collect();
     let measured = match problems.first() {
@@ -162,8 +166,8 @@ fn run_simulated(plan: &Plan) -> Result<Run, String> {
 }
 
 fn run_real(plan: &Plan, store: &Path) -> Result<Run, String> {
-    let folder = tempfile::tempdir().map_err(|error| format!("could not create a temporary directory: {error}"))?;
-    let path = folder.path().join("plan.yaml");
+    let directory = tempfile::tempdir().map_err(|error| format!("could not create a temporary directory: {error}"))?;
+    let path = directory.path().join("plan.yaml");
     plan.save(&path).map_err(|error| error.to_string())?;
     let mut command = Command::new("/proc/self/exe");
     command.args(["run", "--json", "--end-with", &std::process::id().to_string()]);

@@ -1,9 +1,11 @@
-//! Claim 4: the same partition, and how long the replicas then need to become equal under each repair mechanism.
+//! Claim 4: measures the time to converge after the same partition under each repair mechanism.
 //!
-//! Keys are left for fresh ones every three seconds, so no later write hides what a replica missed. Read repair reaches only what is
-//! still read: alone it is not expected to make all replicas equal, only fewer of them stale.
+//! The workload moves to fresh keys every three seconds, so no later write hides a missed one. Read
+//! repair reaches only keys that are still read, so it is expected to reduce stale replicas but not
+//! to converge.
 //!
-//! Then a coordinator dies for good while a replica is away: the hints die with it, the Merkle exchange of the others does not.
+//! In a second experiment, a coordinator fails permanently while a replica is down. Its hints are
+//! lost, but Merkle exchanges among the others still repair the replica.
 
 use std::collections::BTreeMap;
 
@@ -11,7 +13,7 @@ use hearsay_checkers::FinalState;
 use hearsay_core::{ClusterConfig, Hints, Level, NodeId, ReadRepair};
 
 use super::campaign_runs::{Measurements, Run, Variant, run_variants, sound};
-use super::scenario::{Stage, cluster_of, keys, value};
+use super::scenario::{ScenarioCluster, cluster_of, keys, value};
 use crate::claims::{Claim, Figure, Measured, Options, Section};
 
 pub(crate) const CLAIM: Claim = Claim {
@@ -26,34 +28,35 @@ const fn variant(name: &'static str, change: fn(&mut ClusterConfig)) -> Variant 
     Variant { name, change }
 }
 
-fn nothing(cluster: &mut ClusterConfig) {
+fn disable_repair(cluster: &mut ClusterConfig) {
     (cluster.read_repair, cluster.hints, cluster.merkle_interval_ms) = (ReadRepair::None, Hints::None, 0);
 }
 
 const VARIANTS: [Variant; 5] = [
-    variant("no repair", nothing),
+    variant("no repair", disable_repair),
     variant("read repair", |cluster| {
-        nothing(cluster);
+        disable_repair(cluster);
         cluster.read_repair = ReadRepair::Blocking;
     }),
     variant("hints", |cluster| {
-        nothing(cluster);
+        disable_repair(cluster);
         cluster.hints = Hints::Coordinator;
     }),
     variant("Merkle, every 2 s", |cluster| {
-        nothing(cluster);
+        disable_repair(cluster);
         cluster.merkle_interval_ms = 2_000;
     }),
     variant("all three", |_| {}),
 ];
 
-/// Of one run.
+/// The measurements of one run.
 struct Convergence {
-    /// From the healing of the last fault until all replicas were seen equal, milliseconds; `None`: not within the deadline.
+    /// The milliseconds from the last healing until all replicas were equal, or `None` if the
+    /// deadline passed.
     after_ms: Option<u64>,
-    /// Replicas that held something else than the newest at the end.
+    /// The number of replicas that lacked the newest version at the end.
     stale: u64,
-    /// Keys looked at.
+    /// The number of keys examined.
     keys: u64,
 }
 
@@ -87,7 +90,7 @@ fn section(options: &Options, variants: &[Variant]) -> Result<Section, String> {
         Figure::new(4, "stale replicas with all three", stale(all).to_string(), "0", Some(stale(all) == 0)),
         sound(4, &measured),
     ];
-    let title = format!("Claim 4, {}: one of five nodes is partitioned for 8 s, {}", CAMPAIGN, options.runs_words());
+    let title = format!("Claim 4, {}: one of five nodes is partitioned for 8 s, {}", CAMPAIGN, options.describe_runs());
     Ok(Section { title, measured: Measured { columns: columns.into(), rows }, figures })
 }
 
@@ -95,7 +98,7 @@ fn row(variant: &Variant, runs: &Measurements<Convergence>) -> Vec<String> {
     let mut times: Vec<u64> = runs.runs.iter().filter_map(|run| run.after_ms).collect();
     times.sort_unstable();
     let seconds = |ms: Option<&u64>| ms.map_or("timed out".to_owned(), |ms| format!("{:.1}", *ms as f64 / 1e3));
-    // Of runs that did not converge the time is longer than any.
+    // Runs that did not converge rank after all others.
     let median = times.get(runs.runs.len() / 2);
     let longest = times.last().filter(|_| times.len() == runs.runs.len());
     vec![
@@ -111,14 +114,14 @@ fn row(variant: &Variant, runs: &Measurements<Convergence>) -> Vec<String> {
 fn convergence(run: &Run) -> Convergence {
     let healed = run.case.faults.iter().map(|fault| fault.to).max().unwrap_or(0);
     let Some(state) = &run.case.final_state else { return Convergence { after_ms: None, stale: 0, keys: 0 } };
-    // What was looked at began when the load's last phase had ended.
-    let looked = run.case.phases.iter().filter(|phase| phase.name != "final-reads").map(|phase| phase.to).max();
-    let after = state.converged_after.map(|after| (looked.unwrap_or(0) + after).saturating_sub(healed));
+    // Polling for convergence began at the end of the last load phase.
+    let polling_start = run.case.phases.iter().filter(|phase| phase.name != "final-reads").map(|phase| phase.to).max();
+    let after = state.converged_after.map(|after| (polling_start.unwrap_or(0) + after).saturating_sub(healed));
     let (keys, stale) = stale_replicas(state);
     Convergence { after_ms: after.map(|ns| ns / 1_000_000), stale, keys }
 }
 
-/// Keys, and replicas of them that hold something older than the newest, or nothing.
+/// Returns the number of keys, and the number of replicas that lack the newest version.
 pub(super) fn stale_replicas(state: &FinalState) -> (u64, u64) {
     let mut by_key: BTreeMap<&str, Vec<(u64, Option<u64>)>> = BTreeMap::new();
     for entry in &state.entries {
@@ -132,15 +135,16 @@ pub(super) fn stale_replicas(state: &FinalState) -> (u64, u64) {
     (by_key.len() as u64, stale.sum())
 }
 
-/// Between two exchanges where the coordinator dies.
+/// The interval between Merkle exchanges in the second experiment.
 const MERKLE_MS: u64 = 500;
-/// Writes that a replica misses there.
+/// The number of writes that a replica misses in the second experiment.
 const MISSED: usize = 200;
 const N1: NodeId = NodeId(1);
 const N2: NodeId = NodeId(2);
 const N3: NodeId = NodeId(3);
 
-/// Three replicas: n3 is away while n1 coordinates writes, then n1 dies and n3 is back; n2 is all that is left to learn from.
+/// n3 is down while n1 coordinates writes. Then n1 fails and n3 restarts, so n3 can recover only
+/// from n2.
 fn coordinator_dies(options: &Options, merkle_ms: u64) -> Result<Section, String> {
     let (mut rows, mut held) = (Vec::new(), Vec::new());
     for (name, hints, merkle_interval_ms) in
@@ -154,14 +158,14 @@ fn coordinator_dies(options: &Options, merkle_ms: u64) -> Result<Section, String
             merkle_interval_ms,
             ..cluster_of(CAMPAIGN)?
         };
-        let mut stage = Stage::start(&config, options)?;
+        let mut stage = ScenarioCluster::start(&config, options)?;
         let missed = keys("missed", MISSED);
         stage.kill(N3)?;
         stage.put(&[N1], &missed, &value(20, 1), Level::Quorum)?;
         let hinted = stage.counted()?.of("hints_pending");
         stage.kill(N1)?;
         stage.start_again(N3)?;
-        // Without exchanges nobody has anything left to send.
+        // Without exchanges there is nothing to wait for.
         if merkle_interval_ms > 0 {
             stage.wait_until("n3 to catch up with n2", |stage| Ok(stage.scan(N2)? == stage.scan(N3)?))?;
         }
@@ -192,7 +196,7 @@ fn coordinator_dies(options: &Options, merkle_ms: u64) -> Result<Section, String
     let columns = ["repair", "hints stored on n1", "hints lost with n1", "writes recovered by n3"];
     let title = format!(
         "Claim 4, {}: n3 misses {MISSED} writes that n1 coordinates; then n1 fails permanently and n3 restarts",
-        options.world_words()
+        options.describe_environment()
     );
     Ok(Section { title, measured: Measured { columns: columns.map(str::to_owned).into(), rows }, figures })
 }
@@ -223,13 +227,13 @@ mod tests {
         let section = section(&options, &VARIANTS).expect("it runs");
         assert!(section.agrees(), "{section}");
         let mut without = VARIANTS;
-        without[2].change = nothing;
+        without[2].change = disable_repair;
         let section = super::section(&options, &without).expect("it runs");
         assert!(!section.agrees(), "{section}");
     }
 
     #[test]
-    fn a_dead_coordinator_leaves_it_to_the_others_and_they_need_exchanges() {
+    fn recovery_after_a_coordinator_fails_needs_exchanges() {
         let options = Options::of_tests(1);
         let section = coordinator_dies(&options, MERKLE_MS).expect("it runs");
         assert!(section.agrees(), "{section}");

@@ -1,9 +1,9 @@
-//! Claim 8: the same reads with digests and without: bytes of answers between replicas while they are in sync, and after one of
-//! them missed writes, when full reads have to follow.
+//! Claim 8: compares the traffic between replicas for reads with and without digests. It is
+//! measured with replicas in sync, and with a stale replica that forces full reads.
 
 use hearsay_core::{ClusterConfig, Key, Level, NodeId, ReadRepair};
 
-use super::scenario::{Counted, Stage, cluster_of, keys, value};
+use super::scenario::{Counters, ScenarioCluster, cluster_of, keys, value};
 use crate::claims::{Claim, Figure, Measured, Options, Section};
 
 pub(crate) const CLAIM: Claim = Claim {
@@ -20,7 +20,7 @@ const SIZE: usize = 4_096;
 const N1: NodeId = NodeId(1);
 const N3: NodeId = NodeId(3);
 
-/// What is sent between nodes for reads.
+/// The counters of the bytes that nodes exchange for reads.
 const READS: [&str; 4] =
     ["sent_read_bytes", "sent_digest_read_bytes", "sent_read_reply_bytes", "sent_digest_reply_bytes"];
 
@@ -30,13 +30,13 @@ fn run(options: &Options) -> Result<Vec<Section>, String> {
 
 /// Counters of the reads in sync, and of those with a stale replica.
 struct Reads {
-    equal: Counted,
-    stale: Counted,
+    equal: Counters,
+    stale: Counters,
 }
 
 fn section(options: &Options, digests: [bool; 2]) -> Result<Section, String> {
     let [with, without] = [reads(options, digests[0])?, reads(options, digests[1])?];
-    let per_read = |counted: &Counted| counted.sum(&READS) / KEYS as u64;
+    let per_read = |counted: &Counters| counted.sum(&READS) / KEYS as u64;
     let mut rows = Vec::new();
     for (name, reads) in [("with digests", &with), ("without digests", &without)] {
         for (state, counted) in [("in sync", &reads.equal), ("n3 is stale", &reads.stale)] {
@@ -51,7 +51,7 @@ fn section(options: &Options, digests: [bool; 2]) -> Result<Section, String> {
     }
     let (equal, stale) = (per_read(&with.equal), per_read(&with.stale));
     let count = KEYS as u64;
-    let replies = |counted: &Counted| {
+    let replies = |counted: &Counters| {
         (
             counted.of("sent_digest_reply_messages"),
             counted.of("sent_read_reply_messages"),
@@ -94,16 +94,16 @@ fn section(options: &Options, digests: [bool; 2]) -> Result<Section, String> {
     ];
     let title = format!(
         "Claim 8, {CAMPAIGN}, {}: {KEYS} values of {SIZE} bytes are read at level all through n1, which is a replica",
-        options.world_words()
+        options.describe_environment()
     );
     let columns = ["variant", "replicas", "bytes per read", "digest responses", "full responses", "mismatches"];
     Ok(Section { title, measured: Measured { columns: columns.map(str::to_owned).into(), rows }, figures })
 }
 
 fn reads(options: &Options, digest_reads: bool) -> Result<Reads, String> {
-    // Without repair the reads are all that is sent.
+    // Disable repair, so that only reads cause traffic.
     let config = ClusterConfig { digest_reads, read_repair: ReadRepair::None, ..cluster_of(CAMPAIGN)? };
-    let mut stage = Stage::start(&config, options)?;
+    let mut stage = ScenarioCluster::start(&config, options)?;
     let keys = keys("key", KEYS);
     stage.put(&[N1], &keys, &value(SIZE, 1), Level::All)?;
     let equal = counted_reads(&mut stage, &keys)?;
@@ -114,7 +114,7 @@ fn reads(options: &Options, digest_reads: bool) -> Result<Reads, String> {
     Ok(Reads { equal, stale })
 }
 
-fn counted_reads(stage: &mut Stage, keys: &[Key]) -> Result<Counted, String> {
+fn counted_reads(stage: &mut ScenarioCluster, keys: &[Key]) -> Result<Counters, String> {
     let before = stage.counted()?;
     stage.read(N1, keys, Level::All)?;
     Ok(stage.counted()?.since(&before))

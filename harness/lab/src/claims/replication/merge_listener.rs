@@ -1,11 +1,11 @@
-//! Claim 7: each replica lacks something else; after every key was read, what repairs sent to each is compared with what the stores
-//! themselves lacked before: records, and bytes of keys and values.
+//! Claim 7: each replica misses different records. After all keys are read, the records and bytes
+//! that read repair sent to each replica must equal those that it lacked.
 
 use std::collections::BTreeMap;
 
 use hearsay_core::{Key, Level, LocalEntry, NodeId};
 
-use super::scenario::{Stage, cluster_of, keys, value};
+use super::scenario::{ScenarioCluster, cluster_of, keys, value};
 use crate::claims::{Claim, Figure, Measured, Options, Section};
 
 pub(crate) const CLAIM: Claim = Claim {
@@ -30,14 +30,14 @@ struct Amount {
     bytes: u64,
 }
 
-/// `whole`: every key is read, so that all that is lacking has to be sent.
-fn section(options: &Options, whole: bool) -> Result<Section, String> {
+/// Runs the scenario. With `read_all`, every key is read, so every missing record must be sent.
+fn section(options: &Options, read_all: bool) -> Result<Section, String> {
     let config = cluster_of(CAMPAIGN)?;
-    let mut stage = Stage::start(&config, options)?;
+    let mut stage = ScenarioCluster::start(&config, options)?;
     let [n1, n2, n3] = NODES;
     let all = keys("equal", 100);
     stage.put(&NODES, &all, &value(50, 1), Level::All)?;
-    // Each lacks something else, of another size: versions that are older, and none at all.
+    // Each replica misses values of a different size, both updates and new keys.
     let mut read = all.clone();
     for (away, takes, prefix, fresh, size) in
         [(n3, n1, "third", 30, 200), (n2, n3, "second", 20, 1_000), (n1, n2, "first", 10, 10)]
@@ -52,8 +52,8 @@ fn section(options: &Options, whole: bool) -> Result<Section, String> {
     let stores = NODES.iter().map(|&node| Ok((node, stage.scan(node)?))).collect::<Result<Stores, String>>()?;
     let lacking = lacking(&stores);
     let before = stage.counted()?;
-    // Every node coordinates a third of the reads: the counters of all of them count.
-    read.truncate(if whole { read.len() } else { read.len() / 2 });
+    // Every node coordinates a third of the reads, so all their counters are tested.
+    read.truncate(if read_all { read.len() } else { read.len() / 2 });
     for (node, part) in NODES.iter().zip(read.chunks(read.len().div_ceil(NODES.len()))) {
         stage.read(*node, part, Level::All)?;
     }
@@ -86,17 +86,17 @@ fn section(options: &Options, whole: bool) -> Result<Section, String> {
         Some(applied == records && again == 0),
     ));
     let columns = ["replica", "records missing", "records sent", "bytes missing", "bytes sent"];
-    let title = format!("Claim 7, {CAMPAIGN}, {}: {} keys are read at level all", options.world_words(), read.len());
+    let title = format!("Claim 7, {CAMPAIGN}, {}: {} keys are read at level all", options.describe_environment(), read.len());
     Ok(Section { title, measured: Measured { columns: columns.map(str::to_owned).into(), rows }, figures })
 }
 
-/// What each store lacks of the newest of each key.
+/// Returns the newest records that each store lacks.
 fn lacking(stores: &Stores) -> BTreeMap<NodeId, Amount> {
     let mut newest: BTreeMap<&Key, &LocalEntry> = BTreeMap::new();
     for (key, entry) in stores.values().flatten() {
-        let known = newest.entry(key).or_insert(entry);
-        if (entry.stamp, &entry.value) > (known.stamp, &known.value) {
-            *known = entry;
+        let current = newest.entry(key).or_insert(entry);
+        if (entry.stamp, &entry.value) > (current.stamp, &current.value) {
+            *current = entry;
         }
     }
     let mut lacking: BTreeMap<NodeId, Amount> = BTreeMap::new();

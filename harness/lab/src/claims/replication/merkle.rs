@@ -1,9 +1,9 @@
-//! Claim 12: one replica misses some writes of many keys; a Merkle exchange finds them. Messages and bytes against the number of
-//! keys that differ, the depth of the trees (the width of a leaf), and the fan-out of a question.
+//! Claim 12: a Merkle exchange finds the few writes that a replica missed. Measures messages and
+//! bytes by the number of differing keys, the depth of the tree, and the fan-out of a request.
 
 use hearsay_core::{ClusterConfig, Level, NodeId};
 
-use super::scenario::{Counted, Stage, cluster_of, keys, value};
+use super::scenario::{Counters, ScenarioCluster, cluster_of, keys, value};
 use crate::claims::{Claim, Figure, Measured, Options, Section};
 
 pub(crate) const CLAIM: Claim = Claim {
@@ -28,7 +28,7 @@ fn run(options: &Options) -> Result<Vec<Section>, String> {
     section(options, KEYS, &DIFFERING, &TREES, &[N1]).map(|section| vec![section])
 }
 
-/// An exchange, and the one after it.
+/// The measurements of an exchange, and of a second one that should find nothing.
 struct Exchange {
     depth: u8,
     fan_out: u8,
@@ -50,8 +50,8 @@ impl Exchange {
     }
 }
 
-/// `repairs`: who compares itself, in this order: n1, which has what the other lacks. Only a scenario that leaves the repair out has
-/// another list.
+/// Runs the scenario. `repairs` lists the nodes that start an exchange. It is n1, except in a test
+/// that omits the repair.
 fn section(
     options: &Options,
     count: usize,
@@ -98,7 +98,7 @@ fn section(
     let measured = Measured { columns: columns.map(str::to_owned).into(), rows: rows.collect() };
     let title = format!(
         "Claim 12, {CAMPAIGN}, {}: two replicas hold {count} keys in two ranges, with values of {SIZE} bytes",
-        options.world_words()
+        options.describe_environment()
     );
     Ok(Section { title, measured, figures: figures(&exchanges, differing, trees) })
 }
@@ -112,7 +112,7 @@ fn figures(exchanges: &[Exchange], differing: &[usize], trees: &[(u8, u8)]) -> V
     let equal: Vec<&Exchange> = exchanges.iter().filter(|exchange| exchange.differing == 0).collect();
     let rooted =
         equal.iter().all(|exchange| exchange.rounds == 1 && exchange.keys_moved == 0 && exchange.leaf_bytes == 0);
-    let most = equal.iter().map(|exchange| exchange.bytes()).max().unwrap_or(0);
+    let bytes_max = equal.iter().map(|exchange| exchange.bytes()).max().unwrap_or(0);
     let find = |(depth, fan_out): (u8, u8), differing: usize| {
         let is = |exchange: &&Exchange| {
             (exchange.depth, exchange.fan_out, exchange.differing) == (depth, fan_out, differing)
@@ -133,7 +133,7 @@ fn figures(exchanges: &[Exchange], differing: &[usize], trees: &[(u8, u8)]) -> V
         Figure::new(
             12,
             "replicas in sync: one round trip and no keys sent",
-            format!("at most {most} bytes"),
+            format!("at most {bytes_max} bytes"),
             "only the root hashes",
             Some(rooted && !equal.is_empty()),
         ),
@@ -181,7 +181,7 @@ fn exchanges_of(
         merkle_fan_out,
         ..cluster_of(CAMPAIGN)?
     };
-    let mut stage = Stage::start(&config, options)?;
+    let mut stage = ScenarioCluster::start(&config, options)?;
     let keys = keys("key", count);
     stage.put(&[N1, N2], &keys, &value(SIZE, 0), Level::All)?;
     let mut exchanges = Vec::new();
@@ -201,7 +201,7 @@ fn exchanges_of(
             }
         }
         let first = stage.counted()?.since(&before);
-        let moved = |counted: &Counted| counted.of("sync_keys_received");
+        let moved = |counted: &Counters| counted.of("sync_keys_received");
         let again = stage.counted()?;
         let ranges = stage.repair(N1)?.iter().map(|report| report.ranges_differing).sum();
         let again = (ranges, moved(&stage.counted()?.since(&again)));
@@ -227,7 +227,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn agrees_and_differs_when_the_first_exchange_is_left_out() {
+    fn agrees_and_differs_when_the_first_exchange_is_skipped() {
         let options = Options::of_tests(1);
         let section = section(&options, 1_500, &[0, 10, 150], &TREES, &[N1]).expect("it runs");
         assert!(section.agrees(), "{section}");

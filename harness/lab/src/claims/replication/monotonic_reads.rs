@@ -1,7 +1,8 @@
-//! Claim 6: quorum reads that go backward, and operations that succeed, with repair before, after and never.
+//! Claim 6: counts non-monotonic quorum reads and successful operations with blocking, asynchronous
+//! and no read repair.
 //!
-//! The plan is the same in all three. A read that answered later than a newer one is judged by `monotonic-quorum-reads`, over all
-//! clients; violations are reads.
+//! All three variants run the same plan. The checker `monotonic-quorum-reads` counts the reads that
+//! return an older value than an earlier read of any client.
 
 use hearsay_core::ReadRepair;
 
@@ -23,21 +24,21 @@ const VARIANTS: [Variant; 3] = [
     Variant { name: "none", change: |cluster| cluster.read_repair = ReadRepair::None },
 ];
 
-/// What a coordinator says when blocking repair was not acknowledged in time.
+/// Part of the coordinator's error when a blocking repair times out.
 const NOT_REPAIRED: &str = "came to hold the newest version";
 
-/// Of one run.
+/// The measurements of one run.
 struct Reads {
-    /// Answered.
+    /// The number of successful reads.
     answered: u64,
-    /// Went backward.
+    /// The number of non-monotonic reads.
     backward: u64,
-    /// Reads that succeeded while faults were in force, and all that were started.
+    /// The number of operations that succeeded in the fault phase, out of `started`.
     succeeded: u64,
     started: u64,
     /// Reads that failed because replicas that were to be repaired did not acknowledge in time.
     unrepaired: u64,
-    /// Median and 99th percentile of the faults' phase, milliseconds.
+    /// The median latency in the fault phase, in milliseconds.
     p50_ms: f64,
     p99_ms: f64,
 }
@@ -104,7 +105,7 @@ fn section(options: &Options, variants: &[Variant]) -> Result<Section, String> {
         "success rate during faults, blocking vs. none",
         format!("{:.2}% vs. {:.2}%", success(blocking) * 100.0, success(none) * 100.0),
         "lower with blocking",
-        // Real processes are slower or faster from run to run by more than that.
+        // On real processes, the variation between runs exceeds this difference.
         (!options.real).then_some(cheaper),
     );
     let figures = vec![
@@ -121,7 +122,7 @@ fn section(options: &Options, variants: &[Variant]) -> Result<Section, String> {
         success,
         sound(6, &measured),
     ];
-    let title = format!("Claim 6, {CAMPAIGN}: quorum reads and writes under the same faults, {}", options.runs_words());
+    let title = format!("Claim 6, {CAMPAIGN}: quorum reads and writes under the same faults, {}", options.describe_runs());
     let measured = Measured { columns: columns.map(str::to_owned).into(), rows: rows.collect() };
     Ok(Section { title, measured, figures })
 }
@@ -151,7 +152,7 @@ mod tests {
         assert!(section.agrees(), "{section}");
         let mut swapped = VARIANTS;
         swapped[0].change = VARIANTS[2].change;
-        // A seed in which reads without repair go backward is enough for that.
+        // One seed suffices, because its reads are non-monotonic without repair.
         let section = super::section(&Options::of_tests(1), &swapped).expect("it runs");
         assert_eq!(section.figures[0].met, Some(false), "{section}");
     }

@@ -1,10 +1,11 @@
-//! Claim 5: after a replica missed writes, some of the keys are read at level all: those are repaired, and no others.
+//! Claim 5: after a replica misses writes, reading some keys at level ALL repairs exactly those
+//! keys.
 
 use std::collections::BTreeSet;
 
 use hearsay_core::{ClusterConfig, Key, Level, NodeId, ReadRepair};
 
-use super::scenario::{Stage, cluster_of, keys, value};
+use super::scenario::{ScenarioCluster, cluster_of, keys, value};
 use crate::claims::{Claim, Figure, Measured, Options, Section};
 
 pub(crate) const CLAIM: Claim = Claim {
@@ -16,9 +17,9 @@ pub(crate) const CLAIM: Claim = Claim {
 const CAMPAIGN: &str = "claims/05-read-repair";
 /// Keys that a replica misses.
 const MISSED: usize = 200;
-/// Of these so many are read.
+/// The number of missed keys that are read.
 const READ: usize = 40;
-/// Keys that all replicas have alike.
+/// The number of keys that are equal on all replicas.
 const EQUAL: usize = 100;
 
 const N1: NodeId = NodeId(1);
@@ -76,7 +77,7 @@ fn section(options: &Options, repairs: [ReadRepair; 2]) -> Result<Section, Strin
     }
     let title = format!(
         "Claim 5, {CAMPAIGN}, {}: n3 misses {MISSED} writes; then {READ} of those keys and {EQUAL} up-to-date keys are read at level all",
-        options.world_words()
+        options.describe_environment()
     );
     let columns = [
         "read repair",
@@ -91,7 +92,7 @@ fn section(options: &Options, repairs: [ReadRepair; 2]) -> Result<Section, Strin
 
 fn repaired(options: &Options, read_repair: ReadRepair) -> Result<(Stale, Stale, u64), String> {
     let config = ClusterConfig { read_repair, ..cluster_of(CAMPAIGN)? };
-    let mut stage = Stage::start(&config, options)?;
+    let mut stage = ScenarioCluster::start(&config, options)?;
     let (equal, missed) = (keys("equal", EQUAL), keys("missed", MISSED));
     stage.put(&[N1], &[&equal[..], &missed[..]].concat(), &value(20, 1), Level::All)?;
     stage.kill(N3)?;
@@ -101,8 +102,8 @@ fn repaired(options: &Options, read_repair: ReadRepair) -> Result<(Stale, Stale,
     let before = stale(&mut stage, asked)?;
     let counted = stage.counted()?;
     stage.read(N1, &[asked, &equal[..]].concat(), Level::All)?;
-    // Repairs after the answer are still under way.
-    let sent = |stage: &mut Stage| Ok::<_, String>(stage.counted()?.since(&counted));
+    // Asynchronous repairs may still be in flight.
+    let sent = |stage: &mut ScenarioCluster| Ok::<_, String>(stage.counted()?.since(&counted));
     stage.wait_until("every read repair to reach its replica", |stage| {
         let counted = sent(stage)?;
         Ok(counted.of("read_repairs_sent") <= counted.sum(&["writes_applied", "writes_stale"]))
@@ -112,10 +113,10 @@ fn repaired(options: &Options, read_repair: ReadRepair) -> Result<(Stale, Stale,
 }
 
 /// Copies on n3 that differ from those on n1.
-fn stale(stage: &mut Stage, asked: &[Key]) -> Result<Stale, String> {
-    let (newest, looked_at) = (stage.scan(N1)?, stage.scan(N3)?);
+fn stale(stage: &mut ScenarioCluster, asked: &[Key]) -> Result<Stale, String> {
+    let (newest, on_n3) = (stage.scan(N1)?, stage.scan(N3)?);
     let asked: BTreeSet<&Key> = asked.iter().collect();
-    let stale = newest.iter().filter(|(key, entry)| looked_at.get(*key) != Some(*entry));
+    let stale = newest.iter().filter(|(key, entry)| on_n3.get(*key) != Some(*entry));
     let (read, others): (Vec<&Key>, Vec<&Key>) = stale.map(|(key, _)| key).partition(|key| asked.contains(key));
     Ok(Stale { read: read.len(), others: others.len() })
 }

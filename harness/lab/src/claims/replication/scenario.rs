@@ -1,7 +1,8 @@
-//! A small cluster that a scenario leads step by step: requests, kills, starts. In the simulator, or as processes on loopback.
+//! A small cluster that a scenario controls step by step, in the simulator or as processes on
+//! loopback.
 //!
-//! What diverges here diverges exactly: a node is killed, the others take writes, it starts again with its disk. Nothing but what
-//! the scenario switches on repairs it.
+//! Divergence is exact: a node is killed, the others accept writes, and the node restarts with its
+//! data. Only the mechanisms that the scenario enables repair it.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -18,21 +19,21 @@ use hearsay_sim::SimulatedCluster;
 use crate::bench::local_cluster::LocalCluster;
 use crate::claims::Options;
 
-/// Longest wait for a request of the scenario.
+/// The timeout of a request.
 const REQUEST_TIMEOUT_MS: u64 = 60_000;
-/// Longest wait for a state of the cluster, in looks of [`LOOK_MS`].
-const LOOKS_MAX: u64 = 1_500;
-/// Between two looks.
-const LOOK_MS: u64 = 40;
-/// Requests of the real client under way at once.
-const UNDER_WAY_MAX: usize = 64;
-/// Entries asked of a node at a time.
+/// The maximum number of polls while waiting for a condition.
+const POLLS_MAX: u64 = 1_500;
+/// The interval between polls.
+const POLL_INTERVAL_MS: u64 = 40;
+/// The maximum number of concurrent requests to real nodes.
+const IN_FLIGHT_MAX: usize = 64;
+/// The number of entries per scan request.
 const SCAN_PAGE: u32 = 1_000;
-/// Rows of a table are made with the same seed.
+/// The seed of every simulated scenario, so that table rows are comparable.
 const SEED: u64 = 1;
 
 /// The cluster of a scenario.
-pub(super) struct Stage {
+pub(super) struct ScenarioCluster {
     world: World,
     down: Vec<NodeId>,
     nodes: Vec<NodeId>,
@@ -47,38 +48,39 @@ enum World {
     },
 }
 
-/// The settings of a campaign's cluster: scenarios and campaigns of a claim have them in common.
+/// Returns a campaign's cluster settings, which a claim's scenarios share.
 pub(super) fn cluster_of(campaign: &str) -> Result<ClusterConfig, String> {
     campaign::load(campaign).map(|campaign| campaign.cluster).map_err(|error| error.to_string())
 }
 
-/// Counters of all nodes that run, added up. Differences are taken between times with no start in between.
+/// The summed counters of all running nodes. A restart resets a node's counters, so a difference
+/// must not span one.
 #[derive(Clone, Debug, Default)]
-pub(super) struct Counted(BTreeMap<String, u64>);
+pub(super) struct Counters(BTreeMap<String, u64>);
 
-impl Counted {
-    /// How often; 0 for what was never counted.
+impl Counters {
+    /// Returns a counter's value, or 0 if it is absent.
     pub(super) fn of(&self, name: &str) -> u64 {
         self.0.get(name).copied().unwrap_or(0)
     }
 
-    /// What came on top since.
-    pub(super) fn since(&self, before: &Counted) -> Counted {
-        Counted(self.0.iter().map(|(name, count)| (name.clone(), count.saturating_sub(before.of(name)))).collect())
+    /// Returns the increase of each counter since `before`.
+    pub(super) fn since(&self, before: &Counters) -> Counters {
+        Counters(self.0.iter().map(|(name, count)| (name.clone(), count.saturating_sub(before.of(name)))).collect())
     }
 
-    /// Sum of the counters called so.
+    /// Returns the sum of the named counters.
     pub(super) fn sum(&self, names: &[&str]) -> u64 {
         names.iter().map(|name| self.of(name)).sum()
     }
 }
 
-impl Stage {
-    /// Starts the cluster and waits until every node is ready and holds the others for alive.
+impl ScenarioCluster {
+    /// Starts the cluster and waits until every node is ready and sees its peers as up.
     ///
     /// # Errors
-    /// What did not start, as a sentence.
-    pub(super) fn start(config: &ClusterConfig, options: &Options) -> Result<Stage, String> {
+    /// Returns an error if the cluster does not start.
+    pub(super) fn start(config: &ClusterConfig, options: &Options) -> Result<ScenarioCluster, String> {
         let nodes = config.members.clone();
         if let (true, Some(bug)) = (options.real, &options.plant) {
             return Err(format!("this claim cannot plant the bug {bug} in real processes\nhelp: omit --real"));
@@ -93,12 +95,12 @@ impl Stage {
         } else {
             World::Simulated(Box::new(SimulatedCluster::new(config, SEED, options.planted())?))
         };
-        let mut stage = Stage { world, down: Vec::new(), nodes };
+        let mut stage = ScenarioCluster { world, down: Vec::new(), nodes };
         stage.wait_until_settled()?;
         Ok(stage)
     }
 
-    /// Asks, many at once; an answer that says that the request failed is no error.
+    /// Sends requests concurrently. A response that reports a failure is returned as `Ok`.
     pub(super) fn requests(&mut self, requests: Vec<(NodeId, ClientRequest)>) -> Vec<Result<ClientResponse, String>> {
         match &mut self.world {
             World::Simulated(cluster) => cluster.requests(requests, REQUEST_TIMEOUT_MS),
@@ -116,26 +118,26 @@ impl Stage {
                     let connection = connections.get(&node).ok_or_else(|| format!("could not connect to {node}"))?;
                     connection.request(&request, timeout).await.map_err(|error| error.to_string())
                 });
-                futures::stream::iter(calls).buffered(UNDER_WAY_MAX).collect().await
+                futures::stream::iter(calls).buffered(IN_FLIGHT_MAX).collect().await
             }),
         }
     }
 
-    /// Asks one node.
+    /// Sends one request.
     ///
     /// # Errors
-    /// No answer, as a sentence.
+    /// Returns an error if there is no response or a node has crashed.
     pub(super) fn request(&mut self, node: NodeId, request: ClientRequest) -> Result<ClientResponse, String> {
         let answer = self.requests(vec![(node, request)]).remove(0);
         self.check_alive()?;
         answer
     }
 
-    /// Asks; every request has to be carried out.
+    /// Sends requests that must all succeed.
     ///
     /// # Errors
-    /// The first that was not, as a sentence.
-    pub(super) fn carry_out(&mut self, requests: Vec<(NodeId, ClientRequest)>) -> Result<Vec<ClientResponse>, String> {
+    /// Returns an error if any request fails.
+    pub(super) fn execute_all(&mut self, requests: Vec<(NodeId, ClientRequest)>) -> Result<Vec<ClientResponse>, String> {
         let answers = self.requests(requests);
         self.check_alive()?;
         answers
@@ -147,10 +149,10 @@ impl Stage {
             .collect()
     }
 
-    /// Writes a value of so many bytes under each key; the nodes take turns in coordinating.
+    /// Writes `value` under each key, rotating through the coordinators.
     ///
     /// # Errors
-    /// A write that was not acknowledged.
+    /// Returns an error if a write is not acknowledged.
     pub(super) fn put(
         &mut self,
         coordinators: &[NodeId],
@@ -162,28 +164,28 @@ impl Stage {
             .iter()
             .zip(coordinators.iter().cycle())
             .map(|(key, node)| (*node, ClientRequest::Put { key: key.clone(), value: value.clone(), level }));
-        self.carry_out(puts.collect()).map(|_| ())
+        self.execute_all(puts.collect()).map(|_| ())
     }
 
-    /// Reads every key at one node.
+    /// Reads every key through one node.
     ///
     /// # Errors
-    /// A read that failed.
+    /// Returns an error if a read fails.
     pub(super) fn read(&mut self, node: NodeId, keys: &[Key], level: Level) -> Result<(), String> {
         let reads = keys.iter().map(|key| (node, ClientRequest::Get { key: key.clone(), level }));
-        self.carry_out(reads.collect()).map(|_| ())
+        self.execute_all(reads.collect()).map(|_| ())
     }
 
-    /// Kills a node and waits until the others hold it for dead.
+    /// Kills a node and waits until the others mark it as down.
     ///
     /// # Errors
-    /// They don't in time.
+    /// Returns an error if the wait times out.
     pub(super) fn kill(&mut self, node: NodeId) -> Result<(), String> {
         self.kill_unnoticed(node);
         self.wait_until_settled()
     }
 
-    /// Kills a node; the others learn of it in their own time.
+    /// Kills a node without waiting for the others to notice.
     pub(super) fn kill_unnoticed(&mut self, node: NodeId) {
         self.down.push(node);
         match &mut self.world {
@@ -195,10 +197,10 @@ impl Stage {
         }
     }
 
-    /// Starts a killed node with its disk and waits until it is ready and all hold each other for alive.
+    /// Restarts a killed node with its data, and waits until it is ready and marked as up.
     ///
     /// # Errors
-    /// Not in time.
+    /// Returns an error if the node does not start or the wait times out.
     pub(super) fn start_again(&mut self, node: NodeId) -> Result<(), String> {
         self.down.retain(|down| *down != node);
         match &mut self.world {
@@ -210,7 +212,7 @@ impl Stage {
         self.wait_until_settled()
     }
 
-    /// Lets a little time pass.
+    /// Advances the simulation, or sleeps in a real cluster.
     pub(super) fn pass(&mut self, milliseconds: u64) {
         match &mut self.world {
             World::Simulated(cluster) => cluster.pass(milliseconds),
@@ -218,26 +220,27 @@ impl Stage {
         }
     }
 
-    /// Looks again and again until it is so.
+    /// Polls until `condition` holds. `what` completes the phrase "waiting for" in the error
+    /// message.
     ///
     /// # Errors
-    /// The wait timed out. `what` completes the phrase "waiting for" in the message.
+    /// Returns an error if the wait times out or `condition` fails.
     pub(super) fn wait_until(
         &mut self,
         what: &str,
-        mut is_so: impl FnMut(&mut Stage) -> Result<bool, String>,
+        mut condition: impl FnMut(&mut ScenarioCluster) -> Result<bool, String>,
     ) -> Result<(), String> {
-        for _ in 0..LOOKS_MAX {
+        for _ in 0..POLLS_MAX {
             self.check_alive()?;
-            if is_so(self)? {
+            if condition(self)? {
                 return Ok(());
             }
-            self.pass(LOOK_MS);
+            self.pass(POLL_INTERVAL_MS);
         }
-        Err(format!("timed out after {} s waiting for {what}", LOOKS_MAX * LOOK_MS / 1_000))
+        Err(format!("timed out after {} s waiting for {what}", POLLS_MAX * POLL_INTERVAL_MS / 1_000))
     }
 
-    /// Every running node is ready, alive to the others, and the killed ones are dead to them.
+    /// Waits until every running node is ready and knows which peers are up.
     fn wait_until_settled(&mut self) -> Result<(), String> {
         self.wait_until("the nodes to detect which peers are up", |stage| {
             let Ok(statuses) = stage.statuses() else { return Ok(false) };
@@ -259,24 +262,24 @@ impl Stage {
             .collect()
     }
 
-    /// The counters of all running nodes.
+    /// Returns the summed counters of all running nodes.
     ///
     /// # Errors
-    /// A node that does not answer.
-    pub(super) fn counted(&mut self) -> Result<Counted, String> {
+    /// Returns an error if a node does not respond.
+    pub(super) fn counted(&mut self) -> Result<Counters, String> {
         let mut sums: BTreeMap<String, u64> = BTreeMap::new();
         for (name, count) in self.statuses()?.into_iter().flat_map(|status| status.counters) {
             let sum = sums.entry(name).or_default();
-            // Some are bytes side by side, whose sum means nothing here.
+            // Some counters are packed bytes that may overflow. Their sums are not used.
             *sum = u64::wrapping_add(*sum, count);
         }
-        Ok(Counted(sums))
+        Ok(Counters(sums))
     }
 
-    /// What a node stores itself.
+    /// Returns a node's local entries.
     ///
     /// # Errors
-    /// It does not answer.
+    /// Returns an error if the node does not respond.
     pub(super) fn scan(&mut self, node: NodeId) -> Result<BTreeMap<Key, LocalEntry>, String> {
         let mut all: BTreeMap<Key, LocalEntry> = BTreeMap::new();
         loop {
@@ -296,10 +299,10 @@ impl Stage {
         }
     }
 
-    /// Has a node compare itself with its neighbours now.
+    /// Makes a node run anti-entropy with its peers immediately.
     ///
     /// # Errors
-    /// It could not with all.
+    /// Returns an error if any peer was skipped.
     pub(super) fn repair(&mut self, node: NodeId) -> Result<Vec<RepairReport>, String> {
         match self.request(node, ClientRequest::Repair)? {
             ClientResponse::Repaired { done, left_out } if left_out.is_empty() => Ok(done),
@@ -308,7 +311,7 @@ impl Stage {
         }
     }
 
-    /// A node that broke an invariant of its own ends the scenario.
+    /// Returns an error if a simulated node has crashed on an invariant.
     fn check_alive(&self) -> Result<(), String> {
         match &self.world {
             World::Simulated(cluster) => cluster.died().map_or(Ok(()), Err),
@@ -317,18 +320,18 @@ impl Stage {
     }
 }
 
-/// So many keys, named alike.
+/// Returns `count` numbered keys with a common prefix.
 pub(super) fn keys(prefix: &str, count: usize) -> Vec<Key> {
     (0..count).map(|number| Key(format!("{prefix}{number:06}").into_bytes())).collect()
 }
 
-/// A value of so many bytes.
+/// Returns a value that repeats one byte.
 pub(super) fn value(bytes: usize, fill: u8) -> Value {
     Value(vec![fill; bytes])
 }
 
-/// How a request ended, in a word or two.
-pub(super) fn ending(answer: &Result<ClientResponse, String>) -> &'static str {
+/// Returns a short label for the result of a request.
+pub(super) fn result_label(answer: &Result<ClientResponse, String>) -> &'static str {
     match answer {
         Ok(ClientResponse::Failed(error)) => match error.kind {
             ClientErrorKind::Refused => "refused",

@@ -1,6 +1,8 @@
-//! Claim 11: the same partitions under a strict and under a sloppy quorum: what succeeds, and which reads are stale.
+//! Claim 11: compares availability and stale reads of strict and sloppy quorums under the same
+//! partitions.
 //!
-//! A read is stale that returns something older than a write that was acknowledged before it began: `linearizable` counts them.
+//! A read is stale if it returns a value older than a write that was acknowledged before the read
+//! began. The checker `linearizable` counts these reads.
 
 use super::campaign_runs::{Measurements, Run, Variant, run_variants, sound};
 use crate::claims::{Claim, Figure, Measured, Options, Section};
@@ -18,7 +20,7 @@ const VARIANTS: [Variant; 2] = [
     Variant { name: "sloppy", change: |cluster| cluster.sloppy = true },
 ];
 
-/// Of one run.
+/// The measurements of one run.
 struct Service {
     succeeded: u64,
     started: u64,
@@ -71,7 +73,7 @@ fn section(options: &Options, variants: &[Variant]) -> Result<Section, String> {
         ),
         sound(11, &measured),
     ];
-    let title = format!("Claim 11, {CAMPAIGN}: six nodes are partitioned into halves, {}", options.runs_words());
+    let title = format!("Claim 11, {CAMPAIGN}: six nodes are partitioned into halves, {}", options.describe_runs());
     let measured = Measured { columns: columns.map(str::to_owned).into(), rows: rows.collect() };
     Ok(Section { title, measured, figures })
 }

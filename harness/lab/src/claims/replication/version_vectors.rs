@@ -1,9 +1,12 @@
-//! Claim 13: the same divergence repaired by an exchange of bitmap version vectors and by Merkle trees, against the floor: keys and
-//! values of what differs. And what dotted causal containers keep of concurrent writes, and deletes leave behind.
+//! Claim 13: compares the bytes that bitmap version vectors and Merkle trees need to repair the
+//! same divergence. The lower bound is the size of the differing keys and values.
+//!
+//! A second experiment shows that dotted causal containers retain concurrent writes and leave no
+//! tombstones.
 
 use hearsay_core::{ClientRequest, ClientResponse, ClusterConfig, Conflict, Key, Level, NodeId};
 
-use super::scenario::{Stage, cluster_of, keys, value};
+use super::scenario::{ScenarioCluster, cluster_of, keys, value};
 use crate::claims::{Claim, Figure, Measured, Options, Section};
 
 pub(crate) const CLAIM: Claim = Claim {
@@ -19,12 +22,12 @@ const KEYS: usize = 5_000;
 const DIFFERING: [usize; 3] = [10, 100, 1_000];
 /// Bytes of a value.
 const SIZE: usize = 100;
-/// Keys of the second part.
+/// The number of keys in the second experiment.
 const CONFLICTS: usize = 50;
 const N1: NodeId = NodeId(1);
 const N2: NodeId = NodeId(2);
 const SYNC: [&str; 3] = ["sent_sync_hashes_bytes", "sent_sync_leaves_bytes", "sent_sync_values_bytes"];
-/// Long before the next exchange, in milliseconds.
+/// The interval between exchanges, in milliseconds.
 const EXCHANGE_MS: u64 = 500;
 
 fn run(options: &Options) -> Result<Vec<Section>, String> {
@@ -35,9 +38,9 @@ fn config(conflict: Conflict, exchange_interval_ms: u64) -> Result<ClusterConfig
     Ok(ClusterConfig { members: vec![N1, N2], replication: 2, conflict, exchange_interval_ms, ..cluster_of(CAMPAIGN)? })
 }
 
-/// How a replica that missed something is repaired.
+/// The repair mechanism.
 #[derive(Clone, Copy, PartialEq, Eq)]
-enum By {
+enum RepairMethod {
     Exchange,
     Merkle,
 }
@@ -49,8 +52,8 @@ struct Repaired {
 }
 
 fn bytes(options: &Options, count: usize, differing: &[usize]) -> Result<Section, String> {
-    let vectors = repairs(options, By::Exchange, count, differing)?;
-    let merkle = repairs(options, By::Merkle, count, differing)?;
+    let vectors = repairs(options, RepairMethod::Exchange, count, differing)?;
+    let merkle = repairs(options, RepairMethod::Merkle, count, differing)?;
     let (mut rows, mut figures) = (Vec::new(), Vec::new());
     for ((&differing, vectors), merkle) in differing.iter().zip(&vectors).zip(&merkle) {
         let key_bytes = keys("late", 1)[0].0.len();
@@ -91,15 +94,15 @@ fn bytes(options: &Options, count: usize, differing: &[usize]) -> Result<Section
     let columns = ["differing keys", "minimum (bytes)", "version vectors (bytes)", "ratio", "Merkle (bytes)", "ratio"];
     let title = format!(
         "Claim 13, {CAMPAIGN}, {}: two replicas hold {count} keys; one replica misses new keys with values of {SIZE} bytes",
-        options.world_words()
+        options.describe_environment()
     );
     Ok(Section { title, measured: Measured { columns: columns.map(str::to_owned).into(), rows }, figures })
 }
 
-/// Repairs one divergence after the other.
-fn repairs(options: &Options, by: By, count: usize, differing: &[usize]) -> Result<Vec<Repaired>, String> {
-    let interval_ms = if by == By::Exchange { EXCHANGE_MS } else { 0 };
-    let mut stage = Stage::start(&config(Conflict::Dcc, interval_ms)?, options)?;
+/// Creates and repairs each divergence in turn.
+fn repairs(options: &Options, method: RepairMethod, count: usize, differing: &[usize]) -> Result<Vec<Repaired>, String> {
+    let interval_ms = if method == RepairMethod::Exchange { EXCHANGE_MS } else { 0 };
+    let mut stage = ScenarioCluster::start(&config(Conflict::Dcc, interval_ms)?, options)?;
     stage.put(&[N1, N2], &keys("old", count), &value(SIZE, 0), Level::All)?;
     let late = keys("late", differing.iter().sum());
     let mut from = 0;
@@ -110,22 +113,23 @@ fn repairs(options: &Options, by: By, count: usize, differing: &[usize]) -> Resu
         from += differing;
         let before = stage.counted()?;
         stage.start_again(N2)?;
-        if by == By::Merkle {
+        if method == RepairMethod::Merkle {
             stage.repair(N2)?;
         }
         stage.wait_until("the replicas to converge", |stage| Ok(stage.scan(N1)? == stage.scan(N2)?))?;
-        // Of n2 all counts since its start are new.
+        // The counters of n2 started at zero when it restarted.
         let counted = stage.counted()?.since(&before);
-        let names: &[&str] = if by == By::Exchange { &["sent_exchange_bytes"] } else { &SYNC };
+        let names: &[&str] = if method == RepairMethod::Exchange { &["sent_exchange_bytes"] } else { &SYNC };
         repaired.push(Repaired { bytes: counted.sum(names), updates: counted.of("causal_updates_sent") });
     }
     Ok(repaired)
 }
 
-/// Concurrent writes, and deletes that a replica misses.
-fn conflicts(options: &Options, kept: Conflict) -> Result<Section, String> {
+/// Measures concurrent writes and missed deletes, under the policy `policy` and under
+/// last-write-wins.
+fn conflicts(options: &Options, policy: Conflict) -> Result<Section, String> {
     let (mut rows, mut outcomes) = (Vec::new(), Vec::new());
-    for conflict in [kept, Conflict::Lww] {
+    for conflict in [policy, Conflict::Lww] {
         let outcome = conflicts_under(options, conflict)?;
         let numbers = [2 * CONFLICTS, outcome.values, CONFLICTS, outcome.back, outcome.left].map(|n| n.to_string());
         rows.push([format!("{conflict:?}").to_lowercase()].into_iter().chain(numbers).collect());
@@ -173,13 +177,13 @@ fn conflicts(options: &Options, kept: Conflict) -> Result<Section, String> {
     ];
     let title = format!(
         "Claim 13, {}: {CONFLICTS} keys are written on each of two replicas while the other is down",
-        options.world_words()
+        options.describe_environment()
     );
     Ok(Section { title, measured: Measured { columns: columns.map(str::to_owned).into(), rows }, figures })
 }
 
 struct Conflicts {
-    /// Values read of all keys.
+    /// The total number of values read.
     values: usize,
     /// Deleted keys that were read with a value.
     back: usize,
@@ -189,27 +193,27 @@ struct Conflicts {
 
 fn conflicts_under(options: &Options, conflict: Conflict) -> Result<Conflicts, String> {
     let config = ClusterConfig {
-        // Under lww the Merkle exchange repairs what under dcc the version vectors do.
+        // Last-write-wins has no version vector exchange, so it needs Merkle exchanges.
         merkle_interval_ms: if conflict == Conflict::Lww { EXCHANGE_MS } else { 0 },
         ..config(conflict, EXCHANGE_MS)?
     };
-    let mut stage = Stage::start(&config, options)?;
+    let mut stage = ScenarioCluster::start(&config, options)?;
     let (both, deleted) = (keys("both", CONFLICTS), keys("deleted", CONFLICTS));
     stage.put(&[N1], &deleted, &value(SIZE, 9), Level::All)?;
-    // Each writes while the other is away, and does not see what the other wrote. n2 misses the deletes.
+    // Each node writes while the other is down, so the writes are concurrent. n2 misses the
+    // deletes.
     stage.kill(N1)?;
     stage.put(&[N2], &both, &value(SIZE, 2), Level::One)?;
     stage.kill_unnoticed(N2);
     stage.start_again(N1)?;
     stage.put(&[N1], &both, &value(SIZE, 1), Level::One)?;
     let deletes = deleted.iter().map(|key| (N1, ClientRequest::Delete { key: key.clone(), level: Level::One }));
-    stage.carry_out(deletes.collect())?;
+    stage.execute_all(deletes.collect())?;
     stage.start_again(N2)?;
     stage.wait_until("the replicas to converge", |stage| Ok(stage.scan(N1)? == stage.scan(N2)?))?;
     let values = count_values(&mut stage, &both)?;
     let back = count_values(&mut stage, &deleted)?;
-    // The last containers go when both clocks cover what was deleted.
-    let left_now = |stage: &mut Stage| {
+    let left_now = |stage: &mut ScenarioCluster| {
         let mut left = usize::try_from(stage.counted()?.of("causal_bare_containers")).unwrap_or(usize::MAX);
         for node in [N1, N2] {
             let store = stage.scan(node)?;
@@ -217,18 +221,19 @@ fn conflicts_under(options: &Options, conflict: Conflict) -> Result<Conflicts, S
         }
         Ok::<usize, String>(left)
     };
-    // A container goes when both clocks cover what was deleted; a tombstone stays for its grace, so nobody waits for that.
+    // A container is removed once both clocks cover the delete. A tombstone stays for its grace
+    // period.
     let awaited = if conflict == Conflict::Dcc { 0 } else { 2 * CONFLICTS };
     let settled = stage
         .wait_until("the deletes to leave the expected number of entries", |stage| Ok(left_now(stage)? == awaited));
-    // What is left after all is counted.
+    // After a timeout, report the actual number.
     let left = if settled.is_ok() { awaited } else { left_now(&mut stage)? };
     Ok(Conflicts { values, back, left })
 }
 
-fn count_values(stage: &mut Stage, keys: &[Key]) -> Result<usize, String> {
+fn count_values(stage: &mut ScenarioCluster, keys: &[Key]) -> Result<usize, String> {
     let reads = keys.iter().map(|key| (N1, ClientRequest::Get { key: key.clone(), level: Level::All }));
-    let answers = stage.carry_out(reads.collect())?;
+    let answers = stage.execute_all(reads.collect())?;
     let values = answers.iter().map(|answer| match answer {
         ClientResponse::Siblings { values, .. } => values.len(),
         ClientResponse::Read { value, .. } => usize::from(value.is_some()),
