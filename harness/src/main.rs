@@ -1,6 +1,7 @@
 //! The `hearsay` program.
 
-/// Simulated events take and give back little pieces of memory all the time: with the system's allocator a run costs a seventh more.
+/// The simulator allocates many small objects. With the system allocator, a run takes about 14%
+/// longer.
 #[global_allocator]
 static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
 

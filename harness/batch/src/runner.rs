@@ -6,7 +6,7 @@ use std::process::Command;
 use std::time::{Duration, Instant};
 
 use hearsay_engine::exit::{EXIT_USAGE, Outcome};
-use hearsay_report::batch::{CampaignTally, Night};
+use hearsay_report::night::{CampaignTally, Night};
 use serde::Serialize;
 use serde_json::Value;
 

@@ -48,8 +48,8 @@ struct Cli {
     command: Command,
 }
 
-/// What a process of a cluster understands. It stays for as long as the cluster does, two hundred times: parsed with everything
-/// else that this program offers, each would keep those parts of the program in its memory.
+/// The command line of a node process. A cluster has up to 200 of these, and parsing the full
+/// command line would keep the code of every other command resident in each.
 #[derive(Debug, Parser)]
 #[command(name = "hearsay", version)]
 struct NodeCli {
@@ -70,16 +70,17 @@ impl From<NodeCli> for Cli {
     }
 }
 
-/// The arguments of this process.
+/// Parses the arguments of this process.
 fn parse() -> Result<Cli, clap::Error> {
     if std::env::args_os().nth(1).is_some_and(|argument| argument == "node") {
         return NodeCli::try_parse().map(Cli::from);
     }
-    Cli::try_parse_from(joined(std::env::args_os()))
+    Cli::try_parse_from(join_keyed_value(std::env::args_os()))
 }
 
-/// `--keyed yes` and `--keyed no` as one argument: `--keyed` may stand alone, too, and what follows it then is no value of it.
-fn joined(arguments: impl Iterator<Item = OsString>) -> Vec<OsString> {
+/// Joins `--keyed yes` and `--keyed no` into single arguments. `--keyed` can also stand alone, so
+/// clap cannot treat the next argument as its value.
+fn join_keyed_value(arguments: impl Iterator<Item = OsString>) -> Vec<OsString> {
     let mut all: Vec<OsString> = Vec::new();
     for argument in arguments {
         match all.last_mut() {
@@ -174,9 +175,10 @@ enum Command {
     BenchEchoServer(bench::EchoServerArgs),
 }
 
-/// The whole program. Must be called before any thread is started: it may run itself again inside a sandbox.
+/// Runs the command line. This must be called before any thread starts, because the process may
+/// re-execute itself inside a sandbox.
 pub fn main() -> ExitCode {
-    // A panic is the harness's own failure, whatever code the runtime would give it.
+    // A panic is a harness failure, so it must not exit with the runtime's default code.
     match catch_unwind(AssertUnwindSafe(dispatch)) {
         Ok(_) if output::results_lost() => ExitCode::from(Outcome::HarnessFailed.exit_code()),
         Ok(code) => code,
@@ -189,7 +191,7 @@ fn dispatch() -> ExitCode {
         Ok(inside) => inside,
         Err(error) => return failed(&error),
     };
-    // Told before the arguments are understood: a mistake in them is an answer for a program, too.
+    // Detect `--json` before parsing, so that usage errors are also reported as JSON.
     output::set_json(std::env::args_os().any(|argument| argument == "--json"));
     let cli = match parse() {
         Ok(cli) => cli,
@@ -249,7 +251,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_definitions_fit_together() {
+    fn the_clap_definitions_are_consistent() {
         <Cli as clap::CommandFactory>::command().debug_assert();
     }
 

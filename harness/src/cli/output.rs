@@ -22,11 +22,11 @@ pub(crate) fn usage_error(error: &clap::Error) -> ExitCode {
     if !error.use_stderr() {
         return ExitCode::SUCCESS;
     }
-    tell_programs("bad-usage", error, EXIT_USAGE);
+    print_json_error("bad-usage", error, EXIT_USAGE);
     ExitCode::from(EXIT_USAGE)
 }
 
-/// Results went nowhere: the run must not look green.
+/// Set if writing a result failed. The command must then not exit successfully.
 static RESULTS_LOST: AtomicBool = AtomicBool::new(false);
 
 /// Whether writing a result to stdout has failed.
@@ -34,7 +34,7 @@ pub(crate) fn results_lost() -> bool {
     RESULTS_LOST.load(Ordering::Relaxed)
 }
 
-/// How much is said.
+/// The amount of output.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Verbosity {
     Quiet,
@@ -68,7 +68,7 @@ pub(crate) fn announce(text: &str) {
     }
 }
 
-/// A result whose last line is the verdict.
+/// Prints a result whose last line is the verdict. With `--quiet`, prints only that line.
 pub(crate) fn print_result(text: &str) {
     match verbosity() {
         Verbosity::Quiet => print(&format!("{}\n", text.trim_end().lines().last().unwrap_or_default())),
@@ -146,31 +146,31 @@ pub(crate) fn warn(warning: &dyn std::fmt::Display) {
     print_stderr(&format!("warning: {warning}"));
 }
 
-/// Whether results are for a program.
+/// Whether `--json` was given.
 static JSON: AtomicBool = AtomicBool::new(false);
 
 pub(crate) fn set_json(json: bool) {
     JSON.store(json, Ordering::Relaxed);
 }
 
-/// What ended the command before it had a result of its own, as the one JSON object that `--json` promises.
+/// The JSON object that `--json` prints if the command fails before it has a result.
 #[derive(serde::Serialize)]
-struct Ended<'a> {
+struct JsonError<'a> {
     outcome: &'a str,
     exit_code: u8,
     error: String,
 }
 
-fn tell_programs(outcome: &str, error: &dyn std::fmt::Display, exit_code: u8) {
+fn print_json_error(outcome: &str, error: &dyn std::fmt::Display, exit_code: u8) {
     if JSON.load(Ordering::Relaxed) {
-        print_json(&Ended { outcome, exit_code, error: error.to_string() });
+        print_json(&JsonError { outcome, exit_code, error: error.to_string() });
     }
 }
 
 /// Reports an error in the command line or in an input file, and returns exit code 64.
 pub(crate) fn misused(error: &dyn std::fmt::Display) -> ExitCode {
     print_error(error);
-    tell_programs("bad-usage", error, EXIT_USAGE);
+    print_json_error("bad-usage", error, EXIT_USAGE);
     ExitCode::from(EXIT_USAGE)
 }
 
@@ -179,7 +179,7 @@ pub(crate) fn failed(error: &dyn std::fmt::Display) -> ExitCode {
     print_error(error);
     hearsay_batch::record_failure(error);
     let exit_code = Outcome::HarnessFailed.exit_code();
-    tell_programs("harness-failed", error, exit_code);
+    print_json_error("harness-failed", error, exit_code);
     ExitCode::from(exit_code)
 }
 
@@ -194,7 +194,7 @@ pub(crate) fn exit_after(saved: Result<(), impl std::fmt::Display>, outcome: Out
     }
 }
 
-/// On stderr when that is a terminal, hidden elsewhere.
+/// Returns a progress bar on standard error, which is hidden unless that is a terminal.
 pub(crate) fn progress_bar(count: Option<u64>) -> ProgressBar {
     let template = if count.is_some() { "{spinner} {pos} of {len} runs, {msg}" } else { "{spinner} {pos} runs, {msg}" };
     let style = ProgressStyle::with_template(template).expect("a constant template");

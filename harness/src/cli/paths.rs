@@ -1,4 +1,4 @@
-//! Which run is meant: `latest`, a run's directory, its plan; and of a directory that is of no run, which file in it.
+//! Resolves arguments that name a stored run: `latest`, a run's directory, or its plan file.
 
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -6,12 +6,12 @@ use std::path::{Path, PathBuf};
 use clap::Args;
 use hearsay_engine::store::plain_or_packed;
 
-/// Names that a message lists.
+/// The maximum number of file names in an error message.
 const NAMED_MAX: usize = 5;
-/// What the message ends in where nothing fits.
+/// The help text if a directory contains no history.
 const EXPECTED: &str = "name a history file, such as a run's history.jsonl or Jepsen's history.edn";
 
-/// Which store is meant.
+/// The arguments that select a store.
 #[derive(Clone, Debug, Args)]
 pub(super) struct StoreArgs {
     /// The directory in which runs are stored
@@ -28,40 +28,41 @@ impl StoreArgs {
     }
 }
 
-/// The run that is called so: `latest` is that of the store here, unless there is such a file.
+/// Resolves a run argument. `latest` means `store/latest`, unless a file named `latest` exists.
 pub(super) fn named(text: &str) -> Result<PathBuf, std::convert::Infallible> {
     let path = PathBuf::from(text);
     let latest = Path::new("store/latest");
     Ok(if text == "latest" && !path.exists() && latest.exists() { latest.to_owned() } else { path })
 }
 
-/// The same, where a run's plan stands for all of it.
+/// Resolves a run argument. The plan file of a stored run resolves to the run's directory.
 pub(super) fn named_or_planned(text: &str) -> Result<PathBuf, std::convert::Infallible> {
     let path = named(text)?;
-    let folder = path.parent().map(|folder| if folder.as_os_str().is_empty() { Path::new(".") } else { folder });
-    let folder = folder.filter(|folder| path.ends_with("plan.yaml") && has_history(folder));
-    Ok(folder.map_or_else(|| path.clone(), Path::to_owned))
+    let directory = path.parent().map(|directory| if directory.as_os_str().is_empty() { Path::new(".") } else { directory });
+    let directory = directory.filter(|directory| path.ends_with("plan.yaml") && has_history(directory));
+    Ok(directory.map_or_else(|| path.clone(), Path::to_owned))
 }
 
-fn has_history(folder: &Path) -> bool {
-    plain_or_packed(&folder.join("history.jsonl")).exists()
+fn has_history(directory: &Path) -> bool {
+    plain_or_packed(&directory.join("history.jsonl")).exists()
 }
 
-/// The same, where the plan of a run is meant.
+/// Resolves a plan argument. A run's directory resolves to its plan file.
 pub(super) fn named_plan(text: &str) -> Result<PathBuf, std::convert::Infallible> {
     let path = named(text)?;
     Ok(if path.is_dir() { path.join("plan.yaml") } else { path })
 }
 
-/// The plan of the run that is called so, if it is one.
+/// Returns the plan file if the argument names a stored run.
 pub(super) fn plan_of_stored_run(text: &str) -> Option<PathBuf> {
     let Ok(path) = named_or_planned(text);
     let is_run = hearsay_workloads::campaign(text).is_none() && has_history(&path);
     Some(path.join("plan.yaml")).filter(|plan| is_run && plan.exists())
 }
 
-/// What to say of a directory that is none of a run: which file or directory in it to give.
-pub(super) fn meant(path: &Path) -> String {
+/// Returns the error for a directory that is not a stored run, with a suggestion of what to name
+/// instead.
+pub(super) fn not_a_run_error(path: &Path) -> String {
     let about = "this directory is not a stored run, because it has no history.jsonl";
     let latest = path.join("latest");
     if has_history(&latest) {
@@ -96,26 +97,26 @@ mod tests {
     fn a_plan_stands_for_its_run_and_a_run_for_its_plan() {
         let place = tempfile::tempdir().expect("a directory");
         let plan = place.path().join("plan.yaml");
-        let (folder, file) = (place.path().to_str().expect("plain"), plan.to_str().expect("plain"));
+        let (directory, file) = (place.path().to_str().expect("plain"), plan.to_str().expect("plain"));
         assert_eq!(named_or_planned(file).as_deref(), Ok(&*plan), "a plan by itself");
         fs::write(place.path().join("history.jsonl"), "").expect("it is written");
         assert_eq!(named_or_planned(file).as_deref(), Ok(place.path()));
-        assert_eq!((named_plan(folder), named_plan(file)), (Ok(plan.clone()), Ok(plan.clone())));
+        assert_eq!((named_plan(directory), named_plan(file)), (Ok(plan.clone()), Ok(plan.clone())));
     }
 
     #[test]
     fn a_directory_names_what_to_give() {
         let place = tempfile::tempdir().expect("a directory");
-        let told = || meant(place.path());
-        assert!(told().contains("no other file in it looks like a history"), "{}", told());
+        let message = || not_a_run_error(place.path());
+        assert!(message().contains("no other file in it looks like a history"), "{}", message());
         fs::write(place.path().join("history.edn"), "").expect("it is written");
-        assert!(told().contains("help: name the file") && told().ends_with("history.edn"), "{}", told());
+        assert!(message().contains("help: name the file") && message().ends_with("history.edn"), "{}", message());
         for name in ["a.log", "b.txt", "c.json", "d.edn", "e.edn"] {
             fs::write(place.path().join(name), "").expect("it is written");
         }
-        assert!(told().ends_with("history.edn, a.log, b.txt, c.json, d.edn and 1 more"), "{}", told());
+        assert!(message().ends_with("history.edn, a.log, b.txt, c.json, d.edn and 1 more"), "{}", message());
         fs::create_dir(place.path().join("latest")).expect("it is made");
         fs::write(place.path().join("latest/history.jsonl"), "").expect("it is written");
-        assert!(told().ends_with("/latest"), "{}", told());
+        assert!(message().ends_with("/latest"), "{}", message());
     }
 }

@@ -1,7 +1,7 @@
-//! `hearsay trace --compare`: the first event in which two runs differ.
+//! `hearsay trace --compare`: finds the first event in which two runs differ.
 //!
-//! Files of events tell where two runs of other processes, machines or commits part. What happened there is told by
-//! carrying out their plans again, here and now.
+//! Event files locate the difference between runs of other processes, machines or commits. The
+//! plans are then simulated again to describe that event.
 
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
@@ -14,9 +14,9 @@ use hearsay_sim::{LoggedEvent, Settings};
 
 use crate::cli::output::{failed, misused, print};
 
-/// One of the two.
+/// One of the two runs.
 struct Side {
-    /// As it was given.
+    /// The path as the user gave it.
     name: String,
     plan: Plan,
     events: Option<EventFile>,
@@ -39,7 +39,8 @@ impl Side {
     }
 }
 
-/// Exit codes: 0 they are equal, 1 they are not, 64 there is no such run, 70 the simulator does not repeat itself.
+/// Compares the runs. The exit code is 0 if they are equal, 1 if they differ, 64 if one cannot be
+/// read, and 70 if the simulator is not deterministic.
 pub(crate) fn run(first: &Path, second: &Path) -> ExitCode {
     let (mut first, mut second) = match (Side::load(first), Side::load(second)) {
         (Ok(first), Ok(second)) => (first, second),
@@ -66,7 +67,7 @@ pub(crate) fn run(first: &Path, second: &Path) -> ExitCode {
         }
         None => {}
     }
-    // Plans that are equal must give equal runs; then nothing but the recordings is left to differ.
+    // Equal plans must give equal runs. In that case, only the recordings can differ.
     let settings = Settings::default();
     let (_, now) = run_both((&first.plan, settings), (&second.plan, settings));
     match (recorded.flatten(), now) {
@@ -82,33 +83,33 @@ pub(crate) fn run(first: &Path, second: &Path) -> ExitCode {
             ExitCode::from(Outcome::Violation.exit_code())
         }
         (Some(recorded), None) => {
-            print(&as_repeated(&first.plan, &recorded, names));
+            print(&describe_replay(&first.plan, &recorded, names));
             ExitCode::from(Outcome::Violation.exit_code())
         }
     }
 }
 
-/// Both plans give one run here: whose event is it?
-fn as_repeated(plan: &Plan, recorded: &Difference, names: [&str; 2]) -> String {
+/// Describes which recording this build reproduces, when both plans give the same run.
+fn describe_replay(plan: &Plan, recorded: &Difference, names: [&str; 2]) -> String {
     let commit = hearsay_engine::COMMIT;
     let Some(event) = words_at(plan, Settings::default(), recorded.position) else {
         return format!("at commit {commit}, both plans give the same run, which ends before that event\n");
     };
-    // A file keeps half of a digest.
-    let is_it = |kept: &Option<LoggedEvent>| {
-        kept.as_ref().is_some_and(|kept| {
+    // An event file stores only 32 bits of a digest.
+    let matches_replay = |logged: &Option<LoggedEvent>| {
+        logged.as_ref().is_some_and(|logged| {
             let parts = |event: &LoggedEvent| (event.time, event.sequence, event.node, event.digest as u32);
-            parts(kept) == parts(&event)
+            parts(logged) == parts(&event)
         })
     };
-    let whose = match [&recorded.first, &recorded.second].map(is_it) {
+    let conclusion = match [&recorded.first, &recorded.second].map(matches_replay) {
         [true, _] => format!("matches {}; this build cannot reproduce the other recording", names[0]),
         [_, true] => format!("matches {}; this build cannot reproduce the other recording", names[1]),
         _ => "matches neither recording, so both come from other builds".to_owned(),
     };
     let shown = Difference { position: recorded.position, first: Some(event), second: None, before: None };
     format!(
-        "Replayed at commit {commit}, both plans give the same run. Its event at that position {whose}\n{}",
+        "Replayed at commit {commit}, both plans give the same run. Its event at that position {conclusion}\n{}",
         shown.render_first()
     )
 }

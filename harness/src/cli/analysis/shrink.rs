@@ -1,4 +1,4 @@
-//! `hearsay shrink`: from a run that was not as expected to the few faults and operations that matter.
+//! `hearsay shrink`: reduces a failed run to the few faults and operations that cause the failure.
 
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
@@ -26,7 +26,7 @@ use crate::cli::output::{announce_wrapped, failed, misused, print_error, print_j
 use crate::cli::paths;
 use crate::cli::store::report::{refresh, write_reports};
 
-/// What to shrink, and for how long.
+/// The arguments of `hearsay shrink`.
 #[derive(Clone, Debug, Args)]
 pub(crate) struct ShrinkArgs {
     /// A stored run, such as `latest`, or a plan file
@@ -69,50 +69,50 @@ pub(crate) struct ShrinkArgs {
     pub(crate) json: bool,
 }
 
-/// How long the simulator tries, when nobody says.
+/// The default time budget in the simulator.
 const SIMULATED_BUDGET: Duration = Duration::from_secs(60);
 
 impl ShrinkArgs {
-    /// Plans tried at once in the simulator.
+    /// Returns the number of plans to try in parallel.
     pub(crate) fn jobs(&self) -> usize {
         self.jobs.map_or_else(crate::cli::cores, usize::from)
     }
 
-    /// Where the smaller plan goes.
-    pub(crate) fn place(&self, subject: &Subject) -> PathBuf {
-        self.out.clone().unwrap_or_else(|| subject.folder.join("shrunk"))
+    /// Returns the directory for the shrunk plan.
+    pub(crate) fn output_dir(&self, target: &ShrinkTarget) -> PathBuf {
+        self.out.clone().unwrap_or_else(|| target.plan_dir.join("shrunk"))
     }
 }
 
-/// What is to be shrunk.
-pub(crate) struct Subject {
+/// The plan and the anomaly to shrink.
+pub(crate) struct ShrinkTarget {
     pub(crate) name: String,
-    /// Where its plan is.
-    pub(crate) folder: PathBuf,
+    /// The directory that contains the plan.
+    pub(crate) plan_dir: PathBuf,
     pub(crate) plan: Plan,
     pub(crate) anomaly: Anomaly,
-    /// It came from a run on real processes.
+    /// Whether the anomaly was found on real processes.
     pub(crate) real: bool,
 }
 
-/// Shrinks and prints.
+/// Runs `hearsay shrink`.
 pub(crate) fn run(args: &ShrinkArgs) -> ExitCode {
     let began = Instant::now();
     let simulator = Simulator::default();
-    let subject = match load(args, &simulator) {
-        Ok(subject) => subject,
+    let target = match load(args, &simulator) {
+        Ok(target) => target,
         Err(error) => return misused(&error),
     };
-    let Subject { name, anomaly, .. } = &subject;
+    let ShrinkTarget { name, anomaly, .. } = &target;
     announce_wrapped(&format!(
         "hearsay shrink {name}, commit {}\nfailure to reproduce: {anomaly}\n",
         hearsay_engine::COMMIT
     ));
-    // What can't be simulated is tried on real processes alone.
-    if args.real || subject.plan.can_be_simulated().is_err() {
-        return shrink_real::run(args, &subject, &simulator, began);
+    // A plan that cannot be simulated is shrunk only on real processes.
+    if args.real || target.plan.can_be_simulated().is_err() {
+        return shrink_real::run(args, &target, &simulator, began);
     }
-    shrink_simulated(args, &subject, &simulator, began)
+    shrink_simulated(args, &target, &simulator, began)
 }
 
 /// A smaller plan and how it was found.
@@ -127,21 +127,22 @@ pub(crate) struct Found {
     pub(crate) notes: Vec<String>,
 }
 
-fn shrink_simulated(args: &ShrinkArgs, subject: &Subject, simulator: &Simulator, began: Instant) -> ExitCode {
-    // Before the first thread is there: what was found so far is kept when somebody has no more patience.
+fn shrink_simulated(args: &ShrinkArgs, target: &ShrinkTarget, simulator: &Simulator, began: Instant) -> ExitCode {
+    // Install the handler before any thread starts, so that an interruption keeps the best plan so
+    // far.
     let stop = Arc::new(AtomicBool::new(false));
     if let Err(error) = watch_signals(Arc::clone(&stop)) {
         return failed(&error);
     }
-    let progress = Progress::new(&subject.plan);
+    let progress = Progress::new(&target.plan);
     let on_kept = |plan: &Plan, tried: u64| progress.kept(plan, tried);
     let until = began.checked_add(args.budget.unwrap_or(SIMULATED_BUDGET));
     let budget = Budget { until, processor: None, trials_max: u64::MAX };
-    let (jobs, anomaly) = (args.jobs(), &subject.anomaly);
-    let search = Search::begin(simulator, anomaly, &subject.plan, (jobs, args.seeds), budget, &on_kept);
+    let (jobs, anomaly) = (args.jobs(), &target.anomaly);
+    let search = Search::begin(simulator, anomaly, &target.plan, (jobs, args.seeds), budget, &on_kept);
     let Some(mut search) = search else {
         progress.clear();
-        return not_shown(args, subject);
+        return report_not_reproduced(args, target);
     };
     search.end_on(stop);
     search.run();
@@ -149,52 +150,52 @@ fn shrink_simulated(args: &ShrinkArgs, subject: &Subject, simulator: &Simulator,
     let (tried, kept) = (search.tried(), search.kept());
     let (plan, ended) = search.into_plan(anomaly);
     let real_s = began.elapsed().as_secs_f64();
-    let (directory, report) = match keep(args, subject, simulator, &plan) {
+    let (directory, report) = match store_shrunk_run(args, target, simulator, &plan) {
         Ok(kept) => kept,
         Err(error) => return failed(&error),
     };
     let mut notes = Vec::new();
-    if subject.real {
+    if target.real {
         notes
             .push("The original run used real processes. Its plan reproduced the failure in the simulator.".to_owned());
     }
     let found = Found { plan, ended, tried, kept, real_s, world: "simulated", notes };
-    tell(args, subject, &directory, &report, found)
+    report_result(args, target, &directory, &report, found)
 }
 
-/// Writes and prints what was found, of which `report` is a run.
-pub(crate) fn tell(
+/// Saves and prints the result. `report` is the report of a run of the shrunk plan.
+pub(crate) fn report_result(
     args: &ShrinkArgs,
-    subject: &Subject,
+    target: &ShrinkTarget,
     directory: &RunDirectory,
     report: &RunReport,
     found: Found,
 ) -> ExitCode {
     let Found { plan, ended, tried, kept, real_s, world, notes } = found;
     let shrunk = Shrunk {
-        run: subject.name.clone(),
-        anomaly: subject.anomaly.clone(),
+        run: target.name.clone(),
+        anomaly: target.anomaly.clone(),
         world: world.to_owned(),
-        before: PlanSize::of(&subject.plan),
+        before: PlanSize::of(&target.plan),
         after: PlanSize::of(&plan),
         ended,
         tried,
         kept,
         real_s,
-        seed_before: subject.plan.seed,
+        seed_before: target.plan.seed,
         seed: plan.seed,
         directory: directory.path().display().to_string(),
         replay: report.replay.clone(),
         replay_exit_code: report.exit_code,
-        explanation: explanation(&subject.anomaly, report),
+        explanation: explanation(&target.anomaly, report),
         notes,
     };
     if let Err(error) = write_result(directory, &shrunk, &plan) {
         return failed(&error);
     }
-    // Both pages show what is left of the plan.
+    // The pages of both runs show the shrunk plan.
     refresh(directory.path());
-    refresh(&subject.folder);
+    refresh(&target.plan_dir);
     if args.json {
         print_json(&shrunk);
     } else {
@@ -203,11 +204,11 @@ pub(crate) fn tell(
     ExitCode::SUCCESS
 }
 
-/// The simulator does not show it.
-fn not_shown(args: &ShrinkArgs, subject: &Subject) -> ExitCode {
-    let Subject { name, anomaly, real, .. } = subject;
+/// Reports that the simulator did not reproduce the anomaly.
+fn report_not_reproduced(args: &ShrinkArgs, target: &ShrinkTarget) -> ExitCode {
+    let ShrinkTarget { name, anomaly, real, .. } = target;
     let seeds = args.seeds;
-    let told = if *real {
+    let message = if *real {
         format!(
             "the plan of {name} did not reproduce `{anomaly}` in the simulator with any of {seeds} \
              seeds\n\
@@ -219,19 +220,19 @@ fn not_shown(args: &ShrinkArgs, subject: &Subject) -> ExitCode {
              help: use the version of Hearsay that found the failure, or raise --seeds"
         )
     };
-    print_error(&told);
+    print_error(&message);
     ExitCode::from(Outcome::Unknown.exit_code())
 }
 
-fn load(args: &ShrinkArgs, simulator: &Simulator) -> Result<Subject, String> {
+fn load(args: &ShrinkArgs, simulator: &Simulator) -> Result<ShrinkTarget, String> {
     let name = args.run.display().to_string();
-    let (folder, file) = if args.run.is_dir() {
-        // `store/latest` points elsewhere tomorrow.
-        let folder = args.run.canonicalize().map_err(|error| format!("cannot read {name}: {error}"))?;
-        let shown = std::env::current_dir().ok().and_then(|here| folder.strip_prefix(here).ok().map(Path::to_owned));
-        let folder = shown.filter(|shown| !shown.as_os_str().is_empty()).unwrap_or(folder);
-        let plan = RunDirectory::open(&folder).plan();
-        (folder, plan)
+    let (plan_dir, file) = if args.run.is_dir() {
+        // Resolve `store/latest`, because the link changes with every run.
+        let plan_dir = args.run.canonicalize().map_err(|error| format!("cannot read {name}: {error}"))?;
+        let shown = std::env::current_dir().ok().and_then(|here| plan_dir.strip_prefix(here).ok().map(Path::to_owned));
+        let plan_dir = shown.filter(|shown| !shown.as_os_str().is_empty()).unwrap_or(plan_dir);
+        let plan = RunDirectory::open(&plan_dir).plan();
+        (plan_dir, plan)
     } else {
         let parent = args.run.parent().filter(|parent| !parent.as_os_str().is_empty());
         (parent.unwrap_or(Path::new(".")).to_owned(), args.run.clone())
@@ -243,7 +244,7 @@ fn load(args: &ShrinkArgs, simulator: &Simulator) -> Result<Subject, String> {
         return Err(format!("the plan of {name} has no checker `{checker}`\nhelp: choose one of {}", known.join(", ")));
     }
     let report: Option<RunReport> = if args.run.is_dir() {
-        load_json(&RunDirectory::open(&folder).verdict()).map_err(|error| error.to_string())?
+        load_json(&RunDirectory::open(&plan_dir).verdict()).map_err(|error| error.to_string())?
     } else {
         None
     };
@@ -256,28 +257,28 @@ fn load(args: &ShrinkArgs, simulator: &Simulator) -> Result<Subject, String> {
                  help: run it with `hearsay run --plan`, and then shrink the stored run"
             ));
         }
-        // Nobody has judged it yet.
+        // The plan has no verdict yet.
         None => simulate(&plan, simulator.settings).report(&plan, String::new(), String::new()),
     };
     let anomaly = choose(&name, &report, &choice).map_err(|error| error.to_string())?;
-    // What is written down must mean the same run tomorrow.
-    let name = if args.run.is_dir() { folder.display().to_string() } else { name };
-    Ok(Subject { name, folder, plan, anomaly, real })
+    // The saved name must keep referring to the same run.
+    let name = if args.run.is_dir() { plan_dir.display().to_string() } else { name };
+    Ok(ShrinkTarget { name, plan_dir, plan, anomaly, real })
 }
 
-/// Writes the smaller plan with a run of it, as every run is stored.
-fn keep(
+/// Saves the shrunk plan and stores a run of it.
+fn store_shrunk_run(
     args: &ShrinkArgs,
-    subject: &Subject,
+    target: &ShrinkTarget,
     simulator: &Simulator,
     plan: &Plan,
 ) -> Result<(RunDirectory, RunReport), String> {
-    let path = args.place(subject);
+    let path = args.output_dir(target);
     let directory = RunDirectory::open(&path);
     std::fs::create_dir_all(directory.logs()).map_err(|error| {
         format!("cannot create {}: {error}\nhelp: choose a writable directory with --out", path.display())
     })?;
-    // It would be of what was shrunk here before.
+    // Remove the diagram of an earlier shrink in this directory.
     let _ = std::fs::remove_file(directory.drawing());
     plan.save(&directory.plan()).map_err(|error| error.to_string())?;
     let simulated = simulate(plan, simulator.settings);
@@ -285,11 +286,11 @@ fn keep(
     let mut report = simulated.report(plan, path.display().to_string(), replay);
     let written = simulated.write(&directory).and_then(|()| write_reports(&directory, plan, &mut report));
     written.map_err(|error| error.to_string())?;
-    // What is handed out replays: read from its file it is the same run, and shows what every step showed.
+    // Verify that the saved plan replays exactly and still reproduces the anomaly.
     let read = Plan::load(&directory.plan()).map_err(|error| error.to_string())?;
     let again = simulate(&read, simulator.settings);
     assert!(read == *plan && again.run_hash() == simulated.run_hash(), "a saved plan must replay exactly");
-    assert!(simulator.shows(&read, &subject.anomaly).is_some(), "the shrunk plan must reproduce the failure");
+    assert!(simulator.shows(&read, &target.anomaly).is_some(), "the shrunk plan must reproduce the failure");
     Ok((directory, report))
 }
 
@@ -327,7 +328,7 @@ fn explanation(anomaly: &Anomaly, report: &RunReport) -> Vec<String> {
     }
 }
 
-/// A live line on a terminal, on stderr.
+/// A live progress line on standard error, shown only on a terminal.
 pub(crate) struct Progress {
     bar: ProgressBar,
     began: Instant,

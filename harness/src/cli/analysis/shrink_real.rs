@@ -1,7 +1,8 @@
-//! `hearsay shrink --real`: what real processes can do without.
+//! `hearsay shrink --real`: shrinks a plan on real processes.
 //!
-//! The simulator shrinks first, as it is a thousand times quicker. Of the plans that it kept, real processes are tried with the
-//! smallest, then with larger and larger ones, up to the whole plan. What they show the anomaly with is shrunk further on them.
+//! The simulator shrinks first, because it is about a thousand times faster. Its accepted plans are
+//! then tried on real processes, from the smallest up to the original. The first that reproduces
+//! the anomaly is shrunk further there.
 
 use std::path::Path;
 use std::process::ExitCode;
@@ -14,18 +15,18 @@ use hearsay_engine::report::RunReport;
 use hearsay_engine::store::RunDirectory;
 use hearsay_plan::Plan;
 
-use super::shrink::{Found, Progress, ShrinkArgs, Subject, tell};
+use super::shrink::{Found, Progress, ShrinkArgs, ShrinkTarget, report_result};
 use crate::cli::output::{failed, misused, print_error};
 use crate::cli::platform;
 
-/// How long it tries, when nobody says.
+/// The default time budget.
 const REAL_BUDGET: Duration = Duration::from_secs(600);
-/// Least times between two things that happen in a slower plan, milliseconds.
+/// The minimum gaps between events in the slowed-down versions of a plan.
 const SLOWER_MS: [u64; 2] = [60, 400];
-/// The simulator gets this part of the budget at most.
+/// The simulator gets at most the budget divided by this number.
 const SIMULATED_PART: u32 = 4;
 
-pub(crate) fn run(args: &ShrinkArgs, subject: &Subject, simulator: &Simulator, began: Instant) -> ExitCode {
+pub(crate) fn run(args: &ShrinkArgs, target: &ShrinkTarget, simulator: &Simulator, began: Instant) -> ExitCode {
     if let Err(error) = platform::require_sandbox("shrinking on real processes") {
         return failed(&error);
     }
@@ -37,12 +38,12 @@ pub(crate) fn run(args: &ShrinkArgs, subject: &Subject, simulator: &Simulator, b
         ));
     }
     let budget = args.budget.unwrap_or(REAL_BUDGET);
-    let progress = Progress::new(&subject.plan);
+    let progress = Progress::new(&target.plan);
     let on_kept = |plan: &Plan, tried: u64| progress.kept(plan, tried);
     let (simulated, tried_simulated) =
-        kept_in_the_simulator(args, subject, simulator, began.checked_add(budget / SIMULATED_PART), &on_kept);
+        shrink_in_simulator(args, target, simulator, began.checked_add(budget / SIMULATED_PART), &on_kept);
     let until = began.checked_add(budget);
-    let tried = try_real(args, subject, &simulated, until, &on_kept);
+    let tried = try_real(args, target, &simulated, until, &on_kept);
     progress.clear();
     let (mut found, shown) = match tried {
         Ok(tried) => tried,
@@ -51,7 +52,7 @@ pub(crate) fn run(args: &ShrinkArgs, subject: &Subject, simulator: &Simulator, b
     found.real_s = began.elapsed().as_secs_f64();
     let (repeats, in_simulator) = (args.repeats, simulated.len());
     found.notes.push(match in_simulator {
-        0 if subject.plan.can_be_simulated().is_err() => "All candidate plans ran on real processes.".to_owned(),
+        0 if target.plan.can_be_simulated().is_err() => "All candidate plans ran on real processes.".to_owned(),
         0 => "The simulator did not reproduce the failure, so all candidate plans ran on real processes.".to_owned(),
         kept => format!(
             "The simulator tried {tried_simulated} plans and accepted {kept}. Shrinking on real \
@@ -62,18 +63,19 @@ pub(crate) fn run(args: &ShrinkArgs, subject: &Subject, simulator: &Simulator, b
         "The shrunk plan reproduced the failure in {} of {repeats} runs on real processes.",
         shown.count
     ));
-    tell(args, subject, &shown.directory, &shown.report, found)
+    report_result(args, target, &shown.directory, &shown.report, found)
 }
 
-/// Every plan that the simulator kept, the smallest last; none: it does not show the anomaly. And how many it tried.
-fn kept_in_the_simulator(
+/// Shrinks in the simulator. Returns the accepted plans, smallest last, and the number of plans
+/// tried. The list is empty if the anomaly did not occur.
+fn shrink_in_simulator(
     args: &ShrinkArgs,
-    subject: &Subject,
+    target: &ShrinkTarget,
     simulator: &Simulator,
     until: Option<Instant>,
     on_kept: &(dyn Fn(&Plan, u64) + Sync),
 ) -> (Vec<Plan>, u64) {
-    if subject.plan.can_be_simulated().is_err() {
+    if target.plan.can_be_simulated().is_err() {
         return (Vec::new(), 0);
     }
     let kept = Mutex::new(Vec::new());
@@ -84,14 +86,14 @@ fn kept_in_the_simulator(
     let budget = Budget { until, processor: None, trials_max: u64::MAX };
     let jobs = (args.jobs(), args.seeds);
     let mut tried = 0;
-    if let Some(mut search) = Search::begin(simulator, &subject.anomaly, &subject.plan, jobs, budget, &note) {
+    if let Some(mut search) = Search::begin(simulator, &target.anomaly, &target.plan, jobs, budget, &note) {
         search.run();
         tried = search.tried();
     }
     (kept.into_inner().expect("the lock is not poisoned"), tried)
 }
 
-/// The run that is kept, and how many of those made for it showed the anomaly.
+/// The stored run of the shrunk plan, and the number of runs that reproduced the anomaly.
 struct Shown {
     directory: RunDirectory,
     report: RunReport,
@@ -100,40 +102,40 @@ struct Shown {
 
 fn try_real(
     args: &ShrinkArgs,
-    subject: &Subject,
+    target: &ShrinkTarget,
     simulated: &[Plan],
     until: Option<Instant>,
     on_kept: &(dyn Fn(&Plan, u64) + Sync),
 ) -> Result<(Found, Shown), ExitCode> {
     let internal = |error: String| failed(&error);
-    let folder =
+    let plan_dir =
         tempfile::tempdir().map_err(|error| internal(format!("cannot create a temporary directory: {error}")))?;
     let program =
         std::env::current_exe().map_err(|error| internal(format!("cannot find the Hearsay executable: {error}")))?;
     let counts = (args.repeats, args.needed);
     let at_once = u32::try_from(args.jobs()).unwrap_or(u32::MAX);
-    let mut real = RealProcesses::new(program.clone(), counts, until, folder.path().to_owned()).with_at_once(at_once);
-    if subject.plan.can_be_simulated().is_err() {
-        real = real.with_stored(subject.plan.clone(), subject.folder.clone());
+    let mut real = RealProcesses::new(program.clone(), counts, until, plan_dir.path().to_owned()).with_at_once(at_once);
+    if target.plan.can_be_simulated().is_err() {
+        real = real.with_stored(target.plan.clone(), target.plan_dir.clone());
     }
-    let (anomaly, budget) = (&subject.anomaly, Budget { until, processor: None, trials_max: u64::MAX });
+    let (anomaly, budget) = (&target.anomaly, Budget { until, processor: None, trials_max: u64::MAX });
     let mut tried = 0;
-    for plan in &beginnings(subject, simulated) {
+    for plan in &starting_plans(target, simulated) {
         tried += 1;
         let Some(mut search) = Search::begin(&real, anomaly, plan, (1, 1), budget, on_kept) else { continue };
         search.run();
         let (tried, kept) = (tried + search.tried(), search.kept());
         let (plan, ended) = search.into_plan(anomaly);
         let found = Found { plan, ended, tried, kept, real_s: 0.0, world: "real", notes: Vec::new() };
-        // What was found is run to its end, however long that takes now.
-        let patient = RealProcesses::new(program, counts, None, folder.path().to_owned()).with_at_once(at_once);
-        let shown = keep(args, subject, &patient, &found.plan).map_err(internal)?;
+        // The final runs have no deadline.
+        let without_deadline = RealProcesses::new(program, counts, None, plan_dir.path().to_owned()).with_at_once(at_once);
+        let shown = store_final_runs(args, target, &without_deadline, &found.plan).map_err(internal)?;
         return Ok((found, shown));
     }
     match real.broken() {
         Some(reason) => Err(failed(&format!("could not execute the plan on real processes: {reason}"))),
         None => {
-            let (name, repeats) = (&subject.name, args.repeats);
+            let (name, repeats) = (&target.name, args.repeats);
             print_error(&format!(
                 "the plan of {name} did not reproduce `{anomaly}` on real processes ({tried} variants, \
                  up to {repeats} runs each)\n\
@@ -145,33 +147,35 @@ fn try_real(
     }
 }
 
-/// The plans to begin with: the smallest one, the same with more time between all that happens (on real processes a fault takes a
-/// moment to be made), then plans each twice as many steps before, at last the whole one.
-fn beginnings(subject: &Subject, simulated: &[Plan]) -> Vec<Plan> {
+/// Returns the starting plans in order. The smallest comes first, then slowed-down versions of it,
+/// because real faults take time to inject. Earlier accepted plans follow in doubling steps, and
+/// the original plan is last.
+fn starting_plans(target: &ShrinkTarget, simulated: &[Plan]) -> Vec<Plan> {
     let steps = std::iter::successors(Some(1_usize), |step| step.checked_mul(2));
     let mut before = steps.map_while(|step| simulated.get(simulated.len().checked_sub(step)?)).cloned();
     let smallest = before.next();
-    let slower = |least_ms: u64| smallest.as_ref().map(|plan| with_more_time(plan, least_ms));
+    let slower = |min_gap_ms: u64| smallest.as_ref().map(|plan| with_more_time(plan, min_gap_ms));
     let slower: Vec<Plan> =
         SLOWER_MS.into_iter().filter_map(slower).filter(|plan| plan.validate().is_empty()).collect();
-    smallest.into_iter().chain(slower).chain(before).chain([subject.plan.clone()]).collect()
+    smallest.into_iter().chain(slower).chain(before).chain([target.plan.clone()]).collect()
 }
 
-/// Runs what is left as often as any plan, and keeps the last run that shows the anomaly, as every run is stored.
-fn keep(args: &ShrinkArgs, subject: &Subject, real: &RealProcesses, plan: &Plan) -> Result<Shown, String> {
-    let place = args.place(subject);
-    let runs = place.join("runs");
+/// Runs the shrunk plan `repeats` times and returns the last run that reproduces the anomaly, or
+/// else the first run.
+fn store_final_runs(args: &ShrinkArgs, target: &ShrinkTarget, real: &RealProcesses, plan: &Plan) -> Result<Shown, String> {
+    let output_dir = args.output_dir(target);
+    let runs = output_dir.join("runs");
     std::fs::create_dir_all(&runs).map_err(|error| {
         format!("cannot create {}: {error}\nhelp: choose a writable directory with --out", runs.display())
     })?;
-    // It would be of what the simulator shrank here before.
-    let _ = std::fs::remove_file(RunDirectory::open(&place).drawing());
-    let file = place.join("plan.yaml");
+    // Remove the diagram of an earlier simulated shrink in this directory.
+    let _ = std::fs::remove_file(RunDirectory::open(&output_dir).drawing());
+    let file = output_dir.join("plan.yaml");
     plan.save(&file).map_err(|error| error.to_string())?;
     let (mut count, mut last) = (0, None);
-    // Each has a store of its own, in which it finds its latest run.
+    // Each worker needs its own store, because it finds its run through the `latest` link.
     let work = |&worker: &u32| {
-        let store = if worker == 0 { runs.clone() } else { place.join(format!("runs-{}", worker + 1)) };
+        let store = if worker == 0 { runs.clone() } else { output_dir.join(format!("runs-{}", worker + 1)) };
         let turns = (worker..real.repeats).step_by(real.at_once as usize);
         turns.filter_map(|_| real.run(&file, &store)).collect::<Vec<_>>()
     };
@@ -179,7 +183,7 @@ fn keep(args: &ShrinkArgs, subject: &Subject, real: &RealProcesses, plan: &Plan)
     for (directory, report) in
         hearsay_checkers::parallel::map(&workers, workers.len() as u64, work).into_iter().flatten()
     {
-        let shows = anomalies_of(&report).iter().any(|found| found.anomaly == subject.anomaly);
+        let shows = anomalies_of(&report).iter().any(|found| found.anomaly == target.anomaly);
         count += u32::from(shows);
         if shows || last.is_none() {
             last = Some((directory, report));
@@ -190,7 +194,7 @@ fn keep(args: &ShrinkArgs, subject: &Subject, real: &RealProcesses, plan: &Plan)
         format!("cannot replay the shrunk plan: {reason}")
     })?;
     report.replay = replay(&file);
-    Ok(Shown { directory: RunDirectory::open(&place), report, count })
+    Ok(Shown { directory: RunDirectory::open(&output_dir), report, count })
 }
 
 fn replay(file: &Path) -> String {

@@ -1,4 +1,4 @@
-//! `hearsay trace`.
+//! `hearsay trace`: shows the messages around an operation as a sequence diagram.
 
 use std::path::PathBuf;
 use std::process::ExitCode;
@@ -12,7 +12,7 @@ use super::compare;
 use crate::cli::output::{failed, misused, print};
 use crate::cli::paths;
 
-/// What to show.
+/// The arguments of `hearsay trace`.
 #[derive(Clone, Debug, Args)]
 pub(crate) struct TraceArgs {
     /// A stored run, such as `latest`, or a plan file

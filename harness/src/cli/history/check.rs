@@ -1,5 +1,5 @@
-//! `hearsay check`: judges again what was recorded, by the expectations of its plan or by models of one's choice.
-//! Histories by themselves are [`super::check_file`].
+//! `hearsay check`: checks a stored run again, against its plan's expectations or against the named
+//! models. [`super::check_file`] handles standalone histories.
 
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
@@ -8,7 +8,7 @@ use std::process::ExitCode;
 use clap::Args;
 use hearsay_checkers::{Case, Verdict};
 use hearsay_engine::exit::Outcome;
-use hearsay_engine::judge::{judge_case, options_of};
+use hearsay_engine::check_run::{judge_case, options_of};
 use hearsay_engine::report::{JudgedVerdict, Problem, ProblemKind, RunReport, outcome_of};
 use hearsay_engine::store::{RunDirectory, load_case, load_json, plain_or_packed};
 use hearsay_plan::Plan;
@@ -22,7 +22,7 @@ use super::{check_file, strongest};
 use crate::cli::output::{misused, print_json, print_result};
 use crate::cli::paths;
 
-/// What to judge.
+/// The arguments of `hearsay check`.
 #[derive(Clone, Debug, Args)]
 pub(crate) struct CheckArgs {
     /// A run directory such as store/latest, or a history of any system: a file (plain, gzip or zstd), several files (one
@@ -50,9 +50,9 @@ pub(crate) struct CheckArgs {
     pub(crate) json: bool,
 }
 
-/// A judgement, as `--json` prints it.
+/// The result, as `--json` prints it.
 #[derive(Debug, Serialize)]
-struct Judged {
+struct CheckResult {
     path: String,
     outcome: Outcome,
     exit_code: u8,
@@ -61,7 +61,7 @@ struct Judged {
     problems: Vec<Problem>,
 }
 
-/// Judges and prints.
+/// Runs `hearsay check`.
 pub(crate) fn run(args: &CheckArgs) -> ExitCode {
     let is_run = |path: &&PathBuf| path.is_dir() && plain_or_packed(&RunDirectory::open(path).history()).exists();
     let Some(path) = args.paths.iter().find(is_run) else { return check_file::run(args) };
@@ -93,7 +93,7 @@ pub(crate) fn run(args: &CheckArgs) -> ExitCode {
             Err(error) => misused(&error),
         };
     }
-    let judged = match judge(path, args) {
+    let judged = match check_run(path, args) {
         Ok(judged) => judged,
         Err(error) => return misused(&error),
     };
@@ -106,7 +106,7 @@ pub(crate) fn run(args: &CheckArgs) -> ExitCode {
     ExitCode::from(judged.exit_code)
 }
 
-fn judge(path: &Path, args: &CheckArgs) -> Result<Judged, String> {
+fn check_run(path: &Path, args: &CheckArgs) -> Result<CheckResult, String> {
     let case = load_case(path).map_err(|error| error.to_string())?;
     let plan = load_plan(path)?;
     let ended = case.phases.last().map_or(0, |phase| phase.to);
@@ -117,26 +117,26 @@ fn judge(path: &Path, args: &CheckArgs) -> Result<Judged, String> {
     let expect = expectations(args, &case, plan.as_ref());
     let mut verdicts = judge_case(&case, &expect, options).map_err(|error| error.to_string())?;
     if let Some(svg) = &args.models.svg {
-        // First what nobody expected.
+        // Prefer an unexpected verdict for the diagram.
         let mut drawn: Vec<&JudgedVerdict> = verdicts.iter().collect();
         drawn.sort_by_key(|judged| judged.outcome == Outcome::AsExpected);
         let drawn: Vec<Verdict> = drawn.into_iter().map(|judged| judged.verdict.clone()).collect();
         strongest::draw(svg, &case, &args.models.options(), &drawn)?;
     }
-    // What the run itself had to say stays said: a fault that never bit does not bite by judging again.
+    // Keep the run's own problems. Checking again cannot make an ineffective fault take effect.
     let mut problems = Vec::new();
     if plan.is_some() && args.model.is_empty() {
-        let (told, judged) = earlier(path)?;
-        problems = told;
+        let (stored_problems, judged) = stored_results(path)?;
+        problems = stored_problems;
         verdicts.extend(judged);
     } else if plan.is_some() {
         // Data that the harness lost must not count against any model.
-        let stored = earlier(path).map(|(problems, _)| problems).unwrap_or_default();
+        let stored = stored_results(path).map(|(problems, _)| problems).unwrap_or_default();
         problems.extend(stored.into_iter().find(|problem| problem.kind == ProblemKind::SyncNotHonored));
     }
     hearsay_engine::withhold_violations(&mut verdicts, &mut problems);
     let outcome = outcome_of(&verdicts, &problems);
-    Ok(Judged {
+    Ok(CheckResult {
         path: path.display().to_string(),
         outcome,
         exit_code: outcome.exit_code(),
@@ -154,10 +154,11 @@ fn load_plan(path: &Path) -> Result<Option<Plan>, String> {
     Plan::load(&plan).map(Some).map_err(|error| error.to_string())
 }
 
-/// The models asked for; without, those of the plan; without one, all that this case has evidence for.
+/// Returns the expectations of the named models. The default is the plan's models or, without a
+/// plan, all models that apply to the case.
 fn expectations(args: &CheckArgs, case: &Case, plan: Option<&Plan>) -> BTreeMap<String, Expectation> {
     if !args.model.is_empty() {
-        // Whoever asks for a model wants to know: where the plan expects nothing of it, it has to hold.
+        // A named model is expected to hold unless the plan expects a violation.
         let planned = |name: &String| plan.and_then(|plan| plan.expect.get(name)).copied();
         let asked = |name: &String| planned(name).filter(|expected| *expected != Expectation::Any);
         let hold = |name: &String| (name.clone(), asked(name).unwrap_or(Expectation::Holds));
@@ -168,7 +169,7 @@ fn expectations(args: &CheckArgs, case: &Case, plan: Option<&Plan>) -> BTreeMap<
     }
     let all = hearsay_checkers::models_of(case).into_iter().map(str::to_owned);
     let expected = |name: String| {
-        // A history by itself does not say what was stored at the end, nor when faults were in force.
+        // A history alone has neither the final state nor the times of faults.
         let about_the_run = ["convergence", "acknowledged-writes", "availability"].contains(&name.as_str());
         let expectation =
             if about_the_run && case.final_state.is_none() { Expectation::Any } else { Expectation::Holds };
@@ -177,8 +178,9 @@ fn expectations(args: &CheckArgs, case: &Case, plan: Option<&Plan>) -> BTreeMap<
     all.map(expected).collect()
 }
 
-/// Problems of the run, and what it said of restarts and limits, which its history does not tell.
-fn earlier(path: &Path) -> Result<(Vec<Problem>, Vec<JudgedVerdict>), String> {
+/// Returns the run's stored problems and its verdicts on restarts and limits, which cannot be
+/// derived from the history.
+fn stored_results(path: &Path) -> Result<(Vec<Problem>, Vec<JudgedVerdict>), String> {
     let report: Option<RunReport> =
         load_json(&RunDirectory::open(path).verdict()).map_err(|error| error.to_string())?;
     Ok(match report {

@@ -1,4 +1,5 @@
-//! `hearsay check FILE`: a history by itself, judged by the models that it is about, or by those that are named.
+//! `hearsay check FILE`: checks a standalone history against the named models, or against all that
+//! fit it.
 
 use std::path::Path;
 use std::process::ExitCode;
@@ -25,14 +26,15 @@ use super::input::{self, Input, Loaded};
 use super::strongest;
 use crate::cli::output::{Verbosity, misused, print_json, print_result, verbosity};
 
-/// Files of this program from this size on are not held in memory as a whole if the models asked for allow it.
+/// Hearsay's own histories of at least this size are streamed, if the requested models allow it.
 const STREAM_BYTES_MIN: u64 = 32 << 20;
-/// Bytes that a whole history of this program takes in memory for each of its file, with what models build beside it.
+/// The memory that one of Hearsay's own histories needs per byte of its file, including the models'
+/// data.
 const MEMORY_PER_BYTE: u64 = 4;
 
-/// What was found, as `--json` prints it.
+/// The result, as `--json` prints it.
 #[derive(Debug, Serialize)]
-struct Judged {
+struct CheckResult {
     path: String,
     format: Option<&'static str>,
     found: Judgement,
@@ -40,14 +42,14 @@ struct Judged {
     exit_code: u8,
     notes: Vec<String>,
     verdicts: Verdicts,
-    /// What is wrong beside the verdicts: of a run, never of a history by itself.
+    /// Always empty. It is present for Hearsay's own histories, to match the output for a run.
     #[serde(skip_serializing_if = "Option::is_none")]
     problems: Option<Vec<Problem>>,
     #[serde(skip)]
     lattice: Option<Lattice>,
 }
 
-/// Verdicts on a history of this program are told beside what was expected, as those on its runs are.
+/// The verdicts. For Hearsay's own histories they include expectations, as they do for a run.
 #[derive(Debug, Serialize)]
 #[serde(untagged)]
 enum Verdicts {
@@ -63,7 +65,7 @@ struct ExpectedWithOrder {
     linearizations: Vec<Linearization>,
 }
 
-/// A verdict, with the order of operations that explains what they returned, or as much of it as there is.
+/// A verdict with the complete or partial linearizations that explain the results.
 #[derive(Debug, Serialize)]
 struct WithOrder {
     #[serde(flatten)]
@@ -80,8 +82,8 @@ fn outcome_of(found: Judgement) -> Outcome {
     }
 }
 
-impl Judged {
-    fn new(args: &CheckArgs, format: Option<Format>, notes: Vec<String>, verdicts: Vec<Verdict>) -> Judged {
+impl CheckResult {
+    fn new(args: &CheckArgs, format: Option<Format>, notes: Vec<String>, verdicts: Vec<Verdict>) -> CheckResult {
         let found = worst_of(&verdicts);
         let outcome = outcome_of(found);
         let expectation = hearsay_workloads::Expectation::Holds;
@@ -90,7 +92,7 @@ impl Judged {
             let judged = JudgedVerdict { expectation, outcome, verdict };
             ExpectedWithOrder { judged, linearizations: Vec::new() }
         };
-        Judged {
+        CheckResult {
             path: args.paths.iter().map(|path| path.display().to_string()).collect::<Vec<_>>().join(" "),
             format: Some(format.map_or("json", Format::name)),
             found,
@@ -116,7 +118,7 @@ impl Judged {
         let title = format!("hearsay check {}, commit {}", self.path, hearsay_engine::COMMIT);
         let verdicts: Vec<Verdict> = match &self.verdicts {
             Verdicts::Found(found) => found.iter().map(|found| found.verdict.clone()).collect(),
-            Verdicts::Expected(judged) => judged.iter().map(|told| told.judged.verdict.clone()).collect(),
+            Verdicts::Expected(judged) => judged.iter().map(|entry| entry.judged.verdict.clone()).collect(),
         };
         print_result(&if verbosity() == Verbosity::Verbose {
             render_verdicts(&title, &self.notes, &verdicts, self.found, self.exit_code)
@@ -127,19 +129,19 @@ impl Judged {
     }
 }
 
-/// Judges and prints.
+/// Checks the history and prints the result.
 pub(crate) fn run(args: &CheckArgs) -> ExitCode {
-    match judge_file(args) {
+    match check_history(args) {
         Ok(code) => code,
         Err(error) => misused(&error),
     }
 }
 
-fn judge_file(args: &CheckArgs) -> Result<ExitCode, String> {
+fn check_history(args: &CheckArgs) -> Result<ExitCode, String> {
     let mut input = Input::open(&args.paths, &args.history, args.models.memory_bytes())?;
     let streamed = match (input.own_file(), input.single()) {
         (Some(file), _) => stream_own(args, &input, file)?,
-        (_, Some(file)) => stream_foreign(args, &input, file)?,
+        (_, Some(file)) => stream_imported(args, &input, file)?,
         _ => None,
     };
     if let Some(judged) = streamed {
@@ -165,7 +167,7 @@ fn judge_file(args: &CheckArgs) -> Result<ExitCode, String> {
         let (options, svg) = (args.models.options(), args.models.svg.as_deref());
         return Ok(strongest::check(&title, &loaded.notes, &loaded.case, &options, svg, args.json));
     }
-    judge_loaded(args, &input, loaded, doubt.as_ref()).map(|judged| judged.show(args))
+    check_loaded(args, &input, loaded, doubt.as_ref()).map(|judged| judged.show(args))
 }
 
 /// Violations that may be artifacts of a file that a crash cut off.
@@ -250,12 +252,12 @@ pub(crate) fn no_model(case: &Case) -> String {
     )
 }
 
-fn judge_loaded(args: &CheckArgs, input: &Input, loaded: Loaded, doubt: Option<&Doubt>) -> Result<Judged, String> {
+fn check_loaded(args: &CheckArgs, input: &Input, loaded: Loaded, doubt: Option<&Doubt>) -> Result<CheckResult, String> {
     let recorded = || input.read().1;
     let Loaded { mut case, format, notes, .. } = loaded;
     let mut lattice = None;
     let mut verdicts = Vec::new();
-    // Those of a program's model are found while it is asked: it does not run again for them.
+    // Collect a model program's linearizations during the check, so that it does not run twice.
     let by_program = Orders::default();
     if let Some(command) = &args.model_program {
         if case.recording.is_none() {
@@ -277,7 +279,7 @@ fn judge_loaded(args: &CheckArgs, input: &Input, loaded: Loaded, doubt: Option<&
         lattice = None;
     }
     if let Some(path) = &args.models.svg {
-        // What is told is what is drawn.
+        // Draw the violation that the summary explains.
         let first = lattice.as_ref().and_then(Lattice::clearest_broken);
         let mut drawn = verdicts.clone();
         drawn.sort_by_key(|verdict| Some(verdict.checker.as_str()) != first);
@@ -286,8 +288,8 @@ fn judge_loaded(args: &CheckArgs, input: &Input, loaded: Loaded, doubt: Option<&
     if let Some(page) = &args.html {
         let read = if case.recording.is_none() { Some(recorded()?) } else { None };
         let recording = case.recording.as_ref().or(read.as_ref()).expect("it was read if it was not there");
-        let words = std::env::args_os().skip(1).map(|word| shell_word(Path::new(&word)));
-        let again = format!("hearsay {}", words.collect::<Vec<_>>().join(" "));
+        let arguments = std::env::args_os().skip(1).map(|word| shell_word(Path::new(&word)));
+        let again = format!("hearsay {}", arguments.collect::<Vec<_>>().join(" "));
         write_history_page(page, (&args.paths[0], again), recording, (&verdicts, outcome_of(worst_of(&verdicts))))
             .map_err(|error| error.to_string())?;
     }
@@ -298,15 +300,15 @@ fn judge_loaded(args: &CheckArgs, input: &Input, loaded: Loaded, doubt: Option<&
         }
         false => Vec::new(),
     };
-    let mut judged = Judged::new(args, format, notes, verdicts);
+    let mut judged = CheckResult::new(args, format, notes, verdicts);
     match &mut judged.verdicts {
-        Verdicts::Found(all) => all.iter_mut().zip(orders).for_each(|(told, order)| told.linearizations = order),
-        Verdicts::Expected(all) => all.iter_mut().zip(orders).for_each(|(told, order)| told.linearizations = order),
+        Verdicts::Found(all) => all.iter_mut().zip(orders).for_each(|(entry, order)| entry.linearizations = order),
+        Verdicts::Expected(all) => all.iter_mut().zip(orders).for_each(|(entry, order)| entry.linearizations = order),
     }
-    Ok(Judged { lattice, ..judged })
+    Ok(CheckResult { lattice, ..judged })
 }
 
-/// Whether all models that a history is about stand in one order of strength.
+/// Whether all models that fit the history belong to one hierarchy of strength.
 pub(crate) fn is_of_lattice(case: &Case, options: &CheckOptions) -> bool {
     if !case.history.operations.is_empty() {
         return true;
@@ -318,7 +320,7 @@ pub(crate) fn is_of_lattice(case: &Case, options: &CheckOptions) -> bool {
     models.len() > 1 && models.iter().all(is_known)
 }
 
-/// Whether something was asked for that no stream of a history can give.
+/// Whether an option needs the complete history in memory.
 fn needs_whole(args: &CheckArgs) -> bool {
     args.models.strongest
         || args.models.svg.is_some()
@@ -327,13 +329,14 @@ fn needs_whole(args: &CheckArgs) -> bool {
         || args.html.is_some()
 }
 
-/// Judges a history of this program while it is read, if it is large, or memory was limited, and the models allow it.
-fn stream_own(args: &CheckArgs, input: &Input, file: &HistoryFile) -> Result<Option<Judged>, String> {
-    let wrong = |error: &dyn std::fmt::Display| input.error(error);
+/// Checks one of Hearsay's own histories while it is read, if the file is large or memory is
+/// limited. Returns `None` if the history should be loaded instead.
+fn stream_own(args: &CheckArgs, input: &Input, file: &HistoryFile) -> Result<Option<CheckResult>, String> {
+    let input_error = |error: &dyn std::fmt::Display| input.error(error);
     let bytes = file.bytes();
     let needed = bytes.saturating_mul(MEMORY_PER_BYTE);
     if needs_whole(args) {
-        return args.models.check_fits(needed).map(|()| None).map_err(|error| wrong(&error));
+        return args.models.check_fits(needed).map(|()| None).map_err(|error| input_error(&error));
     }
     let is_asked = bytes >= STREAM_BYTES_MIN || needed > args.models.memory_bytes() || args.models.memory.is_some();
     let is_too_large = needed > args.models.options().budget.memory_bytes_max;
@@ -341,25 +344,25 @@ fn stream_own(args: &CheckArgs, input: &Input, file: &HistoryFile) -> Result<Opt
         [] if is_too_large => REGISTER_MODELS.iter().map(|model| model.name.to_owned()).collect(),
         asked => asked.to_vec(),
     };
-    // A limit that was set is kept: what can't be judged so is unknown.
+    // The memory limit is always enforced. Models that cannot be streamed are then `unknown`.
     let is_limited = needed > args.models.memory_bytes();
     if !is_asked || models.is_empty() || !(is_limited || models.iter().all(|model| stream::can_judge(model))) {
         return Ok(None);
     }
     let judged = match judge_jsonl(|| Ok(input::lines(file)), &models, &args.models.options()) {
-        // Somebody changed it: all of it is needed to read it as any other history.
+        // The file was edited, so it needs the general importer.
         Err(JudgeFileError::Read(ReadError::History { .. } | ReadError::Malformed { .. })) => return Ok(None),
-        judged => judged.map_err(|error| wrong(&error))?,
+        judged => judged.map_err(|error| input_error(&error))?,
     };
     let passes = if judged.passes == 1 { "1 pass".to_owned() } else { format!("{} passes", judged.passes) };
     let mut notes = file.notes().to_vec();
     notes.push(format!("Checked {} operations while reading, in {passes} over the file.", judged.operations));
     notes.extend(judged.notes);
-    Ok(Some(Judged::new(args, None, notes, judged.verdicts)))
+    Ok(Some(CheckResult::new(args, None, notes, judged.verdicts)))
 }
 
 /// Checks a large history of another system while it is read. Returns `None` if the history should be loaded instead.
-fn stream_foreign(args: &CheckArgs, input: &Input, file: &HistoryFile) -> Result<Option<Judged>, String> {
+fn stream_imported(args: &CheckArgs, input: &Input, file: &HistoryFile) -> Result<Option<CheckResult>, String> {
     // The importer reports an unknown format, and it also finds a header by the names in --map.
     let format = stream::format_of(file.reader(), args.history.format).unwrap_or(Format::Csv);
     let options = args.models.options();
@@ -387,5 +390,5 @@ fn stream_foreign(args: &CheckArgs, input: &Input, file: &HistoryFile) -> Result
         notes.push(format!("Checked {operations} operations while reading, in {passes} passes over the file."));
     }
     notes.extend(judged.judged.notes);
-    Ok(Some(Judged::new(args, Some(judged.format), notes, judged.judged.verdicts)))
+    Ok(Some(CheckResult::new(args, Some(judged.format), notes, judged.judged.verdicts)))
 }

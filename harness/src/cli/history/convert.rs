@@ -11,7 +11,7 @@ use hearsay_inputs::default_memory_bytes;
 use super::input::{HistoryArgs, Input};
 use crate::cli::output::{failed, misused, print_stderr};
 
-/// What to write.
+/// The arguments of `hearsay convert`.
 #[derive(Clone, Debug, Args)]
 pub(crate) struct ConvertArgs {
     /// The history: a file, several files (one per client), a Jepsen store directory, or - for standard input
@@ -53,7 +53,7 @@ pub(crate) fn run(args: &ConvertArgs) -> ExitCode {
     }
     let out = BufWriter::new(std::io::stdout().lock());
     match write_recording(&recording, args.to, out) {
-        // A reader that has gone away has all it wanted.
+        // A closed pipe, as with `| head`, is not an error.
         Err(error) if error.kind() != ErrorKind::BrokenPipe => failed(&error),
         _ => ExitCode::SUCCESS,
     }

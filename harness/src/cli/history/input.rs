@@ -15,11 +15,12 @@ use hearsay_yaml::read_text;
 
 use crate::cli::paths;
 
-/// Bytes of a file that are in memory while it is read.
+/// The size of the read buffer.
 const READ_BUFFER_BYTES: usize = 1 << 18;
-/// Operations below which a history may have too little in it to break any model, and whoever gives it wants to know what there is.
+/// Smaller histories use the general importer. They may have too few operations for a verdict, and
+/// its explanations say what is missing.
 const SMALL_MAX: usize = 1_000;
-/// Largest file of outcomes that were found out afterwards.
+/// The maximum size of the file given with `--known`.
 const KNOWN_BYTES_MAX: u64 = 256 << 20;
 
 /// How to read a history.
@@ -109,7 +110,7 @@ fn history_in(path: &Path) -> Result<PathBuf, String> {
                 path.display(),
                 path.join("latest").display()
             ),
-            _ => format!("{}: {}", path.display(), paths::meant(path)),
+            _ => format!("{}: {}", path.display(), paths::not_a_run_error(path)),
         }
     })
 }

@@ -10,7 +10,7 @@ use hearsay_inputs::default_memory_bytes;
 use hearsay_node::cli::parse_time;
 use indicatif::DecimalBytes;
 
-/// How models judge.
+/// The options that configure the models.
 #[derive(Clone, Debug, Default, Args)]
 pub(crate) struct ModelArgs {
     /// Model options as JSON, such as {"data":{"bank_total":100}}
@@ -46,7 +46,7 @@ pub(crate) struct ModelArgs {
 }
 
 impl ModelArgs {
-    /// `options` with what was asked for; the time runs from now on.
+    /// Applies the flags to `options`. The time budget starts with this call.
     pub(crate) fn limit(&self, mut options: CheckOptions) -> CheckOptions {
         options.threads = crate::cli::cores() as u64;
         options.budget.memory_bytes_max =
@@ -90,7 +90,7 @@ impl ModelArgs {
     }
 }
 
-/// `500MB`, `2GB`, `1000000`: bytes.
+/// Parses a size such as `500MB`, `2GB` or `1000000` into bytes.
 fn size(text: &str) -> Result<u64, String> {
     let expected = || format!("`{text}` is not a size; write a size such as 500MB or 2GB");
     let digits = text.trim_end_matches(|letter: char| letter.is_ascii_alphabetic());

@@ -1,4 +1,4 @@
-//! `hearsay check --strongest` and the pictures of `--svg`.
+//! `hearsay check --strongest`, and the diagrams of `--svg`.
 
 use std::collections::BTreeMap;
 use std::path::Path;
@@ -10,7 +10,7 @@ use serde::Serialize;
 
 use crate::cli::output::{misused, print, print_json};
 
-/// What `--json` prints.
+/// The result, as `--json` prints it.
 #[derive(Debug, Serialize)]
 struct Found {
     strongest: Vec<&'static str>,
@@ -19,8 +19,8 @@ struct Found {
     exit_code: u8,
 }
 
-/// Judges by every model of registers, or every isolation level, and says which is the strongest that holds and the weakest that is broken. The exit
-/// code is 0 whatever that is, 2 if no model could be decided.
+/// Checks every register model or isolation level, and prints the strongest that hold and the
+/// weakest that are violated. The exit code is 2 if every verdict is `unknown`, and 0 otherwise.
 pub(crate) fn check(
     title: &str,
     notes: &[String],
@@ -48,7 +48,7 @@ pub(crate) fn check(
     ExitCode::from(outcome.exit_code())
 }
 
-/// Draws the first violation that can be drawn; where there is none, the history.
+/// Writes a diagram of the first violation that can be drawn, or else of the history.
 pub(crate) fn draw(path: &Path, case: &Case, options: &CheckOptions, verdicts: &[Verdict]) -> Result<(), String> {
     match verdicts_svg(case, verdicts, options) {
         Some(svg) => write(path, &svg),

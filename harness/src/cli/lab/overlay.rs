@@ -1,5 +1,5 @@
-//! `hearsay overlay`: what an overlay looks like, as a picture and in a few lines: of a stored run, of a running cluster, or of
-//! simulated nodes when a part of them fails.
+//! `hearsay overlay`: draws and summarizes the gossip overlay of a stored run, a running cluster,
+//! or a simulated mass failure.
 
 use std::path::PathBuf;
 use std::process::ExitCode;

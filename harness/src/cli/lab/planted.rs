@@ -1,4 +1,4 @@
-//! `hearsay planted`.
+//! `hearsay planted`: checks that the campaigns find every planted bug.
 
 use std::path::PathBuf;
 use std::process::ExitCode;
@@ -15,7 +15,7 @@ use serde::Serialize;
 
 use crate::cli::output::{failed, print, print_json, progress_bar};
 
-/// Which bugs.
+/// The arguments of `hearsay planted`.
 #[derive(Clone, Debug, Args)]
 pub(crate) struct PlantedArgs {
     /// The bugs to test. The default is all planted bugs

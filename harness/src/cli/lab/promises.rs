@@ -1,4 +1,5 @@
-//! `hearsay promises`: what a configuration promises, why, and with `--measure` whether the simulator agrees.
+//! `hearsay promises`: lists a configuration's guarantees with their reasons. With `--measure`, it
+//! tests them in the simulator.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
@@ -26,7 +27,7 @@ use serde::de::DeserializeOwned;
 use crate::cli::output::{announce, failed, misused, print, print_json, print_result, progress_bar};
 use crate::cli::store::report::write_reports;
 
-/// The configuration, in the words of a campaign.
+/// The arguments of `hearsay promises`. They mirror the keys of a campaign.
 #[derive(Clone, Debug, Args)]
 pub(crate) struct PromisesArgs {
     /// The number of replicas of each key
@@ -99,7 +100,7 @@ pub(crate) struct PromisesArgs {
     json: bool,
 }
 
-/// One of these words, as the configuration of a node has them.
+/// Returns a parser that accepts one of these values of a node setting.
 fn word<T: DeserializeOwned + Clone + Send + Sync + 'static>(
     words: &'static [&'static str],
 ) -> impl TypedValueParser<Value = T> {
@@ -139,9 +140,9 @@ impl PromisesArgs {
     }
 }
 
-/// What `--json` prints.
+/// The result, as `--json` prints it.
 #[derive(Serialize)]
-struct Told<'a, M: Serialize> {
+struct JsonOutput<'a, M: Serialize> {
     #[serde(skip_serializing_if = "Option::is_none")]
     outcome: Option<Outcome>,
     promises: &'a [M],
@@ -164,7 +165,7 @@ pub(crate) fn run(args: &PromisesArgs) -> ExitCode {
     }
     let promises = promises(&configuration);
     if args.json {
-        print_json(&Told { outcome: None, promises: &promises });
+        print_json(&JsonOutput { outcome: None, promises: &promises });
     } else {
         print(&promises.iter().map(|promise| row(promise, &promise.reason)).collect::<String>());
     }
@@ -183,12 +184,12 @@ fn row(promise: &Promise, text: &str) -> String {
     format!("  {:<22}  {:<21}  {text}\n", promise.model, promise.standing)
 }
 
-/// A model with what its runs brought.
+/// A model's measurements, as `--json` prints them.
 #[derive(Serialize)]
 struct Proven<'a> {
     #[serde(flatten)]
     measured: &'a Measured,
-    /// Where a run is stored that breaks it.
+    /// The directory of a stored run that violates the model.
     counterexample: Option<String>,
 }
 
@@ -199,21 +200,21 @@ fn run_measured(args: &PromisesArgs, configuration: &Configuration) -> Result<Ou
     let counterexamples = counterexamples(args, &measurement.models)?;
     bar.finish_and_clear();
     let (outcome, Measurement { models, problems }) = (measurement.outcome(), &measurement);
-    let place = |model: &Measured| counterexamples.get(model.promise.model).cloned();
+    let run_dir = |model: &Measured| counterexamples.get(model.promise.model).cloned();
     if args.json {
-        let proven = |measured| Proven { measured, counterexample: place(measured) };
+        let proven = |measured| Proven { measured, counterexample: run_dir(measured) };
         let promises: Vec<Proven<'_>> = models.iter().map(proven).collect();
-        print_json(&Told { outcome: Some(outcome), promises: &promises });
+        print_json(&JsonOutput { outcome: Some(outcome), promises: &promises });
         return Ok(outcome);
     }
-    // The others are about another conflict policy.
+    // Models that no run checked belong to another conflict policy.
     for model in models.iter().filter(|model| model.is_judged()) {
         announce(&row(&model.promise, &evidence(model)));
     }
-    let places: BTreeSet<&String> = counterexamples.values().collect();
-    for place in places {
-        let shown = counterexamples.iter().filter(|(_, known)| *known == place).map(|(model, _)| *model);
-        announce(&format!("\n{}: {place}/messages.svg", shown.collect::<Vec<_>>().join(", ")));
+    let run_dirs: BTreeSet<&String> = counterexamples.values().collect();
+    for run_dir in run_dirs {
+        let shown = counterexamples.iter().filter(|(_, known)| *known == run_dir).map(|(model, _)| *model);
+        announce(&format!("\n{}: {run_dir}/messages.svg", shown.collect::<Vec<_>>().join(", ")));
     }
     if let Some(first) = problems.first() {
         announce(&format!("\nthe runs had {} problems; the first is: {}", problems.len(), first.message));
@@ -222,9 +223,9 @@ fn run_measured(args: &PromisesArgs, configuration: &Configuration) -> Result<Ou
     Ok(outcome)
 }
 
-/// How the runs ended for a model.
+/// Summarizes a model's verdicts over all runs.
 fn evidence(model: &Measured) -> String {
-    let told = |Tally { held, violated, unknown }: Tally| {
+    let describe = |Tally { held, violated, unknown }: Tally| {
         let runs = held + violated + unknown;
         let unknown = if unknown > 0 { format!(", unknown in {unknown}") } else { String::new() };
         match violated {
@@ -232,19 +233,19 @@ fn evidence(model: &Measured) -> String {
             violated => format!("violated in {violated} of {runs} runs{unknown}"),
         }
     };
-    let (calm, off) = (model.clocks_agree, model.clocks_off);
-    if model.promise.standing == Standing::NotPromised && calm.violated + off.violated == 0 {
-        return format!("no counterexample in {} runs", calm.held + off.held + calm.unknown + off.unknown);
+    let (synchronized, skewed) = (model.clocks_agree, model.clocks_off);
+    if model.promise.standing == Standing::NotPromised && synchronized.violated + skewed.violated == 0 {
+        return format!("no counterexample in {} runs", synchronized.held + skewed.held + synchronized.unknown + skewed.unknown);
     }
     let broken = if model.is_broken() { "GUARANTEE VIOLATED: " } else { "" };
-    if model.promise.standing == Standing::NotPromised || off == Tally::default() {
-        return format!("{broken}{}", told(calm + off));
+    if model.promise.standing == Standing::NotPromised || skewed == Tally::default() {
+        return format!("{broken}{}", describe(synchronized + skewed));
     }
-    format!("{broken}{}; with clock skew, {}", told(calm), told(off))
+    format!("{broken}{}; with clock skew, {}", describe(synchronized), describe(skewed))
 }
 
-/// Shrinks a run for each model that was broken, stores it and draws it; where it is stored, by model. What breaks a weak model breaks
-/// stronger ones, too, so most share one.
+/// Shrinks, stores and draws a counterexample for each violated model, and returns its directory by
+/// model. Most models share one, because a violation of a weak model also violates stronger ones.
 fn counterexamples<'m>(args: &PromisesArgs, models: &'m [Measured]) -> Result<BTreeMap<&'m str, String>, String> {
     let mut shown: BTreeMap<&str, String> = BTreeMap::new();
     for model in models.iter().rev() {
@@ -254,16 +255,16 @@ fn counterexamples<'m>(args: &PromisesArgs, models: &'m [Measured]) -> Result<BT
         let jobs = crate::cli::cores();
         let until = Instant::now().checked_add(args.budget);
         let plan = shrink(example, jobs, Budget { until, processor: None, trials_max: u64::MAX });
-        let (place, broken) = store(&args.store, &plan)?;
-        trace::draw(&place, &place.join("messages.svg")).map_err(|error| error.to_string())?;
+        let (run_dir, broken) = store(&args.store, &plan)?;
+        trace::draw(&run_dir, &run_dir.join("messages.svg")).map_err(|error| error.to_string())?;
         for other in models.iter().filter(|other| broken.iter().any(|name| name == other.promise.model)) {
-            shown.entry(other.promise.model).or_insert_with(|| place.display().to_string());
+            shown.entry(other.promise.model).or_insert_with(|| run_dir.display().to_string());
         }
     }
     Ok(shown)
 }
 
-/// Runs a plan and stores the run; where, and which models it breaks.
+/// Simulates a plan and stores the run. Returns its directory and the violated models.
 fn store(store: &Path, plan: &Plan) -> Result<(PathBuf, Vec<String>), String> {
     let directory = make_directory(store, plan).map_err(|error| error.to_string())?;
     plan.save(&directory.plan()).map_err(|error| error.to_string())?;
@@ -277,7 +278,7 @@ fn store(store: &Path, plan: &Plan) -> Result<(PathBuf, Vec<String>), String> {
     Ok((directory.path().to_owned(), broken.collect()))
 }
 
-/// The page, with measurements if they are asked for.
+/// Prints the page for all pairs of levels, with measurements if `--measure` is given.
 fn run_all(args: &PromisesArgs) -> ExitCode {
     if !args.measure {
         print(&page(&[], 0));

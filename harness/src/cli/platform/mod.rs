@@ -29,11 +29,12 @@ pub(crate) fn disable_huge_pages() {
     let _ = nix::sys::prctl::set_thp_disable(true);
 }
 
-/// Asks the kernel for SIGKILL when the parent ends; what is inside a sandbox ends with its supervisor.
+/// Asks the kernel to kill this process when its parent exits. A sandbox then ends with its
+/// supervisor.
 pub(crate) fn exit_with_parent(parent: i32) -> Result<(), String> {
     nix::sys::prctl::set_pdeathsig(nix::sys::signal::Signal::SIGKILL)
         .map_err(|error| format!("cannot arrange to exit with the parent process: {error}"))?;
-    // It may have ended before the kernel was asked.
+    // The parent may have exited before the request took effect.
     let now = nix::unistd::getppid().as_raw();
     if now == parent { Ok(()) } else { Err(format!("the parent process {parent} has exited")) }
 }

@@ -21,7 +21,7 @@ const STARTER_CAMPAIGNS: [&str; 6] = ["quickstart", "stale-reads", "lost-updates
 
 /// A topic to list in detail.
 #[derive(Clone, Copy, Debug, clap::ValueEnum)]
-enum What {
+enum Topic {
     /// Every fault, with the keys that it takes in a campaign
     Faults,
 }
@@ -31,7 +31,7 @@ enum What {
 pub(crate) struct ListArgs {
     /// List only this topic, in detail
     #[arg(value_name = "TOPIC")]
-    what: Option<What>,
+    what: Option<Topic>,
     /// List every campaign, and describe every checker, fault and workload
     #[arg(long, conflicts_with = "what")]
     all: bool,
@@ -54,10 +54,10 @@ struct Listed {
 struct Named {
     name: &'static str,
     about: String,
-    /// Where a model comes from.
+    /// The publication that defines a model.
     #[serde(skip_serializing_if = "Option::is_none")]
     source: Option<&'static str>,
-    /// What a fault takes in a campaign, by key.
+    /// A fault's campaign keys and their descriptions.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     keys: BTreeMap<&'static str, &'static str>,
 }
@@ -90,12 +90,12 @@ fn listed() -> Listed {
     }
 }
 
-/// What a campaign says of itself, or its mistakes.
+/// Returns a campaign's description, or its errors if it is invalid.
 fn about(name: &str, text: &str) -> String {
     parse(name, text).map_or_else(|mistakes| mistakes.to_string(), |campaign| campaign.about)
 }
 
-/// What a system that ships says of itself, or its mistakes.
+/// Returns a shipped subject's description, or its errors if it is invalid.
 fn about_subject(name: &str) -> String {
     subject::load(name, Path::new("")).map_or_else(|error| error.to_string(), |subject| subject.about)
 }
@@ -107,7 +107,7 @@ pub(crate) fn run(args: &ListArgs) -> ExitCode {
         return ExitCode::SUCCESS;
     }
     print(&match args.what {
-        Some(What::Faults) => faults(),
+        Some(Topic::Faults) => faults(),
         None => text(args.all),
     });
     ExitCode::SUCCESS

@@ -1,4 +1,4 @@
-//! What `hearsay run` understands, for one run, many seeds and whole nights, and what follows from it.
+//! The arguments of `hearsay run`, and the plans, seeds and replay commands derived from them.
 
 use std::path::{Path, PathBuf};
 use std::time::Duration;
@@ -16,12 +16,12 @@ use hearsay_report::counted;
 use crate::cli::paths;
 use crate::cli::platform::{DiskKind, FirewallKind};
 
-/// Where runs are kept unless another place is given.
+/// The default store.
 const STORE: &str = "store";
-/// Most runs of one command.
+/// The maximum number of runs per campaign.
 const SEEDS_MAX: u64 = 100_000;
 
-/// What to run, and how.
+/// The arguments of `hearsay run`.
 #[derive(Clone, Debug, Args)]
 #[group(skip)]
 #[command(group = ArgGroup::new("many").args(["seeds", "time"]).multiple(true))]
@@ -98,16 +98,16 @@ pub(crate) struct RunArgs {
     #[arg(long = "require-coverage", visible_alias = "require-marks", requires = "sim")]
     pub(crate) require_marks: bool,
     #[command(flatten)]
-    pub(crate) night: NightArgs,
+    pub(crate) batch: BatchArgs,
     /// Exit when this parent process exits
     #[arg(long, value_name = "PID", hide = true)]
     pub(crate) end_with: Option<i32>,
 }
 
-/// Options for nights.
+/// The options for batches.
 #[derive(Clone, Debug, Default, Args)]
 #[group(skip)]
-pub(crate) struct NightArgs {
+pub(crate) struct BatchArgs {
     #[command(flatten)]
     pub(crate) outputs: OutputArgs,
     /// Write the results to a new file in this directory, for `hearsay merge`
@@ -155,8 +155,7 @@ impl OutputArgs {
 }
 
 impl RunArgs {
-    /// What a replay needs besides the plan to be the same run with its evidence in the same place; each with a space in
-    /// front.
+    /// Returns the options that a replay needs in addition to the plan, each with a leading space.
     pub(crate) fn replay_options(&self) -> String {
         let mut options = String::new();
         if self.firewall != FirewallKind::default() {
@@ -173,7 +172,7 @@ impl RunArgs {
         options
     }
 
-    /// Name of the bug to be planted in every node; never any without the feature.
+    /// Returns the name of the planted bug. It is always `None` without the feature `planted-bugs`.
     pub(crate) fn planted(&self) -> Option<String> {
         #[cfg(feature = "planted-bugs")]
         return self.plant.clone();
@@ -181,12 +180,12 @@ impl RunArgs {
         None
     }
 
-    /// What a command line needs to plant the same bug.
-    pub(crate) fn plant_words(&self) -> String {
+    /// Returns the `--plant` option with a leading space, or an empty string.
+    pub(crate) fn plant_option(&self) -> String {
         self.planted().map_or_else(String::new, |bug| format!(" --plant {bug}"))
     }
 
-    /// The plan with the bug that is to be planted.
+    /// Adds the planted bug to the plan.
     pub(crate) fn plant(&self, mut plan: Plan) -> Plan {
         plan.planted = self.planted().or(plan.planted);
         plan
@@ -197,29 +196,29 @@ impl RunArgs {
         self.plant(if self.swarm { make_swarm_plan(campaign, seed) } else { make_plan(campaign, seed) })
     }
 
-    /// How many runs at most; `None`: one, without a summary.
+    /// Returns the maximum number of runs, or `None` for a single run without a summary.
     pub(crate) fn runs_max(&self) -> Option<u64> {
         self.seeds.or(self.time.map(|_| SEEDS_MAX))
     }
 
-    /// Which runs of a swarm or of many seeds there will be, in words.
-    pub(crate) fn seeds_words(&self, first: u64) -> String {
+    /// Describes the seeds, time limit and shard, for the heading.
+    pub(crate) fn describe_seeds(&self, first: u64) -> String {
         let swarm = if self.swarm { ", with --swarm" } else { "" };
         let time = self.time.map_or(String::new(), |time| format!(" for {:.0} s", time.as_secs_f64()));
         let seeds = self.seeds.map_or("seeds".to_owned(), |count| counted(count, "seed"));
-        format!("{seeds} from {first}{time}{swarm}{}", self.shard_words())
+        format!("{seeds} from {first}{time}{swarm}{}", self.describe_shard())
     }
 
-    /// The command that runs a seed of the campaign; the seed is to follow.
+    /// Returns the replay command of the campaign, to which a seed is appended.
     pub(crate) fn again(&self, campaign: &str) -> String {
         let word = shell_word(Path::new(campaign));
         let (sim, swarm) = (if self.sim { " --sim" } else { "" }, if self.swarm { " --swarm" } else { "" });
-        format!("hearsay run {word}{sim}{swarm}{} --seed", self.plant_words())
+        format!("hearsay run {word}{sim}{swarm}{} --seed", self.plant_option())
     }
 
-    /// The seeds of this command, from `first` on; none when a single run is asked for.
+    /// Returns the seeds of this command from `first` on. The sequence is empty for a single run.
     pub(crate) fn seed_range(&self, first: u64) -> Seeds {
-        Seeds::new(first, self.runs_max().unwrap_or_default(), self.night.shard)
+        Seeds::new(first, self.runs_max().unwrap_or_default(), self.batch.shard)
     }
 
     /// The loop over this command's seeds of the campaign, from `first` on.
@@ -235,29 +234,29 @@ impl RunArgs {
     pub(crate) fn recorder(&self) -> Recorder {
         let campaign = self.campaign.as_deref().unwrap_or_default();
         let again = self.campaign.as_ref().map(|campaign| self.again(campaign));
-        Recorder::new(campaign, &self.command(campaign), again, self.night.at_least)
+        Recorder::new(campaign, &self.command(campaign), again, self.batch.at_least)
     }
 
-    /// Whether there is something to do for the shard that is asked for.
+    /// Checks that the requested shard contains at least one seed.
     pub(crate) fn check_shard(&self) -> Result<(), String> {
-        match (self.night.shard, self.seed) {
+        match (self.batch.shard, self.seed) {
             (Some(shard), Some(first)) if self.seed_range(first).count() == 0 => Err(format!(
                 "shard {shard} contains none of the {}\nhelp: raise --seeds, or use fewer shards",
-                self.seeds_asked(first)
+                self.describe_all_seeds(first)
             )),
             _ => Ok(()),
         }
     }
 
-    /// Which seeds are run by all shards together, in words.
-    pub(crate) fn seeds_asked(&self, first: u64) -> String {
+    /// Describes the seeds of all shards together.
+    pub(crate) fn describe_all_seeds(&self, first: u64) -> String {
         let swarm = if self.swarm { ", a swarm" } else { "" };
         let count = self.seeds.map_or(String::new(), |count| format!("{count} "));
         format!("{count}seeds from {first}{swarm}")
     }
 
-    /// Which part of the seeds is run, in words; empty: all of them.
-    pub(crate) fn shard_words(&self) -> String {
-        self.night.shard.map_or_else(String::new, |shard| format!(", shard {shard}"))
+    /// Describes the shard, or returns an empty string if there is none.
+    pub(crate) fn describe_shard(&self) -> String {
+        self.batch.shard.map_or_else(String::new, |shard| format!(", shard {shard}"))
     }
 }

@@ -20,24 +20,25 @@ use crate::cli::output::{
 };
 use crate::cli::platform;
 
-/// What `--json` prints of several campaigns.
+/// The result of several campaigns, as `--json` prints it.
 #[derive(Debug, Serialize)]
 struct Summary {
     outcome: Outcome,
     exit_code: u8,
     interrupted: bool,
-    /// What each prints when it is run alone.
+    /// The JSON output of each campaign.
     campaigns: Vec<Value>,
 }
 
-/// Whether this command is more than the runs of one campaign, which need nothing of this.
-pub(super) fn wanted(args: &RunArgs) -> bool {
-    // Runs that are part of a command are reported on by that.
-    let is_part = args.night.hand_over.is_some() || args.end_with.is_some();
-    !is_part && (is_several(args) || args.night.results.is_some() || args.night.outputs.paths().are_wanted())
+/// Whether the command needs the batch runner, because it has several campaigns or report files.
+pub(super) fn is_needed(args: &RunArgs) -> bool {
+    // A child process leaves the reports to its parent.
+    let is_child = args.batch.hand_over.is_some() || args.end_with.is_some();
+    !is_child && (is_several(args) || args.batch.results.is_some() || args.batch.outputs.paths().are_wanted())
 }
 
-/// A folder is several, however many campaigns are in it: programs find the same JSON each night.
+/// Whether the command names several campaigns. A directory always counts as several, so that the
+/// shape of the JSON does not depend on its content.
 fn is_several(args: &RunArgs) -> bool {
     !args.more.is_empty() || args.campaign.as_deref().is_some_and(campaigns::is_directory)
 }
@@ -64,7 +65,7 @@ pub(super) fn run(args: &RunArgs) -> ExitCode {
             print_json(&Summary { outcome, exit_code: outcome.exit_code(), interrupted, campaigns: printed })
         }
         (true, false) => {}
-        (false, _) if args.night.outputs.known.is_some() => print_summary(&batch_text(&batch)),
+        (false, _) if args.batch.outputs.known.is_some() => print_summary(&batch_text(&batch)),
         (false, true) => print_summary(&campaigns_text(&batch)),
         (false, false) => {}
     }
@@ -83,11 +84,11 @@ fn prepare(args: &RunArgs) -> Result<(Vec<Chosen>, Outputs), BatchError> {
             false => campaigns::fits_processes(&args.plan_of(campaign, args.seed.unwrap_or_default())),
         })?,
     };
-    let shard = args.night.shard;
-    let outputs = Outputs::open(&args.night.outputs.paths(), args.json, shard.is_some())?;
-    let seeds = args.seed.filter(|_| args.runs_max().is_some()).map(|first| args.seeds_asked(first));
+    let shard = args.batch.shard;
+    let outputs = Outputs::open(&args.batch.outputs.paths(), args.json, shard.is_some())?;
+    let seeds = args.seed.filter(|_| args.runs_max().is_some()).map(|first| args.describe_all_seeds(first));
     let create = |directory| ResultsFile::create(directory, shard, seeds, &chosen, args.plan.as_deref());
-    let results = args.night.results.as_deref().map(create).transpose()?;
+    let results = args.batch.results.as_deref().map(create).transpose()?;
     Ok((chosen, outputs.with_results(results)))
 }
 
@@ -113,7 +114,7 @@ impl Frontend for CommandLine<'_> {
         let mut command = platform::own_command();
         command.args(self.args.child_args(Some(campaign.typed.as_str()).filter(|it| !it.is_empty()), time));
         command.args(verbosity_flag());
-        let prints_summary = !self.args.json && (self.several || self.args.night.outputs.known.is_some());
+        let prints_summary = !self.args.json && (self.several || self.args.batch.outputs.known.is_some());
         if self.collects_json() {
             command.stdout(Stdio::piped());
         } else if prints_summary && verbosity() == Verbosity::Quiet {
@@ -145,10 +146,10 @@ pub(super) fn show(notice: Notice<'_>) {
     }
 }
 
-/// What was found, what is new first, and the campaigns.
-pub(super) fn batch_text(night: &Night) -> String {
-    let notes = night.notes.iter().map(|note| format!("{note}\n"));
-    notes.chain(night.rows().iter().map(finding_text)).collect::<String>() + &campaigns_text(night)
+/// Renders the findings, new ones first, followed by the campaigns.
+pub(super) fn batch_text(batch: &Night) -> String {
+    let notes = batch.notes.iter().map(|note| format!("{note}\n"));
+    notes.chain(batch.rows().iter().map(finding_text)).collect::<String>() + &campaigns_text(batch)
 }
 
 fn finding_text(row: &Row<'_>) -> String {
@@ -156,20 +157,20 @@ fn finding_text(row: &Row<'_>) -> String {
         return format!("\nknown since {date}: {}; {}\n", row.title(), counted(finding.runs, "run"));
     }
     let seeds = Some(row.seeds()).filter(|seeds| !seeds.is_empty()).map_or(String::new(), |seeds| format!("; {seeds}"));
-    let said = row.gist();
+    let explanation = row.gist();
     let replay = if row.replay().is_empty() { String::new() } else { format!("    replay: {}\n", row.replay()) };
-    format!("\n{}: {}{seeds}\n    {said}\n{replay}", row.outcome.words(), row.title())
+    format!("\n{}: {}{seeds}\n    {explanation}\n{replay}", row.outcome.words(), row.title())
 }
 
-/// A line for each campaign, and the last word.
-fn campaigns_text(night: &Night) -> String {
-    let width = night.campaigns.iter().map(|tally| tally.campaign.chars().count()).max().unwrap_or_default();
-    let mut text = if night.campaigns.is_empty() { "\n" } else { "\nCampaigns\n" }.to_owned();
-    for tally in &night.campaigns {
+/// Renders one line per campaign, followed by the verdict.
+fn campaigns_text(batch: &Night) -> String {
+    let width = batch.campaigns.iter().map(|tally| tally.campaign.chars().count()).max().unwrap_or_default();
+    let mut text = if batch.campaigns.is_empty() { "\n" } else { "\nCampaigns\n" }.to_owned();
+    for tally in &batch.campaigns {
         let (campaign, runs, words) = (&tally.campaign, tally.runs(), tally.outcome.words());
         let noun = if runs == 1 { "run" } else { "runs" };
         text += &format!("  {campaign:width$}  {runs:>6} {noun:4}  {words}\n");
     }
-    let outcome = night.outcome();
+    let outcome = batch.outcome();
     text + &format!("verdict: {} (exit code {})\n", outcome.words(), outcome.exit_code())
 }

@@ -1,4 +1,5 @@
-//! The options of `hearsay run` as words again, for the process that carries out one campaign of several.
+//! Converts the options of `hearsay run` back to arguments, for the child process that runs one
+//! campaign of a batch.
 
 use std::ffi::OsString;
 use std::path::Path;
@@ -10,13 +11,14 @@ use super::args::RunArgs;
 use crate::cli::platform::{DiskKind, FirewallKind};
 
 impl RunArgs {
-    /// What follows `hearsay` to run this one campaign (`None`: the plan) for `time`. Where results go is not part of it.
+    /// Returns the arguments that run one campaign, or the plan if `campaign` is `None`, within
+    /// `time`. The report options are omitted.
     pub(super) fn child_args(&self, campaign: Option<&str>, time: Option<Duration>) -> Vec<OsString> {
-        let mut words: Vec<OsString> = vec!["run".into()];
-        words.extend(campaign.map(OsString::from));
+        let mut arguments: Vec<OsString> = vec!["run".into()];
+        arguments.extend(campaign.map(OsString::from));
         let mut option = |name: &str, value: Option<OsString>| {
             if let Some(value) = value {
-                words.extend([name.into(), value]);
+                arguments.extend([name.into(), value]);
             }
         };
         let number = |number: Option<u64>| number.map(|number| number.to_string().into());
@@ -24,8 +26,8 @@ impl RunArgs {
         option("--seed", number(self.seed));
         option("--seeds", number(self.seeds));
         option("--for", time.map(|time| format!("{}ms", time.as_millis()).into()));
-        option("--shard", self.night.shard.map(|shard| shard.to_string().into()));
-        option("--at-least", number(self.night.at_least));
+        option("--shard", self.batch.shard.map(|shard| shard.to_string().into()));
+        option("--at-least", number(self.batch.at_least));
         option("--jobs", number(self.jobs.map(u64::from)));
         option("--stop-after", number(self.stop_after));
         option("--retry", number(self.retry));
@@ -33,7 +35,7 @@ impl RunArgs {
         option("--plant", self.planted().map(Into::into));
         option("--events", self.events.as_ref().map(Into::into));
         option("--store", Some(self.store.as_os_str().to_owned()));
-        // Said only where it is chosen: simulated runs refuse both.
+        // Pass these only if they differ from the default, because `--sim` rejects both.
         let firewall = self.firewall.to_possible_value().filter(|_| self.firewall != FirewallKind::default());
         option("--firewall", firewall.map(|value| value.get_name().into()));
         option("--disks", (self.disks != DiskKind::default()).then(|| self.disks.to_string().into()));
@@ -47,13 +49,13 @@ impl RunArgs {
             ("--require-coverage", self.require_marks),
         ] {
             if is_set {
-                words.push(name.into());
+                arguments.push(name.into());
             }
         }
-        words
+        arguments
     }
 
-    /// The command that runs the campaign, a seed aside; with a plan, the command that runs that.
+    /// Returns the command that runs the campaign without a seed, or that runs the plan.
     pub(super) fn command(&self, campaign: &str) -> String {
         match &self.plan {
             Some(plan) => {
@@ -78,7 +80,7 @@ mod tests {
     }
 
     #[test]
-    fn words_give_the_same_options_again() {
+    fn child_arguments_parse_to_the_same_options() {
         for line in [
             "run q",
             "run q --seed 7 --firewall iptables --disks plain --json --keep-data --store s",

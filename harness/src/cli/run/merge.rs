@@ -1,4 +1,4 @@
-//! `hearsay merge`.
+//! `hearsay merge`: combines the results of several machines into one report.
 
 use std::path::PathBuf;
 use std::process::ExitCode;
@@ -15,7 +15,7 @@ use super::args::OutputArgs;
 use super::batch::{batch_text, show};
 use crate::cli::output::{exit_after, misused, print_json, print_summary};
 
-/// Whose results, and where to report them.
+/// The arguments of `hearsay merge`.
 #[derive(Clone, Debug, Args)]
 pub(crate) struct MergeArgs {
     /// Directories that contain the files written by `hearsay run --results`. Subdirectories are
@@ -32,29 +32,29 @@ pub(crate) struct MergeArgs {
     json: bool,
 }
 
-/// What `--json` prints.
+/// The merged results, as `--json` prints them.
 #[derive(Debug, Serialize)]
 struct Merged<'a> {
     outcome: Outcome,
     exit_code: u8,
     #[serde(flatten)]
-    night: &'a Night,
+    batch: &'a Night,
 }
 
-/// Joins the results.
+/// Merges the results and writes the reports.
 pub(crate) fn run(args: &MergeArgs) -> ExitCode {
     let mut outputs = match Outputs::open(&args.outputs.paths(), args.json, false) {
         Ok(outputs) => outputs,
         Err(error) => return misused(&error),
     };
-    let (mut night, files) = merge(&args.places, args.shards);
-    outputs.mark_known(&mut night);
-    let outcome = night.outcome();
+    let (mut batch, files) = merge(&args.places, args.shards);
+    outputs.mark_known(&mut batch);
+    let outcome = batch.outcome();
     let exit_code = outcome.exit_code();
     if args.json {
-        print_json(&Merged { outcome, exit_code, night: &night });
+        print_json(&Merged { outcome, exit_code, batch: &batch });
     } else {
-        print_summary(&format!("hearsay merge, {}\n{}", counted(files as u64, "results file"), batch_text(&night)));
+        print_summary(&format!("hearsay merge, {}\n{}", counted(files as u64, "results file"), batch_text(&batch)));
     }
-    exit_after(outputs.end(&night, show), outcome)
+    exit_after(outputs.end(&batch, show), outcome)
 }

@@ -1,4 +1,4 @@
-//! `hearsay run`.
+//! `hearsay run`: runs campaigns or a saved plan, on real processes or in the simulator.
 
 mod args;
 mod batch;
@@ -21,10 +21,11 @@ use super::platform::{self, Sandbox};
 
 pub(super) use args::RunArgs;
 
-/// Seeds that are drawn stay below, so that they can be read out and typed.
-const DRAWN_SEED_END: u64 = 1_000_000_000;
+/// The exclusive upper bound of random seeds, which keeps them easy to type.
+const RANDOM_SEED_END: u64 = 1_000_000_000;
 
-/// Runs: outside the sandbox everything is checked first, so that nothing is started in vain; inside it happens.
+/// Runs `hearsay run`. Outside the sandbox, this validates the input before anything starts. A real
+/// run then re-executes the program `inside` a sandbox.
 pub(super) fn run(args: &RunArgs, inside: Option<Sandbox>) -> ExitCode {
     if let Some(plan) = args.campaign.as_deref().and_then(paths::plan_of_stored_run) {
         if args.seed.is_some() || args.runs_max().is_some() || args.swarm || !args.more.is_empty() {
@@ -42,7 +43,7 @@ pub(super) fn run(args: &RunArgs, inside: Option<Sandbox>) -> ExitCode {
     {
         return failed(&error);
     }
-    if let Some(path) = &args.night.hand_over {
+    if let Some(path) = &args.batch.hand_over {
         hearsay_batch::set_tally_file(path);
     }
     if let Err(error) = args.check_shard() {
@@ -53,7 +54,7 @@ pub(super) fn run(args: &RunArgs, inside: Option<Sandbox>) -> ExitCode {
     {
         return failed(&error);
     }
-    if inside.is_none() && batch::wanted(args) {
+    if inside.is_none() && batch::is_needed(args) {
         return batch::run(args);
     }
     let plan = match load(args, inside.is_none()) {
@@ -69,7 +70,8 @@ pub(super) fn run(args: &RunArgs, inside: Option<Sandbox>) -> ExitCode {
     real::run(args, &plan, inside)
 }
 
-/// The plan that is meant. With a drawn seed, another one each time.
+/// Loads the plan file or generates the campaign's plan. Without `--seed`, each call uses a new
+/// random seed.
 fn load(args: &RunArgs, is_first: bool) -> Result<Plan, String> {
     if let Some(path) = &args.plan {
         return Plan::load(path).map_err(|error| error.to_string());
@@ -79,16 +81,16 @@ fn load(args: &RunArgs, is_first: bool) -> Result<Plan, String> {
     if is_first && args.end_with.is_none() {
         campaign.warnings.iter().for_each(|warning| warn(warning));
     }
-    // Once, of all the processes of a run. Those that ship are about one thing each.
+    // Warn only once across the processes of a run. Shipped campaigns are deliberately narrow.
     let is_own = hearsay_workloads::campaign(name).is_none();
     if is_own && is_first && args.end_with.is_none() && verbosity() != Verbosity::Quiet {
-        tell_less(name, &campaign);
+        warn_about_unchecked_guarantees(name, &campaign);
     }
-    Ok(args.plan_of(&campaign, args.seed.unwrap_or_else(drawn_seed)))
+    Ok(args.plan_of(&campaign, args.seed.unwrap_or_else(random_seed)))
 }
 
-/// Says which promises of its cluster a campaign does not ask for.
-fn tell_less(name: &str, campaign: &Campaign) {
+/// Warns about guarantees of the cluster that the campaign does not require.
+fn warn_about_unchecked_guarantees(name: &str, campaign: &Campaign) {
     let less = expects_less(campaign);
     if less.is_empty() {
         return;
@@ -100,7 +102,8 @@ fn tell_less(name: &str, campaign: &Campaign) {
     ));
 }
 
-/// Randomly keyed hashing is what the standard library has for randomness.
-fn drawn_seed() -> u64 {
-    RandomState::new().build_hasher().finish() % DRAWN_SEED_END
+/// Returns a random seed. Randomly keyed hashing is the standard library's only source of
+/// randomness.
+fn random_seed() -> u64 {
+    RandomState::new().build_hasher().finish() % RANDOM_SEED_END
 }

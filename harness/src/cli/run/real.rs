@@ -90,7 +90,7 @@ fn run_inside(args: &RunArgs, plan: &Plan, sandbox: &Sandbox) -> ExitCode {
     progress.phase("checking", None);
     let mut report = report_of(plan, &directory, &args.replay_options(), outcome);
     progress.clear();
-    let kept = keep((args, plan), &directory, &mut report);
+    let stored = store_results((args, plan), &directory, &mut report);
     if args.json {
         print_json(&report);
     } else {
@@ -99,10 +99,10 @@ fn run_inside(args: &RunArgs, plan: &Plan, sandbox: &Sandbox) -> ExitCode {
     let mut recorder = args.recorder();
     recorder.add(&report);
     let exit_code = exit_after(recorder.end(report.outcome, report.interrupted), report.outcome);
-    if kept.is_ok() { exit_code } else { exit_after(kept, report.outcome) }
+    if stored.is_ok() { exit_code } else { exit_after(stored, report.outcome) }
 }
 
-fn keep((args, plan): (&RunArgs, &Plan), directory: &RunDirectory, report: &mut RunReport) -> Result<(), String> {
+fn store_results((args, plan): (&RunArgs, &Plan), directory: &RunDirectory, report: &mut RunReport) -> Result<(), String> {
     write_reports(directory, plan, report).map_err(|error| error.to_string())?;
     if !args.keep_data && report.outcome == Outcome::AsExpected {
         directory.remove_data().map_err(|error| error.to_string())?;
@@ -120,7 +120,7 @@ fn run_seeds(args: &RunArgs, first: u64) -> ExitCode {
     };
     announce_wrapped(&format!(
         "hearsay run {campaign}, {}, commit {}\n\n",
-        args.seeds_words(first),
+        args.describe_seeds(first),
         hearsay_engine::COMMIT
     ));
     let mut recorder = args.recorder();

@@ -1,4 +1,5 @@
-//! `hearsay run --sim`: one simulated run, or many at once with one summary. No sandbox, no rights, no waiting.
+//! `hearsay run --sim`: one simulated run, or many in parallel with one summary. It needs no
+//! sandbox and no privileges.
 
 use std::path::Path;
 use std::process::ExitCode;
@@ -51,7 +52,7 @@ fn run_one(args: &RunArgs, plan: &Plan) -> ExitCode {
     if let Err(error) = end_when_interrupted(args, plan) {
         return failed(&error);
     }
-    // Its thread has to leave the signals alone, too.
+    // Start this thread after the signals are blocked, so that it inherits the mask.
     let _heartbeat = args.heartbeat_alone(&plan.campaign);
     let simulated = match simulate_watched(args, plan, &directory) {
         Ok(simulated) => simulated,
@@ -61,7 +62,7 @@ fn run_one(args: &RunArgs, plan: &Plan) -> ExitCode {
     if args.require_marks {
         require_marks(&mut report);
     }
-    if let Err(error) = fill((args, plan), &directory, &simulated, &mut report) {
+    if let Err(error) = write_run((args, plan), &directory, &simulated, &mut report) {
         return failed(&error);
     }
     if args.json {
@@ -74,8 +75,8 @@ fn run_one(args: &RunArgs, plan: &Plan) -> ExitCode {
     exit_after(recorder.end(report.outcome, report.interrupted), report.outcome)
 }
 
-/// Ends the program at the first signal. Nothing of a simulated run needs to be taken down, and half of one is nothing to
-/// judge: the same plan gives all of it again.
+/// Exits the process at the first signal. A simulation needs no cleanup, and a partial one is not
+/// worth checking, because its plan replays exactly.
 fn end_when_interrupted(args: &RunArgs, plan: &Plan) -> Result<(), BatchError> {
     #[derive(Serialize)]
     struct Interrupted {
@@ -99,7 +100,7 @@ fn end_when_interrupted(args: &RunArgs, plan: &Plan) -> Result<(), BatchError> {
             print_summary(&format!(
                 "The run was interrupted. Only its plan is stored; replaying the plan gives the same \
                  run.\n\nverdict: {} (exit code {exit_code})\n",
-                outcome.words()
+                outcome.seed_text()
             ));
         }
         std::process::exit(i32::from(exit_code));
@@ -107,7 +108,8 @@ fn end_when_interrupted(args: &RunArgs, plan: &Plan) -> Result<(), BatchError> {
     Ok(())
 }
 
-/// One run, or two side by side, or one that is written down event by event.
+/// Simulates the plan once, twice in parallel with `--twice`, or while recording events with
+/// `--events`.
 fn simulate_watched(args: &RunArgs, plan: &Plan, directory: &RunDirectory) -> Result<Simulated, String> {
     let settings = Settings::default();
     if args.twice {
@@ -119,8 +121,8 @@ fn simulate_watched(args: &RunArgs, plan: &Plan, directory: &RunDirectory) -> Re
             }
             None => Err("the two runs have different hashes, although all their events are equal".to_owned()),
             Some(difference) => {
-                let told = difference.render(["the first run", "the second run"]);
-                Err(format!("the simulator is not deterministic: two runs of the same plan differ: {told}"))
+                let description = difference.render(["the first run", "the second run"]);
+                Err(format!("the simulator is not deterministic: two runs of the same plan differ: {description}"))
             }
         };
     }
@@ -131,7 +133,7 @@ fn simulate_watched(args: &RunArgs, plan: &Plan, directory: &RunDirectory) -> Re
     record_events(plan, settings, path, &header).map_err(|error| error.to_string())
 }
 
-/// A run that did not take every rare branch says nothing about the others.
+/// Makes the outcome `unknown` if the run missed a coverage probe.
 fn require_marks(report: &mut RunReport) {
     let never = never_hit(&report.marks).len();
     if never > 0 {
@@ -142,9 +144,9 @@ fn require_marks(report: &mut RunReport) {
     }
 }
 
-/// Writes a run into the store; the report then says where it is.
-fn keep(args: &RunArgs, plan: &Plan, simulated: &Simulated, report: &mut RunReport) -> Result<(), String> {
-    fill((args, plan), &make_run(&args.store, plan)?, simulated, report)
+/// Stores a run and records its directory in the report.
+fn store_run(args: &RunArgs, plan: &Plan, simulated: &Simulated, report: &mut RunReport) -> Result<(), String> {
+    write_run((args, plan), &make_run(&args.store, plan)?, simulated, report)
 }
 
 fn make_run(store: &Path, plan: &Plan) -> Result<RunDirectory, String> {
@@ -153,7 +155,7 @@ fn make_run(store: &Path, plan: &Plan) -> Result<RunDirectory, String> {
     Ok(directory)
 }
 
-fn fill(
+fn write_run(
     (args, plan): (&RunArgs, &Plan),
     directory: &RunDirectory,
     simulated: &Simulated,
@@ -179,8 +181,8 @@ fn run_many(args: &RunArgs, name: &str, campaign: &Campaign, first: u64) -> Exit
     workers.store_all = args.store_all;
     workers.require_coverage = args.require_marks;
     workers.planted = args.planted();
-    let (commit, words) = (hearsay_engine::COMMIT, args.seeds_words(first));
-    announce_wrapped(&format!("hearsay run {name}, simulated, {words}, {jobs} in parallel, commit {commit}\n"));
+    let (commit, seed_text) = (hearsay_engine::COMMIT, args.describe_seeds(first));
+    announce_wrapped(&format!("hearsay run {name}, simulated, {seed_text}, {jobs} in parallel, commit {commit}\n"));
     let bar = progress_bar(args.seeds.map(|_| count));
     let heartbeat = Heartbeat::new(name);
     let mut recorder = args.recorder();
@@ -201,7 +203,7 @@ fn run_many(args: &RunArgs, name: &str, campaign: &Campaign, first: u64) -> Exit
         &seed_loop,
         &mut recorder,
         |seed| args.plan_of(campaign, seed),
-        |plan, simulated, report| keep(args, plan, simulated, report),
+        |plan, simulated, report| store_run(args, plan, simulated, report),
         on_run,
     );
     bar.finish_and_clear();

@@ -1,4 +1,5 @@
-//! `hearsay claims`: what the literature says of anti-entropy and gossip, each figure beside what the node's own code brings.
+//! `hearsay claims`: compares published claims about anti-entropy and gossip with measurements of
+//! the node.
 
 use std::path::PathBuf;
 use std::process::ExitCode;

@@ -1,4 +1,4 @@
-//! `hearsay doctor`.
+//! `hearsay doctor`: checks whether this machine can run real processes.
 
 use std::process::ExitCode;
 
@@ -11,7 +11,7 @@ use serde::Serialize;
 
 use crate::cli::output::{print, print_json};
 
-/// What to examine for.
+/// The arguments of `hearsay doctor`.
 #[derive(Clone, Debug, Args)]
 pub(crate) struct DoctorArgs {
     /// Check the requirements for a cluster of this many nodes
@@ -25,14 +25,14 @@ pub(crate) struct DoctorArgs {
 /// The findings, as `--json` prints them.
 #[derive(Debug, Serialize)]
 struct Findings {
-    /// For runs of so many nodes.
+    /// The cluster size that was checked.
     nodes: usize,
     /// Whether such runs are possible.
     fit: bool,
     checks: Vec<Check>,
 }
 
-/// Says what this machine can do. Exit code 70 when a run would be impossible.
+/// Prints the checks. The exit code is 70 if a run would be impossible.
 pub(crate) fn run(args: &DoctorArgs) -> ExitCode {
     let checks = examine(Needs { nodes: args.nodes, firewall: FirewallKind::default(), disks: DiskKind::default() });
     let hindered = checks.iter().any(|check| check.hinders());

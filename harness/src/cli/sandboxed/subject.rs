@@ -1,4 +1,4 @@
-//! `hearsay subject check`.
+//! `hearsay subject check`: starts a subject and checks that every node serves requests.
 
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
@@ -13,7 +13,7 @@ use hearsay_sandbox::Sandbox;
 
 use crate::cli::output::{failed, misused, print_error, print_result};
 
-/// Other people's systems.
+/// The arguments of `hearsay subject`.
 #[derive(Debug, Args)]
 pub(crate) struct SubjectArgs {
     #[command(subcommand)]
@@ -93,7 +93,7 @@ fn check(name: &Path, plan: &Plan, sandbox: &Sandbox, wait: Duration) -> ExitCod
     }
 }
 
-/// The line of a file that a key at its top stands on, from 1.
+/// Returns the 1-based line number of a top-level key in a YAML file.
 fn line_of(file: &Path, key: &str) -> Option<usize> {
     let text = std::fs::read_to_string(file).ok()?;
     text.lines().position(|line| line.strip_prefix(key).is_some_and(|rest| rest.starts_with(':'))).map(|at| at + 1)

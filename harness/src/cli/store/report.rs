@@ -12,7 +12,7 @@ use hearsay_runs::{RunsError, page_of};
 use crate::cli::output::{failed, misused, print, warn};
 use crate::cli::paths;
 
-/// Which pages to make again.
+/// The arguments of `hearsay report`.
 #[derive(Clone, Debug, Args)]
 pub(crate) struct ReportArgs {
     /// Stored runs, such as `latest`
@@ -24,7 +24,7 @@ pub(crate) struct ReportArgs {
     out: Option<PathBuf>,
 }
 
-/// Makes the pages and prints where they are.
+/// Regenerates the HTML pages and prints their paths.
 pub(crate) fn run(args: &ReportArgs) -> ExitCode {
     if args.out.is_some() && args.runs.len() > 1 {
         return misused(&"--out can hold the report of only one run\nhelp: name a single run, or remove --out");
@@ -32,7 +32,7 @@ pub(crate) fn run(args: &ReportArgs) -> ExitCode {
     for path in &args.runs {
         let run = RunDirectory::open(path);
         if !plain_or_packed(&run.history()).exists() && !run.verdict().exists() {
-            return misused(&format!("{}: {}", path.display(), paths::meant(path)));
+            return misused(&format!("{}: {}", path.display(), paths::not_a_run_error(path)));
         }
         let html = match page_of(&run) {
             Ok(html) => html,
@@ -56,10 +56,10 @@ pub(crate) fn write_reports(run: &RunDirectory, plan: &Plan, report: &mut RunRep
     written
 }
 
-/// Makes the page of a run again, as something was added to its directory. Whoever did that has results of their own, so a page that
-/// can't be made is only told.
-pub(crate) fn refresh(folder: &Path) {
-    let run = RunDirectory::open(folder);
+/// Regenerates a run's page after files were added to its directory. A failure is only a warning,
+/// because the caller has its own result.
+pub(crate) fn refresh(directory: &Path) {
+    let run = RunDirectory::open(directory);
     if !run.page().exists() {
         return;
     }

@@ -1,4 +1,4 @@
-//! `hearsay runs`.
+//! `hearsay runs`: lists and deletes stored runs.
 
 use std::process::ExitCode;
 
@@ -8,7 +8,7 @@ use hearsay_runs::{prune, stored};
 use crate::cli::output::{failed, misused, print, print_json};
 use crate::cli::paths::StoreArgs;
 
-/// Which runs, and what becomes of them.
+/// The arguments of `hearsay runs`.
 #[derive(Clone, Debug, Args)]
 pub(crate) struct RunsArgs {
     #[command(flatten)]

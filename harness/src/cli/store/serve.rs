@@ -1,4 +1,4 @@
-//! `hearsay serve`.
+//! `hearsay serve`: serves the stored runs to a browser.
 
 use std::process::ExitCode;
 
@@ -8,7 +8,7 @@ use hearsay_runs::{RunsError, serve};
 use crate::cli::output::{announce, failed, misused};
 use crate::cli::paths::StoreArgs;
 
-/// What to serve, and where.
+/// The arguments of `hearsay serve`.
 #[derive(Clone, Debug, Args)]
 pub(crate) struct ServeArgs {
     #[command(flatten)]
