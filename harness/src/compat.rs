@@ -1,5 +1,5 @@
-//! The module paths that earlier releases published, as re-exports of the crates that contain the code.
-//! Hearsay itself imports those crates directly.
+//! The module paths that earlier releases published, as re-exports of the crates that contain the
+//! code. Hearsay itself imports those crates directly.
 
 pub use hearsay_analysis::{shrink, trace};
 pub use hearsay_engine::{self as engine, COMMIT, exit, store};
@@ -16,8 +16,8 @@ pub use hearsay_sim as sim;
 #[cfg(sandbox)]
 pub use with_sandbox::*;
 
-/// The result of a run, as data ([`RunReport`](report::RunReport), the content of `verdict.json`) and
-/// rendered for people.
+/// The result of a run, as data ([`RunReport`](report::RunReport), the content of `verdict.json`)
+/// and rendered for people.
 pub mod report {
     pub use hearsay_engine::report::*;
     pub use hearsay_report::*;

@@ -38,10 +38,10 @@ const EXEMPT: &[(&str, &str)] = &[
     // The hashes of simulated runs cover this client error.
     ("node/core/src/coordination/admission.rs", "in work"),
     // Names of findings in JSON output and stored results. Reports show other labels.
-    ("harness/report/src/night/labels.rs", "never bit"),
-    ("harness/report/src/night/labels.rs", "whole again"),
-    ("harness/report/src/night/tally.rs", "never bit"),
-    ("harness/report/src/night/tally.rs", "whole again"),
+    ("harness/report/src/batch/labels.rs", "never bit"),
+    ("harness/report/src/batch/labels.rs", "whole again"),
+    ("harness/report/src/batch/tally.rs", "never bit"),
+    ("harness/report/src/batch/tally.rs", "whole again"),
     ("harness/batch/src/seeds/findings.rs", "never bit"),
     ("harness/batch/src/seeds/findings.rs", "whole again"),
     // The shrinker parses this message in stored runs.

@@ -28,8 +28,8 @@ pub fn of_plan(path: &Path) -> Result<Chosen, BatchError> {
     Ok(Chosen { typed: String::new(), name: Plan::load(path)?.campaign })
 }
 
-/// Expands directories, loads every campaign and passes it to `check`. This happens before the first
-/// run, so that an error in the last campaign does not appear hours later.
+/// Expands directories, loads every campaign and passes it to `check`. This happens before the
+/// first run, so that an error in the last campaign does not appear hours later.
 pub fn choose<'a>(
     arguments: impl IntoIterator<Item = &'a String>,
     check: impl Fn(&Campaign) -> Result<(), BatchError>,

@@ -3,9 +3,9 @@
 use hearsay_engine::exit::Outcome;
 use hearsay_engine::report::RunReport;
 use hearsay_engine::store::StoreError;
-use hearsay_report::night::CampaignTally;
+use hearsay_report::batch::CampaignTally;
 
-use crate::tally_file::{write_tally, write_partial_tally};
+use crate::tally_file::{write_partial_tally, write_tally};
 
 /// Accumulates the tally of a campaign's runs.
 pub struct Recorder {
@@ -27,8 +27,8 @@ impl Drop for Recorder {
 }
 
 impl Recorder {
-    /// Starts the tally of a campaign. `command` runs the campaign, and `again` runs the seed that is
-    /// appended to it. `at_least` is the number of runs that must reach a verdict.
+    /// Starts the tally of a campaign. `command` runs the campaign, and `again` runs the seed that
+    /// is appended to it. `at_least` is the number of runs that must reach a verdict.
     pub fn new(campaign: &str, command: &str, again: Option<String>, at_least: Option<u64>) -> Recorder {
         Recorder { tally: CampaignTally::new(campaign, command), again, at_least, is_over: false }
     }
@@ -63,7 +63,8 @@ impl Recorder {
         }
     }
 
-    /// Records the outcome of the campaign and writes the tally file, if a parent process expects one.
+    /// Records the outcome of the campaign and writes the tally file, if a parent process expects
+    /// one.
     pub fn end(mut self, outcome: Outcome, interrupted: bool) -> Result<(), StoreError> {
         self.is_over = true;
         if interrupted {

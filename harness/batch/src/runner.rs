@@ -6,7 +6,7 @@ use std::process::Command;
 use std::time::{Duration, Instant};
 
 use hearsay_engine::exit::{EXIT_USAGE, Outcome};
-use hearsay_report::night::{CampaignTally, Night};
+use hearsay_report::batch::{CampaignTally, Night};
 use serde::Serialize;
 use serde_json::Value;
 
@@ -30,7 +30,8 @@ pub trait Frontend {
     /// Whether the command names several campaigns or a directory.
     fn is_several(&self) -> bool;
 
-    /// Whether [`Frontend::child`] pipes the JSON output of each campaign, for [`Finished::printed`].
+    /// Whether [`Frontend::child`] pipes the JSON output of each campaign, for
+    /// [`Finished::printed`].
     fn collects_json(&self) -> bool;
 
     /// The command line that a user can type to run the campaign.
@@ -60,8 +61,8 @@ pub struct Finished {
     pub printed: Vec<Value>,
 }
 
-/// Runs the campaigns in order. They share the time limit `time`. The report files are updated after
-/// each campaign; the caller completes them with [`Outputs::end`].
+/// Runs the campaigns in order. They share the time limit `time`. The report files are updated
+/// after each campaign; the caller completes them with [`Outputs::end`].
 pub fn run(
     chosen: &[Chosen],
     store: &Path,
@@ -73,7 +74,8 @@ pub fn run(
     try_to_write(&hand_over).map_err(|error| BatchError::StoreNotWritable(store.to_owned(), error))?;
     let mut campaigns =
         Campaigns { frontend, time, hand_over, began: Instant::now(), printed: Vec::new(), usage: false };
-    let mut batch = Night { campaigns: chosen.iter().map(|campaign| campaigns.pending(campaign)).collect(), ..Night::default() };
+    let mut batch =
+        Night { campaigns: chosen.iter().map(|campaign| campaigns.pending(campaign)).collect(), ..Night::default() };
     let ran = outputs.write_files(&batch).and_then(|()| campaigns.run(chosen, &mut batch, outputs));
     let _ = std::fs::remove_file(&campaigns.hand_over);
     let interrupted = ran?;
@@ -163,7 +165,9 @@ impl Campaigns<'_> {
         if self.frontend.collects_json() {
             match serde_json::from_slice(&ended.printed) {
                 Ok(printed) => self.printed.push(printed),
-                Err(_) => self.report_missing_result(&campaign.name, tally.outcome, "the process exited without a verdict"),
+                Err(_) => {
+                    self.report_missing_result(&campaign.name, tally.outcome, "the process exited without a verdict")
+                }
             }
         }
         tally

@@ -10,7 +10,8 @@ use nix::sys::signal::{SigSet, Signal};
 
 use crate::BatchError;
 
-/// A second signal within this time is a duplicate of the first. The sandbox uses the same interval.
+/// A second signal within this time is a duplicate of the first. The sandbox uses the same
+/// interval.
 const DUPLICATE_WITHIN: Duration = Duration::from_millis(500);
 
 /// Blocks the signals that end a run, for this thread and those it starts.

@@ -7,7 +7,7 @@ use std::sync::OnceLock;
 
 use hearsay_engine::exit::Outcome;
 use hearsay_engine::store::{StoreError, load_json, write_json};
-use hearsay_report::night::CampaignTally;
+use hearsay_report::batch::CampaignTally;
 use serde::{Deserialize, Serialize};
 
 /// The content of the file.

@@ -6,10 +6,11 @@ use nix::sys::resource::{Resource, getrlimit};
 
 use crate::platform;
 
-/// Half of the smallest of the physical memory, the cgroup's limit, and the limits of `ulimit -v` and `ulimit -d`.
+/// Half of the smallest of the physical memory, the cgroup's limit, and the limits of `ulimit -v`
+/// and `ulimit -d`.
 ///
-/// The other half is a reserve, because the size of a history in memory is only estimated and allocators reserve more
-/// address space than they use.
+/// The other half is a reserve, because the size of a history in memory is only estimated and
+/// allocators reserve more address space than they use.
 pub fn default_memory_bytes() -> u64 {
     static BYTES: OnceLock<u64> = OnceLock::new();
     *BYTES.get_or_init(|| {

@@ -20,7 +20,8 @@ pub fn worst_of(verdicts: &[Verdict]) -> Judgement {
     }
 }
 
-/// Renders a summary of the verdicts at the terminal's width. `lattice` orders the models by strength, if they have an order.
+/// Renders a summary of the verdicts at the terminal's width. `lattice` orders the models by
+/// strength, if they have an order.
 pub fn render_digest(
     title: &str,
     notes: &[String],

@@ -2,7 +2,8 @@
 //!
 //! Messages quote histories, campaign files and node logs. Such text could move the cursor of a
 //! terminal, or contain a workflow command that GitHub Actions would execute. Hearsay's own text
-//! has no colors or other control sequences, so complete messages are escaped when they are printed.
+//! has no colors or other control sequences, so complete messages are escaped when they are
+//! printed.
 
 use std::fmt::Write;
 

@@ -6,14 +6,16 @@
 //! - [`batch`] aggregates many runs and renders them as JUnit XML, Markdown, HTML and annotations.
 //! - [`escape`] makes untrusted text safe to print.
 
+pub mod batch;
+mod compat;
 mod digest;
 pub mod escape;
 mod layout;
-pub mod night;
 pub mod page;
 mod plural;
 mod text;
 
+pub use compat::night;
 pub use digest::{render_digest, worst_of};
 pub use layout::Layout;
 pub use plural::counted;

@@ -11,9 +11,11 @@ use hearsay_workloads::Expectation;
 use self::table::Table;
 use crate::layout::Layout;
 
-/// The most characters of unverified evidence that a fault's row shows. The problems have all of it.
+/// The most characters of unverified evidence that a fault's row shows. The problems have all of
+/// it.
 const UNVERIFIED_CHARS_MAX: usize = 80;
-/// A longer list of a fault's nodes moves to the evidence column, so that it does not widen every row.
+/// A longer list of a fault's nodes moves to the evidence column, so that it does not widen every
+/// row.
 const NODES_CHARS_MAX: usize = 24;
 
 /// Returns the first line of a report: campaign, seed and commit.
@@ -52,7 +54,8 @@ pub fn render_judgement(
     Layout::terminal().judgement(title, notes, verdicts, problems, outcome)
 }
 
-/// Renders verdicts that have no expectations, at the terminal's width. `found` is the worst of them.
+/// Renders verdicts that have no expectations, at the terminal's width. `found` is the worst of
+/// them.
 pub fn render_verdicts(title: &str, notes: &[String], verdicts: &[Verdict], found: Judgement, exit_code: u8) -> String {
     Layout::terminal().verdicts(title, notes, verdicts, found, exit_code)
 }

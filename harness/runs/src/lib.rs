@@ -1,8 +1,9 @@
 //! Stored runs: their directories, their reports, and a web server for browsing them.
 //!
-//! A store holds one directory per run, `STORE/CAMPAIGN/TIME-SEED`. [`hearsay_engine::store`] defines
-//! the files in that directory. This crate creates it ([`make_directory`]), writes the reports into it
-//! ([`write_reports`]), lists and deletes runs ([`stored`], [`prune`]) and serves them ([`serve`]).
+//! A store holds one directory per run, `STORE/CAMPAIGN/TIME-SEED`. [`hearsay_engine::store`]
+//! defines the files in that directory. This crate creates it ([`make_directory`]), writes the
+//! reports into it ([`write_reports`]), lists and deletes runs ([`stored`], [`prune`]) and serves
+//! them ([`serve`]).
 
 mod create;
 mod error;

@@ -74,8 +74,9 @@ pub fn prune(
 ) -> Result<Listing, RunsError> {
     let (mut runs, mut removed) = (Vec::new(), Vec::new());
     for run in selected {
-        let is_kept =
-            keep.is_none_or(|limit| runs.len() < limit) || keep_failures && run.is_failure() || run.may_be_in_progress();
+        let is_kept = keep.is_none_or(|limit| runs.len() < limit)
+            || keep_failures && run.is_failure()
+            || run.may_be_in_progress();
         if is_kept {
             runs.push(run);
             continue;

@@ -113,7 +113,8 @@ pub(crate) fn print(text: &str) {
     print_verbatim(&escape::text(text));
 }
 
-/// Prints text that is already safe, such as an annotation. A closed pipe (`| head`) is not an error.
+/// Prints text that is already safe, such as an annotation. A closed pipe (`| head`) is not an
+/// error.
 pub(crate) fn print_verbatim(text: &str) {
     let mut out = std::io::stdout().lock();
     match out.write_all(text.as_bytes()).and_then(|()| out.flush()) {
@@ -183,7 +184,8 @@ pub(crate) fn failed(error: &dyn std::fmt::Display) -> ExitCode {
     ExitCode::from(exit_code)
 }
 
-/// Returns the exit code of `outcome`, or at least 70 after printing the error if its results were not saved.
+/// Returns the exit code of `outcome`, or at least 70 after printing the error if its results were
+/// not saved.
 pub(crate) fn exit_after(saved: Result<(), impl std::fmt::Display>, outcome: Outcome) -> ExitCode {
     match saved {
         Ok(()) => ExitCode::from(outcome.exit_code()),

@@ -38,7 +38,8 @@ pub(super) fn named(text: &str) -> Result<PathBuf, std::convert::Infallible> {
 /// Resolves a run argument. The plan file of a stored run resolves to the run's directory.
 pub(super) fn named_or_planned(text: &str) -> Result<PathBuf, std::convert::Infallible> {
     let path = named(text)?;
-    let directory = path.parent().map(|directory| if directory.as_os_str().is_empty() { Path::new(".") } else { directory });
+    let directory =
+        path.parent().map(|directory| if directory.as_os_str().is_empty() { Path::new(".") } else { directory });
     let directory = directory.filter(|directory| path.ends_with("plan.yaml") && has_history(directory));
     Ok(directory.map_or_else(|| path.clone(), Path::to_owned))
 }

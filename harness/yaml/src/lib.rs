@@ -1,8 +1,10 @@
-//! Reads YAML that users write. Every error has a line and column, the allowed values, and a suggested fix.
+//! Reads YAML that users write. Every error has a line and column, the allowed values, and a
+//! suggested fix.
 //!
-//! Text is parsed into a tree of [`Node`]s that remember their position. A [`Reader`] converts nodes to
-//! values and collects every [`Mistake`] instead of stopping at the first. Tables of [`KeySpec`]s
-//! describe the keys of each map; the reference pages and JSON Schemas are generated from them.
+//! Text is parsed into a tree of [`Node`]s that remember their position. A [`Reader`] converts
+//! nodes to values and collects every [`Mistake`] instead of stopping at the first. Tables of
+//! [`KeySpec`]s describe the keys of each map; the reference pages and JSON Schemas are generated
+//! from them.
 
 mod input;
 mod mistakes;

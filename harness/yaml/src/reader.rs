@@ -109,7 +109,8 @@ impl Reader {
         self.known_fields(node, name, keys.collect())
     }
 
-    /// A map with the keys of a table. Notes unknown keys, and keys that are given under both their name and their alias.
+    /// A map with the keys of a table. Notes unknown keys, and keys that are given under both their
+    /// name and their alias.
     pub fn section<'a>(&mut self, node: &'a Node, name: &'a str, keys: &[KeySpec]) -> Option<Fields<'a>> {
         let keys = keys.iter().map(|key| KnownKey { name: key.name, alias: key.alias, description: key.description });
         self.known_fields(node, name, keys.collect())
@@ -242,7 +243,8 @@ impl Reader {
             self.note(Mistake::range_length(node.place, name, ends.len()).allowed(allowed));
             return None;
         };
-        let (minimum, maximum) = (self.number::<T>(minimum, name, range.clone()), self.number::<T>(maximum, name, range));
+        let (minimum, maximum) =
+            (self.number::<T>(minimum, name, range.clone()), self.number::<T>(maximum, name, range));
         let (minimum, maximum) = (minimum?, maximum?);
         if minimum > maximum {
             self.note(Mistake::range_order(node.place, name).allowed(allowed));

@@ -1,6 +1,7 @@
 //! Tables that describe the keys of a YAML file: name, type, default and meaning.
 //!
-//! The parsers take their known keys from these tables. The JSON Schemas and the reference pages are generated from them.
+//! The parsers take their known keys from these tables. The JSON Schemas and the reference pages
+//! are generated from them.
 
 use std::fmt;
 
@@ -110,7 +111,8 @@ impl KeySpec {
         KeySpec { alias: Some(alias), ..self }
     }
 
-    /// The name and summary of each key. `N` is the length of `keys`; [`key_docs!`](crate::key_docs) supplies it.
+    /// The name and summary of each key. `N` is the length of `keys`;
+    /// [`key_docs!`](crate::key_docs) supplies it.
     #[doc(hidden)]
     pub const fn docs<const N: usize>(keys: &[KeySpec]) -> [KeyDoc; N] {
         let mut docs = [("", ""); N];
@@ -123,7 +125,8 @@ impl KeySpec {
     }
 }
 
-/// Builds a [`KeySpec`](crate::KeySpec) from a name, a shape, the behavior if omitted, and a description.
+/// Builds a [`KeySpec`](crate::KeySpec) from a name, a shape, the behavior if omitted, and a
+/// description.
 ///
 /// The third argument is `required`, `default "YAML"`, `derived "text"` or `unset "text"`.
 #[macro_export]
@@ -151,7 +154,8 @@ macro_rules! key {
     };
 }
 
-/// Converts a constant slice of [`KeySpec`](crate::KeySpec) to a constant slice of [`KeyDoc`](crate::KeyDoc).
+/// Converts a constant slice of [`KeySpec`](crate::KeySpec) to a constant slice of
+/// [`KeyDoc`](crate::KeyDoc).
 #[macro_export]
 macro_rules! key_docs {
     ($keys:expr) => {

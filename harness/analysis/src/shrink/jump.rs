@@ -92,7 +92,8 @@ fn around_focuses(plan: &Plan, witness: &Witness) -> Vec<Plan> {
         for focus in &witness.focuses {
             for overlapping in [true, false] {
                 let mut candidate = plan.clone();
-                candidate.operations = at_observed_times(plan, witness, |position, operation| chosen(focus, position, operation));
+                candidate.operations =
+                    at_observed_times(plan, witness, |position, operation| chosen(focus, position, operation));
                 candidate.faults.retain(|fault| {
                     let overlaps = fault.at_ms <= focus.until_ms && fault.until_ms() + 100 >= focus.from_ms;
                     if overlapping { overlaps } else { fault.at_ms <= focus.until_ms.max(witness.until_ms) }

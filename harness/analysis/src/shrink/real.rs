@@ -238,7 +238,12 @@ mod tests {
     fn a_stored_run_counts_only_for_its_own_plan() {
         let plan = make_plan(&hearsay_plan::campaign::load("stale-reads").unwrap(), 4);
         let scratch_dir = tempfile::tempdir().unwrap();
-        let real = RealProcesses::new(fake_hearsay(scratch_dir.path(), &plan, ""), (1, 1), None, scratch_dir.path().to_owned());
+        let real = RealProcesses::new(
+            fake_hearsay(scratch_dir.path(), &plan, ""),
+            (1, 1),
+            None,
+            scratch_dir.path().to_owned(),
+        );
         let real = real.with_stored(plan.clone(), scratch_dir.path().join("made/latest"));
         assert!(real.shows(&plan, &stale_read()).is_some());
         assert!(real.shows(&Plan { faults: Vec::new(), ..plan }, &stale_read()).is_none());

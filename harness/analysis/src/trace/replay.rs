@@ -35,8 +35,8 @@ fn input_error(error: impl ToString) -> ReplayError {
     ReplayError::Input(error.to_string())
 }
 
-/// Builds the chart of a stored run or a plan file. `at` and `window` are the center and the radius, in
-/// nanoseconds, of an interval in which all activity on the key is shown.
+/// Builds the chart of a stored run or a plan file. `at` and `window` are the center and the
+/// radius, in nanoseconds, of an interval in which all activity on the key is shown.
 pub fn chart_of(
     run: &Path,
     mut around: Around,

@@ -183,7 +183,10 @@ fn diverging_runs_report_the_first_differing_event() {
         rendered.contains("first differing event in one\n") && rendered.contains("first differing event in other\n"),
         "{rendered}"
     );
-    assert!(!first.words.is_empty() && rendered.contains(&first.words[0][..20.min(first.words[0].len())]), "{rendered}");
+    assert!(
+        !first.words.is_empty() && rendered.contains(&first.words[0][..20.min(first.words[0].len())]),
+        "{rendered}"
+    );
 }
 
 #[test]

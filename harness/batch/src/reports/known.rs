@@ -6,7 +6,7 @@
 use std::path::{Path, PathBuf};
 use std::{fs, io};
 
-use hearsay_report::night::{KnownFindings, Night};
+use hearsay_report::batch::{KnownFindings, Night};
 use serde::{Deserialize, Serialize};
 
 use super::outputs::write_file;
@@ -89,7 +89,7 @@ fn read(path: &Path) -> Result<KnownFindings, BatchError> {
 #[cfg(test)]
 mod tests {
     use hearsay_engine::exit::Outcome;
-    use hearsay_report::night::CampaignTally;
+    use hearsay_report::batch::CampaignTally;
 
     use super::*;
 

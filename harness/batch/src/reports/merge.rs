@@ -4,7 +4,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
 
-use hearsay_report::night::Night;
+use hearsay_report::batch::Night;
 
 use super::results::{Results, find, read};
 use crate::Shard;
@@ -63,7 +63,11 @@ fn join(found: &[Found], shards: Option<u64>, night: &mut Night) {
         for tally in &file.1.night.campaigns {
             let key = (tally.campaign.as_str(), tally.command.as_str());
             by_campaign.entry(key).or_default().push(file);
-            match night.campaigns.iter_mut().find(|existing| (existing.campaign.as_str(), existing.command.as_str()) == key) {
+            match night
+                .campaigns
+                .iter_mut()
+                .find(|existing| (existing.campaign.as_str(), existing.command.as_str()) == key)
+            {
                 Some(existing) => existing.add(tally.clone()),
                 None => night.campaigns.push(tally.clone()),
             }
@@ -93,7 +97,8 @@ fn join(found: &[Found], shards: Option<u64>, night: &mut Night) {
                 night.problems.insert(format!("{path} belongs to shard {shard}"), message);
             }
             if let Some((other, _)) = parts[..at].iter().find(|(_, other)| other.shard == shard) {
-                let message = format!("{name} is in both {} and {path}, so its runs are counted twice", other.display());
+                let message =
+                    format!("{name} is in both {} and {path}, so its runs are counted twice", other.display());
                 night.problems.insert(format!("shard {shard} appears twice"), message);
             }
         }
@@ -106,7 +111,9 @@ fn join(found: &[Found], shards: Option<u64>, night: &mut Night) {
             night.problems.insert(format!("the seeds of {name} differ"), message);
         }
         let texts = differing(parts, "hash ", |results| results.campaigns.get(*name).cloned().unwrap_or_default());
-        night.notes.extend(texts.map(|message| format!("The campaign {name} differs between results files: {message}.")));
+        night
+            .notes
+            .extend(texts.map(|message| format!("The campaign {name} differs between results files: {message}.")));
     }
     let all: Vec<&Found> = found.iter().collect();
     let commits = differing(&all, "", |results| results.commit.clone());
@@ -125,7 +132,7 @@ fn differing(parts: &[&Found], what: &str, value: impl Fn(&Results) -> String) -
 mod tests {
     use super::*;
     use hearsay_engine::exit::Outcome;
-    use hearsay_report::night::CampaignTally;
+    use hearsay_report::batch::CampaignTally;
 
     /// Returns the results of a shard whose campaigns all ran as expected.
     fn part(number: u64, of: u64, campaigns: &[&str]) -> Found {

@@ -9,7 +9,7 @@ use std::io::{self, Write};
 use std::path::{Path, PathBuf};
 
 use hearsay_engine::store::write_whole;
-use hearsay_report::night::{Night, annotations, html, junit, markdown};
+use hearsay_report::batch::{Night, annotations, html, junit, markdown};
 
 use super::known::KnownFile;
 use super::results::ResultsFile;

@@ -7,7 +7,7 @@ use std::io::{self, Read};
 use std::path::{Path, PathBuf};
 
 use hearsay_engine::store::{StoreError, write_json};
-use hearsay_report::night::Night;
+use hearsay_report::batch::Night;
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 
@@ -65,8 +65,8 @@ pub struct ResultsFile {
 }
 
 impl ResultsFile {
-    /// Creates the file in `directory`. `seeds` describes the seeds of all shards together, and `plan` is
-    /// the plan file if the command replays one.
+    /// Creates the file in `directory`. `seeds` describes the seeds of all shards together, and
+    /// `plan` is the plan file if the command replays one.
     pub fn create(
         directory: &Path,
         shard: Option<Shard>,

@@ -11,8 +11,8 @@ use hearsay_engine::exit::Outcome;
 use hearsay_engine::report::RunReport;
 use hearsay_engine::store::RunDirectory;
 use hearsay_plan::Plan;
+use hearsay_report::batch::Retries;
 use hearsay_report::counted;
-use hearsay_report::night::Retries;
 use serde::Serialize;
 
 use super::findings::{Findings, Shortest, names};

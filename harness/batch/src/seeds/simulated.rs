@@ -106,8 +106,8 @@ impl Workers {
         Ok(Workers { store_all: false, require_coverage: false, planted: None, jobs, stop, interrupted })
     }
 
-    /// Simulates the plan of every seed. `store` writes a run to the store and records its directory
-    /// in the report; an error from it ends the loop.
+    /// Simulates the plan of every seed. `store` writes a run to the store and records its
+    /// directory in the report; an error from it ends the loop.
     pub fn run<E>(
         self,
         seed_loop: &SeedLoop,

@@ -12,7 +12,8 @@ use ruzstd::decoding::{BlockDecodingStrategy, FrameDecoder};
 
 use super::text::Writer;
 
-/// Any file may decompress to a sixteenth of the memory limit, which is what can be checked in memory, within this range.
+/// Any file may decompress to a sixteenth of the memory limit, which is what can be checked in
+/// memory, within this range.
 const ALWAYS_ALLOWED_BYTES: (u64, u64) = (4 << 20, 1 << 30);
 /// The maximum compression ratio beyond that size. Histories typically reach 10, and very
 /// repetitive ones 100.

@@ -30,7 +30,7 @@ use std::path::Path;
 use encoding::Encoding;
 use hearsay_engine::store::plain_or_packed;
 
-use decompress::{Counted, CompressionFormat};
+use decompress::{CompressionFormat, Counted};
 use text::{Storage, Writer};
 
 /// The number of leading bytes used to detect a file's format.
@@ -50,9 +50,10 @@ pub struct HistoryFile {
 }
 
 impl HistoryFile {
-    /// Opens a file, `-` (the standard input), or anything else that can be read: a device, a named pipe, `<(...)`. Text that
-    /// cannot be read twice is held in memory up to a small part of `memory_max`, and beyond that in a temporary file. The history
-    /// of a run is found under its plain name even if it was compressed.
+    /// Opens a file, `-` (the standard input), or anything else that can be read: a device, a named
+    /// pipe, `<(...)`. Text that cannot be read twice is held in memory up to a small part of
+    /// `memory_max`, and beyond that in a temporary file. The history of a run is found under its
+    /// plain name even if it was compressed.
     ///
     /// # Errors
     /// Returns a message that names the file if it cannot be read or is clearly not a history.
@@ -72,8 +73,10 @@ impl HistoryFile {
         let is_plain = file_metadata.is_file() && file_metadata.len() > from;
         let mut beginning = Vec::new();
         if is_plain {
-            let mut reader =
-                HistoryReader { place: Source::File { file: &file, at: from, to: file_metadata.len() }, ends_in_returns: false };
+            let mut reader = HistoryReader {
+                place: Source::File { file: &file, at: from, to: file_metadata.len() },
+                ends_in_returns: false,
+            };
             (&mut reader).take(BEGINNING_BYTES).read_to_end(&mut beginning).map_err(read_error)?;
         } else {
             (&file).take(BEGINNING_BYTES).read_to_end(&mut beginning).map_err(read_error)?;
@@ -95,8 +98,10 @@ impl HistoryFile {
         }
         let (mut text, mut notes) = (Writer::new(memory_max), Vec::new());
         if is_plain {
-            let all =
-                HistoryReader { place: Source::File { file: &file, at: from, to: file_metadata.len() }, ends_in_returns: false };
+            let all = HistoryReader {
+                place: Source::File { file: &file, at: from, to: file_metadata.len() },
+                ends_in_returns: false,
+            };
             notes.extend(decompress::decompress_into(compression, BufReader::new(Counted::new(all)), &mut text)?);
         } else {
             let all = beginning.as_slice().chain(&file);
@@ -121,7 +126,8 @@ impl HistoryFile {
         }
     }
 
-    /// A reader of the whole text from its beginning. Any number of them may be in use at the same time.
+    /// A reader of the whole text from its beginning. Any number of them may be in use at the same
+    /// time.
     pub fn reader(&self) -> HistoryReader<'_> {
         let place = match &self.storage {
             Storage::File(file) => Source::File { file, at: self.from, to: self.to },

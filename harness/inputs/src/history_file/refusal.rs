@@ -16,7 +16,8 @@ pub(super) fn refusal(beginning: &[u8], is_all: bool) -> Option<String> {
         ));
     }
     let is_control = |byte: &u8| matches!(byte, 0..=8 | 14..=26 | 28..=31);
-    // A power cut can leave NUL bytes after the last record. The importer checks that nothing else follows them.
+    // A power cut can leave NUL bytes after the last record. The importer checks that nothing else
+    // follows them.
     let text_end = beginning.iter().rposition(|byte| *byte != 0 && !byte.is_ascii_whitespace());
     if let Some(at) = beginning[..text_end.map_or(beginning.len(), |end| end + 1)].iter().position(is_control) {
         let byte = beginning[at];

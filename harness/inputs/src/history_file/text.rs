@@ -12,7 +12,8 @@ use super::encoding::Encoding;
 /// Bytes that are decoded at a time.
 const DECODED_BYTES: usize = 64 << 10;
 
-/// The most text that is held in memory. The page cache serves a temporary file nearly as fast, and can be reclaimed.
+/// The most text that is held in memory. The page cache serves a temporary file nearly as fast, and
+/// can be reclaimed.
 const IN_MEMORY_BYTES_MAX: u64 = 16 << 20;
 
 /// The storage of a text.

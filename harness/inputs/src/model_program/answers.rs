@@ -13,7 +13,7 @@ use hearsay_checkers::record::Process;
 use hearsay_checkers::{Budget, Case, Outcome};
 use serde_json::Value;
 
-use super::process::{RequestError, ModelProcess};
+use super::process::{ModelProcess, RequestError};
 
 /// The maximum number of overlapping operations added to a request.
 const OVERLAPPING_MAX: usize = 24;
@@ -188,8 +188,10 @@ impl ProgramModel {
                 RequestError::Hangs(_) => "Make it respond to each line with one line, and flush its output",
                 _ => "To debug it, run it manually with that line as input",
             };
-            let stderr_line =
-                cache.child_process.stderr_tail().map(|stderr_line| format!(" The last line of its standard error was: {stderr_line}."));
+            let stderr_line = cache
+                .child_process
+                .stderr_tail()
+                .map(|stderr_line| format!(" The last line of its standard error was: {stderr_line}."));
             format!(
                 "The model program `{}` {request_error} on request {}, {}.{} {help}.",
                 self.command,

@@ -12,7 +12,8 @@ pub(crate) fn memory_limits() -> impl Iterator<Item = u64> {
     physical_bytes().into_iter().chain(cgroup_bytes(&membership, Path::new("/sys/fs/cgroup")))
 }
 
-/// Describes how a child process exited, if it has. The child is not reaped, so its ID stays reserved.
+/// Describes how a child process exited, if it has. The child is not reaped, so its ID stays
+/// reserved.
 pub(crate) fn peek_exit_status(child: Pid) -> Option<String> {
     match waitid(Id::Pid(child), WaitPidFlag::WEXITED | WaitPidFlag::WNOWAIT | WaitPidFlag::WNOHANG) {
         Ok(WaitStatus::Exited(_, code)) => Some(format!("exit code {code}")),
@@ -25,7 +26,8 @@ fn physical_bytes() -> Option<u64> {
     nix::sys::sysinfo::sysinfo().ok().map(|system| system.ram_total())
 }
 
-/// The smallest memory limit of the process's cgroup and its ancestors. `membership` is the text of `/proc/self/cgroup`.
+/// The smallest memory limit of the process's cgroup and its ancestors. `membership` is the text of
+/// `/proc/self/cgroup`.
 fn cgroup_bytes(membership: &str, root: &Path) -> Option<u64> {
     let limits = membership.lines().filter_map(|line| {
         let mut parts = line.splitn(3, ':').skip(1);

@@ -10,8 +10,9 @@ pub(crate) fn memory_limits() -> impl Iterator<Item = u64> {
     output.and_then(|output| String::from_utf8_lossy(&output.stdout).trim().parse().ok()).into_iter()
 }
 
-/// Always returns `None`. `nix` offers no `waitid` here, and reaping the child would free its ID before
-/// its process group is killed. The caller reports that the program closed its output instead.
+/// Always returns `None`. `nix` offers no `waitid` here, and reaping the child would free its ID
+/// before its process group is killed. The caller reports that the program closed its output
+/// instead.
 pub(crate) fn peek_exit_status(_child: Pid) -> Option<String> {
     None
 }

@@ -150,8 +150,9 @@ pub fn gossiped(nodes: u16, protocol_name: &str, scope: Scope) -> Result<Gossipe
     if !output.status.success() {
         return Err(format!("the {protocol_name} benchmark with {nodes} real nodes failed: {}", output.status));
     }
-    serde_json::from_slice(&output.stdout)
-        .map_err(|error| format!("could not parse the output of the {protocol_name} benchmark with {nodes} real nodes: {error}"))
+    serde_json::from_slice(&output.stdout).map_err(|error| {
+        format!("could not parse the output of the {protocol_name} benchmark with {nodes} real nodes: {error}")
+    })
 }
 
 /// Measures broadcasts among 100 nodes, and a partition of 200 nodes.
@@ -209,7 +210,10 @@ impl Gossiped {
         if self.parts > 0 {
             let merged = self.merged_s.map_or("did not merge in time".to_owned(), |s| format!("merged after {s:.1} s"));
             figures.push(line(
-                format!("{nodes} real nodes: partitioned into halves for {} s, then healed", PARTITION_DURATION.as_secs()),
+                format!(
+                    "{nodes} real nodes: partitioned into halves for {} s, then healed",
+                    PARTITION_DURATION.as_secs()
+                ),
                 format!("{} components; {merged}; the next broadcast missed {} nodes", self.parts, self.missed_after),
                 "none".to_owned(),
                 Some(("merged, none missed", self.merged_s.is_some() && self.missed_after == 0)),
@@ -375,8 +379,12 @@ pub(super) async fn measure(sandbox: &Sandbox, nodes: u16, protocol_name: &str, 
         gossip.until_connected(FORMED_WITHIN).await,
         "the overlay of {nodes} nodes was still disconnected after {FORMED_WITHIN:?}"
     );
-    let mut result =
-        Gossiped { nodes, formed_s: begun.elapsed().as_secs_f64(), formed_cpu_s: gossip.cpu_s()?, ..Gossiped::default() };
+    let mut result = Gossiped {
+        nodes,
+        formed_s: begun.elapsed().as_secs_f64(),
+        formed_cpu_s: gossip.cpu_s()?,
+        ..Gossiped::default()
+    };
     if scope == Scope::Idle {
         tokio::time::sleep(AT_REST).await;
     } else {
@@ -492,7 +500,8 @@ async fn partition_and_heal(gossip: &mut GossipCluster, result: &mut Gossiped) -
     let address = |node: NodeId| gossip.cluster.network.node_address(node);
     let mut blocked = std::collections::BTreeSet::<AddressPair>::new();
     for &from in &gossip.members {
-        blocked.extend(gossip.members.iter().filter(|to| to.0 % 2 != from.0 % 2).map(|to| (address(from), address(*to))));
+        blocked
+            .extend(gossip.members.iter().filter(|to| to.0 % 2 != from.0 % 2).map(|to| (address(from), address(*to))));
     }
     firewall.apply(&blocked)?;
     tokio::time::sleep(PARTITION_DURATION).await;

@@ -1,4 +1,5 @@
-//! Diagrams of the gossip overlay: of a stored run, of a running cluster, or of a simulated failure.
+//! Diagrams of the gossip overlay: of a stored run, of a running cluster, or of a simulated
+//! failure.
 
 #[cfg(all(feature = "sandbox", target_os = "linux"))]
 pub mod live;

@@ -120,7 +120,8 @@ pub fn draw(rounds: &[&Round], members: &[NodeId]) -> Drawn {
         moments.push(moment);
     }
     let first_tree = rounds.iter().find_map(|round| tree(round));
-    let origin = first_tree.as_ref().map_or_else(|| all_nodes.first().copied().unwrap_or(NodeId(1)), |(id, _)| id.origin);
+    let origin =
+        first_tree.as_ref().map_or_else(|| all_nodes.first().copied().unwrap_or(NodeId(1)), |(id, _)| id.origin);
     let paths = all_nodes
         .into_iter()
         .map(|node| {

@@ -68,8 +68,9 @@ pub enum SurveyError {
     Plan(#[from] PlanError),
 }
 
-/// Hunts and shrinks `jobs` bugs at a time, each on one core for at most `budget`, and saves the plans
-/// in `out`. No further bug starts once `interrupted` is set. `on_start` receives the name of each bug.
+/// Hunts and shrinks `jobs` bugs at a time, each on one core for at most `budget`, and saves the
+/// plans in `out`. No further bug starts once `interrupted` is set. `on_start` receives the name of
+/// each bug.
 pub fn run(
     cases: &[&'static Case],
     jobs: usize,

@@ -166,7 +166,10 @@ pub fn measure(
     for ((trial, seed), (plan, report)) in runs.iter().zip(&reports) {
         let with_context = |message: &str| format!("{}, seed {seed}: {message}", plan.workload.name());
         problems.extend(
-            report.problems.iter().map(|problem| Problem { message: with_context(&problem.message), ..problem.clone() }),
+            report
+                .problems
+                .iter()
+                .map(|problem| Problem { message: with_context(&problem.message), ..problem.clone() }),
         );
         models.iter_mut().for_each(|model| model.add(trial, plan, report));
     }

@@ -12,7 +12,7 @@ use hearsay_checkers::Outcome;
 use serde::Serialize;
 
 use super::PageOperation;
-use super::reasons::{element_arrows, puts_of, explained_arrows};
+use super::reasons::{element_arrows, explained_arrows, puts_of};
 
 /// The maximum number of a counterexample's operations that get arrows.
 const JOINED_MAX: usize = 12;

@@ -258,8 +258,9 @@ fn select(operations: &[PageOperation], marked: &BTreeSet<usize>) -> Vec<usize> 
         }
     }
     let mut thin_out = |wanted: &dyn Fn(&PageOperation) -> bool, capacity: usize| {
-        let others: Vec<usize> =
-            (0..operations.len()).filter(|position| wanted(&operations[*position]) && !kept.contains(position)).collect();
+        let others: Vec<usize> = (0..operations.len())
+            .filter(|position| wanted(&operations[*position]) && !kept.contains(position))
+            .collect();
         let capacity = capacity.saturating_sub(kept.len()).min(others.len());
         kept.extend((0..capacity).map(|at| others[at * others.len() / capacity]));
     };

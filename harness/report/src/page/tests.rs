@@ -126,7 +126,8 @@ fn hostile_text_stays_text() {
     assert_eq!((&data["operations"]["value"][0], &data["faults"][0]["name"]), (&HOSTILE.into(), &HOSTILE.into()));
     let value = data["operations"]["value"][1].as_str().expect("it is text");
     assert!(value.ends_with("… (10000 characters)"), "{value}");
-    // Campaign, sentence, command, explanation, problem, fault (name, nodes, two proofs), smaller plan (command, text).
+    // Campaign, sentence, command, explanation, problem, fault (name, nodes, two proofs), smaller
+    // plan (command, text).
     assert!(text_of(&html).matches(HOSTILE).count() >= 10, "{}", text_of(&html));
 }
 
@@ -277,7 +278,8 @@ fn a_green_page_does_not_open_with_a_violation_that_is_allowed() {
         green.contains("<details class=\"violation allowed\">") && data_of(&green)["findings"][0]["allowed"] == true
     );
     assert!(
-        imported.contains("<details class=\"violation\" open>") && data_of(&imported)["findings"][0]["allowed"] == false
+        imported.contains("<details class=\"violation\" open>")
+            && data_of(&imported)["findings"][0]["allowed"] == false
     );
 }
 

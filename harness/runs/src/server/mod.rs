@@ -22,7 +22,8 @@ use tokio::net::TcpListener;
 
 use crate::RunsError;
 
-/// Serves the store at 127.0.0.1 until Ctrl-C. `on_ready` receives the address once the server listens.
+/// Serves the store at 127.0.0.1 until Ctrl-C. `on_ready` receives the address once the server
+/// listens.
 pub fn serve(store: &Path, port: u16, on_ready: impl FnOnce(SocketAddr)) -> Result<(), RunsError> {
     let store = Arc::new(store.canonicalize().map_err(|error| RunsError::ReadStore(store.to_owned(), error))?);
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().map_err(RunsError::Runtime)?;

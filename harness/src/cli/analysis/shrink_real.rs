@@ -128,7 +128,8 @@ fn try_real(
         let (plan, ended) = search.into_plan(anomaly);
         let found = Found { plan, ended, tried, kept, real_s: 0.0, world: "real", notes: Vec::new() };
         // The final runs have no deadline.
-        let without_deadline = RealProcesses::new(program, counts, None, plan_dir.path().to_owned()).with_at_once(at_once);
+        let without_deadline =
+            RealProcesses::new(program, counts, None, plan_dir.path().to_owned()).with_at_once(at_once);
         let shown = store_final_runs(args, target, &without_deadline, &found.plan).map_err(internal)?;
         return Ok((found, shown));
     }
@@ -162,7 +163,12 @@ fn starting_plans(target: &ShrinkTarget, simulated: &[Plan]) -> Vec<Plan> {
 
 /// Runs the shrunk plan `repeats` times and returns the last run that reproduces the anomaly, or
 /// else the first run.
-fn store_final_runs(args: &ShrinkArgs, target: &ShrinkTarget, real: &RealProcesses, plan: &Plan) -> Result<Shown, String> {
+fn store_final_runs(
+    args: &ShrinkArgs,
+    target: &ShrinkTarget,
+    real: &RealProcesses,
+    plan: &Plan,
+) -> Result<Shown, String> {
     let output_dir = args.output_dir(target);
     let runs = output_dir.join("runs");
     std::fs::create_dir_all(&runs).map_err(|error| {

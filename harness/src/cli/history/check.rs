@@ -8,7 +8,7 @@ use std::process::ExitCode;
 use clap::Args;
 use hearsay_checkers::{Case, Verdict};
 use hearsay_engine::exit::Outcome;
-use hearsay_engine::check_run::{judge_case, options_of};
+use hearsay_engine::judge::{judge_case, options_of};
 use hearsay_engine::report::{JudgedVerdict, Problem, ProblemKind, RunReport, outcome_of};
 use hearsay_engine::store::{RunDirectory, load_case, load_json, plain_or_packed};
 use hearsay_plan::Plan;

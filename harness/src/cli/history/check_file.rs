@@ -151,7 +151,8 @@ fn check_history(args: &CheckArgs) -> Result<ExitCode, String> {
     require_time_unit(args, &input, &loaded)?;
     let mut doubt = None;
     if let Some(reason) = loaded.description.doubt.clone() {
-        // If a violation disappears without the doubtful records, neither that violation nor `holds` is certain.
+        // If a violation disappears without the doubtful records, neither that violation nor
+        // `holds` is certain.
         let violated = violated_models(args, &input, &loaded.case, args.models.options())?;
         if !violated.is_empty() {
             input.settings.drops_doubtful = true;
@@ -180,7 +181,8 @@ struct Doubt {
 impl Doubt {
     const HELP: &str = "Add a line end if the last line is complete, or else repair or delete it.";
 
-    /// Makes the verdicts on the history without the doubtful records `unknown` where these records decide them.
+    /// Makes the verdicts on the history without the doubtful records `unknown` where these records
+    /// decide them.
     fn apply(&self, verdicts: &mut [Verdict]) -> bool {
         let is_decided = |it: &&mut Verdict| it.judgement != Judgement::Violated && self.violated.contains(&it.checker);
         let mut has_changed = false;
@@ -209,8 +211,8 @@ fn violated_models(args: &CheckArgs, input: &Input, case: &Case, options: CheckO
 
 /// Refuses `--clock-error` if the verdict depends on a time unit that was only assumed.
 ///
-/// Nanoseconds, the assumed unit, make the error cover the most operations, and no error covers the fewest. If both give
-/// the same violations, so does every other unit.
+/// Nanoseconds, the assumed unit, make the error cover the most operations, and no error covers the
+/// fewest. If both give the same violations, so does every other unit.
 fn require_time_unit(args: &CheckArgs, input: &Input, loaded: &Loaded) -> Result<(), String> {
     let options = args.models.options();
     if options.clock_error == 0 || !loaded.description.is_time_unit_assumed {
@@ -361,7 +363,8 @@ fn stream_own(args: &CheckArgs, input: &Input, file: &HistoryFile) -> Result<Opt
     Ok(Some(CheckResult::new(args, None, notes, judged.verdicts)))
 }
 
-/// Checks a large history of another system while it is read. Returns `None` if the history should be loaded instead.
+/// Checks a large history of another system while it is read. Returns `None` if the history should
+/// be loaded instead.
 fn stream_imported(args: &CheckArgs, input: &Input, file: &HistoryFile) -> Result<Option<CheckResult>, String> {
     // The importer reports an unknown format, and it also finds a header by the names in --map.
     let format = stream::format_of(file.reader(), args.history.format).unwrap_or(Format::Csv);
@@ -370,7 +373,8 @@ fn stream_imported(args: &CheckArgs, input: &Input, file: &HistoryFile) -> Resul
     if needed <= options.budget.memory_bytes_max {
         return Ok(None);
     }
-    // The importer measures records while it reads them and stops at the limit. For other formats, the estimate decides.
+    // The importer measures records while it reads them and stops at the limit. For other formats,
+    // the estimate decides.
     let is_measured = matches!(format, Format::Json | Format::Edn | Format::Csv | Format::Log);
     let is_loadable = args.models.memory.is_none() && (is_measured || needed <= args.models.memory_bytes());
     if needs_whole(args) || (args.models.memory.is_none() && !is_measured) {

@@ -43,7 +43,8 @@ pub(crate) struct HistoryArgs {
 }
 
 impl HistoryArgs {
-    /// Whether any flag is given. The fast reader for Hearsay's own histories supports none of them.
+    /// Whether any flag is given. The fast reader for Hearsay's own histories supports none of
+    /// them.
     pub(crate) fn is_any(&self) -> bool {
         self.format.is_some() || self.keyed.is_some() || !self.map.is_empty() || self.time_unit.is_some()
     }
@@ -81,7 +82,8 @@ fn yes_or_no(word: &str) -> Result<bool, String> {
     }
 }
 
-/// The file that a path stands for. A directory of Jepsen's store or of a run stands for its history.
+/// The file that a path stands for. A directory of Jepsen's store or of a run stands for its
+/// history.
 fn history_in(path: &Path) -> Result<PathBuf, String> {
     let find = |directory: &Path| {
         let names = ["history.jsonl", "history.edn", "history.edn.gz", "history.edn.zst", "history.txt"];
@@ -249,7 +251,8 @@ impl Input {
         }))
     }
 
-    /// The file, if it starts like one of Hearsay's own histories, which have a reader that is several times faster.
+    /// The file, if it starts like one of Hearsay's own histories, which have a reader that is
+    /// several times faster.
     pub(crate) fn own_file(&self) -> Option<&HistoryFile> {
         let file =
             self.single().filter(|file| !self.has_flags && Format::guess(file.beginning()) == Some(Format::Json))?;
@@ -263,7 +266,8 @@ impl Input {
         is_own.then_some(file)
     }
 
-    /// A sentence about the format and the size of the history. `records` is 0 if they were not counted.
+    /// A sentence about the format and the size of the history. `records` is 0 if they were not
+    /// counted.
     pub(crate) fn format_note(&self, format: Format, records: u64) -> String {
         let detected = if self.settings.options.format.is_none() { " (detected)" } else { "" };
         let records = match records {
@@ -287,9 +291,11 @@ pub(crate) fn lines(file: &HistoryFile) -> BufReader<HistoryReader<'_>> {
 
 /// Reads one of Hearsay's own histories of registers.
 ///
-/// Returns `None` if the file needs the general importer: it has other data types, or another program wrote or edited it.
+/// Returns `None` if the file needs the general importer: it has other data types, or another
+/// program wrote or edited it.
 fn own(lines: impl BufRead) -> Result<Option<History>, ReadError> {
-    // Hearsay's registers start empty. The general importer also recognizes registers that start as 0.
+    // Hearsay's registers start empty. The general importer also recognizes registers that start as
+    // 0.
     let may_start_as_zero = |history: &History| {
         let reads = || history.operations.iter().filter(|it| it.f == Function::Read && it.outcome == Outcome::Ok);
         reads().any(|read| read.value == Some(0)) && reads().all(|read| read.value.is_some())
@@ -303,7 +309,8 @@ fn own(lines: impl BufRead) -> Result<Option<History>, ReadError> {
     }
 }
 
-/// Whether Hearsay could have written the record: a read, write or delete of a named register of numbers, with a time.
+/// Whether Hearsay could have written the record: a read, write or delete of a named register of
+/// numbers, with a time.
 fn is_own_record(record: &Record) -> bool {
     matches!(record.process, Process::Client(_))
         && record.time.is_some()

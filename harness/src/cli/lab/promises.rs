@@ -235,7 +235,10 @@ fn evidence(model: &Measured) -> String {
     };
     let (synchronized, skewed) = (model.clocks_agree, model.clocks_off);
     if model.promise.standing == Standing::NotPromised && synchronized.violated + skewed.violated == 0 {
-        return format!("no counterexample in {} runs", synchronized.held + skewed.held + synchronized.unknown + skewed.unknown);
+        return format!(
+            "no counterexample in {} runs",
+            synchronized.held + skewed.held + synchronized.unknown + skewed.unknown
+        );
     }
     let broken = if model.is_broken() { "GUARANTEE VIOLATED: " } else { "" };
     if model.promise.standing == Standing::NotPromised || skewed == Tally::default() {

@@ -1,5 +1,5 @@
-//! The parts of the command line that depend on Linux and the sandbox. `portable.rs` replaces this file
-//! in builds without them, and must offer the same items.
+//! The parts of the command line that depend on Linux and the sandbox. `portable.rs` replaces this
+//! file in builds without them, and must offer the same items.
 
 use std::convert::Infallible;
 use std::process::Command;
@@ -23,8 +23,8 @@ pub(crate) fn own_command() -> Command {
     Command::new("/proc/self/exe")
 }
 
-/// Disables transparent huge pages. The allocator requests them for the simulator, but in a node they
-/// only use memory. A failure is harmless.
+/// Disables transparent huge pages. The allocator requests them for the simulator, but in a node
+/// they only use memory. A failure is harmless.
 pub(crate) fn disable_huge_pages() {
     let _ = nix::sys::prctl::set_thp_disable(true);
 }

@@ -94,7 +94,8 @@ pub(crate) fn exit_with_parent(parent: i32) -> Result<(), String> {
         return Err(format!("the parent process {parent} has exited"));
     }
     let failed = |error| format!("cannot arrange to exit with the parent process: {error}");
-    // The thread inherits a full signal mask, so that it never takes a signal that another thread awaits.
+    // The thread inherits a full signal mask, so that it never takes a signal that another thread
+    // awaits.
     let mask = SigSet::all().thread_swap_mask(SigmaskHow::SIG_SETMASK).map_err(failed)?;
     thread::spawn(move || {
         while getppid().as_raw() == parent {

@@ -8,8 +8,8 @@ use hearsay_batch::campaigns::{self, Chosen};
 use hearsay_batch::reports::{Notice, Outputs, ResultsFile};
 use hearsay_batch::runner::{self, Finished, Frontend};
 use hearsay_engine::exit::{EXIT_USAGE, Outcome};
+use hearsay_report::batch::{Night, Row};
 use hearsay_report::counted;
-use hearsay_report::night::{Night, Row};
 use serde::Serialize;
 use serde_json::Value;
 

@@ -7,8 +7,8 @@ use clap::Args;
 use hearsay_batch::SHARDS_MAX;
 use hearsay_batch::reports::{Outputs, merge};
 use hearsay_engine::exit::Outcome;
+use hearsay_report::batch::Night;
 use hearsay_report::counted;
-use hearsay_report::night::Night;
 use serde::Serialize;
 
 use super::args::OutputArgs;

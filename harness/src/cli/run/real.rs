@@ -26,7 +26,8 @@ use crate::cli::output::{
 use crate::cli::platform;
 use crate::cli::store::report::write_reports;
 
-/// Checks the requirements and enters a sandbox, or runs the plan if this process is already `inside`.
+/// Checks the requirements and enters a sandbox, or runs the plan if this process is already
+/// `inside`.
 pub(super) fn run(args: &RunArgs, plan: &Plan, inside: Option<Sandbox>) -> ExitCode {
     if let Some(missing) = plan.subject.as_ref().and_then(hearsay_subjects::missing) {
         return misused(&missing);
@@ -102,7 +103,11 @@ fn run_inside(args: &RunArgs, plan: &Plan, sandbox: &Sandbox) -> ExitCode {
     if stored.is_ok() { exit_code } else { exit_after(stored, report.outcome) }
 }
 
-fn store_results((args, plan): (&RunArgs, &Plan), directory: &RunDirectory, report: &mut RunReport) -> Result<(), String> {
+fn store_results(
+    (args, plan): (&RunArgs, &Plan),
+    directory: &RunDirectory,
+    report: &mut RunReport,
+) -> Result<(), String> {
     write_reports(directory, plan, report).map_err(|error| error.to_string())?;
     if !args.keep_data && report.outcome == Outcome::AsExpected {
         directory.remove_data().map_err(|error| error.to_string())?;

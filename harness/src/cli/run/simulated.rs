@@ -100,7 +100,7 @@ fn end_when_interrupted(args: &RunArgs, plan: &Plan) -> Result<(), BatchError> {
             print_summary(&format!(
                 "The run was interrupted. Only its plan is stored; replaying the plan gives the same \
                  run.\n\nverdict: {} (exit code {exit_code})\n",
-                outcome.seed_text()
+                outcome.words()
             ));
         }
         std::process::exit(i32::from(exit_code));

@@ -1,5 +1,5 @@
-//! Replaces `mod.rs` in builds without the sandbox. Each command accepts any arguments and explains that
-//! it needs the sandbox.
+//! Replaces `mod.rs` in builds without the sandbox. Each command accepts any arguments and explains
+//! that it needs the sandbox.
 
 use std::ffi::OsString;
 use std::process::ExitCode;

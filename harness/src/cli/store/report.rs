@@ -47,7 +47,8 @@ pub(crate) fn run(args: &ReportArgs) -> ExitCode {
     ExitCode::SUCCESS
 }
 
-/// Writes the reports of a run and compresses its large files. A failed compression is only a warning.
+/// Writes the reports of a run and compresses its large files. A failed compression is only a
+/// warning.
 pub(crate) fn write_reports(run: &RunDirectory, plan: &Plan, report: &mut RunReport) -> Result<(), StoreError> {
     let written = hearsay_runs::write_reports(run, plan, report);
     if let Err(error) = run.pack() {

@@ -62,5 +62,8 @@ pub(super) fn real_table(options: &Options) -> Result<Measured, String> {
         row.extend([real.half_ms, real.p99_ms, real.last_ms].map(|ms| format!("{ms:.0} ms")));
         row
     };
-    Ok(Measured { columns: columns.map(str::to_owned).into(), rows: real_measurements(options)?.iter().map(row).collect() })
+    Ok(Measured {
+        columns: columns.map(str::to_owned).into(),
+        rows: real_measurements(options)?.iter().map(row).collect(),
+    })
 }

@@ -1,4 +1,5 @@
-//! Claim 18: HyParView keeps a small active and a larger passive view, and broadcasts reach the survivors of mass failures.
+//! Claim 18: HyParView keeps a small active and a larger passive view, and broadcasts reach the
+//! survivors of mass failures.
 
 use hearsay_overlay::scenarios::{Aftermath, idle, massive_failure, partition_and_merge};
 
@@ -62,10 +63,12 @@ fn idle_traffic(max_nodes: u16) -> Vec<Figure> {
 /// Whether the first broadcast reached all survivors within 1 s after the overlay recovered.
 /// Delivery takes about 0.5 s from then.
 fn within_recovery(after: &Aftermath) -> bool {
-    after.first_missed == 0 && after.recovered_ms.is_some_and(|recovered_ms| after.first_ms <= recovered_ms as f64 + 1_000.0)
+    after.first_missed == 0
+        && after.recovered_ms.is_some_and(|recovered_ms| after.first_ms <= recovered_ms as f64 + 1_000.0)
 }
 
-/// Measures recovery from mass failures, and lists the quoted results of the iroh-gossip 0.101 simulator for comparison.
+/// Measures recovery from mass failures, and lists the quoted results of the iroh-gossip 0.101
+/// simulator for comparison.
 fn hyparview(nodes: u16) -> Vec<Figure> {
     let mut lines = Vec::new();
     for (share, peer) in [

@@ -31,7 +31,10 @@ fn real(nodes: u16) -> Result<Section, String> {
         let at = |share| format!("{:.1} ms", Latencies::at(list, share));
         vec![name.to_owned(), at(0.5), at(0.99), at(1.0)]
     };
-    let rows = vec![row("metadata during repair", &during_repair.metadata_ms), row("data during repair", &during_repair.data_ms)];
+    let rows = vec![
+        row("metadata during repair", &during_repair.metadata_ms),
+        row("data during repair", &during_repair.data_ms),
+    ];
     // Compare medians. With few samples on busy CPUs, the tail is noise.
     let mut figures = order(nodes, 0.5, &during_repair.metadata_ms, &during_repair.data_ms, during_repair.half_back_ms);
     figures.push(Figure::new(
@@ -84,8 +87,12 @@ fn simulated(nodes: u16) -> Result<Section, String> {
         let at = |share| format!("{:.2} ms", Latencies::at(list, share));
         vec![name.to_owned(), at(0.5), at(0.99), at(1.0)]
     };
-    let mut rows = vec![row("metadata during repair", &during_repair.metadata_ms), row("data during repair", &during_repair.data_ms)];
-    let mut figures = order(nodes, 0.99, &during_repair.metadata_ms, &during_repair.data_ms, during_repair.half_back_ms);
+    let mut rows = vec![
+        row("metadata during repair", &during_repair.metadata_ms),
+        row("data during repair", &during_repair.data_ms),
+    ];
+    let mut figures =
+        order(nodes, 0.99, &during_repair.metadata_ms, &during_repair.data_ms, during_repair.half_back_ms);
     if let Some(idle) = idle {
         rows.extend([row("metadata without repair", &idle.metadata_ms), row("data without repair", &idle.data_ms)]);
         let delayed = Latencies::at(&during_repair.metadata_ms, 0.99) - Latencies::at(&idle.metadata_ms, 0.99);

@@ -96,7 +96,10 @@ async fn pairs(first: &ClientConnection, away: &ClientConnection, to_write: &[Ke
     let mut next = begun;
     while !to_write.as_slice().is_empty() || !published.is_empty() || !written.is_empty() {
         let (broadcast_count, values) = (published.len(), written.len());
-        ensure!(begun.elapsed() < PHASE_TIMEOUT, "{broadcast_count} broadcasts and {values} writes did not arrive within {PHASE_TIMEOUT:?}");
+        ensure!(
+            begun.elapsed() < PHASE_TIMEOUT,
+            "{broadcast_count} broadcasts and {values} writes did not arrive within {PHASE_TIMEOUT:?}"
+        );
         if Instant::now() >= next
             && let Some(key) = to_write.next()
         {
@@ -133,7 +136,10 @@ async fn pairs(first: &ClientConnection, away: &ClientConnection, to_write: &[Ke
     }
     result.lacking = u64::from(KEYS + PAIRS).saturating_sub(keys(away).await?);
     while keys(away).await? < u64::from(KEYS / 2) {
-        ensure!(begun.elapsed() < PHASE_TIMEOUT, "less than half of the missed data was repaired within {PHASE_TIMEOUT:?}");
+        ensure!(
+            begun.elapsed() < PHASE_TIMEOUT,
+            "less than half of the missed data was repaired within {PHASE_TIMEOUT:?}"
+        );
         tokio::time::sleep(Duration::from_millis(50)).await;
     }
     result.half_back_ms = begun.elapsed().as_secs_f64() * 1e3;

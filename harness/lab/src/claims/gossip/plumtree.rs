@@ -3,7 +3,7 @@
 
 use hearsay_overlay::scenarios::{Series, series};
 
-use super::broadcasts::{real_table, real_measurement};
+use super::broadcasts::{real_measurement, real_table};
 use crate::claims::{Claim, Figure, Measured, Options, Section};
 
 pub(crate) const CLAIM: Claim = Claim {
@@ -37,8 +37,9 @@ fn run(options: &Options) -> Result<Vec<Section>, String> {
     Ok(vec![Section { title: title.to_owned(), measured, figures }])
 }
 
-/// Quoted results of the iroh-gossip 0.101 simulator with the same link latency: the number of nodes, whether there are
-/// many senders, and then redundancy, last hop and milliseconds until the last delivery.
+/// Quoted results of the iroh-gossip 0.101 simulator with the same link latency: the number of
+/// nodes, whether there are many senders, and then redundancy, last hop and milliseconds until the
+/// last delivery.
 const PEER: [(u16, bool, [f64; 3]); 7] = [
     (20, false, [0.15, 2.8, 89.0]),
     (100, false, [0.09, 6.0, 172.0]),
@@ -69,7 +70,13 @@ fn plumtree(max_nodes: u16) -> (Measured, Vec<Figure>) {
             missed.to_string(),
             control,
         ]);
-        lines.push(Figure::new(17, &format!("{scenario}: missed deliveries"), missed.to_string(), "0", Some(missed == 0)));
+        lines.push(Figure::new(
+            17,
+            &format!("{scenario}: missed deliveries"),
+            missed.to_string(),
+            "0",
+            Some(missed == 0),
+        ));
         if nodes == 1_000 && !many {
             let what = "1,000 nodes, one sender: payload redundancy";
             lines.push(Figure::new(17, what, format!("{redundancy:.4}"), "at most 0.05", Some(redundancy <= 0.05)));

@@ -6,7 +6,7 @@ use hearsay_overlay::pictures::{Line, Plot, plots};
 use hearsay_overlay::tables::{Estimate, MeasuredRow, PAPER_TRIALS, PaperTable, TABLES, blind_coin_limit, trials};
 use hearsay_overlay::{Outcome, Trial, trial};
 
-use super::broadcasts::{real_table, real_measurement};
+use super::broadcasts::{real_measurement, real_table};
 use crate::claims::{Claim, Figure, Options, Section};
 
 pub(crate) const CLAIM: Claim = Claim {

@@ -2,7 +2,7 @@
 
 use hearsay_overlay::ways::{Trouble, spread};
 
-use super::broadcasts::{real_table, real_measurement, table, way};
+use super::broadcasts::{real_measurement, real_table, table, way};
 use crate::claims::{Claim, Figure, Options, Section};
 
 pub(crate) const CLAIM: Claim = Claim {

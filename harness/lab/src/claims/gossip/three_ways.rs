@@ -3,7 +3,7 @@
 
 use hearsay_overlay::ways::{Spreading, Trouble, WAYS, spread};
 
-use super::broadcasts::{real_table, real_measurement, table};
+use super::broadcasts::{real_measurement, real_table, table};
 use crate::claims::{Claim, Figure, Options, Section};
 
 pub(crate) const CLAIM: Claim = Claim {

@@ -6,7 +6,7 @@ use std::collections::BTreeSet;
 
 use hearsay_core::{ClientRequest, ClientResponse, ClusterConfig, Hints, Key, Level, NodeId, Value};
 
-use super::scenario::{ScenarioCluster, cluster_of, result_label, keys, value};
+use super::scenario::{ScenarioCluster, cluster_of, keys, result_label, value};
 use crate::claims::{Claim, Figure, Measured, Options, Section};
 
 pub(crate) const CLAIM: Claim = Claim {
@@ -119,7 +119,10 @@ fn section(options: &Options, last: Level) -> Result<Section, String> {
 }
 
 /// Returns keys that share their replicas, those replicas, and a node that is not one of them.
-fn keys_of_one_range(stage: &mut ScenarioCluster, config: &ClusterConfig) -> Result<(Vec<Key>, Vec<NodeId>, NodeId), String> {
+fn keys_of_one_range(
+    stage: &mut ScenarioCluster,
+    config: &ClusterConfig,
+) -> Result<(Vec<Key>, Vec<NodeId>, NodeId), String> {
     let candidates = keys("key", CANDIDATES);
     let asks = candidates.iter().map(|key| (NodeId(1), ClientRequest::Locate { key: key.clone() })).collect();
     let mut found: Vec<Key> = Vec::new();

@@ -51,7 +51,13 @@ fn section(options: &Options, hints: Hints) -> Result<Section, String> {
     let replayed = counted.of("hints_replayed");
     let all = MISSED.to_string();
     let figures = vec![
-        Figure::new(9, "hints stored while the target is down", stored_hints.to_string(), &all, Some(stored_hints == MISSED as u64)),
+        Figure::new(
+            9,
+            "hints stored while the target is down",
+            stored_hints.to_string(),
+            &all,
+            Some(stored_hints == MISSED as u64),
+        ),
         Figure::new(9, "hints left after the target restarts", left.to_string(), "0", Some(drained && left == 0)),
         Figure::new(9, "hints replayed", replayed.to_string(), &all, Some(replayed == MISSED as u64)),
         Figure::new(9, "missed writes that the target recovered", held.to_string(), &all, Some(held == MISSED)),

@@ -86,7 +86,8 @@ fn section(options: &Options, read_all: bool) -> Result<Section, String> {
         Some(applied == records && again == 0),
     ));
     let columns = ["replica", "records missing", "records sent", "bytes missing", "bytes sent"];
-    let title = format!("Claim 7, {CAMPAIGN}, {}: {} keys are read at level all", options.describe_environment(), read.len());
+    let title =
+        format!("Claim 7, {CAMPAIGN}, {}: {} keys are read at level all", options.describe_environment(), read.len());
     Ok(Section { title, measured: Measured { columns: columns.map(str::to_owned).into(), rows }, figures })
 }
 

@@ -122,7 +122,8 @@ fn section(options: &Options, variants: &[Variant]) -> Result<Section, String> {
         success,
         sound(6, &measured),
     ];
-    let title = format!("Claim 6, {CAMPAIGN}: quorum reads and writes under the same faults, {}", options.describe_runs());
+    let title =
+        format!("Claim 6, {CAMPAIGN}: quorum reads and writes under the same faults, {}", options.describe_runs());
     let measured = Measured { columns: columns.map(str::to_owned).into(), rows: rows.collect() };
     Ok(Section { title, measured, figures })
 }

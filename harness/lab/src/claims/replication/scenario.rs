@@ -137,7 +137,10 @@ impl ScenarioCluster {
     ///
     /// # Errors
     /// Returns an error if any request fails.
-    pub(super) fn execute_all(&mut self, requests: Vec<(NodeId, ClientRequest)>) -> Result<Vec<ClientResponse>, String> {
+    pub(super) fn execute_all(
+        &mut self,
+        requests: Vec<(NodeId, ClientRequest)>,
+    ) -> Result<Vec<ClientResponse>, String> {
         let answers = self.requests(requests);
         self.check_alive()?;
         answers

@@ -100,7 +100,12 @@ fn bytes(options: &Options, count: usize, differing: &[usize]) -> Result<Section
 }
 
 /// Creates and repairs each divergence in turn.
-fn repairs(options: &Options, method: RepairMethod, count: usize, differing: &[usize]) -> Result<Vec<Repaired>, String> {
+fn repairs(
+    options: &Options,
+    method: RepairMethod,
+    count: usize,
+    differing: &[usize],
+) -> Result<Vec<Repaired>, String> {
     let interval_ms = if method == RepairMethod::Exchange { EXCHANGE_MS } else { 0 };
     let mut stage = ScenarioCluster::start(&config(Conflict::Dcc, interval_ms)?, options)?;
     stage.put(&[N1, N2], &keys("old", count), &value(SIZE, 0), Level::All)?;

@@ -37,7 +37,8 @@ pub(super) fn page() -> String {
     text
 }
 
-/// The documented subcommands. Those that depend on a cargo feature are omitted, so that every build generates the same page.
+/// The documented subcommands. Those that depend on a cargo feature are omitted, so that every
+/// build generates the same page.
 fn subcommands(command: &Command) -> impl Iterator<Item = &Command> {
     command.get_subcommands().filter(|sub| !sub.is_hide_set() && !["help", "planted"].contains(&sub.get_name()))
 }

@@ -1,4 +1,5 @@
-//! Generates the pages in `docs/reference` from the definitions that the program uses, and tests that they are current.
+//! Generates the pages in `docs/reference` from the definitions that the program uses, and tests
+//! that they are current.
 
 mod commands;
 mod key_pages;

@@ -1,6 +1,7 @@
 //! Every key of a node's configuration file, with its type, default and meaning.
 //!
-//! The node reads the file with serde. The tests in `parser_tests` compare these tables with what it accepts.
+//! The node reads the file with serde. The tests in `parser_tests` compare these tables with what
+//! it accepts.
 
 use hearsay_core::ClusterConfig;
 use hearsay_faults::key;

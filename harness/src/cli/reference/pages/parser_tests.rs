@@ -1,7 +1,9 @@
-//! Tests that each key table describes its parser: the keys, their bounds, their aliases and their defaults.
+//! Tests that each key table describes its parser: the keys, their bounds, their aliases and their
+//! defaults.
 //!
-//! Each test edits one key at a time in a few valid documents and compares what the parser returns. Keys constrain each other,
-//! so not every claim of a table can be shown in every document. Each claim must be confirmed by at least one.
+//! Each test edits one key at a time in a few valid documents and compares what the parser returns.
+//! Keys constrain each other, so not every claim of a table can be shown in every document. Each
+//! claim must be confirmed by at least one.
 
 use std::collections::BTreeSet;
 use std::path::Path;

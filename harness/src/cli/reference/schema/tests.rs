@@ -1,8 +1,10 @@
-//! Validates shipped and deliberately broken files against the schemas, with an independent validator.
+//! Validates shipped and deliberately broken files against the schemas, with an independent
+//! validator.
 
 use super::*;
 
-/// Compiles a schema, which also validates it against the draft's meta-schema, and returns a validator for YAML texts.
+/// Compiles a schema, which also validates it against the draft's meta-schema, and returns a
+/// validator for YAML texts.
 fn validator(kind: FileKind) -> impl Fn(&str) -> Result<(), String> {
     const LOCATION: &str = "file:///schema.json";
     let (mut compiler, mut schemas) = (boon::Compiler::new(), boon::Schemas::new());

@@ -16,7 +16,7 @@ const REMARKS_BYTES: usize = 200;
 pub fn markdown(batch: &Night, bytes_max: usize) -> Option<String> {
     let mut page = Page { text: String::new(), bytes_max: bytes_max.saturating_sub(REMARKS_BYTES) };
     let outcome = batch.outcome();
-    let head = format!("## Hearsay: {}\n\n{}\n\n", outcome.needle(), batch.headline());
+    let head = format!("## Hearsay: {}\n\n{}\n\n", outcome.words(), batch.headline());
     if !page.push(&head) {
         return None;
     }
@@ -79,13 +79,18 @@ fn finding_line(row: &Row<'_>) -> String {
         (Some(finding), seeds) if !seeds.is_empty() => format!("{} ({seeds})", finding.runs),
         _ => String::new(),
     };
-    let outcome = row.outcome.needle();
+    let outcome = row.outcome.words();
     format!("| {outcome} | {} | {} | {} | {} |\n", cell(&row.title()), cell(&runs), cell(row.gist()), replay_cell(row))
 }
 
 fn known_line(row: &Row<'_>) -> String {
     let runs = row.finding.map_or(0, |finding| finding.runs);
-    format!("| {runs} | {} | {} | {} |\n", cell(&row.title()), cell(row.known_since().unwrap_or_default()), replay_cell(row))
+    format!(
+        "| {runs} | {} | {} | {} |\n",
+        cell(&row.title()),
+        cell(row.known_since().unwrap_or_default()),
+        replay_cell(row)
+    )
 }
 
 fn replay_cell(row: &Row<'_>) -> String {
@@ -96,7 +101,7 @@ fn replay_cell(row: &Row<'_>) -> String {
 }
 
 fn campaign_line(tally: &CampaignTally) -> String {
-    format!("| {} | {} | {} |\n", cell(&tally.campaign), tally.outcome.needle(), tally.describe_runs())
+    format!("| {} | {} | {} |\n", cell(&tally.campaign), tally.outcome.words(), tally.describe_runs())
 }
 
 /// Text for a cell of a table, shortened.
@@ -139,8 +144,10 @@ mod tests {
         let mut green = CampaignTally::new("calm", "");
         green.outcome = Outcome::AsExpected;
         green.by_outcome.insert(Outcome::AsExpected, 7);
-        let batch =
-            Night { campaigns: vec![green, failing("small", "It went backward.\nSo no order fits.")], ..Night::default() };
+        let batch = Night {
+            campaigns: vec![green, failing("small", "It went backward.\nSo no order fits.")],
+            ..Night::default()
+        };
         let expected = "## Hearsay: VIOLATION\n\n2 campaigns (1 not as expected), 11 runs\n\n\
             | verdict | finding | runs | explanation | replay |\n|---|---|---|---|---|\n\
             | VIOLATION | small: monotonic-reads: stale-read | 3 (seeds 4, 7, 9) | It went backward. | \
@@ -166,7 +173,9 @@ mod tests {
         let position = |needle: &str| text.find(needle).unwrap_or_else(|| panic!("{needle} is not in\n{text}"));
         let known =
             "| 3 | old: monotonic-reads: stale-read | 2026-12-01 | <code>hearsay run small --sim --seed 4</code> |";
-        assert!(position("Findings: 1 new, 1 known from earlier batches.") < position("| VIOLATION | new: monotonic-reads"));
+        assert!(
+            position("Findings: 1 new, 1 known from earlier batches.") < position("| VIOLATION | new: monotonic-reads")
+        );
         assert!(position("| VIOLATION | new: monotonic-reads") < position(known));
         assert_eq!(text.matches("old: monotonic-reads").count(), 1, "{text}");
     }

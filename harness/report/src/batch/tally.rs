@@ -421,7 +421,8 @@ pub(super) fn count(number: u64, noun: &str) -> String {
     if number == 1 { format!("1 {noun}") } else { format!("{number} {noun}s") }
 }
 
-/// Returns the name under which a problem is stored. Stored results depend on it; reword its [`label`] instead.
+/// Returns the name under which a problem is stored. Stored results depend on it; reword its
+/// [`label`] instead.
 fn problem_name(kind: ProblemKind) -> &'static str {
     match kind {
         ProblemKind::FaultDidNotBite => "a fault never bit",

@@ -1,6 +1,7 @@
 //! Display labels for the names under which findings are stored.
 //!
-//! The stored names are keys in shard results and in files of known findings, so they cannot change.
+//! The stored names are keys in shard results and in files of known findings, so they cannot
+//! change.
 
 /// Returns the label of a check or of a kind of finding. Most names are their own label.
 pub(super) fn label(stored: &str) -> &str {
