@@ -79,9 +79,12 @@ pub(super) fn run(args: &RunArgs) -> ExitCode {
 fn prepare(args: &RunArgs) -> Result<(Vec<Chosen>, Outputs), BatchError> {
     let chosen = match &args.plan {
         Some(path) => vec![campaigns::of_plan(path)?],
-        None => campaigns::choose(args.campaign.iter().chain(&args.more), |campaign| match args.sim {
-            true => Ok(()),
-            false => campaigns::fits_processes(&args.plan_of(campaign, args.seed.unwrap_or_default())),
+        None => campaigns::choose(args.campaign.iter().chain(&args.more), |campaign| {
+            campaign.warnings.iter().for_each(|warning| warn(warning));
+            match args.sim {
+                true => Ok(()),
+                false => campaigns::fits_processes(&args.plan_of(campaign, args.seed.unwrap_or_default())),
+            }
         })?,
     };
     let shard = args.batch.shard;
