@@ -1,78 +1,82 @@
-//! What the end-to-end tests share: the program, folders of their own, campaigns, and waiting for states.
+//! Helpers for the end-to-end tests. They run the `hearsay` binary in a temporary directory, check
+//! its output, generate small campaigns and poll for conditions.
 
 use std::io::Write;
 use std::path::{Path, PathBuf};
 use std::process::{Command, Output, Stdio};
 use std::time::{Duration, Instant};
 
-/// Longest wait for anything in a test.
+/// The timeout for any wait in a test.
 pub const PATIENCE: Duration = Duration::from_secs(120);
 
-/// A folder of a test's own, to work in.
+/// A temporary working directory for one test.
 pub struct Workplace {
-    folder: tempfile::TempDir,
+    directory: tempfile::TempDir,
 }
 
 impl Workplace {
-    /// An empty one.
+    /// Creates an empty directory.
     #[expect(clippy::new_without_default, reason = "making a folder is no default")]
     pub fn new() -> Workplace {
-        Workplace { folder: tempfile::tempdir().expect("a temporary folder can be made") }
+        Workplace { directory: tempfile::tempdir().expect("a temporary folder can be made") }
     }
 
-    /// Its path.
+    /// Returns the path of the directory.
     pub fn path(&self) -> &Path {
-        self.folder.path()
+        self.directory.path()
     }
 
-    /// Writes a file in it.
+    /// Writes a file in the directory and returns its path.
     pub fn file(&self, name: &str, text: &str) -> PathBuf {
         let path = self.path().join(name);
         std::fs::write(&path, text).expect("a file can be written in the test's folder");
         path
     }
 
-    /// The program under test with these arguments, in this folder, with nothing to read.
+    /// Returns a command that runs `hearsay` with these arguments in this directory, with empty
+    /// standard input.
     pub fn hearsay(&self, arguments: &[&str]) -> Command {
         let mut command = Command::new(program());
         command.args(arguments).current_dir(self.path()).stdin(Stdio::null());
-        // Tests that run in GitHub Actions are no steps that it should hear of.
+        // When the tests run in GitHub Actions, the binary must not write annotations or summaries.
         command.env_remove("GITHUB_ACTIONS").env_remove("GITHUB_STEP_SUMMARY");
-        // The system's Python first: tests start hundreds of clients, and a version manager's takes several times as long to start.
+        // Prefer the system's Python. Tests start hundreds of clients, and a version manager's
+        // Python takes several times as long to start.
         command.env("PATH", format!("/usr/bin:{}", std::env::var("PATH").unwrap_or_default()));
         command
     }
 
-    /// Runs the program to its end.
+    /// Runs `hearsay` with these arguments and waits for it to exit.
     pub fn run(&self, arguments: &[&str]) -> Ended {
         let output = self.hearsay(arguments).output().expect("the program starts");
         Ended::from(output)
     }
 
-    /// The stored run that was made last.
+    /// Returns the directory of the most recent stored run.
     pub fn latest(&self) -> PathBuf {
         let latest = self.path().join("store/latest");
         latest.canonicalize().unwrap_or_else(|error| panic!("{}: {error}", latest.display()))
     }
 }
 
-/// The program, built together with the tests. It stands beside the folder that the tests stand in.
+/// Returns the path of the `hearsay` binary that is built with the tests. It is in the parent of
+/// the directory that contains the test binaries.
 pub fn program() -> PathBuf {
-    let own = std::env::current_exe().expect("a test knows where it is");
-    let folder = own.parent().and_then(Path::parent).expect("tests stand in a folder of the build's");
-    let program = folder.join("hearsay-under-test");
+    let test_binary = std::env::current_exe().expect("a test knows where it is");
+    let directory = test_binary.parent().and_then(Path::parent).expect("tests stand in a folder of the build's");
+    let program = directory.join("hearsay-under-test");
     assert!(program.exists(), "{} is missing: run the tests with `cargo test`", program.display());
     program
 }
 
-/// A program that has ended.
+/// The exit code and output of a finished process.
 #[derive(Debug)]
 pub struct Ended {
-    /// Its exit code; `None` when a signal ended it.
+    /// The exit code, or `None` if a signal terminated the process.
     pub code: Option<i32>,
-    /// Its results.
+    /// The standard output, which contains the results.
     pub stdout: String,
-    /// Its progress and complaints.
+    /// The standard error, which contains progress and error messages.
     pub stderr: String,
 }
 
@@ -84,19 +88,20 @@ impl From<Output> for Ended {
 }
 
 impl Ended {
-    /// Fails the test unless the program ended with `code`, showing all it said.
+    /// Asserts that the process exited with `code`. On failure, shows all of its output.
     #[track_caller]
     pub fn expect_code(&self, code: i32) -> &Ended {
         assert_eq!(self.code, Some(code), "stdout:\n{}\nstderr:\n{}", self.stdout, self.stderr);
         self
     }
 
-    /// Fails the test unless stdout or stderr contains `words`, which may be wrapped over several lines.
+    /// Asserts that standard output or standard error contains `expected`, ignoring line wrapping.
     #[track_caller]
-    pub fn expect_words(&self, words: &str) -> &Ended {
-        let said =
-            [&self.stdout, &self.stderr].iter().any(|text| text.contains(words) || unwrapped(text).contains(words));
-        assert!(said, "the output does not contain `{words}`. stdout:\n{}\nstderr:\n{}", self.stdout, self.stderr);
+    pub fn expect_words(&self, expected: &str) -> &Ended {
+        let found = [&self.stdout, &self.stderr]
+            .iter()
+            .any(|text| text.contains(expected) || unwrapped(text).contains(expected));
+        assert!(found, "the output does not contain `{expected}`. stdout:\n{}\nstderr:\n{}", self.stdout, self.stderr);
         self
     }
 }
@@ -117,7 +122,7 @@ pub fn report_skipped(reason: &str) {
 /// Returns true if `program` can be started. Otherwise, reports that the current test is skipped.
 ///
 /// # Panics
-/// If the program is missing and the environment variable `CI` is set.
+/// Panics if the program is missing and the environment variable `CI` is set.
 #[track_caller]
 pub fn require_tool(program: &str, debian_package: &str) -> bool {
     let Err(error) = Command::new(program).arg("--version").stdin(Stdio::null()).output() else { return true };
@@ -127,37 +132,39 @@ pub fn require_tool(program: &str, debian_package: &str) -> bool {
     false
 }
 
-/// Waits until `state` gives something, and fails the test with what was `missing` when it takes too long.
+/// Polls `probe` until it returns a value. On timeout, fails the test with `description`.
 #[track_caller]
-pub fn wait_for<T>(missing: &str, mut state: impl FnMut() -> Option<T>) -> T {
+pub fn wait_for<T>(description: &str, mut probe: impl FnMut() -> Option<T>) -> T {
     let deadline = Instant::now() + PATIENCE;
     loop {
-        if let Some(found) = state() {
+        if let Some(found) = probe() {
             return found;
         }
-        assert!(Instant::now() < deadline, "timed out after {PATIENCE:?} waiting for: {missing}");
+        assert!(Instant::now() < deadline, "timed out after {PATIENCE:?} waiting for: {description}");
         std::thread::sleep(Duration::from_millis(20)); // poll
     }
 }
 
-/// Processes of this machine whose command line or environment names `needle`, as (pid, command line).
+/// Returns the PID and command line of every other process whose command line contains `needle` or
+/// whose working directory is below it.
 pub fn processes_naming(needle: &Path) -> Vec<(i32, String)> {
     let needle = needle.display().to_string();
-    let own = std::process::id() as i32;
+    let own_pid = std::process::id() as i32;
     let entries = std::fs::read_dir("/proc").expect("/proc is there").flatten();
     entries
         .filter_map(|entry| entry.file_name().to_string_lossy().parse::<i32>().ok())
-        .filter(|&pid| pid != own)
+        .filter(|&pid| pid != own_pid)
         .filter_map(|pid| {
-            let read = |what: &str| std::fs::read(format!("/proc/{pid}/{what}")).unwrap_or_default();
+            let read = |file: &str| std::fs::read(format!("/proc/{pid}/{file}")).unwrap_or_default();
             let line = String::from_utf8_lossy(&read("cmdline")).replace('\0', " ");
-            let working = std::fs::read_link(format!("/proc/{pid}/cwd")).unwrap_or_default();
-            (line.contains(&needle) || working.starts_with(&needle)).then_some((pid, line))
+            let working_directory = std::fs::read_link(format!("/proc/{pid}/cwd")).unwrap_or_default();
+            (line.contains(&needle) || working_directory.starts_with(&needle)).then_some((pid, line))
         })
         .collect()
 }
 
-/// A small campaign: three nodes, load, and the given faults (YAML below `faults:`; empty for none).
+/// Returns a small campaign with three nodes and a register workload. `faults` is the YAML below
+/// `faults:`, or empty for no faults.
 pub fn small_campaign(faults: &str, phases: &str) -> String {
     let faults = if faults.is_empty() { String::new() } else { format!("faults:\n{faults}\n") };
     format!(

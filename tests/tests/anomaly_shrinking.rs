@@ -1,4 +1,5 @@
-//! Shrinking by the program itself: from a stored run to a plan that replays, and what is said when there is nothing to do.
+//! End-to-end tests of `hearsay shrink`: a stored run becomes a smaller plan that replays, and
+//! errors explain their fix.
 
 use std::fs;
 use std::path::Path;
@@ -11,48 +12,48 @@ use serde_json::Value;
 
 use crate::{soak, subjects};
 
-/// Runs the program; exit code, what it printed, what it complained.
-fn hearsay(here: &Path, arguments: &[&str]) -> (i32, String, String) {
+/// Runs `hearsay` and returns its exit code, standard output and standard error.
+fn hearsay(directory: &Path, arguments: &[&str]) -> (i32, String, String) {
     let mut command = Command::new(program());
-    let ran = command.current_dir(here).args(arguments).output().unwrap();
+    let output = command.current_dir(directory).args(arguments).output().unwrap();
     let text = |bytes: &[u8]| String::from_utf8_lossy(bytes).into_owned();
-    (ran.status.code().unwrap(), text(&ran.stdout), text(&ran.stderr))
+    (output.status.code().unwrap(), text(&output.stdout), text(&output.stderr))
 }
 
 #[test]
 fn a_stored_run_becomes_a_small_plan_that_replays() {
-    let here = tempfile::tempdir().unwrap();
-    let (code, ..) = hearsay(here.path(), &["run", "stale-reads", "--sim", "--seed", "4"]);
+    let directory = tempfile::tempdir().unwrap();
+    let (code, ..) = hearsay(directory.path(), &["run", "stale-reads", "--sim", "--seed", "4"]);
     assert_eq!(code, 0);
-    let (code, _, told) = hearsay(here.path(), &["shrink", "store/latest"]);
+    let (code, _, stderr) = hearsay(directory.path(), &["shrink", "store/latest"]);
     assert_eq!(code, 64);
-    assert!(told.contains("there is nothing to shrink") && told.contains("help: use --checker NAME"), "{told}");
+    assert!(stderr.contains("there is nothing to shrink") && stderr.contains("help: use --checker NAME"), "{stderr}");
 
-    let asked = ["shrink", "store/latest", "--checker", "monotonic-quorum-reads", "--budget", "10m"];
-    let (code, printed, told) = hearsay(here.path(), &asked);
-    assert_eq!(code, 0, "{printed}{told}");
+    let arguments = ["shrink", "store/latest", "--checker", "monotonic-quorum-reads", "--budget", "10m"];
+    let (code, stdout, stderr) = hearsay(directory.path(), &arguments);
+    assert_eq!(code, 0, "{stdout}{stderr}");
     for expected in [
         "failure to reproduce: monotonic-quorum-reads: stale-read",
         "Shrunk plan",
         "partition",
         "no smaller plan was found",
     ] {
-        assert!(printed.contains(expected), "{expected}:\n{printed}");
+        assert!(stdout.contains(expected), "{expected}:\n{stdout}");
     }
-    let again = printed.rsplit_once("replay: hearsay ").unwrap_or_else(|| panic!("no replay line:\n{printed}")).1;
-    let again = again.lines().next().unwrap().split(" (exit code").next().unwrap();
-    let again: Vec<&str> = again.split(' ').collect();
-    let (code, printed, told) = hearsay(here.path(), &[&again[..], &["--json"]].concat());
-    assert_eq!(code, 0, "{printed}{told}");
-    let report: Value = serde_json::from_str(&printed).unwrap();
+    let replay = stdout.rsplit_once("replay: hearsay ").unwrap_or_else(|| panic!("no replay line:\n{stdout}")).1;
+    let replay = replay.lines().next().unwrap().split(" (exit code").next().unwrap();
+    let replay: Vec<&str> = replay.split(' ').collect();
+    let (code, stdout, stderr) = hearsay(directory.path(), &[&replay[..], &["--json"]].concat());
+    assert_eq!(code, 0, "{stdout}{stderr}");
+    let report: Value = serde_json::from_str(&stdout).unwrap();
     let verdicts = report["verdicts"].as_array().unwrap();
-    let judged = verdicts.iter().find(|judged| judged["verdict"]["checker"] == "monotonic-quorum-reads").unwrap();
-    assert_eq!(judged["verdict"]["kinds"][0]["kind"], "stale-read", "{judged}");
+    let result = verdicts.iter().find(|result| result["verdict"]["checker"] == "monotonic-quorum-reads").unwrap();
+    assert_eq!(result["verdict"]["kinds"][0]["kind"], "stale-read", "{result}");
 
-    // The smaller plan is a stored run itself, beside the one it came from, and shrinks no further.
-    let folder = fs::canonicalize(here.path().join("store/latest/../")).unwrap();
-    let from = fs::read_dir(folder).unwrap().flatten().map(|entry| entry.path().join("shrunk"));
-    let from = from.filter(|path| path.exists()).collect::<Vec<_>>();
+    // The shrunk plan is stored as a run inside the original run, and it cannot shrink further.
+    let runs = fs::canonicalize(directory.path().join("store/latest/../")).unwrap();
+    let shrunk_runs = fs::read_dir(runs).unwrap().flatten().map(|entry| entry.path().join("shrunk"));
+    let shrunk_runs = shrunk_runs.filter(|path| path.exists()).collect::<Vec<_>>();
     for file in [
         "plan.yaml",
         "history.jsonl",
@@ -63,54 +64,57 @@ fn a_stored_run_becomes_a_small_plan_that_replays() {
         "shrink.txt",
         "replay.sh",
     ] {
-        assert!(from[0].join(file).exists(), "{file} is missing in {}", from[0].display());
+        assert!(shrunk_runs[0].join(file).exists(), "{file} is missing in {}", shrunk_runs[0].display());
     }
-    let plan = from[0].join("plan.yaml");
-    let asked = ["shrink", plan.to_str().unwrap(), "--checker", "monotonic-quorum-reads", "--json", "--out", "again"];
-    let (code, printed, told) = hearsay(here.path(), &asked);
-    assert_eq!(code, 0, "{printed}{told}");
-    let shrunk: Value = serde_json::from_str(&printed).unwrap();
+    let plan = shrunk_runs[0].join("plan.yaml");
+    let arguments =
+        ["shrink", plan.to_str().unwrap(), "--checker", "monotonic-quorum-reads", "--json", "--out", "again"];
+    let (code, stdout, stderr) = hearsay(directory.path(), &arguments);
+    assert_eq!(code, 0, "{stdout}{stderr}");
+    let shrunk: Value = serde_json::from_str(&stdout).unwrap();
     assert_eq!((&shrunk["kept"], &shrunk["ended"]), (&0.into(), &"minimal".into()), "{shrunk}");
     assert_eq!(shrunk["before"], shrunk["after"]);
-    let (first, second) = (fs::read(&plan).unwrap(), fs::read(here.path().join("again/plan.yaml")).unwrap());
+    let (first, second) = (fs::read(&plan).unwrap(), fs::read(directory.path().join("again/plan.yaml")).unwrap());
     assert!(first == second, "a minimal plan stays as it is");
 }
 
 #[test]
 fn shrink_errors_explain_the_fix() {
-    let here = tempfile::tempdir().unwrap();
-    let (code, _, told) = hearsay(here.path(), &["shrink", "no-such/run"]);
+    let directory = tempfile::tempdir().unwrap();
+    let (code, _, stderr) = hearsay(directory.path(), &["shrink", "no-such/run"]);
     assert_eq!(code, 64);
-    assert!(told.contains("no-such/run") && told.contains("help: "), "{told}");
-    let (code, _, told) = hearsay(here.path(), &["shrink", "x", "--budget", "60"]);
+    assert!(stderr.contains("no-such/run") && stderr.contains("help: "), "{stderr}");
+    let (code, _, stderr) = hearsay(directory.path(), &["shrink", "x", "--budget", "60"]);
     assert_eq!(code, 64);
-    assert!(told.contains("a duration with a unit"), "{told}");
-    let (code, ..) = hearsay(here.path(), &["run", "stale-reads", "--sim", "--seed", "4"]);
+    assert!(stderr.contains("a duration with a unit"), "{stderr}");
+    let (code, ..) = hearsay(directory.path(), &["run", "stale-reads", "--sim", "--seed", "4"]);
     assert_eq!(code, 0);
-    let (code, _, told) = hearsay(here.path(), &["shrink", "store/latest", "--checker", "no-such"]);
+    let (code, _, stderr) = hearsay(directory.path(), &["shrink", "store/latest", "--checker", "no-such"]);
     assert_eq!(code, 64);
-    assert!(told.contains("no checker `no-such`") && told.contains("monotonic-reads"), "{told}");
-    // What the run found can't be found by the plan as it is now.
-    let file = here.path().join("store/latest/plan.yaml");
+    assert!(stderr.contains("no checker `no-such`") && stderr.contains("monotonic-reads"), "{stderr}");
+    // Without its faults, the plan no longer reproduces the failure of the run.
+    let file = directory.path().join("store/latest/plan.yaml");
     let mut plan = Plan::load(&file).unwrap();
     plan.faults.clear();
     plan.save(&file).unwrap();
-    let asked = ["shrink", "store/latest", "--checker", "monotonic-reads", "--seeds", "2"];
-    let (code, _, told) = hearsay(here.path(), &asked);
+    let arguments = ["shrink", "store/latest", "--checker", "monotonic-reads", "--seeds", "2"];
+    let (code, _, stderr) = hearsay(directory.path(), &arguments);
     assert_eq!(code, 2);
     assert!(
-        told.contains("did not reproduce") && told.contains("any of 2 simulator seeds") && told.contains("help: "),
-        "{told}"
+        stderr.contains("did not reproduce")
+            && stderr.contains("any of 2 simulator seeds")
+            && stderr.contains("help: "),
+        "{stderr}"
     );
 }
 
-/// A read behind a partition is stale, whatever else there is.
+/// The partition alone causes the stale read, so the other fault and operations must be removed.
 #[test]
-fn on_real_processes_what_they_do_not_need_goes_too() {
-    let here = tempfile::tempdir().unwrap();
-    let (code, ..) = hearsay(here.path(), &["run", "stale-reads", "--sim", "--seed", "4"]);
+fn shrinking_on_real_processes_removes_irrelevant_faults_and_operations() {
+    let directory = tempfile::tempdir().unwrap();
+    let (code, ..) = hearsay(directory.path(), &["run", "stale-reads", "--sim", "--seed", "4"]);
     assert_eq!(code, 0);
-    let mut plan = Plan::load(&here.path().join("store/latest/plan.yaml")).unwrap();
+    let mut plan = Plan::load(&directory.path().join("store/latest/plan.yaml")).unwrap();
     let n = |number| Endpoint::Node(NodeId(number));
     let blocked = vec![(n(1), n(3)), (n(2), n(3)), (n(3), n(1)), (n(3), n(2))];
     let partition = Fault::Partition { shape: PartitionShape::IsolateOne, blocked };
@@ -129,40 +133,42 @@ fn on_real_processes_what_they_do_not_need_goes_too() {
     plan.operations = operations.map(|text| text.parse().unwrap()).to_vec();
     plan.phases = Phases { warmup_ms: 300, faults_ms: 2_000, healed_ms: 300, ..plan.phases };
     assert_eq!(plan.validate(), [""; 0]);
-    let file = here.path().join("plan.yaml");
+    let file = directory.path().join("plan.yaml");
     plan.save(&file).unwrap();
-    let asked = ["shrink", "plan.yaml", "--real", "--checker", "monotonic-reads", "--budget", "2m", "--json"];
+    let arguments = ["shrink", "plan.yaml", "--real", "--checker", "monotonic-reads", "--budget", "2m", "--json"];
     let repeats = ["--repeats", if soak::is_quick() { "2" } else { "3" }];
-    let (code, printed, told) = hearsay(here.path(), &[&asked[..], &repeats].concat());
-    assert_eq!(code, 0, "{printed}{told}");
-    let shrunk: Value = serde_json::from_str(&printed).unwrap();
+    let (code, stdout, stderr) = hearsay(directory.path(), &[&arguments[..], &repeats].concat());
+    assert_eq!(code, 0, "{stdout}{stderr}");
+    let shrunk: Value = serde_json::from_str(&stdout).unwrap();
     assert_eq!(shrunk["world"], "real", "{shrunk}");
-    let small = Plan::load(&here.path().join("shrunk/plan.yaml")).unwrap();
+    let small = Plan::load(&directory.path().join("shrunk/plan.yaml")).unwrap();
     assert_eq!((small.faults.len(), small.operations.len()), (1, 3), "{}", small.to_yaml());
-    let script = fs::read_to_string(here.path().join("shrunk/replay.sh")).unwrap();
+    let script = fs::read_to_string(directory.path().join("shrunk/replay.sh")).unwrap();
     assert!(script.contains("run --plan") && !script.contains("--sim"), "{script}");
-    let asked = ["shrink", "plan.yaml", "--real", "--repeats", "2", "--needed", "3", "--checker", "monotonic-reads"];
-    let (code, _, told) = hearsay(here.path(), &asked);
-    assert_eq!(code, 64, "{told}");
+    let arguments =
+        ["shrink", "plan.yaml", "--real", "--repeats", "2", "--needed", "3", "--checker", "monotonic-reads"];
+    let (code, _, stderr) = hearsay(directory.path(), &arguments);
+    assert_eq!(code, 64, "{stderr}");
     assert!(
-        told.contains("--needed 3 is greater than --repeats 2") && told.contains("help: set --repeats to at least 3"),
-        "{told}"
+        stderr.contains("--needed 3 is greater than --repeats 2")
+            && stderr.contains("help: set --repeats to at least 3"),
+        "{stderr}"
     );
 }
 
 #[test]
 fn a_server_that_forgets_to_sync_is_found_by_power_cuts_and_shrunk() {
-    let place = subjects::examples();
-    let run = place.run(&["run", "unsynced.yaml", "--seed", "3"]);
+    let workdir = subjects::examples();
+    let run = workdir.run(&["run", "unsynced.yaml", "--seed", "3"]);
     assert_eq!(run.code, Some(0), "{}{}", run.stdout, run.stderr);
     assert!(run.stdout.contains("\nverdict: as expected"), "{}", run.stdout);
     run.expect_words("linearizable violated violated").expect_words("unsynced on 1 node");
-    // What it left is judged again, and shown, by everything that reads runs.
-    place.run(&["check", "latest"]).expect_code(0);
-    let page = fs::read_to_string(place.latest().join("report.html")).expect("there is a page");
+    // Commands that read stored runs also work on the run of a subject.
+    workdir.run(&["check", "latest"]).expect_code(0);
+    let page = fs::read_to_string(workdir.latest().join("report.html")).expect("there is a page");
     assert!(page.contains("linearizable"));
-    // No simulator knows this server: it is shrunk on real processes.
-    let shrunk = place.run(&["shrink", "latest", "--checker", "linearizable", "--budget", "10s", "--jobs", "3"]);
+    // A subject cannot be simulated, so the plan is shrunk on real processes.
+    let shrunk = workdir.run(&["shrink", "latest", "--checker", "linearizable", "--budget", "10s", "--jobs", "3"]);
     assert_eq!(shrunk.code, Some(0), "{}{}", shrunk.stdout, shrunk.stderr);
     assert!(shrunk.stdout.contains("on real processes"), "{}", shrunk.stdout);
 }

@@ -1,4 +1,5 @@
-//! The command line towards people and programs, where it needs no sandbox: what is refused, what is said, what is replayed.
+//! Tests of commands that need no sandbox: rejected input, text and JSON output, replay commands
+//! and history checks.
 
 use std::path::Path;
 use std::process::Stdio;
@@ -8,127 +9,129 @@ use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;
 use serde_json::Value;
 
-const CALM: &str = "{warmup: 2s, converge_within: 30s}";
+const NO_FAULT_PHASES: &str = "{warmup: 2s, converge_within: 30s}";
 
-fn object(ended: &Ended) -> Value {
-    let value: Value = serde_json::from_str(&ended.stdout)
-        .unwrap_or_else(|error| panic!("not one JSON object ({error}):\n{}\n{}", ended.stdout, ended.stderr));
+fn json_object(output: &Ended) -> Value {
+    let value: Value = serde_json::from_str(&output.stdout)
+        .unwrap_or_else(|error| panic!("not one JSON object ({error}):\n{}\n{}", output.stdout, output.stderr));
     assert!(value.is_object(), "{value}");
     value
 }
 
 #[test]
-fn what_ends_a_command_before_it_starts_is_an_object_for_programs() {
-    let place = Workplace::new();
+fn usage_errors_are_json_objects_with_the_json_flag() {
+    let workdir = Workplace::new();
     for arguments in [
         &["run", "no-such-campaign", "--json"][..],
         &["run", "quickstart", "--seed", "minus", "--json"],
         &["run", "--plan", "no-such-plan.yaml", "--json"],
         &["check", "no-such-history", "--json"],
     ] {
-        let ended = place.run(arguments);
-        ended.expect_code(64);
-        let told = object(&ended);
-        assert_eq!((&told["outcome"], &told["exit_code"]), (&"bad-usage".into(), &64.into()), "{arguments:?}");
-        assert!(told["error"].as_str().is_some_and(|error| !error.is_empty()), "{told}");
-        assert!(!ended.stderr.is_empty(), "people are told as well");
+        let output = workdir.run(arguments);
+        output.expect_code(64);
+        let result = json_object(&output);
+        assert_eq!((&result["outcome"], &result["exit_code"]), (&"bad-usage".into(), &64.into()), "{arguments:?}");
+        assert!(result["error"].as_str().is_some_and(|error| !error.is_empty()), "{result}");
+        assert!(!output.stderr.is_empty(), "people are told as well");
     }
-    let ended = place.run(&["run", "no-such-campaign"]);
-    assert_eq!(ended.stdout, "", "nothing for programs unless asked");
+    let output = workdir.run(&["run", "no-such-campaign"]);
+    assert_eq!(output.stdout, "", "nothing for programs unless asked");
 }
 
 #[test]
-fn the_doctor_gives_programs_one_object() {
-    let ended = Workplace::new().run(&["doctor", "--json"]);
-    ended.expect_code(0);
-    let told = object(&ended);
-    assert_eq!((&told["fit"], &told["nodes"]), (&true.into(), &5.into()));
-    let checks = told["checks"].as_array().expect("a list of checks");
-    assert!(!checks.is_empty() && checks.iter().all(|check| check["name"].is_string()), "{told}");
+fn doctor_prints_one_json_object() {
+    let output = Workplace::new().run(&["doctor", "--json"]);
+    output.expect_code(0);
+    let result = json_object(&output);
+    assert_eq!((&result["fit"], &result["nodes"]), (&true.into(), &5.into()));
+    let checks = result["checks"].as_array().expect("a list of checks");
+    assert!(!checks.is_empty() && checks.iter().all(|check| check["name"].is_string()), "{result}");
 }
 
 #[test]
-fn devices_and_pipes_are_no_campaigns_nor_plans() {
-    let place = Workplace::new();
-    nix::unistd::mkfifo(&place.path().join("pipe.yaml"), nix::sys::stat::Mode::S_IRWXU).expect("a pipe can be made");
+fn devices_and_pipes_are_rejected_as_campaigns_and_plans() {
+    let workdir = Workplace::new();
+    nix::unistd::mkfifo(&workdir.path().join("pipe.yaml"), nix::sys::stat::Mode::S_IRWXU).expect("a pipe can be made");
     for path in ["/dev/zero", "pipe.yaml"] {
         for arguments in [&["run", path, "--sim"][..], &["run", "--sim", "--plan", path]] {
-            place.run(arguments).expect_code(64).expect_words("not a regular file");
+            workdir.run(arguments).expect_code(64).expect_words("not a regular file");
         }
     }
 }
 
 #[test]
-fn a_long_line_is_not_printed_whole() {
-    let place = Workplace::new();
+fn long_source_lines_are_truncated_in_errors() {
+    let workdir = Workplace::new();
     let long = "x".repeat(100_000);
-    let campaign = small_campaign("", CALM).replace("about: a short run for tests", &format!("about: {{{long}: 1}}"));
-    let ended = place.run(&["run", place.file("long.yaml", &campaign).to_str().expect("a plain path"), "--sim"]);
-    ended.expect_code(64);
-    assert!(ended.stderr.len() < 3_000, "{} bytes", ended.stderr.len());
+    let campaign =
+        small_campaign("", NO_FAULT_PHASES).replace("about: a short run for tests", &format!("about: {{{long}: 1}}"));
+    let output = workdir.run(&["run", workdir.file("long.yaml", &campaign).to_str().expect("a plain path"), "--sim"]);
+    output.expect_code(64);
+    assert!(output.stderr.len() < 3_000, "{} bytes", output.stderr.len());
 }
 
 #[test]
-fn a_model_that_is_asked_for_has_to_hold() {
-    let place = Workplace::new();
+fn an_explicitly_requested_model_must_hold() {
+    let workdir = Workplace::new();
     let text = hearsay_workloads::campaign("stale-reads").expect("it ships");
     let text = text.replace("campaign: stale-reads", "campaign: lenient").replace(": violated", ": any");
-    place.file("lenient.yaml", &text);
-    place.run(&["run", "lenient.yaml", "--sim", "--seed", "1"]).expect_code(0);
-    let run = place.latest().display().to_string();
-    place.run(&["check", &run]).expect_code(0).expect_words("monotonic-reads");
-    place.run(&["check", &run, "--model", "monotonic-reads"]).expect_code(1).expect_words("violated");
-    place.run(&["check", &run, "--model", "convergence"]).expect_code(0);
+    workdir.file("lenient.yaml", &text);
+    workdir.run(&["run", "lenient.yaml", "--sim", "--seed", "1"]).expect_code(0);
+    let run = workdir.latest().display().to_string();
+    workdir.run(&["check", &run]).expect_code(0).expect_words("monotonic-reads");
+    workdir.run(&["check", &run, "--model", "monotonic-reads"]).expect_code(1).expect_words("violated");
+    workdir.run(&["check", &run, "--model", "convergence"]).expect_code(0);
 }
 
 #[test]
 fn the_replay_line_finds_the_same_store() {
-    let place = Workplace::new();
-    place.file("small.yaml", &small_campaign("", CALM));
-    let ended = place.run(&["run", "small.yaml", "--sim", "--seed", "7", "--store", "my store"]);
-    ended.expect_code(0).expect_words(" --store 'my store'");
-    let again = ended.stdout.lines().find_map(|line| line.strip_prefix("replay: hearsay ")).expect("the replay line");
-    let runs = || std::fs::read_dir(place.path().join("my store/small")).expect("the store").count();
+    let workdir = Workplace::new();
+    workdir.file("small.yaml", &small_campaign("", NO_FAULT_PHASES));
+    let output = workdir.run(&["run", "small.yaml", "--sim", "--seed", "7", "--store", "my store"]);
+    output.expect_code(0).expect_words(" --store 'my store'");
+    let replay = output.stdout.lines().find_map(|line| line.strip_prefix("replay: hearsay ")).expect("the replay line");
+    let runs = || std::fs::read_dir(workdir.path().join("my store/small")).expect("the store").count();
     assert_eq!(runs(), 1);
-    let shell = format!("\"$0\" {again}");
+    let shell = format!("\"$0\" {replay}");
     let status = std::process::Command::new("sh")
         .args(["-c", &shell])
         .arg(hearsay_tests::program())
-        .current_dir(place.path())
+        .current_dir(workdir.path())
         .stdout(Stdio::null())
         .status()
         .expect("a shell");
-    assert!(status.success(), "{again}");
-    assert_eq!(runs(), 2, "{again}");
-    assert!(!place.path().join("store").exists());
+    assert!(status.success(), "{replay}");
+    assert_eq!(runs(), 2, "{replay}");
+    assert!(!workdir.path().join("store").exists());
 }
 
 #[test]
-fn an_interrupted_simulation_says_so() {
-    let place = Workplace::new();
+fn an_interrupted_simulation_is_reported() {
+    let workdir = Workplace::new();
     let campaign = small_campaign("", "{warmup: 10m, converge_within: 30s}");
-    place.file("long.yaml", &campaign);
+    workdir.file("long.yaml", &campaign);
     for json in [false, true] {
         let mut arguments = vec!["run", "long.yaml", "--sim", "--seed", "7"];
         arguments.extend(json.then_some("--json"));
-        let child = place.hearsay(&arguments).stdout(Stdio::piped()).stderr(Stdio::piped()).spawn().expect("it starts");
+        let child =
+            workdir.hearsay(&arguments).stdout(Stdio::piped()).stderr(Stdio::piped()).spawn().expect("it starts");
         let status = format!("/proc/{}/status", child.id());
-        // The thread that looks at the signals is there.
+        // A second thread indicates that the signal handler is running.
         wait_for("the simulation", || {
             let text = std::fs::read_to_string(Path::new(&status)).ok()?;
             let threads = text.lines().find_map(|line| line.strip_prefix("Threads:"))?.trim().parse::<u32>().ok()?;
             (threads >= 2).then_some(())
         });
         kill(Pid::from_raw(child.id() as i32), Signal::SIGINT).expect("it takes signals");
-        let ended = Ended::from(child.wait_with_output().expect("it ends"));
-        ended.expect_code(2).expect_words("interrupted");
+        let output = Ended::from(child.wait_with_output().expect("it ends"));
+        output.expect_code(2).expect_words("interrupted");
         if json {
-            assert_eq!(object(&ended)["interrupted"], Value::Bool(true));
+            assert_eq!(json_object(&output)["interrupted"], Value::Bool(true));
         }
     }
 }
 
-/// Processes that end with the test.
+/// Node processes that are killed when the test ends.
 struct Nodes(Vec<std::process::Child>);
 
 impl Drop for Nodes {
@@ -143,8 +146,8 @@ impl Drop for Nodes {
 #[test]
 fn the_overlay_of_a_running_cluster_is_drawn_over_time() {
     const NODES: usize = 7;
-    let place = Workplace::new();
-    place.run(&["certificates", "--cluster", "demo", "--nodes", "7", "--out", "demo"]).expect_code(0);
+    let workdir = Workplace::new();
+    workdir.run(&["certificates", "--cluster", "demo", "--nodes", "7", "--out", "demo"]).expect_code(0);
     let sockets: Vec<std::net::UdpSocket> =
         (0..NODES).map(|_| std::net::UdpSocket::bind("127.0.0.1:0").expect("a free port")).collect();
     let members: Vec<String> = (1..)
@@ -160,68 +163,68 @@ fn the_overlay_of_a_running_cluster_is_drawn_over_time() {
              certificates: {{authority: ca.pem, certificate: n{node}.pem, key: n{node}.key}}\nmembers: {{{members}}}\n\
              settings: {{dissemination: {{protocol: plumtree, membership: hyparview, hyparview: {{active_max: 3}}}}}}\n"
         );
-        let file = place.file(&format!("demo/n{node}.yaml"), &text);
-        let mut command = place.hearsay(&["node", "--config", file.to_str().expect("a plain path")]);
+        let file = workdir.file(&format!("demo/n{node}.yaml"), &text);
+        let mut command = workdir.hearsay(&["node", "--config", file.to_str().expect("a plain path")]);
         nodes.0.push(command.stdout(Stdio::null()).stderr(Stdio::null()).spawn().expect("it starts"));
     }
-    let drawn = |moments: &str| {
+    let render = |moments: &str| {
         let (config, svg) = ("demo/n1.yaml", "overlay.svg");
-        place.run(&["overlay", "--config", config, "--moments", moments, "--every", "0.5", "--svg", svg])
+        workdir.run(&["overlay", "--config", config, "--moments", moments, "--every", "0.5", "--svg", svg])
     };
     wait_for("one overlay of seven, and a broadcast at each", || {
-        place.run(&["kv", "--config", "demo/n1.yaml", "publish", "hello"]);
-        let ended = drawn("1");
-        let is_one = ended.stdout.contains("7 nodes") && ended.stdout.contains(" 0 dead, 1 component");
-        (is_one && hearsay_tests::unwrapped(&ended.stdout).contains(" reached 7 nodes,")).then_some(())
+        workdir.run(&["kv", "--config", "demo/n1.yaml", "publish", "hello"]);
+        let output = render("1");
+        let is_connected = output.stdout.contains("7 nodes") && output.stdout.contains(" 0 dead, 1 component");
+        (is_connected && hearsay_tests::unwrapped(&output.stdout).contains(" reached 7 nodes,")).then_some(())
     });
     nodes.0.pop().expect("the last one").kill().expect("it can be killed");
-    let ended = drawn("2");
-    ended.expect_code(0).expect_words("after 0.0 s").expect_words("6 nodes");
-    let svg = std::fs::read_to_string(place.path().join("overlay.svg")).expect("the picture is there");
-    // Who does not answer is drawn all the same, as dead, in both moments.
+    let output = render("2");
+    output.expect_code(0).expect_words("after 0.0 s").expect_words("6 nodes");
+    let svg = std::fs::read_to_string(workdir.path().join("overlay.svg")).expect("the picture is there");
+    // The unresponsive node is still drawn, as dead, in both snapshots.
     assert_eq!((svg.matches("<circle").count(), svg.matches("n7, dead</title>").count()), (12, 2), "{svg}");
 }
 
 #[test]
-fn histories_of_other_systems_are_judged_and_converted() {
-    let place = Workplace::new();
+fn imported_histories_are_checked_and_converted() {
+    let workdir = Workplace::new();
     let lines = "0\t:invoke\t:add\t1\n0\t:ok\t:add\t1\n1\t:invoke\t:read\tnil\n1\t:ok\t:read\t#{1}\n";
-    place.file("good.log", lines);
-    let held = place.run(&["check", "good.log"]);
-    held.expect_code(0).expect_words("Format: log (detected)").expect_words("set-full").expect_words("verdict: holds");
-    let edn = place.run(&["convert", "good.log", "--to", "edn"]);
+    workdir.file("good.log", lines);
+    let valid = workdir.run(&["check", "good.log"]);
+    valid.expect_code(0).expect_words("Format: log (detected)").expect_words("set-full").expect_words("verdict: holds");
+    let edn = workdir.run(&["convert", "good.log", "--to", "edn"]);
     edn.expect_code(0);
     assert!(edn.stdout.starts_with("{:index 0, :type :invoke, :process 0, :f :add, :value 1}\n"), "{}", edn.stdout);
-    place.file("bad.edn", &edn.stdout.replace("#{1}", "#{2}"));
-    let broken = place.run(&["check", "bad.edn", "--model", "set", "--json"]);
+    workdir.file("bad.edn", &edn.stdout.replace("#{1}", "#{2}"));
+    let broken = workdir.run(&["check", "bad.edn", "--model", "set", "--json"]);
     broken.expect_code(1);
-    let told = object(&broken);
-    assert_eq!((&told["format"], &told["found"]), (&"edn".into(), &"violated".into()));
-    assert_eq!(told["verdicts"][0]["checker"], "set");
-    // The way back is the same text.
-    place.file("again.edn", &edn.stdout);
-    let text = place.run(&["convert", "again.edn", "--to", "text"]);
+    let result = json_object(&broken);
+    assert_eq!((&result["format"], &result["found"]), (&"edn".into(), &"violated".into()));
+    assert_eq!(result["verdicts"][0]["checker"], "set");
+    // Converting back gives the original text.
+    workdir.file("again.edn", &edn.stdout);
+    let text = workdir.run(&["convert", "again.edn", "--to", "text"]);
     assert_eq!(text.stdout, lines);
-    place.run(&["check", "good.log", "--format", "edn"]).expect_code(64).expect_words("line 1, column 1");
-    place.file("other.edn", "{:type :ok :f :juggle :process 1}\n");
-    place.run(&["check", "other.edn"]).expect_code(64).expect_words("no model fits");
-    place.run(&["check", "good.log", "--memory", "lots"]).expect_code(64).expect_words("`lots` is not a size");
-    place
+    workdir.run(&["check", "good.log", "--format", "edn"]).expect_code(64).expect_words("line 1, column 1");
+    workdir.file("other.edn", "{:type :ok :f :juggle :process 1}\n");
+    workdir.run(&["check", "other.edn"]).expect_code(64).expect_words("no model fits");
+    workdir.run(&["check", "good.log", "--memory", "lots"]).expect_code(64).expect_words("`lots` is not a size");
+    workdir
         .file("register.log", "0\t:invoke\t:write\t1\n0\t:ok\t:write\t1\n1\t:invoke\t:read\tnil\n1\t:ok\t:read\tnil\n");
-    place
+    workdir
         .run(&["check", "register.log", "--strongest", "--svg", "models.svg"])
         .expect_code(0)
         .expect_words("linearizable");
-    place.run(&["check", "register.log", "--model", "linearizable", "--svg", "line.svg"]).expect_code(1);
+    workdir.run(&["check", "register.log", "--model", "linearizable", "--svg", "line.svg"]).expect_code(1);
     for name in ["models.svg", "line.svg"] {
-        let svg = std::fs::read_to_string(place.path().join(name)).expect("the picture is there");
+        let svg = std::fs::read_to_string(workdir.path().join(name)).expect("the picture is there");
         assert!(svg.starts_with("<svg"), "{name}");
     }
 }
 
 #[test]
-fn a_history_is_judged_as_it_is_read_where_memory_is_short() {
-    let place = Workplace::new();
+fn a_history_is_streamed_under_a_memory_limit() {
+    let workdir = Workplace::new();
     let mut lines = String::new();
     for operation in 0..400_u64 {
         let (f, value) = if operation % 2 == 0 { ("write", operation) } else { ("read", operation - 1) };
@@ -235,57 +238,58 @@ fn a_history_is_judged_as_it_is_read_where_memory_is_short() {
             );
         }
     }
-    place.file("good.jsonl", &lines);
-    let judge = |name: &str| place.run(&["check", name, "--model", "linearizable,regular", "--memory", "100kB"]);
-    // What one pass can't decide and does not fit is unknown, with what it would take.
-    judge("good.jsonl")
+    workdir.file("good.jsonl", &lines);
+    let check = |name: &str| workdir.run(&["check", name, "--model", "linearizable,regular", "--memory", "100kB"]);
+    // If a model needs more than one pass and exceeds the memory limit, the verdict is unknown and
+    // states the required memory.
+    check("good.jsonl")
         .expect_code(2)
         .expect_words("Checked 400 operations while reading, in 1 pass over the file.")
         .expect_words("needs 280 kB for 400 operations, but the limit is 100 kB");
-    place.file(
+    workdir.file(
         "bad.jsonl",
         &lines.replace("\"read\",\"key\":\"x\",\"value\":398", "\"read\",\"key\":\"x\",\"value\":4"),
     );
-    judge("bad.jsonl").expect_code(1).expect_words("the first violation in the history");
+    check("bad.jsonl").expect_code(1).expect_words("the first violation in the history");
 }
 
 #[test]
-fn histories_of_other_systems_are_judged_as_they_are_read_where_memory_is_short() {
-    let place = Workplace::new();
+fn imported_histories_are_streamed_under_a_memory_limit() {
+    let workdir = Workplace::new();
     let (mut lines, mut lists) = (String::new(), String::new());
     for operation in 0..400_u64 {
-        let (f, asked, value) = match operation % 2 {
+        let (f, invoked, value) = match operation % 2 {
             0 => ("write", (operation + 1).to_string(), operation + 1),
             _ => ("read", "nil".to_owned(), operation),
         };
         let process = operation % 3;
-        for (kind, value) in [("invoke", asked), ("ok", value.to_string())] {
+        for (kind, value) in [("invoke", invoked), ("ok", value.to_string())] {
             lines += &format!("{{:process {process}, :type :{kind}, :f :{f}, :value {value}}}\n");
         }
         lists += &format!("{{:process 0, :type :invoke, :f :txn, :value [[:append 1 {operation}]]}}\n");
         lists += &format!("{{:process 0, :type :ok, :f :txn, :value [[:append 1 {operation}]]}}\n");
     }
-    place.file("good.edn", &lines);
-    place.file("vector.edn", &format!("[{lines}]"));
-    place.file("bad.edn", &lines.replace(":read, :value 399", ":read, :value 5"));
-    place.file("lists.edn", &lists);
-    let judge = |name: &str, models: &str| place.run(&["check", name, "--model", models, "--memory", "100kB"]);
+    workdir.file("good.edn", &lines);
+    workdir.file("vector.edn", &format!("[{lines}]"));
+    workdir.file("bad.edn", &lines.replace(":read, :value 399", ":read, :value 5"));
+    workdir.file("lists.edn", &lists);
+    let check = |name: &str, models: &str| workdir.run(&["check", name, "--model", models, "--memory", "100kB"]);
     for name in ["good.edn", "vector.edn"] {
-        judge(name, "linearizable").expect_code(0).expect_words("Checked 400 operations while reading, in 2 passes");
-        judge(name, "regular").expect_code(2).expect_words("needs 280 kB for 400 operations, but the limit is 100 kB");
+        check(name, "linearizable").expect_code(0).expect_words("Checked 400 operations while reading, in 2 passes");
+        check(name, "regular").expect_code(2).expect_words("needs 280 kB for 400 operations, but the limit is 100 kB");
     }
-    judge("bad.edn", "linearizable").expect_code(1).expect_words("the first violation in the history");
-    judge("lists.edn", "serializable").expect_code(2).expect_words("`txn` is not a register operation");
-    judge("lists.edn", "serializable").expect_words("but the limit is 100 kB. Raise --memory.");
-    place.run(&["check", "lists.edn", "--memory", "100kB"]).expect_code(2).expect_words("strict-serializable");
-    place.run(&["check", "good.edn", "--memory", "100kB", "--strongest"]).expect_code(64).expect_words("--memory");
-    // Without a limit of the user's, all is in memory.
-    place.run(&["check", "lists.edn", "--model", "serializable"]).expect_words("No committed transaction read a key");
+    check("bad.edn", "linearizable").expect_code(1).expect_words("the first violation in the history");
+    check("lists.edn", "serializable").expect_code(2).expect_words("`txn` is not a register operation");
+    check("lists.edn", "serializable").expect_words("but the limit is 100 kB. Raise --memory.");
+    workdir.run(&["check", "lists.edn", "--memory", "100kB"]).expect_code(2).expect_words("strict-serializable");
+    workdir.run(&["check", "good.edn", "--memory", "100kB", "--strongest"]).expect_code(64).expect_words("--memory");
+    // Without `--memory`, the entire history is loaded.
+    workdir.run(&["check", "lists.edn", "--model", "serializable"]).expect_words("No committed transaction read a key");
 }
 
 #[test]
 fn a_file_that_is_not_a_history_is_rejected_with_the_reason() {
-    let place = Workplace::new();
+    let workdir = Workplace::new();
     for (name, content, expected) in [
         ("empty.edn", "", "the file is empty\nhelp: give a history"),
         ("blank.log", "\n\n; nothing\n", "the file has only blank lines and comments"),
@@ -296,14 +300,14 @@ fn a_file_that_is_not_a_history_is_rejected_with_the_reason() {
             "no client operations, only records of other processes, such as nemesis on line 1",
         ),
     ] {
-        place.file(name, content);
+        workdir.file(name, content);
         for command in [&["check", name][..], &["check", name, "--memory", "1kB"]] {
-            place.run(command).expect_code(64).expect_words(name).expect_words(expected);
+            workdir.run(command).expect_code(64).expect_words(name).expect_words(expected);
         }
     }
-    std::fs::write(place.path().join("cut.jsonl.gz"), b"\x1f\x8b\x08\x00\x00").expect("it is written");
-    place.run(&["check", "cut.jsonl.gz"]).expect_code(64).expect_words("is empty");
-    place
+    std::fs::write(workdir.path().join("cut.jsonl.gz"), b"\x1f\x8b\x08\x00\x00").expect("it is written");
+    workdir.run(&["check", "cut.jsonl.gz"]).expect_code(64).expect_words("is empty");
+    workdir
         .run(&["check", "."])
         .expect_code(64)
         .expect_words("no history.jsonl")
@@ -311,14 +315,14 @@ fn a_file_that_is_not_a_history_is_rejected_with_the_reason() {
 }
 
 #[test]
-fn what_breaks_a_level_of_transactions_is_drawn() {
-    let place = Workplace::new();
-    place.file(
+fn an_isolation_anomaly_is_rendered_as_svg() {
+    let workdir = Workplace::new();
+    workdir.file(
         "skew.txt",
         "w(1,1,0,0)\nr(2,0,0,0)\nw(2,1,1,1)\nr(1,0,1,1)\nr(1,1,2,2)\nr(2,0,2,2)\nr(2,1,3,3)\nr(1,0,3,3)\n",
     );
-    let drawn = place.run(&["check", "skew.txt", "--model", "serializable", "--svg", "skew.svg"]);
-    drawn.expect_code(1).expect_words("Format: plume (detected), 4 events.");
-    let svg = std::fs::read_to_string(place.path().join("skew.svg")).expect("the picture is there");
+    let render = workdir.run(&["check", "skew.txt", "--model", "serializable", "--svg", "skew.svg"]);
+    render.expect_code(1).expect_words("Format: plume (detected), 4 events.");
+    let svg = std::fs::read_to_string(workdir.path().join("skew.svg")).expect("the picture is there");
     assert!(svg.contains("rw: ") && svg.matches("<polygon").count() >= 2, "{svg}");
 }

@@ -73,10 +73,10 @@ fn the_repository_root_has_only_the_expected_entries() {
     ]
     .into();
     // The commands in the README create these directories, and Git ignores them.
-    let made = ["target", "store"];
+    let generated = ["target", "store"];
     for entry in fs::read_dir(top()).expect("the repository root can be read").flatten() {
         let name = entry.file_name().to_string_lossy().into_owned();
-        if name.starts_with('.') || made.contains(&name.as_str()) {
+        if name.starts_with('.') || generated.contains(&name.as_str()) {
             continue;
         }
         assert!(
@@ -169,8 +169,9 @@ fn harness_modules_import_only_earlier_modules() {
             if ["lib", "mod"].contains(&module) || below.contains("test") {
                 continue;
             }
-            let place = |name: &str| order.iter().position(|known| *known == name);
-            let own = place(module).unwrap_or_else(|| panic!("add `{module}` to {directory} in the list HARNESS"));
+            let position = |name: &str| order.iter().position(|known| *known == name);
+            let own_position =
+                position(module).unwrap_or_else(|| panic!("add `{module}` to {directory} in the list HARNESS"));
             let text = read(&path);
             let code = text.split("#[cfg(test)]\nmod ").next().unwrap_or_default();
             // In the root file of a module, `super` is the directory itself.
@@ -181,7 +182,7 @@ fn harness_modules_import_only_earlier_modules() {
                     let name: String = import.chars().take_while(|c| c.is_alphanumeric() || *c == '_').collect();
                     // A name that is not in the list is an item or a re-export of the directory's root.
                     assert!(
-                        place(&name).is_none_or(|other| other <= own),
+                        position(&name).is_none_or(|other| other <= own_position),
                         "{directory}/{below} imports {name}, which comes after {module} in the list HARNESS"
                     );
                 }
@@ -401,8 +402,12 @@ fn planted_bugs_are_enabled_only_in_tests_or_on_request() {
                 "[features]" => !line.starts_with("default"),
                 section => section == "[dev-dependencies]",
             };
-            let asks = line.contains("planted-bugs") && !line.starts_with('#');
-            assert!(!asks || is_optional, "{}: `{line}` enables the planted bugs in every build", relative(&path));
+            let enables_bugs = line.contains("planted-bugs") && !line.starts_with('#');
+            assert!(
+                !enables_bugs || is_optional,
+                "{}: `{line}` enables the planted bugs in every build",
+                relative(&path)
+            );
         }
     }
 }

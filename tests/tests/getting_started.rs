@@ -1,4 +1,5 @@
-//! What a new user meets first: `init`, `list`, `--quiet`, and output that is safe to display.
+//! Tests of a new user's first steps: `init`, `list`, `--quiet`, and output that is safe to
+//! display.
 
 use std::fs;
 use std::os::unix::fs::{PermissionsExt, symlink};
@@ -17,8 +18,8 @@ fn tiny_campaign(name: &str) -> String {
     )
 }
 
-fn read(place: &Workplace, name: &str) -> String {
-    fs::read_to_string(place.path().join(name)).expect("the file exists")
+fn read(workdir: &Workplace, name: &str) -> String {
+    fs::read_to_string(workdir.path().join(name)).expect("the file exists")
 }
 
 fn json(ended: &Ended) -> Value {
@@ -30,11 +31,11 @@ fn the_files_of_init_pass_as_written() {
     if !require_tool("python3", "python3") {
         return;
     }
-    let place = Workplace::new();
-    let init = place.run(&["init", "new/my test"]);
+    let workdir = Workplace::new();
+    let init = workdir.run(&["init", "new/my test"]);
     init.expect_code(0).expect_words("cd 'new/my test'\n").expect_words("hearsay run campaign.yaml\n");
-    place.run(&["subject", "check", "new/my test/subject.yaml"]).expect_code(0);
-    let report = json(place.run(&["run", "new/my test/campaign.yaml", "--seed", "1", "--json"]).expect_code(0));
+    workdir.run(&["subject", "check", "new/my test/subject.yaml"]).expect_code(0);
+    let report = json(workdir.run(&["run", "new/my test/campaign.yaml", "--seed", "1", "--json"]).expect_code(0));
     let faults = report["faults"].as_array().expect("a list of faults");
     assert!(faults.iter().any(|fault| fault["name"] == "power-cut" && fault["bit"] == true), "{report}");
 }
@@ -44,47 +45,47 @@ fn without_its_fsync_the_server_of_init_fails_and_the_failure_shrinks() {
     if !require_tool("python3", "python3") {
         return;
     }
-    let place = Workplace::new();
-    place.run(&["init"]).expect_code(0).expect_words("delete the line `os.fsync(self.log)`");
-    let server = read(&place, "server.py");
+    let workdir = Workplace::new();
+    workdir.run(&["init"]).expect_code(0).expect_words("delete the line `os.fsync(self.log)`");
+    let server = read(&workdir, "server.py");
     let edited: Vec<&str> = server.lines().filter(|line| !line.contains("os.fsync(self.log)")).collect();
     assert_eq!(edited.len() + 1, server.lines().count(), "the edit removes exactly one line");
-    place.file("server.py", &edited.join("\n"));
+    workdir.file("server.py", &edited.join("\n"));
     // A shorter fault phase keeps the test fast.
-    place.file("campaign.yaml", &read(&place, "campaign.yaml").replace("faults: 8s", "faults: 4s"));
-    place.run(&["run", "campaign.yaml", "--seed", "1"]).expect_code(1).expect_words("linearizable: violated");
+    workdir.file("campaign.yaml", &read(&workdir, "campaign.yaml").replace("faults: 8s", "faults: 4s"));
+    workdir.run(&["run", "campaign.yaml", "--seed", "1"]).expect_code(1).expect_words("linearizable: violated");
 
-    let shrunk = json(place.run(&["shrink", "latest", "--json"]).expect_code(0));
+    let shrunk = json(workdir.run(&["shrink", "latest", "--json"]).expect_code(0));
     assert_eq!(shrunk["after"]["faults"], 1, "{shrunk}");
     assert!(shrunk["after"]["operations"].as_u64().is_some_and(|operations| operations <= 50), "{shrunk}");
-    assert!(read(&place, "store/latest/shrunk/plan.yaml").contains("power-cut"));
+    assert!(read(&workdir, "store/latest/shrunk/plan.yaml").contains("power-cut"));
 }
 
 #[test]
 fn init_writes_nothing_if_one_of_its_files_exists() {
     for name in INIT_FILES {
-        let place = Workplace::new();
-        place.file(name, "mine");
-        place.run(&["init"]).expect_code(64).expect_words(name).expect_words("\nhelp: ");
-        assert_eq!(read(&place, name), "mine");
-        assert_eq!(fs::read_dir(place.path()).expect("a directory").count(), 1);
+        let workdir = Workplace::new();
+        workdir.file(name, "mine");
+        workdir.run(&["init"]).expect_code(64).expect_words(name).expect_words("\nhelp: ");
+        assert_eq!(read(&workdir, name), "mine");
+        assert_eq!(fs::read_dir(workdir.path()).expect("a directory").count(), 1);
     }
-    let place = Workplace::new();
-    symlink("missing", place.path().join("client.py")).expect("a link can be created");
-    place.run(&["init"]).expect_code(64);
-    assert!(!place.path().join("missing").exists(), "init wrote through a dangling link");
-    place.file("file", "mine");
-    place.run(&["init", "file"]).expect_code(64).expect_words("error: cannot create the directory file");
+    let workdir = Workplace::new();
+    symlink("missing", workdir.path().join("client.py")).expect("a link can be created");
+    workdir.run(&["init"]).expect_code(64);
+    assert!(!workdir.path().join("missing").exists(), "init wrote through a dangling link");
+    workdir.file("file", "mine");
+    workdir.run(&["init", "file"]).expect_code(64).expect_words("error: cannot create the directory file");
 }
 
 #[test]
 fn list_is_short_by_default_and_complete_on_request() {
-    let place = Workplace::new();
-    let (overview, all) = (place.run(&["list"]), place.run(&["list", "--all"]));
+    let workdir = Workplace::new();
+    let (overview, all) = (workdir.run(&["list"]), workdir.run(&["list", "--all"]));
     let has_row = |list: &Ended, name: &str| list.stdout.contains(&format!("\n  {name} "));
     assert!(has_row(&overview, "quickstart") && has_row(&overview, "etcd-power"), "{overview:?}");
     assert!(!has_row(&overview, "crossing-prunes"), "{overview:?}");
-    let listed = json(&place.run(&["list", "--json"]));
+    let listed = json(&workdir.run(&["list", "--json"]));
     for (name, _) in hearsay_workloads::campaigns() {
         assert!(has_row(&all, name), "{name}");
         assert!(listed["campaigns"].as_array().expect("a list").iter().any(|entry| entry["name"] == *name), "{name}");
@@ -94,10 +95,10 @@ fn list_is_short_by_default_and_complete_on_request() {
 
 #[test]
 fn quiet_prints_one_line_whatever_else_is_written() {
-    let place = Workplace::new();
-    place.file("a.yaml", &tiny_campaign("a"));
-    place.file("b.yaml", &tiny_campaign("b"));
-    place.file("failing.yaml", &(tiny_campaign("failing") + "expect: {convergence: violated}\n"));
+    let workdir = Workplace::new();
+    workdir.file("a.yaml", &tiny_campaign("a"));
+    workdir.file("b.yaml", &tiny_campaign("b"));
+    workdir.file("failing.yaml", &(tiny_campaign("failing") + "expect: {convergence: violated}\n"));
     for command in [
         "run a.yaml --sim --seed 1 --results results",
         "merge results",
@@ -107,7 +108,7 @@ fn quiet_prints_one_line_whatever_else_is_written() {
         "run failing.yaml --sim --seeds 2 --results more",
     ] {
         let arguments: Vec<&str> = command.split(' ').chain(["-q"]).collect();
-        let ended = place.run(&arguments);
+        let ended = workdir.run(&arguments);
         assert!(ended.stdout.starts_with("verdict: ") && ended.stdout.lines().count() == 1, "{command}: {ended:?}");
         assert_eq!(ended.stderr, "", "{command}");
         assert_eq!(ended.code == Some(0), !command.contains("failing"), "{command}: {ended:?}");
@@ -128,41 +129,41 @@ fn a_node_log_cannot_control_the_terminal_or_github() {
     if !require_tool("python3", "python3") {
         return;
     }
-    let place = Workplace::new();
-    let node = place.file("node.sh", "#!/bin/sh\nprintf '\\033[31mred\\n::error::x\\n##[error]y\\n' >&2\nexit 1\n");
+    let workdir = Workplace::new();
+    let node = workdir.file("node.sh", "#!/bin/sh\nprintf '\\033[31mred\\n::error::x\\n##[error]y\\n' >&2\nexit 1\n");
     fs::set_permissions(node, fs::Permissions::from_mode(0o755)).expect("the script can be made executable");
-    place.run(&["init"]).expect_code(0);
-    place.file("subject.yaml", &read(&place, "subject.yaml").replace("python3, server.py", "./node.sh"));
+    workdir.run(&["init"]).expect_code(0);
+    workdir.file("subject.yaml", &read(&workdir, "subject.yaml").replace("python3, server.py", "./node.sh"));
     for command in [
         "subject check subject.yaml",
         "run campaign.yaml",
         "run campaign.yaml --json",
         "maelstrom test -w echo --bin ./node.sh --node-count 1 --time-limit 1 --log-stderr",
     ] {
-        assert_harmless(&place.run(&command.split(' ').collect::<Vec<_>>()));
+        assert_harmless(&workdir.run(&command.split(' ').collect::<Vec<_>>()));
     }
 }
 
 #[test]
 fn a_history_cannot_control_the_terminal_or_github() {
-    let place = Workplace::new();
+    let workdir = Workplace::new();
     let key = "\u{1b}[31m\u{9b}\n::error::x\n##[error]y";
     let events = [("invoke", "write", 1), ("ok", "write", 1), ("invoke", "read", 0), ("ok", "read", 2)];
     let line = |(kind, f, value)| serde_json::json!({"process": 0, "type": kind, "f": f, "key": key, "value": value});
-    place.file("history.jsonl", &events.map(|event| format!("{}\n", line(event))).concat());
-    assert_harmless(place.run(&["check", "history.jsonl", "--model", "linearizable"]).expect_code(1));
-    assert_harmless(place.run(&["check", "history.jsonl", "--model", "linearizable", "--json"]).expect_code(1));
+    workdir.file("history.jsonl", &events.map(|event| format!("{}\n", line(event))).concat());
+    assert_harmless(workdir.run(&["check", "history.jsonl", "--model", "linearizable"]).expect_code(1));
+    assert_harmless(workdir.run(&["check", "history.jsonl", "--model", "linearizable", "--json"]).expect_code(1));
     // A file name reaches the output through an error of Hearsay, and through an error of clap.
-    assert_harmless(place.run(&["check", key]).expect_code(64));
-    assert_harmless(place.run(&["list", key]).expect_code(64));
+    assert_harmless(workdir.run(&["check", key]).expect_code(64));
+    assert_harmless(workdir.run(&["list", key]).expect_code(64));
 }
 
 #[test]
 fn the_only_workflow_commands_are_the_annotations_of_hearsay() {
-    let place = Workplace::new();
+    let workdir = Workplace::new();
     let about = "about: \"\\e[31m\\n::warning::x\"\nexpect: {convergence: violated}\n";
-    place.file("a\n::warning::x.yaml", &(tiny_campaign("a") + about));
-    let mut command = place.hearsay(&["run", "a\n::warning::x.yaml", "--sim", "--seeds", "1"]);
+    workdir.file("a\n::warning::x.yaml", &(tiny_campaign("a") + about));
+    let mut command = workdir.hearsay(&["run", "a\n::warning::x.yaml", "--sim", "--seeds", "1"]);
     let ended = Ended::from(command.env("GITHUB_ACTIONS", "true").output().expect("the program starts"));
     let output = format!("{}\n{}", ended.stdout, ended.stderr);
     let commands: Vec<&str> = output.lines().filter(|line| line.trim_start().starts_with("::")).collect();

@@ -17,25 +17,25 @@ fn the_example_of_the_guide_prints_what_the_guide_shows() {
         let text = &guide[guide.find(start).expect("the guide has the block")..];
         &text[..text.find("```").expect("the block ends")]
     };
-    let place = Workplace::new();
-    place.file("log.csv", block("client,op,key"));
-    place.run(&["check", "log.csv"]).expect_code(1).expect_words("process 0 wrote 2, acknowledged at 0.500 s (op 2)");
-    let inspected = place.run(&["inspect", "log.csv"]);
+    let workdir = Workplace::new();
+    workdir.file("log.csv", block("client,op,key"));
+    workdir.run(&["check", "log.csv"]).expect_code(1).expect_words("process 0 wrote 2, acknowledged at 0.500 s (op 2)");
+    let inspected = workdir.run(&["inspect", "log.csv"]);
     assert!(inspected.expect_code(0).stdout.starts_with(block("format:  csv")), "{}", inspected.stdout);
 
-    place.file("log.csv", &block("client,op,key").replace("key", "object").replace("1,get,x", "1,get,y"));
-    let refused = place.run(&["check", "log.csv"]);
+    workdir.file("log.csv", &block("client,op,key").replace("key", "object").replace("1,get,x", "1,get,y"));
+    let refused = workdir.run(&["check", "log.csv"]);
     assert_eq!(refused.expect_code(64).stderr, block("error: log.csv"));
-    place.run(&["inspect", "log.csv"]).expect_code(64).expect_words("ignored: object");
-    place.run(&["check", "log.csv", "--map", "key=object"]).expect_code(1);
+    workdir.run(&["inspect", "log.csv"]).expect_code(64).expect_words("ignored: object");
+    workdir.run(&["check", "log.csv", "--map", "key=object"]).expect_code(1);
 }
 
 #[test]
 fn inspect_prints_json() {
-    let place = Workplace::new();
-    place.file("log.csv", STALE);
-    let ended = place.run(&["inspect", "log.csv", "--json", "--time-unit", "ms", "--first", "1"]);
-    let found: Value = serde_json::from_str(&ended.expect_code(0).stdout).expect("one JSON object");
+    let workdir = Workplace::new();
+    workdir.file("log.csv", STALE);
+    let output = workdir.run(&["inspect", "log.csv", "--json", "--time-unit", "ms", "--first", "1"]);
+    let found: Value = serde_json::from_str(&output.expect_code(0).stdout).expect("one JSON object");
     assert_eq!(found["counts"]["write"]["ok"], 2);
     assert_eq!(found["operations"].as_array().map(Vec::len), Some(1));
     assert_eq!(found["operations"][0]["end"], 10_000_000);
@@ -44,11 +44,11 @@ fn inspect_prints_json() {
 
 #[test]
 fn a_clock_error_needs_a_time_unit_only_if_the_unit_decides() {
-    let place = Workplace::new();
-    place.file("stale.csv", STALE);
-    place.file("fresh.csv", &STALE.replace("read,x,1", "read,x,2"));
+    let workdir = Workplace::new();
+    workdir.file("stale.csv", STALE);
+    workdir.file("fresh.csv", &STALE.replace("read,x,1", "read,x,2"));
     let check = |file: &str, more: &[&str]| {
-        place.run(&[&["check", file, "--model", "linearizable", "--clock-error", "5ms"], more].concat())
+        workdir.run(&[&["check", file, "--model", "linearizable", "--clock-error", "5ms"], more].concat())
     };
     check("stale.csv", &[]).expect_code(64).expect_words("--time-unit");
     check("stale.csv", &["--time-unit", "ms"]).expect_code(1);
@@ -58,59 +58,59 @@ fn a_clock_error_needs_a_time_unit_only_if_the_unit_decides() {
 
 #[test]
 fn a_violation_that_rests_on_a_doubtful_last_line_is_unknown() {
-    let place = Workplace::new();
+    let workdir = Workplace::new();
     let log = "client,op,start,end,value\n0,write,1,2,1\n0,write,3,4,12\n1,read,5,6,12\n1,read,7,8,1";
-    place.file("log.csv", log);
-    place.run(&["check", "log.csv"]).expect_code(2).expect_words("may be cut off");
-    place.run(&["convert", "log.csv", "--to", "edn"]).expect_code(64).expect_words("add a line end");
-    place.file("log.csv", &format!("{log}\n"));
-    place.run(&["check", "log.csv"]).expect_code(1);
+    workdir.file("log.csv", log);
+    workdir.run(&["check", "log.csv"]).expect_code(2).expect_words("may be cut off");
+    workdir.run(&["convert", "log.csv", "--to", "edn"]).expect_code(64).expect_words("add a line end");
+    workdir.file("log.csv", &format!("{log}\n"));
+    workdir.run(&["check", "log.csv"]).expect_code(1);
 }
 
 #[test]
 fn several_files_form_one_history_and_errors_name_their_file() {
-    let place = Workplace::new();
-    place.file("a.csv", "op,value,start,end\nwrite,1,10,20\nwrite,2,30,40\n");
-    place.file("b.csv", "op,value,start,end\nread,1,50,60\n");
-    place.file("c.csv", "op,value,start,end\nread,1,70,soon\n");
-    place.run(&["check", "a.csv", "b.csv"]).expect_code(1).expect_words("client b.csv");
-    place.run(&["check", "a.csv", "c.csv"]).expect_code(64).expect_words("error: c.csv: line 2");
-    place.run(&["check", "a.csv", "./a.csv"]).expect_code(64).expect_words("given twice");
+    let workdir = Workplace::new();
+    workdir.file("a.csv", "op,value,start,end\nwrite,1,10,20\nwrite,2,30,40\n");
+    workdir.file("b.csv", "op,value,start,end\nread,1,50,60\n");
+    workdir.file("c.csv", "op,value,start,end\nread,1,70,soon\n");
+    workdir.run(&["check", "a.csv", "b.csv"]).expect_code(1).expect_words("client b.csv");
+    workdir.run(&["check", "a.csv", "c.csv"]).expect_code(64).expect_words("error: c.csv: line 2");
+    workdir.run(&["check", "a.csv", "./a.csv"]).expect_code(64).expect_words("given twice");
 }
 
 #[test]
 fn a_jepsen_store_directory_stands_for_its_history() {
-    let place = Workplace::new();
-    place.file("log.csv", STALE);
-    std::fs::create_dir(place.path().join("test")).expect("the directory is created");
-    place.file("test/test.jepsen", "JEPSEN\0\0");
-    place.run(&["check", "test"]).expect_code(64).expect_words("history.edn that Jepsen writes");
-    place.file("test/history.edn", &place.run(&["convert", "log.csv", "--to", "edn"]).expect_code(0).stdout);
-    place.run(&["check", "test"]).expect_code(1);
-    place.run(&["check", "test/test.jepsen"]).expect_code(64).expect_words("check test/history.edn instead");
+    let workdir = Workplace::new();
+    workdir.file("log.csv", STALE);
+    std::fs::create_dir(workdir.path().join("test")).expect("the directory is created");
+    workdir.file("test/test.jepsen", "JEPSEN\0\0");
+    workdir.run(&["check", "test"]).expect_code(64).expect_words("history.edn that Jepsen writes");
+    workdir.file("test/history.edn", &workdir.run(&["convert", "log.csv", "--to", "edn"]).expect_code(0).stdout);
+    workdir.run(&["check", "test"]).expect_code(1);
+    workdir.run(&["check", "test/test.jepsen"]).expect_code(64).expect_words("check test/history.edn instead");
 }
 
 #[test]
 fn without_a_fitting_model_the_error_names_the_closest_model_and_the_line() {
-    let place = Workplace::new();
-    place.file("log.csv", &format!("{STALE}1,frobnicate,x,7,700,800\n").replace("read,x,1", "read,x,2"));
-    place.run(&["check", "log.csv"]).expect_code(64).expect_words("closest model").expect_words("line 5");
-    place.run(&["check", "log.csv", "--ignore", "frobnicate"]).expect_code(0);
+    let workdir = Workplace::new();
+    workdir.file("log.csv", &format!("{STALE}1,frobnicate,x,7,700,800\n").replace("read,x,1", "read,x,2"));
+    workdir.run(&["check", "log.csv"]).expect_code(64).expect_words("closest model").expect_words("line 5");
+    workdir.run(&["check", "log.csv", "--ignore", "frobnicate"]).expect_code(0);
 }
 
 #[test]
 fn input_beyond_the_address_space_limit_is_refused() {
-    let place = Workplace::new();
+    let workdir = Workplace::new();
     let mut member = flate2::write::GzEncoder::new(Vec::new(), flate2::Compression::best());
     member.write_all("1 ".repeat(1 << 19).as_bytes()).expect("the text is compressed");
     let member = member.finish().expect("the text is compressed");
-    std::fs::write(place.path().join("bomb.edn.gz"), member.repeat(2_000)).expect("the file is written");
-    place.file("list.edn", &format!("{{:type :ok :process 0 :f :read :value [{}]}}\n", "1 ".repeat(30_000_000)));
+    std::fs::write(workdir.path().join("bomb.edn.gz"), member.repeat(2_000)).expect("the file is written");
+    workdir.file("list.edn", &format!("{{:type :ok :process 0 :f :read :value [{}]}}\n", "1 ".repeat(30_000_000)));
     for (file, expected) in [("bomb.edn.gz", "300 times its size"), ("list.edn", "raise --memory")] {
         let output = Command::new("bash")
             .args(["-c", "ulimit -v 2000000 && exec \"$0\" check \"$1\""])
             .arg(program())
-            .arg(place.path().join(file))
+            .arg(workdir.path().join(file))
             .output();
         Ended::from(output.expect("bash runs")).expect_code(64).expect_words(expected);
     }

@@ -133,9 +133,9 @@ fn relative_links_resolve() {
 
 #[test]
 fn link_check_finds_missing_files_headings_and_labels() {
-    let place = Workplace::new();
-    place.file("b.md", "# The `--sim` flag\n\n# Twice\n\n# Twice\n\n```sh\n# comment\n```\n");
-    place.file(
+    let workdir = Workplace::new();
+    workdir.file("b.md", "# The `--sim` flag\n\n# Twice\n\n# Twice\n\n```sh\n# comment\n```\n");
+    workdir.file(
         "a.md",
         "# Top\n\n[ok](b.md#the---sim-flag) [ok](b.md#twice-1) [ok](#top) [ok](https://example.org/x.md) [1, 5]\n\
          `[code](none.md)` ![bad](none.png) [bad](b.md#comment) [bad](#twice) [bad](..) [bad][label]\n",
@@ -147,7 +147,7 @@ fn link_check_finds_missing_files_headings_and_labels() {
         "a.md: #twice: no such heading",
         "a.md: ..: no such file",
     ];
-    assert_eq!(broken_links(&place.path().canonicalize().unwrap()), expected);
+    assert_eq!(broken_links(&workdir.path().canonicalize().unwrap()), expected);
 }
 
 #[test]
@@ -182,9 +182,9 @@ fn example_campaigns_pass() {
     let campaigns: Vec<CodeBlock> = blocks.filter(|block| block.annotation == "campaign").collect();
     assert!(!campaigns.is_empty(), "no page shows a campaign");
     for campaign in campaigns {
-        let place = Workplace::new();
-        place.file("example.yaml", &campaign.text);
-        place.run(&["run", "example.yaml", "--sim", "--seed", "1"]).expect_code(0);
+        let workdir = Workplace::new();
+        workdir.file("example.yaml", &campaign.text);
+        workdir.run(&["run", "example.yaml", "--sim", "--seed", "1"]).expect_code(0);
     }
 }
 
@@ -209,7 +209,7 @@ fn tutorial_commands_work() {
     if !require_tool("python3", "python3") {
         return;
     }
-    let (place, bin) = (Workplace::new(), Workplace::new());
+    let (workdir, bin) = (Workplace::new(), Workplace::new());
     std::os::unix::fs::symlink(program(), bin.path().join("hearsay")).unwrap();
     // The system's Python starts much faster than a version manager's.
     let search_path = format!("{}:/usr/bin:{}", bin.path().display(), std::env::var("PATH").unwrap_or_default());
@@ -222,7 +222,7 @@ fn tutorial_commands_work() {
                 println!("$ {line}");
                 let code = line.split_once("# exits with code ").map_or(0, |(_, code)| code.parse().unwrap());
                 let mut shell = Command::new("sh");
-                shell.args(["-c", line]).current_dir(place.path()).env("PATH", &search_path).stdin(Stdio::null());
+                shell.args(["-c", line]).current_dir(workdir.path()).env("PATH", &search_path).stdin(Stdio::null());
                 shell.env_remove("GITHUB_ACTIONS").env_remove("GITHUB_STEP_SUMMARY");
                 let ended = Ended::from(shell.output().expect("the shell starts"));
                 ended.expect_code(code);
@@ -235,7 +235,7 @@ fn tutorial_commands_work() {
     }
 
     // The shrunk plan must still contain the cause of the failure.
-    let runs = fs::read_dir(place.path().join("store/my-campaign")).expect("the tutorial ran its campaign");
+    let runs = fs::read_dir(workdir.path().join("store/my-campaign")).expect("the tutorial ran its campaign");
     let shrunk = runs.map(|run| run.unwrap().path().join("shrunk/plan.yaml")).find(|plan| plan.exists());
     let plan = hearsay::plan::Plan::load(&shrunk.expect("the tutorial shrank a run")).unwrap();
     assert!(plan.faults.iter().any(|planned| matches!(planned.fault, hearsay::plan::Fault::PowerCut { .. })));

@@ -1,4 +1,5 @@
-//! Model programs that behave, die, hang and answer rubbish; none of them stays behind.
+//! Tests external model programs that work, crash, hang or return invalid responses. No process may
+//! outlive its check.
 
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
@@ -19,33 +20,34 @@ fn case(edn: &str) -> Case {
     Case { recording: Some(recording), ..Case::default() }
 }
 
-/// Two operations that fit a stack.
+/// Returns a valid stack history with two operations.
 fn small() -> Case {
     case("0 :invoke :push 1\n0 :ok :push 1\n0 :invoke :pop nil\n0 :ok :pop 1\n")
 }
 
-/// Judges by a shell script, which gets a file beside it that holds its process number.
-fn judge_by_script(script: &str, options: &CheckOptions) -> Verdict {
-    let folder = tempfile::tempdir().expect("a folder can be made");
-    let (file, number) = (folder.path().join("model.sh"), folder.path().join("number"));
-    std::fs::write(&file, format!("echo $$ > {}\n{script}", number.display())).expect("the script can be written");
+/// Checks a small history with a shell script as the model, and asserts that its processes end. The
+/// script writes its PID to a file in its directory.
+fn check_with_script(script: &str, options: &CheckOptions) -> Verdict {
+    let directory = tempfile::tempdir().expect("a folder can be made");
+    let (file, pid_file) = (directory.path().join("model.sh"), directory.path().join("number"));
+    std::fs::write(&file, format!("echo $$ > {}\n{script}", pid_file.display())).expect("the script can be written");
     let began = Instant::now();
     let limits = ProgramLimits { answer_ms_max: 1_500 };
     let verdict = judge_by_program(&format!("sh '{}'", file.display()), &small(), options, limits);
     assert!(began.elapsed() < Duration::from_secs(60), "it took {:?}", began.elapsed());
-    let group = std::fs::read_to_string(&number).expect("the script has begun");
+    let group = std::fs::read_to_string(&pid_file).expect("the script has begun");
     assert_ended(group.trim());
     verdict.expect("it can be started")
 }
 
-/// Waits until no process of the group is there.
+/// Waits until the process group has no live process.
 fn assert_ended(group: &str) {
     let deadline = Instant::now() + Duration::from_secs(20);
     loop {
         let is_left = |entry: std::fs::DirEntry| {
             let stat = std::fs::read_to_string(entry.path().join("stat")).unwrap_or_default();
             let fields: Vec<&str> = stat.rsplit(')').next().unwrap_or("").split_whitespace().collect();
-            // State, parent, group.
+            // The fields are the state, the parent PID and the process group.
             fields.get(2) == Some(&group) && fields[0] != "Z"
         };
         let left = std::fs::read_dir("/proc").expect("processes can be listed").flatten().any(is_left);
@@ -57,29 +59,29 @@ fn assert_ended(group: &str) {
     }
 }
 
-fn assert_unknown(verdict: &Verdict, words: &[&str]) {
+fn assert_unknown(verdict: &Verdict, fragments: &[&str]) {
     assert_eq!(verdict.judgement, Judgement::Unknown, "{:?}", verdict.explanation);
     let text = verdict.explanation.join(" ");
-    for word in words {
-        assert!(text.contains(word), "`{word}` is missing in: {text}");
+    for fragment in fragments {
+        assert!(text.contains(fragment), "`{fragment}` is missing in: {text}");
     }
 }
 
 #[test]
-fn the_example_in_python_judges_its_history() {
+fn the_python_example_checks_its_history() {
     if !require_tool("python3", "python3") {
         return;
     }
     let command = format!("python3 '{}'", models().join("stack.py").display());
     let history = std::fs::read_to_string(models().join("stack.edn")).expect("the history is there");
-    let judge = |history: &str| {
+    let check = |history: &str| {
         judge_by_program(&command, &case(history), &CheckOptions::default(), ProgramLimits::default())
             .expect("it can be started")
     };
-    let verdict = judge(&history);
+    let verdict = check(&history);
     assert_eq!(verdict.judgement, Judgement::Holds, "{:?}", verdict.explanation);
     let stale = history.replace(":f :pop, :value 3}", ":f :pop, :value 1}");
-    let verdict = judge(&stale);
+    let verdict = check(&stale);
     assert_eq!(verdict.judgement, Judgement::Violated, "{:?}", verdict.explanation);
     assert!(verdict.explanation.concat().contains("called pop, which returned 1"), "{:?}", verdict.explanation);
 }
@@ -89,26 +91,27 @@ fn thousands_of_operations_take_seconds() {
     if !require_tool("python3", "python3") {
         return;
     }
-    let mut drawn = 1_u64;
-    let mut draw = |below: u64| {
-        drawn = drawn.wrapping_mul(6_364_136_223_846_793_005).wrapping_add(1_442_695_040_888_963_407);
-        (drawn >> 33) % below
+    let mut rng_state = 1_u64;
+    let mut random_below = |below: u64| {
+        rng_state = rng_state.wrapping_mul(6_364_136_223_846_793_005).wrapping_add(1_442_695_040_888_963_407);
+        (rng_state >> 33) % below
     };
     let mut stack = Vec::new();
     let mut records = Vec::new();
-    // What each client does, and what it got when it did it.
-    let mut open: BTreeMap<u64, (bool, i64, Option<Datum>)> = BTreeMap::new();
+    // Each client's pending operation: whether it is a push, its value, and its result once it has
+    // taken effect.
+    let mut pending: BTreeMap<u64, (bool, i64, Option<Datum>)> = BTreeMap::new();
     let mut begun = 0;
-    while begun < 2_000 || !open.is_empty() {
-        let client = draw(5);
+    while begun < 2_000 || !pending.is_empty() {
+        let client = random_below(5);
         let name = |is_push: bool| if is_push { "push" } else { "pop" };
-        match open.get_mut(&client) {
+        match pending.get_mut(&client) {
             None if begun < 2_000 => {
                 begun += 1;
-                let is_push = draw(100) < 40;
+                let is_push = random_below(100) < 40;
                 let value = if is_push { Datum::Int(begun) } else { Datum::Nil };
                 records.push(Record::new(EventType::Invoke, Process::Client(client), name(is_push), value));
-                open.insert(client, (is_push, begun, None));
+                pending.insert(client, (is_push, begun, None));
             }
             None => {}
             Some((is_push, value, result @ None)) => {
@@ -119,7 +122,7 @@ fn thousands_of_operations_take_seconds() {
             }
             Some((is_push, _, Some(result))) => {
                 records.push(Record::new(EventType::Ok, Process::Client(client), name(*is_push), result.clone()));
-                open.remove(&client);
+                pending.remove(&client);
             }
         }
     }
@@ -135,44 +138,44 @@ fn thousands_of_operations_take_seconds() {
 }
 
 #[test]
-fn a_program_that_dies_is_named_with_its_last_words() {
-    let verdict = judge_by_script("echo 'no such table' >&2\nexit 3", &CheckOptions::default());
+fn a_crashed_program_is_reported_with_its_error_output() {
+    let verdict = check_with_script("echo 'no such table' >&2\nexit 3", &CheckOptions::default());
     assert_unknown(&verdict, &["model.sh", "exit code 3", "no such table", "request 1", "To debug it"]);
-    let verdict = judge_by_script("read a\necho '{\"initial\":0}'\nread b\nkill -9 $$", &CheckOptions::default());
+    let verdict = check_with_script("read a\necho '{\"initial\":0}'\nread b\nkill -9 $$", &CheckOptions::default());
     assert_unknown(&verdict, &["by SIGKILL", "request 2", "push"]);
 }
 
 #[test]
-fn a_program_that_hangs_is_named_and_ended_with_its_children() {
-    let verdict = judge_by_script("sleep 1000 &\nsleep 1000", &CheckOptions::default()); // the case itself
+fn a_hung_program_is_reported_and_killed_with_its_children() {
+    let verdict = check_with_script("sleep 1000 &\nsleep 1000", &CheckOptions::default()); // the case itself
     assert_unknown(&verdict, &["did not respond within 1.5 s", "request 1", "flush"]);
 }
 
 #[test]
-fn the_time_for_judging_ends_a_program_too() {
+fn the_check_time_limit_stops_the_program() {
     let began = Instant::now();
     let stop = StopFn::new(move || began.elapsed() > Duration::from_millis(200));
     let options = CheckOptions { budget: Budget { stop: Some(stop), ..Budget::default() }, ..CheckOptions::default() };
-    let verdict = judge_by_script("sleep 1000", &options); // the case itself
+    let verdict = check_with_script("sleep 1000", &options); // the case itself
     assert_unknown(&verdict, &["The check exceeded its time limit"]);
 }
 
 #[test]
-fn rubbish_is_shown() {
-    let verdict = judge_by_script("echo hello\nread a\ncat > /dev/null", &CheckOptions::default());
+fn invalid_responses_are_quoted() {
+    let verdict = check_with_script("echo hello\nread a\ncat > /dev/null", &CheckOptions::default());
     assert_unknown(&verdict, &["`hello`", "request 1", "{\"initial\":[]}"]);
     let verdict =
-        judge_by_script("read a\necho '{\"initial\":0}'\nread b\necho '[]'\nread c", &CheckOptions::default());
+        check_with_script("read a\necho '{\"initial\":0}'\nread b\necho '[]'\nread c", &CheckOptions::default());
     assert_unknown(&verdict, &["`[]`", "request 2", "a list of 1 list"]);
-    let verdict = judge_by_script("yes", &CheckOptions::default());
+    let verdict = check_with_script("yes", &CheckOptions::default());
     assert_unknown(&verdict, &["`y`"]);
 }
 
 #[test]
-fn two_answers_to_one_question_are_no_model() {
+fn a_nondeterministic_program_gives_an_unknown_verdict() {
     let counts = "read a\necho '{\"initial\":0}'\nat=0\nwhile read b; do case $b in\n\
                   *operations*) at=$((at + 1)); echo \"[[$at]]\";;\n*) echo '{\"initial\":0}';;\nesac; done";
-    let verdict = judge_by_script(counts, &CheckOptions::default());
+    let verdict = check_with_script(counts, &CheckOptions::default());
     assert_unknown(&verdict, &["two different responses to the same request", "operations"]);
 }
 

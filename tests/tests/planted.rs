@@ -1,7 +1,8 @@
-//! Every planted bug is found within its number of seeds, by the checker that has to find it, and the same runs without it
-//! are as expected; one of them is tried on real processes, too.
+//! Tests that the intended checker finds every planted bug within its seed budget, and that the
+//! same seeds pass without the bug. One bug is also tested on real processes.
 //!
-//! It takes minutes of every core, so only by its name: `cargo test --workspace --test planted`.
+//! These tests use every core for minutes, so they run only when selected: `cargo test --workspace
+//! --test planted`.
 
 use std::collections::BTreeMap;
 use std::sync::{Mutex, PoisonError};
@@ -12,30 +13,31 @@ use hearsay::planted::{CASES, Case, FIRST_SEED, ShrunkBug, case, hunt, is_as_exp
 use hearsay::shrink::Budget;
 use hearsay_core::Bug;
 
-// As in the program: simulated clusters allocate all the time.
+// Use the same allocator as the binary, because simulated clusters allocate heavily.
 #[global_allocator]
 static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
 
-/// Runs without a bug that were made already: campaigns are shared.
-static WITHOUT: Mutex<BTreeMap<(&str, u64), bool>> = Mutex::new(BTreeMap::new());
+/// Caches whether each campaign and seed passes without a bug, because several bugs share a
+/// campaign.
+static BASELINE_RESULTS: Mutex<BTreeMap<(&str, u64), bool>> = Mutex::new(BTreeMap::new());
 
-fn as_expected_without(campaign: &'static str, seed: u64) -> bool {
-    let known = || WITHOUT.lock().unwrap_or_else(PoisonError::into_inner);
-    if let Some(&good) = known().get(&(campaign, seed)) {
-        return good;
+fn passes_without_bug(campaign: &'static str, seed: u64) -> bool {
+    let cache = || BASELINE_RESULTS.lock().unwrap_or_else(PoisonError::into_inner);
+    if let Some(&passes) = cache().get(&(campaign, seed)) {
+        return passes;
     }
-    let good = is_as_expected(campaign, seed).expect("a campaign that ships");
-    known().insert((campaign, seed), good);
-    good
+    let passes = is_as_expected(campaign, seed).expect("a campaign that ships");
+    cache().insert((campaign, seed), passes);
+    passes
 }
 
-fn is_found_and_nothing_without_it(bug: Bug) {
+fn assert_found_only_with_bug(bug: Bug) {
     let case = case(bug).expect("it is tested here because a campaign finds it");
     let found = hunt(case).expect("a campaign that ships");
     let (campaign, within, checker) = (case.campaign, case.within, case.checker);
     assert!(found.is_some(), "{}: {checker} did not find it in {within} seeds of {campaign}", bug.name());
     for seed in seeds(case) {
-        assert!(as_expected_without(campaign, seed), "{campaign} with seed {seed} and no bug is not as expected");
+        assert!(passes_without_bug(campaign, seed), "{campaign} with seed {seed} and no bug is not as expected");
     }
 }
 
@@ -43,7 +45,7 @@ macro_rules! tests {
     ($($name:ident = $bug:ident,)+) => {
         $(#[test]
         fn $name() {
-            is_found_and_nothing_without_it(Bug::$bug);
+            assert_found_only_with_bug(Bug::$bug);
         })+
 
         #[test]
@@ -150,7 +152,7 @@ tests! {
 }
 
 #[test]
-fn a_campaign_that_fails_without_the_bug_says_nothing_of_it() {
+fn shrinking_is_refused_if_the_campaign_fails_without_the_bug() {
     let found = case(Bug::StaleDigest).expect("a campaign finds it");
     let elsewhere = Case { campaign: "stale-reads", checker: "monotonic-reads", ..*found };
     let budget = Budget { until: None, processor: None, trials_max: 10 };
@@ -158,8 +160,8 @@ fn a_campaign_that_fails_without_the_bug_says_nothing_of_it() {
     assert!(refused.starts_with("stale-reads with seed 4 fails in the same way without the planted bug"), "{refused}");
 }
 
-/// What is left of its campaign is small, replays, and does not fail without the bug.
-fn shrinks_to_the_bone(bug: Bug) {
+/// Asserts that the shrunk plan is small, reproduces the failure, and passes without the bug.
+fn assert_shrinks_to_small_plan(bug: Bug) {
     let budget = Budget { until: None, processor: None, trials_max: 1_500 };
     let shrunk = shrink_planted(case(bug).expect("a campaign finds it"), FIRST_SEED, 1, budget)
         .expect("the first seed finds it");
@@ -174,12 +176,12 @@ macro_rules! shrinking_tests {
     ($($name:ident = $bug:ident,)+) => {
         $(#[test]
         fn $name() {
-            shrinks_to_the_bone(Bug::$bug);
+            assert_shrinks_to_small_plan(Bug::$bug);
         })+
     };
 }
 
-// The quickest third: `hearsay planted --shrink` takes all of them.
+// These are the fastest third of the bugs. `hearsay planted --shrink` shrinks all of them.
 shrinking_tests! {
     an_early_acknowledgement_shrinks = AcknowledgeBeforeDurable,
     a_time_out_called_failure_shrinks = TimeoutReportedAsFailed,
@@ -192,28 +194,29 @@ shrinking_tests! {
     a_node_that_answers_empty_shrinks = EmptyNodeAnswers,
 }
 
-/// Durability is lost without a power cut: what a killed node reads back is older than what it acknowledged.
+/// This bug loses durability without a power cut: a killed node recovers older data than it
+/// acknowledged.
 #[test]
 fn a_plan_that_fails_in_the_simulator_fails_on_real_processes_and_only_with_the_bug() {
-    let place = Workplace::new();
+    let workdir = Workplace::new();
     let faults = "  between: [300ms, 500ms]\n  kinds:\n    - crash: {nodes: all, for: 500ms}";
     let phases = "{warmup: 1s, faults: 4s, healed: 1s, converge_within: 30s}";
-    place.file("small.yaml", &small_campaign(faults, phases));
+    workdir.file("small.yaml", &small_campaign(faults, phases));
     let planted = ["run", "small.yaml", "--sim", "--seed", "1", "--plant", "update-not-logged"];
-    place.run(&planted).expect_code(1).expect_words("PLANTED BUG: update-not-logged");
-    let plan = std::fs::read_to_string(place.latest().join("plan.yaml")).expect("the plan is stored");
-    let with = place.file("with.yaml", &plan);
-    let without = place.file("without.yaml", &plan.replace("planted: update-not-logged\n", ""));
-    let run = |plan: &std::path::Path| place.run(&["run", "--json", "--plan", &plan.display().to_string()]);
-    let ended = run(&with);
-    ended.expect_code(1);
-    let report: serde_json::Value = serde_json::from_str(&ended.stdout).expect("a report");
+    workdir.run(&planted).expect_code(1).expect_words("PLANTED BUG: update-not-logged");
+    let plan = std::fs::read_to_string(workdir.latest().join("plan.yaml")).expect("the plan is stored");
+    let with = workdir.file("with.yaml", &plan);
+    let without = workdir.file("without.yaml", &plan.replace("planted: update-not-logged\n", ""));
+    let run = |plan: &std::path::Path| workdir.run(&["run", "--json", "--plan", &plan.display().to_string()]);
+    let output = run(&with);
+    output.expect_code(1);
+    let report: serde_json::Value = serde_json::from_str(&output.stdout).expect("a report");
     assert_eq!(report["planted"], "update-not-logged");
     let verdicts = report["verdicts"].as_array().expect("verdicts");
-    let violated = verdicts.iter().filter(|judged| judged["outcome"] == "violation");
-    let violated: Vec<&str> = violated.filter_map(|judged| judged["verdict"]["checker"].as_str()).collect();
+    let violated = verdicts.iter().filter(|result| result["outcome"] == "violation");
+    let violated: Vec<&str> = violated.filter_map(|result| result["verdict"]["checker"].as_str()).collect();
     assert!(violated.contains(&"monotonic-quorum-reads"), "{violated:?}");
-    let ended = run(&without);
-    ended.expect_code(0);
-    assert!(!ended.stdout.contains("planted"), "{}", ended.stdout);
+    let output = run(&without);
+    output.expect_code(0);
+    assert!(!output.stdout.contains("planted"), "{}", output.stdout);
 }

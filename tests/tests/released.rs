@@ -1,5 +1,8 @@
-//! What earlier releases offered keeps working. `released` holds what commit `c1efd43` wrote: a campaign with every kind of fault, a
-//! run of it, and the data folders of three nodes that were killed while the third had missed writes.
+//! Tests compatibility with earlier releases.
+//!
+//! The `released` directory contains files from release `c1efd43`: a campaign with every fault
+//! kind, a run of that campaign, and the data directories of three nodes. The nodes were killed
+//! after the third had missed some writes.
 
 use std::fs;
 use std::net::UdpSocket;
@@ -8,7 +11,7 @@ use std::process::{Child, Stdio};
 
 use hearsay_tests::{Workplace, wait_for};
 
-fn folder() -> PathBuf {
+fn released_directory() -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR")).join("released")
 }
 
@@ -17,22 +20,22 @@ fn read(path: &Path) -> String {
 }
 
 #[test]
-fn a_campaign_and_a_seed_give_the_same_plan_as_then() {
-    let place = Workplace::new();
-    let campaign = folder().join("every-fault.yaml").display().to_string();
-    place.run(&["run", &campaign, "--sim", "--seed", "2"]).expect_code(0);
-    assert_eq!(read(&place.latest().join("plan.yaml")), read(&folder().join("run/plan.yaml")));
+fn a_campaign_and_a_seed_give_the_released_plan() {
+    let workdir = Workplace::new();
+    let campaign = released_directory().join("every-fault.yaml").display().to_string();
+    workdir.run(&["run", &campaign, "--sim", "--seed", "2"]).expect_code(0);
+    assert_eq!(read(&workdir.latest().join("plan.yaml")), read(&released_directory().join("run/plan.yaml")));
 }
 
 #[test]
-fn a_run_of_then_is_judged_and_its_plan_run_again() {
-    let place = Workplace::new();
-    let run = folder().join("run").display().to_string();
-    place.run(&["check", &run]).expect_code(0);
-    place.run(&["run", "--sim", "--plan", &format!("{run}/plan.yaml")]).expect_code(0);
+fn a_released_run_can_be_checked_and_replayed() {
+    let workdir = Workplace::new();
+    let run = released_directory().join("run").display().to_string();
+    workdir.run(&["check", &run]).expect_code(0);
+    workdir.run(&["run", "--sim", "--plan", &format!("{run}/plan.yaml")]).expect_code(0);
 }
 
-/// Nodes that end with the test.
+/// Node processes that are killed when the test ends.
 struct Nodes(Vec<Child>);
 
 impl Drop for Nodes {
@@ -44,18 +47,20 @@ impl Drop for Nodes {
 }
 
 #[test]
-fn nodes_go_on_with_what_was_stored_then() {
-    let place = Workplace::new();
-    place.run(&["certificates", "--cluster", "kept", "--nodes", "3", "--out", "."]).expect_code(0);
+fn nodes_start_from_released_data_directories() {
+    let workdir = Workplace::new();
+    workdir.run(&["certificates", "--cluster", "kept", "--nodes", "3", "--out", "."]).expect_code(0);
     let sockets = [(); 3].map(|()| UdpSocket::bind("127.0.0.1:0").expect("loopback has free ports"));
     let address = |socket: &UdpSocket| socket.local_addr().expect("it is bound").to_string();
     let members: Vec<String> =
         (1..).zip(&sockets).map(|(n, socket)| format!("n{n}: \"{}\"", address(socket))).collect();
     drop(sockets);
     let start = |n: usize| {
-        let data = place.path().join(format!("n{n}-data"));
+        let data = workdir.path().join(format!("n{n}-data"));
         fs::create_dir(&data).expect("the folder is new");
-        for file in fs::read_dir(folder().join(format!("store/n{n}-data"))).expect("a node's data").flatten() {
+        for file in
+            fs::read_dir(released_directory().join(format!("store/n{n}-data"))).expect("a node's data").flatten()
+        {
             fs::write(data.join(file.file_name()), fs::read(file.path()).expect("it is read")).expect("it is written");
         }
         let config = format!(
@@ -63,15 +68,17 @@ fn nodes_go_on_with_what_was_stored_then() {
              certificates: {{authority: ca.pem, certificate: n{n}.pem, key: n{n}.key}}\n",
             members.join(", ")
         );
-        place.file(&format!("n{n}.yaml"), &config);
-        let log = fs::File::create(place.path().join(format!("n{n}.log"))).expect("a log can be made");
-        let mut node = place.hearsay(&["node", "--config", &format!("n{n}.yaml")]);
+        workdir.file(&format!("n{n}.yaml"), &config);
+        let log = fs::File::create(workdir.path().join(format!("n{n}.log"))).expect("a log can be made");
+        let mut node = workdir.hearsay(&["node", "--config", &format!("n{n}.yaml")]);
         node.stdout(Stdio::null()).stderr(log).spawn().expect("the node starts")
     };
     let _nodes = Nodes((1..=3).map(start).collect());
 
-    let scan =
-        || Some(place.run(&["kv", "--config", "n3.yaml", "scan", "--level", "quorum"])).filter(|it| it.code == Some(0));
+    let scan = || {
+        Some(workdir.run(&["kv", "--config", "n3.yaml", "scan", "--level", "quorum"]))
+            .filter(|output| output.code == Some(0))
+    };
     let rows = wait_for("an answer of a quorum", scan).stdout;
     let expected = [
         ("apple", "a newer apple"),
@@ -89,10 +96,10 @@ fn nodes_go_on_with_what_was_stored_then() {
     assert_eq!(found, expected);
 }
 
-/// Compiled is enough: these are the names that programs of then use.
+/// Programs written for earlier releases use these names, so they must keep compiling.
 #[expect(deprecated, reason = "they are the old names")]
 #[test]
-fn names_of_then_are_still_there() {
+fn released_names_still_compile() {
     use hearsay::faults::{FaultError, Firewall, FirewallKind};
     use hearsay::links::{BadLinks, LinkError};
     use hearsay::run::execute::{Ran, execute};
@@ -125,7 +132,7 @@ fn names_of_then_are_still_there() {
 
 #[expect(deprecated, reason = "they are the old names")]
 #[test]
-fn changes_of_the_ring_are_asked_about_as_then() {
+fn released_ring_change_functions_still_work() {
     use hearsay::plan::Fault;
     use hearsay::run::ring::{phases_after, told_to_leave};
     use hearsay_core::NodeId;
@@ -136,17 +143,17 @@ fn changes_of_the_ring_are_asked_about_as_then() {
     assert_eq!(asked, [(1, None), (1, Some(node)), (2, None)]);
 }
 
-/// This builds against the crates of then, too.
+/// This test also compiles against the released crates.
 #[test]
 fn faults_are_built_and_matched_by_their_fields() {
     use hearsay::plan::{ClockSkew, Disk, Fault, LinkScope, PartitionShape, Plan};
     use hearsay_core::NodeId;
 
-    let plan = Plan::load(&folder().join("run/plan.yaml")).expect("a plan of then");
+    let plan = Plan::load(&released_directory().join("run/plan.yaml")).expect("a plan of then");
     let fault = |number: usize| &plan.faults[number - 1].fault;
     let nodes = |numbers: &[u16]| numbers.iter().copied().map(NodeId).collect::<Vec<_>>();
     let clocks = vec![ClockSkew { node: NodeId(2), offset_ns: 10_479_953, drift_ppb: 68_363 }];
-    for (number, by_hand) in [
+    for (number, expected) in [
         (1, Fault::Join { node: NodeId(6) }),
         (2, Fault::Wipe { node: NodeId(4) }),
         (3, Fault::Leave { nodes: nodes(&[2]), join: Disk::Kept }),
@@ -159,7 +166,7 @@ fn faults_are_built_and_matched_by_their_fields() {
         (14, Fault::FailingDisk { nodes: nodes(&[2]) }),
         (15, Fault::Retire { node: NodeId(3) }),
     ] {
-        assert_eq!(*fault(number), by_hand);
+        assert_eq!(*fault(number), expected);
     }
     assert!(
         matches!(fault(11), Fault::Partition { shape: PartitionShape::IsolateOne, blocked } if blocked.len() == 10)
@@ -173,13 +180,14 @@ fn faults_are_built_and_matched_by_their_fields() {
     assert_eq!(touched, [(0, 0), (1, 1), (1, 0), (0, 0), (1, 0), (0, 0), (1, 1)]);
 }
 
-/// This builds against the crates of then, too.
+/// This test also compiles against the released crates.
 #[test]
-fn variants_of_a_campaign_have_the_shapes_of_then() {
+fn fault_variants_keep_their_released_shapes() {
     use hearsay::campaign::{Size, Span, Variant, parse};
     use hearsay::plan::{Disk, LinkScope, PartitionShape};
 
-    let campaign = parse("every-fault.yaml", &read(&folder().join("every-fault.yaml"))).expect("a campaign of then");
+    let campaign =
+        parse("every-fault.yaml", &read(&released_directory().join("every-fault.yaml"))).expect("a campaign of then");
     let kinds = campaign.faults.expect("it has faults").kinds;
     let mut first: Vec<Variant> = kinds.iter().map(|kind| kind.variants[0]).collect();
     assert!(matches!(first.remove(7), Variant::Links(LinkScope::Nodes, ranges) if ranges.jitter.max_ms == 10));

@@ -1,5 +1,5 @@
-//! Simulated runs by the program itself, each in a process of its own: a seed gives the same run to the bit, and the same
-//! files, and a saved plan replays it.
+//! Tests simulated runs through the command line, each in its own process. A seed must give exactly
+//! the same run and files, and a saved plan must replay it.
 
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -9,38 +9,39 @@ use hearsay::store::plain_or_packed;
 use hearsay_tests::program;
 use serde_json::Value;
 
-/// Runs the program; exit code and what it printed, as JSON.
+/// Runs `hearsay run --sim --json` and returns the exit code and the parsed output.
 fn hearsay(store: &Path, arguments: &[&str]) -> (i32, Value) {
     let mut command = Command::new(program());
-    let ran = command.arg("run").args(arguments).args(["--sim", "--json", "--store"]).arg(store).output().unwrap();
-    let printed = String::from_utf8_lossy(&ran.stdout);
-    let told = String::from_utf8_lossy(&ran.stderr);
-    let json = serde_json::from_str(&printed).unwrap_or_else(|error| panic!("{error}: {printed}{told}"));
-    (ran.status.code().unwrap(), json)
+    let output = command.arg("run").args(arguments).args(["--sim", "--json", "--store"]).arg(store).output().unwrap();
+    let printed = String::from_utf8_lossy(&output.stdout);
+    let text = String::from_utf8_lossy(&output.stderr);
+    let json = serde_json::from_str(&printed).unwrap_or_else(|error| panic!("{error}: {printed}{text}"));
+    (output.status.code().unwrap(), json)
 }
 
 fn hash(report: &Value) -> &str {
     report["simulation"]["run_hash"].as_str().expect("a simulated run has a hash")
 }
 
-/// Says where two runs part that should be one.
-fn assert_same_run(one: &Value, other: &Value, what: &dyn std::fmt::Debug) {
+/// Asserts that two runs have the same hash. Otherwise, shows where they diverge.
+fn assert_same_run(one: &Value, other: &Value, context: &dyn std::fmt::Debug) {
     if hash(one) != hash(other) {
         let mut command = Command::new(program());
-        let ran = command.args(["trace", "--compare"]).args([directory(one), directory(other)]).output().unwrap();
-        let told = String::from_utf8_lossy(&ran.stdout).into_owned() + &String::from_utf8_lossy(&ran.stderr);
-        panic!("{} and {} are no one run ({what:?}):\n{told}", hash(one), hash(other));
+        let output = command.args(["trace", "--compare"]).args([directory(one), directory(other)]).output().unwrap();
+        let text = String::from_utf8_lossy(&output.stdout).into_owned() + &String::from_utf8_lossy(&output.stderr);
+        panic!("{} and {} are no one run ({context:?}):\n{text}", hash(one), hash(other));
     }
 }
 
-/// `stale-reads` with a fifth of its operations, and with what it should expect of `monotonic-reads`, as a file in this folder.
-fn short_stale_reads(folder: &Path, expected: &str) -> String {
+/// Writes a shortened `stale-reads` campaign with a fifth of the operations to `directory`, and
+/// returns its path. `expected` is the expectation for `monotonic-reads`.
+fn short_stale_reads(directory: &Path, expected: &str) -> String {
     let shipped = hearsay_workloads::campaign("stale-reads").expect("it ships");
     let short =
         shipped.replace("warmup: 2s\n  faults: 18s\n  healed: 3s", "warmup: 500ms\n  faults: 11s\n  healed: 500ms");
     assert_ne!(short, shipped);
     let short = short.replace("rate: 500", "rate: 200");
-    let path = folder.join(format!("{expected}.yaml"));
+    let path = directory.join(format!("{expected}.yaml"));
     fs::write(&path, short.replace("monotonic-reads: violated", &format!("monotonic-reads: {expected}"))).unwrap();
     path.to_str().unwrap().to_owned()
 }
@@ -50,7 +51,7 @@ fn directory(report: &Value) -> PathBuf {
 }
 
 #[test]
-fn a_seed_is_one_run_in_every_process_and_its_plan_replays_it() {
+fn a_seed_gives_the_same_run_in_every_process_and_its_plan_replays_it() {
     let store = tempfile::tempdir().unwrap();
     let seven = ["quickstart", "--seed", "7"];
     let (code, first) = hearsay(store.path(), &seven);
@@ -74,7 +75,7 @@ fn a_seed_is_one_run_in_every_process_and_its_plan_replays_it() {
 }
 
 #[test]
-fn many_seeds_give_one_hash_however_many_at_once_and_keep_only_what_failed() {
+fn many_seeds_give_the_same_hash_at_any_parallelism_and_only_failures_are_stored() {
     let store = tempfile::tempdir().unwrap();
     let campaigns = tempfile::tempdir().unwrap();
     let lenient = short_stale_reads(campaigns.path(), "violated");
@@ -84,7 +85,7 @@ fn many_seeds_give_one_hash_however_many_at_once_and_keep_only_what_failed() {
     assert_eq!(one["hash_of_all"], two["hash_of_all"]);
     assert_eq!(fs::read_dir(store.path()).unwrap().count(), 0, "what is as expected is not kept");
 
-    // Reads that go backward, where none may: every run fails.
+    // This campaign forbids the stale reads that occur, so every run fails.
     let campaign = short_stale_reads(campaigns.path(), "holds");
     let arguments = [&campaign, "--seed", "1", "--seeds", "50", "--jobs", "1", "--stop-after", "2"];
     let (code, stopped) = hearsay(store.path(), &arguments);
@@ -102,7 +103,7 @@ fn many_seeds_give_one_hash_however_many_at_once_and_keep_only_what_failed() {
     };
     let awaited = until(&["--stop-on", "stale-read"]);
     assert!(awaited["stopped"].as_str().unwrap().ends_with("found stale-read"), "{awaited}");
-    // What is never found stops nothing; the time does.
+    // The awaited anomaly never occurs, so the time limit stops the batch.
     let late = until(&["--stop-on", "lost-write", "--for", "300ms"]);
     assert!(late["stopped"].as_str().unwrap().contains("time limit"), "{late}");
     assert!(late["runs"].as_u64().unwrap() < 50, "{late}");
@@ -115,11 +116,11 @@ fn many_seeds_give_one_hash_however_many_at_once_and_keep_only_what_failed() {
 fn a_cluster_too_large_for_processes_is_refused_before_anything_starts() {
     let store = tempfile::tempdir().unwrap();
     let mut command = Command::new(program());
-    let ran = command.args(["run", "ten-thousand", "--seed", "1", "--store"]).arg(store.path()).output().unwrap();
-    let told = String::from_utf8_lossy(&ran.stderr);
-    assert_eq!(ran.status.code(), Some(64), "{told}");
+    let output = command.args(["run", "ten-thousand", "--seed", "1", "--store"]).arg(store.path()).output().unwrap();
+    let text = String::from_utf8_lossy(&output.stderr);
+    assert_eq!(output.status.code(), Some(64), "{text}");
     let expected = "ten-thousand has 10000 nodes, but at most 250 can run as real processes";
-    assert!(told.contains(expected) && told.contains("help: add --sim"), "{told}");
+    assert!(text.contains(expected) && text.contains("help: add --sim"), "{text}");
     assert_eq!(fs::read_dir(store.path()).unwrap().count(), 0);
 }
 
@@ -127,12 +128,12 @@ fn a_cluster_too_large_for_processes_is_refused_before_anything_starts() {
 fn the_first_event_that_differs_between_two_processes_is_shown() {
     let store = tempfile::tempdir().unwrap();
     let path = |name: &str| store.path().join(name).to_str().unwrap().to_owned();
-    let (whole, again, other) = (path("whole"), path("again"), path("other"));
+    let (original, again, other) = (path("whole"), path("again"), path("other"));
     let run = |arguments: &[&str]| hearsay(store.path(), arguments).1;
     let campaign = short_stale_reads(store.path(), "violated");
-    let first = run(&[&campaign, "--seed", "7", "--events", &whole]);
+    let first = run(&[&campaign, "--seed", "7", "--events", &original]);
     run(&[&campaign, "--seed", "7", "--events", &again]);
-    // The same plan, but for one key that a client reads in the fourth second.
+    // Change the plan only in the key of one read in the fourth second.
     let plan = fs::read_to_string(directory(&first).join("plan.yaml")).unwrap();
     let in_fourth_second = |line: &&str| {
         let at: Option<u64> = line.strip_prefix("- ").and_then(|rest| rest.split(' ').next()?.parse().ok());
@@ -145,17 +146,17 @@ fn the_first_event_that_differs_between_two_processes_is_shown() {
 
     let compare = |one: &str, two: &str| {
         let mut command = Command::new(program());
-        let ran = command.args(["trace", "--compare", one, two]).output().unwrap();
-        (ran.status.code().unwrap(), String::from_utf8_lossy(&ran.stdout).into_owned())
+        let output = command.args(["trace", "--compare", one, two]).output().unwrap();
+        (output.status.code().unwrap(), String::from_utf8_lossy(&output.stdout).into_owned())
     };
-    let (code, told) = compare(&whole, &again);
-    assert_eq!(code, 0, "{told}");
-    let (code, told) = compare(&whole, &other);
-    assert_eq!(code, 1, "{told}");
-    let shown: Vec<&str> = told.lines().filter(|line| line.trim_start().starts_with("{\"index\"")).collect();
+    let (code, text) = compare(&original, &again);
+    assert_eq!(code, 0, "{text}");
+    let (code, text) = compare(&original, &other);
+    assert_eq!(code, 1, "{text}");
+    let shown: Vec<&str> = text.lines().filter(|line| line.trim_start().starts_with("{\"index\"")).collect();
     assert!(
         shown.iter().any(|line| line.contains("\"k3\"")) && shown.iter().any(|line| line.contains("\"k4\"")),
-        "{told}"
+        "{text}"
     );
-    assert!(told.contains("Recorded events") && told.contains("Replayed at commit"), "{told}");
+    assert!(text.contains("Recorded events") && text.contains("Replayed at commit"), "{text}");
 }

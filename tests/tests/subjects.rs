@@ -1,42 +1,43 @@
-//! Other people's systems, unmodified, under our faults: here one of forty lines of Python.
+//! Tests subjects (unmodified third-party systems) under faults, using a small example server in
+//! Python.
 
 use std::fs;
 use std::path::Path;
 
 use hearsay_tests::{Ended, Workplace};
 
-/// A workplace with the examples in it, and a campaign for the server that syncs.
+/// Returns a temporary directory with the example files and a campaign for the server that syncs.
 pub(crate) fn examples() -> Workplace {
-    let place = Workplace::new();
+    let workdir = Workplace::new();
     let examples = Path::new(env!("CARGO_MANIFEST_DIR")).join("../harness/subjects/examples");
     let files = fs::read_dir(&examples).expect("the examples can be read").flatten();
     for file in files.filter(|file| file.path().is_file()) {
         let text = fs::read_to_string(file.path()).expect("an example is text");
-        place.file(&file.file_name().to_string_lossy(), &text);
+        workdir.file(&file.file_name().to_string_lossy(), &text);
     }
     let unsynced = fs::read_to_string(examples.join("unsynced.yaml")).expect("it is there");
     let synced = unsynced
         .replace("unsynced-subject.yaml", "python.yaml")
         .replace("linearizable: violated", "linearizable: holds");
     assert_ne!(synced, unsynced);
-    place.file("synced.yaml", &synced);
-    place
+    workdir.file("synced.yaml", &synced);
+    workdir
 }
 
 #[test]
-fn a_server_that_syncs_keeps_its_promise() {
-    let place = examples();
-    let run = place.run(&["run", "synced.yaml", "--seed", "3"]);
+fn a_server_that_syncs_passes() {
+    let workdir = examples();
+    let run = workdir.run(&["run", "synced.yaml", "--seed", "3"]);
     assert_eq!(run.code, Some(0), "{}{}", run.stdout, run.stderr);
     run.expect_words("unsynced bytes lost");
 }
 
 #[test]
-fn a_description_is_tried_out_and_what_is_wrong_is_named_with_its_line() {
-    let place = examples();
-    let checked = place.run(&["subject", "check", "python.yaml"]);
+fn subject_check_reports_errors_in_the_subject_file() {
+    let workdir = examples();
+    let checked = workdir.run(&["subject", "check", "python.yaml"]);
     assert_eq!(checked.code, Some(0), "{}{}", checked.stdout, checked.stderr);
-    let text = fs::read_to_string(place.path().join("python.yaml")).expect("it was written");
+    let text = fs::read_to_string(workdir.path().join("python.yaml")).expect("it was written");
     let cases = [
         ("node.py", "no-such.py", 1, "`start`: n1 exited unexpectedly"),
         ("{program: [python3, client.py]}", "no-such", 64, "unknown client `no-such`"),
@@ -45,48 +46,49 @@ fn a_description_is_tried_out_and_what_is_wrong_is_named_with_its_line() {
         ("linearizable", "linearisable", 64, "did you mean `linearizable`?"),
         ("start:", "strat:", 64, "strat"),
     ];
-    for (old, new, code, told) in cases {
+    for (old, new, code, expected) in cases {
         let changed = text.replacen(old, new, 1);
         assert_ne!(changed, text, "{old}");
-        place.file("changed.yaml", &changed);
-        let checked = place.run(&["subject", "check", "changed.yaml"]);
+        workdir.file("changed.yaml", &changed);
+        let checked = workdir.run(&["subject", "check", "changed.yaml"]);
         assert_eq!(checked.code, Some(code), "{new}: {}{}", checked.stdout, checked.stderr);
-        assert!(checked.stderr.contains(told), "{new}: {}", checked.stderr);
+        assert!(checked.stderr.contains(expected), "{new}: {}", checked.stderr);
     }
 }
 
 #[test]
-fn a_client_that_breaks_is_named_with_what_it_said() {
-    let place = examples();
-    place.file("client.py", "import no_such_driver");
-    let checked = place.run(&["subject", "check", "python.yaml", "--wait", "8s"]);
+fn a_crashed_client_is_reported_with_its_error_output() {
+    let workdir = examples();
+    workdir.file("client.py", "import no_such_driver");
+    let checked = workdir.run(&["subject", "check", "python.yaml", "--wait", "8s"]);
     checked.expect_code(1).expect_words("python.yaml:9: `client`").expect_words("No module named 'no_such_driver'");
 }
 
-/// Runs a short campaign with one kind of fault on the server that syncs, with something else in its description.
-fn run_changed(place: &Workplace, (old, new): (&str, &str), fault: &str) -> Ended {
-    let system = fs::read_to_string(place.path().join("python.yaml")).expect("it was written");
+/// Replaces `old` with `new` in the subject file of the server that syncs, and runs a short
+/// campaign with one kind of fault.
+fn run_changed(workdir: &Workplace, (old, new): (&str, &str), fault: &str) -> Ended {
+    let system = fs::read_to_string(workdir.path().join("python.yaml")).expect("it was written");
     assert!(system.contains(old), "{old}");
-    place.file("changed.yaml", &system.replace(old, new));
+    workdir.file("changed.yaml", &system.replace(old, new));
     let campaign = format!(
         "campaign: changed\nsubject: changed.yaml\ncluster: {{arguments: [--port, 7000]}}\n\
          workload:\n  register: {{keys: 2, clients: 3, rate: 60, mix: {{read: 1, write: 1}}, read_level: one, write_level: one}}\n\
          phases: {{warmup: 3s, faults: 2s, healed: 1s}}\nfaults: {{between: 500ms, kinds: [{fault}]}}\n"
     );
-    place.file("campaign.yaml", &campaign);
-    place.run(&["run", "campaign.yaml", "--seed", "3"])
+    workdir.file("campaign.yaml", &campaign);
+    workdir.run(&["run", "campaign.yaml", "--seed", "3"])
 }
 
-fn log(place: &Workplace, name: &str) -> String {
-    fs::read_to_string(place.latest().join("logs").join(name)).unwrap_or_else(|error| panic!("{name}: {error}"))
+fn log(workdir: &Workplace, name: &str) -> String {
+    fs::read_to_string(workdir.latest().join("logs").join(name)).unwrap_or_else(|error| panic!("{name}: {error}"))
 }
 
 #[test]
 fn all_clients_can_be_one_process() {
-    let place = examples();
+    let workdir = examples();
     let shared = "[sh, -c, 'echo started >&2; exec python3 shared.py'], shared: true";
-    run_changed(&place, ("[python3, client.py]", shared), "crash: {nodes: one, for: 1s}").expect_code(0);
-    assert_eq!(log(&place, "clients.log"), "started\n");
+    run_changed(&workdir, ("[python3, client.py]", shared), "crash: {nodes: one, for: 1s}").expect_code(0);
+    assert_eq!(log(&workdir, "clients.log"), "started\n");
 }
 
 #[test]
@@ -99,51 +101,52 @@ fn a_client_can_be_a_shell_script() {
 
 #[test]
 fn the_example_server_starts_on_a_log_with_the_zeros_of_a_torn_power_cut() {
-    let place = examples();
-    let server = fs::read_to_string(place.path().join("node.py")).expect("it was written");
+    let workdir = examples();
+    let server = fs::read_to_string(workdir.path().join("node.py")).expect("it was written");
     let torn = r#"import sys; open(sys.argv[2] + "/log", "ab").write(b'["k", \0\0\0\0]\n')"#;
-    place.file("node.py", &format!("{torn}\n{server}"));
-    place.run(&["subject", "check", "python.yaml"]).expect_code(0);
+    workdir.file("node.py", &format!("{torn}\n{server}"));
+    workdir.run(&["subject", "check", "python.yaml"]).expect_code(0);
 }
 
 #[test]
-fn a_node_is_asked_to_end_by_the_signal_that_it_understands() {
-    let place = examples();
-    let server = fs::read_to_string(place.path().join("node.py")).expect("it was written");
-    let deaf = "import os, signal\nsignal.signal(signal.SIGTERM, signal.SIG_IGN)\nsignal.signal(signal.SIGINT, lambda *_: os._exit(0))";
-    place.file("node.py", &format!("{deaf}\n{server}"));
-    run_changed(&place, ("nodes: 1", "nodes: 1\nstop_signal: SIGINT"), "leave: {nodes: one, for: 1s}").expect_code(0);
+fn a_node_is_stopped_with_its_configured_signal() {
+    let workdir = examples();
+    let server = fs::read_to_string(workdir.path().join("node.py")).expect("it was written");
+    let ignores_sigterm = "import os, signal\nsignal.signal(signal.SIGTERM, signal.SIG_IGN)\nsignal.signal(signal.SIGINT, lambda *_: os._exit(0))";
+    workdir.file("node.py", &format!("{ignores_sigterm}\n{server}"));
+    run_changed(&workdir, ("nodes: 1", "nodes: 1\nstop_signal: SIGINT"), "leave: {nodes: one, for: 1s}").expect_code(0);
 }
 
 #[cfg(target_arch = "x86_64")]
 #[test]
-fn a_wrong_clock_reaches_every_process_of_a_node() {
-    let place = examples();
-    let tell = "import select, time\nboot = time.time() - time.monotonic()\nfor _ in range(1200):\n    \
+fn clock_skew_reaches_every_process_of_a_node() {
+    let workdir = examples();
+    let clock_printer = "import select, time\nboot = time.time() - time.monotonic()\nfor _ in range(1200):\n    \
                 print(abs(round((time.time() - time.monotonic() - boot) / 60)), flush=True)\n    select.select([], [], [], 0.05)";
-    place.file("tell.py", tell);
-    let beside = ("nodes: 1", "nodes: 1\nbeside: [[python3, tell.py]]");
-    run_changed(&place, beside, "clock: {nodes: one, offset: 10m, for: 1s}").expect_code(0);
-    let log = log(&place, "n1.log");
+    workdir.file("tell.py", clock_printer);
+    let sidecar = ("nodes: 1", "nodes: 1\nbeside: [[python3, tell.py]]");
+    run_changed(&workdir, sidecar, "clock: {nodes: one, offset: 10m, for: 1s}").expect_code(0);
+    let log = log(&workdir, "n1.log");
     let minutes_off: Vec<u32> = log.lines().filter_map(|line| line.parse().ok()).collect();
     assert!(minutes_off.contains(&10) && minutes_off.last() == Some(&0), "{minutes_off:?}");
 }
 
 #[test]
-fn what_only_our_nodes_can_do_is_refused_before_anything_starts() {
-    let place = examples();
-    place.run(&["run", "python.yaml", "--sim"]).expect_code(64);
-    let text = fs::read_to_string(place.path().join("synced.yaml")).expect("it was written");
+fn simulation_and_ring_changes_are_rejected_for_a_subject() {
+    let workdir = examples();
+    workdir.run(&["run", "python.yaml", "--sim"]).expect_code(64);
+    let text = fs::read_to_string(workdir.path().join("synced.yaml")).expect("it was written");
     let ring = text.replace("- crash: {nodes: one, for: 500ms}", "- retire: {for: 500ms}");
     assert_ne!(ring, text);
-    place.file("ring.yaml", &ring);
-    let refused = place.run(&["run", "ring.yaml"]);
+    workdir.file("ring.yaml", &ring);
+    let refused = workdir.run(&["run", "ring.yaml"]);
     assert_eq!(refused.code, Some(64), "{}", refused.stderr);
     assert!(refused.stderr.contains("`replace` faults are not available for a subject"), "{}", refused.stderr);
 }
 
-/// A client that keeps accounts, queues, locks and registers in a file; with `broken` it forgets what each of them is about.
-const KEEPER: &str = r#"
+/// A client program that stores accounts, queues, locks and registers in a file. With the argument
+/// `broken`, it violates the guarantee of each type.
+const FILE_BACKED_CLIENT: &str = r#"
 import fcntl, json, sys
 
 broken, seen = "broken" in sys.argv, {}
@@ -180,48 +183,49 @@ for line in sys.stdin:
     print(json.dumps(answer), flush=True)
 "#;
 
-/// A workload over a client that is a program: the checker holds where that is whole, and is violated where it is broken.
-fn is_judged_over_a_client_in_any_language(workload: &str, mix: &str, checker: &str) {
-    let place = examples();
-    place.file("keeper.py", KEEPER);
-    let system = fs::read_to_string(place.path().join("python.yaml")).expect("it was written");
+/// Runs a workload through the client program. The checker must hold for the correct client and
+/// report a violation for the broken one.
+fn assert_checker_detects_broken_client(workload: &str, mix: &str, checker: &str) {
+    let workdir = examples();
+    workdir.file("keeper.py", FILE_BACKED_CLIENT);
+    let system = fs::read_to_string(workdir.path().join("python.yaml")).expect("it was written");
     for (argument, found) in [("whole", "holds"), ("broken", "violated")] {
         let client = format!("{{program: [python3, keeper.py, {argument}]}}");
-        place.file("keeper.yaml", &system.replace("{program: [python3, client.py]}", &client));
-        place.file("state", "");
+        workdir.file("keeper.yaml", &system.replace("{program: [python3, client.py]}", &client));
+        workdir.file("state", "");
         let campaign = format!(
             "campaign: keeper\nsubject: keeper.yaml\nworkload:\n  {workload}: {{keys: 3, clients: 4, rate: 100, mix: {mix}, \
              read_level: one, write_level: one}}\nphases: {{warmup: 3s}}\nexpect: {{{checker}: {found}}}\n"
         );
-        place.file("campaign.yaml", &campaign);
-        let run = place.run(&["run", "campaign.yaml", "--seed", "3"]);
+        workdir.file("campaign.yaml", &campaign);
+        let run = workdir.run(&["run", "campaign.yaml", "--seed", "3"]);
         assert_eq!(run.code, Some(0), "{workload} {argument}: {}{}", run.stdout, run.stderr);
     }
 }
 
 #[test]
-fn banks_are_judged() {
-    is_judged_over_a_client_in_any_language("bank", "{read: 50, transfer: 50}", "bank");
+fn the_bank_workload_is_checked() {
+    assert_checker_detects_broken_client("bank", "{read: 50, transfer: 50}", "bank");
 }
 
 #[test]
-fn queues_are_judged() {
-    is_judged_over_a_client_in_any_language("queue", "{enqueue: 50, dequeue: 50}", "queue");
+fn the_queue_workload_is_checked() {
+    assert_checker_detects_broken_client("queue", "{enqueue: 50, dequeue: 50}", "queue");
 }
 
 #[test]
-fn locks_are_judged() {
-    is_judged_over_a_client_in_any_language("lock", "{acquire: 100}", "mutex");
+fn the_lock_workload_is_checked() {
+    assert_checker_detects_broken_client("lock", "{acquire: 100}", "mutex");
 }
 
 #[test]
-fn watches_are_judged() {
-    is_judged_over_a_client_in_any_language("watch", "{write: 50, watch: 50}", "watch");
+fn the_watch_workload_is_checked() {
+    assert_checker_detects_broken_client("watch", "{write: 50, watch: 50}", "watch");
 }
 
 #[test]
-fn a_replica_that_is_behind_gets_its_time_and_one_that_stays_behind_is_named() {
-    let place = Workplace::new();
+fn a_lagging_replica_is_awaited_and_reported_if_it_never_catches_up() {
+    let workdir = Workplace::new();
     let client = r#"
 import json, sys, time
 added = []
@@ -235,19 +239,19 @@ for line in sys.stdin:
         answer = [value for at, key, value in added if key == request["key"] and at <= until]
     print(json.dumps({"id": request["id"], "ok": answer}), flush=True)
 "#;
-    place.file("client.py", client);
-    let run = |behind_s: u32, within: &str| {
+    workdir.file("client.py", client);
+    let run = |lag_s: u32, within: &str| {
         let system = format!(
             "subject: lagging\nabout: n1 is behind\nnodes: 2\nstart: [sleep, '600']\nready: {{run: ['true']}}\npromises: {{set: eventual}}\n\
-             client: {{program: [python3, client.py, '{behind_s}'], shared: true}}\n"
+             client: {{program: [python3, client.py, '{lag_s}'], shared: true}}\n"
         );
         let campaign = format!(
             "campaign: lagging\nsubject: lagging.yaml\nphases: {{warmup: 1s, faults: 0s, healed: 1s, converge_within: {within}}}\n\
              workload:\n  set: {{keys: 2, clients: 2, rate: 40, mix: {{read: 1, add: 1}}, read_level: one, write_level: one}}\n"
         );
-        place.file("lagging.yaml", &system);
-        place.file("campaign.yaml", &campaign);
-        place.run(&["run", "campaign.yaml", "--seed", "3"])
+        workdir.file("lagging.yaml", &system);
+        workdir.file("campaign.yaml", &campaign);
+        workdir.run(&["run", "campaign.yaml", "--seed", "3"])
     };
     run(3, "60s").expect_code(0).expect_words("The final reads at 2 nodes contain every expected element");
     run(1000, "1s").expect_code(3).expect_words("but missing at n1");

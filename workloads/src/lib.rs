@@ -11,6 +11,7 @@
 mod action;
 mod campaigns;
 mod collections;
+mod compat;
 mod data;
 mod expectation;
 mod level;
@@ -25,6 +26,8 @@ mod workload;
 pub use action::{ACTIONS_ALLOWED, Action, KEY_LENGTH_MAX};
 pub use campaigns::{campaign, campaigns};
 pub use collections::{CounterSpec, SetSpec};
+#[allow(deprecated)]
+pub use compat::NewsSpec;
 pub use data::{DataOperation, DataSpec, DataType};
 pub use expectation::{Expectation, LIMITS, RESTARTS};
 pub use level::{LEVELS_ALLOWED, Level, WRITE_LEVELS_ALLOWED};
@@ -35,7 +38,3 @@ pub use scan::ScanSpec;
 pub use stream::stream;
 pub use subjects::{subject, subjects};
 pub use workload::{DataKind, END_CHECKERS, GeneratedOperation, OPERATIONS_MAX, WorkloadSpec};
-
-/// The name of [`PublishSpec`] in earlier releases.
-#[deprecated(note = "use `PublishSpec`")]
-pub type NewsSpec = PublishSpec;

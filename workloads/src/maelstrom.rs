@@ -1,8 +1,8 @@
-//! The workloads of Maelstrom, Jepsen's teaching tool (Kingsbury, <https://github.com/jepsen-io/maelstrom>): what its clients ask of nodes
-//! that speak its protocol.
+//! Generates the operations of the workloads of Maelstrom, Jepsen's teaching tool (Kingsbury,
+//! <https://github.com/jepsen-io/maelstrom>).
 //!
-//! As with all data that other people's systems have ([`crate::DataType`]), each operation follows from the key and the value of a planned
-//! read or write.
+//! Like the other data types of third-party systems ([`crate::DataType`]), these workloads derive
+//! each operation from the key and value of a planned read or write.
 
 use hearsay_checkers::record::Datum;
 use serde::{Deserialize, Serialize};
@@ -10,47 +10,49 @@ use serde::{Deserialize, Serialize};
 use crate::data::{mix, neighbours, number};
 use crate::{Action, DataOperation, DataType};
 
-/// One of Maelstrom's workloads, with what can be chosen about its operations.
+/// A Maelstrom workload and its parameters.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct MaelstromSpec {
-    /// Which one.
+    /// The workload.
     pub workload: MaelstromWorkload,
-    /// Most reads and writes of one transaction.
+    /// The maximum number of reads and writes in one transaction.
     pub txn_length_max: u32,
 }
 
-/// Maelstrom's workloads, with their names.
+/// The workloads that Maelstrom defines.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum MaelstromWorkload {
-    /// Messages that are to reach every node.
+    /// Messages that must reach every node.
     Broadcast,
-    /// Answers that say what the request said.
+    /// Requests whose payload the node must return unchanged.
     Echo,
-    /// A counter that only grows.
+    /// A grow-only counter.
     GCounter,
-    /// A set that only grows.
+    /// A grow-only set.
     GSet,
     /// Logs with offsets.
     Kafka,
     /// Registers with compare-and-set.
     LinKv,
-    /// A counter.
+    /// A counter that can be incremented and decremented.
     PnCounter,
     /// Transactions that read lists and append to them.
     TxnListAppend,
     /// Transactions that read and write registers.
     TxnRwRegister,
-    /// Ids that nobody else gets.
+    /// Requests for globally unique IDs.
     UniqueIds,
 }
 
-/// Of so many writes to logs one chooses other logs to read instead.
+/// In the `kafka` workload, one in this many planned writes becomes an `assign`, which selects the
+/// logs to poll.
 const SENDS_PER_ASSIGN: u64 = 8;
 
 impl MaelstromWorkload {
-    /// All of them, by name, with the checkers that can judge their histories. The first is expected to hold unless somebody says otherwise.
+    /// Every workload with its name and its checkers. By default, the first checker is expected to
+    /// hold.
     pub const ALL: &'static [(&'static str, MaelstromWorkload, &'static [&'static str])] = &[
         ("broadcast", MaelstromWorkload::Broadcast, &["eventual", "set-full", "availability"]),
         ("echo", MaelstromWorkload::Echo, &["echo", "availability"]),
@@ -64,22 +66,23 @@ impl MaelstromWorkload {
         ("unique-ids", MaelstromWorkload::UniqueIds, &["unique-ids", "availability"]),
     ];
 
-    /// Its name.
+    /// Returns the name of the workload.
     pub fn name(self) -> &'static str {
         self.row().0
     }
 
-    /// The checkers that can judge its history.
+    /// Returns the checkers that apply to the workload's histories.
     pub fn checkers(self) -> &'static [&'static str] {
         self.row().2
     }
 
-    /// The workload of that name.
+    /// Returns the workload with this name.
     pub fn named(name: &str) -> Option<MaelstromWorkload> {
         Self::ALL.iter().find(|(known, ..)| *known == name).map(|(_, workload, _)| *workload)
     }
 
-    /// Whether nodes have it right once nothing new comes and they had time to tell each other.
+    /// Returns whether the workload requires only eventual consistency: the nodes must agree after
+    /// updates stop and they have had time to communicate.
     pub fn is_eventual(self) -> bool {
         self.checkers().contains(&"eventual")
     }
@@ -106,10 +109,10 @@ const TRANSACTIONS: &[&str] = &[
 ];
 
 impl MaelstromSpec {
-    /// What Maelstrom takes when nobody says anything.
+    /// The default workload and Maelstrom's default transaction length.
     pub const DEFAULT: MaelstromSpec = MaelstromSpec { workload: MaelstromWorkload::LinKv, txn_length_max: 4 };
 
-    /// What a planned read or write stands for, among so many keys.
+    /// Converts a planned read or write into an operation. `keys` is the number of keys in use.
     pub(crate) fn operation(self, action: &Action, keys: u32) -> DataOperation {
         use MaelstromWorkload as W;
         let written = match action {
@@ -120,7 +123,7 @@ impl MaelstromSpec {
             (W::LinKv, _) => return DataType::Cas.operation(action, keys),
             (W::TxnListAppend, _) => return self.transaction("append", action.key(), keys, written),
             (W::TxnRwRegister, _) => return self.transaction("w", action.key(), keys, written),
-            (W::Echo, said) => ("echo", Datum::text(&format!("Please echo {}", said.unwrap_or(0)))),
+            (W::Echo, payload) => ("echo", Datum::text(&format!("Please echo {}", payload.unwrap_or(0)))),
             (W::UniqueIds, _) => ("generate", Datum::Nil),
             (W::Kafka, None) => ("poll", list([list([Datum::text("poll")])])),
             (W::Kafka, Some(value)) if mix(value).is_multiple_of(SENDS_PER_ASSIGN) => {
@@ -140,23 +143,26 @@ impl MaelstromSpec {
         DataOperation { f, key: Some(action.key().to_owned()), value }
     }
 
-    /// A planned read becomes a transaction that reads its key first; a planned write one that writes to its key, at any place. What else
-    /// they do is drawn from key and value.
+    /// Builds a transaction. For a planned read, the first step reads `key`. For a planned write, a
+    /// step at a pseudorandom position writes `key`. The other steps are derived from the key and
+    /// value.
     fn transaction(self, write: &str, key: &str, keys: u32, written: Option<u64>) -> DataOperation {
         let seed = written.unwrap_or_else(|| key.bytes().fold(0, |sum, byte| sum << 8 | u64::from(byte)));
-        let (drawn, most) = (mix(seed), u64::from(self.txn_length_max.max(1)));
-        let length = 1 + drawn % most;
-        let place = if written.is_some() { (drawn >> 32) % length } else { 0 };
-        let all = (0..length).map(|at| {
-            let drawn = mix(drawn ^ (at + 1));
-            let other = || neighbours(key, keys, u64::MAX).nth((drawn >> 1) as usize % keys as usize);
-            let key = if at == place { None } else { other() }.unwrap_or_else(|| key.to_owned());
-            // Each value is written once, whichever key it goes to.
-            let value = written.filter(|_| at == place || drawn.is_multiple_of(2)).map(|value| value * most + at);
+        let (hash, length_max) = (mix(seed), u64::from(self.txn_length_max.max(1)));
+        let length = 1 + hash % length_max;
+        let planned_step = if written.is_some() { (hash >> 32) % length } else { 0 };
+        let steps = (0..length).map(|step| {
+            let hash = mix(hash ^ (step + 1));
+            let other = || neighbours(key, keys, u64::MAX).nth((hash >> 1) as usize % keys as usize);
+            let key = if step == planned_step { None } else { other() }.unwrap_or_else(|| key.to_owned());
+            // Written values are unique across all keys.
+            let value = written
+                .filter(|_| step == planned_step || hash.is_multiple_of(2))
+                .map(|value| value * length_max + step);
             let f = Datum::text(if value.is_some() { write } else { "r" });
             list([f, Datum::text(&key), value.map_or(Datum::Nil, number)])
         });
-        DataOperation { f: "txn", key: None, value: list(all) }
+        DataOperation { f: "txn", key: None, value: list(steps) }
     }
 }
 
@@ -183,10 +189,10 @@ mod tests {
             for checker in checkers {
                 assert!(hearsay_checkers::find(checker).is_some(), "no checker is called {checker}");
             }
-            // The final reads look for the key that they were planned for.
+            // The final reads rely on a planned read using its planned key.
             let read = operation(workload, None);
             let first =
-                read.value.as_list().and_then(|all| all.first()?.as_list()?.get(1)?.as_name().map(str::to_owned));
+                read.value.as_list().and_then(|steps| steps.first()?.as_list()?.get(1)?.as_name().map(str::to_owned));
             assert_eq!(read.key.or(first).as_deref(), Some("k1"), "{name}");
         }
     }
@@ -196,9 +202,9 @@ mod tests {
         let (mut written, mut lengths) = (BTreeSet::new(), BTreeSet::new());
         for value in 1..300 {
             let transaction = operation(MaelstromWorkload::TxnRwRegister, Some(value)).value;
-            let all = transaction.as_list().unwrap();
-            lengths.insert(all.len());
-            let writes = all.iter().map(|one| one.as_list().unwrap()).filter(|one| one[0].as_name() == Some("w"));
+            let steps = transaction.as_list().unwrap();
+            lengths.insert(steps.len());
+            let writes = steps.iter().map(|step| step.as_list().unwrap()).filter(|step| step[0].as_name() == Some("w"));
             let mut keys = Vec::new();
             for write in writes {
                 assert!(written.insert(write[2].as_int().unwrap()), "{transaction} writes something again");
@@ -210,12 +216,13 @@ mod tests {
     }
 
     #[test]
-    fn counters_take_small_amounts_and_logs_are_looked_up_now_and_then() {
+    fn counter_deltas_are_small_and_kafka_mixes_sends_with_assigns() {
         let amounts = |workload| (1..200).filter_map(move |value| operation(workload, Some(value)).value.as_int());
         let range = |amounts: Vec<i64>| (*amounts.iter().min().unwrap(), *amounts.iter().max().unwrap());
         assert_eq!(range(amounts(MaelstromWorkload::GCounter).collect()), (1, 5));
         assert_eq!(range(amounts(MaelstromWorkload::PnCounter).collect()), (-5, 5));
-        let fs: BTreeSet<&str> = (1..200).map(|value| operation(MaelstromWorkload::Kafka, Some(value)).f).collect();
-        assert_eq!(fs, ["assign", "send"].into());
+        let functions: BTreeSet<&str> =
+            (1..200).map(|value| operation(MaelstromWorkload::Kafka, Some(value)).f).collect();
+        assert_eq!(functions, ["assign", "send"].into());
     }
 }

@@ -39,18 +39,18 @@ pub use wipe::Wipe;
 mod tests {
     use super::*;
 
-    /// A file that nobody registered would be a fault that nobody can ask for.
+    /// A fault kind that is not registered cannot be used in a campaign.
     #[test]
     fn every_file_is_registered() {
-        let folder = concat!(env!("CARGO_MANIFEST_DIR"), "/src/kinds");
-        let names = std::fs::read_dir(folder).expect("the kinds").map(|entry| entry.expect("a file").file_name());
+        let directory = concat!(env!("CARGO_MANIFEST_DIR"), "/src/kinds");
+        let names = std::fs::read_dir(directory).expect("the kinds").map(|entry| entry.expect("a file").file_name());
         let mut names: Vec<String> =
             names.map(|name| name.to_string_lossy().trim_end_matches(".rs").replace('_', "-")).collect();
-        let mut known: Vec<&str> = KINDS.iter().map(|kind| kind.name).collect();
+        let mut registered: Vec<&str> = KINDS.iter().map(|kind| kind.name).collect();
         names.retain(|name| name != "registry");
         names.sort();
-        known.sort_unstable();
-        assert_eq!(names, known);
+        registered.sort_unstable();
+        assert_eq!(names, registered);
     }
 
     /// The compiler cannot check that `read_kind` has an arm for every name.

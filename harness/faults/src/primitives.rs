@@ -1,7 +1,8 @@
-//! What an environment can do to its nodes, and ask of them: the little that all faults and proofs are made of.
+//! The primitive operations that an environment provides. All faults and recovery checks are built
+//! from them.
 //!
-//! Each primitive says what it did in the evidence, measured, not assumed. An error is for what keeps the harness from doing its work;
-//! an effect that did not come is none, but told by the result.
+//! Each primitive measures its effect and records it in the evidence. An error means that the
+//! harness itself failed. If a primitive has no effect, its return value reports that instead.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -14,63 +15,64 @@ use super::kinds::FailureMode;
 use super::link::LinkConditions;
 use super::{ClockSkew, Evidence, Pair, Reading};
 
-/// The harness could not do its work. That says nothing about the cluster.
+/// An internal failure of the harness. It implies nothing about the cluster.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("{0}")]
 pub struct HarnessError(pub String);
 
-/// The result of what the harness does itself.
+/// The result of an action of the harness.
 pub type Done<T> = Result<T, HarnessError>;
 
-/// When a process is killed.
+/// The moment at which a process is killed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum KillTime {
-    /// At once.
+    /// Immediately.
     Now,
-    /// Right after a client has heard that a write is durable, the worst moment for a node that only said so; or after a while when
-    /// none does.
+    /// Immediately after a write is acknowledged to a client, which is the worst moment for a node
+    /// that has not made it durable. If no write is acknowledged, the process is killed after a
+    /// timeout.
     Acknowledged,
 }
 
-/// A process at the moment it stood still.
+/// The state of a process at the moment when it was paused.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct PausedProcess {
-    /// Which of the node's processes it is.
+    /// Identifies the process among those of its node.
     pub process: u64,
-    /// What it had done until then: CPU time in nanoseconds, or inputs handled.
+    /// The work done before the pause: CPU time in nanoseconds, or the number of inputs handled.
     pub used: u64,
 }
 
-/// What syncs of a disk meet, and writes.
+/// The behavior of a disk's syncs and writes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum DiskMode {
-    /// They are done and answered.
+    /// Syncs and writes succeed normally.
     Well,
-    /// No sync comes to its end.
+    /// Syncs never complete.
     Holding,
-    /// Every sync takes so much longer.
+    /// Every sync is delayed by this duration.
     Slow(Duration),
-    /// Every sync is refused.
+    /// Every sync fails.
     Refusing,
-    /// No write finds room.
+    /// Writes fail for lack of space.
     Full,
 }
 
-/// Syncs of some disks since their mode was changed last.
+/// Sync statistics for a set of disks since their last mode change.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Syncs {
-    /// Done.
+    /// The number of completed syncs.
     pub done: u64,
-    /// From being asked for to being answered, all together, nanoseconds.
+    /// The total latency of the completed syncs, in nanoseconds.
     pub took_ns: u64,
-    /// The quickest of them, nanoseconds.
+    /// The latency of the fastest sync, in nanoseconds.
     pub shortest_ns: u64,
-    /// Syncs and writes that were refused.
+    /// The number of rejected syncs and writes.
     pub refused: u64,
 }
 
 impl Syncs {
-    /// Both together.
+    /// Returns the combined statistics.
     #[must_use]
     pub fn and(self, other: Syncs) -> Syncs {
         let shortest_ns = match (self.done, other.done) {
@@ -86,102 +88,112 @@ impl Syncs {
         }
     }
 
-    /// Of one sync, microseconds; 0 without any.
+    /// Returns the mean latency of a sync in microseconds, or 0 if none completed.
     pub fn mean_us(&self) -> u64 {
         self.took_ns.checked_div(self.done).unwrap_or(0) / 1_000
     }
 }
 
-/// An environment's nodes, their network, disks and clocks. A run is one task: its futures never move between threads.
+/// Controls the nodes of an environment, and their network, disks and clocks.
+///
+/// A run is a single task, so its futures never move between threads.
 #[async_trait(?Send)]
 pub trait Primitives {
     // Time.
 
-    /// Nanoseconds since the load began.
+    /// Returns the time since the workload started, in nanoseconds.
     fn now(&self) -> u64;
 
-    /// Waits until this time, as [`Primitives::now`] counts it.
+    /// Sleeps until `time`, as measured by [`Primitives::now`].
     async fn sleep_until(&self, time: u64);
 
-    /// Lets so much time pass.
+    /// Sleeps for `duration`.
     async fn sleep(&self, duration: Duration) {
         let nanoseconds = u64::try_from(duration.as_nanos()).unwrap_or(u64::MAX);
         self.sleep_until(self.now().saturating_add(nanoseconds)).await;
     }
 
-    // What nodes say.
+    // Node queries.
 
-    /// Whether nodes say of themselves what ours do: their status, their ring, what they store. Of others there is only to see whether
-    /// they serve ([`Primitives::reach`]).
+    /// Returns whether the nodes report their status, ring and stored data, as Hearsay's own node
+    /// does. Other nodes can only be probed with [`Primitives::reach`].
     fn nodes_tell(&self) -> bool {
         true
     }
 
-    /// Asks a node over a path that no fault touches; an error is why there is no answer, as a sentence.
+    /// Sends a request to a node over a path that no fault affects. An error describes why there
+    /// was no response.
     async fn ask(&self, node: NodeId, request: ClientRequest) -> Result<ClientResponse, String>;
 
-    /// Asks a node for its status, of which only its incarnation, readiness and peers are wanted: the rest may be left out.
+    /// Requests a node's status. Fields other than the incarnation, readiness and peers may be
+    /// omitted.
     async fn brief_status(&self, node: NodeId) -> Result<ClientResponse, String> {
         self.ask(node, ClientRequest::Status).await
     }
 
-    /// Asks a node for its status, of which the roots of its Merkle trees may be left out.
+    /// Requests a node's status. The roots of its Merkle trees may be omitted.
     async fn sampled_status(&self, node: NodeId) -> Result<ClientResponse, String> {
         self.ask(node, ClientRequest::Status).await
     }
 
-    /// Asks a node anything along the path of the clients; an error is why there is no answer.
+    /// Checks that a node responds over the clients' network path. An error describes why it did
+    /// not.
     async fn reach(&self, node: NodeId) -> Result<(), String>;
 
-    /// The node that leads the others; `None`: none does, or nobody knows.
+    /// Returns the current leader, or `None` if there is none or it is unknown.
     async fn leader(&self) -> Option<NodeId> {
         None
     }
 
-    /// What a node's wall clock shows against the harness's.
+    /// Reads a node's wall clock and compares it with the harness's clock.
     async fn read_clock(&self, node: NodeId) -> Result<Reading, String>;
 
     // Processes.
 
-    /// Whether there is a process of this node.
+    /// Returns whether the node has a running process.
     fn runs(&self, node: NodeId) -> bool;
 
-    /// Starts a node; false when it was running.
+    /// Starts a node. Returns `false` if it was already running.
     async fn start(&self, evidence: &mut Evidence, node: NodeId) -> Done<bool>;
 
-    /// Kills nodes, all at once; true when all of them ran, and died of it.
+    /// Kills the nodes simultaneously. Returns `true` if all were running and died from the kill.
     async fn kill(&self, evidence: &mut Evidence, nodes: &[NodeId], moment: KillTime) -> Done<bool>;
 
-    /// Asks nodes to end in order, and waits for it; true when all of them did, with all answered.
+    /// Shuts the nodes down gracefully and waits for them. Returns `true` if all exited cleanly
+    /// after answering their pending requests.
     async fn terminate(&self, evidence: &mut Evidence, nodes: &[NodeId]) -> Done<bool>;
 
-    /// What takes a running node out of the cluster, by the system's own means; its error is why the node is still a member. `None`: a
-    /// node that is away stays a member, as ours do.
+    /// Returns a future that removes a running node from the cluster with the system's own
+    /// commands. Its error describes why the node is still a member. Returns `None` if an absent
+    /// node stays a member, as in Hearsay's own cluster.
     fn decommission(&self, _node: NodeId) -> Option<LocalBoxFuture<'_, Result<(), String>>> {
         None
     }
 
-    /// Whether processes of this node may end by themselves from now on.
+    /// Sets whether the node's processes are allowed to exit on their own.
     fn may_end(&self, node: NodeId, may: bool) -> Done<()>;
 
-    /// Stops a process in its tracks; `None`: none ran.
+    /// Pauses a node's process. Returns `None` if it was not running.
     async fn pause(&self, evidence: &mut Evidence, node: NodeId) -> Done<Option<PausedProcess>>;
 
-    /// Whether a process has done nothing since; `None`: it is there no more.
+    /// Returns whether a paused process has done no work since the pause, or `None` if the process
+    /// no longer exists.
     async fn stood_still(&self, evidence: &mut Evidence, node: NodeId, since: PausedProcess) -> Done<Option<bool>>;
 
-    /// Lets a paused process go on; false when it does not.
+    /// Resumes a paused process. Returns `false` if it does not resume.
     async fn resume(&self, evidence: &mut Evidence, node: NodeId) -> Done<bool>;
 
     // The network.
 
-    /// Drops the packets of exactly these directed pairs from now on, in one step; false when something else is blocked.
+    /// Atomically sets the directed pairs whose packets are dropped. Returns `false` if the pairs
+    /// that are blocked afterward differ from `pairs`.
     async fn block(&self, evidence: &mut Evidence, pairs: &BTreeSet<Pair>) -> Done<bool>;
 
-    /// Packets dropped so far, by pair. Pairs that lost none may be missing.
+    /// Returns the number of dropped packets per pair. Pairs without drops may be omitted.
     async fn dropped(&self) -> Done<BTreeMap<Pair, u64>>;
 
-    /// Makes links bad, by the name of a fault; an inner error is why this machine can't, with the mend. `blocked` pairs can't be probed.
+    /// Degrades the links between `pairs` on behalf of a fault. The inner error explains why this
+    /// machine cannot do so, and how to fix that. Pairs in `blocked` cannot be probed.
     async fn impair(
         &self,
         evidence: &mut Evidence,
@@ -190,18 +202,20 @@ pub trait Primitives {
         blocked: &BTreeSet<Pair>,
     ) -> Done<Result<(), String>>;
 
-    /// Makes the links of this fault good again. Says whether they were as bad as planned, and whether they are good.
+    /// Restores the links that this fault degraded. Records whether they were degraded as planned
+    /// and whether they recovered.
     async fn restore_links(&self, evidence: &mut Evidence, blocked: &BTreeSet<Pair>) -> Done<()>;
 
     // Disks.
 
-    /// Removes everything on a disk; true when there was something, and then nothing.
+    /// Erases a node's disk. Returns `true` if it had data before and is empty afterward.
     async fn empty_disk(&self, evidence: &mut Evidence, node: NodeId) -> Done<bool>;
 
-    /// Whether nothing is on a disk.
+    /// Returns whether a node's disk is empty.
     async fn is_empty(&self, evidence: &mut Evidence, node: NodeId) -> Done<bool>;
 
-    /// Changes what the syncs of some disks meet. What they met until now; `None`: these disks can't be touched.
+    /// Sets the mode of the nodes' disks. Returns the sync statistics of the previous mode, or
+    /// `None` if these disks cannot be controlled.
     async fn set_disks(&self, nodes: &[NodeId], mode: DiskMode) -> Done<Option<Syncs>>;
 
     /// Returns how the disks behave in [`DiskMode::Refusing`].
@@ -209,21 +223,23 @@ pub trait Primitives {
         FailureMode::Permanent
     }
 
-    /// Whether a power cut would take anything from these nodes.
+    /// Returns whether these nodes have unsynced data that a power cut would lose.
     fn has_unsynced(&self, nodes: &[NodeId]) -> bool;
 
-    /// Ends nodes together with their machines: what was not synced is gone or, drawn from `torn`, there in part. True when all of
-    /// them ran, and there was something to lose.
+    /// Cuts the nodes' power. Unsynced data is lost, or partly kept according to the seed `torn`.
+    /// Returns `true` if all nodes were running and there was unsynced data.
     async fn cut_power(&self, evidence: &mut Evidence, nodes: &[NodeId], torn: Option<u64>) -> Done<bool>;
 
-    /// Flips bits of files at rest, and cuts their ends, drawn from a seed; how much of it, 0 when there is nothing.
+    /// Flips bits in files at rest and truncates them, as determined by `seed`. Returns the amount
+    /// of damage, which is 0 if there was nothing to damage.
     async fn damage_disk(&self, evidence: &mut Evidence, node: NodeId, seed: u64) -> Done<u64>;
 
     // Wall clocks.
 
-    /// Puts wall clocks off.
+    /// Skews wall clocks.
     async fn skew_clocks(&self, evidence: &mut Evidence, clocks: &[ClockSkew]) -> Done<()>;
 
-    /// Sets wall clocks right; false when somebody else had done so.
+    /// Restores the nodes' wall clocks. Returns `false` if something else had already restored
+    /// them.
     async fn set_clocks_right(&self, evidence: &mut Evidence, nodes: &[NodeId]) -> Done<bool>;
 }

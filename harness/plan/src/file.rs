@@ -1,4 +1,4 @@
-//! Plans as files: saved with every run, executed again from there, edited by hand.
+//! Loads and saves plans as YAML. Every run saves its plan, and users can edit and replay it.
 
 use std::path::{Path, PathBuf};
 
@@ -10,30 +10,30 @@ use hearsay_faults::reading::{cut_lines, read_text};
 /// The format that this version reads and writes.
 pub const FORMAT: u32 = 1;
 
-/// Largest plan file, in bytes.
+/// The maximum size of a plan file, in bytes.
 const FILE_SIZE_MAX: u64 = 256 << 20;
 
-/// Why a plan can't be used.
+/// An error in loading or saving a plan.
 #[derive(Debug, thiserror::Error)]
 pub enum PlanError {
-    /// The file can't be read.
+    /// The file cannot be read.
     #[error("cannot read the plan {}: {source}\nhelp: check the path; each run \
         saves its plan as plan.yaml", path.display())]
     Unreadable {
         /// The file.
         path: PathBuf,
-        /// What the system says.
+        /// The underlying I/O error.
         source: std::io::Error,
     },
-    /// The file can't be written.
+    /// The file cannot be written.
     #[error("cannot write the plan to {}: {source}\nhelp: check the free space and the permissions", path.display())]
     Unwritable {
         /// The file.
         path: PathBuf,
-        /// What the system says.
+        /// The underlying I/O error.
         source: std::io::Error,
     },
-    /// It is of another version.
+    /// The file has a different format version.
     #[error(
         "the plan {} has format {found}, but this version reads format {FORMAT}\nhelp: use the version that saved it, \
          or generate the plan again from its campaign and seed", path.display()
@@ -41,18 +41,18 @@ pub enum PlanError {
     Format {
         /// The file.
         path: PathBuf,
-        /// Its format.
+        /// The format version of the file.
         found: u64,
     },
-    /// It is no plan.
+    /// The file cannot be parsed as a plan.
     #[error("cannot parse the plan {}: {message}", path.display())]
     Malformed {
         /// The file.
         path: PathBuf,
-        /// What and where, with the line.
+        /// The parser's message, including the position.
         message: String,
     },
-    /// It can't be executed.
+    /// The plan cannot be executed.
     #[error("the plan {} cannot be executed:\n  - {}", path.display(), problems.join("\n  - "))]
     Invalid {
         /// The file.
@@ -62,35 +62,37 @@ pub enum PlanError {
     },
 }
 
-/// YAML's end of a document.
-const END_MARK: &str = "...\n";
+/// The YAML marker for the end of a document.
+const END_MARKER: &str = "...\n";
 
 impl Plan {
-    /// The plan saved at `path`, checked.
+    /// Loads and validates the plan at `path`.
     ///
     /// # Errors
     ///
-    /// An directory file, another format, a malformed or impossible plan.
+    /// Returns an error if the file cannot be read, has a different format version, or contains a
+    /// malformed or invalid plan.
     pub fn load(path: &Path) -> Result<Plan, PlanError> {
-        let directory = |source| PlanError::Unreadable { path: path.to_owned(), source };
-        let text = read_text(path, FILE_SIZE_MAX).map_err(directory)?;
+        let unreadable = |source| PlanError::Unreadable { path: path.to_owned(), source };
+        let text = read_text(path, FILE_SIZE_MAX).map_err(unreadable)?;
         let plan = Plan::from_yaml(path, &text)?;
-        // A plan that was cut between two operations is a plan still, but another one.
-        if !text.ends_with(END_MARK) {
+        // A file that is truncated between two operations still parses, but as a different plan.
+        if !text.ends_with(END_MARKER) {
             let message = "the file is truncated: a complete plan ends with the line `...`".to_owned();
             return Err(PlanError::Malformed { path: path.to_owned(), message });
         }
         Ok(plan)
     }
 
-    /// The plan in `text`, checked; `path` is how errors call it.
+    /// Parses and validates the plan in `text`. `path` is the file name to show in errors.
     ///
     /// # Errors
     ///
-    /// Another format, a malformed or impossible plan.
+    /// Returns an error if the plan has a different format version, or is malformed or invalid.
     pub fn from_yaml(path: &Path, text: &str) -> Result<Plan, PlanError> {
         let plan = serde_yaml::from_str_with_options::<Plan>(text, yaml_options()).map_err(|error| {
-            // A plan of another format may be malformed in any way: that is then what is wrong.
+            // A plan in another format may fail to parse in any way, so report the format as the
+            // cause.
             match other_format(text) {
                 Some(found) => PlanError::Format { path: path.to_owned(), found },
                 None => PlanError::Malformed { path: path.to_owned(), message: cut_lines(&error.to_string()) },
@@ -103,23 +105,23 @@ impl Plan {
         if problems.is_empty() { Ok(plan) } else { Err(PlanError::Invalid { path: path.to_owned(), problems }) }
     }
 
-    /// The text that [`Plan::from_yaml`] reads.
+    /// Returns the plan as YAML that [`Plan::from_yaml`] can read.
     pub fn to_yaml(&self) -> String {
         serde_yaml::to_string(self).expect("a plan has only what YAML can say")
     }
 
-    /// Saves it at `path`.
+    /// Saves the plan at `path`.
     ///
     /// # Errors
     ///
-    /// The file can't be written.
+    /// Returns an error if the file cannot be written.
     pub fn save(&self, path: &Path) -> Result<(), PlanError> {
-        let text = self.to_yaml() + END_MARK;
+        let text = self.to_yaml() + END_MARKER;
         std::fs::write(path, text).map_err(|source| PlanError::Unwritable { path: path.to_owned(), source })
     }
 }
 
-/// The format of a plan that is not ours.
+/// Returns the format version of a plan if it differs from [`FORMAT`].
 fn other_format(text: &str) -> Option<u64> {
     #[derive(Deserialize)]
     struct Head {
@@ -129,7 +131,8 @@ fn other_format(text: &str) -> Option<u64> {
     (head.format != u64::from(FORMAT)).then_some(head.format)
 }
 
-/// A plan is bounded by its size; the parser's own limits are for small files.
+/// Raises the parser's limits, which are meant for small files. The file size already bounds a
+/// plan.
 fn yaml_options() -> serde_yaml::Options {
     serde_yaml::options! {
         strict_booleans: true,

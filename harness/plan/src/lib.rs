@@ -1,5 +1,30 @@
-//! A plan: everything a run will do, as data. `campaign + seed -> plan` is pure; execution, replay and shrinking take the
-//! plan, never the seed.
+//! Parses campaigns and generates deterministic test plans from them.
+//!
+//! A [`Plan`] lists every operation and fault of a run. [`make_plan`] is a pure function of a
+//! campaign and a seed. Execution, replay and shrinking take the plan as their input and never
+//! generate it again from the seed.
+//!
+//! - [`campaign`] loads and validates campaign files.
+//! - [`subject`] loads the descriptions of third-party systems.
+//! - [`disk`] defines the disk settings that both kinds of file share.
+//! - [`promises`] derives the guarantees of a cluster configuration.
+//! - [`promise_trials`] builds campaigns that test those guarantees.
+//!
+//! [`make_swarm_plan`] generates a plan from a random subset of a campaign's faults and settings.
+//!
+//! # Example
+//!
+//! ```
+//! use hearsay_plan::{campaign, make_plan};
+//!
+//! let campaign = campaign::load("quickstart")?;
+//! let plan = make_plan(&campaign, 1);
+//! assert!(!plan.faults.is_empty());
+//!
+//! // The same campaign and seed always give the same plan.
+//! assert_eq!(plan, make_plan(&campaign, 1));
+//! # Ok::<(), campaign::CampaignError>(())
+//! ```
 
 mod bounds;
 pub mod campaign;
@@ -20,7 +45,7 @@ use hearsay_soak as soak;
 
 pub use crate::campaign::{FAULTS_MAX, Phases};
 pub use file::{FORMAT, PlanError};
-// A plan is made of faults: who reads one has their types at hand.
+// The fault types are re-exported because they are part of a plan.
 pub use hearsay_faults::kinds::*;
 pub use hearsay_faults::link::{
     Distribution, Fate, LINK_BANDWIDTH_BYTES_PER_S, LINK_DELAY_MAX_MS, LINK_QUEUE_MS, LINK_SHARE_MAX_PER_MILLION,

@@ -1,14 +1,15 @@
-//! Campaign + seed -> plan. Pure.
+//! Generates a plan from a campaign and a seed, deterministically.
 
 use hearsay_core::NodeId;
 
 use super::file::FORMAT;
-use super::ring::send_to_members;
-use super::schedule::draw_faults;
+use super::ring::redirect_operations_to_members;
+use super::schedule::generate_faults;
 use super::{Plan, PlannedOperation};
 use crate::campaign::Campaign;
 
-/// Everything that a run of `campaign` with `seed` will do. Equal inputs give equal plans.
+/// Generates every operation and fault of a run of `campaign` with `seed`. Equal inputs give equal
+/// plans.
 pub fn make_plan(campaign: &Campaign, seed: u64) -> Plan {
     let nodes = campaign.nodes();
     let spares = campaign.faults.as_ref().map_or(0, |schedule| schedule.spares);
@@ -36,10 +37,10 @@ pub fn make_plan(campaign: &Campaign, seed: u64) -> Plan {
         limits: campaign.limits.clone(),
         planted: None,
         at_leader: faults.is_some_and(|schedule| schedule.at_leader),
-        faults: faults.map_or_else(Vec::new, |schedule| draw_faults(schedule, &campaign.phases, nodes, seed)),
+        faults: faults.map_or_else(Vec::new, |schedule| generate_faults(schedule, &campaign.phases, nodes, seed)),
         operations: operations.collect(),
     };
-    send_to_members(&mut plan);
+    redirect_operations_to_members(&mut plan);
     let problems = plan.validate();
     assert!(problems.is_empty(), "campaign {} with seed {seed} gives a bad plan: {problems:#?}", campaign.name);
     plan

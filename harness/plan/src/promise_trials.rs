@@ -1,4 +1,5 @@
-//! Campaigns that try a configuration: short runs of many faults, with few keys, so that reads meet writes that are under way.
+//! Generates campaigns that test the guarantees of a configuration. The runs are short and have
+//! many faults and few keys, so that reads overlap with writes in flight.
 
 use std::fmt::Write;
 
@@ -9,46 +10,49 @@ use hearsay_workloads::Expectation;
 use crate::campaign::{Campaign, parse};
 use crate::promises::{Configuration, Standing, promises};
 
-/// Names and keys of the workloads that judge the models of a conflict policy.
-const REGISTERS: &[(&str, &str)] = &[
+/// The names and settings of the workloads that check the models of last-write-wins.
+const LWW_WORKLOADS: &[(&str, &str)] = &[
     ("register", "keys: 6, key_life: 4s, mix: {read: 60, write: 35, delete: 5}"),
     ("scan", "keys: 30, groups: 3, mix: {read: 15, scan: 30, write: 45, delete: 10}"),
 ];
-const CONTAINERS: &[(&str, &str)] = &[
+/// The names and settings of the workloads that check the models of dotted causal containers.
+const DCC_WORKLOADS: &[(&str, &str)] = &[
     ("set", "keys: 6, key_life: 4s, mix: {read: 50, add: 50}"),
     ("set", "keys: 6, mix: {read: 40, add: 35, remove: 25}"),
     ("counter", "keys: 6, mix: {read: 50, add: 20, update: 30}"),
     ("scan", "keys: 30, groups: 3, mix: {read: 15, scan: 30, write: 45, delete: 10}"),
 ];
 
-/// A campaign, and what it is to show.
+/// A campaign that tests some of a configuration's guarantees.
 #[derive(Clone, Debug)]
 pub struct PromiseTrial {
-    /// Expects every model that is promised in it, and judges the others.
+    /// The campaign. It expects the guaranteed models to hold, and checks the other models without
+    /// an expectation.
     pub campaign: Campaign,
-    /// Whether wall clocks are off in it.
+    /// Whether the campaign skews wall clocks.
     pub clocks_off: bool,
 }
 
-/// The campaigns that together judge every model; one more has wall clocks that are off, where these matter.
+/// Returns campaigns that together check every model. With last-write-wins, an additional campaign
+/// skews the wall clocks.
 ///
 /// # Panics
-/// There can be no such cluster ([`Configuration::problem`]).
+/// Panics if the configuration is invalid ([`Configuration::problem`]).
 pub fn trials(configuration: &Configuration) -> Vec<PromiseTrial> {
     let workloads = match configuration.conflict {
-        Conflict::Lww => REGISTERS,
-        Conflict::Dcc => CONTAINERS,
+        Conflict::Lww => LWW_WORKLOADS,
+        Conflict::Dcc => DCC_WORKLOADS,
     };
-    let calm = workloads.iter().map(|workload| trial(configuration, *workload, false));
-    let skewed = (configuration.conflict == Conflict::Lww).then(|| trial(configuration, REGISTERS[0], true));
-    calm.chain(skewed).collect()
+    let unskewed = workloads.iter().map(|workload| trial(configuration, *workload, false));
+    let skewed = (configuration.conflict == Conflict::Lww).then(|| trial(configuration, LWW_WORKLOADS[0], true));
+    unskewed.chain(skewed).collect()
 }
 
 fn trial(configuration: &Configuration, workload: (&str, &str), clocks_off: bool) -> PromiseTrial {
     let text = text(configuration, workload, clocks_off);
     let mut campaign = parse("promises.yaml", &text).unwrap_or_else(|mistakes| panic!("{mistakes}\n{text}"));
-    let judged = [campaign.workload.checkers(), &campaign.workload.checkers_on_demand()].concat();
-    let promises = promises(configuration).into_iter().filter(|promise| judged.contains(&promise.model));
+    let checkers = [campaign.workload.checkers(), &campaign.workload.checkers_on_demand()].concat();
+    let promises = promises(configuration).into_iter().filter(|promise| checkers.contains(&promise.model));
     campaign.expect = promises
         .map(|promise| {
             let holds = match promise.standing {
@@ -62,17 +66,19 @@ fn trial(configuration: &Configuration, workload: (&str, &str), clocks_off: bool
     PromiseTrial { campaign, clocks_off }
 }
 
-/// The text of the campaign, without expectations.
+/// Returns the YAML text of the campaign, without expectations.
 fn text(configuration: &Configuration, (workload, keys): (&str, &str), clocks_off: bool) -> String {
     let Configuration { nodes, replication, read, write, sloppy, .. } = configuration;
-    // Campaigns have the names of these in small letters.
+    // Campaign files use the variant names in lowercase.
     let repair = format!("{:?}", configuration.read_repair).to_lowercase();
     let conflict = format!("{:?}", configuration.conflict).to_lowercase();
     let hints = format!("{:?}", configuration.hints).to_lowercase();
     let interval = if configuration.compares { "1s" } else { "0s" };
-    // Replicas that are away for longer than deletes are remembered: in seconds, whatever the configuration says.
-    let forgets = configuration.outage_ms >= configuration.tombstone_grace_ms;
-    let (grace, outage, faults) = if forgets { ("1s", "[4s, 5s]", "20s") } else { ("10d", "[500ms, 2s]", "14s") };
+    // To test outages longer than the tombstone grace period, scale both down to seconds,
+    // regardless of the configured values.
+    let tombstones_expire = configuration.outage_ms >= configuration.tombstone_grace_ms;
+    let (grace, outage, faults) =
+        if tombstones_expire { ("1s", "[4s, 5s]", "20s") } else { ("10d", "[500ms, 2s]", "14s") };
     let primaries =
         [("read_primaries", configuration.read_primaries), ("write_primaries", configuration.write_primaries)];
     let primaries = primaries.into_iter().filter(|_| *sloppy && workload == "register");

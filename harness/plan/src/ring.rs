@@ -1,16 +1,18 @@
-//! Who is on the ring when: gives changes of the ring their nodes, and keeps faults and operations to nodes that are there.
+//! Tracks ring membership over a plan. Assigns nodes to ring changes, and restricts faults and
+//! operations to current members.
 //!
-//! Faults are drawn without knowing of each other. So the changes of the ring, and whatever else falls into a plan that has any, are gone
-//! through by their start, with the members of the moment at hand:
+//! Faults are sampled independently of each other. If a plan changes the ring, all of its faults
+//! are therefore revisited in order of start time, while the membership is tracked:
 //!
 //! ```text
-//! spare --join--> member --retire--> on its way out, until the change's planned end --> gone
-//!   |             member --replace--> gone
-//!   '--replace--> member
+//! spare  --join-----> member
+//! spare  --replace--> member
+//! member --retire---> leaving, until the planned end of the change --> gone
+//! member --replace--> gone
 //! ```
 //!
-//! A crash or pause of one node that falls into a change takes, every other time, the node that the change is about.
-//! Plans without spare nodes and without such changes are left as they are.
+//! A single-node crash or pause during a ring change targets the changing node with probability
+//! 1/2. Plans without spare nodes and ring changes are not modified.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -24,24 +26,26 @@ use super::{Endpoint, Fault, PartitionShape, Plan, PlannedFault};
 use crate::campaign::NODES_MAX;
 use hearsay_faults::{RingChange, draw_blocked};
 
-/// How long after its start a spare node gets no requests of clients, milliseconds.
-const START_MS: u64 = 500;
+/// The time after its start during which a spare node gets no client requests, in milliseconds.
+const STARTUP_MS: u64 = 500;
 
-/// How long a node has been left alone before it is told to leave, milliseconds.
-const UP_MS: u64 = 1_500;
+/// The time that a node should be free of faults before it is removed from the ring, in
+/// milliseconds.
+const UPTIME_BEFORE_LEAVE_MS: u64 = 1_500;
 
-/// How long a fault keeps away from a node that another one had, where it was not drawn for it, milliseconds.
-const AGAIN_MS: u64 = 500;
+/// The time after a node's fault during which other faults avoid the node if they can, in
+/// milliseconds.
+const FAULT_COOLDOWN_MS: u64 = 500;
 
-/// The members of a moment, as a plan has them.
+/// The planned ring membership at one point in time.
 #[derive(Clone, Debug)]
 pub(super) struct Members {
     present: BTreeSet<NodeId>,
     spares: BTreeSet<NodeId>,
-    /// On their way out, and until when.
+    /// The retiring nodes, each with the end time of its change.
     leaving: BTreeMap<NodeId, u64>,
-    /// What changes are about, from when and until when.
-    subjects: BTreeMap<NodeId, (u64, u64)>,
+    /// The nodes that are joining or retiring, each with the start and end time of its change.
+    changing: BTreeMap<NodeId, (u64, u64)>,
 }
 
 impl Members {
@@ -50,79 +54,82 @@ impl Members {
             present: (1..=members).map(NodeId).collect(),
             spares: (members + 1..=members + spares).map(NodeId).collect(),
             leaving: BTreeMap::new(),
-            subjects: BTreeMap::new(),
+            changing: BTreeMap::new(),
         }
     }
 
-    /// Carries out a change; `None`: it can't be.
+    /// Applies a ring change. Returns `None` if the change is impossible.
     pub(super) fn change(&mut self, planned: &PlannedFault) -> Option<()> {
         let (at_ms, until_ms) = (planned.at_ms, planned.until_ms());
         match planned.fault.ring_change() {
             Some(RingChange::Join(node)) => {
                 self.spares.remove(&node).then_some(())?;
                 self.present.insert(node);
-                self.subjects.insert(node, (at_ms, until_ms));
+                self.changing.insert(node, (at_ms, until_ms));
             }
             Some(RingChange::Retire(node)) => {
                 self.present.remove(&node).then_some(())?;
                 self.leaving.insert(node, until_ms);
-                // It may be gone soon.
-                self.subjects.insert(node, (at_ms.saturating_sub(START_MS), until_ms));
+                // A retiring node may be gone soon, so faults may target it without the startup
+                // delay.
+                self.changing.insert(node, (at_ms.saturating_sub(STARTUP_MS), until_ms));
             }
             Some(RingChange::Replace { node, by }) => {
                 (self.present.contains(&node) && self.spares.remove(&by)).then_some(())?;
                 self.present.remove(&node);
                 self.present.insert(by);
-                self.subjects.insert(by, (at_ms, until_ms));
+                self.changing.insert(by, (at_ms, until_ms));
             }
             None => {}
         }
         Some(())
     }
 
-    /// Whether a fault that starts at this time may take the process of this node.
-    pub(super) fn is_there(&self, node: NodeId, at_ms: u64) -> bool {
+    /// Returns whether a fault that starts at `at_ms` may target this node's process.
+    pub(super) fn can_target(&self, node: NodeId, at_ms: u64) -> bool {
         self.present.contains(&node) || self.leaving.get(&node).is_some_and(|until_ms| at_ms < *until_ms)
     }
 
-    /// How many serve, or soon will.
+    /// Returns the number of members, including nodes that are still joining.
     pub(super) fn count(&self) -> usize {
         self.present.len()
     }
 
     fn forget_before(&mut self, at_ms: u64) {
         self.leaving.retain(|_, until_ms| at_ms < *until_ms);
-        self.subjects.retain(|_, (_, until_ms)| at_ms < *until_ms);
+        self.changing.retain(|_, (_, until_ms)| at_ms < *until_ms);
     }
 }
 
-/// Gives every change of the ring its nodes, and every other fault nodes that are there.
-pub(super) fn name_members(faults: &mut Vec<PlannedFault>, founders: u16, spares: u16, seed: u64) {
+/// Assigns nodes to every ring change and retargets the other faults to current members. Drops the
+/// faults for which no node is available.
+pub(super) fn assign_members(faults: &mut Vec<PlannedFault>, founders: u16, spares: u16, seed: u64) {
     let mut members = Members::at_start(founders, spares);
-    let mut named: Vec<PlannedFault> = Vec::with_capacity(faults.len());
+    let mut assigned: Vec<PlannedFault> = Vec::with_capacity(faults.len());
     for (index, mut planned) in (0..).zip(std::mem::take(faults)) {
-        let mut random = stream(seed, "fault-member", index);
+        let mut rng = stream(seed, "fault-member", index);
         members.forget_before(planned.at_ms);
         let at_ms = planned.at_ms;
-        let until = |margin_ms: u64| -> BTreeSet<NodeId> {
-            let in_force = named.iter().filter(|other| other.until_ms() + margin_ms > at_ms);
-            in_force.flat_map(|other| other.fault.processes()).collect()
+        let busy_nodes = |margin_ms: u64| -> BTreeSet<NodeId> {
+            let active = assigned.iter().filter(|other| other.until_ms() + margin_ms > at_ms);
+            active.flat_map(|other| other.fault.processes()).collect()
         };
-        // A node that has just been started again could not be stopped, and is its own again a moment after a fault of it.
-        let taken = until(AGAIN_MS);
+        // A node that has just restarted cannot be stopped yet, so it stays reserved briefly after
+        // a fault.
+        let busy = busy_nodes(FAULT_COOLDOWN_MS);
         let free = |margin_ms: u64| -> Vec<NodeId> {
-            let taken = until(margin_ms);
-            let is_founder = |node: &&NodeId| node.0 <= founders && !taken.contains(node);
+            let busy = busy_nodes(margin_ms);
+            let is_founder = |node: &&NodeId| node.0 <= founders && !busy.contains(node);
             members.present.iter().filter(is_founder).copied().collect()
         };
-        // A node that has just been started again could not be told to leave.
-        let free = Some(free(UP_MS)).filter(|free| !free.is_empty()).unwrap_or_else(|| free(0));
+        // A node that has just restarted cannot be asked to leave yet.
+        let free = Some(free(UPTIME_BEFORE_LEAVE_MS)).filter(|free| !free.is_empty()).unwrap_or_else(|| free(0));
         if let Some(change) = planned.fault.ring_change() {
-            // Other faults have all who could go.
+            // Other faults occupy all nodes that could leave.
             if change.goes().is_some() && free.is_empty() {
                 continue;
             }
-            let goes = change.goes().and_then(|_| free.choose(&mut random).copied());
+            let goes = change.goes().and_then(|_| free.choose(&mut rng).copied());
             let comes = change.comes().map(|_| first(&members.spares));
             planned.fault.take_ring_change(match change {
                 RingChange::Join(node) => RingChange::Join(comes.unwrap_or(node)),
@@ -132,115 +139,116 @@ pub(super) fn name_members(faults: &mut Vec<PlannedFault>, founders: u16, spares
                 }
             });
             members.change(&planned).expect("the campaign was checked: there are nodes for its changes of the ring");
-            named.push(planned);
+            assigned.push(planned);
             continue;
         }
         match &mut planned.fault {
             Fault::Partition { shape, blocked } => {
-                let mut there: Vec<NodeId> = members.present.iter().copied().collect();
+                let mut available: Vec<NodeId> = members.present.iter().copied().collect();
                 let cuts_one =
                     matches!(shape, PartitionShape::IsolateOne | PartitionShape::OneWay | PartitionShape::Clients);
                 if !cuts_one {
-                    there.extend(members.leaving.keys());
+                    available.extend(members.leaving.keys());
                 }
-                let count = u16::try_from(there.len()).expect("few nodes");
-                // So many have left that there is no such partition.
+                let count = u16::try_from(available.len()).expect("few nodes");
+                // Too few members remain for this partition shape.
                 if count < shape.nodes_min() {
                     continue;
                 }
                 let node = |end: Endpoint| match end {
-                    Endpoint::Node(place) => Endpoint::Node(there[usize::from(place.0) - 1]),
+                    Endpoint::Node(position) => Endpoint::Node(available[usize::from(position.0) - 1]),
                     Endpoint::Clients => Endpoint::Clients,
                 };
-                let pairs = draw_blocked(*shape, count, &mut random).into_iter();
+                let pairs = draw_blocked(*shape, count, &mut rng).into_iter();
                 *blocked = pairs.map(|(from, to)| (node(from), node(to))).collect();
             }
             fault => {
-                let mut there: Vec<NodeId> =
-                    members.present.iter().filter(|node| !taken.contains(node)).copied().collect();
+                let mut available: Vec<NodeId> =
+                    members.present.iter().filter(|node| !busy.contains(node)).copied().collect();
                 let wanted = fault.processes();
-                if there.len() < wanted.len() {
-                    let now = until(0);
-                    there = members.present.iter().filter(|node| !now.contains(node)).copied().collect();
+                if available.len() < wanted.len() {
+                    let now = busy_nodes(0);
+                    available = members.present.iter().filter(|node| !now.contains(node)).copied().collect();
                 }
-                let subject = members
-                    .subjects
+                let changing_node = members
+                    .changing
                     .iter()
-                    .find(|(node, (from_ms, _))| !taken.contains(node) && at_ms >= from_ms + START_MS);
-                let subject = subject.map(|(node, _)| *node);
-                let takes_subject = wanted.len() == 1
+                    .find(|(node, (from_ms, _))| !busy.contains(node) && at_ms >= from_ms + STARTUP_MS);
+                let changing_node = changing_node.map(|(node, _)| *node);
+                let targets_changing_node = wanted.len() == 1
                     && matches!(fault, Fault::Crash { .. } | Fault::Pause { .. })
-                    && random.random_range(0..2) == 0;
-                let renamed = match subject.filter(|_| takes_subject) {
-                    Some(subject) => vec![subject],
+                    && rng.random_range(0..2) == 0;
+                let targets = match changing_node.filter(|_| targets_changing_node) {
+                    Some(changing_node) => vec![changing_node],
                     None => {
-                        let mut renamed: Vec<NodeId> =
-                            wanted.iter().filter(|node| there.contains(node)).copied().collect();
-                        there.retain(|node| !renamed.contains(node));
-                        let more = wanted.len() - renamed.len();
-                        renamed.extend(there.sample(&mut random, more).copied());
-                        renamed.sort_unstable();
-                        renamed
+                        let mut targets: Vec<NodeId> =
+                            wanted.iter().filter(|node| available.contains(node)).copied().collect();
+                        available.retain(|node| !targets.contains(node));
+                        let more = wanted.len() - targets.len();
+                        targets.extend(available.sample(&mut rng, more).copied());
+                        targets.sort_unstable();
+                        targets
                     }
                 };
-                // So many have left that other faults have all the rest.
-                if renamed.is_empty() && !wanted.is_empty() {
+                // Other faults occupy all remaining members.
+                if targets.is_empty() && !wanted.is_empty() {
                     continue;
                 }
-                fault.take_nodes(&renamed);
+                fault.take_nodes(&targets);
             }
         }
-        named.push(planned);
+        assigned.push(planned);
     }
-    *faults = named;
+    *faults = assigned;
 }
 
 fn first(spares: &BTreeSet<NodeId>) -> NodeId {
     *spares.first().expect("the campaign was checked: there are enough spare nodes")
 }
 
-/// Operations go to nodes that are there, as far as the plan can know: a node that leaves is asked until the middle of its change.
-pub(super) fn send_to_members(plan: &mut Plan) {
+/// Redirects operations to nodes that are expected to be members at that time. A retiring node
+/// receives requests until the midpoint of its change.
+pub(super) fn redirect_operations_to_members(plan: &mut Plan) {
     if plan.spares == 0 && !plan.faults.iter().any(|planned| planned.fault.changes_ring()) {
         return;
     }
-    let mut moments: Vec<(u64, NodeId, bool)> = Vec::new();
+    let mut events: Vec<(u64, NodeId, bool)> = Vec::new();
     for planned in &plan.faults {
         let at_ms = planned.at_ms;
         match planned.fault.ring_change() {
-            Some(RingChange::Join(node)) => moments.push((at_ms + START_MS, node, true)),
-            Some(RingChange::Retire(node)) => moments.push((at_ms + planned.duration_ms / 2, node, false)),
+            Some(RingChange::Join(node)) => events.push((at_ms + STARTUP_MS, node, true)),
+            Some(RingChange::Retire(node)) => events.push((at_ms + planned.duration_ms / 2, node, false)),
             Some(RingChange::Replace { node, by }) => {
-                moments.extend([(at_ms, node, false), (at_ms + START_MS, by, true)]);
+                events.extend([(at_ms, node, false), (at_ms + STARTUP_MS, by, true)]);
             }
             None => {}
         }
     }
-    moments.sort_unstable();
+    events.sort_unstable();
     let founders: Vec<NodeId> = plan.cluster.members.clone();
     for operation in &mut plan.operations {
-        let mut there: BTreeSet<NodeId> = founders.iter().copied().collect();
-        for &(_, node, comes) in moments.iter().take_while(|moment| moment.0 <= operation.at_ms) {
+        let mut available: BTreeSet<NodeId> = founders.iter().copied().collect();
+        for &(_, node, comes) in events.iter().take_while(|event| event.0 <= operation.at_ms) {
             if comes {
-                there.insert(node)
+                available.insert(node)
             } else {
-                there.remove(&node)
+                available.remove(&node)
             };
         }
-        // Nobody is there while the only node is replaced: the operation fails then.
-        if !there.is_empty() && !there.contains(&operation.node) {
-            let place = usize::from(operation.node.0) % there.len();
-            operation.node = *there.iter().nth(place).expect("within its length");
+        // While the only node is being replaced, there is no member, and the operation fails.
+        if !available.is_empty() && !available.contains(&operation.node) {
+            let position = usize::from(operation.node.0) % available.len();
+            operation.node = *available.iter().nth(position).expect("within its length");
         }
     }
 }
 
-/// The members of the ring when all changes of a plan are over, ascending.
+/// Returns the ring members after all changes of a plan, in ascending order.
 pub fn members_at_end(plan: &Plan) -> Vec<NodeId> {
     let spares: u16 = plan.spares;
     let mut members = Members::at_start(u16::try_from(plan.cluster.members.len()).unwrap_or(u16::MAX - spares), spares);
     for planned in &plan.faults {
-        // A plan that was not checked ends where it can't go on.
+        // An unvalidated plan may contain an impossible change. Stop there.
         if members.change(planned).is_none() {
             break;
         }
@@ -248,7 +256,8 @@ pub fn members_at_end(plan: &Plan) -> Vec<NodeId> {
     members.present.into_iter().collect()
 }
 
-/// The ring when all changes of a plan are over: a node that took another's place sits on its tokens.
+/// Returns the ring after all changes of a plan. A replacement node takes over the tokens of the
+/// node that it replaces.
 pub fn topology_at_end(plan: &Plan) -> Topology {
     let founder = |node: &NodeId| (*node, RingMember::founder());
     let mut members: MemberMap = plan.cluster.members.iter().map(founder).collect();
@@ -263,7 +272,8 @@ pub fn topology_at_end(plan: &Plan) -> Topology {
     Topology::new(members, &plan.cluster.members, plan.cluster.vnodes, plan.cluster.replication)
 }
 
-/// Why the ring can't change as planned, or a fault names a node that is not there; a sentence each.
+/// Returns one message for each impossible ring change and for each fault that targets a
+/// non-member.
 pub(super) fn problems(plan: &Plan) -> Vec<String> {
     let mut problems = Vec::new();
     if plan.spares == 0 && !plan.faults.iter().any(|planned| planned.fault.changes_ring()) {
@@ -279,9 +289,9 @@ pub(super) fn problems(plan: &Plan) -> Vec<String> {
         let (id, at_ms) = (&planned.id, planned.at_ms);
         if planned.fault.changes_ring() {
             let goes = planned.fault.ring_change().and_then(RingChange::goes);
-            let in_force = plan.faults[..position].iter().filter(|other| other.until_ms() > at_ms);
+            let active = plan.faults[..position].iter().filter(|other| other.until_ms() > at_ms);
             if let Some((node, other)) = goes.and_then(|node| {
-                in_force.into_iter().find(|other| other.fault.processes().contains(&node)).map(|other| (node, other))
+                active.into_iter().find(|other| other.fault.processes().contains(&node)).map(|other| (node, other))
             }) {
                 problems.push(format!(
                     "{id} removes {node} from the ring while {} ({}) is active on it",
@@ -304,7 +314,7 @@ pub(super) fn problems(plan: &Plan) -> Vec<String> {
             }
             continue;
         }
-        for node in planned.fault.processes().into_iter().filter(|node| !members.is_there(*node, at_ms)) {
+        for node in planned.fault.processes().into_iter().filter(|node| !members.can_target(*node, at_ms)) {
             problems.push(format!("{id} ({}): {node} is not a member of the ring at that time", planned.fault.name()));
         }
     }
@@ -322,9 +332,9 @@ mod tests {
     }
 
     #[test]
-    fn changes_of_the_ring_get_nodes_that_can_change_and_faults_nodes_that_are_there() {
+    fn ring_changes_and_faults_target_valid_nodes() {
         let campaign = load("ring-changes").expect("it ships");
-        let mut subjects = 0;
+        let mut faults_on_spares = 0;
         for seed in 0..crate::soak::seeds(100) {
             let plan = make_plan(&campaign, seed);
             assert_eq!(plan.spares, 2, "seed {seed}");
@@ -334,17 +344,21 @@ mod tests {
             assert_eq!(topology.natural().members().collect::<Vec<_>>(), members, "seed {seed}");
             assert!(members.contains(&n(6)) && members.contains(&n(7)), "seed {seed}: {members:?}");
             let is_spare = |node: &NodeId| node.0 > 5;
-            subjects += plan.faults.iter().filter(|planned| planned.fault.processes().iter().any(is_spare)).count();
+            faults_on_spares +=
+                plan.faults.iter().filter(|planned| planned.fault.processes().iter().any(is_spare)).count();
             let at_spares = plan.operations.iter().filter(|operation| is_spare(&operation.node)).count();
             assert!(at_spares > 100, "seed {seed}: {at_spares} operations at nodes that joined");
         }
-        assert!(subjects as u64 > crate::soak::seeds(50), "only {subjects} faults took a node that joined");
+        assert!(
+            faults_on_spares as u64 > crate::soak::seeds(50),
+            "only {faults_on_spares} faults took a node that joined"
+        );
     }
 
     #[test]
-    fn a_plan_that_names_nodes_that_are_not_there_is_refused() {
+    fn a_plan_that_targets_non_members_is_rejected() {
         let plan = make_plan(&load("ring-changes").expect("it ships"), 1);
-        let of = |faults: &[(u64, u64, Fault)]| {
+        let problems_with = |faults: &[(u64, u64, Fault)]| {
             let mut plan = plan.clone();
             let planned = |(index, (at_ms, duration_ms, fault)): (usize, &(u64, u64, Fault))| PlannedFault {
                 id: format!("f{index}"),
@@ -356,8 +370,8 @@ mod tests {
             plan.validate()
         };
         let crash = |node| Fault::Crash { nodes: vec![n(node)] };
-        assert_eq!(of(&[(0, 900, Fault::Join { node: n(6) }), (100, 100, crash(6))]), [""; 0]);
-        assert_eq!(of(&[(0, 900, Fault::Retire { node: n(2) }), (100, 100, crash(2))]), [""; 0]);
+        assert_eq!(problems_with(&[(0, 900, Fault::Join { node: n(6) }), (100, 100, crash(6))]), [""; 0]);
+        assert_eq!(problems_with(&[(0, 900, Fault::Retire { node: n(2) }), (100, 100, crash(2))]), [""; 0]);
         for (faults, expected) in [
             (vec![(0, 900, crash(6))], "n6 is not a member of the ring at that time"),
             (vec![(0, 900, Fault::Retire { node: n(2) }), (900, 100, crash(2))], "n2 is not a member"),
@@ -374,13 +388,13 @@ mod tests {
                 "leaves only 2 members for 3 replicas",
             ),
         ] {
-            let problems = of(&faults);
+            let problems = problems_with(&faults);
             assert!(problems.iter().any(|problem| problem.contains(expected)), "{expected}: {problems:?}");
         }
     }
 
     #[test]
-    fn who_takes_a_place_sits_on_its_tokens() {
+    fn a_replacement_takes_over_the_tokens() {
         let mut plan = make_plan(&load("ring-changes").expect("it ships"), 1);
         let before = Topology::new(
             plan.cluster.members.iter().map(|node| (*node, RingMember::founder())).collect(),

@@ -1,14 +1,18 @@
-//! Draws the faults of a plan.
+//! Generates and schedules the faults of a plan.
 //!
-//! First the faults that every plan of the campaign has, in a random order; then random ones until no more fits. Every
-//! fault is healed, and a gap has passed, before the fault phase ends.
+//! The required faults (`at_least`) are placed first, in random order. Random faults are then added
+//! until no more fit. Every fault is healed, and a gap has passed, before the fault phase ends.
 //!
-//! Invariants: faults start in the order of their ids; at most `at_once` are in force together, and those are of
-//! different kinds and on different processes; a wipe has the cluster for itself, with its quiet time around it. Background
-//! faults are in force beside all that ([`background`]).
+//! Invariants:
 //!
-//! What is drawn for a fault (length, gap, targets, place in the order) comes from streams named by what it is and how
-//! many of that came before it. Taking a kind out of the campaign leaves the others as they were, but closer together.
+//! - Faults start in the order of their IDs.
+//! - At most `at_once` faults are active together. They differ in kind and in their processes.
+//! - A wipe overlaps no other fault, and has its quiet time before and after it.
+//! - Background faults run concurrently with all others ([`background`]).
+//!
+//! The length, gap, targets and order of a fault come from random streams that are keyed by its
+//! variant and occurrence number. Removing a kind from the campaign therefore leaves the other
+//! faults unchanged, except that they move closer together.
 
 mod background;
 
@@ -17,21 +21,21 @@ use std::collections::BTreeMap;
 use hearsay_workloads::stream;
 use rand::{Rng, RngExt};
 
-use super::ring::name_members;
+use super::ring::assign_members;
 use super::{Fault, Phases, PlannedFault};
 use crate::campaign::{FAULTS_MAX, FaultKind, FaultSchedule, Span, Variant};
 
-/// Random faults in a row that may not fit before the phase counts as full.
+/// The fault phase counts as full after this many consecutive random faults fail to fit.
 const MISSES_MAX: u32 = 16;
 
-/// All faults of a run, by start.
-pub(super) fn draw_faults(schedule: &FaultSchedule, phases: &Phases, nodes: u16, seed: u64) -> Vec<PlannedFault> {
-    let mut draws = Draws { nodes, seed, occurrences: BTreeMap::new() };
-    let mut all = background::place_background(schedule, phases, &mut draws);
+/// Returns all faults of a run, sorted by start time.
+pub(super) fn generate_faults(schedule: &FaultSchedule, phases: &Phases, nodes: u16, seed: u64) -> Vec<PlannedFault> {
+    let mut sampler = FaultSampler { nodes, seed, occurrences: BTreeMap::new() };
+    let mut all = background::place_background(schedule, phases, &mut sampler);
     let schedule = &schedule.only(false);
-    let required = draw_required(schedule, &mut draws);
+    let required = sample_required(schedule, &mut sampler);
     let mut timeline = place_required(schedule, phases, &required);
-    fill(schedule, &mut draws, &mut timeline, FAULTS_MAX - all.len());
+    fill(schedule, &mut sampler, &mut timeline, FAULTS_MAX - all.len());
     all.append(&mut timeline.placed);
     all.sort_by_key(|placed| placed.from_ms);
     let placed = all.into_iter().enumerate();
@@ -43,74 +47,74 @@ pub(super) fn draw_faults(schedule: &FaultSchedule, phases: &Phases, nodes: u16,
     });
     let mut planned: Vec<PlannedFault> = planned.collect();
     if schedule.spares > 0 || planned.iter().any(|planned| planned.fault.changes_ring()) {
-        name_members(&mut planned, nodes, schedule.spares, seed);
+        assign_members(&mut planned, nodes, schedule.spares, seed);
     }
     planned
 }
 
-/// A fault without its time.
+/// A sampled fault that has no start time yet.
 #[derive(Clone)]
-struct Drawn {
+struct SampledFault {
     fault: Fault,
     duration: Span,
     quiet_ms: u64,
-    /// Of `duration`.
+    /// The length, sampled from `duration`.
     length_ms: u64,
-    /// Before it.
+    /// The gap before the fault.
     gap_ms: u64,
-    /// Place in the order of those that every plan has.
+    /// A random sort key that orders the required faults.
     order: u64,
 }
 
-/// Draws faults, counting how often each was drawn.
-struct Draws {
+/// Samples faults and counts the occurrences of each variant.
+struct FaultSampler {
     nodes: u16,
     seed: u64,
-    /// By code of the variant.
+    /// The number of samples so far, keyed by variant code.
     occurrences: BTreeMap<u64, u64>,
 }
 
-impl Draws {
-    fn draw(&mut self, schedule: &FaultSchedule, kind: &FaultKind, variant: Variant) -> Drawn {
+impl FaultSampler {
+    fn draw(&mut self, schedule: &FaultSchedule, kind: &FaultKind, variant: Variant) -> SampledFault {
         let occurrence = self.occurrences.entry(variant.code()).or_default();
         let index = variant.code() << 32 | *occurrence;
         *occurrence += 1;
-        Drawn {
+        SampledFault {
             fault: variant.draw(self.nodes, &mut stream(self.seed, "fault-target", index)),
             duration: kind.duration,
             quiet_ms: kind.quiet_ms,
-            length_ms: draw_span(kind.duration, &mut stream(self.seed, "fault-length", index)),
-            gap_ms: draw_span(schedule.between, &mut stream(self.seed, "fault-gap", index)),
+            length_ms: sample_span(kind.duration, &mut stream(self.seed, "fault-length", index)),
+            gap_ms: sample_span(schedule.between, &mut stream(self.seed, "fault-gap", index)),
             order: stream(self.seed, "fault-order", index).next_u64(),
         }
     }
 }
 
-fn draw_span(span: Span, random: &mut impl Rng) -> u64 {
-    random.random_range(span.min_ms..=span.max_ms)
+fn sample_span(span: Span, rng: &mut impl Rng) -> u64 {
+    rng.random_range(span.min_ms..=span.max_ms)
 }
 
-/// The faults that every plan has, in their random order.
-fn draw_required(schedule: &FaultSchedule, draws: &mut Draws) -> Vec<Drawn> {
+/// Samples the required faults and returns them in random order.
+fn sample_required(schedule: &FaultSchedule, sampler: &mut FaultSampler) -> Vec<SampledFault> {
     let mut required = Vec::new();
     for kind in &schedule.kinds {
-        // When not every variant has its turn, it is random which ones have.
-        let mut turns = kind.variants.clone();
-        turns.sort_by_key(|variant| stream(draws.seed, "fault-turn", variant.code()).next_u64());
-        let turns = turns.iter().cycle().take(usize::try_from(kind.at_least).expect("a small number"));
-        required.extend(turns.map(|variant| draws.draw(schedule, kind, *variant)));
+        // Shuffle the variants, because `at_least` may be too small to include all of them.
+        let mut rotation = kind.variants.clone();
+        rotation.sort_by_key(|variant| stream(sampler.seed, "fault-turn", variant.code()).next_u64());
+        let rotation = rotation.iter().cycle().take(usize::try_from(kind.at_least).expect("a small number"));
+        required.extend(rotation.map(|variant| sampler.draw(schedule, kind, *variant)));
     }
-    required.sort_by_key(|drawn| drawn.order);
+    required.sort_by_key(|sampled| sampled.order);
     required
 }
 
-/// Places the required faults. What was drawn above the shortest lengths and gaps is cut down until all of them fit; at
-/// the shortest they do, one after the other, because the campaign was checked for that.
-fn place_required(schedule: &FaultSchedule, phases: &Phases, required: &[Drawn]) -> Timeline {
+/// Places the required faults, and shrinks their lengths and gaps toward the minimums until all
+/// fit. Campaign validation ensures that they fit one after another at the minimums.
+fn place_required(schedule: &FaultSchedule, phases: &Phases, required: &[SampledFault]) -> Timeline {
     let attempts = [100, 80, 60, 40, 20, 0].map(|percent| (schedule.at_once, percent));
     for (at_once, percent) in attempts.into_iter().chain([(1, 0)]) {
         let mut timeline = Timeline::new(schedule, phases, at_once);
-        let all_fit = required.iter().all(|drawn| timeline.place(&shortened(drawn, schedule, percent)));
+        let all_fit = required.iter().all(|sampled| timeline.place(&shortened(sampled, schedule, percent)));
         if all_fit {
             timeline.at_once = schedule.at_once;
             return timeline;
@@ -119,23 +123,23 @@ fn place_required(schedule: &FaultSchedule, phases: &Phases, required: &[Drawn])
     unreachable!("the campaign was checked: its required faults fit into {} ms", phases.faults_ms);
 }
 
-/// The same with only so many percent of what exceeds the shortest length and gap.
-fn shortened(drawn: &Drawn, schedule: &FaultSchedule, percent: u64) -> Drawn {
+/// Returns a copy whose length and gap keep only `percent` of their excess over the minimum.
+fn shortened(sampled: &SampledFault, schedule: &FaultSchedule, percent: u64) -> SampledFault {
     let scale = |value_ms: u64, min_ms: u64| min_ms + (value_ms - min_ms) * percent / 100;
-    Drawn {
-        length_ms: scale(drawn.length_ms, drawn.duration.min_ms),
-        gap_ms: scale(drawn.gap_ms, schedule.between.min_ms),
-        ..drawn.clone()
+    SampledFault {
+        length_ms: scale(sampled.length_ms, sampled.duration.min_ms),
+        gap_ms: scale(sampled.gap_ms, schedule.between.min_ms),
+        ..sampled.clone()
     }
 }
 
 /// Fills the rest of the phase with random faults.
-fn fill(schedule: &FaultSchedule, draws: &mut Draws, timeline: &mut Timeline, faults_max: usize) {
+fn fill(schedule: &FaultSchedule, sampler: &mut FaultSampler, timeline: &mut Timeline, faults_max: usize) {
     let total: u64 = schedule.kinds.iter().map(|kind| u64::from(kind.weight)).sum();
     let mut misses = 0;
     let mut choices = 0;
     while total > 0 && misses < MISSES_MAX && timeline.placed.len() < faults_max {
-        let mut choice = stream(draws.seed, "fault-choice", choices);
+        let mut choice = stream(sampler.seed, "fault-choice", choices);
         choices += 1;
         let mut at = choice.random_range(0..total);
         let kind = schedule.kinds.iter().find(|kind| {
@@ -146,13 +150,13 @@ fn fill(schedule: &FaultSchedule, draws: &mut Draws, timeline: &mut Timeline, fa
         });
         let kind = kind.expect("the weights sum up to the total");
         let variant = kind.variants[choice.random_range(0..kind.variants.len())];
-        let drawn = draws.draw(schedule, kind, variant);
-        let fits = timeline.place(&drawn) || timeline.place(&shortened(&drawn, schedule, 0));
+        let sampled = sampler.draw(schedule, kind, variant);
+        let fits = timeline.place(&sampled) || timeline.place(&shortened(&sampled, schedule, 0));
         misses = if fits { 0 } else { misses + 1 };
     }
 }
 
-/// A fault with its time.
+/// A fault with its start and end time.
 struct Placed {
     from_ms: u64,
     until_ms: u64,
@@ -160,7 +164,7 @@ struct Placed {
     fault: Fault,
 }
 
-/// The fault phase while it fills, by start.
+/// The faults placed in the fault phase so far, sorted by start time.
 struct Timeline {
     placed: Vec<Placed>,
     at_once: u32,
@@ -180,41 +184,42 @@ impl Timeline {
         }
     }
 
-    /// Places a fault as early as the rules allow, behind the start of the last. False when it does not fit.
-    fn place(&mut self, drawn: &Drawn) -> bool {
+    /// Places a fault as early as the rules allow after the start of the previous fault. Returns
+    /// `false` if it does not fit.
+    fn place(&mut self, sampled: &SampledFault) -> bool {
         let start_of_last = self.placed.last().map_or(self.from_ms, |last| last.from_ms);
-        let mut from_ms = start_of_last + drawn.gap_ms;
-        // Each round waits for one more healing; when none is left to wait for, it stands.
-        while let Some(later_ms) = self.wait_for(drawn, from_ms) {
+        let mut from_ms = start_of_last + sampled.gap_ms;
+        // Each iteration waits for at least one more fault to heal, so the loop terminates.
+        while let Some(later_ms) = self.wait_for(sampled, from_ms) {
             assert!(later_ms > from_ms, "waiting moves a fault back");
             from_ms = later_ms;
         }
-        from_ms = from_ms.max(self.from_ms + drawn.quiet_ms);
-        let until_ms = from_ms + drawn.length_ms;
-        if until_ms + self.gap_min_ms.max(drawn.quiet_ms) > self.until_ms {
+        from_ms = from_ms.max(self.from_ms + sampled.quiet_ms);
+        let until_ms = from_ms + sampled.length_ms;
+        if until_ms + self.gap_min_ms.max(sampled.quiet_ms) > self.until_ms {
             return false;
         }
-        self.placed.push(Placed { from_ms, until_ms, quiet_ms: drawn.quiet_ms, fault: drawn.fault.clone() });
+        self.placed.push(Placed { from_ms, until_ms, quiet_ms: sampled.quiet_ms, fault: sampled.fault.clone() });
         true
     }
 
-    /// When the fault may not start at `from_ms`: the time until which it has to wait at least.
-    fn wait_for(&self, drawn: &Drawn, from_ms: u64) -> Option<u64> {
-        let clear_ms = |placed: &Placed| placed.until_ms + drawn.gap_ms.max(placed.quiet_ms).max(drawn.quiet_ms);
+    /// Returns the earliest time worth trying next, or `None` if the fault may start at `from_ms`.
+    fn wait_for(&self, sampled: &SampledFault, from_ms: u64) -> Option<u64> {
+        let clear_ms = |placed: &Placed| placed.until_ms + sampled.gap_ms.max(placed.quiet_ms).max(sampled.quiet_ms);
         let near: Vec<&Placed> = self.placed.iter().filter(|placed| clear_ms(placed) > from_ms).collect();
-        let excluded = near.iter().filter(|placed| exclude_each_other(&placed.fault, &drawn.fault));
+        let excluded = near.iter().filter(|placed| exclude_each_other(&placed.fault, &sampled.fault));
         let after_excluded = excluded.map(|placed| clear_ms(placed)).max();
-        let crowded = near.len() >= usize::try_from(self.at_once).expect("a small number");
-        let after_first = if crowded { near.iter().map(|placed| clear_ms(placed)).min() } else { None };
+        let is_full = near.len() >= usize::try_from(self.at_once).expect("a small number");
+        let after_first = if is_full { near.iter().map(|placed| clear_ms(placed)).min() } else { None };
         after_excluded.max(after_first)
     }
 }
 
-/// Whether two faults may not be in force together.
-pub(super) fn exclude_each_other(one: &Fault, other: &Fault) -> bool {
-    if one.is_background() || other.is_background() {
-        return one.same_kind(other);
+/// Returns whether two faults must not be active at the same time.
+pub(super) fn exclude_each_other(first: &Fault, other: &Fault) -> bool {
+    if first.is_background() || other.is_background() {
+        return first.same_kind(other);
     }
-    let shares_process = one.processes().iter().any(|node| other.processes().contains(node));
-    one.same_kind(other) || !one.empties().is_empty() || !other.empties().is_empty() || shares_process
+    let shares_process = first.processes().iter().any(|node| other.processes().contains(node));
+    first.same_kind(other) || !first.empties().is_empty() || !other.empties().is_empty() || shares_process
 }

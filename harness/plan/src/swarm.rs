@@ -1,9 +1,13 @@
-//! Swarm testing (Groce and others, *Swarm testing*, 2012): per seed a random part of a campaign, since what a fault or an
-//! option hides another run without it shows. Pure: campaign + seed -> plan, which says what was drawn.
+//! Swarm testing (Groce et al., *Swarm testing*, 2012). Each seed uses a random subset of a
+//! campaign, because one fault or option can hide a bug that appears without it.
 //!
-//! Drawn are which faults there are and the weights of the mix, unless the campaign keeps them, and what the campaign's `swarm`
-//! section gives bounds for. Phases, levels and expectations stay, but that what all of the campaign was to bring about (a violation,
-//! the least of a limit) is not expected of a part of it. Each draw has a stream of its own.
+//! The set of faults and the operation weights vary unless the campaign fixes them. The settings in
+//! the campaign's `swarm` section vary within their bounds. The phases and expectations are kept,
+//! except for outcomes that need the complete campaign: expected violations and the lower bounds of
+//! limits.
+//!
+//! The plan is a pure function of the campaign and the seed, and it records the sampled settings.
+//! Each setting has its own random stream.
 
 use std::collections::BTreeSet;
 
@@ -16,16 +20,17 @@ use super::{Endpoint, Fault, Plan, make_plan};
 use crate::campaign::expected;
 use crate::campaign::{Campaign, FaultKind, FaultSchedule, Span};
 
-/// Factors of a weight in the mix, in quarters.
+/// The factors by which an operation weight can be scaled, in quarters.
 const WEIGHT_QUARTERS: [u32; 4] = [1, 2, 4, 12];
 
-/// A plan of a random part of the campaign, within its bounds. Equal inputs give equal plans.
+/// Generates a plan from a random subset of the campaign, within its `swarm` bounds. Equal inputs
+/// give equal plans.
 pub fn make_swarm_plan(campaign: &Campaign, seed: u64) -> Plan {
-    let drawn = draw(campaign, seed);
+    let drawn = sample_campaign(campaign, seed);
     let mut plan = make_plan(&drawn, seed);
-    plan.drawn = told(&plan);
+    plan.drawn = describe_settings(&plan);
     if campaign.by_promise {
-        plan.drawn.push(told_bounds(&plan));
+        plan.drawn.push(describe_bounds(&plan));
     }
     if let Some(drained) = plan.expect.get_mut("hints-drained")
         && !plan.faults.iter().any(|planned| needs_hints(&planned.fault))
@@ -35,7 +40,8 @@ pub fn make_swarm_plan(campaign: &Campaign, seed: u64) -> Plan {
     plan
 }
 
-/// Whether a fault keeps replicas out of reach of others, which then may keep writes for them.
+/// Returns whether a fault makes replicas unreachable, so that other nodes may store hints for
+/// them.
 fn needs_hints(fault: &Fault) -> bool {
     let active = ActiveFaults::of([fault]);
     let is_cut = |(from, to): &Pair| *from != Endpoint::Clients && *to != Endpoint::Clients;
@@ -43,44 +49,46 @@ fn needs_hints(fault: &Fault) -> bool {
     is_replaced || !active.absent.is_empty() || active.blocked.iter().any(is_cut)
 }
 
-fn draw(campaign: &Campaign, seed: u64) -> Campaign {
-    let mut drawn = campaign.clone();
+fn sample_campaign(campaign: &Campaign, seed: u64) -> Campaign {
+    let mut sampled = campaign.clone();
     let swarm = &campaign.swarm;
-    let number = |purpose: &str, (least, most): (u64, u64)| stream(seed, purpose, 0).random_range(least..=most);
-    let own = u64::from(campaign.nodes());
-    let nodes = swarm.nodes.map_or(own, |(least, most)| number("swarm-nodes", (least.into(), most.into())));
-    let cluster = &mut drawn.cluster;
+    let number = |purpose: &str, (lower, upper): (u64, u64)| stream(seed, purpose, 0).random_range(lower..=upper);
+    let configured = u64::from(campaign.nodes());
+    let nodes = swarm.nodes.map_or(configured, |(lower, upper)| number("swarm-nodes", (lower.into(), upper.into())));
+    let cluster = &mut sampled.cluster;
     cluster.members = (1..=u16::try_from(nodes).expect("few nodes")).map(NodeId).collect();
-    if let Some((least, most)) = swarm.replication {
-        let most = u64::from(most).min(nodes);
-        let replication = number("swarm-replicas", (least.into(), most));
+    if let Some((lower, upper)) = swarm.replication {
+        let upper = u64::from(upper).min(nodes);
+        let replication = number("swarm-replicas", (lower.into(), upper));
         cluster.replication = u8::try_from(replication).expect("few replicas");
     }
-    if let Some((least, most)) = swarm.vnodes {
-        cluster.vnodes = u16::try_from(number("swarm-vnodes", (least.into(), most.into()))).expect("few tokens");
+    if let Some((lower, upper)) = swarm.vnodes {
+        cluster.vnodes = u16::try_from(number("swarm-vnodes", (lower.into(), upper.into()))).expect("few tokens");
     }
-    cluster.read_repair = one_of(&swarm.read_repair, seed, "swarm-repair").unwrap_or(cluster.read_repair);
+    cluster.read_repair = choose(&swarm.read_repair, seed, "swarm-repair").unwrap_or(cluster.read_repair);
     let length = |purpose: &str, span: Span| number(purpose, (span.min_ms, span.max_ms));
     if let Some(span) = swarm.merkle_interval {
         cluster.merkle_interval_ms = length("swarm-merkle", span);
     }
-    cluster.hints = one_of(&swarm.hints, seed, "swarm-hints").unwrap_or(cluster.hints);
-    cluster.sloppy = one_of(&swarm.sloppy, seed, "swarm-sloppy").unwrap_or(cluster.sloppy);
+    cluster.hints = choose(&swarm.hints, seed, "swarm-hints").unwrap_or(cluster.hints);
+    cluster.sloppy = choose(&swarm.sloppy, seed, "swarm-sloppy").unwrap_or(cluster.sloppy);
     if let Some(span) = swarm.tombstone_grace {
         cluster.tombstone_grace_ms = length("swarm-grace", span);
     }
-    let size = |purpose: &str, range: Option<(u64, u64)>, own: u64| range.map_or(own, |range| number(purpose, range));
+    let size = |purpose: &str, range: Option<(u64, u64)>, configured: u64| {
+        range.map_or(configured, |range| number(purpose, range))
+    };
     cluster.hints_bytes_max = size("swarm-hint-bytes", swarm.hints_bytes, cluster.hints_bytes_max);
-    let kind = drawn.workload.kind();
-    let register = drawn.workload.load_mut();
+    let kind = sampled.workload.kind();
+    let register = sampled.workload.load_mut();
     register.value_bytes = size("swarm-value", swarm.value_bytes, register.value_bytes);
     let fitting = |levels: &[Level]| -> Vec<Level> {
         levels.iter().copied().filter(|level| level.needed(cluster.replication) <= cluster.replication).collect()
     };
-    register.read_level = one_of(&fitting(&swarm.read_levels), seed, "swarm-read").unwrap_or(register.read_level);
-    register.write_level = one_of(&fitting(&swarm.write_levels), seed, "swarm-write").unwrap_or(register.write_level);
-    let count = |purpose: &str, (least, most): (u32, u32)| {
-        u32::try_from(number(purpose, (least.into(), most.into()))).expect("both ends are as small")
+    register.read_level = choose(&fitting(&swarm.read_levels), seed, "swarm-read").unwrap_or(register.read_level);
+    register.write_level = choose(&fitting(&swarm.write_levels), seed, "swarm-write").unwrap_or(register.write_level);
+    let count = |purpose: &str, (lower, upper): (u32, u32)| {
+        u32::try_from(number(purpose, (lower.into(), upper.into()))).expect("both ends are as small")
     };
     register.keys = swarm.keys.map_or(register.keys, |range| count("swarm-keys", range));
     register.clients = swarm.clients.map_or(register.clients, |range| count("swarm-clients", range));
@@ -90,57 +98,59 @@ fn draw(campaign: &Campaign, seed: u64) -> Campaign {
     if let Some(range) = swarm.requests_max {
         cluster.requests_max = count("swarm-requests", range);
     }
-    if let Some((least, most)) = swarm.merkle_depth {
+    if let Some((lower, upper)) = swarm.merkle_depth {
         cluster.merkle_depth =
-            u8::try_from(number("swarm-depth", (least.into(), most.into()))).expect("a shallow tree");
+            u8::try_from(number("swarm-depth", (lower.into(), upper.into()))).expect("a shallow tree");
     }
     let mix = &mut register.mix;
     if !swarm.keeps_mix {
-        draw_mix(mix, kind, seed);
+        sample_mix(mix, kind, seed);
     }
     if !swarm.keeps_faults {
-        drawn.faults = campaign.faults.as_ref().map(|schedule| draw_kinds(schedule, seed));
+        sampled.faults = campaign.faults.as_ref().map(|schedule| sample_fault_kinds(schedule, seed));
     }
-    if drawn.faults != campaign.faults {
-        drawn.limits.values_mut().for_each(|(least, _)| *least = 0);
+    if sampled.faults != campaign.faults {
+        sampled.limits.values_mut().for_each(|(lower, _)| *lower = 0);
     }
-    if drawn.by_promise {
-        drawn.expect = expected(&drawn.cluster, &drawn.workload, drawn.faults.as_ref(), &drawn.phases);
+    if sampled.by_promise {
+        sampled.expect = expected(&sampled.cluster, &sampled.workload, sampled.faults.as_ref(), &sampled.phases);
     }
-    for expectation in drawn.expect.values_mut().filter(|expectation| **expectation == Expectation::Violated) {
+    for expectation in sampled.expect.values_mut().filter(|expectation| **expectation == Expectation::Violated) {
         *expectation = Expectation::Any;
     }
-    drawn
+    sampled
 }
 
-/// One of them; `None` where there are none.
-fn one_of<T: Copy>(all: &[T], seed: u64, purpose: &str) -> Option<T> {
+/// Returns a random element, or `None` if there are none.
+fn choose<T: Copy>(all: &[T], seed: u64, purpose: &str) -> Option<T> {
     (!all.is_empty()).then(|| all[stream(seed, purpose, 0).random_range(0..all.len())])
 }
 
-/// Other weights. Without deletes no tombstone hides what is lost. Reads and writes stay: without them there is nothing to
-/// judge.
-fn draw_mix(mix: &mut Mix, kind: DataKind, seed: u64) {
+/// Scales the operation weights randomly. Deletes are sometimes omitted, because tombstones can
+/// hide lost writes. Reads and writes always remain, because there is nothing to check without
+/// them.
+fn sample_mix(mix: &mut Mix, kind: DataKind, seed: u64) {
     for (index, weight) in (0..).zip([&mut mix.read, &mut mix.write, &mut mix.delete]) {
-        let place = stream(seed, "swarm-mix", index).random_range(0..WEIGHT_QUARTERS.len());
-        *weight *= WEIGHT_QUARTERS[place];
+        let position = stream(seed, "swarm-mix", index).random_range(0..WEIGHT_QUARTERS.len());
+        *weight *= WEIGHT_QUARTERS[position];
     }
-    if kind == DataKind::Register && mix.read + mix.write > 0 && is_out(seed, "swarm-delete", 0) {
+    if kind == DataKind::Register && mix.read + mix.write > 0 && is_omitted(seed, "swarm-delete", 0) {
         mix.delete = 0;
     }
 }
 
-/// Half of all.
-fn is_out(seed: u64, purpose: &str, index: u64) -> bool {
+/// Returns `true` with probability 1/2.
+fn is_omitted(seed: u64, purpose: &str, index: u64) -> bool {
     stream(seed, purpose, index).random_range(0..2) == 0
 }
 
-/// Every kind of fault, and every variant of it, is in with even chances; one kind and one variant of each at least are.
-fn draw_kinds(schedule: &FaultSchedule, seed: u64) -> FaultSchedule {
-    let kinds = kept(&schedule.kinds, seed, "swarm-kind", 0);
-    let kinds = kinds.into_iter().map(|(place, kind)| {
+/// Includes each fault kind and each of its variants with probability 1/2. At least one kind
+/// remains, and each remaining kind has at least one variant.
+fn sample_fault_kinds(schedule: &FaultSchedule, seed: u64) -> FaultSchedule {
+    let kinds = random_subset(&schedule.kinds, seed, "swarm-kind", 0);
+    let kinds = kinds.into_iter().map(|(position, kind)| {
         let all = u32::try_from(kind.variants.len()).expect("few variants");
-        let variants = kept(&kind.variants, seed, "swarm-variant", (place as u64 + 1) << 16);
+        let variants = random_subset(&kind.variants, seed, "swarm-variant", (position as u64 + 1) << 16);
         let left = u32::try_from(variants.len()).expect("few variants");
         let at_least = (kind.at_least * left).div_ceil(all);
         FaultKind { variants: variants.into_iter().map(|(_, variant)| variant).collect(), at_least, ..kind }
@@ -148,19 +158,20 @@ fn draw_kinds(schedule: &FaultSchedule, seed: u64) -> FaultSchedule {
     FaultSchedule { kinds: kinds.collect(), ..schedule.clone() }
 }
 
-/// Some of them, at least one where there are any, with their places.
-fn kept<T: Clone>(all: &[T], seed: u64, purpose: &str, first: u64) -> Vec<(usize, T)> {
-    let kept = (0..).zip(all).filter(|(place, _)| !is_out(seed, purpose, first + *place as u64));
-    let kept: Vec<(usize, T)> = kept.map(|(place, item)| (place, item.clone())).collect();
-    if !kept.is_empty() || all.is_empty() {
-        return kept;
+/// Returns a random subset of the elements with their indices. The subset is empty only if the
+/// input is.
+fn random_subset<T: Clone>(all: &[T], seed: u64, purpose: &str, first: u64) -> Vec<(usize, T)> {
+    let random_subset = (0..).zip(all).filter(|(position, _)| !is_omitted(seed, purpose, first + *position as u64));
+    let random_subset: Vec<(usize, T)> = random_subset.map(|(position, item)| (position, item.clone())).collect();
+    if !random_subset.is_empty() || all.is_empty() {
+        return random_subset;
     }
-    let place = stream(seed, purpose, first + all.len() as u64).random_range(0..all.len());
-    vec![(place, all[place].clone())]
+    let position = stream(seed, purpose, first + all.len() as u64).random_range(0..all.len());
+    vec![(position, all[position].clone())]
 }
 
-/// What was drawn, in words.
-fn told(plan: &Plan) -> Vec<String> {
+/// Describes the sampled settings.
+fn describe_settings(plan: &Plan) -> Vec<String> {
     let register = plan.workload.load();
     let cluster = &plan.cluster;
     let kinds: BTreeSet<String> = plan.faults.iter().map(|planned| kind_of(&planned.fault.name())).collect();
@@ -183,8 +194,8 @@ fn told(plan: &Plan) -> Vec<String> {
     ]
 }
 
-/// What decides the promise, and sizes near their bounds.
-fn told_bounds(plan: &Plan) -> String {
+/// Describes the sampled settings that determine the guarantees, and the sampled size limits.
+fn describe_bounds(plan: &Plan) -> String {
     let (load, cluster) = (plan.workload.load(), &plan.cluster);
     format!(
         "reads at {} writes at {} hints {} sloppy {}, values of {} bytes, tombstones for {} ms, merkle depth {}, {} requests at once, \
@@ -201,7 +212,7 @@ fn told_bounds(plan: &Plan) -> String {
     )
 }
 
-/// A fault's name without its nodes.
+/// Returns a fault's name without its nodes.
 fn kind_of(name: &str) -> String {
     let is_node = |word: &&str| word.strip_prefix('n').is_some_and(|number| number.parse::<u16>().is_ok());
     name.split(' ').filter(|word| !is_node(word)).collect::<Vec<_>>().join(" ")
@@ -218,7 +229,7 @@ mod tests {
     }
 
     #[test]
-    fn equal_seeds_draw_equal_plans_and_the_plan_says_what_was_drawn() {
+    fn swarm_plans_are_deterministic_and_record_their_settings() {
         let campaign = campaign("");
         let plan = make_swarm_plan(&campaign, 7);
         assert_eq!(plan, make_swarm_plan(&campaign, 7));
@@ -231,12 +242,15 @@ mod tests {
     #[test]
     fn without_bounds_only_faults_and_mix_differ() {
         let campaign = campaign("");
-        let whole = make_plan(&campaign, 1);
+        let complete = make_plan(&campaign, 1);
         let mut kinds = BTreeSet::new();
         for seed in 1..=40 {
             let plan = make_swarm_plan(&campaign, seed);
-            assert_eq!((&plan.cluster, plan.phases, &plan.expect), (&whole.cluster, whole.phases, &whole.expect));
-            assert_eq!(plan.workload.clients(), whole.workload.clients());
+            assert_eq!(
+                (&plan.cluster, plan.phases, &plan.expect),
+                (&complete.cluster, complete.phases, &complete.expect)
+            );
+            assert_eq!(plan.workload.clients(), complete.workload.clients());
             assert!(!plan.faults.is_empty(), "seed {seed}");
             kinds.insert(plan.drawn[0].clone());
         }
@@ -244,7 +258,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_drawn_stays_within_the_bounds_and_reaches_them() {
+    fn sampled_settings_stay_within_the_bounds_and_reach_them() {
         let bounds = "swarm: {nodes: [3, 7], replication: [3, 5], vnodes: [1, 4], merkle_interval: [1s, 3s], keys: [5, 9], \
                       clients: [4, 6], rate: [100, 200], key_life: [2s, 3s]}";
         let campaign = campaign(bounds);
@@ -273,16 +287,17 @@ mod tests {
         let mut without = 0;
         for seed in 1..=60 {
             let plan = make_swarm_plan(&campaign, seed);
-            let is_calm = plan.faults.iter().all(|planned| ["join", "retire"].contains(&planned.fault.kind()));
-            without += u32::from(is_calm);
-            let expected = if is_calm { Expectation::Any } else { Expectation::Holds };
+            let only_ring_changes =
+                plan.faults.iter().all(|planned| ["join", "retire"].contains(&planned.fault.kind()));
+            without += u32::from(only_ring_changes);
+            let expected = if only_ring_changes { Expectation::Any } else { Expectation::Holds };
             assert_eq!(plan.expect["hints-drained"], expected, "seed {seed}: {}", plan.drawn[0]);
         }
         assert!(without > 5, "{without} of 60 plans only have nodes join and leave");
     }
 
     #[test]
-    fn each_shape_is_judged_by_its_own_promise() {
+    fn expectations_follow_from_each_sampled_configuration() {
         let campaign = crate::campaign::load("every-shape").unwrap();
         let (mut levels, mut expected) = (BTreeSet::new(), BTreeSet::new());
         for seed in 1..=200 {
@@ -294,12 +309,13 @@ mod tests {
             expected.insert(["linearizable", "regular", "monotonic-quorum-reads", "convergence"].map(is_expected));
         }
         assert!(levels.len() > 25, "{} of 30 pairs of levels in 200 seeds", levels.len());
-        // Nothing, what is left when the only copy may be lost, and each of the others.
+        // The expected sets include no guarantees at all, the guarantees that survive the loss of
+        // the only copy, and each of the other combinations.
         assert!(expected.len() >= 5, "{expected:?}");
     }
 
     #[test]
-    fn the_least_of_a_limit_is_expected_only_where_no_fault_was_left_out() {
+    fn lower_limits_apply_only_if_no_fault_is_omitted() {
         let limits = |faults: &str| {
             let campaign = campaign(&format!("swarm: {{faults: {faults}}}\nlimits: {{hints_stored: [3, 9]}}"));
             let plans = (1..=9).map(|seed| make_swarm_plan(&campaign, seed));
@@ -310,7 +326,7 @@ mod tests {
     }
 
     #[test]
-    fn where_the_ring_changes_a_swarm_may_keep_the_faults_and_draws_no_cluster() {
+    fn a_swarm_with_ring_changes_cannot_vary_the_cluster() {
         let text = hearsay_workloads::campaign("departures").unwrap();
         let departures = parse("departures.yaml", text).unwrap();
         assert!((1..=9).all(|seed| make_swarm_plan(&departures, seed).faults == make_plan(&departures, seed).faults));
@@ -319,7 +335,7 @@ mod tests {
     }
 
     #[test]
-    fn a_mix_that_expectations_rest_on_stays() {
+    fn a_fixed_mix_does_not_vary() {
         let [kept, drawn] = ["fixed", "drawn"].map(|mix| campaign(&format!("swarm: {{mix: {mix}}}")));
         let mixes =
             |campaign| (1..=9).map(|seed| make_swarm_plan(campaign, seed).workload.load().mix).collect::<Vec<_>>();
@@ -328,7 +344,7 @@ mod tests {
     }
 
     #[test]
-    fn a_part_of_a_campaign_need_not_break_what_all_of_it_breaks() {
+    fn swarm_plans_do_not_expect_violations() {
         let shipped = hearsay_workloads::campaign("stale-reads").unwrap();
         let plan = make_swarm_plan(&parse("stale-reads.yaml", shipped).unwrap(), 3);
         assert_eq!(plan.expect["monotonic-reads"], Expectation::Any);

@@ -12,23 +12,24 @@ use crate::campaign::Phases;
 use hearsay_faults::Fault;
 use hearsay_faults::nodes::parse_number;
 
-/// Everything a run will do.
+/// A complete description of a run, including every operation and fault.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Plan {
-    /// Version of this format.
+    /// The version of the plan format.
     pub format: u32,
-    /// Name of the campaign it was made from.
+    /// The name of the campaign from which the plan was generated.
     pub campaign: String,
-    /// Seed it was made from; also the seed of everything random while it runs (node seeds, connection jitter).
+    /// The seed from which the plan was generated. It also seeds all randomness during the run,
+    /// such as node seeds and connection jitter.
     pub seed: u64,
-    /// Of a swarm: what was drawn within the campaign's bounds, in words.
+    /// A description of the settings that swarm testing sampled. It is empty for other plans.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub drawn: Vec<String>,
-    /// Whose nodes they are, where they are not ours.
+    /// The system under test, or `None` for Hearsay's own node.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub subject: Option<crate::Subject>,
-    /// The cluster; `members` are n1 to n(nodes).
+    /// The cluster configuration. Its `members` are n1, n2 and so on.
     pub cluster: ClusterConfig,
     /// The settings of the nodes' disks, including those of the subject.
     #[serde(default, skip_serializing_if = "crate::disk::DiskSettings::is_empty")]
@@ -36,63 +37,67 @@ pub struct Plan {
     /// The `mode` of the `failing-disk` faults. `None` selects the default.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub disk_failure: Option<crate::FailureMode>,
-    /// Nodes behind the members that are none at the start: n(nodes + 1) and so on. They join, or take the place of another.
+    /// The number of spare nodes, which are numbered after the initial members. They later join the
+    /// ring or replace a member.
     #[serde(default, skip_serializing_if = "is_zero")]
     pub spares: u16,
-    /// How the workload and its checkers are called, with all its parameters resolved.
+    /// The workload with all of its parameters resolved. It also determines the checkers.
     pub workload: hearsay_workloads::WorkloadSpec,
-    /// Lengths of the phases.
+    /// The lengths of the phases.
     pub phases: Phases,
-    /// What each checker is expected to say: checker name -> `holds`, `violated` or `any`.
+    /// The expected verdict of each checker: `holds`, `violated` or `any`.
     pub expect: BTreeMap<String, hearsay_workloads::Expectation>,
-    /// Least and most of counters, summed over all processes of all nodes.
+    /// The minimum and maximum of each counter, summed over all processes of all nodes.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub limits: BTreeMap<String, (u64, u64)>,
-    /// Name of the bug that is planted in every node. Only builds with the feature `planted-bugs` carry out such a plan.
+    /// The name of the bug that is planted in every node. Only builds with the `planted-bugs`
+    /// feature can execute such a plan.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub planted: Option<String>,
-    /// Faults that take one node take the one that leads then, where the system says who does.
+    /// Whether single-node faults target the current leader, if the system can name one.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub at_leader: bool,
-    /// By start time.
+    /// The faults, sorted by start time.
     pub faults: Vec<PlannedFault>,
-    /// By client, then time.
+    /// The operations, sorted by client and then by time.
     pub operations: Vec<PlannedOperation>,
 }
 
-/// A fault at its time.
+/// A fault with its start time and duration.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct PlannedFault {
-    /// `f1`, `f2`, ... in the order of their start.
+    /// The ID: `f1`, `f2` and so on, in order of start time.
     pub id: String,
-    /// Start, milliseconds from the start of the warm-up.
+    /// The start time, in milliseconds from the start of the warm-up.
     pub at_ms: u64,
-    /// Until it is healed.
+    /// The time until the fault is healed, in milliseconds.
     pub duration_ms: u64,
-    /// What happens.
+    /// The fault to inject.
     pub fault: Fault,
 }
 
 impl PlannedFault {
-    /// When it is healed.
+    /// Returns the time at which the fault is healed.
     pub fn until_ms(&self) -> u64 {
         self.at_ms.saturating_add(self.duration_ms)
     }
 }
 
-/// A client operation at its time. A client is sequential: it starts an operation at `at_ms`, or, when it is still busy,
-/// as soon as it is free; what is then overdue by more than the campaign allows is skipped and counted.
+/// A client operation with its start time.
+///
+/// A client is sequential. It starts an operation at `at_ms` or, if it is still busy, as soon as it
+/// is free. An operation that is later than the campaign allows is skipped and counted.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(into = "String", try_from = "String")]
 pub struct PlannedOperation {
-    /// Milliseconds from the start of the warm-up.
+    /// The start time, in milliseconds from the start of the warm-up.
     pub at_ms: u64,
-    /// Client, from 0.
+    /// The index of the client, starting at 0.
     pub client: u32,
     /// The coordinator.
     pub node: NodeId,
-    /// What to do.
+    /// The action to perform.
     pub action: hearsay_workloads::Action,
 }
 
@@ -106,11 +111,11 @@ impl FromStr for PlannedOperation {
     type Err = String;
     fn from_str(text: &str) -> Result<PlannedOperation, String> {
         let parse = || -> Option<(u64, u32, NodeId, &str)> {
-            let mut words = text.splitn(4, ' ');
-            let at_ms = parse_number(words.next()?)?;
-            let client = parse_number(words.next()?.strip_prefix('c')?)?;
-            let node = parse_number(words.next()?.strip_prefix('n')?).map(NodeId)?;
-            Some((at_ms, client, node, words.next()?))
+            let mut parts = text.splitn(4, ' ');
+            let at_ms = parse_number(parts.next()?)?;
+            let client = parse_number(parts.next()?.strip_prefix('c')?)?;
+            let node = parse_number(parts.next()?.strip_prefix('n')?).map(NodeId)?;
+            Some((at_ms, client, node, parts.next()?))
         };
         let (at_ms, client, node, action) = parse().ok_or_else(|| {
             format!(
@@ -140,10 +145,10 @@ fn is_zero(number: &u16) -> bool {
 }
 
 impl Plan {
-    /// Whether its nodes can be simulated: only our own can.
+    /// Checks that the plan can be simulated. Only Hearsay's own node runs in the simulator.
     ///
     /// # Errors
-    /// Why not, as a sentence.
+    /// Returns an error if the plan has a subject or uses disk settings that the simulator lacks.
     pub fn can_be_simulated(&self) -> Result<(), String> {
         match &self.subject {
             None if !self.disk.is_empty() => Err("the `disk` settings have no effect in the simulator".to_owned()),

@@ -1,4 +1,4 @@
-//! Whether a plan can be executed: it may have been edited by hand.
+//! Validates a plan before it is executed, because users can edit plans.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -10,12 +10,12 @@ use super::{Endpoint, Plan, PlannedFault};
 use crate::campaign::{FAULTS_MAX, NODES_MAX, is_campaign_name};
 use hearsay_faults::Pairs;
 
-/// Problems told at once; a plan with more is told so.
+/// The maximum number of problems to report. Further problems are only counted.
 const PROBLEMS_MAX: usize = 20;
 const PHASE_MAX_MS: u64 = 3_600_000;
 
 impl Plan {
-    /// What keeps this plan from being executed, a sentence each; empty when nothing does.
+    /// Returns one message for each problem that prevents the plan from being executed.
     pub fn validate(&self) -> Vec<String> {
         let mut problems = Problems::default();
         self.validate_cluster(&mut problems);
@@ -27,7 +27,8 @@ impl Plan {
         problems.finish()
     }
 
-    /// The planted bug of every node: none, unless the plan names one that this build has.
+    /// Returns the bug to plant in every node. There is none unless the plan names a bug that this
+    /// build has.
     pub fn planted_bug(&self) -> Planted {
         self.planted.as_deref().and_then(Planted::named).unwrap_or_default()
     }
@@ -40,13 +41,13 @@ impl Plan {
         }
     }
 
-    /// Members and spares.
+    /// Returns the number of members and spares.
     fn nodes(&self) -> usize {
         self.cluster.members.len() + usize::from(self.spares)
     }
 
-    fn knows(&self, node: NodeId) -> bool {
-        // They are n1, n2, ... without a gap, as is checked.
+    fn has_node(&self, node: NodeId) -> bool {
+        // `validate_cluster` checks that the nodes are numbered without gaps.
         (1..=self.nodes()).contains(&usize::from(node.0))
     }
 
@@ -120,23 +121,24 @@ impl Plan {
         for problem in super::ring::problems(self) {
             problems.add(problem);
         }
-        // Sorted by start, so a fault can only meet those in force when it starts.
-        let mut in_force: Vec<&PlannedFault> = Vec::new();
+        // The faults are sorted by start time, so it suffices to compare each fault with the faults
+        // that are active when it starts.
+        let mut active: Vec<&PlannedFault> = Vec::new();
         for fault in &self.faults {
-            in_force.retain(|other| other.until_ms() > fault.at_ms);
-            for other in &in_force {
+            active.retain(|other| other.until_ms() > fault.at_ms);
+            for other in &active {
                 if let Some(problem) = conflict(other, fault) {
                     problems.add(problem);
                 }
             }
-            in_force.push(fault);
+            active.push(fault);
         }
     }
 
     fn validate_fault(&self, fault: &PlannedFault, problems: &mut Problems) {
         let id = &fault.id;
-        let plain = |c: char| c.is_ascii_alphanumeric() || c == '-';
-        if id.is_empty() || id.len() > 32 || !id.chars().all(plain) {
+        let is_allowed = |c: char| c.is_ascii_alphanumeric() || c == '-';
+        if id.is_empty() || id.len() > 32 || !id.chars().all(is_allowed) {
             problems.add(format!("invalid fault id `{id}`; use 1 to 32 letters, digits and hyphens, such as f1"));
         }
         if fault.duration_ms == 0 {
@@ -162,7 +164,7 @@ impl Plan {
         if fault.fault.empties().len() > 1 {
             problems.add(format!("{id} empties several disks, but only one node may be catching up at a time"));
         }
-        for node in fault.fault.processes().iter().filter(|node| !self.knows(**node)) {
+        for node in fault.fault.processes().iter().filter(|node| !self.has_node(**node)) {
             problems.add(format!("{id} names {node}, but the nodes are n1 to n{}", self.nodes()));
         }
     }
@@ -181,7 +183,7 @@ impl Plan {
             }
             for end in [from, to] {
                 if let Endpoint::Node(node) = end
-                    && !self.knows(*node)
+                    && !self.has_node(*node)
                 {
                     problems.add(format!("{id} names {node}, but the nodes are n1 to n{}", self.nodes()));
                 }
@@ -191,30 +193,30 @@ impl Plan {
 
     fn validate_operations(&self, problems: &mut Problems) {
         let count = u64::try_from(self.operations.len()).unwrap_or(u64::MAX);
-        // Gaps are jittered, so a plan can have a little more than its rate says.
-        let most = OPERATIONS_MAX + OPERATIONS_MAX / 10;
-        if count == 0 || count > most {
-            problems.add(format!("the plan has {count} operations, but must have 1 to {most}"));
+        // The gaps between operations are jittered, so a plan can slightly exceed its rate.
+        let max_count = OPERATIONS_MAX + OPERATIONS_MAX / 10;
+        if count == 0 || count > max_count {
+            problems.add(format!("the plan has {count} operations, but must have 1 to {max_count}"));
             return;
         }
         let (clients, load_ms) = (self.workload.clients(), self.phases.load_ms());
         let mut written: BTreeMap<u64, &super::PlannedOperation> = BTreeMap::new();
-        let mut before = None;
+        let mut previous = None;
         for operation in &self.operations {
             if operation.client >= clients {
                 problems.add(format!("`{operation}`: the clients are c0 to c{}", clients.saturating_sub(1)));
             }
-            if !self.knows(operation.node) {
+            if !self.has_node(operation.node) {
                 problems.add(format!("`{operation}`: the nodes are n1 to n{}", self.nodes()));
             }
             if operation.at_ms >= load_ms {
                 problems.add(format!("`{operation}`: the workload ends at {load_ms} ms"));
             }
-            let place = (operation.client, operation.at_ms);
-            if before.is_some_and(|before| before > place) {
+            let sort_key = (operation.client, operation.at_ms);
+            if previous.is_some_and(|previous| previous > sort_key) {
                 problems.add(format!("`{operation}` is out of order; sort operations by client, then time"));
             }
-            before = Some(place);
+            previous = Some(sort_key);
             if !self.workload.allows(&operation.action) {
                 problems.add(format!("`{operation}` does not belong to the `{}` workload", self.workload.name()));
             }
@@ -239,7 +241,7 @@ fn validate_nodes(id: &str, nodes: &[NodeId], problems: &mut Problems) {
     }
 }
 
-/// Why two faults that are in force together can't be.
+/// Returns an error message if two overlapping faults must not be active together.
 fn conflict(earlier: &PlannedFault, later: &PlannedFault) -> Option<String> {
     let (one, other) = (&earlier.fault, &later.fault);
     let shared = one.processes().into_iter().find(|node| other.processes().contains(node));
@@ -260,23 +262,23 @@ fn conflict(earlier: &PlannedFault, later: &PlannedFault) -> Option<String> {
 
 #[derive(Default)]
 struct Problems {
-    told: Vec<String>,
-    more: usize,
+    messages: Vec<String>,
+    omitted: usize,
 }
 
 impl Problems {
     fn add(&mut self, problem: String) {
-        if self.told.len() < PROBLEMS_MAX {
-            self.told.push(problem);
+        if self.messages.len() < PROBLEMS_MAX {
+            self.messages.push(problem);
         } else {
-            self.more += 1;
+            self.omitted += 1;
         }
     }
 
     fn finish(mut self) -> Vec<String> {
-        if self.more > 0 {
-            self.told.push(format!("and {} more", self.more));
+        if self.omitted > 0 {
+            self.messages.push(format!("and {} more", self.omitted));
         }
-        self.told
+        self.messages
     }
 }

@@ -1,4 +1,4 @@
-//! Tests of plans: swarms of seeds, pinned plans, files, validation.
+//! Tests of plan generation over many seeds, pinned plans, plan files and validation.
 
 use hearsay_soak as soak;
 
@@ -16,73 +16,73 @@ const SEEDS: u64 = 200;
 fn shipped() -> Vec<Campaign> {
     let campaigns = hearsay_workloads::campaigns().iter().map(|(name, _)| {
         let mut campaign = load(name).expect("what ships is right");
-        // Thousands of nodes make no other plans, only longer ones.
+        // Campaigns with thousands of nodes give longer plans, but exercise nothing new.
         campaign.cluster.members.truncate(60);
         campaign
     });
     campaigns.collect()
 }
 
-/// What holds for every plan, whatever its campaign.
-fn assert_rules(campaign: &Campaign, plan: &Plan) {
-    let who = format!("campaign {} with seed {}", campaign.name, plan.seed);
-    assert_eq!(plan.validate(), [] as [&str; 0], "{who}");
+/// Asserts the invariants that hold for every plan of every campaign.
+fn assert_invariants(campaign: &Campaign, plan: &Plan) {
+    let context = format!("campaign {} with seed {}", campaign.name, plan.seed);
+    assert_eq!(plan.validate(), [] as [&str; 0], "{context}");
     let Some(schedule) = &campaign.faults else {
-        assert!(plan.faults.is_empty(), "{who}");
+        assert!(plan.faults.is_empty(), "{context}");
         return;
     };
     let gap_ms = schedule.between.min_ms;
     let (from_ms, until_ms) = (plan.phases.faults_from_ms(), plan.phases.faults_until_ms());
     for (position, fault) in plan.faults.iter().enumerate() {
-        let who = format!("{who}: {} {}", fault.id, fault.fault.name());
-        assert_eq!(fault.id, format!("f{}", position + 1), "{who}");
-        assert!(fault.at_ms >= from_ms + gap_ms && fault.until_ms() + gap_ms <= until_ms, "{who} leaves its phase");
+        let context = format!("{context}: {} {}", fault.id, fault.fault.name());
+        assert_eq!(fault.id, format!("f{}", position + 1), "{context}");
+        assert!(fault.at_ms >= from_ms + gap_ms && fault.until_ms() + gap_ms <= until_ms, "{context} leaves its phase");
         let in_force = plan.faults.iter().filter(|other| {
             !other.fault.is_background()
                 && other.at_ms <= fault.at_ms
                 && fault.at_ms < other.until_ms() + if schedule.at_once == 1 { gap_ms } else { 0 }
         });
-        assert!(in_force.count() <= usize::try_from(schedule.at_once).expect("small"), "{who}: too many at once");
+        assert!(in_force.count() <= usize::try_from(schedule.at_once).expect("small"), "{context}: too many at once");
         if !fault.fault.empties().is_empty() {
-            assert_isolated(plan, fault, quiet_of_wipes(schedule), &who);
+            assert_isolated(plan, fault, wipe_quiet_ms(schedule), &context);
         }
     }
     let drawn_from = |fault: &PlannedFault, kind: &FaultKind| {
-        kind.variants.iter().any(|variant| is_drawn_from(fault, *variant, campaign.nodes()))
+        kind.variants.iter().any(|variant| matches_variant(fault, *variant, campaign.nodes()))
     };
     for kind in &schedule.kinds {
         let at_least = usize::try_from(kind.at_least).expect("small");
         let count = plan.faults.iter().filter(|fault| drawn_from(fault, kind)).count();
-        assert!(count >= at_least, "{who}: {count} of {kind:?}");
+        assert!(count >= at_least, "{context}: {count} of {kind:?}");
         for variant in kind.variants.iter().filter(|_| at_least >= kind.variants.len()) {
-            let found = plan.faults.iter().any(|fault| is_drawn_from(fault, *variant, campaign.nodes()));
-            assert!(found, "{who}: no {variant:?}");
+            let found = plan.faults.iter().any(|fault| matches_variant(fault, *variant, campaign.nodes()));
+            assert!(found, "{context}: no {variant:?}");
         }
     }
     for fault in &plan.faults {
         let lengths = schedule.kinds.iter().filter(|kind| drawn_from(fault, kind)).map(|kind| kind.duration);
         let fits = lengths.clone().any(|Span { min_ms, max_ms }| (min_ms..=max_ms).contains(&fault.duration_ms));
-        assert!(fits, "{who}: {} takes {} ms, not {:?}", fault.id, fault.duration_ms, lengths.collect::<Vec<_>>());
+        assert!(fits, "{context}: {} takes {} ms, not {:?}", fault.id, fault.duration_ms, lengths.collect::<Vec<_>>());
     }
 }
 
-fn quiet_of_wipes(schedule: &FaultSchedule) -> u64 {
+fn wipe_quiet_ms(schedule: &FaultSchedule) -> u64 {
     let empties =
         |variant: &Variant| matches!(variant, Variant::Wipe | Variant::BitRot | Variant::Leave(_, Disk::Empty));
     let wipes = schedule.kinds.iter().filter(|kind| kind.variants.iter().any(empties));
     wipes.map(|kind| kind.quiet_ms).min().expect("a wipe comes from a kind")
 }
 
-fn assert_isolated(plan: &Plan, wipe: &PlannedFault, quiet_ms: u64, who: &str) {
+fn assert_isolated(plan: &Plan, wipe: &PlannedFault, quiet_ms: u64, context: &str) {
     for other in plan.faults.iter().filter(|other| other.id != wipe.id && !other.fault.is_background()) {
         let before = other.until_ms() + quiet_ms <= wipe.at_ms;
         let after = wipe.until_ms() + quiet_ms <= other.at_ms;
-        assert!(before || after, "{who} is not alone: {} from {} ms", other.id, other.at_ms);
+        assert!(before || after, "{context} is not alone: {} from {} ms", other.id, other.at_ms);
     }
-    assert!(wipe.until_ms() + quiet_ms <= plan.phases.faults_until_ms(), "{who} ends too late");
+    assert!(wipe.until_ms() + quiet_ms <= plan.phases.faults_until_ms(), "{context} ends too late");
 }
 
-fn is_drawn_from(fault: &PlannedFault, variant: Variant, nodes: u16) -> bool {
+fn matches_variant(fault: &PlannedFault, variant: Variant, nodes: u16) -> bool {
     let count = |size: Size| usize::from(size.of(nodes).expect("a checked size"));
     match (&fault.fault, variant) {
         (Fault::Partition { shape, .. }, Variant::Partition(wanted)) => *shape == wanted,
@@ -110,19 +110,20 @@ fn is_drawn_from(fault: &PlannedFault, variant: Variant, nodes: u16) -> bool {
 }
 
 #[test]
-fn a_swarm_of_seeds_obeys_the_rules() {
+fn plans_satisfy_the_invariants_for_many_seeds() {
     for mut campaign in shipped() {
-        assert_rules(&campaign, &make_plan(&campaign, SEEDS));
-        // Faults are drawn alike however much the clients do, and drawing that takes nearly all of the time.
+        assert_invariants(&campaign, &make_plan(&campaign, SEEDS));
+        // The faults do not depend on the workload, and generating operations takes nearly all of
+        // the time.
         campaign.workload.load_mut().rate_per_s = 1;
         for seed in 0..soak::seeds(SEEDS) {
-            assert_rules(&campaign, &make_plan(&campaign, seed));
+            assert_invariants(&campaign, &make_plan(&campaign, seed));
         }
     }
 }
 
 #[test]
-fn quickstart_does_what_it_says_with_every_seed() {
+fn quickstart_has_its_described_faults_with_every_seed() {
     let mut campaign = load("quickstart").expect("it ships");
     campaign.workload.load_mut().rate_per_s = 1;
     for seed in 0..SEEDS {
@@ -158,7 +159,8 @@ fn equal_seeds_give_equal_plans_and_others_do_not() {
     }
 }
 
-/// A change of these hashes makes every seed ever written down mean another run: do it knowingly.
+/// If these hashes change, every recorded seed refers to a different run. Change them only on
+/// purpose.
 #[test]
 fn the_plans_of_one_seed_are_pinned() {
     let hash = |campaign: &str| {
@@ -192,9 +194,9 @@ fn faults_do_not_shift_operations_and_a_kind_does_not_change_the_others() {
     schedule.kinds.remove(2);
     let (one, other) = (make_plan(&with, 3), make_plan(&without, 3));
     assert_eq!(one.operations, other.operations);
-    // The first of every remaining variant has the same targets.
+    // The first fault of every remaining variant keeps its targets.
     let firsts = |plan: &Plan, variant: Variant| {
-        plan.faults.iter().find(|fault| is_drawn_from(fault, variant, 5)).map(|fault| fault.fault.clone())
+        plan.faults.iter().find(|fault| matches_variant(fault, variant, 5)).map(|fault| fault.fault.clone())
     };
     for kind in &without.faults.as_ref().expect("it has faults").kinds {
         for variant in &kind.variants {
@@ -210,7 +212,7 @@ fn overlapping_faults_are_of_different_kinds() {
     let mut overlaps = 0;
     for seed in 0..SEEDS {
         let plan = make_plan(&campaign, seed);
-        assert_rules(&campaign, &plan);
+        assert_invariants(&campaign, &plan);
         for (position, later) in plan.faults.iter().enumerate() {
             for earlier in plan.faults[..position].iter().filter(|earlier| earlier.until_ms() > later.at_ms) {
                 overlaps += 1;
@@ -222,13 +224,13 @@ fn overlapping_faults_are_of_different_kinds() {
 }
 
 #[test]
-fn clocks_are_off_by_enough_to_be_seen_and_leaves_are_like_crashes() {
+fn clock_skews_are_measurable_and_leaves_are_planned_like_crashes() {
     let text = PINNED.replace("- wipe: {for: 1s}", "- clock: {nodes: [one, minority], offset: [-20ms, 15ms], for: 1s, quiet: 1ms}\n    - leave: {nodes: one, join: [kept, empty], for: 1s}");
     let campaign = parse("pinned.yaml", &text).expect("a right campaign");
     let mut behind = 0;
     for seed in 0..SEEDS {
         let plan = make_plan(&campaign, seed);
-        assert_rules(&campaign, &plan);
+        assert_invariants(&campaign, &plan);
         for clock in plan.faults.iter().filter_map(|planned| match &planned.fault {
             Fault::Clock { clocks } => Some(clocks),
             _ => None,
@@ -241,13 +243,13 @@ fn clocks_are_off_by_enough_to_be_seen_and_leaves_are_like_crashes() {
 }
 
 #[test]
-fn a_phase_just_long_enough_holds_what_every_plan_has() {
+fn the_shortest_valid_phase_fits_the_required_faults() {
     for mut campaign in shipped() {
         let Some(schedule) = &campaign.faults else { continue };
         campaign.phases.faults_ms = schedule.required_ms();
         campaign.workload.load_mut().rate_per_s = 1;
         for seed in 0..20 {
-            assert_rules(&campaign, &make_plan(&campaign, seed));
+            assert_invariants(&campaign, &make_plan(&campaign, seed));
         }
     }
 }
@@ -265,7 +267,7 @@ fn a_saved_plan_is_the_same_when_loaded() {
     let folder = tempfile::tempdir().expect("a folder");
     let path = folder.path().join("plan.yaml");
     for mut campaign in shipped() {
-        // Most of a plan are its operations, which are all alike.
+        // Most of a plan consists of operations, which are all serialized in the same way.
         let load = campaign.workload.load_mut();
         load.rate_per_s = soak::cases(load.rate_per_s);
         let plan = make_plan(&campaign, 1);
@@ -305,7 +307,7 @@ fn crash(nodes: &[u16]) -> Fault {
 }
 
 #[test]
-fn plans_that_cannot_be_executed_say_why() {
+fn invalid_plans_are_rejected_with_a_reason() {
     let node = |number| Endpoint::Node(NodeId(number));
     let halves = |blocked: &[(Endpoint, Endpoint)]| Fault::Partition {
         shape: PartitionShape::Halves,
@@ -421,7 +423,7 @@ fn plans_that_cannot_be_executed_say_why() {
 }
 
 #[test]
-fn files_that_are_no_plans_say_why() {
+fn invalid_plan_files_are_rejected_with_a_reason() {
     let path = Path::new("some/plan.yaml");
     let text = small_plan().to_yaml();
     let error = |text: &str| Plan::from_yaml(path, text).expect_err("it is refused").to_string();
@@ -459,13 +461,13 @@ proptest! {
     #![proptest_config(ProptestConfig { failure_persistence: None, ..ProptestConfig::default() })]
 
     #[test]
-    fn operations_survive_their_text(at_ms: u64, client: u32, node in 1..=u16::MAX, action in arbitrary_action()) {
+    fn operations_round_trip_through_text(at_ms: u64, client: u32, node in 1..=u16::MAX, action in arbitrary_action()) {
         let operation = PlannedOperation { at_ms, client, node: NodeId(node), action };
         prop_assert_eq!(String::from(operation.clone()).parse::<PlannedOperation>(), Ok(operation));
     }
 
     #[test]
-    fn any_text_is_the_operation_it_shows_or_an_error(text in "([0-9+]{1,3} )?(c[0-9]{1,2} )?(n[0-9]{1,2} )?(read|write|delete|dance)? ?k?[0-9= -]{0,5}") {
+    fn any_text_round_trips_or_is_rejected(text in "([0-9+]{1,3} )?(c[0-9]{1,2} )?(n[0-9]{1,2} )?(read|write|delete|dance)? ?k?[0-9= -]{0,5}") {
         match text.parse::<PlannedOperation>() {
             Ok(operation) => prop_assert_eq!(operation.to_string(), text),
             Err(message) => prop_assert!(message.contains("allowed: "), "{}", message),
@@ -474,7 +476,7 @@ proptest! {
 }
 
 #[test]
-fn texts_of_operations() {
+fn operations_have_the_expected_text_form() {
     let parse = |text: &str| text.parse::<PlannedOperation>();
     let write = parse("1203 c4 n2 write k7=311").expect("an operation");
     let action = Action::Write { key: "k7".into(), value: 311 };
@@ -529,9 +531,9 @@ fn faults_for_which_too_few_members_are_left_are_not_planned() {
     }
 }
 
-/// People mix faults as no shipped campaign does.
+/// Users combine faults in ways that no shipped campaign does.
 #[test]
-fn whatever_mix_of_faults_is_accepted_gives_plans_that_can_be_carried_out() {
+fn every_accepted_fault_mix_gives_a_valid_plan() {
     use rand::RngExt;
     use rand::seq::IndexedRandom;
 
@@ -558,7 +560,7 @@ fn whatever_mix_of_faults_is_accepted_gives_plans_that_can_be_carried_out() {
         }
         let Ok(campaign) = parse("mix", &text) else { continue };
         accepted += 1;
-        // Both check the plan that they make.
+        // Both functions validate the plan that they generate.
         let made = std::panic::catch_unwind(|| (make_plan(&campaign, seed), make_swarm_plan(&campaign, seed)));
         assert!(made.is_ok(), "seed {seed} of\n{text}");
     }

@@ -1,4 +1,5 @@
-//! The environment of a run on real processes: a cluster in a sandbox, its clients, and the files of the run's directory.
+//! Implements the engine's [`Environment`] for real processes. It connects a cluster in a sandbox,
+//! its clients and the files of the run directory.
 
 use std::cell::{OnceCell, RefCell};
 use std::sync::Arc;
@@ -30,17 +31,17 @@ use hearsay_engine::{Environment, FaultLine, RunOutcome, Undone};
 use hearsay_faults::{Done, HarnessError, Primitives};
 use hearsay_plan::Plan;
 
-/// How much longer than a request may take a node may take to end after it was asked to.
+/// The time that a node gets to shut down, in addition to the request timeout.
 const LEAVE_MARGIN: Duration = Duration::from_secs(5);
-/// Between two looks at the cluster.
-const LOOK_INTERVAL: Duration = Duration::from_millis(100);
-/// For each node, in large clusters.
-const LOOK_INTERVAL_PER_NODE: Duration = Duration::from_millis(5);
-/// Between two samples of the nodes' counters.
+/// The minimum interval between polls of the cluster.
+const POLL_INTERVAL: Duration = Duration::from_millis(100);
+/// The poll interval per node, which determines the interval in large clusters.
+const POLL_INTERVAL_PER_NODE: Duration = Duration::from_millis(5);
+/// The interval between samples of the nodes' counters.
 const SAMPLE_INTERVAL: Duration = Duration::from_secs(1);
 
 /// A started system in a sandbox.
-struct Processes<'a, S> {
+struct ProcessEnvironment<'a, S> {
     plan: &'a Plan,
     directory: &'a RunDirectory,
     system: &'a S,
@@ -52,7 +53,7 @@ struct Processes<'a, S> {
     metrics: RefCell<JsonLines>,
 }
 
-/// Carries out a plan on real processes. Failures are among the problems of what it brought.
+/// Executes a plan on real processes. Failures are reported as problems in the outcome.
 pub async fn execute(
     plan: &Plan,
     directory: &RunDirectory,
@@ -64,7 +65,8 @@ pub async fn execute(
     execute_on(plan, directory, firewall, progress, || Cluster::start(plan, directory, sandbox, disks)).await
 }
 
-/// As [`execute`], on the system that `start` starts. Those of its nodes that end by themselves come out of the channel.
+/// Executes a plan like [`execute`], on the system that `start` starts. The channel reports nodes
+/// that exit unexpectedly.
 pub async fn execute_on<S: System>(
     plan: &Plan,
     directory: &RunDirectory,
@@ -74,13 +76,13 @@ pub async fn execute_on<S: System>(
 ) -> RunOutcome {
     let mut outcome = RunOutcome::default();
     progress.phase("starting the nodes", None);
-    if let Err(error) = carry_out(plan, directory, firewall, progress, start, &mut outcome).await {
-        outcome.problem(ProblemKind::Harness, told(&error));
+    if let Err(error) = start_run_and_stop(plan, directory, firewall, progress, start, &mut outcome).await {
+        outcome.problem(ProblemKind::Harness, format_error_chain(&error));
     }
     outcome
 }
 
-async fn carry_out<S: System>(
+async fn start_run_and_stop<S: System>(
     plan: &Plan,
     directory: &RunDirectory,
     firewall: FirewallKind,
@@ -101,7 +103,7 @@ async fn carry_out<S: System>(
         machine = machine.with_links(BadLinks::open(Arc::clone(system.network()), plan.seed));
     }
     let stop = watch::Sender::new(None);
-    let processes = Processes {
+    let processes = ProcessEnvironment {
         plan,
         directory,
         system: &system,
@@ -119,7 +121,7 @@ async fn carry_out<S: System>(
             reason = watch.first_reason(processes.recorder_failed()) => {
                 progress.phase("stopping early", None);
                 stop_for(&stop, reason);
-                // Everybody comes to an end by themselves now, and heals and keeps what there is.
+                // The run reacts to the stop signal by healing its faults and saving its results.
                 run.await
             }
         }
@@ -129,7 +131,7 @@ async fn carry_out<S: System>(
     let reason = stop.borrow().clone();
     note_end(outcome, reason.as_ref());
     if !processes.machine.nodes_tell() {
-        // Asked to end, somebody else's programs do so with exit codes of their own.
+        // Third-party programs may exit with any code when they are asked to stop.
         system.nodes().all().into_iter().try_for_each(|node| system.nodes().may_end(node, true))?;
     }
     let stopped = system.nodes().end(STOP_PATIENCE).await;
@@ -149,14 +151,14 @@ async fn carry_out<S: System>(
     let written = writer.map_or(Ok(()), |writer| writer.finish().map(drop));
     stopped?;
     exported?;
-    // What stopped the recorder has been told as the reason.
+    // If the recorder failed, its error was already reported as the reason for stopping.
     if !matches!(reason, Some(Stop::Recorder(_))) {
         written?;
     }
     Ok(())
 }
 
-impl<S: System> Processes<'_, S> {
+impl<S: System> ProcessEnvironment<'_, S> {
     fn recorder(&self) -> &Recorder {
         &self.recording.get().expect("the load has begun").0
     }
@@ -164,14 +166,14 @@ impl<S: System> Processes<'_, S> {
     /// Waits for the recorder to stop with an error.
     async fn recorder_failed(&self) -> RecorderError {
         while self.recording.get().is_none() {
-            tokio::time::sleep(LOOK_INTERVAL).await;
+            tokio::time::sleep(POLL_INTERVAL).await;
         }
         self.recorder().failed().await
     }
 }
 
 #[async_trait(?Send)]
-impl<S: System> Environment for Processes<'_, S> {
+impl<S: System> Environment for ProcessEnvironment<'_, S> {
     fn primitives(&self) -> &dyn Primitives {
         &self.machine
     }
@@ -181,7 +183,7 @@ impl<S: System> Environment for Processes<'_, S> {
     }
 
     fn look_interval(&self) -> Duration {
-        LOOK_INTERVAL.max(LOOK_INTERVAL_PER_NODE * self.system.nodes().all().len() as u32)
+        POLL_INTERVAL.max(POLL_INTERVAL_PER_NODE * self.system.nodes().all().len() as u32)
     }
 
     fn sample_interval(&self) -> Duration {
@@ -193,9 +195,9 @@ impl<S: System> Environment for Processes<'_, S> {
     }
 
     fn begin_load(&self) -> Done<()> {
-        let (recorder, writer) = Recorder::create(&self.directory.history(), Instant::now()).map_err(of)?;
+        let (recorder, writer) = Recorder::create(&self.directory.history(), Instant::now()).map_err(harness_error)?;
         self.machine.follow(&recorder);
-        // The live line ends with the runtime.
+        // The task that refreshes the progress line ends with the runtime.
         let (progress, counted) = (self.progress.clone(), recorder.clone());
         tokio::spawn(async move { progress.refresh(&counted).await });
         let first = self.recording.set((recorder, RefCell::new(Some(writer))));
@@ -205,7 +207,7 @@ impl<S: System> Environment for Processes<'_, S> {
 
     async fn clients(&self) -> Done<Undone> {
         let stop = self.stop.subscribe();
-        load::run(&Load::of(self.plan), self.plan, self.system, self.recorder(), &stop).await.map_err(of)
+        load::run(&Load::of(self.plan), self.plan, self.system, self.recorder(), &stop).await.map_err(harness_error)
     }
 
     fn end_load(&self) {
@@ -213,31 +215,31 @@ impl<S: System> Environment for Processes<'_, S> {
     }
 
     async fn final_reads(&self) -> Done<()> {
-        crate::final_reads::run(self.plan, self.directory, self.system, self.recorder()).await.map_err(of)
+        crate::final_reads::run(self.plan, self.directory, self.system, self.recorder()).await.map_err(harness_error)
     }
 
     fn keep_fault_line(&self, line: &FaultLine<'_>) -> Done<()> {
-        self.faults.borrow_mut().append(line).map_err(of)
+        self.faults.borrow_mut().append(line).map_err(harness_error)
     }
 
     fn keep_sample(&self, sample: &Sample<'_>) -> Done<()> {
-        self.metrics.borrow_mut().append(sample).map_err(of)
+        self.metrics.borrow_mut().append(sample).map_err(harness_error)
     }
 
     fn keep_observed(&self, observed: &Observed) -> Done<()> {
-        write_json(&self.directory.phases(), observed).map_err(of::<StoreError>)
+        write_json(&self.directory.phases(), observed).map_err(harness_error::<StoreError>)
     }
 
     fn keep_final_state(&self, state: &FinalState) -> Done<()> {
-        write_json(&self.directory.final_state(), state).map_err(of::<StoreError>)
+        write_json(&self.directory.final_state(), state).map_err(harness_error::<StoreError>)
     }
 
     fn phase(&self, name: &str, lasts: Option<Duration>) {
         self.progress.phase(name, lasts);
     }
 
-    fn fault_begins(&self, id: &str, what: &str) {
-        self.progress.fault_begins(id, what);
+    fn fault_begins(&self, id: &str, description: &str) {
+        self.progress.fault_begins(id, description);
     }
 
     fn fault_ends(&self, id: &str) {
@@ -245,12 +247,12 @@ impl<S: System> Environment for Processes<'_, S> {
     }
 }
 
-fn of<E: std::fmt::Display>(error: E) -> HarnessError {
+fn harness_error<E: std::fmt::Display>(error: E) -> HarnessError {
     HarnessError(format!("{error:#}"))
 }
 
 fn note_plain_disks(outcome: &mut RunOutcome, plan: &Plan, system: &impl System) {
-    let cuts = plan.faults.iter().any(|planned| planned.fault.kind() == "power-cut");
+    let has_power_cuts = plan.faults.iter().any(|planned| planned.fault.kind() == "power-cut");
     let reason = match system.plain_disks() {
         Some(reason) => reason.to_owned(),
         None if system.nodes().has_plain_disks() => "as requested".to_owned(),
@@ -261,7 +263,7 @@ fn note_plain_disks(outcome: &mut RunOutcome, plan: &Plan, system: &impl System)
             .notes
             .insert(0, format!("the `disk` settings had no effect: the disks are plain directories ({reason})"));
     }
-    if cuts {
+    if has_power_cuts {
         outcome.notes.insert(
             0,
             format!(
@@ -289,8 +291,8 @@ fn note_end(outcome: &mut RunOutcome, reason: Option<&Stop>) {
     }
 }
 
-/// An error with its causes, without saying again what it says already.
-fn told(error: &anyhow::Error) -> String {
+/// Formats an error with its causes, and omits causes that the message already contains.
+fn format_error_chain(error: &anyhow::Error) -> String {
     let mut text = error.to_string();
     for cause in error.chain().skip(1).map(ToString::to_string) {
         if !text.contains(&cause) {
@@ -305,9 +307,9 @@ mod tests {
     use super::*;
 
     #[test]
-    fn causes_are_told_once() {
+    fn each_cause_is_shown_once() {
         let inner = std::io::Error::other("disk full");
         let outer = anyhow::Error::new(inner).context("can't write x: disk full").context("the run failed");
-        assert_eq!(told(&outer), "the run failed: can't write x: disk full");
+        assert_eq!(format_error_chain(&outer), "the run failed: can't write x: disk full");
     }
 }

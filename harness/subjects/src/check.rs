@@ -1,4 +1,4 @@
-//! Tries a subject out: starts it, writes and reads a value, and ends it.
+//! Smoke-tests a subject: starts its nodes, writes and reads a value, and stops the nodes.
 
 use std::fmt;
 use std::time::{Duration, Instant};
@@ -14,19 +14,19 @@ use tokio::sync::mpsc::Receiver;
 
 use crate::{Answer, Cluster, Request};
 
-const LOOK_INTERVAL: Duration = Duration::from_millis(50);
-const ANSWER_WITHIN: Duration = Duration::from_secs(10);
-const STOP_WITHIN: Duration = Duration::from_secs(5);
-const VALUE: u64 = 41;
+const POLL_INTERVAL: Duration = Duration::from_millis(50);
+const RESPONSE_TIMEOUT: Duration = Duration::from_secs(10);
+const STOP_TIMEOUT: Duration = Duration::from_secs(5);
+const TEST_VALUE: u64 = 41;
 
-/// What does not work.
+/// A failure found by the smoke test.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Trouble {
-    /// The key of the subject's file that says it.
+    /// The key of the subject file that the failure relates to.
     pub key: &'static str,
-    /// What is wrong.
+    /// The error message.
     pub message: String,
-    /// The end of a node's log.
+    /// The last lines of the affected node's log.
     pub log: String,
 }
 
@@ -37,22 +37,23 @@ impl fmt::Display for Trouble {
     }
 }
 
-/// Starts the subject of a plan, writes a value through the first node, reads it through all, and ends it. How long it took until all
-/// nodes served, which they have to `within` this time.
+/// Starts the subject of a plan, writes a value through the first node, reads it through every
+/// node, and stops the subject. Returns how long the nodes took to become ready, which must be at
+/// most `within`.
 ///
 /// # Errors
-/// The first thing that does not work.
+/// Returns the first failure.
 pub async fn check(
     plan: &Plan,
     directory: &RunDirectory,
     sandbox: &Sandbox,
     within: Duration,
 ) -> Result<Duration, Trouble> {
-    let result = start_and_try(plan, directory, sandbox, within).await;
+    let result = start_and_probe(plan, directory, sandbox, within).await;
     result.map_err(|trouble| crate::redaction::redacted_trouble(plan, trouble))
 }
 
-async fn start_and_try(
+async fn start_and_probe(
     plan: &Plan,
     directory: &RunDirectory,
     sandbox: &Sandbox,
@@ -62,23 +63,23 @@ async fn start_and_try(
     let began = Instant::now();
     let started = Cluster::start(plan, directory, sandbox, DiskKind::Auto);
     let (cluster, mut died) = started.map_err(|error| trouble("start", format!("{error:#}")))?;
-    let mut tried = wait_until_ready(&cluster, &mut died, within).await;
+    let mut result = wait_until_ready(&cluster, &mut died, within).await;
     let took = began.elapsed();
-    if tried.is_ok() {
-        tried = write_and_read(&cluster).await;
+    if result.is_ok() {
+        result = write_and_read(&cluster).await;
     }
     // A failed sidecar may be the reason why the node did not become ready.
     if let Some(failure) = cluster.nodes().sidecar_failures().first() {
-        tried = match tried {
+        result = match result {
             Ok(()) => Err(trouble("sidecars", failure.to_string())),
             Err(other) => Err(Trouble { message: format!("{}\n  {failure}", other.message), ..other }),
         };
     }
-    let stopped = cluster.nodes().end(STOP_WITHIN).await;
-    tried.map_err(|mut trouble| {
-        let said = log_tail(&cluster.operator.log);
-        if trouble.key != "start" && !said.is_empty() {
-            trouble.message.push_str(&format!("\n  the end of logs/clients.log:\n{said}"));
+    let stopped = cluster.nodes().end(STOP_TIMEOUT).await;
+    result.map_err(|mut trouble| {
+        let client_log = log_tail(&cluster.operator.log);
+        if trouble.key != "start" && !client_log.is_empty() {
+            trouble.message.push_str(&format!("\n  the end of logs/clients.log:\n{client_log}"));
         }
         trouble
     })?;
@@ -106,7 +107,7 @@ async fn wait_until_ready(cluster: &Cluster, died: &mut Receiver<NodeDied>, with
                 let message = format!("{node} is not ready after {} s (see --wait): {reason}", waited.as_secs());
                 return Err(Trouble { key, message, log: cluster.nodes().log_tail(node) });
             }
-            tokio::time::sleep(LOOK_INTERVAL).await;
+            tokio::time::sleep(POLL_INTERVAL).await;
         }
     }
     Ok(())
@@ -117,43 +118,43 @@ async fn write_and_read(cluster: &Cluster) -> Result<(), Trouble> {
     let nodes = cluster.nodes().all();
     let request = |number| Request::probe(&cluster.operator.workload, "hearsay-check", number);
     let mut ask = async |node: NodeId, request: Request| {
-        let said = |what: String| {
-            let message = format!("the `{}` request to {node} {what}", request.f);
+        let client_error = |problem: String| {
+            let message = format!("the `{}` request to {node} {problem}", request.f);
             Trouble { key: "client", message, log: cluster.nodes().log_tail(node) }
         };
-        match tokio::time::timeout(ANSWER_WITHIN, session.ask(node, &request)).await {
+        match tokio::time::timeout(RESPONSE_TIMEOUT, session.ask(node, &request)).await {
             Ok(Answer::Ok(value)) => Ok(value),
-            Ok(Answer::Fail(reason)) => Err(said(format!("failed: {reason}"))),
-            Ok(Answer::Unknown(reason)) => Err(said(format!("had an indeterminate outcome: {reason}"))),
-            Err(_) => Err(said(format!("got no response within {} s", ANSWER_WITHIN.as_secs()))),
+            Ok(Answer::Fail(reason)) => Err(client_error(format!("failed: {reason}"))),
+            Ok(Answer::Unknown(reason)) => Err(client_error(format!("had an indeterminate outcome: {reason}"))),
+            Err(_) => Err(client_error(format!("got no response within {} s", RESPONSE_TIMEOUT.as_secs()))),
         }
     };
-    for (at, &node) in nodes.iter().enumerate() {
-        // What is read from a queue is gone.
-        if at == 0 || request(None).data == "queue" {
-            ask(nodes[0], request(Some(VALUE))).await?;
+    for (index, &node) in nodes.iter().enumerate() {
+        // Reading from a queue removes the value, so it must be written again for each node.
+        if index == 0 || request(None).data == "queue" {
+            ask(nodes[0], request(Some(TEST_VALUE))).await?;
         }
-        // A system that promises no more than that its replicas become equal works, too.
+        // Retry the read, because an eventually consistent system must pass too.
         let written = Instant::now();
         let mut read = ask(node, request(None)).await?;
-        while !holds(&read) && written.elapsed() < ANSWER_WITHIN {
-            tokio::time::sleep(LOOK_INTERVAL).await;
+        while !contains_test_value(&read) && written.elapsed() < RESPONSE_TIMEOUT {
+            tokio::time::sleep(POLL_INTERVAL).await;
             read = ask(node, request(None)).await?;
         }
-        if !holds(&read) {
+        if !contains_test_value(&read) {
             let message =
-                format!("{VALUE} was written through {}, but a read through {node} returned {read}", nodes[0]);
+                format!("{TEST_VALUE} was written through {}, but a read through {node} returned {read}", nodes[0]);
             return Err(Trouble { key: "client", message, log: String::new() });
         }
     }
     Ok(())
 }
 
-/// Whether the value is what was read, or in it.
-fn holds(read: &Value) -> bool {
+/// Returns whether the result of a read is the test value or contains it.
+fn contains_test_value(read: &Value) -> bool {
     match read {
-        Value::Array(items) => items.iter().any(holds),
-        Value::Object(accounts) => accounts.values().any(holds),
-        read => *read == VALUE,
+        Value::Array(items) => items.iter().any(contains_test_value),
+        Value::Object(accounts) => accounts.values().any(contains_test_value),
+        read => *read == TEST_VALUE,
     }
 }

@@ -1,4 +1,5 @@
-//! The nodes of a subject in the sandbox: their files, disks and processes.
+//! Sets up and runs the nodes of a subject in the sandbox, including their files, disks and
+//! processes.
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::fs;
@@ -35,15 +36,13 @@ use crate::node_command::{Start, start_command};
 use crate::operator::{Places, SubjectOperator};
 use crate::settle;
 
-/// A system that no one has tuned for tests may take its time to start, on a busy machine more than a minute.
-const READY_WITHIN: Duration = Duration::from_secs(180);
-/// Replicas have caught up when they are equal, and unchanged for so long.
+/// The startup timeout. A system that is not tuned for tests can take more than a minute to start
+/// on a busy machine.
+const READY_TIMEOUT: Duration = Duration::from_secs(180);
+/// Replicas count as converged when they have been equal and unchanged for this long.
 const SETTLED_FOR: Duration = Duration::from_secs(1);
 
-/// Carries out the plan of a subject on real processes. Failures are among the problems of what it brought.
-///
-/// # Panics
-/// The plan is one of our own nodes.
+/// Executes a subject's plan on real processes. Failures are reported as problems in the outcome.
 pub async fn execute(
     plan: &Plan,
     directory: &RunDirectory,
@@ -59,10 +58,11 @@ pub async fn execute(
     crate::redaction::redacted_run(plan, directory, run).await
 }
 
-/// Where the processes of a system are started, and found again when they have left their group, as PostgreSQL's do.
-struct Homes(Arc<Network>, Option<StopSignal>);
+/// Starts a subject's processes in their nodes' network namespaces. It also finds processes that
+/// have left their process group, as PostgreSQL's do.
+struct NodeNamespaces(Arc<Network>, Option<StopSignal>);
 
-impl hearsay_sandbox::Place for Homes {
+impl hearsay_sandbox::Place for NodeNamespaces {
     fn spawn(&self, node: NodeId, command: Command) -> io::Result<Child> {
         self.0.spawn_in_node(node, command)
     }
@@ -79,7 +79,8 @@ impl hearsay_sandbox::Place for Homes {
         }
     }
 
-    /// To some, such as NATS, a signal is an error; shells and Java name it in their exit code.
+    /// Some systems, such as NATS, exit with code 1 on a signal. Shells and Java exit with 128 plus
+    /// the signal number.
     fn is_orderly(&self, code: i32) -> bool {
         code == 1 || code == 128 + self.stop_signal() as i32
     }
@@ -95,15 +96,17 @@ pub struct Cluster {
     nodes: Nodes,
     pub(crate) operator: Arc<SubjectOperator>,
     plain_disks: Option<String>,
-    /// The keys in which all nodes are to be equal in the end, and the time that they have for it.
-    converges: Option<(BTreeSet<String>, Duration)>,
+    /// The keys on which all nodes must converge at the end, and the timeout for convergence.
+    convergence: Option<(BTreeSet<String>, Duration)>,
 }
 
 impl Cluster {
-    /// Makes network, disks and files, and starts all nodes. They do not serve yet; those that end by themselves come out of the channel.
+    /// Creates the network, disks and files, and starts all nodes without waiting until they are
+    /// ready. The channel reports nodes that exit unexpectedly.
     ///
     /// # Errors
-    /// Anything of it failed; what was started ends with the sandbox.
+    /// Returns an error if any step fails. Processes that were already started end with the
+    /// sandbox.
     pub fn start(
         plan: &Plan,
         directory: &RunDirectory,
@@ -141,8 +144,8 @@ impl Cluster {
         let clients =
             clients::of(&places.subject, &first, endpoints.clone(), log.clone()).map_err(anyhow::Error::msg)?;
         let (nodes, died) = Nodes::new(
-            Arc::new(Homes(Arc::clone(&network), places.subject.stop_signal)),
-            factory(&places, &node_places),
+            Arc::new(NodeNamespaces(Arc::clone(&network), places.subject.stop_signal)),
+            start_command_factory(&places, &node_places),
             node_places,
         );
         nodes.isolate(sandbox);
@@ -152,21 +155,23 @@ impl Cluster {
         let workload = Arc::new(plan.workload.clone());
         let operator = Arc::new(SubjectOperator { places, workload, endpoints, clients, log });
         let within = Duration::from_millis(plan.phases.converge_within_ms);
-        let converges = plan.expect.contains_key("eventual").then(|| (keys_of(plan), within));
-        Ok((Cluster { network, nodes, operator, plain_disks, converges }, died))
+        let convergence = plan.expect.contains_key("eventual").then(|| (keys_of(plan), within));
+        Ok((Cluster { network, nodes, operator, plain_disks, convergence }, died))
     }
 }
 
-/// Makes the commands that start nodes, the first time, again, and with a disk that was wiped meanwhile.
-fn factory(places: &Arc<Places>, node_places: &BTreeMap<NodeId, NodePlaces>) -> CommandFactory {
+/// Returns the factory for the commands that start a node for the first time, after a stop, or
+/// after a wipe.
+fn start_command_factory(places: &Arc<Places>, node_places: &BTreeMap<NodeId, NodePlaces>) -> CommandFactory {
     let places = Arc::clone(places);
-    let disks: BTreeMap<NodeId, DiskPlace> = node_places.iter().map(|(&node, of)| (node, of.disk.clone())).collect();
+    let disks: BTreeMap<NodeId, DiskPlace> =
+        node_places.iter().map(|(&node, paths)| (node, paths.disk.clone())).collect();
     let started = Mutex::new(BTreeSet::new());
     Arc::new(move |node| {
         let is_first = started.lock().unwrap_or_else(PoisonError::into_inner).insert(node);
         let start = match is_first {
             true => Start::First,
-            // Of a disk that can't be looked at the node itself will complain.
+            // If the disk cannot be inspected, start normally and let the node report the error.
             false if disks[&node].is_empty().unwrap_or(false) => Start::Wiped,
             false => Start::Again,
         };
@@ -190,13 +195,14 @@ impl System for Cluster {
     }
 
     fn ready_within(&self) -> Duration {
-        READY_WITHIN
+        READY_TIMEOUT
     }
 
     async fn settle(&self) {
-        let Some((keys, within)) = &self.converges else { return };
-        let look = || join_all(self.operator.endpoints.all().map(|(node, _)| self.operator.held(node, keys)));
-        settle::until_equal(*within, SETTLED_FOR, look).await;
+        let Some((keys, within)) = &self.convergence else { return };
+        let read_all_replicas =
+            || join_all(self.operator.endpoints.all().map(|(node, _)| self.operator.held(node, keys)));
+        settle::until_equal(*within, SETTLED_FOR, read_all_replicas).await;
     }
 
     fn plain_disks(&self) -> Option<&str> {

@@ -1,13 +1,16 @@
-//! Other people's systems, unmodified, as environments of a run.
+//! Runs Hearsay's tests against unmodified third-party systems, which are called subjects.
 //!
-//! ```text
-//! subject file -> commands of each node, in the sandbox -> ready -> clients: request -> answer -> history
-//! ```
+//! [`Cluster`] starts the nodes that a subject file describes in the sandbox, and [`execute`] runs
+//! a plan against them. Each client has a [`Session`] that turns a [`Request`] into an [`Answer`]
+//! for the history. [`CLIENTS`] lists the built-in clients, and [`check()`] smoke-tests a subject
+//! file.
 //!
-//! A system is started, broken and healed by what the sandbox does to our own nodes. It says nothing of itself that we understand, so
-//! it is whole when each node serves, and what it stores is known by what clients read.
+//! Faults are injected and healed with the same sandbox primitives as for Hearsay's own node. A
+//! subject has no status API that Hearsay understands. It therefore counts as recovered when every
+//! node serves reads, and its contents are inferred from the clients' reads.
 //!
-//! Invariant: **an operation fails only if it certainly never takes effect**. What a client does not know is unknown.
+//! Invariant: **an operation is recorded as failed only if it certainly never takes effect**. If a
+//! client cannot be sure, the operation is indeterminate.
 
 mod check;
 mod client;

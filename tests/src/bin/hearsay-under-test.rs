@@ -1,4 +1,5 @@
-//! The `hearsay` program, built together with the tests that run it, so that a test never meets a stale build.
+//! The `hearsay` binary for the end-to-end tests. It is built with the tests, so they never run a
+//! stale build.
 
 use std::process::ExitCode;
 

@@ -7,79 +7,81 @@ use super::types::Campaign;
 use crate::subject::{self, SubjectError, is_subject, standard_campaign};
 use hearsay_faults::reading::{Mistakes, join, read_text};
 
-/// Largest campaign file, in bytes.
+/// The maximum size of a campaign file, in bytes.
 const FILE_SIZE_MAX: u64 = 1 << 20;
 
-/// Why a campaign can't be used. All of these are the user's to mend: nothing was started.
+/// An error in loading a campaign. It is caused by the user's input and occurs before anything is
+/// started.
 #[derive(Debug, thiserror::Error)]
 pub enum CampaignError {
-    /// Neither a name of one that ships nor a file.
-    #[error("unknown campaign `{name}`\nhelp: {help}", help = mend_of(name))]
+    /// The argument is neither the name of a shipped campaign nor a file.
+    #[error("unknown campaign `{name}`\nhelp: {help}", help = help_for_unknown(name))]
     Unknown {
-        /// As asked for.
+        /// The requested name.
         name: String,
-        /// Those that ship.
+        /// The names of the shipped campaigns and subjects.
         known: String,
     },
-    /// The file can't be read.
+    /// The file cannot be read.
     #[error("cannot read the campaign file {}: {source}\nhelp: check the path and its permissions", path.display())]
     Unreadable {
         /// The file.
         path: PathBuf,
-        /// What the system says.
+        /// The underlying I/O error.
         source: std::io::Error,
     },
-    /// The file describes a system, and has a mistake.
+    /// The file describes a subject and contains an error.
     #[error(transparent)]
     Subject(#[from] SubjectError),
-    /// The file is no campaign.
+    /// The file is not a valid campaign.
     #[error(transparent)]
     Mistakes(#[from] Mistakes),
 }
 
-fn shipped() -> impl Iterator<Item = &'static str> {
+fn shipped_names() -> impl Iterator<Item = &'static str> {
     hearsay_workloads::campaigns().iter().chain(hearsay_workloads::subjects()).map(|(name, _)| *name)
 }
 
-fn mend_of(name: &str) -> String {
-    match hearsay_checkers::nearest(name, shipped()) {
-        Some(meant) => format!("did you mean `{meant}`?"),
+fn help_for_unknown(name: &str) -> String {
+    match hearsay_checkers::nearest(name, shipped_names()) {
+        Some(suggestion) => format!("did you mean `{suggestion}`?"),
         None => "run `hearsay list --all` for the shipped campaigns, or give the path of a file".to_owned(),
     }
 }
 
-/// The campaign called `name_or_path`: one that ships when the name is known, otherwise a file.
+/// Loads the shipped campaign with this name, or otherwise the file at this path. For a subject,
+/// returns its standard campaign.
 ///
 /// # Errors
 ///
-/// No such campaign or file, an directory file, or the mistakes in it.
+/// Returns an error if the campaign does not exist, cannot be read or is invalid.
 pub fn load(name_or_path: &str) -> Result<Campaign, CampaignError> {
     if let Some(text) = hearsay_workloads::campaign(name_or_path) {
         return Ok(parse(&format!("{name_or_path}.yaml"), text)?);
     }
     if hearsay_workloads::subject(name_or_path).is_some() {
-        return of_subject(name_or_path, Path::new(""));
+        return load_standard_campaign(name_or_path, Path::new(""));
     }
     let path = Path::new(name_or_path);
     let looks_like_a_path = name_or_path.contains('/') || path.extension().is_some() || path.exists();
     if !looks_like_a_path {
-        let known = join(shipped());
+        let known = join(shipped_names());
         return Err(CampaignError::Unknown { name: name_or_path.to_owned(), known });
     }
     let text =
         read_text(path, FILE_SIZE_MAX).map_err(|source| CampaignError::Unreadable { path: path.to_owned(), source })?;
-    let folder = path.parent().unwrap_or(Path::new(""));
+    let directory = path.parent().unwrap_or(Path::new(""));
     if is_subject(&text) {
-        return of_subject(name_or_path, folder);
+        return load_standard_campaign(name_or_path, directory);
     }
-    Ok(parse_in(name_or_path, &text, folder)?)
+    Ok(parse_in(name_or_path, &text, directory)?)
 }
 
-/// The campaign of a system that has none of its own.
-fn of_subject(name_or_path: &str, folder: &Path) -> Result<Campaign, CampaignError> {
+/// Loads a subject and returns the standard campaign for it.
+fn load_standard_campaign(name_or_path: &str, directory: &Path) -> Result<Campaign, CampaignError> {
     let file = Path::new(name_or_path).file_name().map(|name| name.to_string_lossy().into_owned()).unwrap_or_default();
-    let subject = subject::load(&file, folder)?;
-    // Lines of a mistake are those of the campaign, not of the file.
+    let subject = subject::load(&file, directory)?;
+    // Line numbers in errors refer to the generated campaign, not to the subject file.
     let name = format!("the standard campaign of {name_or_path}");
-    Ok(parse_in(&name, &standard_campaign(&subject, &file), folder)?)
+    Ok(parse_in(&name, &standard_campaign(&subject, &file), directory)?)
 }

@@ -1,26 +1,23 @@
-//! Campaigns: what a user writes. A file becomes a checked [`Campaign`], or a list of its mistakes with line and column,
-//! what is allowed there, and the mend. Nothing is started before that.
+//! Campaigns, the test specifications that users write.
 //!
-//! A campaign is not a plan: it says what *may* happen. [`crate::make_plan`] draws from it what *will*.
+//! Parsing turns a file into a validated [`Campaign`] or a list of errors. Each error has a line
+//! and column, the allowed values and a suggested fix. Nothing is started until the file is valid.
+//!
+//! A campaign describes what *may* happen in a run. [`crate::make_plan`] samples a plan from it,
+//! which describes what *will* happen.
 
-mod expected;
-mod ineffective;
+mod expectations;
 mod keys;
 mod load;
 mod parse;
-mod parse_faults;
-mod parse_news;
-mod parse_ring;
-mod parse_subject;
-mod parse_swarm;
-mod parse_workload;
 mod types;
+mod unused_keys;
 
 #[cfg(test)]
 mod tests;
 
 pub use crate::bounds::{FAULTS_MAX, NODES_MAX, PROCESSES_MAX, is_campaign_name};
-pub use expected::{expected, expects_less};
+pub use expectations::{expected, expects_less};
 pub use keys::{CAMPAIGN_KEYS, SECTIONS};
 pub use load::{CampaignError, load};
 pub use parse::parse;

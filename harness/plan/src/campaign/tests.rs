@@ -1,4 +1,5 @@
-//! Golden messages: what a user reads for each mistake. The file is always the base below with one or two edits.
+//! Tests of campaign parsing. The golden tests compare the error messages for small edits of a
+//! valid campaign.
 
 use hearsay_workloads::{Expectation, Level, WorkloadSpec};
 
@@ -39,7 +40,7 @@ expect:
   monotonic-reads: violated
 ";
 
-/// The message for the base with every `from` replaced by its `to`.
+/// Returns the error message for `BASE` after each `from` is replaced with its `to`.
 #[track_caller]
 fn message(edits: &[(&str, &str)]) -> String {
     let mut text = BASE.to_owned();
@@ -53,8 +54,8 @@ fn message(edits: &[(&str, &str)]) -> String {
     }
 }
 
-/// The messages of all cases against `golden.txt`. `UPDATE_GOLDEN=1 cargo test -p hearsay-plan golden` writes it anew: read the
-/// difference before it is committed.
+/// Compares the messages of all cases with `golden.txt`. `UPDATE_GOLDEN=1 cargo test -p
+/// hearsay-plan golden` regenerates the file. Review the difference before you commit it.
 #[test]
 fn golden_messages() {
     let mut all = String::new();
@@ -123,7 +124,7 @@ const CASES: &[&[(&str, &str)]] = &[
     &[("  nodes: 5", "  nodes: 5\n  repair_timeout: 1s\n  repair_patience: 1s")],
     &[("nodes: 5", "nodes: \"5x\"")],
     &[("warmup: 1s", "warmup: \"1\"")],
-    // Bad links.
+    // Invalid `links` faults.
     &[("    - wipe:\n        for: 2s\n", "    - links: {for: 5s}\n")],
     &[(
         "    - wipe:\n        for: 2s\n",
@@ -135,13 +136,13 @@ const CASES: &[&[(&str, &str)]] = &[
     )],
     &[("    - wipe:\n        for: 2s\n", "    - links: {reorder: 5%, loss: 1%, for: 5s}\n")],
     &[("    - wipe:\n        for: 2s\n", "    - links: {latency: 5ms, for: 40s}\n")],
-    // Several mistakes are told at once.
+    // Several errors are reported together.
     &[("about: the base of the golden messages\n", "abuot: 5\n"), ("rate: 100", "rate: fast"), ("halves", "thirds")],
     &[("  nodes: 5", "  nodes: 5\n  speculative_delay: 2h\n  speculative_percentile: 100\n  phi_threshold: 0")],
     &[("    - wipe:", "    - slow-disk:\n        nodes: one\n        sync: 2s")],
     &[("    - wipe:", "    - power-cut:")],
     &[("    - wipe:", "    - failing-disk:\n        nodes: 6")],
-    // A list where a map belongs, and nothing at all.
+    // A list in place of a map, and empty sections.
     &[("  nodes: 5\n  replication: 3\n", "  - 5\n")],
     &[("  nodes: 5\n  replication: 3\n", "")],
     &[("  convergence: holds\n  monotonic-reads: violated\n", "")],
@@ -177,7 +178,7 @@ const CASES: &[&[(&str, &str)]] = &[
 ];
 
 #[test]
-fn a_cluster_without_faults_has_no_phase_for_them() {
+fn a_fault_phase_without_faults_is_an_error() {
     let until = BASE.find("faults:\n").expect("the base has faults");
     let expect = BASE.find("expect:").expect("the base has expectations");
     let text = format!("{}{}", &BASE[..until], &BASE[expect..]);
@@ -188,7 +189,7 @@ fn a_cluster_without_faults_has_no_phase_for_them() {
 }
 
 #[test]
-fn every_workload_has_operations_of_its_own() {
+fn each_workload_parses_its_own_operation_mix() {
     let workload = |name: &str, edits: &[(&str, &str)]| {
         let mut text = BASE.replace("  register:", &format!("  {name}:")).replace("  monotonic-reads: violated\n", "");
         edits.iter().for_each(|(from, to)| text = text.replace(from, to));
@@ -212,7 +213,7 @@ fn every_workload_has_operations_of_its_own() {
 }
 
 #[test]
-fn five_lines_are_a_campaign() {
+fn a_minimal_campaign_is_valid() {
     let text = "campaign: small
 cluster: {nodes: \"3\"}
 workload: {register: {keys: 5, clients: 4, rate: 100}}
@@ -228,7 +229,7 @@ faults: {between: 1s, kinds: [{crash: {nodes: one, for: 2s}}]}
 }
 
 #[test]
-fn what_is_left_out_has_defaults() {
+fn omitted_keys_have_defaults() {
     let campaign = parse("my.yaml", BASE).expect("the base is right");
     assert_eq!((campaign.name.as_str(), campaign.nodes()), ("base", 5));
     let default = hearsay_core::ClusterConfig::default();
@@ -249,8 +250,8 @@ fn what_is_left_out_has_defaults() {
 }
 
 #[test]
-fn every_knob_of_the_cluster_can_be_set() {
-    let knobs = "  vnodes: 4
+fn every_cluster_setting_can_be_set() {
+    let settings = "  vnodes: 4
   read_repair: async
   request_timeout: 2s
   repair_patience: 100ms
@@ -276,7 +277,7 @@ fn every_knob_of_the_cluster_can_be_set() {
   phi_threshold: 4
   digest_reads: false
 ";
-    let text = BASE.replace("  replication: 3\n", &format!("  replication: 3\n{knobs}"));
+    let text = BASE.replace("  replication: 3\n", &format!("  replication: 3\n{settings}"));
     let campaign = parse("my.yaml", &text).expect("it is right");
     let expected = hearsay_core::ClusterConfig {
         members: campaign.cluster.members.clone(),
@@ -312,7 +313,7 @@ fn every_knob_of_the_cluster_can_be_set() {
 }
 
 #[test]
-fn sizes_of_clusters() {
+fn fault_sizes_depend_on_the_cluster_size() {
     let sizes = |nodes: u16| [Size::Minority, Size::Majority, Size::All].map(|size| size.of(nodes).ok());
     assert_eq!(sizes(1), [None, None, Some(1)]);
     assert_eq!(sizes(2), [None, None, Some(2)]);
@@ -328,8 +329,8 @@ fn campaigns_are_found_by_name_and_path() {
     assert_eq!(unknown, "unknown campaign `quickstat`\nhelp: did you mean `quickstart`?");
     let missing = load("no/such.yaml").expect_err("no such").to_string();
     assert!(missing.starts_with("cannot read the campaign file no/such.yaml: "), "{missing}");
-    let folder = tempfile::tempdir().expect("a folder");
-    let path = folder.path().join("mine.yaml");
+    let directory = tempfile::tempdir().expect("a folder");
+    let path = directory.path().join("mine.yaml");
     std::fs::write(&path, BASE).expect("it is written");
     assert_eq!(load(path.to_str().expect("UTF-8")).expect("it is right").name, "base");
     std::fs::write(&path, BASE.replace("nodes: 5", "nodes: -5")).expect("it is written");
@@ -337,11 +338,11 @@ fn campaigns_are_found_by_name_and_path() {
     assert!(message.contains("mine.yaml:4:10: `nodes` cannot be -5"), "{message}");
     std::fs::write(&path, [0xff, 0xfe, 0x00]).expect("it is written");
     assert!(load(path.to_str().expect("UTF-8")).is_err());
-    assert!(load(folder.path().to_str().expect("UTF-8")).is_err(), "a folder is no campaign");
+    assert!(load(directory.path().to_str().expect("UTF-8")).is_err(), "a folder is no campaign");
 }
 
 #[test]
-fn every_key_has_a_meaning_and_stands_once() {
+fn every_key_is_described_and_unique() {
     for (section, keys) in SECTIONS {
         for (position, (key, meaning)) in keys.iter().enumerate() {
             assert!(meaning.len() > 8, "{section}.{key} has no meaning");
@@ -353,11 +354,11 @@ fn every_key_has_a_meaning_and_stands_once() {
 proptest::proptest! {
     #![proptest_config(proptest::prelude::ProptestConfig { failure_persistence: None, ..Default::default() })]
 
-    /// Whatever is cut out of or put into a file: mistakes, never a panic.
+    /// Deleting or inserting arbitrary text may cause errors, but never a panic.
     #[test]
-    fn damaged_files_never_panic(from in 0..BASE.len(), length in 0..40usize, put in "[ -~\n]{0,8}") {
+    fn damaged_files_never_panic(from in 0..BASE.len(), length in 0..40usize, inserted in "[ -~\n]{0,8}") {
         let until = (from + length).min(BASE.len());
-        let text = format!("{}{put}{}", &BASE[..from], &BASE[until..]);
+        let text = format!("{}{inserted}{}", &BASE[..from], &BASE[until..]);
         match parse("my.yaml", &text) {
             Ok(campaign) => drop(crate::make_plan(&campaign, 1)),
             Err(mistakes) => proptest::prop_assert!(mistakes.to_string().starts_with("my.yaml:")),

@@ -1,4 +1,4 @@
-//! A campaign as checked data: whatever has this type can be planned.
+//! The types of a validated campaign. A plan can be generated from any parsed campaign.
 
 use std::collections::BTreeMap;
 
@@ -10,16 +10,17 @@ use crate::subject::Subject;
 use hearsay_faults::FaultKind;
 use hearsay_faults::reading::Span;
 
-/// A campaign, checked: cluster, workload, phases and faults fit together.
+/// A validated campaign, whose cluster, workload, phases and faults are consistent with each other.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Campaign {
-    /// Its name: small letters, digits and `-`, as it also names a directory.
+    /// The name. It consists of lowercase letters, digits and `-`, because it also names a
+    /// directory.
     pub name: String,
-    /// A sentence on what it shows.
+    /// One sentence that describes what the campaign tests.
     pub about: String,
-    /// Whose nodes they are, where they are not ours.
+    /// The system under test, or `None` for Hearsay's own node.
     pub subject: Option<Subject>,
-    /// The cluster; `members` are n1, n2, ...
+    /// The cluster configuration. Its `members` are n1, n2 and so on.
     pub cluster: ClusterConfig,
     /// The settings of the nodes' disks, including those of the subject.
     pub disk: crate::disk::DiskSettings,
@@ -27,128 +28,134 @@ pub struct Campaign {
     pub disk_failure: Option<crate::FailureMode>,
     /// The workload.
     pub workload: WorkloadSpec,
-    /// Lengths of the phases.
+    /// The lengths of the phases.
     pub phases: Phases,
-    /// The faults; `None`: nothing but load.
+    /// The faults, or `None` if only the workload runs.
     pub faults: Option<FaultSchedule>,
-    /// What may be drawn per seed for a swarm.
+    /// The settings that swarm testing varies from seed to seed.
     pub swarm: Swarm,
-    /// For every checker of the workload: what it is expected to say (`any` unless the file says otherwise).
+    /// The expected verdict of each checker. If the file has an `expect` section, checkers that it
+    /// omits default to `any`.
     pub expect: BTreeMap<String, Expectation>,
-    /// Least and most of counters, summed over all processes of all nodes.
+    /// The minimum and maximum of each counter, summed over all processes of all nodes.
     pub limits: BTreeMap<String, (u64, u64)>,
-    /// The file says nothing of it: what the cluster promises under these faults is expected ([`crate::promises`]).
+    /// Whether `expect` was derived from the cluster's guarantees under these faults
+    /// ([`crate::promises`]), because the file has no `expect` section.
     pub by_promise: bool,
     /// A formatted warning for each key that has no effect.
     pub warnings: Vec<String>,
 }
 
 impl Campaign {
-    /// Number of nodes.
+    /// Returns the number of nodes.
     pub fn nodes(&self) -> u16 {
         u16::try_from(self.cluster.members.len()).expect("a campaign has at most NODES_MAX nodes")
     }
 }
 
-/// Lengths of the phases of a run, in milliseconds. Operations and faults count from the start of the warm-up.
+/// The lengths of the phases of a run, in milliseconds. The times of operations and faults are
+/// relative to the start of the warm-up.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Phases {
-    /// Load without faults, first.
+    /// The length of the warm-up, in which the workload runs without faults.
     pub warmup_ms: u64,
-    /// Load with faults.
+    /// The length of the fault phase.
     pub faults_ms: u64,
-    /// Load without faults, after everything was healed.
+    /// How long the workload runs after all faults are healed.
     pub healed_ms: u64,
-    /// Longest wait for observed convergence after the load has ended.
+    /// The maximum time to wait for convergence after the workload ends.
     pub converge_within_ms: u64,
 }
 
 impl Phases {
-    /// How long the load takes.
+    /// Returns how long the workload runs in total.
     pub fn load_ms(&self) -> u64 {
         self.warmup_ms + self.faults_ms + self.healed_ms
     }
 
-    /// When the fault phase begins.
+    /// Returns the start of the fault phase.
     pub fn faults_from_ms(&self) -> u64 {
         self.warmup_ms
     }
 
-    /// When the fault phase ends: everything was healed some time before.
+    /// Returns the end of the fault phase. All faults are healed some time before it.
     pub fn faults_until_ms(&self) -> u64 {
         self.warmup_ms + self.faults_ms
     }
 }
 
-/// Bounds of what a swarm draws per seed, both ends included; `None`: as the campaign has it.
+/// The inclusive ranges and the choices from which swarm testing samples each seed's settings.
+/// `None` or an empty list keeps the campaign's value.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Swarm {
-    /// Nodes of the cluster.
+    /// The number of nodes.
     pub nodes: Option<(u16, u16)>,
-    /// Replicas of each key.
+    /// The number of replicas of each key.
     pub replication: Option<(u8, u8)>,
-    /// Tokens of each node.
+    /// The number of ring tokens per node.
     pub vnodes: Option<(u16, u16)>,
-    /// Kinds of read repair; empty: as the campaign has it.
+    /// The read repair modes.
     pub read_repair: Vec<ReadRepair>,
-    /// Between two Merkle exchanges.
+    /// The interval between Merkle exchanges.
     pub merkle_interval: Option<Span>,
-    /// Registers in use at a time.
+    /// The number of keys in use at a time.
     pub keys: Option<(u32, u32)>,
-    /// Clients.
+    /// The number of clients.
     pub clients: Option<(u32, u32)>,
-    /// Operations per second.
+    /// The number of operations per second.
     pub rate_per_s: Option<(u32, u32)>,
-    /// Life of keys.
+    /// How long keys are used before new ones replace them.
     pub key_life: Option<Span>,
-    /// The weights of the mix stay: the expectations rest on them.
+    /// Whether the operation weights are fixed, because the expectations depend on them.
     pub keeps_mix: bool,
-    /// No kind of fault is left out: expectations or limits rest on them.
+    /// Whether every run has all kinds of faults, because the expectations or limits depend on
+    /// them.
     pub keeps_faults: bool,
-    /// Levels of reads; empty: as the campaign has it.
+    /// The read levels.
     pub read_levels: Vec<Level>,
-    /// Levels of writes; empty: as the campaign has it.
+    /// The write levels.
     pub write_levels: Vec<Level>,
-    /// Who keeps hints; empty: as the campaign has it.
+    /// The hinted handoff modes.
     pub hints: Vec<Hints>,
-    /// Whether others stand in for replicas out of reach; empty: as the campaign has it.
+    /// The choices for whether fallback replicas replace unreachable ones.
     pub sloppy: Vec<bool>,
-    /// Least bytes of a value.
+    /// The minimum size of a value, in bytes.
     pub value_bytes: Option<(u64, u64)>,
-    /// Age at which tombstones are removed.
+    /// The age at which tombstones are removed.
     pub tombstone_grace: Option<Span>,
-    /// Depth of Merkle trees.
+    /// The depth of the Merkle trees.
     pub merkle_depth: Option<(u8, u8)>,
-    /// Requests in work at one coordinator.
+    /// The maximum number of requests in flight at one coordinator.
     pub requests_max: Option<(u32, u32)>,
-    /// Bytes of hints for one other node.
+    /// The maximum size of the hints for one other node, in bytes.
     pub hints_bytes: Option<(u64, u64)>,
 }
 
-/// Which faults a campaign draws, and how close together.
+/// The kinds of faults in a campaign, and the gaps between them.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct FaultSchedule {
-    /// From the healing of a fault to the start of the next.
+    /// The gap between healing one fault and injecting the next.
     pub between: Span,
-    /// Faults in force at the same time, at most. Those are of different kinds.
+    /// The maximum number of faults that are active at the same time. They are of different kinds.
     pub at_once: u32,
-    /// Nodes that are no members at the start, and join or take the place of another.
+    /// The number of nodes that are not members at the start, and later join or replace a member.
     pub spares: u16,
-    /// Faults that take one node take the one that leads.
+    /// Whether single-node faults target the leader.
     pub at_leader: bool,
-    /// What is drawn.
+    /// The kinds of faults to sample from.
     pub kinds: Vec<FaultKind>,
 }
 
 impl FaultSchedule {
-    /// Time that the faults of every plan need at their shortest, with all gaps, whatever their order.
+    /// Returns the time that the required faults need in any order, at their shortest lengths and
+    /// including all gaps.
     pub fn required_ms(&self) -> u64 {
         let gap_ms = self.between.min_ms;
         let needs = |background: bool| -> u64 {
             let kinds = self.kinds.iter().filter(|kind| kind.is_background() == background);
             let needs = kinds.map(|kind| {
-                // A fault has a gap before it and one behind; a quiet kind widens both.
+                // A fault has a gap before and after it. A quiet time widens both gaps.
                 let wider_ms = 2 * (kind.quiet_ms.max(gap_ms) - gap_ms);
                 u64::from(kind.at_least) * (kind.duration.min_ms + gap_ms + wider_ms)
             });
@@ -157,7 +164,7 @@ impl FaultSchedule {
         needs(false).max(needs(true))
     }
 
-    /// The same with only the kinds in the background, or only those that are not.
+    /// Returns a copy with only the background kinds, or with only the other kinds.
     pub fn only(&self, background: bool) -> FaultSchedule {
         let kinds = self.kinds.iter().filter(|kind| kind.is_background() == background).cloned().collect();
         FaultSchedule { kinds, ..*self }

@@ -1,11 +1,17 @@
-//! What the configuration of a cluster promises its clients: a pure function of replicas, levels and repair.
+//! Derives the guarantees of a cluster configuration from its replication, level and repair
+//! settings.
 //!
-//! Two questions decide most of it ([`Configuration`]): does every read ask a replica that has each acknowledged write (*overlap*, R + W >
-//! N), and does it ask one that has whatever an earlier read returned (*agreement*)? [`promises`] says which models follow, and why.
-//! [`expected`](crate::campaign::expected) makes of that what a campaign may expect under its faults.
+//! Two properties of a [`Configuration`] determine most guarantees:
 //!
-//! Sources: Gifford, *Weighted voting for replicated data*, 1979; Attiya, Bar-Noy and Dolev, *Sharing memory robustly in message-passing
-//! systems*, 1995 (a read writes back what it returns); DeCandia et al., *Dynamo*, 2007 (stand-ins).
+//! - *Overlap*: every read contacts a replica that has each acknowledged write (R + W > N).
+//! - *Agreement*: every read contacts a replica that has the value returned by an earlier read.
+//!
+//! [`promises`] lists the consistency models that follow, with reasons.
+//! [`expected`](crate::campaign::expected) turns them into the expectations of a campaign.
+//!
+//! Sources: Gifford, *Weighted voting for replicated data*, 1979; Attiya, Bar-Noy and Dolev,
+//! *Sharing memory robustly in message-passing systems*, 1995 (a read writes back the value that it
+//! returns); DeCandia et al., *Dynamo*, 2007 (fallback replicas).
 
 mod configuration;
 mod models;

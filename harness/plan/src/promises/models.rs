@@ -1,4 +1,4 @@
-//! Every model that a configuration can promise, and what it takes.
+//! The consistency models that a configuration can guarantee, and the requirements of each model.
 
 use std::fmt;
 
@@ -7,15 +7,15 @@ use serde::Serialize;
 
 use super::configuration::{Answer, Configuration};
 
-/// What a configuration says of a model.
+/// Whether a configuration guarantees a model.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum Standing {
-    /// It holds.
+    /// The model is guaranteed.
     Promised,
-    /// It holds while the wall clocks of all nodes agree.
+    /// The model is guaranteed while the wall clocks of all nodes agree.
     WhileClocksAgree,
-    /// It can be broken.
+    /// The model can be violated.
     NotPromised,
 }
 
@@ -29,77 +29,80 @@ impl fmt::Display for Standing {
     }
 }
 
-/// What a configuration says of one model.
+/// The status of one model under a configuration.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub struct Promise {
-    /// Name of its checker.
+    /// The name of the model's checker.
     pub model: &'static str,
-    /// Whether it is promised.
+    /// Whether the model is guaranteed.
     pub standing: Standing,
-    /// Why, in a sentence without its full stop.
+    /// The reason, as a sentence without a final period.
     pub reason: String,
 }
 
-/// What a model takes.
+/// The property that a configuration must have to guarantee a model.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Needs {
+enum Requirement {
     /// Overlap and agreement.
-    Both,
-    /// The same, or a copy of one's own: each key by itself, and no order in real time.
+    OverlapAndAgreement,
+    /// Overlap and agreement, or clients that read their own copy. This suffices for models that
+    /// treat each key separately and ignore real-time order.
     Sessions,
-    /// That every read sees each acknowledged write.
+    /// Every read sees each acknowledged write.
     Overlap,
-    /// That no read falls behind an earlier one.
+    /// No read returns an older value than an earlier read.
     Agreement,
-    /// Overlap, or a copy of one's own.
+    /// Overlap, or clients that read their own copy.
     OwnWrites,
-    /// Agreement, or a copy of one's own.
+    /// Agreement, or clients that read their own copy.
     OwnReads,
-    /// That what was acknowledged stays.
-    Kept,
-    /// And comes to all replicas.
-    Equal,
+    /// Acknowledged writes are never lost.
+    Durability,
+    /// Acknowledged writes are never lost and reach all replicas.
+    Convergence,
 }
 
-/// A model, what it takes, whether a clock that is off can break it, and the conflict policy that it is about, if one.
+/// A model's name, its requirement, whether clock skew can violate it, and the conflict policy that
+/// it applies to (`None` for both).
 ///
-/// Last-write-wins goes by stamps, so a clock that is off lets an earlier write win. What only asks for some order of the versions holds
-/// all the same.
-type Model = (&'static str, Needs, bool, Option<Conflict>);
+/// Last-write-wins compares timestamps, so clock skew can let an earlier write win. Models that
+/// require only some order of the versions still hold.
+type Model = (&'static str, Requirement, bool, Option<Conflict>);
 
 /// Every model, stronger ones first.
 const MODELS: &[Model] = &[
-    ("linearizable", Needs::Both, true, Some(Conflict::Lww)),
-    ("two-atomic", Needs::Both, true, Some(Conflict::Lww)),
-    ("sequential", Needs::Sessions, true, Some(Conflict::Lww)),
-    ("causal-convergence", Needs::Both, true, Some(Conflict::Lww)),
-    ("causal-memory", Needs::Both, true, Some(Conflict::Lww)),
-    ("causal", Needs::Both, true, Some(Conflict::Lww)),
-    ("pram", Needs::Both, true, Some(Conflict::Lww)),
-    ("monotonic-writes", Needs::Both, true, Some(Conflict::Lww)),
-    ("regular", Needs::Overlap, true, Some(Conflict::Lww)),
-    ("safe", Needs::Overlap, true, Some(Conflict::Lww)),
-    ("read-your-writes", Needs::OwnWrites, true, Some(Conflict::Lww)),
-    ("writes-follow-reads", Needs::Agreement, false, Some(Conflict::Lww)),
-    ("monotonic-quorum-reads", Needs::Agreement, false, Some(Conflict::Lww)),
-    ("monotonic-reads", Needs::OwnReads, false, Some(Conflict::Lww)),
-    ("acknowledged-writes", Needs::Kept, true, Some(Conflict::Lww)),
-    ("removals", Needs::Overlap, false, Some(Conflict::Dcc)),
-    ("counter", Needs::Overlap, false, Some(Conflict::Dcc)),
-    ("set-full", Needs::Equal, false, Some(Conflict::Dcc)),
-    ("set", Needs::Equal, false, Some(Conflict::Dcc)),
-    ("scans", Needs::Overlap, true, None),
-    ("convergence", Needs::Equal, false, None),
+    ("linearizable", Requirement::OverlapAndAgreement, true, Some(Conflict::Lww)),
+    ("two-atomic", Requirement::OverlapAndAgreement, true, Some(Conflict::Lww)),
+    ("sequential", Requirement::Sessions, true, Some(Conflict::Lww)),
+    ("causal-convergence", Requirement::OverlapAndAgreement, true, Some(Conflict::Lww)),
+    ("causal-memory", Requirement::OverlapAndAgreement, true, Some(Conflict::Lww)),
+    ("causal", Requirement::OverlapAndAgreement, true, Some(Conflict::Lww)),
+    ("pram", Requirement::OverlapAndAgreement, true, Some(Conflict::Lww)),
+    ("monotonic-writes", Requirement::OverlapAndAgreement, true, Some(Conflict::Lww)),
+    ("regular", Requirement::Overlap, true, Some(Conflict::Lww)),
+    ("safe", Requirement::Overlap, true, Some(Conflict::Lww)),
+    ("read-your-writes", Requirement::OwnWrites, true, Some(Conflict::Lww)),
+    ("writes-follow-reads", Requirement::Agreement, false, Some(Conflict::Lww)),
+    ("monotonic-quorum-reads", Requirement::Agreement, false, Some(Conflict::Lww)),
+    ("monotonic-reads", Requirement::OwnReads, false, Some(Conflict::Lww)),
+    ("acknowledged-writes", Requirement::Durability, true, Some(Conflict::Lww)),
+    ("removals", Requirement::Overlap, false, Some(Conflict::Dcc)),
+    ("counter", Requirement::Overlap, false, Some(Conflict::Dcc)),
+    ("set-full", Requirement::Convergence, false, Some(Conflict::Dcc)),
+    ("set", Requirement::Convergence, false, Some(Conflict::Dcc)),
+    ("scans", Requirement::Overlap, true, None),
+    ("convergence", Requirement::Convergence, false, None),
 ];
 
-/// What the configuration says of every model: first of those that its conflict policy is about, stronger ones before weaker ones.
+/// Returns the status of every model under the configuration. The models of its conflict policy
+/// come first, and stronger models precede weaker ones.
 pub fn promises(configuration: &Configuration) -> Vec<Promise> {
     let conflict = configuration.conflict;
-    let is_own = |(.., of): &&Model| of.is_none_or(|of| of == conflict);
-    let (own, others): (Vec<&Model>, Vec<&Model>) = MODELS.iter().partition(is_own);
-    let own = own.into_iter().map(|&(model, needs, clocks, _)| {
+    let applies = |(.., policy): &&Model| policy.is_none_or(|policy| policy == conflict);
+    let (applicable, others): (Vec<&Model>, Vec<&Model>) = MODELS.iter().partition(applies);
+    let applicable = applicable.into_iter().map(|&(model, needs, depends_on_clocks, _)| {
         let (standing, reason) = match answer(configuration, needs) {
-            Ok(reason) if clocks && conflict == Conflict::Lww => (Standing::WhileClocksAgree, reason),
+            Ok(reason) if depends_on_clocks && conflict == Conflict::Lww => (Standing::WhileClocksAgree, reason),
             Ok(reason) => (Standing::Promised, reason),
             Err(reason) => (Standing::NotPromised, reason),
         };
@@ -114,23 +117,23 @@ pub fn promises(configuration: &Configuration) -> Vec<Promise> {
         standing: Standing::NotPromised,
         reason: reason.to_owned(),
     });
-    own.chain(others).collect()
+    applicable.chain(others).collect()
 }
 
-fn answer(configuration: &Configuration, needs: Needs) -> Answer {
+fn answer(configuration: &Configuration, needs: Requirement) -> Answer {
     let or_own_copy = |answer: Answer| answer.or_else(|why| configuration.own_copy().ok_or(why));
     match needs {
-        Needs::Both => both(configuration),
-        Needs::Sessions => or_own_copy(both(configuration)),
-        Needs::Overlap => configuration.overlap(),
-        Needs::Agreement => configuration.agreement(),
-        Needs::OwnWrites => or_own_copy(configuration.overlap()),
-        Needs::OwnReads => or_own_copy(configuration.agreement()),
-        Needs::Kept => configuration.kept(),
-        Needs::Equal => configuration.equal(),
+        Requirement::OverlapAndAgreement => overlap_and_agreement(configuration),
+        Requirement::Sessions => or_own_copy(overlap_and_agreement(configuration)),
+        Requirement::Overlap => configuration.overlap(),
+        Requirement::Agreement => configuration.agreement(),
+        Requirement::OwnWrites => or_own_copy(configuration.overlap()),
+        Requirement::OwnReads => or_own_copy(configuration.agreement()),
+        Requirement::Durability => configuration.durability(),
+        Requirement::Convergence => configuration.convergence(),
     }
 }
 
-fn both(configuration: &Configuration) -> Answer {
+fn overlap_and_agreement(configuration: &Configuration) -> Answer {
     Ok(format!("{}; {}", configuration.overlap()?, configuration.agreement()?))
 }

@@ -1,4 +1,5 @@
-//! What is promised, in tables, and against the campaigns that ship.
+//! Tests the derived guarantees against tables of expected results and against the shipped
+//! campaigns.
 
 use hearsay_core::{ClusterConfig, Conflict, Hints, NodeId, ReadRepair};
 use hearsay_workloads::{Expectation, Level};
@@ -12,7 +13,8 @@ fn configuration(nodes: u16, replication: u8, read: Level, write: Level) -> Conf
     Configuration::new(&ClusterConfig { members, replication, ..ClusterConfig::default() }, read, write)
 }
 
-/// The letter of each model's standing: `p`, `c` while no clock is off, `-`.
+/// Returns one letter per model: `p` if it is guaranteed, `c` if it is guaranteed while clocks
+/// agree, and `-` otherwise.
 fn letters(configuration: &Configuration, models: &[&str]) -> String {
     let promises = promises(configuration);
     let standing = |model: &&str| promises.iter().find(|promise| promise.model == *model).expect("a model").standing;
@@ -24,7 +26,7 @@ fn letters(configuration: &Configuration, models: &[&str]) -> String {
     models.iter().map(standing).map(letter).collect()
 }
 
-const SOME: [&str; 7] = [
+const SAMPLE_MODELS: [&str; 7] = [
     "linearizable",
     "regular",
     "read-your-writes",
@@ -35,7 +37,7 @@ const SOME: [&str; 7] = [
 ];
 
 #[test]
-fn levels_and_replicas_decide() {
+fn guarantees_follow_from_levels_and_replication() {
     use Level::{All, Count, One, Quorum, Two};
     let table = [
         (1, One, One, "cccppcp"),
@@ -55,13 +57,13 @@ fn levels_and_replicas_decide() {
         (7, Quorum, Count(3), "---ppcp"),
     ];
     for (replication, read, write, expected) in table {
-        let found = letters(&configuration(7, replication, read, write), &SOME);
+        let found = letters(&configuration(7, replication, read, write), &SAMPLE_MODELS);
         assert_eq!(found, expected, "{replication} replicas, reads at {read}, writes at {write}");
     }
 }
 
 #[test]
-fn everything_else_that_matters_takes_something_away() {
+fn other_settings_change_the_guarantees() {
     type Change = fn(&mut Configuration);
     let table: &[(&str, Change, &str)] = &[
         ("nothing", |_| {}, "cccppcp"),
@@ -82,32 +84,36 @@ fn everything_else_that_matters_takes_something_away() {
             "-----cp",
         ),
     ];
-    for (what, change, expected) in table {
+    for (description, change, expected) in table {
         let mut configuration = configuration(6, 3, Level::Quorum, Level::Quorum);
         change(&mut configuration);
-        assert_eq!(letters(&configuration, &SOME), *expected, "{what}");
+        assert_eq!(letters(&configuration, &SAMPLE_MODELS), *expected, "{description}");
     }
 }
 
-/// The campaigns that ship are measured: what they expect to hold has to be promised, and nothing that they break may be.
+/// The expectations of the shipped campaigns are confirmed by runs. A model that they expect to
+/// hold must be guaranteed, and a model that they violate must not be.
 #[test]
-fn the_campaigns_that_ship_agree() {
+fn shipped_campaigns_agree_with_the_derived_guarantees() {
     for (name, text) in hearsay_workloads::campaigns() {
         let campaign = parse(name, text).unwrap_or_else(|mistakes| panic!("{mistakes}"));
         if campaign.subject.is_some() || campaign.workload.kind().is_news() {
             continue;
         }
         let crate::campaign::Campaign { cluster, workload, faults, phases, .. } = &campaign;
-        // Hints alone bring all that is missing where no coordinator dies, and who loses its disk has nothing to bring back.
-        // Past the grace of tombstones deleted values may return, which `time-jumps` allows: it asks only that they return everywhere.
-        let is_narrower =
+        // Hints alone repair all missing writes if no coordinator crashes, and a node that loses
+        // its disk cannot restore deleted values. After the tombstone grace period, deleted values
+        // may reappear. `time-jumps` allows this and requires only that they reappear on all
+        // replicas.
+        let is_exempt =
             !Configuration::of_load(cluster, workload.load()).compares || ["hint-grace", "time-jumps"].contains(name);
         for (model, promise) in expected(cluster, workload, faults.as_ref(), phases) {
-            let is = campaign.expect.get(&model).copied().unwrap_or(Expectation::Any);
-            let is_less = is == Expectation::Holds && promise == Expectation::Any && model != "availability";
-            assert!(!is_less || is_narrower, "{name} measures that {model} holds, and it is not promised");
-            let is_more = is == Expectation::Violated && promise == Expectation::Holds;
-            assert!(!is_more, "{name} breaks {model}, which is promised");
+            let declared = campaign.expect.get(&model).copied().unwrap_or(Expectation::Any);
+            let expects_unguaranteed =
+                declared == Expectation::Holds && promise == Expectation::Any && model != "availability";
+            assert!(!expects_unguaranteed || is_exempt, "{name} measures that {model} holds, and it is not promised");
+            let violates_guarantee = declared == Expectation::Violated && promise == Expectation::Holds;
+            assert!(!violates_guarantee, "{name} breaks {model}, which is promised");
         }
     }
 }
@@ -128,27 +134,27 @@ fn a_campaign_without_expectations_has_those_that_are_promised() {
 }
 
 #[test]
-fn who_expects_less_is_told_what() {
+fn guarantees_missing_from_the_expectations_are_reported() {
     let shipped = hearsay_workloads::campaign("quickstart").expect("it ships");
-    let less = |text: &str| -> Vec<&str> {
+    let omitted = |text: &str| -> Vec<&str> {
         let campaign = parse("my.yaml", text).unwrap_or_else(|mistakes| panic!("{mistakes}"));
         expects_less(&campaign).iter().map(|promise| promise.model).collect()
     };
-    assert_eq!(less(shipped), [""; 0]);
-    assert_eq!(less(&shipped.replace("  read-your-writes: holds\n", "")), [""; 0], "it follows from linearizable");
-    assert_eq!(less(&shipped.replace("  linearizable: holds\n", "  linearizable: any\n")), ["linearizable"]);
-    assert_eq!(less(&shipped.replace("  convergence: holds\n", "")), ["convergence"]);
+    assert_eq!(omitted(shipped), [""; 0]);
+    assert_eq!(omitted(&shipped.replace("  read-your-writes: holds\n", "")), [""; 0], "it follows from linearizable");
+    assert_eq!(omitted(&shipped.replace("  linearizable: holds\n", "  linearizable: any\n")), ["linearizable"]);
+    assert_eq!(omitted(&shipped.replace("  convergence: holds\n", "")), ["convergence"]);
 }
 
 #[test]
-fn trials_judge_every_model_that_can_be_promised() {
+fn trials_check_every_guaranteed_model() {
     for conflict in [Conflict::Lww, Conflict::Dcc] {
         for (nodes, replication) in [(1, 1), (2, 2), (5, 4), (7, 7)] {
             let configuration = Configuration { conflict, ..configuration(nodes, replication, Level::One, Level::All) };
             let trials = trials(&configuration);
             for promise in promises(&configuration) {
-                let is_judged = trials.iter().any(|trial| trial.campaign.expect.contains_key(promise.model));
-                assert!(is_judged || promise.standing == Standing::NotPromised, "{} is never judged", promise.model);
+                let is_checked = trials.iter().any(|trial| trial.campaign.expect.contains_key(promise.model));
+                assert!(is_checked || promise.standing == Standing::NotPromised, "{} is never judged", promise.model);
             }
             for trial in trials {
                 assert_eq!(crate::make_plan(&trial.campaign, 1).validate(), [""; 0]);
@@ -158,7 +164,7 @@ fn trials_judge_every_model_that_can_be_promised() {
 }
 
 #[test]
-fn a_copy_of_ones_own_is_enough_for_a_session() {
+fn sticky_clients_on_full_replicas_get_sequential_consistency() {
     let mut configuration = configuration(3, 3, Level::One, Level::One);
     assert_eq!(letters(&configuration, &["sequential", "pram"]), "--");
     configuration.sticky = true;

@@ -7,44 +7,46 @@ use hearsay_faults::reading::{KeySpec, Mistakes, Node, Omitted, Reader, Shape, V
 use super::password::without_source_lines;
 use super::{SUBJECT_KEYS, Subject};
 
-/// Largest subject file, in bytes.
+/// The maximum size of a subject file, in bytes.
 pub(super) const FILE_SIZE_MAX: u64 = 1 << 20;
 
-/// Why a subject can't be used. All of these are the user's to mend: nothing was started.
+/// An error in loading a subject. It is caused by the user's input and occurs before anything is
+/// started.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum SubjectError {
-    /// Neither a name of one that ships nor a file.
+    /// The argument is neither the name of a shipped subject nor a file.
     #[error("unknown subject `{name}`\nallowed: {known}, or the path of a file\nhelp: {mend}")]
     Unknown {
-        /// As asked for.
+        /// The requested name.
         name: String,
-        /// Those that ship.
+        /// The names of the shipped subjects.
         known: String,
-        /// What may have been meant.
+        /// The suggested fix.
         mend: String,
     },
-    /// The file can't be read.
+    /// The file cannot be read.
     #[error("cannot read the subject file {}: {reason}\nhelp: check the path and its permissions", path.display())]
     Unreadable {
         /// The file.
         path: PathBuf,
-        /// What the system says.
+        /// The message of the underlying I/O error.
         reason: String,
     },
-    /// The file is no subject.
+    /// The file is not a valid subject.
     #[error("{file}:{}{message}", if message.starts_with(|c: char| c.is_ascii_digit()) { "" } else { " " })]
     Malformed {
-        /// How it was named.
+        /// The file name to show in the message.
         file: String,
         /// The errors. They begin with `LINE:COLUMN: ` where the position is known.
         message: String,
     },
 }
 
-/// The subject called `name_or_path`: one that ships when the name is known, otherwise a file, found from the folder `from`.
+/// Loads the shipped subject with this name, or otherwise the file at this path relative to the
+/// directory `from`.
 ///
 /// # Errors
-/// No such subject or file, or what is wrong in it.
+/// Returns an error if the subject does not exist, cannot be read or is invalid.
 pub fn load(name_or_path: &str, from: &Path) -> Result<Subject, SubjectError> {
     if let Some(text) = hearsay_workloads::subject(name_or_path) {
         return parse(&format!("{name_or_path}.yaml"), text);
@@ -53,7 +55,7 @@ pub fn load(name_or_path: &str, from: &Path) -> Result<Subject, SubjectError> {
     if !name_or_path.contains('/') && path.extension().is_none() && !path.exists() {
         let names = || hearsay_workloads::subjects().iter().map(|(name, _)| *name);
         let mend = match hearsay_checkers::nearest(name_or_path, names()) {
-            Some(meant) => format!("did you mean `{meant}`?"),
+            Some(suggestion) => format!("did you mean `{suggestion}`?"),
             None => "run `hearsay list` for the shipped subjects, or check the path".to_owned(),
         };
         return Err(SubjectError::Unknown { name: name_or_path.to_owned(), known: join(names()), mend });
@@ -70,10 +72,7 @@ pub fn load(name_or_path: &str, from: &Path) -> Result<Subject, SubjectError> {
     Ok(subject)
 }
 
-/// The subject in a text; `file` is how messages call it.
-///
-/// # Errors
-/// What is wrong in it.
+/// Parses and validates a subject. `file` is the file name to show in errors.
 fn parse(file: &str, text: &str) -> Result<Subject, SubjectError> {
     let malformed = |message: String| SubjectError::Malformed {
         file: file.to_owned(),
@@ -123,7 +122,7 @@ mod tests {
     use crate::{Plan, campaign, make_plan};
 
     #[test]
-    fn every_system_that_ships_has_a_campaign_and_its_plan_keeps_the_description() {
+    fn every_shipped_subject_has_a_campaign_and_is_stored_in_its_plan() {
         for (name, _) in hearsay_workloads::subjects() {
             let campaign = campaign::load(name).unwrap_or_else(|error| panic!("{name}: {error}"));
             assert!(!campaign.expect.is_empty(), "{name} promises nothing");
@@ -136,7 +135,7 @@ mod tests {
     }
 
     #[test]
-    fn readiness_and_clients_are_read_as_people_write_them() {
+    fn readiness_checks_and_clients_are_parsed_and_validated() {
         let read = |rest: &str| parse("mine.yaml", &format!("subject: mine\nstart: [server]\n{rest}\n"));
         for good in [
             "client: etcd\nready: {http: 'http://{address}:2379/health', status: 200}",
@@ -147,7 +146,7 @@ mod tests {
             let subject = read(good).unwrap_or_else(|error| panic!("{good}: {error}"));
             assert_eq!(parse("again.yaml", &serde_yaml::to_string(&subject).unwrap()), Ok(subject));
         }
-        for (bad, told) in [
+        for (bad, expected) in [
             ("client: {programm: [client]}", "mine.yaml:3:10: unknown key `programm` in `client`"),
             ("client: {programm: [client]}", "\nhelp: did you mean `program`?"),
             ("client: etcd\nbeside: [[a]]\nsidecars: [[b]]", "two names for the same key"),
@@ -160,28 +159,29 @@ mod tests {
             ("client: etcd\nready: {http: 'https://{address}'}", "does not begin with http://"),
         ] {
             let error = read(bad).unwrap_err().to_string();
-            assert!(error.contains(told), "{bad}: {error}");
+            assert!(error.contains(expected), "{bad}: {error}");
         }
     }
 
     #[test]
-    fn a_campaign_finds_the_file_of_its_system_beside_itself() {
-        let folder = tempfile::tempdir().unwrap();
+    fn a_subject_path_is_relative_to_the_campaign_file() {
+        let directory = tempfile::tempdir().unwrap();
         let system = "subject: mine\nstart: [server, --port, 7000]\nready: {tcp: \"{address}:7000\"}\nclient: etcd\n";
-        std::fs::write(folder.path().join("mine.yaml"), system).unwrap();
+        std::fs::write(directory.path().join("mine.yaml"), system).unwrap();
         let text = "campaign: on-mine\nsubject: mine.yaml\nworkload:\n  list-append: {keys: 3, clients: 2, rate: 10, \
                     mix: {read: 1, write: 1}, read_level: quorum, write_level: quorum}\nphases: {warmup: 1s}\n\
                     expect: {serializable: holds}\n";
-        let file = folder.path().join("campaign.yaml");
+        let file = directory.path().join("campaign.yaml");
         std::fs::write(&file, text).unwrap();
         let campaign = campaign::load(&file.display().to_string()).unwrap_or_else(|error| panic!("{error}"));
         let subject = campaign.subject.expect("it names one");
-        assert_eq!((subject.start[2].as_str(), subject.folder.as_path()), ("7000", folder.path()));
-        for (expect, told) in [("", "nothing would be checked"), ("expect: {convergence: holds}", "is not applicable")]
+        assert_eq!((subject.start[2].as_str(), subject.folder.as_path()), ("7000", directory.path()));
+        for (expect, expected) in
+            [("", "nothing would be checked"), ("expect: {convergence: holds}", "is not applicable")]
         {
             std::fs::write(&file, text.replace("expect: {serializable: holds}", expect)).unwrap();
             let refused = campaign::load(&file.display().to_string()).unwrap_err().to_string();
-            assert!(refused.contains(told), "{refused}");
+            assert!(refused.contains(expected), "{refused}");
         }
         std::fs::write(&file, text.replace("mine.yaml", "other.yaml")).unwrap();
         let missing = campaign::load(&file.display().to_string()).unwrap_err().to_string();
@@ -190,7 +190,7 @@ mod tests {
             "{missing}"
         );
         std::fs::write(&file, text.replace("subject: mine.yaml", "cluster: {nodes: 3}")).unwrap();
-        let ours = campaign::load(&file.display().to_string()).unwrap_err().to_string();
-        assert!(ours.contains("does not support the `list-append` workload"), "{ours}");
+        let own_node_error = campaign::load(&file.display().to_string()).unwrap_err().to_string();
+        assert!(own_node_error.contains("does not support the `list-append` workload"), "{own_node_error}");
     }
 }

@@ -1,10 +1,10 @@
-//! Somebody else's system, described in a file: how its nodes are started, when they serve, and who speaks to them.
+//! Subjects: descriptions of third-party systems under test.
 //!
-//! ```text
-//! file or name --load--> Subject, part of the campaign and the plan --Place::fill--> commands of one node
-//! ```
+//! A subject file specifies how to start the nodes, how to check that they are ready, and which
+//! client to use. [`load()`] reads the file into a [`Subject`], which becomes part of the campaign
+//! and the plan. [`Place::fill`] expands the placeholders in its commands for one node.
 //!
-//! Whatever has the type is checked: its commands name no placeholder that there is not.
+//! A loaded subject is validated, so its commands contain no unknown placeholders.
 
 mod client;
 mod keys;
@@ -32,102 +32,106 @@ pub use place::{PLACEHOLDERS, Place};
 pub use ready::Ready;
 pub(crate) use standard::{is_subject, standard_campaign};
 
-/// Words of a command; the first is the program.
+/// A program followed by its arguments.
 pub type Command = Vec<String>;
 
-/// A system that is tested as it is.
+/// A third-party system that is tested without modification.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Subject {
-    /// Its name: small letters, digits and `-`.
+    /// The name, which consists of lowercase letters, digits and `-`.
     #[serde(rename = "subject")]
     pub name: String,
-    /// A sentence on what is tested.
+    /// One sentence that describes the system.
     #[serde(default, skip_serializing_if = "String::is_empty")]
     pub about: String,
-    /// Nodes, unless the campaign says otherwise.
+    /// The number of nodes, unless the campaign overrides it.
     #[serde(default = "three")]
     pub nodes: u16,
     /// The names that Maelstrom nodes have in messages. If the list is empty, they are `n1` to `nN`.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub node_names: Vec<String>,
-    /// Starts a node. It has to stay in the foreground.
+    /// The command that starts a node. The process must stay in the foreground.
     pub start: Command,
-    /// What asks a node to end in order; left out: SIGTERM.
+    /// The signal that shuts a node down gracefully. The default is SIGTERM.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub stop_signal: Option<StopSignal>,
-    /// Further processes of each node, started after the first and killed, paused and ended with it.
+    /// The sidecar processes of each node. They start after the main process, and are killed,
+    /// paused and stopped with it.
     #[serde(default, alias = "sidecars", skip_serializing_if = "Vec::is_empty")]
     pub beside: Vec<Command>,
-    /// Done at each node before its first start, one after the other.
+    /// The commands that run in order on each node before its first start.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub prepare: Vec<Command>,
-    /// Take a running node out of the cluster, before it is ended to join again with an empty disk. Run where the clients are.
+    /// The commands that remove a running node from the cluster before it is stopped to rejoin with
+    /// an empty disk. They run on the clients' network.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub leave: Vec<Command>,
-    /// How a node comes back whose disk was wiped; left out: it is started as ever.
+    /// The commands that start a node whose disk was wiped. By default, the node starts as usual.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub rejoin: Option<Rejoin>,
-    /// Files of each node, by name, in its folder `{files}`.
+    /// The files to create in each node's `{files}` directory, as a map from name to contents.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub files: BTreeMap<String, String>,
     /// The settings of the nodes' disks. A campaign can override them.
     #[serde(default, skip_serializing_if = "crate::disk::DiskSettings::is_empty")]
     pub disk: crate::disk::DiskSettings,
-    /// Variables of its processes.
+    /// The environment variables of the nodes' processes.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub environment: BTreeMap<String, String>,
-    /// What `{members}` has of each node, with commas between them.
+    /// The template for each node's entry in the comma-separated list `{members}`.
     #[serde(default = "address")]
     pub member: String,
-    /// When a node serves.
+    /// The readiness checks of a node.
     #[serde(default, skip_serializing_if = "Ready::is_empty")]
     pub ready: Ready,
-    /// Who speaks to it.
+    /// The client that talks to the system.
     pub client: Client,
     /// The way to find the leader. Without it, only a built-in client can find the leader.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub leader: Option<LeaderQuery>,
-    /// What each kind of data is promised to be, such as `register: linearizable`: expected where the campaign says nothing else.
+    /// The guarantee for each workload, such as `register: linearizable`. It is expected to hold
+    /// unless the campaign has its own expectations.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub promises: BTreeMap<String, String>,
-    /// Prints its version, for the report.
+    /// The command that prints the system's version for the report.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub version: Command,
-    /// The command that installs it, told when its program is missing.
+    /// The command that installs the system. It is shown if the program is missing.
     #[serde(default, skip_serializing_if = "String::is_empty")]
     pub install: String,
-    /// Where its commands are run, seen from the folder of its file, which it is unless the file says otherwise. Empty: where the
-    /// harness is.
+    /// The working directory of the commands. In a subject file, it is relative to the file's
+    /// directory and defaults to that directory. An empty path means the harness's working
+    /// directory.
     #[serde(default, alias = "directory", skip_serializing_if = "is_empty")]
     pub folder: PathBuf,
-    /// Its processes refuse to run as root, so they see themselves as another user.
+    /// Whether the processes see themselves as another user, because they refuse to run as root.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub not_root: bool,
 }
 
-/// What asks a node to end in order.
+/// The signal that shuts a node down gracefully.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum StopSignal {
-    /// As most servers have it.
+    /// SIGTERM, which most servers use.
     #[serde(rename = "SIGTERM")]
     Terminate,
-    /// As Ctrl-C does.
+    /// SIGINT, which Ctrl-C sends.
     #[serde(rename = "SIGINT")]
     Interrupt,
-    /// As nginx has it.
+    /// SIGQUIT, which nginx uses.
     #[serde(rename = "SIGQUIT")]
     Quit,
 }
 
-/// How a node comes back whose disk was wiped.
+/// The commands that start a node whose disk was wiped.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Rejoin {
-    /// Done beforehand, at the node.
+    /// The commands that run on the node before `start`.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub before: Vec<Command>,
-    /// Starts it then.
+    /// The command that starts the node.
     pub start: Command,
 }
 
@@ -144,7 +148,7 @@ fn address() -> String {
 }
 
 impl Subject {
-    /// The network between its nodes, if they speak Maelstrom's protocol.
+    /// Returns the network settings if the nodes use Maelstrom's protocol.
     pub fn maelstrom(&self) -> Option<MaelstromNetwork> {
         match &self.client {
             Client::Maelstrom(network) => Some(*network),
@@ -152,7 +156,8 @@ impl Subject {
         }
     }
 
-    /// Every command and file text that has placeholders, with what it is called.
+    /// Returns the command arguments and settings whose placeholders are validated, each with its
+    /// key.
     fn texts(&self) -> impl Iterator<Item = (&'static str, &String)> {
         let rejoin = self.rejoin.iter().flat_map(|rejoin| rejoin.before.iter().flatten().chain(&rejoin.start));
         let ready = self.ready.tcp.iter().chain(&self.ready.http).chain(self.ready.run.iter().flatten());
@@ -169,7 +174,7 @@ impl Subject {
             .chain(self.client.program().into_iter().flatten().map(named("client")))
     }
 
-    /// What keeps it from being used, a sentence each.
+    /// Returns one message for each problem that makes the subject unusable.
     pub fn problems(&self) -> Vec<String> {
         let mut problems = Vec::new();
         if !crate::bounds::is_campaign_name(&self.name) {
@@ -207,12 +212,12 @@ impl Subject {
         }
         for (key, text) in self.texts() {
             for unknown in place::unknown_placeholders(text) {
-                let mend = hearsay_checkers::nearest(unknown, PLACEHOLDERS.iter().map(|(name, _)| *name));
-                let mend = mend.map_or_else(
+                let hint = hearsay_checkers::nearest(unknown, PLACEHOLDERS.iter().map(|(name, _)| *name));
+                let hint = hint.map_or_else(
                     || format!("the placeholders are {}", join(PLACEHOLDERS.iter().map(|(name, _)| *name))),
-                    |meant| format!("did you mean `{{{meant}}}`?"),
+                    |suggestion| format!("did you mean `{{{suggestion}}}`?"),
                 );
-                problems.push(format!("unknown placeholder `{{{unknown}}}` in `{key}`\nhelp: {mend}"));
+                problems.push(format!("unknown placeholder `{{{unknown}}}` in `{key}`\nhelp: {hint}"));
             }
         }
         for name in self.files.keys().filter(|name| name.is_empty() || name.contains('/') || name.starts_with('.')) {

@@ -1,4 +1,4 @@
-//! What the placeholders in a subject's commands and files stand for.
+//! Expands the placeholders in a subject's commands and files.
 
 use hearsay_core::NodeId;
 
@@ -15,23 +15,23 @@ pub const PLACEHOLDERS: &[(&str, &str)] = &[
     ("password", "the password of the built-in client"),
 ];
 
-/// A node, and what is around it.
+/// The values of the placeholders for one node.
 #[derive(Clone, Debug)]
 pub struct Place<'a> {
     /// The node.
     pub node: NodeId,
-    /// The folder of its disk.
+    /// The node's data directory.
     pub data: &'a str,
-    /// The folder with its files.
+    /// The directory that contains the node's `files`.
     pub files: &'a str,
-    /// All nodes with their addresses, ascending.
+    /// All nodes with their addresses, in ascending order.
     pub members: &'a [(NodeId, String)],
-    /// What `{members}` has of each.
+    /// The template for each node's entry in `{members}`.
     pub member: &'a str,
 }
 
 impl Place<'_> {
-    /// The text with what its placeholders stand for. Braces around anything else stay as they are.
+    /// Returns `text` with its placeholders expanded. Other text in braces is left unchanged.
     pub fn fill(&self, text: &str) -> String {
         let mut filled = String::with_capacity(text.len());
         let mut rest = text;
@@ -39,7 +39,7 @@ impl Place<'_> {
             filled.push_str(&rest[..at]);
             rest = &rest[at..];
             let found = name_at(rest).and_then(|name| Some((name, self.value(name)?)));
-            let taken = match found {
+            let consumed = match found {
                 Some((name, value)) => {
                     filled.push_str(&value);
                     name.len() + 2
@@ -49,14 +49,14 @@ impl Place<'_> {
                     1
                 }
             };
-            rest = &rest[taken..];
+            rest = &rest[consumed..];
         }
         filled + rest
     }
 
-    /// All words of a command.
+    /// Expands the placeholders in every argument of a command.
     pub fn command(&self, command: &[String]) -> Vec<String> {
-        command.iter().map(|word| self.fill(word)).collect()
+        command.iter().map(|argument| self.fill(argument)).collect()
     }
 
     fn value(&self, name: &str) -> Option<String> {
@@ -67,37 +67,38 @@ impl Place<'_> {
             "address" => address(self.node)?,
             "data" => self.data.to_owned(),
             "files" => self.files.to_owned(),
-            "members" => self.listed(|_| true),
-            "others" => self.listed(|node| node != self.node),
+            "members" => self.member_list(|_| true),
+            "others" => self.member_list(|node| node != self.node),
             "first" => self.members.first()?.1.clone(),
             _ => address(node_named(name)?)?,
         })
     }
 
-    fn listed(&self, is_one: impl Fn(NodeId) -> bool) -> String {
-        let of = |node: NodeId| match self.member {
-            // Would stand for itself.
+    fn member_list(&self, include: impl Fn(NodeId) -> bool) -> String {
+        let entry = |node: NodeId| match self.member {
+            // Expanding this template would recurse forever.
             member if member.contains("{members}") || member.contains("{others}") => String::new(),
             member => Place { node, ..self.clone() }.fill(member),
         };
-        let listed: Vec<String> =
-            self.members.iter().filter(|(node, _)| is_one(*node)).map(|(node, _)| of(*node)).collect();
-        listed.join(",")
+        let member_list: Vec<String> =
+            self.members.iter().filter(|(node, _)| include(*node)).map(|(node, _)| entry(*node)).collect();
+        member_list.join(",")
     }
 }
 
-/// The name between the brace that a text begins with and the next.
+/// Returns the placeholder name at the start of `text`, which must begin with `{`.
 fn name_at(text: &str) -> Option<&str> {
     let inside = &text[1..text.find('}')?];
-    let plain = |c: char| c.is_ascii_lowercase() || c.is_ascii_digit();
-    (!inside.is_empty() && inside.chars().all(plain)).then_some(inside)
+    let is_allowed = |c: char| c.is_ascii_lowercase() || c.is_ascii_digit();
+    (!inside.is_empty() && inside.chars().all(is_allowed)).then_some(inside)
 }
 
 fn node_named(name: &str) -> Option<NodeId> {
     name.strip_prefix('n')?.parse().ok().map(NodeId)
 }
 
-/// Names in braces that nothing stands for. `${name}` is a variable of a shell.
+/// Returns the names in braces that are not placeholders. `${name}` is ignored, because it is a
+/// shell variable.
 pub(super) fn unknown_placeholders(text: &str) -> Vec<&str> {
     let names = text
         .match_indices('{')

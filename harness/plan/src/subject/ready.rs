@@ -1,23 +1,23 @@
-//! When a node of a subject serves.
+//! The readiness checks of a subject's nodes.
 
 use serde::{Deserialize, Serialize};
 
 use super::Command;
 
-/// What has to be so, besides that the node answers a client's read: all that is given.
+/// The readiness checks. A node is ready when all given checks pass and it answers a client's read.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default, deny_unknown_fields)]
 pub struct Ready {
-    /// This address takes connections: `{address}:6379`.
+    /// An address that must accept connections, such as `{address}:6379`.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub tcp: Option<String>,
-    /// This is answered: `http://{address}:2379/health`.
+    /// A URL that must respond, such as `http://{address}:2379/health`.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub http: Option<String>,
-    /// The status of that answer; left out: any from 200 to 299.
+    /// The status that `http` must return. By default, any status from 200 to 299 is accepted.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub status: Option<u16>,
-    /// This command ends with success.
+    /// A command that must exit successfully.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub run: Option<Command>,
 }
@@ -27,7 +27,7 @@ impl Ready {
         *self == Ready::default()
     }
 
-    /// Why no node could ever be ready, as a sentence.
+    /// Returns an error message if the checks could never pass.
     pub(super) fn problem(&self) -> Option<String> {
         match (&self.tcp, &self.http, self.status) {
             (Some(address), ..) if !address.contains(':') => {

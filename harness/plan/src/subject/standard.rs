@@ -1,25 +1,27 @@
-//! The campaign of a subject that has none of its own: what it promises, under the faults that every program understands.
+//! Generates the standard campaign for a subject. It checks one of the subject's guarantees under
+//! faults that apply to any program.
 
 use hearsay_faults::reading::{Node, Value};
 
 use super::Subject;
 
-/// Whether the text of a file describes a system, not a campaign.
+/// Returns whether `text` is a subject file rather than a campaign file.
 pub(crate) fn is_subject(text: &str) -> bool {
     let Ok(Node { value: Value::Map(entries), .. }) = Node::parse(text) else { return false };
     let has = |name: &str| entries.iter().any(|(key, _)| key.name == name);
     (has("start") || has("client")) && !has("campaign")
 }
 
-/// The text of that campaign; `path` is where the subject is found.
+/// Returns the YAML text of the standard campaign. `path` is the path of the subject file.
 pub(crate) fn standard_campaign(subject: &Subject, path: &str) -> String {
-    // One that every fault can break comes first.
-    let plain = ["register", "cas", "set", "counter", "list-append"];
-    let promised = plain.into_iter().find(|workload| subject.promises.contains_key(*workload));
+    // Prefer a workload whose guarantee any fault can violate.
+    let preferred = ["register", "cas", "set", "counter", "list-append"];
+    let promised = preferred.into_iter().find(|workload| subject.promises.contains_key(*workload));
     let workload = promised.or(subject.promises.keys().next().map(String::as_str)).unwrap_or("register");
-    // A file that promises nothing yet can be tried out, and is judged by the model that most people mean.
+    // A subject without guarantees can still be tried out. It is checked for linearizability, the
+    // most commonly intended model.
     let expect = if subject.promises.is_empty() { "expect: {linearizable: holds}\n" } else { "" };
-    let crowd = if subject.nodes > 1 {
+    let multi_node_faults = if subject.nodes > 1 {
         "    - partition: {shapes: [isolate-one, halves], for: [3s, 6s]}\n    - pause: {nodes: one, for: [1s, 4s]}\n"
     } else {
         ""
@@ -31,7 +33,7 @@ pub(crate) fn standard_campaign(subject: &Subject, path: &str) -> String {
          subject: {path}\n\
          workload:\n  {workload}: {{keys: 5, clients: 6, rate: 100}}\n\
          phases: {{warmup: 3s, faults: 40s, healed: 5s}}\n\
-         faults:\n  between: [1s, 3s]\n  kinds:\n{crowd}\
+         faults:\n  between: [1s, 3s]\n  kinds:\n{multi_node_faults}\
          \x20   - crash: {{nodes: [one, all], for: [1s, 3s]}}\n\
          \x20   - power-cut: {{nodes: [one, all], for: [1s, 3s]}}\n{expect}",
         name = subject.name,

@@ -91,14 +91,14 @@ faults! {
     Replace { node: NodeId, by: NodeId },
 }
 
-/// A kind of fault as people read of it.
+/// The documentation of a fault kind.
 #[derive(Clone, Copy, Debug)]
 pub struct KindDoc {
-    /// Its name.
+    /// The name of the kind.
     pub name: &'static str,
-    /// What it does.
+    /// A description of the fault.
     pub about: &'static str,
-    /// Its keys in a campaign.
+    /// The keys that the kind accepts in a campaign.
     pub keys: &'static [KeyDoc],
 }
 
@@ -190,7 +190,7 @@ impl Fault {
         self.to_kind().healed_words(healed)
     }
 
-    /// Such as `partition halves`, `crash n1 n3`.
+    /// Returns a name for reports, such as `partition halves` or `crash n1 n3`.
     pub fn name(&self) -> String {
         let nodes = match self.ring_change() {
             Some(change) => change.nodes(),
@@ -203,7 +203,7 @@ impl Fault {
         format!("{} {}", self.kind(), names.join(" "))
     }
 
-    /// Whether it changes who is on the ring.
+    /// Whether the fault changes the ring's membership.
     pub fn changes_ring(&self) -> bool {
         self.ring_change().is_some()
     }
@@ -214,14 +214,14 @@ impl Fault {
         self.is_background()
     }
 
-    /// Whether the two are of the same kind.
+    /// Whether both faults are of the same kind.
     pub fn same_kind(&self, other: &Fault) -> bool {
         self.kind() == other.kind()
     }
 }
 
 impl ActiveFaults {
-    /// What all these faults together do.
+    /// Returns the combined effects of these faults.
     pub fn of<'a>(faults: impl IntoIterator<Item = &'a Fault>) -> ActiveFaults {
         let mut active = ActiveFaults::default();
         faults.into_iter().for_each(|fault| fault.take_effect(&mut active));

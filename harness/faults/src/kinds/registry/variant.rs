@@ -146,23 +146,23 @@ impl Variant {
     }
 }
 
-/// A family of faults in a campaign.
+/// One entry in a campaign's list of faults, with its variants and scheduling parameters.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct FaultKind {
-    /// What it may be. All of the same kind.
+    /// The variants to choose from. They are all of the same kind.
     pub variants: Vec<Variant>,
-    /// From start to healing.
+    /// The time from injection to healing.
     pub duration: Span,
-    /// No other fault for so long before its start and after its healing.
+    /// The time before injection and after healing during which no other fault is active.
     pub quiet_ms: u64,
-    /// So many of them are in every plan; the variants take turns.
+    /// The minimum number of these faults in every plan. The variants are used in rotation.
     pub at_least: u32,
-    /// Weight among the kinds that fill the rest of the phase.
+    /// The relative probability of this kind among the faults that fill the rest of the phase.
     pub weight: u32,
 }
 
 impl FaultKind {
-    /// Whether its faults are in force beside all others ([`Kind::IS_BACKGROUND`]).
+    /// Whether these faults may overlap with all others ([`Kind::IS_BACKGROUND`]).
     pub fn is_background(&self) -> bool {
         self.variants.iter().any(Variant::is_background)
     }
@@ -174,7 +174,7 @@ impl FaultKind {
     }
 }
 
-/// Reads a kind with what all kinds have in common.
+/// Reads the variants of kind `K` and the scheduling parameters that all kinds share.
 fn read<K: Kind>(
     parameters: &Node,
     nodes: Option<u16>,

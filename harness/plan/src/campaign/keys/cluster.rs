@@ -17,14 +17,14 @@ pub(super) const READ_REPAIR: Shape = Shape::Word(&["blocking", "async", "none"]
 pub(super) const HINTS: Shape = Shape::Word(&["none", "coordinator"]);
 pub(super) const UP_TO_A_YEAR: Shape = Shape::Duration(1, YEAR_MS);
 
-/// `cluster` in a campaign that has a subject.
+/// The keys under `cluster` in a campaign that has a subject.
 pub(in crate::campaign) const SUBJECT_CLUSTER_KEYS: &[KeySpec] = &[
     key!("nodes", Shape::Integer(1, PROCESSES_MAX as u64), derived "the subject's `nodes`", "The number of nodes."),
     key!("arguments", Shape::List(&Shape::Scalar), unset "no extra arguments",
         "Arguments to append to the commands that start a node, such as `[--snapshot-count=100]`."),
 ];
 
-/// `cluster` in a campaign for Hearsay's own node.
+/// The keys under `cluster` in a campaign for Hearsay's own node.
 pub(in crate::campaign) const CLUSTER_KEYS: &[KeySpec] = &[
     key!("nodes", NODES, required, "The number of nodes. More than 250 can only be simulated."),
     key!("replication", REPLICATION, derived "3, or `nodes` if that is smaller",
@@ -86,7 +86,7 @@ pub(in crate::campaign) const CLUSTER_KEYS: &[KeySpec] = &[
         "The gossip layer, which spreads broadcasts and cluster metadata."),
 ];
 
-/// `cluster.dissemination`.
+/// The keys under `cluster.dissemination`.
 pub(in crate::campaign) const DISSEMINATION_KEYS: &[KeySpec] = &[
     key!("protocol", Shape::Word(&["direct", "periodic", "rumor", "tree", "plumtree"]), default "plumtree",
         "The broadcast protocol. `direct` and `tree` require `membership: full`."),

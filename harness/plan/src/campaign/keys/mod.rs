@@ -17,11 +17,13 @@ use self::workload::{
     AT_MOST_KEYS, BROADCAST_KEYS, COUNTER_KEYS, COUNTER_MIX_KEYS, HOT_KEYS, MIX_KEYS, OPTIONS_KEYS, REGISTER_KEYS,
     SCAN_KEYS, SCAN_MIX_KEYS, SET_KEYS, SET_MIX_KEYS, WORKLOAD_KEYS,
 };
-use super::parse_ring::SPARES_MAX;
 use crate::bounds::NAME;
 
 /// The largest value of the key `max_concurrent`.
 pub(super) const CONCURRENT_MAX: u64 = 4;
+
+/// The maximum number of spare nodes.
+pub(super) const SPARES_MAX: u64 = 16;
 
 /// The top-level keys of a campaign file. The nested keys are reached through their shapes.
 pub const CAMPAIGN_KEYS: &[KeySpec] = &[
@@ -59,7 +61,7 @@ pub const CAMPAIGN_KEYS: &[KeySpec] = &[
         "The settings that `--swarm` varies from seed to seed."),
 ];
 
-/// `phases`.
+/// The keys under `phases`.
 pub(super) const PHASES_KEYS: &[KeySpec] = &[
     key!("warmup", Shape::duration_from(0), default "0s", "How long the workload runs before the first fault."),
     key!("faults", Shape::duration_from(0), default "0s",
@@ -70,7 +72,7 @@ pub(super) const PHASES_KEYS: &[KeySpec] = &[
          reads are repeated until they succeed and show all acknowledged data, or until this time has passed."),
 ];
 
-/// `faults`.
+/// The keys under `faults`.
 pub(super) const FAULTS_KEYS: &[KeySpec] = &[
     key!(
         "between",
@@ -98,7 +100,7 @@ pub(super) const FAULTS_KEYS: &[KeySpec] = &[
 const RANDOM_OR_FIXED: Shape =
     Shape::Either(&[Shape::Word(&["random", "fixed"]), Shape::FormerWord(&["drawn", "as-given"])]);
 
-/// `swarm`.
+/// The keys under `swarm`.
 pub(super) const SWARM_KEYS: &[KeySpec] = &[
     key!("nodes", Shape::Range(&cluster::NODES), unset "not varied", "The number of nodes, such as `[3, 7]`."),
     key!("replication", Shape::Range(&cluster::REPLICATION), unset "not varied",

@@ -15,7 +15,7 @@ pub(super) const WRITE_LEVELS: Shape =
     Shape::Either(&[Shape::Word(&["any", "one", "two", "three", "quorum", "all"]), Shape::Integer(1, 255)]);
 const WEIGHT: Shape = Shape::Integer(0, 1_000_000);
 
-/// `workload`.
+/// The keys under `workload`.
 pub(in crate::campaign) const WORKLOAD_KEYS: &[KeySpec] = &[
     KeySpec::alternative("register", REGISTER_KEYS, "Clients read, write and delete registers."),
     KeySpec::alternative("set", SET_KEYS, "Clients add elements to sets, read the sets, and remove elements."),
@@ -102,7 +102,7 @@ const SUCCESS_IN_FAULTS: KeySpec = key!(
     "The percentage of operations that must succeed during faults for the `availability` checker to hold."
 );
 
-/// `hot`.
+/// The keys under `hot`.
 pub(in crate::campaign) const HOT_KEYS: &[KeySpec] = &[
     key!("keys", KEY_COUNT, required, "The number of hot keys. It cannot exceed the workload's `keys`."),
     key!("share", Shape::Integer(1, 100), required, "The percentage of operations that go to a hot key."),
@@ -141,7 +141,7 @@ const ADD: KeySpec = key!("add", WEIGHT, default "0", "The weight of additions t
 const UPDATE: KeySpec = key!("update", WEIGHT, default "0",
     "The weight of read-modify-write operations: a read, and then an addition that replaces the versions read.");
 
-/// `workload.register`.
+/// The keys under `workload.register`.
 pub(in crate::campaign) const REGISTER_KEYS: &[KeySpec] = &common_keys_and::<16>(
     mix!(MIX_KEYS, "{read: 50, write: 50}"),
     &[
@@ -154,13 +154,13 @@ pub(in crate::campaign) const REGISTER_KEYS: &[KeySpec] = &common_keys_and::<16>
     ],
 );
 
-/// `workload.register.mix`.
+/// The keys under `workload.register.mix`.
 pub(in crate::campaign) const MIX_KEYS: &[KeySpec] = &[READ, WRITE, DELETE];
 
-/// `workload.set`.
+/// The keys under `workload.set`.
 pub(super) const SET_KEYS: &[KeySpec] = &common_keys(mix!(SET_MIX_KEYS, "{read: 20, add: 80}"));
 
-/// `workload.set.mix`.
+/// The keys under `workload.set.mix`.
 pub(super) const SET_MIX_KEYS: &[KeySpec] = &[
     READ,
     ADD,
@@ -169,13 +169,13 @@ pub(super) const SET_MIX_KEYS: &[KeySpec] = &[
         "The weight of operations that read a set and remove the elements read. Cannot be combined with `update`."),
 ];
 
-/// `workload.counter`.
+/// The keys under `workload.counter`.
 pub(super) const COUNTER_KEYS: &[KeySpec] = &common_keys(mix!(COUNTER_MIX_KEYS, "{read: 20, add: 80}"));
 
-/// `workload.counter.mix`.
+/// The keys under `workload.counter.mix`.
 pub(super) const COUNTER_MIX_KEYS: &[KeySpec] = &[READ, ADD, UPDATE];
 
-/// `workload.scan`.
+/// The keys under `workload.scan`.
 pub(super) const SCAN_KEYS: &[KeySpec] = &common_keys_and::<15>(
     mix!(SCAN_MIX_KEYS, "{read: 20, scan: 30, write: 40, delete: 10}"),
     &[
@@ -187,7 +187,7 @@ pub(super) const SCAN_KEYS: &[KeySpec] = &common_keys_and::<15>(
     ],
 );
 
-/// `workload.scan.mix`.
+/// The keys under `workload.scan.mix`.
 pub(super) const SCAN_MIX_KEYS: &[KeySpec] =
     &[READ, key!("scan", WEIGHT, default "0", "The weight of scans."), WRITE, DELETE];
 
@@ -243,7 +243,7 @@ const MAELSTROM_WORKLOADS: &[&str] = &[
     "unique-ids",
 ];
 
-/// `workload.maelstrom`.
+/// The keys under `workload.maelstrom`.
 const MAELSTROM_KEYS: &[KeySpec] = &common_keys_and::<15>(
     mix!(&[READ, WRITE], "{read: 50, write: 50}"),
     &[
@@ -257,10 +257,10 @@ const MAELSTROM_KEYS: &[KeySpec] = &common_keys_and::<15>(
 const AT_MOST: KeySpec = key!("at_most", Shape::Map(AT_MOST_KEYS), unset "no bounds",
     "Upper bounds on the cost of gossip, as percentages of all deliveries. The `gossip-cost` checker enforces them.");
 
-/// `workload.broadcast`.
+/// The keys under `workload.broadcast`.
 pub(in crate::campaign) const BROADCAST_KEYS: &[KeySpec] = &[CLIENTS, RATE, STICKY, AT_MOST, CLIENT_TIMEOUT];
 
-/// `workload.options`.
+/// The keys under `workload.options`.
 pub(in crate::campaign) const OPTIONS_KEYS: &[KeySpec] = &[
     CLIENTS,
     key!("rate", RATE_RANGE, required, "The total number of changes per second. A run may make at most 500 changes."),
@@ -273,7 +273,7 @@ pub(in crate::campaign) const OPTIONS_KEYS: &[KeySpec] = &[
 
 const COST: Shape = Shape::Pattern { label: "percentage, 0% to 10000%", regex: "^[0-9]+%$", example: "20%" };
 
-/// `workload.broadcast.at_most` and `workload.options.at_most`.
+/// The keys under `workload.broadcast.at_most` and `workload.options.at_most`.
 pub(in crate::campaign) const AT_MOST_KEYS: &[KeySpec] = &[
     key!("duplicates", COST, unset "no bound", "Payloads that a node received although it already had them."),
     key!("grafts", COST, unset "no bound",

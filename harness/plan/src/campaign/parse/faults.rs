@@ -1,9 +1,9 @@
-//! The faults of a campaign file.
+//! Parses the `faults` section of a campaign.
 
-use super::keys::{CONCURRENT_MAX, FAULTS_KEYS};
-use super::parse_ring::{SPARES_MAX, check_spares};
-use super::types::FaultSchedule;
+use super::ring::check_spares;
 use crate::bounds::FAULTS_MAX;
+use crate::campaign::keys::{CONCURRENT_MAX, FAULTS_KEYS, SPARES_MAX};
+use crate::campaign::types::FaultSchedule;
 use hearsay_faults::FaultKind;
 use hearsay_faults::kind::FAULT_MIN_MS;
 use hearsay_faults::kinds::{self, FAULT_KINDS};
@@ -11,14 +11,15 @@ use hearsay_faults::reading::{DURATION_MAX_MS, Mistake, Node, Place, Reader, sho
 
 const KINDS_EXAMPLE: &str = "a list such as [{crash: {nodes: one, for: 2s}}, {wipe: {for: 2s}}]";
 
-/// `nodes` is unknown after a mistake there; `phase`: length and place of the fault phase.
+/// Reads `faults`. `nodes` is `None` if the `cluster` section is invalid. `phase` is the length and
+/// position of the fault phase.
 pub(super) fn read_faults(
     node: &Node,
     nodes: Option<u16>,
     phase: Option<(u64, Place)>,
     reader: &mut Reader,
 ) -> Option<FaultSchedule> {
-    let noted_before = reader.mistakes.len();
+    let errors_before = reader.mistakes.len();
     let fields = reader.section(node, "faults", FAULTS_KEYS)?;
     let between =
         fields.need("between", reader).and_then(|node| reader.span(node, "between", FAULT_MIN_MS..=DURATION_MAX_MS));
@@ -44,28 +45,28 @@ pub(super) fn read_faults(
     let (between, at_once, spares, at_leader) = (between?, at_once?, spares?, at_leader?);
     let schedule = FaultSchedule { between, at_once, spares, at_leader, kinds };
     check_spares(&schedule, node, reader);
-    if reader.mistakes.len() > noted_before {
+    if reader.mistakes.len() > errors_before {
         return None;
     }
     let required: u64 = schedule.kinds.iter().map(|kind| u64::from(kind.at_least)).sum();
     if required > FAULTS_MAX as u64 {
-        let mistake = Mistake::new(node.place, format!("every run would have {required} faults, which is too many"));
-        reader.note(mistake.allowed(format!("up to {FAULTS_MAX} faults per run")).mend("lower `at_least`"));
+        let error = Mistake::new(node.place, format!("every run would have {required} faults, which is too many"));
+        reader.note(error.allowed(format!("up to {FAULTS_MAX} faults per run")).mend("lower `at_least`"));
         return None;
     }
     let (phase_ms, place) = phase?;
     if schedule.required_ms() > phase_ms {
         let required_ms = schedule.required_ms().next_multiple_of(100);
-        let what = format!(
+        let message = format!(
             "the required faults need at least {}, but the fault phase lasts only {}",
             show_ms(required_ms),
             show_ms(phase_ms)
         );
-        let mend = format!(
+        let help = format!(
             "raise `phases.faults` to {}, shorten `for`, `between` or `quiet`, or list fewer faults",
             show_ms(required_ms.next_multiple_of(1000))
         );
-        reader.note(Mistake::new(place, what).mend(mend));
+        reader.note(Mistake::new(place, message).mend(help));
         return None;
     }
     Some(schedule)

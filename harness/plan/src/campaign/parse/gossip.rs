@@ -1,14 +1,15 @@
-//! What campaigns say of dissemination: `cluster.dissemination`, and the workloads `broadcast` and `options`.
+//! Parses the gossip settings of a campaign: `cluster.dissemination`, and the `broadcast` and
+//! `options` workloads.
 
 use hearsay_checkers::GossipBounds;
 use hearsay_core::ClusterConfig;
 use hearsay_core::dissemination::{BroadcastKind, DisseminationConfig, MembershipKind};
 use hearsay_workloads::{KeyChoice, Level, Mix, PublishSpec, RegisterSpec, WorkloadSpec};
 
-use super::keys::cluster::DISSEMINATION_KEYS;
-use super::keys::workload::{AT_MOST_KEYS, BROADCAST_KEYS, OPTIONS_KEYS};
-use super::parse::with_help;
-use super::parse_workload::ReadWorkload;
+use super::with_help;
+use super::workload::ParsedWorkload;
+use crate::campaign::keys::cluster::DISSEMINATION_KEYS;
+use crate::campaign::keys::workload::{AT_MOST_KEYS, BROADCAST_KEYS, OPTIONS_KEYS};
 use hearsay_faults::reading::{DURATION_MAX_MS, Mistake, Node, Reader};
 
 const OVERDUE_SKIP_DEFAULT_MS: u64 = 1_000;
@@ -17,7 +18,7 @@ const OVERDUE_SKIP_DEFAULT_MS: u64 = 1_000;
 pub(super) fn read_dissemination(node: &Node, reader: &mut Reader) -> Option<DisseminationConfig> {
     let fields = reader.section(node, "dissemination", DISSEMINATION_KEYS)?;
     let mut config = DisseminationConfig::default();
-    let mut good = true;
+    let mut is_valid = true;
     if let Some(node) = fields.get("protocol") {
         let protocol = reader.word(node, "protocol", "direct, periodic, rumor, tree, plumtree", |word| match word {
             "direct" => Some(BroadcastKind::Direct),
@@ -27,7 +28,7 @@ pub(super) fn read_dissemination(node: &Node, reader: &mut Reader) -> Option<Dis
             "plumtree" => Some(BroadcastKind::Plumtree),
             _ => None,
         });
-        good &= protocol.map(|protocol| config.protocol = protocol).is_some();
+        is_valid &= protocol.map(|protocol| config.protocol = protocol).is_some();
     }
     if let Some(node) = fields.get("membership") {
         let membership = reader.word(node, "membership", "full, hyparview", |word| match word {
@@ -35,37 +36,37 @@ pub(super) fn read_dissemination(node: &Node, reader: &mut Reader) -> Option<Dis
             "hyparview" => Some(MembershipKind::HyParView),
             _ => None,
         });
-        good &= membership.map(|membership| config.membership = membership).is_some();
+        is_valid &= membership.map(|membership| config.membership = membership).is_some();
     }
-    for (key, least, target) in [
+    for (key, min_ms, target) in [
         ("exchange_interval", 0, &mut config.exchange.interval_ms),
         ("probe_interval", 1, &mut config.hyparview.probe_interval_ms),
         ("shuffle_interval", 1, &mut config.hyparview.shuffle_interval_ms),
     ] {
         if let Some(node) = fields.get(key) {
-            let duration = reader.duration_ms(node, key, least..=DURATION_MAX_MS);
-            good &= duration.map(|duration| *target = duration).is_some();
+            let duration = reader.duration_ms(node, key, min_ms..=DURATION_MAX_MS);
+            is_valid &= duration.map(|duration| *target = duration).is_some();
         }
     }
     if let Some(node) = fields.get("active_view") {
         let size = reader.number(node, "active_view", 1..=64);
-        good &= size.map(|size: usize| config.hyparview.active_max = size).is_some();
+        is_valid &= size.map(|size: usize| config.hyparview.active_max = size).is_some();
         config.hyparview.passive_max = config.hyparview.passive_max.max(config.hyparview.active_max);
     }
     if let Err(error) = config.validate() {
         reader.note(with_help(node.place, &format!("invalid cluster settings: {error}")));
         return None;
     }
-    good.then_some(config)
+    is_valid.then_some(config)
 }
 
 /// Reads `workload.broadcast` and `workload.options`.
-pub(super) fn read_news(
+pub(super) fn read_publish_workload(
     name: &str,
     node: &Node,
     cluster: Option<&ClusterConfig>,
     reader: &mut Reader,
-) -> Option<ReadWorkload> {
+) -> Option<ParsedWorkload> {
     let keys = if name == "options" { OPTIONS_KEYS } else { BROADCAST_KEYS };
     let fields = reader.section(node, name, keys)?;
     let clients = fields.need("clients", reader).and_then(|node| reader.number(node, "clients", 1..=10_000));
@@ -93,17 +94,17 @@ pub(super) fn read_news(
     if let Some(cluster) = cluster {
         let nodes = cluster.members.len();
         if cluster.dissemination.is_none() {
-            let mistake = Mistake::new(node.place, format!("the `{name}` workload needs `cluster.dissemination`"));
-            reader.note(mistake.mend("add `dissemination: {protocol: plumtree}` to `cluster`"));
+            let error = Mistake::new(node.place, format!("the `{name}` workload needs `cluster.dissemination`"));
+            reader.note(error.mend("add `dissemination: {protocol: plumtree}` to `cluster`"));
             return None;
         }
         if usize::from(cluster.replication) != nodes {
-            let mistake = Mistake::new(node.place, format!("the `{name}` workload needs every node to be a replica"));
-            let (most, mend) = (ClusterConfig::REPLICATION_MAX, format!("set `cluster.replication` to {nodes}"));
-            reader.note(mistake.mend(if nodes > most.into() {
-                format!("set `cluster.nodes` to {most} or less")
+            let error = Mistake::new(node.place, format!("the `{name}` workload needs every node to be a replica"));
+            let (max, help) = (ClusterConfig::REPLICATION_MAX, format!("set `cluster.replication` to {nodes}"));
+            reader.note(error.mend(if nodes > max.into() {
+                format!("set `cluster.nodes` to {max} or less")
             } else {
-                mend
+                help
             }));
             return None;
         }
@@ -129,14 +130,14 @@ pub(super) fn read_news(
     };
     let spec = PublishSpec { load, shared_percent: shared_percent?, at_most: at_most? };
     let spec = if name == "options" { WorkloadSpec::Options(spec) } else { WorkloadSpec::Broadcast(spec) };
-    Some(ReadWorkload { spec, rate_place })
+    Some(ParsedWorkload { spec, rate_place })
 }
 
-/// Reads `at_most`: shares of the deliveries, which may be several times as many as these.
+/// Reads `at_most`. Each bound is a percentage of the deliveries and may exceed 100%.
 fn read_at_most(node: &Node, reader: &mut Reader) -> Option<GossipBounds> {
     let fields = reader.section(node, "at_most", AT_MOST_KEYS)?;
     let mut bounds = GossipBounds::default();
-    let mut good = true;
+    let mut is_valid = true;
     for (key, target) in [
         ("duplicates", &mut bounds.duplicates_percent),
         ("grafts", &mut bounds.grafts_percent),
@@ -150,8 +151,8 @@ fn read_at_most(node: &Node, reader: &mut Reader) -> Option<GossipBounds> {
             let percent = reader.word(node, key, share, |text| {
                 text.strip_suffix('%')?.parse().ok().filter(|percent| *percent <= 10_000)
             });
-            good &= percent.map(|percent| *target = Some(percent)).is_some();
+            is_valid &= percent.map(|percent| *target = Some(percent)).is_some();
         }
     }
-    good.then_some(bounds)
+    is_valid.then_some(bounds)
 }

@@ -1,4 +1,14 @@
-//! Parse, don't validate: a file becomes a checked [`Campaign`] here, once, with the place of each mistake.
+//! Parses a campaign file into a validated [`Campaign`], and records the position of each error.
+//!
+//! This module reads the top-level keys and the `cluster`, `phases`, `limits` and `expect`
+//! sections. Its submodules read the other sections.
+
+mod faults;
+mod gossip;
+mod ring;
+mod subject;
+mod swarm;
+mod workload;
 
 use std::collections::BTreeMap;
 use std::path::Path;
@@ -7,46 +17,47 @@ use hearsay_core::dissemination::MembershipKind;
 use hearsay_core::{ClusterConfig, Conflict, Detection, Hints, NodeId, ReadRepair};
 use hearsay_workloads::{Expectation, OPERATIONS_MAX, RESTARTS, WorkloadSpec};
 
-use super::expected::expected;
-use super::ineffective::{audit, refuse_node_keys};
-use super::keys::cluster::{CLUSTER_KEYS, YEAR_MS};
-use super::keys::{CAMPAIGN_KEYS, PHASES_KEYS};
-use super::parse_faults::read_faults;
-use super::parse_news::read_dissemination;
-use super::parse_ring::check_ring;
-use super::parse_subject::{
-    check_maelstrom, check_subject, is_of_our_nodes, promised, read_subject, read_subject_cluster,
+use self::faults::read_faults;
+use self::gossip::read_dissemination;
+use self::ring::check_ring;
+use self::subject::{
+    check_maelstrom, check_subject, read_subject, read_subject_cluster, requires_own_node, subject_expectations,
 };
-use super::parse_swarm::{Around, read_swarm};
-use super::parse_workload::read_workload;
-use super::types::{Campaign, Phases, Swarm};
+use self::swarm::{SwarmContext, read_swarm};
+use self::workload::read_workload;
 use crate::bounds::{NAMES_ALLOWED, NODES_MAX, PROCESSES_MAX, is_campaign_name};
+use crate::campaign::expectations::expected;
+use crate::campaign::keys::cluster::{CLUSTER_KEYS, YEAR_MS};
+use crate::campaign::keys::{CAMPAIGN_KEYS, PHASES_KEYS};
+use crate::campaign::types::{Campaign, Phases, Swarm};
+use crate::campaign::unused_keys::{audit, refuse_node_keys};
 use hearsay_faults::reading::{DURATION_MAX_MS, Mistake, Mistakes, Node, Place, Reader, Value, join, show_ms};
 
 const CONVERGE_WITHIN_DEFAULT_MS: u64 = 30_000;
 
-/// Parses the text of a campaign; `file` is how messages call it.
+/// Parses the text of a campaign. `file` is the file name to show in errors.
 ///
 /// # Errors
 ///
-/// Every mistake that can be told apart from the others, with its place.
+/// Returns all independent errors in the text, each with its position.
 pub fn parse(file: &str, text: &str) -> Result<Campaign, Mistakes> {
     parse_in(file, text, Path::new(""))
 }
 
-/// The same; the file of a subject is looked for from `folder`.
-pub(super) fn parse_in(file: &str, text: &str, folder: &Path) -> Result<Campaign, Mistakes> {
+/// Parses a campaign like [`parse`], and resolves the path of a subject file relative to
+/// `directory`.
+pub(super) fn parse_in(file: &str, text: &str, directory: &Path) -> Result<Campaign, Mistakes> {
     let mut reader = Reader::default();
     let campaign = match Node::parse(text) {
-        Ok(root) => read_campaign(&root, folder, &mut reader).map(|mut campaign| {
+        Ok(root) => read_campaign(&root, directory, &mut reader).map(|mut campaign| {
             if reader.mistakes.is_empty() {
                 let format = |warning| Mistakes::new(file, text, vec![warning]).to_string();
                 campaign.warnings = audit(&root, &campaign, &mut reader).into_iter().map(format).collect();
             }
             campaign
         }),
-        Err(mistake) => {
-            reader.note(mistake);
+        Err(diagnostic) => {
+            reader.note(diagnostic);
             None
         }
     };
@@ -56,7 +67,7 @@ pub(super) fn parse_in(file: &str, text: &str, folder: &Path) -> Result<Campaign
     }
 }
 
-fn read_campaign(root: &Node, folder: &Path, reader: &mut Reader) -> Option<Campaign> {
+fn read_campaign(root: &Node, directory: &Path, reader: &mut Reader) -> Option<Campaign> {
     let fields = reader.section(root, "the campaign", CAMPAIGN_KEYS)?;
     let name = fields.need("campaign", reader).and_then(|node| read_name(node, reader));
     let about = match fields.get("about") {
@@ -70,7 +81,7 @@ fn read_campaign(root: &Node, folder: &Path, reader: &mut Reader) -> Option<Camp
             return None;
         }
     }
-    let mut subject = fields.get("subject").map(|node| read_subject(node, folder, reader));
+    let mut subject = fields.get("subject").map(|node| read_subject(node, directory, reader));
     let cluster = match &mut subject {
         Some(subject) => read_subject_cluster(&fields, subject.as_mut(), reader),
         None => fields.need("cluster", reader).and_then(|node| read_cluster(node, reader)),
@@ -79,7 +90,7 @@ fn read_campaign(root: &Node, folder: &Path, reader: &mut Reader) -> Option<Camp
     let workload = fields.need("workload", reader).and_then(|node| read_workload(node, config, reader));
     let phases = fields.need("phases", reader).and_then(|node| read_phases(node, fields.get("faults"), reader));
     if let (Some(workload), Some((phases, place))) = (&workload, &phases) {
-        check_size(&workload.spec, workload.rate_place, phases, *place, reader);
+        check_operation_count(&workload.spec, workload.rate_place, phases, *place, reader);
     }
     let faults = match fields.get("faults") {
         Some(node) => {
@@ -93,11 +104,14 @@ fn read_campaign(root: &Node, folder: &Path, reader: &mut Reader) -> Option<Camp
         }
         None => Some(None),
     };
-    let of_workload = workload.as_ref().map(|workload| &workload.spec);
-    let by_promise = subject.is_none() && fields.get("expect").is_none() && of_workload.is_some_and(has_promise);
+    let workload_spec = workload.as_ref().map(|workload| &workload.spec);
+    let by_promise =
+        subject.is_none() && fields.get("expect").is_none() && workload_spec.is_some_and(has_derived_expectations);
     let expect = match (&subject, fields.get("expect")) {
-        (Some(subject), None) => promised(subject.as_ref()?, of_workload.zip(fields.get("workload"))?, reader),
-        (None, None) if by_promise => match (config, of_workload, &faults, &phases) {
+        (Some(subject), None) => {
+            subject_expectations(subject.as_ref()?, workload_spec.zip(fields.get("workload"))?, reader)
+        }
+        (None, None) if by_promise => match (config, workload_spec, &faults, &phases) {
             (Some(cluster), Some(workload), Some(faults), Some((phases, _))) => {
                 Some(expected(cluster, workload, faults.as_ref(), phases))
             }
@@ -105,24 +119,24 @@ fn read_campaign(root: &Node, folder: &Path, reader: &mut Reader) -> Option<Camp
         },
         (subject, _) => fields
             .need("expect", reader)
-            .and_then(|node| read_expectations(node, of_workload, subject.is_some(), reader)),
+            .and_then(|node| read_expectations(node, workload_spec, subject.is_some(), reader)),
     };
-    if let (None, Some(WorkloadSpec::Data(data)), Some(node)) = (&subject, of_workload, fields.get("workload")) {
-        let what = format!("Hearsay's own node does not support the `{}` workload", data.data.name());
-        reader.note(Mistake::new(node.place, what).mend("add a `subject`, or use another workload"));
+    if let (None, Some(WorkloadSpec::Data(data)), Some(node)) = (&subject, workload_spec, fields.get("workload")) {
+        let message = format!("Hearsay's own node does not support the `{}` workload", data.data.name());
+        reader.note(Mistake::new(node.place, message).mend("add a `subject`, or use another workload"));
     }
     if let (None, Some(Some(schedule)), Some(node)) = (&subject, &faults, fields.get("faults"))
         && schedule.at_leader
     {
-        let mistake = Mistake::new(node.place, "Hearsay's own cluster has no leader");
-        reader.note(mistake.mend("remove `faults.target`"));
+        let diagnostic = Mistake::new(node.place, "Hearsay's own cluster has no leader");
+        reader.note(diagnostic.mend("remove `faults.target`"));
     }
     if subject.is_some() {
         let faults = faults.as_ref().and_then(Option::as_ref).zip(fields.get("faults"));
-        check_subject(of_workload.zip(fields.get("workload")), faults, reader);
+        check_subject(workload_spec.zip(fields.get("workload")), faults, reader);
         check_maelstrom(
             subject.as_ref().and_then(Option::as_ref),
-            of_workload.zip(fields.get("workload")),
+            workload_spec.zip(fields.get("workload")),
             faults,
             reader,
         );
@@ -130,8 +144,8 @@ fn read_campaign(root: &Node, folder: &Path, reader: &mut Reader) -> Option<Camp
     let swarm = match (fields.get("swarm"), &cluster, &workload, &phases, &expect) {
         (None, ..) => Some(Swarm::default()),
         (Some(node), Some(cluster), Some(workload), Some((phases, place)), Some(expect)) => {
-            let around = Around { cluster, workload: &workload.spec, phases, place: *place, expect, by_promise };
-            read_swarm(node, &around, fields.get("faults"), reader)
+            let context = SwarmContext { cluster, workload: &workload.spec, phases, place: *place, expect, by_promise };
+            read_swarm(node, &context, fields.get("faults"), reader)
         }
         _ => None,
     };
@@ -160,8 +174,9 @@ fn read_campaign(root: &Node, folder: &Path, reader: &mut Reader) -> Option<Camp
     })
 }
 
-/// Whether its cluster says what to expect of it. What news costs and whom it reaches hangs on more than replicas and levels.
-fn has_promise(workload: &WorkloadSpec) -> bool {
+/// Returns whether the expected verdicts of this workload follow from the cluster's guarantees. The
+/// cost and reach of broadcasts depend on more than replicas and levels.
+fn has_derived_expectations(workload: &WorkloadSpec) -> bool {
     !workload.kind().is_news() && !matches!(workload, WorkloadSpec::Data(_))
 }
 
@@ -170,12 +185,13 @@ fn read_name(node: &Node, reader: &mut Reader) -> Option<String> {
     reader.word(node, "campaign", &allowed, |name| is_campaign_name(name).then(|| name.to_owned()))
 }
 
-/// Beyond so many nodes heartbeats are rarer by default, in proportion, up to the largest cluster of processes.
-const CROWD_NODES: u16 = 25;
+/// The default heartbeat interval grows by its base value for every this many nodes, up to the
+/// largest cluster that can run as processes.
+const NODES_PER_HEARTBEAT_STEP: u16 = 25;
 
 fn read_cluster(node: &Node, reader: &mut Reader) -> Option<ClusterConfig> {
     let fields = reader.section(node, "cluster", CLUSTER_KEYS)?;
-    let mistakes_before = reader.mistakes.len();
+    let errors_before = reader.mistakes.len();
     let default = ClusterConfig::default();
     let nodes: Option<u16> =
         fields.need("nodes", reader).and_then(|node| reader.number(node, "nodes", 1..=NODES_MAX.into()));
@@ -188,9 +204,9 @@ fn read_cluster(node: &Node, reader: &mut Reader) -> Option<ClusterConfig> {
     if let (Some(nodes), Some(replication), Some(node)) = (nodes, replication, fields.get("replication"))
         && u16::from(replication) > nodes
     {
-        let what = format!("`replication: {replication}` needs {replication} nodes, but the cluster has {nodes}");
-        let mistake = Mistake::new(node.place, what).allowed(format!("an integer from 1 to {nodes}"));
-        reader.note(mistake.mend(format!("raise `cluster.nodes` to {replication}, or lower `replication`")));
+        let message = format!("`replication: {replication}` needs {replication} nodes, but the cluster has {nodes}");
+        let diagnostic = Mistake::new(node.place, message).allowed(format!("an integer from 1 to {nodes}"));
+        reader.note(diagnostic.mend(format!("raise `cluster.nodes` to {replication}, or lower `replication`")));
     }
     let dissemination = match fields.get("dissemination") {
         Some(node) => read_dissemination(node, reader).map(Some),
@@ -202,13 +218,13 @@ fn read_cluster(node: &Node, reader: &mut Reader) -> Option<ClusterConfig> {
     };
     let request_timeout_ms = duration("request_timeout", default.request_timeout_ms, 1, DURATION_MAX_MS);
     let repair_patience_ms = duration("repair_timeout", default.repair_patience_ms, 1, DURATION_MAX_MS);
-    // Each node has dozens of peers in a large cluster that shares one machine: their heartbeats alone would fill it. Over partial
-    // views the nodes see to that themselves.
+    // In a large cluster on one machine, each node has dozens of peers, and their heartbeats alone
+    // would saturate the machine. With partial views, the nodes limit the heartbeats themselves.
     let has_partial_views =
         matches!(&dissemination, Some(Some(layer)) if layer.membership == MembershipKind::HyParView);
-    let crowded = if has_partial_views { 1 } else { nodes.unwrap_or(1).min(PROCESSES_MAX) / CROWD_NODES };
-    let crowd = u64::from(crowded.max(1));
-    let interval_default_ms = default.heartbeat_interval_ms * crowd;
+    let steps = if has_partial_views { 1 } else { nodes.unwrap_or(1).min(PROCESSES_MAX) / NODES_PER_HEARTBEAT_STEP };
+    let interval_factor = u64::from(steps.max(1));
+    let interval_default_ms = default.heartbeat_interval_ms * interval_factor;
     let heartbeat_interval_ms = duration("heartbeat_interval", interval_default_ms, 10, DURATION_MAX_MS);
     let timeout_default_ms = default.heartbeat_timeout_ms.max(3 * interval_default_ms);
     let heartbeat_timeout_ms = duration("heartbeat_timeout", timeout_default_ms, 10, DURATION_MAX_MS);
@@ -220,25 +236,25 @@ fn read_cluster(node: &Node, reader: &mut Reader) -> Option<ClusterConfig> {
     {
         let place =
             fields.get("heartbeat_timeout").or(fields.get("heartbeat_interval")).map_or(node.place, |n| n.place);
-        let what = format!(
+        let message = format!(
             "`heartbeat_timeout` ({}) is less than twice `heartbeat_interval` ({}), so one late heartbeat would mark a \
              peer down",
             show_ms(timeout_ms),
             show_ms(interval_ms)
         );
-        let mend = format!("set `heartbeat_timeout` to at least {}", show_ms(2 * interval_ms));
-        reader.note(Mistake::new(place, what).mend(mend));
+        let help = format!("set `heartbeat_timeout` to at least {}", show_ms(2 * interval_ms));
+        reader.note(Mistake::new(place, message).mend(help));
     }
     if let (Some(grace_ms), Some(request_ms)) = (tombstone_grace_ms, request_timeout_ms)
         && grace_ms < request_ms
     {
         let place = fields.get("tombstone_grace").map_or(node.place, |node| node.place);
-        let what = format!(
+        let message = format!(
             "`tombstone_grace` ({}) is less than `request_timeout` ({}), so a delete could expire before it is written",
             show_ms(grace_ms),
             show_ms(request_ms)
         );
-        reader.note(Mistake::new(place, what).mend("raise `tombstone_grace`; its default is 10d"));
+        reader.note(Mistake::new(place, message).mend("raise `tombstone_grace`; its default is 10d"));
     }
     let vnodes = match fields.get("vnodes") {
         Some(node) => reader.number(node, "vnodes", 1..=ClusterConfig::VNODES_MAX.into()),
@@ -361,9 +377,10 @@ fn read_cluster(node: &Node, reader: &mut Reader) -> Option<ClusterConfig> {
         digest_reads: digest_reads?,
         dissemination: dissemination?,
     };
-    // The checks above point at the line; the node has the last word. Mistakes elsewhere in the file don't hide it.
+    // The checks above give precise positions, but the node's own validation is authoritative.
+    // Errors in other sections of the file do not suppress it.
     if let Err(error) = config.validate()
-        && reader.mistakes.len() == mistakes_before
+        && reader.mistakes.len() == errors_before
     {
         reader.note(with_help(node.place, &format!("invalid cluster settings: {error}")));
     }
@@ -371,14 +388,14 @@ fn read_cluster(node: &Node, reader: &mut Reader) -> Option<ClusterConfig> {
 }
 
 /// Converts an error message that may end in a `help:` line, so that the help is shown below the source line.
-pub(super) fn with_help(place: Place, message: &str) -> Mistake {
+fn with_help(place: Place, message: &str) -> Mistake {
     match message.rsplit_once("\nhelp: ") {
-        Some((what, help)) => Mistake::new(place, what).mend(help),
+        Some((summary, help)) => Mistake::new(place, summary).mend(help),
         None => Mistake::new(place, message),
     }
 }
 
-/// The phases, and the place to point at when they are too short for the faults.
+/// Reads `phases`. Also returns the position to report if the fault phase is too short.
 fn read_phases(node: &Node, faults: Option<&Node>, reader: &mut Reader) -> Option<(Phases, Place)> {
     let fields = reader.section(node, "phases", PHASES_KEYS)?;
     let mut phase = |key: &'static str, default_ms: u64| match fields.get(key) {
@@ -395,8 +412,8 @@ fn read_phases(node: &Node, faults: Option<&Node>, reader: &mut Reader) -> Optio
         None => Some(0),
     };
     if let (None, Some(phase), Some(1..)) = (faults, faults_node, faults_ms) {
-        let mistake = Mistake::new(phase.place, "`phases.faults` is set, but the campaign has no faults");
-        reader.note(mistake.mend("add a `faults` section, or use `phases.warmup` instead of `phases.faults`"));
+        let diagnostic = Mistake::new(phase.place, "`phases.faults` is set, but the campaign has no faults");
+        reader.note(diagnostic.mend("add a `faults` section, or use `phases.warmup` instead of `phases.faults`"));
     }
     let phases = Phases {
         warmup_ms: warmup_ms?,
@@ -407,17 +424,17 @@ fn read_phases(node: &Node, faults: Option<&Node>, reader: &mut Reader) -> Optio
     Some((phases, faults_node.map_or(node.place, |node| node.place)))
 }
 
-fn check_size(workload: &WorkloadSpec, rate: Place, phases: &Phases, place: Place, reader: &mut Reader) {
+fn check_operation_count(workload: &WorkloadSpec, rate: Place, phases: &Phases, place: Place, reader: &mut Reader) {
     let load_ms = phases.load_ms();
     if load_ms == 0 {
-        let mistake = Mistake::new(place, "all phases have length 0, so no operation would run");
-        reader.note(mistake.mend("set `warmup`, `faults` or `healed` to a duration such as 5s"));
+        let diagnostic = Mistake::new(place, "all phases have length 0, so no operation would run");
+        reader.note(diagnostic.mend("set `warmup`, `faults` or `healed` to a duration such as 5s"));
     }
     let operations = load_ms * u64::from(workload.rate_per_s()) / 1000;
     if operations > OPERATIONS_MAX {
-        let what = format!("a run of {} at this rate has too many operations: {operations}", show_ms(load_ms));
-        let mistake = Mistake::new(rate, what).allowed(format!("up to {OPERATIONS_MAX} operations per run"));
-        reader.note(mistake.mend("lower `rate`, or shorten the phases"));
+        let message = format!("a run of {} at this rate has too many operations: {operations}", show_ms(load_ms));
+        let diagnostic = Mistake::new(rate, message).allowed(format!("up to {OPERATIONS_MAX} operations per run"));
+        reader.note(diagnostic.mend("lower `rate`, or shorten the phases"));
     }
 }
 
@@ -434,7 +451,7 @@ fn read_limits(node: &Node, is_subject: bool, reader: &mut Reader) -> Option<BTr
     {
         let limit = match value.value {
             Value::List(_) => reader.range(value, &counter.name, 0..=u64::MAX),
-            _ => reader.number(value, &counter.name, 0..=u64::MAX).map(|most| (0, most)),
+            _ => reader.number(value, &counter.name, 0..=u64::MAX).map(|max| (0, max)),
         };
         limits.extend(limit.map(|limit| (counter.name.clone(), limit)));
     }
@@ -447,33 +464,34 @@ fn read_expectations(
     is_subject: bool,
     reader: &mut Reader,
 ) -> Option<BTreeMap<String, Expectation>> {
-    let words = || join(["holds", "violated", "any"]);
+    let allowed = || join(["holds", "violated", "any"]);
     let entries = reader.map(node, "expect", "a map from checkers to verdicts, such as {convergence: holds}")?;
     let mut checkers = workload.map_or_else(Vec::new, |workload| workload.checkers().to_vec());
     let mut on_demand = workload.map_or_else(Vec::new, |workload| workload.checkers_on_demand());
     if is_subject {
-        // Nothing is asked of it that its campaign does not name, and nothing that only our nodes tell.
+        // A subject runs only the checkers that its campaign names, and none that need the state
+        // reported by Hearsay's own node.
         on_demand.append(&mut checkers);
-        on_demand.retain(|checker| !is_of_our_nodes(checker));
+        on_demand.retain(|checker| !requires_own_node(checker));
         on_demand.push(RESTARTS);
     }
     let mut expect: BTreeMap<String, Expectation> =
         checkers.iter().map(|checker| ((*checker).to_owned(), Expectation::Any)).collect();
     for (checker, value) in entries {
-        let expectation = reader.word(value, &checker.name, &words(), |word| word.parse().ok());
+        let expectation = reader.word(value, &checker.name, &allowed(), |word| word.parse().ok());
         if let Some(workload) = workload
             && !checkers.contains(&checker.name.as_str())
             && !on_demand.contains(&checker.name.as_str())
         {
-            let what = match is_subject && is_of_our_nodes(&checker.name) {
+            let message = match is_subject && requires_own_node(&checker.name) {
                 true => {
                     format!("`{}` is not applicable to a subject, whose nodes do not report their data", checker.name)
                 }
                 false => format!("the `{}` workload has no checker `{}`", workload.name(), checker.name),
             };
-            let known = [checkers.as_slice(), &on_demand].concat();
-            let mistake = Mistake::new(checker.place, what).allowed(join(known.iter().copied()));
-            reader.note_nearest(mistake, &checker.name, &known);
+            let available = [checkers.as_slice(), &on_demand].concat();
+            let diagnostic = Mistake::new(checker.place, message).allowed(join(available.iter().copied()));
+            reader.note_nearest(diagnostic, &checker.name, &available);
         }
         if let Some(expectation) = expectation {
             expect.insert(checker.name.clone(), expectation);

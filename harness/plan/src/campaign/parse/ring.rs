@@ -1,30 +1,30 @@
-//! Changes of the ring in a campaign file: whether there are enough spare nodes for them, and enough members left behind them.
+//! Validates the ring changes of a campaign: there must be enough spare nodes, and enough members
+//! must remain.
 
 use hearsay_core::ClusterConfig;
 
-use super::types::FaultSchedule;
+use crate::campaign::types::FaultSchedule;
 use hearsay_faults::Variant;
 use hearsay_faults::reading::{Mistake, Node, Reader, Value};
 
-/// Most nodes that wait to become members.
-pub(super) const SPARES_MAX: u64 = 16;
-
-fn count(schedule: &FaultSchedule, is_counted: impl Fn(&Variant) -> bool) -> u64 {
+/// Returns the number of required faults whose kind has a variant that matches `is_counted`.
+fn count_required(schedule: &FaultSchedule, is_counted: impl Fn(&Variant) -> bool) -> u64 {
     let kinds = schedule.kinds.iter().filter(|kind| kind.variants.iter().any(&is_counted));
     kinds.map(|kind| u64::from(kind.at_least)).sum()
 }
 
-/// Whether there is a spare node for each join and each replacement.
+/// Reports an error unless there is a spare node for each join and each replacement.
 pub(super) fn check_spares(schedule: &FaultSchedule, node: &Node, reader: &mut Reader) {
-    let needed = count(schedule, |variant| matches!(variant, Variant::Join | Variant::Replace));
+    let needed = count_required(schedule, |variant| matches!(variant, Variant::Join | Variant::Replace));
     if needed > u64::from(schedule.spares) {
-        let what =
+        let message =
             format!("the `join` and `replace` faults need {needed} spare nodes, but `spares` is {}", schedule.spares);
-        reader.note(Mistake::new(node.place, what).mend(format!("set `spares: {needed}` under `faults`")));
+        reader.note(Mistake::new(node.place, message).mend(format!("set `spares: {needed}` under `faults`")));
     }
 }
 
-/// Whether the ring may change so in this cluster.
+/// Reports an error if too few members would remain, or if `swarm` varies anything but the faults
+/// and the mix while the ring changes.
 pub(super) fn check_ring(
     schedule: &FaultSchedule,
     config: &ClusterConfig,
@@ -32,22 +32,23 @@ pub(super) fn check_ring(
     node: &Node,
     reader: &mut Reader,
 ) {
-    let changes = count(schedule, |variant| matches!(variant, Variant::Join | Variant::Retire | Variant::Replace));
+    let changes =
+        count_required(schedule, |variant| matches!(variant, Variant::Join | Variant::Retire | Variant::Replace));
     if changes == 0 && schedule.spares == 0 {
         return;
     }
-    let retired = count(schedule, |variant| matches!(variant, Variant::Retire));
+    let retired = count_required(schedule, |variant| matches!(variant, Variant::Retire));
     let (members, replication) = (config.members.len() as u64, u64::from(config.replication));
     if members < replication + retired {
-        let what =
+        let message =
             format!("retiring {retired} of {members} nodes leaves too few for {replication} replicas of each key");
-        let mend = format!("raise `cluster.nodes` to {}, or lower `at_least` of `retire`", replication + retired);
-        reader.note(Mistake::new(node.place, what).mend(mend));
+        let help = format!("raise `cluster.nodes` to {}, or lower `at_least` of `retire`", replication + retired);
+        reader.note(Mistake::new(node.place, message).mend(help));
     }
     if let Some(Node { value: Value::Map(bounds), .. }) = swarm
         && let Some((key, _)) = bounds.iter().find(|(key, _)| !["faults", "mix"].contains(&key.name.as_str()))
     {
-        let what = format!("`swarm` cannot vary `{}` in a campaign that changes the ring", key.name);
-        reader.note(Mistake::new(key.place, what).mend("keep only `faults` and `mix` under `swarm`"));
+        let message = format!("`swarm` cannot vary `{}` in a campaign that changes the ring", key.name);
+        reader.note(Mistake::new(key.place, message).mend("keep only `faults` and `mix` under `swarm`"));
     }
 }

@@ -1,4 +1,5 @@
-//! The parts of a campaign that differ where the nodes are somebody else's.
+//! Parses and validates the parts of a campaign that are specific to a subject (a third-party
+//! system).
 
 use std::collections::BTreeMap;
 use std::path::Path;
@@ -6,18 +7,18 @@ use std::path::Path;
 use hearsay_core::{ClusterConfig, NodeId};
 use hearsay_workloads::{Expectation, WorkloadSpec};
 
-use super::keys::cluster::SUBJECT_CLUSTER_KEYS;
-use super::parse::with_help;
-use super::types::FaultSchedule;
+use super::with_help;
 use crate::bounds::PROCESSES_MAX;
+use crate::campaign::keys::cluster::SUBJECT_CLUSTER_KEYS;
+use crate::campaign::types::FaultSchedule;
 use crate::subject::{self, Subject};
 use hearsay_faults::reading::{Fields, Mistake, Node, Reader, Value, join};
 use hearsay_faults::{FaultKind, Variant};
 
-/// Reads `subject`; its file is looked for from the folder `from`.
-pub(super) fn read_subject(node: &Node, from: &Path, reader: &mut Reader) -> Option<Subject> {
+/// Reads `subject`. The path of a subject file is relative to `directory`.
+pub(super) fn read_subject(node: &Node, directory: &Path, reader: &mut Reader) -> Option<Subject> {
     let name = reader.text(node, "subject", "the name of a shipped subject, or the path of a subject file")?;
-    match subject::load(name, from) {
+    match subject::load(name, directory) {
         Ok(subject) => Some(subject),
         Err(error) => {
             reader.note(with_help(node.place, &error.to_string()));
@@ -26,7 +27,8 @@ pub(super) fn read_subject(node: &Node, from: &Path, reader: &mut Reader) -> Opt
     }
 }
 
-/// The cluster of a subject: how many nodes. Further arguments go into the subject's commands.
+/// Reads `cluster` for a subject. Returns a configuration with the number of nodes, and appends
+/// `arguments` to the subject's start commands.
 pub(super) fn read_subject_cluster(
     fields: &Fields<'_>,
     mut subject: Option<&mut Subject>,
@@ -59,37 +61,41 @@ pub(super) fn read_subject_cluster(
 
 fn add_arguments(node: &Node, subject: &mut Subject, reader: &mut Reader) {
     for item in reader.list(node, "arguments", "a list of strings").unwrap_or_default() {
-        let word = match item.value {
+        let argument = match item.value {
             Value::Integer(number) => Some(number.to_string()),
             _ => reader.text(item, "arguments", "a string; put the value in quotes").map(str::to_owned),
         };
-        subject.rejoin.iter_mut().for_each(|rejoin| rejoin.start.extend(word.clone()));
-        subject.start.extend(word);
+        subject.rejoin.iter_mut().for_each(|rejoin| rejoin.start.extend(argument.clone()));
+        subject.start.extend(argument);
     }
     subject.conceal_password();
     subject.problems().into_iter().for_each(|problem| reader.note(with_help(node.place, &problem)));
 }
 
-/// What is expected where the campaign says nothing: what the subject promises of this kind of data. Without a promise that can be judged
-/// there is a mistake at the workload's `node`, as every run would be green.
-pub(super) fn promised(
+/// Returns the default expectations of a subject, which are its guarantee for this workload. If
+/// there is no guarantee that can be checked, reports an error at the workload's `node`, because
+/// every run would pass.
+pub(super) fn subject_expectations(
     subject: &Subject,
     (workload, node): (&WorkloadSpec, &Node),
     reader: &mut Reader,
 ) -> Option<BTreeMap<String, Expectation>> {
-    let mut known = [workload.checkers(), &workload.checkers_on_demand()].concat();
-    known.retain(|checker| !is_of_our_nodes(checker));
+    let mut available = [workload.checkers(), &workload.checkers_on_demand()].concat();
+    available.retain(|checker| !requires_own_node(checker));
     let (system, data) = (&subject.name, workload.name());
-    let mistake = |what: String| Mistake::new(node.place, what).allowed(join(known.iter().copied()));
+    let error_with_choices =
+        |message: String| Mistake::new(node.place, message).allowed(join(available.iter().copied()));
     match subject.promises.get(data) {
-        Some(model) if known.contains(&model.as_str()) => return Some([(model.clone(), Expectation::Holds)].into()),
+        Some(model) if available.contains(&model.as_str()) => {
+            return Some([(model.clone(), Expectation::Holds)].into());
+        }
         Some(model) => {
-            let what =
+            let message =
                 format!("the subject {system} promises `{model}`, but the `{data}` workload has no such checker");
-            reader.note_nearest(mistake(what), model, &known);
+            reader.note_nearest(error_with_choices(message), model, &available);
         }
         None => reader.note(
-            mistake(format!(
+            error_with_choices(format!(
                 "the subject {system} promises nothing for the `{data}` workload, so nothing would be checked"
             ))
             .mend("add a checker to `expect` in this campaign, or to `promises` in the subject file"),
@@ -98,7 +104,7 @@ pub(super) fn promised(
     None
 }
 
-/// Notes what only our own nodes can do.
+/// Reports the workloads and faults that only Hearsay's own node supports.
 pub(super) fn check_subject(
     workload: Option<(&WorkloadSpec, &Node)>,
     faults: Option<(&FaultSchedule, &Node)>,
@@ -107,14 +113,14 @@ pub(super) fn check_subject(
     if let Some((workload, node)) = workload
         && (workload.kind().is_news() || matches!(workload, WorkloadSpec::Scan(_)))
     {
-        let what = format!("the `{}` workload runs only on Hearsay's own node, not on a subject", workload.name());
+        let message = format!("the `{}` workload runs only on Hearsay's own node, not on a subject", workload.name());
         reader.note(
-            Mistake::new(node.place, what)
+            Mistake::new(node.place, message)
                 .allowed("register, set, counter, cas, list-append, bank, queue, lock, watch, revision"),
         );
     }
     let Some((schedule, node)) = faults else { return };
-    let ours = |variant: &Variant| match variant {
+    let unsupported = |variant: &Variant| match variant {
         Variant::Join | Variant::Retire | Variant::Replace => Some((
             "the `join`, `retire` and `replace` faults are not available for a subject",
             "use `leave: {nodes: one, join: empty}` to remove a member and add it again",
@@ -124,39 +130,43 @@ pub(super) fn check_subject(
         }
         _ => None,
     };
-    for (reason, help) in schedule.kinds.iter().filter_map(|kind| kind.variants.first().and_then(ours)) {
+    for (reason, help) in schedule.kinds.iter().filter_map(|kind| kind.variants.first().and_then(unsupported)) {
         reader.note(Mistake::new(node.place, reason).mend(help));
     }
 }
 
-/// Notes what nodes that speak Maelstrom's protocol can't do, and what only they can.
+/// Reports the faults that Maelstrom nodes do not support, and a mismatch between the `maelstrom`
+/// workload and the client.
 pub(super) fn check_maelstrom(
     subject: Option<&Subject>,
     workload: Option<(&WorkloadSpec, &Node)>,
     faults: Option<(&FaultSchedule, &Node)>,
     reader: &mut Reader,
 ) {
-    let speaks_it = subject.is_some_and(|subject| subject.maelstrom().is_some());
+    let uses_maelstrom = subject.is_some_and(|subject| subject.maelstrom().is_some());
     if let Some((workload, node)) = workload
-        && speaks_it != (workload.name() == "maelstrom")
+        && uses_maelstrom != (workload.name() == "maelstrom")
     {
-        let what = "the `maelstrom` workload and the `maelstrom` client can only be used together";
-        reader
-            .note(Mistake::new(node.place, what).mend("run `hearsay maelstrom test`, which generates such a campaign"));
+        let message = "the `maelstrom` workload and the `maelstrom` client can only be used together";
+        reader.note(
+            Mistake::new(node.place, message).mend("run `hearsay maelstrom test`, which generates such a campaign"),
+        );
     }
-    let is_of_links = |kind: &FaultKind| kind.variants.iter().any(|variant| matches!(variant, Variant::Links(..)));
+    let is_link_fault = |kind: &FaultKind| kind.variants.iter().any(|variant| matches!(variant, Variant::Links(..)));
     if let Some((schedule, node)) = faults
-        && speaks_it
-        && schedule.kinds.iter().any(is_of_links)
+        && uses_maelstrom
+        && schedule.kinds.iter().any(is_link_fault)
     {
-        let what = "the `links` fault is not available for Maelstrom nodes, which use no real network";
-        reader
-            .note(Mistake::new(node.place, what).mend("set `client.maelstrom.latency_ms` in the subject file instead"));
+        let message = "the `links` fault is not available for Maelstrom nodes, which use no real network";
+        reader.note(
+            Mistake::new(node.place, message).mend("set `client.maelstrom.latency_ms` in the subject file instead"),
+        );
     }
 }
 
-/// Whether nodes say at the end what they store of it, which those of a subject never do.
-pub(super) fn is_of_our_nodes(checker: &str) -> bool {
+/// Returns whether a checker needs the final state that the nodes report. The nodes of a subject
+/// never report it.
+pub(super) fn requires_own_node(checker: &str) -> bool {
     matches!(checker, "convergence" | "acknowledged-writes" | "gossip-cost")
         || hearsay_workloads::END_CHECKERS.contains(&checker)
 }

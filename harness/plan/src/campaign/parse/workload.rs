@@ -1,4 +1,4 @@
-//! The workload of a campaign: what the clients do, and on which keys.
+//! Parses the `workload` section of a campaign, which specifies the clients' operations and keys.
 
 use hearsay_core::{ClusterConfig, Value};
 use hearsay_workloads::{
@@ -6,29 +6,33 @@ use hearsay_workloads::{
     RegisterSpec, ScanSpec, SetSpec, WRITE_LEVELS_ALLOWED, WorkloadSpec,
 };
 
-use super::keys::workload::{HOT_KEYS, WORKLOAD_KEYS};
-use super::parse_news::read_news;
+use super::gossip::read_publish_workload;
+use crate::campaign::keys::workload::{HOT_KEYS, WORKLOAD_KEYS};
 use hearsay_faults::key_docs;
 use hearsay_faults::reading::{DURATION_MAX_MS, Fields, KeySpec, Mistake, Node, Omitted, Place, Reader, Shape};
 
 const OVERDUE_SKIP_DEFAULT_MS: u64 = 1_000;
 const GROUPS_DEFAULT: u32 = 5;
 const SCAN_LIMIT_DEFAULT: u32 = 20;
-/// A node gives no more rows at a time.
+/// The maximum number of rows that a node returns for one scan.
 const SCAN_ROWS_MAX: u64 = 1_000;
 
-/// A workload, and the place of its rate.
-pub(super) struct ReadWorkload {
+/// A workload and the position of its `rate` in the file.
+pub(super) struct ParsedWorkload {
     pub(super) spec: WorkloadSpec,
     pub(super) rate_place: Place,
 }
 
 /// Reads `workload`.
-pub(super) fn read_workload(node: &Node, cluster: Option<&ClusterConfig>, reader: &mut Reader) -> Option<ReadWorkload> {
+pub(super) fn read_workload(
+    node: &Node,
+    cluster: Option<&ClusterConfig>,
+    reader: &mut Reader,
+) -> Option<ParsedWorkload> {
     let (kind, parameters) = reader.choice(node, "workload", key_docs!(WORKLOAD_KEYS))?;
     let name = kind.name.as_str();
     if matches!(name, "broadcast" | "options") {
-        return read_news(name, parameters, cluster, reader);
+        return read_publish_workload(name, parameters, cluster, reader);
     }
     let keys = nested_keys(named(WORKLOAD_KEYS, name));
     let fields = reader.section(parameters, name, keys)?;
@@ -37,7 +41,7 @@ pub(super) fn read_workload(node: &Node, cluster: Option<&ClusterConfig>, reader
         if let DataType::Maelstrom(maelstrom) = &mut data {
             *maelstrom = read_maelstrom(&fields, reader)?;
         }
-        return Some(ReadWorkload { spec: WorkloadSpec::Data(DataSpec { data, load }), rate_place });
+        return Some(ParsedWorkload { spec: WorkloadSpec::Data(DataSpec { data, load }), rate_place });
     }
     let spec = match name {
         "register" => WorkloadSpec::Register(load),
@@ -45,7 +49,7 @@ pub(super) fn read_workload(node: &Node, cluster: Option<&ClusterConfig>, reader
         "counter" => WorkloadSpec::Counter(CounterSpec { load, updates_percent: share(mix.update, mix.add) }),
         _ => WorkloadSpec::Scan(read_scan(load, mix, &fields, reader)?),
     };
-    Some(ReadWorkload { spec, rate_place })
+    Some(ParsedWorkload { spec, rate_place })
 }
 
 fn named(keys: &'static [KeySpec], name: &str) -> &'static KeySpec {
@@ -65,11 +69,11 @@ fn default_of(key: &KeySpec) -> Node {
 
 fn read_set(load: RegisterSpec, mix: Weights, parameters: &Node, reader: &mut Reader) -> Option<SetSpec> {
     if mix.update > 0 && mix.remove > 0 {
-        let what = "`update` cannot be combined with `remove`: an update rewrites the \
+        let message = "`update` cannot be combined with `remove`: an update rewrites the \
             elements that it read, which would \
                     restore concurrently removed ones";
-        let mistake = Mistake::new(parameters.place, what);
-        reader.note(mistake.mend("use only one of them in `mix`"));
+        let error = Mistake::new(parameters.place, message);
+        reader.note(error.mend("use only one of them in `mix`"));
         return None;
     }
     Some(SetSpec { load, updates_percent: share(mix.update, mix.add) })
@@ -99,12 +103,13 @@ fn read_scan(load: RegisterSpec, mix: Weights, fields: &Fields<'_>, reader: &mut
     Some(ScanSpec { load, scans_percent: share(mix.scan, mix.read), groups: groups?, limit_max: limit_max? })
 }
 
-/// Of a hundred of both, so many of the first.
-fn share(of: u32, others: u32) -> u32 {
-    (of * 100).checked_div(of + others).unwrap_or(0)
+/// Returns `part` as a percentage of `part + others`, or 0 if both are 0.
+fn share(part: u32, others: u32) -> u32 {
+    (part * 100).checked_div(part + others).unwrap_or(0)
 }
 
-/// Load and keys, which all workloads have, with the weights and the place of the rate.
+/// Reads the settings that all workloads share. Also returns the operation weights and the position
+/// of `rate`.
 fn read_load(
     fields: &Fields<'_>,
     mix_key: &KeySpec,
@@ -118,11 +123,11 @@ fn read_load(
         Some((rate_per_s, node.place))
     });
     let mix = read_mix(fields.get("mix").unwrap_or(&default_of(mix_key)), nested_keys(mix_key), reader);
-    let of_registers = fields.knows("read_primaries");
+    let is_register = fields.knows("read_primaries");
     let read_primaries =
-        if of_registers { read_primaries(fields, "read_primaries", cluster, reader) } else { Some(None) };
+        if is_register { read_primaries(fields, "read_primaries", cluster, reader) } else { Some(None) };
     let write_primaries =
-        if of_registers { self::read_primaries(fields, "write_primaries", cluster, reader) } else { Some(None) };
+        if is_register { self::read_primaries(fields, "write_primaries", cluster, reader) } else { Some(None) };
     let success_in_faults_percent =
         match fields.knows("success_in_faults").then(|| fields.get("success_in_faults")).flatten() {
             Some(node) => {
@@ -160,9 +165,9 @@ fn read_load(
         Some(node) => read_hot(node, keys, reader).map(Some),
         None => Some(None),
     };
-    // Sets and counters have the size that they have.
-    let sized = fields.knows("value_bytes");
-    let value_bytes = match sized.then(|| fields.get("value_bytes")).flatten() {
+    // The size of sets and counters is not configurable.
+    let has_value_size = fields.knows("value_bytes");
+    let value_bytes = match has_value_size.then(|| fields.get("value_bytes")).flatten() {
         Some(node) => reader.number(node, "value_bytes", 1..=Value::LENGTH_MAX as u64),
         None => Some(0),
     };
@@ -193,13 +198,13 @@ fn read_load(
     Some((spec, weights, rate_place))
 }
 
-/// `80%`.
+/// Parses a percentage such as `80%`.
 fn parse_percent(text: &str) -> Option<u8> {
     let percent = text.strip_suffix('%')?.parse().ok()?;
     (1..=100).contains(&percent).then_some(percent)
 }
 
-/// A level of the key's own replicas, which only a sloppy quorum tells from others.
+/// Reads the required number of primary replicas. Only a sloppy quorum can include other nodes.
 fn read_primaries(
     fields: &Fields<'_>,
     key: &'static str,
@@ -208,8 +213,8 @@ fn read_primaries(
 ) -> Option<Option<Level>> {
     let Some(node) = fields.get(key) else { return Some(None) };
     if cluster.is_some_and(|cluster| !cluster.sloppy) {
-        let what = format!("`{key}` has no effect without sloppy quorums, where all replicas are primary");
-        reader.note(Mistake::new(node.place, what).mend(format!("set `cluster.sloppy: true`, or remove `{key}`")));
+        let message = format!("`{key}` has no effect without sloppy quorums, where all replicas are primary");
+        reader.note(Mistake::new(node.place, message).mend(format!("set `cluster.sloppy: true`, or remove `{key}`")));
         return None;
     }
     read_level(fields, key, cluster, reader).map(Some)
@@ -223,7 +228,7 @@ fn read_hot(node: &Node, keys: Option<u32>, reader: &mut Reader) -> Option<Hot> 
     Some(Hot { keys: hot?, share_percent: share? })
 }
 
-/// Weights of the operations. Those that a workload does not have are zero.
+/// The weights of the operations. Operations that a workload does not have are zero.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 struct Weights {
     read: u32,
@@ -257,9 +262,9 @@ fn read_mix(node: &Node, keys: &[KeySpec], reader: &mut Reader) -> Option<Weight
         }
     }
     if mix == Weights::default() && all_read {
-        let mistake = Mistake::new(node.place, "`mix` has no operation with a weight above 0");
+        let error = Mistake::new(node.place, "`mix` has no operation with a weight above 0");
         let example = keys.iter().map(|key| format!("{}: 20", key.name)).collect::<Vec<_>>().join(", ");
-        reader.note(mistake.allowed(format!("weights such as {{{example}}}, at least one above 0")));
+        reader.note(error.allowed(format!("weights such as {{{example}}}, at least one above 0")));
         return None;
     }
     all_read.then_some(mix)
@@ -282,10 +287,10 @@ fn read_level(
         let names =
             [Level::One, Level::Two, Level::Three].into_iter().filter(|level| level.needed(replication) <= replication);
         let names = names.map(|level| format!("{level}, ")).collect::<String>();
-        let what = format!("`{key}: {level}` needs {needed} replicas, but `cluster.replication` is {replication}");
-        let mistake = Mistake::new(node.place, what);
-        let mistake = mistake.allowed(format!("{names}quorum, all, or a number from 1 to {replication}"));
-        reader.note(mistake.mend(format!("raise `cluster.replication` to {needed}, or lower the level")));
+        let message = format!("`{key}: {level}` needs {needed} replicas, but `cluster.replication` is {replication}");
+        let error = Mistake::new(node.place, message);
+        let error = error.allowed(format!("{names}quorum, all, or a number from 1 to {replication}"));
+        reader.note(error.mend(format!("raise `cluster.replication` to {needed}, or lower the level")));
         return None;
     }
     Some(level)
