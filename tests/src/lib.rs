@@ -111,11 +111,13 @@ pub fn unwrapped(text: &str) -> String {
     text.split_whitespace().collect::<Vec<_>>().join(" ")
 }
 
-/// Reports that the current test is skipped, or only partly run, because this user lacks a privilege.
+/// Reports that the current test is skipped, or only partly run, because this user lacks a
+/// privilege.
 pub fn report_skipped(reason: &str) {
     let thread = std::thread::current();
     let line = format!("SKIPPED {}: {reason}\n", thread.name().unwrap_or("a test"));
-    // libtest hides the `eprintln!` output of a passing test, but not direct writes to standard error.
+    // libtest hides the `eprintln!` output of a passing test, but not direct writes to standard
+    // error.
     std::io::stderr().write_all(line.as_bytes()).expect("standard error is writable");
 }
 

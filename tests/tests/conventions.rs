@@ -1,4 +1,5 @@
-//! Repository conventions: the layout, the dependencies between crates, and rules for sources and tests.
+//! Repository conventions: the layout, the dependencies between crates, and rules for sources and
+//! tests.
 
 use std::collections::BTreeSet;
 use std::fs;
@@ -8,7 +9,8 @@ pub(crate) fn top() -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR")).parent().expect("the tests crate is inside the workspace").to_path_buf()
 }
 
-/// Lists the files under `directory` whose names have this ending, except build output and stored runs.
+/// Lists the files under `directory` whose names have this ending, except build output and stored
+/// runs.
 pub(crate) fn files(directory: &Path, ending: &str) -> Vec<PathBuf> {
     let mut found = Vec::new();
     let mut directories = vec![directory.to_path_buf()];
@@ -128,8 +130,8 @@ fn crates_depend_only_on_the_allowed_crates() {
     }
 }
 
-/// Directories of the harness, each with its path in its crate and its modules. A module may import only
-/// the modules before it, which rules out cycles.
+/// Directories of the harness, each with its path in its crate and its modules. A module may import
+/// only the modules before it, which rules out cycles.
 const HARNESS: &[(&str, &str, &[&str])] = &[
     (
         "harness/src/cli",
@@ -180,7 +182,8 @@ fn harness_modules_import_only_earlier_modules() {
             for line in code.lines().map(|line| line.split("//").next().unwrap_or("")) {
                 for import in line.split(prefix).skip(1) {
                     let name: String = import.chars().take_while(|c| c.is_alphanumeric() || *c == '_').collect();
-                    // A name that is not in the list is an item or a re-export of the directory's root.
+                    // A name that is not in the list is an item or a re-export of the directory's
+                    // root.
                     assert!(
                         position(&name).is_none_or(|other| other <= own_position),
                         "{directory}/{below} imports {name}, which comes after {module} in the list HARNESS"
@@ -248,7 +251,8 @@ fn deterministic_crates_use_no_clocks_threads_or_random_seeds() {
             if relative(&path).contains("/tests") {
                 continue;
             }
-            // This one file checks keys in parallel. It returns the results in key order, so they stay deterministic.
+            // This one file checks keys in parallel. It returns the results in key order, so they
+            // stay deterministic.
             let is_parallel = relative(&path) == "support/src/parallel.rs";
             for (number, line) in shipped.lines().enumerate() {
                 let code = line.split("//").next().unwrap_or("");
@@ -294,7 +298,8 @@ fn every_source_file_has_a_header_a_limited_length_and_no_placeholders() {
     }
 }
 
-/// Returns the test code of a file and the number of its first line. The result is empty if the file has no tests.
+/// Returns the test code of a file and the number of its first line. The result is empty if the
+/// file has no tests.
 fn test_code<'a>(name: &str, text: &'a str) -> (usize, &'a str) {
     if name.contains("/tests/") || name.ends_with("tests.rs") {
         return (1, text);
@@ -318,7 +323,8 @@ fn tests_are_not_ignored_and_poll_instead_of_sleeping() {
     }
 }
 
-/// Crates without examples set `doctest = false` to save time. That setting must not hide an example.
+/// Crates without examples set `doctest = false` to save time. That setting must not hide an
+/// example.
 #[test]
 fn every_doc_example_is_run() {
     for manifest in files(&top(), "Cargo.toml").into_iter().filter(|path| read(path).contains("doctest = false")) {
@@ -363,7 +369,8 @@ fn unsafe_code_stays_forbidden() {
     assert!(workspace.contains("unsafe_code = \"forbid\""));
     for path in files(&top(), "Cargo.toml") {
         let manifest = read(&path);
-        // The root of a workspace, such as the separate one for the fuzz targets, has no lints to inherit.
+        // The root of a workspace, such as the separate one for the fuzz targets, has no lints to
+        // inherit.
         if !manifest.lines().any(|line| line == "[workspace]") {
             assert!(
                 manifest.contains("[lints]\nworkspace = true"),

@@ -115,7 +115,8 @@ fn quiet_prints_one_line_whatever_else_is_written() {
     }
 }
 
-/// Fails unless the output shows the text `::error::x`, and neither a terminal nor GitHub would act on it.
+/// Fails unless the output shows the text `::error::x`, and neither a terminal nor GitHub would act
+/// on it.
 #[track_caller]
 fn assert_harmless(ended: &Ended) {
     let output = format!("{}\n{}", ended.stdout, ended.stderr);

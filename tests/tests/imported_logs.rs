@@ -1,4 +1,5 @@
-//! The parts of `check`, `inspect` and `convert` that only the command line has: paths, flags, limits and exit codes.
+//! The parts of `check`, `inspect` and `convert` that only the command line has: paths, flags,
+//! limits and exit codes.
 
 use std::io::Write;
 use std::path::Path;

@@ -1,4 +1,5 @@
-//! Checks the Markdown pages: their links resolve, their examples are current, and the tutorial works.
+//! Checks the Markdown pages: their links resolve, their examples are current, and the tutorial
+//! works.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
@@ -96,7 +97,8 @@ fn pages(root: &Path) -> BTreeMap<PathBuf, Page> {
     files(root, ".md").into_iter().map(|path| (path.clone(), Page::parse(&read(&path)))).collect()
 }
 
-/// Splits a link on the page at `path` into the file and the anchor. Returns `None` for external links.
+/// Splits a link on the page at `path` into the file and the anchor. Returns `None` for external
+/// links.
 fn resolve<'a>(path: &Path, link: &'a str) -> Option<(PathBuf, &'a str)> {
     if link.contains("://") {
         return None;
@@ -175,7 +177,8 @@ fn quoted_files_are_current() {
     assert!(quoted > 0, "no page quotes a file");
 }
 
-/// A code block after `<!-- campaign -->` is a complete campaign, and it must pass in the simulator.
+/// A code block after `<!-- campaign -->` is a complete campaign, and it must pass in the
+/// simulator.
 #[test]
 fn example_campaigns_pass() {
     let blocks = pages(&repository()).into_values().flat_map(|page| page.code_blocks);
@@ -202,8 +205,9 @@ fn every_placeholder_and_built_in_client_is_documented() {
 
 /// Runs each line of the tutorial's `sh` blocks in one empty directory.
 ///
-/// A command must succeed unless it ends in the comment `# exits with code N`. If a `text` block follows, its last line
-/// must be part of the command's output. The other lines of a sample may contain times and values that vary.
+/// A command must succeed unless it ends in the comment `# exits with code N`. If a `text` block
+/// follows, its last line must be part of the command's output. The other lines of a sample may
+/// contain times and values that vary.
 #[test]
 fn tutorial_commands_work() {
     if !require_tool("python3", "python3") {

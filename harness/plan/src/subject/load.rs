@@ -88,7 +88,8 @@ fn parse(file: &str, text: &str) -> Result<Subject, SubjectError> {
     if problems.is_empty() { Ok(subject) } else { Err(malformed(problems.join(&format!("\nerror: {file}: ")))) }
 }
 
-/// Reports all unknown, missing and doubly named keys in the same format as for campaigns, without the leading file name.
+/// Reports all unknown, missing and doubly named keys in the same format as for campaigns, without
+/// the leading file name.
 ///
 /// The deserializer stops at the first error and cannot suggest a key.
 fn key_errors(file: &str, text: &str) -> Option<String> {

@@ -48,7 +48,8 @@ pub struct Subject {
     /// The number of nodes, unless the campaign overrides it.
     #[serde(default = "three")]
     pub nodes: u16,
-    /// The names that Maelstrom nodes have in messages. If the list is empty, they are `n1` to `nN`.
+    /// The names that Maelstrom nodes have in messages. If the list is empty, they are `n1` to
+    /// `nN`.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub node_names: Vec<String>,
     /// The command that starts a node. The process must stay in the foreground.

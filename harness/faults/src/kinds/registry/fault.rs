@@ -1,7 +1,8 @@
 //! [`Fault`], which holds a fault of any kind and forwards each method to that kind.
 //!
 //! A `Fault` has the same fields as the struct of its kind, so most methods work on a copy of those
-//! fields. The methods that planning calls repeatedly avoid the copy, because a fault can have many pairs.
+//! fields. The methods that planning calls repeatedly avoid the copy, because a fault can have many
+//! pairs.
 
 use futures::future::LocalBoxFuture;
 use hearsay_core::NodeId;
@@ -118,7 +119,8 @@ impl Fault {
         self.constants().of_pairs.map(|description| Pairs { pairs: self.targets().pairs(), ..description })
     }
 
-    /// The nodes whose disks may be empty afterward. No other fault may be active while they catch up.
+    /// The nodes whose disks may be empty afterward. No other fault may be active while they catch
+    /// up.
     pub fn empties(&self) -> &[NodeId] {
         let nodes = self.targets().node_slice();
         if !nodes.is_empty() && self.to_kind().empties() { nodes } else { &[] }
@@ -129,8 +131,8 @@ impl Fault {
         self.constants().takes_down
     }
 
-    /// Whether the fault may overlap with all others. Such a fault removes no process and no data, and
-    /// does not count toward `at_once`.
+    /// Whether the fault may overlap with all others. Such a fault removes no process and no data,
+    /// and does not count toward `at_once`.
     pub fn is_background(&self) -> bool {
         self.constants().is_background
     }
@@ -151,7 +153,8 @@ impl Fault {
         *self = self.to_kind().with_ring_change(change);
     }
 
-    /// The reasons why the fault cannot run for `duration_ms`. Each is a phrase that follows the fault's ID.
+    /// The reasons why the fault cannot run for `duration_ms`. Each is a phrase that follows the
+    /// fault's ID.
     pub fn problems(&self, duration_ms: u64) -> Vec<String> {
         self.to_kind().problems(duration_ms)
     }

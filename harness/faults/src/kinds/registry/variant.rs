@@ -61,7 +61,8 @@ pub enum Variant {
     Replace,
 }
 
-/// Calls `function::<K>(variant, arguments...)`, where `K` is the kind and `variant` is its [`Kind::Variant`].
+/// Calls `function::<K>(variant, arguments...)`, where `K` is the kind and `variant` is its
+/// [`Kind::Variant`].
 macro_rules! dispatch {
     ($variant:expr, $function:ident $(, $argument:expr)*) => {
         match $variant {
@@ -85,7 +86,8 @@ macro_rules! dispatch {
     };
 }
 
-/// Reads the parameters of the kind `name`. `nodes` is the size of the cluster, or `None` if that is invalid.
+/// Reads the parameters of the kind `name`. `nodes` is the size of the cluster, or `None` if that
+/// is invalid.
 ///
 /// # Panics
 /// Panics if `name` is not in [`KINDS`](crate::KINDS).

@@ -1,7 +1,7 @@
 //! Every key of a campaign file, with its type, default and meaning.
 //!
-//! The parser accepts exactly these keys and quotes the descriptions in its errors. The JSON Schema and the reference page are
-//! generated from the same tables.
+//! The parser accepts exactly these keys and quotes the descriptions in its errors. The JSON Schema
+//! and the reference page are generated from the same tables.
 
 pub(super) mod cluster;
 pub(super) mod workload;
@@ -142,7 +142,8 @@ pub(super) const SWARM_KEYS: &[KeySpec] = &[
         "The maximum size of the hints that a node stores for one other node, in bytes."),
 ];
 
-/// The names and descriptions of the keys in the main sections of a campaign file. [`CAMPAIGN_KEYS`] has all keys with their types.
+/// The names and descriptions of the keys in the main sections of a campaign file.
+/// [`CAMPAIGN_KEYS`] has all keys with their types.
 pub const SECTIONS: &[(&str, &[KeyDoc])] = &[
     ("", key_docs!(CAMPAIGN_KEYS)),
     ("cluster", key_docs!(CLUSTER_KEYS)),

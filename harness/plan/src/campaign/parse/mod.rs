@@ -387,7 +387,8 @@ fn read_cluster(node: &Node, reader: &mut Reader) -> Option<ClusterConfig> {
     Some(config)
 }
 
-/// Converts an error message that may end in a `help:` line, so that the help is shown below the source line.
+/// Converts an error message that may end in a `help:` line, so that the help is shown below the
+/// source line.
 fn with_help(place: Place, message: &str) -> Mistake {
     match message.rsplit_once("\nhelp: ") {
         Some((summary, help)) => Mistake::new(place, summary).mend(help),
