@@ -1,7 +1,8 @@
-//! What repair costs: Merkle trees and bitmap version vectors on a million keys, in one process, without a network. Every message is
-//! encoded and decoded as on the wire.
+//! Benchmarks repair with Merkle trees and with bitmap version vectors, on a million keys in one
+//! process. There is no network, but every message is encoded and decoded.
 //!
-//! `cargo bench -p hearsay-core --bench repair`; times are the processor's. A number behind `--` is the number of keys, in place of a million.
+//! Run it with `cargo bench -p hearsay-core --bench repair`. Times are CPU times. A number after
+//! `--` sets the number of keys.
 
 #![expect(clippy::disallowed_methods, reason = "a benchmark reads the clock")]
 
@@ -25,7 +26,7 @@ const DIFFERING: usize = 1_000;
 const VALUE_BYTES: usize = 100;
 
 fn main() {
-    let keys = std::env::args().filter_map(|word| word.parse().ok()).next().unwrap_or(1_000_000_usize);
+    let keys = std::env::args().filter_map(|argument| argument.parse().ok()).next().unwrap_or(1_000_000_usize);
     println!(
         "{keys} keys of 10 bytes with values of {VALUE_BYTES}, {DIFFERING} of them differing; 2 nodes, 2 replicas"
     );
@@ -41,25 +42,26 @@ fn version(stamp: u64) -> Version {
     Version { stamp: WallTime(stamp), value: Some(Value(vec![stamp as u8; VALUE_BYTES])) }
 }
 
-/// Numbers below `keys`, spread, none twice: it is prime to every number of keys that is not its multiple.
+/// Maps `index` to a scattered number below `keys`. No number repeats unless `keys` shares a factor
+/// with the multiplier.
 fn spread(index: usize, keys: usize) -> usize {
     (index * 7_368_787) % keys
 }
 
-/// Resident memory of this process, in bytes; 0 where the system does not tell.
+/// Returns the resident memory of this process in bytes, or 0 if the system does not report it.
 fn resident() -> usize {
     let pages = std::fs::read_to_string("/proc/self/statm").ok();
     let pages = pages.and_then(|text| text.split(' ').nth(1)?.parse::<usize>().ok());
     pages.unwrap_or(0) * 4096
 }
 
-/// Time of the processor that this thread has used, so that a busy machine shows in no figure; the wall clock where the system does
-/// not tell.
-struct Began(Instant, Option<u64>);
+/// Measures the CPU time of this thread, so that other load does not affect the results. Falls back
+/// to elapsed time if the system does not report CPU time.
+struct Stopwatch(Instant, Option<u64>);
 
-impl Began {
-    fn now() -> Began {
-        Began(Instant::now(), Began::used_ns())
+impl Stopwatch {
+    fn now() -> Stopwatch {
+        Stopwatch(Instant::now(), Stopwatch::used_ns())
     }
 
     fn used_ns() -> Option<u64> {
@@ -67,15 +69,15 @@ impl Began {
     }
 
     fn seconds(&self) -> f64 {
-        match (self.1, Began::used_ns()) {
+        match (self.1, Stopwatch::used_ns()) {
             (Some(before), Some(after)) => (after - before) as f64 / 1e9,
             _ => self.0.elapsed().as_secs_f64(),
         }
     }
 }
 
-fn each_us(began: &Began, count: usize) -> f64 {
-    began.seconds() * 1e6 / count as f64
+fn average_us(stopwatch: &Stopwatch, count: usize) -> f64 {
+    stopwatch.seconds() * 1e6 / count as f64
 }
 
 struct Host {
@@ -106,7 +108,7 @@ impl SyncHost for Host {
     }
 }
 
-/// One update of a tree by itself, without the table that holds the keys.
+/// Measures one Merkle tree update in microseconds, without the table that holds the keys.
 fn update_us(keys: usize, depth: u8) -> f64 {
     let leaf = |digest: &[u8]| u32::from_be_bytes(digest[..4].try_into().expect("longer")) >> (32 - depth);
     let mut tree = MerkleTree::new(depth);
@@ -116,12 +118,12 @@ fn update_us(keys: usize, depth: u8) -> f64 {
     tree.refresh();
     let updates = (0..keys.min(200_000)).map(|index| spread(index, keys));
     let chosen: Vec<_> = updates.map(|number| (before[number], key(number), version(2))).collect();
-    let began = Began::now();
+    let stopwatch = Stopwatch::now();
     for (before, key, version) in &chosen {
         tree.change(leaf(before), Some(before), Some(&version_digest(key, Some(version))));
     }
     tree.refresh();
-    each_us(&began, chosen.len())
+    average_us(&stopwatch, chosen.len())
 }
 
 fn merkle(keys: usize) {
@@ -140,28 +142,28 @@ fn merkle(keys: usize) {
     let mut map: BTreeMap<Key, Version> = (0..keys).map(|number| (key(number), version(1))).collect();
     let chosen: Vec<(Key, Version)> = (0..updates).map(|index| (key(spread(index, keys)), version(2))).collect();
     let again = chosen.clone();
-    let began = Began::now();
+    let stopwatch = Stopwatch::now();
     for (key, version) in again {
         map.insert(key, version);
     }
-    let reference_us = each_us(&began, updates);
+    let reference_us = average_us(&stopwatch, updates);
     drop(map);
-    let began = Began::now();
+    let stopwatch = Stopwatch::now();
     for (key, version) in chosen {
         assert!(table.merge(key, version));
     }
-    let merge_us = each_us(&began, updates);
-    let began = Began::now();
+    let merge_us = average_us(&stopwatch, updates);
+    let stopwatch = Stopwatch::now();
     table.merkle_roots();
-    let refresh_us = each_us(&began, updates);
+    let refresh_us = average_us(&stopwatch, updates);
     let single: Vec<Key> = (0..updates / 10).map(|index| key(spread(index, keys))).collect();
-    let began = Began::now();
+    let stopwatch = Stopwatch::now();
     for key in &single {
         assert!(table.merge(key.clone(), version(3)));
         let range = table.owned_range(key).expect("both nodes own all");
         table.node_hash(range, 0, 0);
     }
-    let root_us = each_us(&began, single.len());
+    let root_us = average_us(&stopwatch, single.len());
     println!(
         "merkle update     {:.2} us: digest of the new version, its leaf, and its share of the roots",
         update_us(keys, depth)
@@ -181,7 +183,7 @@ fn merkle(keys: usize) {
         side.table.merge(key(spread(index, keys)), version(4));
     }
     let (mut bytes, mut compared) = (0, 0);
-    let began = Began::now();
+    let stopwatch = Stopwatch::now();
     let report: SessionReport = {
         a.request_session(Time(0), B, &mut mine);
         loop {
@@ -196,16 +198,16 @@ fn merkle(keys: usize) {
                     _ => unreachable!("a sync message went in"),
                 }
             };
-            let question = wire(mine.sent.pop().expect("a session asks"), &mut bytes);
-            if let SyncMessage::Leaves { pages, .. } = &question {
+            let message_to_b = wire(mine.sent.pop().expect("a session asks"), &mut bytes);
+            if let SyncMessage::Leaves { pages, .. } = &message_to_b {
                 compared += pages.iter().map(|page| page.entries.len()).sum::<usize>();
             }
-            b.on_sync(Time(0), A, question, &mut theirs);
+            b.on_sync(Time(0), A, message_to_b, &mut theirs);
             let answer = wire(theirs.sent.pop().expect("an answer"), &mut bytes);
             a.on_sync(Time(0), B, answer, &mut mine);
         }
     };
-    let seconds = began.seconds();
+    let seconds = stopwatch.seconds();
     assert_eq!(mine.table.state_digest(), theirs.table.state_digest(), "the session repaired all of it");
     let payload = DIFFERING * (10 + VALUE_BYTES);
     println!(
@@ -227,15 +229,15 @@ fn node(id: NodeId) -> Node {
     let ring = Arc::new(Ring::new(&[A, B], 8, 2));
     let merkle_depth = ClusterConfig::default().merkle_depth;
     let config = CausalConfig { merkle_depth, log_max: 10_000_000, planted: Planted::NONE };
-    let life = 0x9e37_79b9_7f4a_7c15_u64.wrapping_mul(u64::from(id.0));
+    let incarnation = 0x9e37_79b9_7f4a_7c15_u64.wrapping_mul(u64::from(id.0));
     let content = CausalContent::default();
     Node {
-        store: CausalStore::open(id, life, ring, config, content, &mut WriteBatch::default()),
-        exchanges: Exchanges::new(life),
+        store: CausalStore::open(id, incarnation, ring, config, content, &mut WriteBatch::default()),
+        exchanges: Exchanges::new(incarnation),
     }
 }
 
-/// One exchange of A with B; pages and bytes on the wire.
+/// Runs one exchange from A to B. Returns the number of pages and of encoded bytes.
 fn exchange(a: &mut Node, b: &mut Node) -> (usize, usize) {
     let (mut pages, mut bytes) = (0, 0);
     let wire = |message: ExchangeMessage, bytes: &mut usize| -> ExchangeMessage {
@@ -244,10 +246,10 @@ fn exchange(a: &mut Node, b: &mut Node) -> (usize, usize) {
         codec::decode(&frame).expect("an own frame")
     };
     let mut request = a.exchanges.start(Time(0), B, &a.store);
-    while let Some(question) = request {
+    while let Some(message_to_b) = request {
         let mut durable = WriteBatch::default();
-        let question = wire(question, &mut bytes);
-        let reaction = b.exchanges.on_message(Time(0), A, question, &mut b.store, &mut durable);
+        let message_to_b = wire(message_to_b, &mut bytes);
+        let reaction = b.exchanges.on_message(Time(0), A, message_to_b, &mut b.store, &mut durable);
         let answer = wire(reaction.and_then(|reaction| reaction.send).expect("an answer"), &mut bytes);
         let reaction = a.exchanges.on_message(Time(0), B, answer, &mut a.store, &mut durable).expect("awaited");
         request = reaction.send;
@@ -258,7 +260,7 @@ fn exchange(a: &mut Node, b: &mut Node) -> (usize, usize) {
 
 fn version_vectors(keys: usize) {
     let (mut a, mut b) = (node(A), node(B));
-    // Both are empty, so that all is compared.
+    // Both stores are empty, so this exchange counts as a full comparison.
     exchange(&mut a, &mut b);
     a.exchanges.on_compared(B);
     let before = resident();
@@ -266,16 +268,16 @@ fn version_vectors(keys: usize) {
         let seen: VersionVector = node.store.get(&key(number)).vector().clone();
         node.store.write(&key(number), Some(Value(vec![stamp; VALUE_BYTES])), &seen, &mut WriteBatch::default());
     };
-    let began = Began::now();
+    let stopwatch = Stopwatch::now();
     for number in 0..keys {
         write(&mut b, number, 1);
     }
-    let write_us = each_us(&began, keys);
+    let write_us = average_us(&stopwatch, keys);
     let logged = b.store.log().len();
     let with_log = resident().saturating_sub(before) / keys.max(1);
     exchange(&mut a, &mut b);
     let settle = |a: &mut Node, b: &mut Node| {
-        // A's next question says that it knows all; B forgets the log in steps.
+        // A's next request reports that it has every dot. B then prunes its log in steps.
         exchange(a, b);
         while !b.store.log().is_empty() || !a.store.log().is_empty() {
             a.store.prune_step(&mut WriteBatch::default());
@@ -289,9 +291,9 @@ fn version_vectors(keys: usize) {
     for index in 0..DIFFERING.min(keys) {
         write(&mut b, spread(index, keys), 2);
     }
-    let began = Began::now();
+    let stopwatch = Stopwatch::now();
     let (pages, bytes) = exchange(&mut a, &mut b);
-    let seconds = began.seconds();
+    let seconds = stopwatch.seconds();
     assert_eq!(a.store.table().state_digest(), b.store.table().state_digest(), "the exchange repaired all of it");
     let payload = DIFFERING * (10 + VALUE_BYTES);
     println!(

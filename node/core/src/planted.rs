@@ -1,18 +1,20 @@
-//! Planted bugs: mistakes that real systems made, to be switched on one at a time, so that the checkers can show that they
-//! are not blind.
+//! Planted bugs: bugs from real systems that can be enabled one at a time, to verify that the
+//! checkers detect them.
 //!
-//! Only with the cargo feature `planted-bugs` is there anything here. Without it [`Planted`] is empty and `planted!` is
-//! `false`, so that nothing of a bug is in the program.
+//! They exist only with the cargo feature `planted-bugs`. Without it, [`Planted`] is empty and
+//! `planted!` is `false`, so the program contains no trace of them.
 //!
-//! A bug is one `planted!` expression at the place of the mistake, and one line in [`Bug`]. Who made the mistake, and
-//! which campaign has to find it, is in the harness's catalogue.
+//! Each bug consists of a `planted!` expression at the faulty code and an entry in [`Bug`]. The
+//! harness's catalog lists the system that had the bug and the campaign that must find it.
 
-/// The bug that a replica has, if any. Chosen when it boots; copied into the parts that ask for it.
+/// The planted bug of a replica, if any. It is chosen at boot and copied to the components that
+/// check it.
 #[cfg(not(feature = "planted-bugs"))]
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Planted;
 
-/// The bug that a replica has, if any. Chosen when it boots; copied into the parts that ask for it.
+/// The planted bug of a replica, if any. It is chosen at boot and copied to the components that
+/// check it.
 #[cfg(feature = "planted-bugs")]
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Planted(pub Option<Bug>);
@@ -26,20 +28,20 @@ impl Planted {
     #[cfg(feature = "planted-bugs")]
     pub const NONE: Planted = Planted(None);
 
-    /// The bug of that name; `None`: this build knows none of that name.
+    /// Returns the bug called `name`, or `None` if this build has no such bug.
     #[cfg(not(feature = "planted-bugs"))]
     pub fn named(_name: &str) -> Option<Planted> {
         None
     }
 
-    /// The bug of that name; `None`: this build knows none of that name.
+    /// Returns the bug called `name`, or `None` if this build has no such bug.
     #[cfg(feature = "planted-bugs")]
     pub fn named(name: &str) -> Option<Planted> {
         Bug::ALL.into_iter().find(|bug| bug.name() == name).map(|bug| Planted(Some(bug)))
     }
 }
 
-/// Whether `Planted` is this bug.
+/// Evaluates to whether the given `Planted` value enables the named bug.
 #[cfg(not(feature = "planted-bugs"))]
 #[macro_export]
 macro_rules! planted {
@@ -49,7 +51,7 @@ macro_rules! planted {
     }};
 }
 
-/// Whether `Planted` is this bug.
+/// Evaluates to whether the given `Planted` value enables the named bug.
 #[cfg(feature = "planted-bugs")]
 #[macro_export]
 macro_rules! planted {
@@ -58,7 +60,7 @@ macro_rules! planted {
     };
 }
 
-/// Makes the enum, its list and its names of one table.
+/// Declares [`Bug`] from a list of variants, each with its description and name.
 #[cfg(feature = "planted-bugs")]
 macro_rules! bugs {
     ($($(#[doc = $meaning:literal])+ $bug:ident = $name:literal,)+) => {
@@ -69,20 +71,20 @@ macro_rules! bugs {
         }
 
         impl Bug {
-            /// All of them.
+            /// Every bug.
             pub const ALL: [Bug; [$(Bug::$bug),+].len()] = [$(Bug::$bug),+];
 
-            /// Those that no campaign finds: none.
+            /// The bugs that no campaign finds. The list is empty.
             pub const WITHOUT_CAMPAIGN: &[Bug] = &[];
 
-            /// What it is called on command lines and in reports.
+            /// Returns the name used on command lines and in reports.
             pub fn name(self) -> &'static str {
                 match self {
                     $(Bug::$bug => $name,)+
                 }
             }
 
-            /// What is wrong, as a sentence without its end.
+            /// Returns a description of the bug, without a final period.
             pub fn meaning(self) -> &'static str {
                 match self {
                     $(Bug::$bug => concat!($($meaning),+).trim_ascii(),)+
@@ -281,7 +283,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn names_name_one_bug_each() {
+    fn each_name_identifies_one_bug() {
         for bug in Bug::ALL {
             assert_eq!(Planted::named(bug.name()), Some(Planted(Some(bug))));
             assert!(bug.name().bytes().all(|byte| byte.is_ascii_lowercase() || byte == b'-'), "{}", bug.name());

@@ -1,7 +1,8 @@
-//! The client API: what a client may ask a node, and what it hears.
+//! The client API: requests, responses and consistency levels.
 //!
-//! A failure says whether it is *definite* (no replica can ever apply the write) or *indeterminate* (it may have
-//! happened, or may still). Guessing "failed" for "unknown" is the classic way to corrupt a history.
+//! Every failure is either *definite* (no replica can ever apply the write) or *indeterminate* (the
+//! write may have been applied, or may be applied later). Reporting an indeterminate failure as
+//! definite would corrupt the history.
 
 use alloc::string::String;
 use alloc::vec::Vec;
@@ -20,7 +21,8 @@ use crate::common::types::{Key, NodeId, Value, WallTime};
 use crate::storage::metadata::members::Member;
 use crate::storage::metadata::options::OptionRecord;
 
-/// How many replicas must take part: `one`, `two`, `three`, `quorum`, `all`, a plain number, or, of writes, `any`.
+/// A consistency level: the number of replicas that must take part in a request. It is written as
+/// `one`, `two`, `three`, `quorum`, `all`, a number, or `any` (for writes only).
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Level {
     /// One replica.
@@ -33,14 +35,15 @@ pub enum Level {
     Quorum,
     /// Every replica of the key.
     All,
-    /// A plain R or W.
+    /// An explicit number of replicas (R or W).
     Count(u8),
     /// Writes only: one replica, or a hint that the coordinator holds durably for one.
     Any,
 }
 
 impl Level {
-    /// Replicas needed when a key has `replication` of them. May exceed `replication`: such a request is refused.
+    /// Returns the number of replicas required for a key with `replication` replicas. If the result
+    /// exceeds `replication`, the request is rejected.
     pub fn needed(self, replication: usize) -> usize {
         match self {
             Level::One => 1,
@@ -49,12 +52,12 @@ impl Level {
             Level::Quorum => replication / 2 + 1,
             Level::All => replication,
             Level::Count(n) => usize::from(n),
-            // A hint may stand in for it; the coordinator of a write knows.
+            // The write coordinator may count a hint instead of this replica.
             Level::Any => 1,
         }
     }
 
-    /// So many replicas.
+    /// Returns the level that requires `count` replicas.
     pub(crate) fn of(count: usize) -> Level {
         Level::Count(u8::try_from(count).unwrap_or(u8::MAX))
     }
@@ -95,16 +98,17 @@ impl FromStr for Level {
     }
 }
 
-/// How a write is to be acknowledged. Every condition must be met; a level that can't be met is refused or unavailable
-/// before anything is sent.
+/// The conditions for acknowledging a write, all of which must be met. If a level cannot be met,
+/// the write fails as refused or unavailable before anything is sent.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct WriteOptions {
     /// W: acknowledgements to wait for. With a sloppy quorum fallback replicas count.
     pub level: Level,
-    /// Riak's PW: so many of them from the key's own replicas. Fallback replicas and hints never count.
+    /// Riak's PW: the number of acknowledgments required from the key's own replicas. Fallback
+    /// replicas and hints never count.
     pub primaries: Option<Level>,
-    /// Riak's DW: so many of them durable. Nothing is ever acknowledged here before it is durable, so this only raises W;
-    /// the coordinator's hint for `any` does not count.
+    /// Riak's DW: the number of durable acknowledgments required. Every acknowledgment is durable,
+    /// so this only raises W. The coordinator's hint for `any` does not count.
     pub durable: Option<Level>,
 }
 
@@ -114,12 +118,12 @@ impl From<Level> for WriteOptions {
     }
 }
 
-/// How a read is to be answered. Every condition must be met.
+/// The conditions for answering a read, all of which must be met.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ReadOptions {
-    /// R: replicas to hear. With a sloppy quorum fallback replicas count.
+    /// R: the number of responses to wait for. With a sloppy quorum, fallback replicas count.
     pub level: Level,
-    /// Riak's PR: so many of them the key's own replicas.
+    /// Riak's PR: the number of responses required from the key's own replicas.
     pub primaries: Option<Level>,
 }
 
@@ -129,7 +133,7 @@ impl From<Level> for ReadOptions {
     }
 }
 
-/// What a client may ask.
+/// A request from a client to a node.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub enum ClientRequest {
     /// Write a value.
@@ -145,7 +149,7 @@ pub enum ClientRequest {
     Get {
         /// The key.
         key: Key,
-        /// Replicas to ask.
+        /// The number of replicas that must respond.
         level: Level,
     },
     /// Write a tombstone.
@@ -155,11 +159,12 @@ pub enum ClientRequest {
         /// Acknowledgements to wait for.
         level: Level,
     },
-    /// Counters, links, digests and Merkle roots of the node asked.
+    /// Report the node's counters, links, digests and Merkle roots.
     Status,
-    /// What the node asked stores itself, tombstones included, in key order (by bytes): no other replica takes part.
+    /// List the node's own entries in byte order of their keys, including tombstones. No other
+    /// replica takes part.
     LocalScan {
-        /// Start behind this key; `None` starts at the first.
+        /// Start after this key. `None` starts at the first key.
         after: Option<Key>,
         /// At most this many entries (the node may give fewer per answer).
         limit: u32,
@@ -175,26 +180,27 @@ pub enum ClientRequest {
         key: Key,
         /// The value; `None` deletes.
         value: Option<Value>,
-        /// How it is to be acknowledged.
+        /// The conditions for acknowledging the write.
         options: WriteOptions,
     },
     /// Read a value, with all options.
     GetWith {
         /// The key.
         key: Key,
-        /// How it is to be answered.
+        /// The conditions for answering the read.
         options: ReadOptions,
     },
     /// Read the values of a range of keys, in key order (by bytes), as a read of each key would.
     Scan {
-        /// Which keys.
+        /// The keys to read.
         range: KeyRange,
         /// At most this many rows (the node may give fewer per answer).
         limit: u32,
-        /// Replicas of each key to hear.
+        /// The number of replicas that must respond for each key.
         level: Level,
     },
-    /// Write a value, or delete without one, having seen what a read returned. For the policy `dcc`.
+    /// Write or delete a value with the causal context of an earlier read. Requires the policy
+    /// `dcc`.
     Write {
         /// The key.
         key: Key,
@@ -202,69 +208,70 @@ pub enum ClientRequest {
         value: Option<Value>,
         /// Acknowledgements to wait for.
         level: Level,
-        /// As [`ClientResponse::Siblings`] gave it; empty: nothing was seen. (A delete that has seen nothing removes what the
-        /// replica that coordinates it knows.)
+        /// The context from [`ClientResponse::Siblings`], or empty if the client has read nothing.
+        /// A delete with an empty context removes the values that the coordinating replica has.
         context: Vec<u8>,
     },
-    /// Compare everything with every neighbour now, by Merkle trees, and repair both ways.
+    /// Compare all data with every neighbor by Merkle trees, and repair both sides.
     Repair,
-    /// Broadcast this to all members, this node included.
+    /// Broadcast a payload to all members, including this node.
     Publish {
         /// At most [`super::peer::dissemination::Payload::LENGTH_MAX`] bytes.
         payload: Value,
     },
-    /// What was broadcast and delivered at the node asked, in the order of its deliveries. It keeps the newest few thousand.
+    /// List the broadcasts delivered at this node, in delivery order. The node retains the newest
+    /// few thousand.
     Deliveries {
-        /// The number of the last one that the client has; 0: from the first.
+        /// The number of the last delivery that the client has, or 0 to start at the first.
         after: u64,
         /// At most this many (the node may give fewer per answer).
         limit: u32,
     },
-    /// The members of the cluster as the node asked knows them, by id.
+    /// List the members that this node knows, ordered by ID.
     Members {
-        /// Start behind this one; `None` starts at the first.
+        /// Start after this ID. `None` starts at the first member.
         after: Option<NodeId>,
         /// At most this many (the node may give fewer per answer).
         limit: u32,
     },
-    /// The options of the cluster as the node asked knows them, by name.
+    /// List the cluster options that this node knows, ordered by name.
     Options {
-        /// Start behind this one; `None` starts at the first.
+        /// Start after this name. `None` starts at the first option.
         after: Option<String>,
         /// At most this many (the node may give fewer per answer).
         limit: u32,
     },
-    /// Change an option of the whole cluster: one of [`crate::config::ClusterConfig::OPTIONS`], or a name that begins with `schema.` or
-    /// `keyspace.`.
+    /// Change a cluster-wide option: one of [`crate::config::ClusterConfig::OPTIONS`], or a name
+    /// that begins with `schema.` or `keyspace.`.
     SetOption {
-        /// Its name.
+        /// The name of the option.
         name: String,
-        /// Its value.
+        /// The new value.
         value: String,
     },
-    /// Report your place in the overlay.
+    /// Report the node's position in the overlay.
     Overlay,
-    /// The members of the ring, and how far its changes are.
+    /// Report the members of the ring and the progress of ring changes.
     Ring,
-    /// The node asked hands its ranges over and leaves for good.
+    /// Make this node hand over its ranges and leave permanently.
     Leave,
-    /// A dead member that nobody replaces is out for good, and others take its ranges.
+    /// Permanently remove a dead member without replacing it. Other members take over its ranges.
     Remove {
-        /// Which one.
+        /// The member to remove.
         node: NodeId,
     },
 }
 
-/// A member as the node asked knows it.
+/// A member, as known to the responding node.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct KnownMember {
     /// The member.
     pub member: Member,
-    /// Who holds this incarnation of it for dead.
+    /// The node that marked this incarnation of the member down, if any.
     pub down: Option<NodeId>,
 }
 
-/// An option as the node asked knows it.
+/// A cluster option, as known to the responding node.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct NodeOption {
     /// Its name.
@@ -291,12 +298,13 @@ pub struct SiblingRow {
     pub key: Key,
     /// Its values, at least one; see [`ClientResponse::Siblings`].
     pub values: Vec<Value>,
-    /// To be sent with the write that replaces them.
+    /// The context to send with the write that replaces these values.
     pub context: Vec<u8>,
 }
 
-/// An entry of [`ClientRequest::LocalScan`]. Under the policy `dcc` the stamp is the begin of the digest of the values and their dots,
-/// and the value is all siblings in the order of their dots, a line each.
+/// An entry returned by [`ClientRequest::LocalScan`]. Under the policy `dcc`, the stamp is a prefix
+/// of the digest of the values and their dots, and the value lists all siblings in dot order, one
+/// per line.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct LocalEntry {
     /// The key.
@@ -310,20 +318,20 @@ pub struct LocalEntry {
 /// A broadcast that was delivered at a node.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Delivered {
-    /// Counts the deliveries of that process from 1.
+    /// The position among the deliveries of the node's process, starting at 1.
     pub number: u64,
-    /// Its name in the cluster.
+    /// The cluster-wide ID of the broadcast.
     pub id: MessageId,
-    /// What was published.
+    /// The published bytes.
     pub payload: Value,
 }
 
-/// What a client hears.
+/// A response from a node to a client.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub enum ClientResponse {
     /// The write is durable on as many replicas as the level asks.
     Written {
-        /// The stamp it was given.
+        /// The timestamp assigned to the write.
         stamp: WallTime,
     },
     /// The newest value among the replicas asked.
@@ -339,23 +347,24 @@ pub enum ClientResponse {
     Entries {
         /// In key order.
         entries: Vec<LocalEntry>,
-        /// Whether there are more behind the last.
+        /// Whether more entries follow.
         more: bool,
     },
     /// Answer to [`ClientRequest::Locate`].
     Replicas(Vec<NodeId>),
-    /// The request was not carried out, or nobody knows.
+    /// The request failed, or its outcome is indeterminate.
     Failed(ClientError),
-    /// What a read found under the policy `dcc`.
+    /// The result of a read under the policy `dcc`.
     Siblings {
-        /// Values that no write has replaced yet, in the order of their dots; none: never written, or deleted.
+        /// The values that no write has replaced yet, in dot order. Empty if the key was never
+        /// written or was deleted.
         values: Vec<Value>,
-        /// To be sent with the write that replaces them.
+        /// The context to send with the write that replaces these values.
         context: Vec<u8>,
     },
     /// Answer to [`ClientRequest::Repair`].
     Repaired {
-        /// In the order they were finished.
+        /// One report per repaired neighbor, in order of completion.
         done: Vec<RepairReport>,
         /// Neighbours that were not alive, or did not finish in time.
         left_out: Vec<NodeId>,
@@ -364,41 +373,43 @@ pub enum ClientResponse {
     Rows {
         /// In key order.
         rows: Vec<Row>,
-        /// Where the next page begins, as [`KeyRange::from`]; `None`: the range has no more rows. A page may be short, or
-        /// even empty, and not be the last.
+        /// The [`KeyRange::from`] of the next page, or `None` if the range has no more rows. A
+        /// short or empty page is not necessarily the last.
         next: Option<KeyBound>,
     },
-    /// The broadcast is on its way. That says nothing of whom it reaches.
+    /// The broadcast has started. This does not guarantee delivery to any node.
     Published {
-        /// Its name.
+        /// The ID of the broadcast.
         id: MessageId,
     },
     /// Answer to [`ClientRequest::Deliveries`].
     Deliveries {
         /// In the order of their deliveries.
         deliveries: Vec<Delivered>,
-        /// What to ask behind next.
+        /// The value of `after` for the next request.
         next: u64,
-        /// How many behind the `after` of the request the node no longer has.
+        /// The number of deliveries following the request's `after` that the node has already
+        /// discarded.
         missed: u64,
-        /// Of the node's process, as in its status: another one counts from 1 again.
+        /// The incarnation of the node's process. A new process numbers its deliveries from 1
+        /// again.
         incarnation: u64,
     },
-    /// Answer to [`ClientRequest::Members`]. Those that left are there for a minute.
+    /// Answer to [`ClientRequest::Members`]. Members that have left remain listed for a minute.
     Members {
         /// By id.
         members: Vec<KnownMember>,
-        /// Whether there are more behind the last.
+        /// Whether more members follow.
         more: bool,
     },
     /// Answer to [`ClientRequest::Options`].
     Options {
         /// By name.
         options: Vec<NodeOption>,
-        /// Whether there are more behind the last.
+        /// Whether more options follow.
         more: bool,
     },
-    /// The change is durable on the node asked, and on its way to the others.
+    /// The change is durable on this node and is being propagated to the others.
     OptionSet {
         /// Counts the changes of this option.
         version: u64,
@@ -411,13 +422,13 @@ pub enum ClientResponse {
     SiblingRows {
         /// In key order.
         rows: Vec<SiblingRow>,
-        /// As in [`ClientResponse::Rows`].
+        /// The start of the next page, as in [`ClientResponse::Rows`].
         next: Option<KeyBound>,
     },
 }
 
 impl Counters {
-    /// The answer to a request that can never be carried out.
+    /// Counts a request that can never be executed, and returns the response for it.
     pub(crate) fn refusal(&mut self, message: impl Into<String>) -> ClientResponse {
         ClientResponse::Failed(self.error(ClientErrorKind::Refused, message))
     }
@@ -428,7 +439,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn levels_are_read_as_they_are_written() {
+    fn levels_round_trip_through_text() {
         for name in ["any", "one", "two", "three", "quorum", "all", "1", "255"] {
             let level: Level = name.parse().expect(name);
             assert_eq!(alloc::format!("{level}"), name);
@@ -439,7 +450,7 @@ mod tests {
     }
 
     #[test]
-    fn a_prefix_holds_what_begins_with_it_and_nothing_else() {
+    fn prefix_range_contains_exactly_the_keys_with_that_prefix() {
         let key = |bytes: &[u8]| Key(bytes.to_vec());
         for (prefix, inside, outside) in [
             (&b"ab"[..], &[&b"ab"[..], b"ab\0", b"ab\xff\xff"][..], &[&b"aa\xff"[..], b"ac", b"a", b"b"][..]),

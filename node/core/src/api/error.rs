@@ -10,13 +10,14 @@ use crate::common::coverage::CoverageProbe;
 /// Whether a failed write may still take effect.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum ClientErrorKind {
-    /// The request was malformed or can never be met (a level above the replication). It did not happen.
+    /// The request was malformed or can never be met, such as a level above the replication factor.
+    /// It did not take effect.
     Refused,
     /// Too few replicas were reachable; nothing was sent to any. It did not happen.
     Unavailable,
     /// A bounded queue is full; nothing was sent to any replica. It did not happen.
     Overloaded,
-    /// The time ran out. It may have happened, and may still.
+    /// The request timed out. It may have taken effect, or may take effect later.
     Timeout,
 }
 
@@ -32,12 +33,12 @@ impl ClientErrorKind {
 pub struct ClientError {
     /// The kind, for programs.
     pub kind: ClientErrorKind,
-    /// A sentence, for people: what, where, the mend.
+    /// A human-readable description of the problem and how to fix it.
     pub message: String,
 }
 
 impl Counters {
-    /// Counts a request that fails, and makes its error.
+    /// Counts a failed request and returns its error.
     pub(crate) fn error(&mut self, kind: ClientErrorKind, message: impl Into<String>) -> ClientError {
         *match kind {
             ClientErrorKind::Refused => &mut self.requests_refused,
@@ -48,7 +49,7 @@ impl Counters {
         ClientError { kind, message: message.into() }
     }
 
-    /// The error of such a request, in a rare branch.
+    /// Counts a refused request, hits `probe`, and returns the error.
     pub(crate) fn refuse(&mut self, probe: CoverageProbe, message: String) -> ClientError {
         self.hit(probe);
         self.error(ClientErrorKind::Refused, message)

@@ -1,4 +1,4 @@
-//! What goes into a replica and what comes out of it: effects as data.
+//! The inputs and outputs of the node's state machine. All effects are represented as data.
 
 use alloc::string::String;
 use alloc::vec::Vec;
@@ -8,7 +8,7 @@ use super::peer::PeerMessage;
 use crate::common::types::NodeId;
 use crate::storage::batch::WriteBatch;
 
-/// Names one client request towards the driver, which makes it unique for the life of the process.
+/// Identifies a client request. The driver keeps it unique for the lifetime of the process.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct RequestId(pub u64);
 
@@ -17,40 +17,43 @@ pub struct RequestId(pub u64);
 pub enum Link {
     /// Both sides have exchanged and accepted their hello.
     Up,
-    /// The connection is gone, or could not be made. What was sent on it may or may not have arrived.
+    /// The connection was lost or could not be made. Messages sent on it may or may not have
+    /// arrived.
     Down,
 }
 
-/// Everything that can happen to a replica.
+/// An event that the driver passes to a replica.
 #[derive(Clone, Debug)]
 pub enum Input {
     /// A decoded message of an authenticated peer.
     Peer {
-        /// Who sent it; bound to its certificate by the driver.
+        /// The sender, which the driver has verified against its certificate.
         from: NodeId,
         /// The message.
         message: PeerMessage,
     },
     /// A request of a client.
     Client {
-        /// Comes back with the reply.
+        /// The ID that the reply will carry.
         request_id: RequestId,
         /// The request.
         request: ClientRequest,
     },
-    /// The time that `next_deadline` named has come (or passed: a driver may be late, never early).
+    /// The time returned by `next_deadline` has been reached. A driver may be late, but never
+    /// early.
     Deadline,
-    /// A link to a peer came up or went down. Without a link the driver drops what is sent to that peer, after having
-    /// tried to connect.
+    /// A link to a peer came up or went down. If there is no link, the driver tries to connect and
+    /// drops the messages for that peer when the attempt fails.
     Link {
         /// The peer.
         peer: NodeId,
-        /// Its link now.
+        /// The new state of the link.
         state: Link,
     },
 }
 
-/// Which stream a message takes. The real driver gives them QUIC stream priorities; the simulator bandwidth shares.
+/// The traffic class of a message. The real driver maps lanes to QUIC stream priorities, and the
+/// simulator maps them to bandwidth shares.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Lane {
     /// Membership, metadata, heartbeats: never delayed by the others.
@@ -61,47 +64,50 @@ pub enum Lane {
     Bulk,
 }
 
-/// A message on its way to a peer.
+/// A message to send to a peer.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Send {
     /// The receiver, never the sender itself.
     pub to: NodeId,
-    /// The stream it takes.
+    /// The lane to send it on.
     pub lane: Lane,
     /// The message.
     pub message: PeerMessage,
 }
 
-/// Something worth a line in the log. Never part of the protocol.
+/// An event to log. Events never affect the protocol.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Event {
-    /// The failure detector changed its mind about a peer.
+    /// The failure detector marked a peer up.
     PeerUp(NodeId),
-    /// The failure detector changed its mind about a peer.
+    /// The failure detector marked a peer down.
     PeerDown(NodeId),
-    /// This node starts without the state it should have and answers no replica read until it has caught up.
+    /// This node started with missing data and answers no replica reads until it has caught up.
     CatchingUp,
     /// This node has compared itself with every other replica of its ranges.
     CaughtUp,
-    /// The members of the ring changed, as a sentence.
+    /// A description of a change in the ring's members.
     Ring(String),
-    /// Something odd from outside, as a sentence.
+    /// A description of unexpected external input.
     Warning(String),
 }
 
-/// What the driver has to do. See the crate's header for the order.
+/// The effects that the driver must execute. The crate documentation specifies their order.
 #[derive(Debug, Default)]
 pub struct Output {
-    /// To make durable before anything of this output or a later one is released.
+    /// The writes that must be durable before any part of this or a later output is released.
     pub durable: WriteBatch,
-    /// To send, in order per (peer, lane), but for what may be lost ([`PeerMessage::may_be_lost`]).
+    /// The messages to send. They stay in order per peer and lane, except those for which
+    /// [`PeerMessage::may_be_lost`] is true.
     pub send: Vec<Send>,
-    /// To answer clients.
+    /// The responses to send to clients.
     pub reply: Vec<(RequestId, ClientResponse)>,
-    /// Links that are no longer needed, to be closed. No [`Input::Link`] answers this; a later send dials again.
+    /// The links to close because they are no longer needed. No [`Input::Link`] follows, and a
+    /// later send dials again.
     pub hang_up: Vec<NodeId>,
-    /// Members that the configuration does not name, with their addresses: from now on they can be reached.
+    /// The addresses of members that are not in the configuration, so that the driver can reach
+    /// them.
     pub addresses: Vec<(NodeId, Vec<u8>)>,
-    /// To log.
+    /// The events to log.
     pub events: Vec<Event>,
 }

@@ -1,6 +1,8 @@
-//! What a node says of its place in the overlay: its neighbours, and which way the latest broadcasts came.
+//! A node's report on its position in the overlay: its neighbors and the routes of recent
+//! broadcasts.
 //!
-//! For pictures and measurements. Ages are counted on the node's own monotonic clock, so they hold whatever the wall clocks say.
+//! Diagrams and measurements use these reports. Ages come from the node's monotonic clock, so wall
+//! clock skew does not affect them.
 
 use alloc::vec::Vec;
 
@@ -9,7 +11,7 @@ use serde::{Deserialize, Serialize};
 use super::peer::dissemination::MessageId;
 use crate::common::types::NodeId;
 
-/// Most broadcasts in a report.
+/// The maximum number of broadcasts in a report.
 pub(crate) const BROADCASTS_MAX: usize = 64;
 
 /// Answer to [`super::client::ClientRequest::Overlay`].
@@ -17,36 +19,37 @@ pub(crate) const BROADCASTS_MAX: usize = 64;
 pub struct OverlayReport {
     /// The node that answers.
     pub node: NodeId,
-    /// Drawn at boot: another value means another process.
+    /// A number chosen at boot that identifies the process.
     pub incarnation: u64,
-    /// Whether it knows all members, and `active` names them.
+    /// Whether the node uses full membership, in which case `active` lists all members.
     pub is_full: bool,
-    /// Its neighbours, ascending: the active view, or all members where it knows all.
+    /// The neighbors in ascending order: the active view, or all members under full membership.
     pub active: Vec<OverlayPeer>,
-    /// Replacements that it knows of: the passive view.
+    /// The passive view: candidates to replace a neighbor.
     pub passive: Vec<NodeId>,
-    /// The newest broadcasts that it holds, newest first, 64 at most.
+    /// Up to 64 of the node's most recent broadcasts, newest first.
     pub broadcasts: Vec<OverlayBroadcast>,
 }
 
-/// A neighbour.
+/// A neighbor in the overlay.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct OverlayPeer {
-    /// Which node.
+    /// The neighbor's ID.
     pub peer: NodeId,
-    /// Whether broadcasts are pushed to it; otherwise they are only announced, or the protocol has no such links.
+    /// Whether broadcasts are pushed to the neighbor. Otherwise, they are only announced, or the
+    /// protocol has no eager links.
     pub eager: bool,
 }
 
-/// A broadcast as it came to a node.
+/// Describes how a broadcast reached a node.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct OverlayBroadcast {
-    /// Its name.
+    /// The ID of the broadcast.
     pub id: MessageId,
-    /// Who it came from; `None` at its origin.
+    /// The peer that sent it, or `None` at its origin.
     pub from: Option<NodeId>,
     /// Hops it travelled; 0 at its origin.
     pub hops: u16,
-    /// How long ago it came, microseconds.
+    /// The time since it arrived, in microseconds.
     pub age_us: u64,
 }

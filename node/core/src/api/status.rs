@@ -16,25 +16,28 @@ use crate::ring::topology::Phase;
 pub struct StatusReport {
     /// The node that answers.
     pub node: NodeId,
-    /// Drawn at boot: another value means another process.
+    /// A number chosen at boot that identifies the process.
     pub incarnation: u64,
     /// Its wall clock when it answered.
     pub wall: WallTime,
-    /// Whether it answers replica reads (it has compared itself with every other replica of its ranges).
+    /// Whether the node answers replica reads, which requires a comparison with every other replica
+    /// of its ranges.
     pub ready: bool,
     /// Peers it has not yet compared itself with; empty when `ready`.
     pub catching_up_from: Vec<NodeId>,
-    /// Every other member; in a large cluster those that the node watches now: they share a range with it, or were used lately.
+    /// Every other member. In a large cluster, only the watched peers: those that share a range
+    /// with the node or were used recently.
     pub peers: Vec<PeerStatus>,
     /// Keys stored, tombstones included.
     pub keys: u64,
-    /// Digest of all that is stored, taken from the data itself, not from the Merkle trees. Equal stores give equal digests.
+    /// A digest of all stored data, computed from the data rather than from the Merkle trees. Equal
+    /// stores have equal digests.
     pub state_digest: [u8; 32],
     /// Merkle root per owned range: (end token of the range, root).
     pub merkle_roots: Vec<(u64, [u8; 32])>,
     /// Every counter by name.
     pub counters: BTreeMap<String, u64>,
-    /// Its place in the overlay, where there is one, with the newest broadcast alone.
+    /// The node's position in the overlay, if there is one. It lists only the newest broadcast.
     pub overlay: Option<Box<OverlayReport>>,
 }
 
@@ -45,7 +48,7 @@ pub struct PeerStatus {
     pub peer: NodeId,
     /// Whether a connection is open.
     pub linked: bool,
-    /// Whether the failure detector holds it for alive.
+    /// Whether the failure detector considers the peer alive.
     pub alive: bool,
 }
 
@@ -54,49 +57,52 @@ pub struct PeerStatus {
 pub struct RingReport {
     /// The node that answers.
     pub node: NodeId,
-    /// Names the members it knows: equal on two nodes that know the same. 0: those of the configuration.
+    /// Identifies the set of members. Nodes that know the same members have the same view, and 0 is
+    /// the view of the configuration.
     pub view: u64,
     /// Every member, those that left included.
     pub members: Vec<MemberReport>,
     /// Ranges that will have another owner.
     pub ranges_pending: u64,
-    /// Ranges that the node asked owns and does not serve before it has made sure of them.
+    /// The number of ranges that the node owns but does not serve until it has synchronized them.
     pub ranges_unsure: u64,
-    /// Whom it compares itself with for that.
+    /// The peers with which the node is synchronizing those ranges.
     pub comparing_with: Vec<NodeId>,
-    /// Comparisons done in this view, and all that there are to do.
+    /// The number of finished comparisons in this view, and the total number.
     pub compared: (u64, u64),
-    /// If the node asked is leaving: who took its ranges over, and all who have to.
+    /// While the node is leaving: the number of members that have taken over its ranges, and the
+    /// number that must do so.
     pub taken_over: (u64, u64),
-    /// If it is leaving: for whom it still keeps writes that they missed. It stays until they have taken them, or are out for good.
+    /// While the node is leaving: the members for which it still holds hints. It stays until they
+    /// have received the hints or have been removed.
     pub kept_for: Vec<NodeId>,
 }
 
 /// A member of the ring.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct MemberReport {
-    /// Which one.
+    /// The member's ID.
     pub node: NodeId,
-    /// Where it is in its life.
+    /// The member's lifecycle phase.
     pub phase: Phase,
     /// The dead member whose tokens it took.
     pub replaces: Option<NodeId>,
-    /// Where others reach it; empty: as configured.
+    /// The member's address. Empty if the configured address applies.
     pub address: Vec<u8>,
     /// Ranges it serves.
     pub ranges: u64,
-    /// Ten thousandths of the ring that these are, all replicas counted.
+    /// The share of the ring that these ranges cover, in ten-thousandths, counting all replicas.
     pub share: u32,
 }
 
-/// What a repair found with one neighbour.
+/// The result of a repair with one neighbor.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct RepairReport {
     /// The neighbour.
     pub peer: NodeId,
-    /// Ranges that both are replicas of.
+    /// The number of ranges that both nodes replicate.
     pub ranges_compared: u64,
-    /// Those that differed.
+    /// The number of ranges that differed.
     pub ranges_differing: u64,
     /// Leaves that were compared key by key.
     pub leaves_compared: u64,
@@ -104,6 +110,6 @@ pub struct RepairReport {
     pub keys_sent: u64,
     /// Keys that the neighbour sent.
     pub keys_received: u64,
-    /// Questions asked.
+    /// The number of requests sent.
     pub rounds: u64,
 }

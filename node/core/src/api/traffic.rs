@@ -1,5 +1,6 @@
-//! What a node sends to others, counted by what it is for: messages, and bytes as framed. Kept by the drivers, which know the length of
-//! a frame; both name and count alike.
+//! Counts the messages and framed bytes that a node sends, by message kind. The drivers maintain
+//! the counts, because only they know the frame lengths. Both drivers use this module, so their
+//! counters agree.
 
 use alloc::format;
 use alloc::string::String;
@@ -8,20 +9,20 @@ use super::peer::causal::{CausalAnswer, CausalMessage};
 use super::peer::{PeerMessage, ReadAnswer, SyncMessage};
 use crate::common::types::NodeId;
 
-/// Declares [`MessageKind`] once: a meaning, the variant, and its name in counters.
+/// Declares [`MessageKind`] from a list of variants, each with its doc comment and counter name.
 macro_rules! message_kinds {
     ($(#[$meaning:meta] $kind:ident = $name:literal,)+) => {
-        /// What a message between nodes is for.
+        /// The purpose of a peer message.
         #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
         pub enum MessageKind {
             $(#[$meaning] $kind,)+
         }
 
         impl MessageKind {
-            /// All of them.
+            /// Every message kind.
             pub const ALL: [MessageKind; [$($name),+].len()] = [$(MessageKind::$kind,)+];
 
-            /// As the counters call it: `sent_NAME_messages`, `sent_NAME_bytes`.
+            /// Returns the `NAME` in the counters `sent_NAME_messages` and `sent_NAME_bytes`.
             pub fn name(self) -> &'static str {
                 match self { $(MessageKind::$kind => $name,)+ }
             }
@@ -32,19 +33,19 @@ macro_rules! message_kinds {
 message_kinds! {
     /// A heartbeat.
     Heartbeat = "heartbeat",
-    /// A version for a replica or the node that stands in for it: writes and read repairs alike.
+    /// A write or read repair for a replica or fallback replica.
     Write = "write",
     /// Acknowledgement of a write.
     WriteAck = "write_ack",
-    /// Question for a version.
+    /// A request for a version.
     Read = "read",
-    /// Question for the digest of a version.
+    /// A request for the digest of a version.
     DigestRead = "digest_read",
-    /// A whole version, or that there is none, or that the replica has not caught up.
+    /// A read response with a full version, no version, or a notice of catching up.
     ReadReply = "read_reply",
     /// The digest of a version.
     DigestReply = "digest_reply",
-    /// Hints and fallbacks' copies on their way to their owner, and repairs of scans.
+    /// Hints and fallback copies sent to their owner, and scan repairs.
     Merge = "merge",
     /// Acknowledgement of a merge.
     MergeAck = "merge_ack",
@@ -52,9 +53,9 @@ message_kinds! {
     Scan = "scan",
     /// Merkle exchange: hashes of tree nodes.
     SyncHashes = "sync_hashes",
-    /// Merkle exchange: what is in leaves, and what the other side sends for it.
+    /// Merkle exchange: the contents of leaves, and the responses to them.
     SyncLeaves = "sync_leaves",
-    /// Merkle exchange: what the other side wanted.
+    /// Merkle exchange: the versions that the responder requested.
     SyncValues = "sync_values",
     /// Exchange of bitmap version vectors.
     Exchange = "exchange",
@@ -69,7 +70,7 @@ message_kinds! {
 }
 
 impl MessageKind {
-    /// Of this message.
+    /// Returns the kind of `message`.
     pub fn of(message: &PeerMessage) -> MessageKind {
         let read = |digest_only| if digest_only { MessageKind::DigestRead } else { MessageKind::Read };
         match message {
@@ -114,19 +115,22 @@ impl MessageKind {
     }
 }
 
-/// Messages and bytes sent, by kind, and bytes by receiver. What was sent and then lost is counted, too.
+/// The messages and bytes sent by kind, and the bytes sent to each peer. Lost messages are
+/// included.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct SentTraffic {
     kinds: [(u64, u64); MessageKind::ALL.len()],
-    /// The first peers, one more than are told, and the bytes to each.
-    links: [(Option<NodeId>, u64); SentTraffic::LINKS_TOLD_MAX + 1],
+    /// The bytes sent to each of the first peers. The extra slot detects that there are too many
+    /// peers to report.
+    links: [(Option<NodeId>, u64); SentTraffic::REPORTED_LINKS_MAX + 1],
 }
 
 impl SentTraffic {
-    /// Nodes with more peers do not tell their links apart: all nodes together would tell of their number squared.
-    const LINKS_TOLD_MAX: usize = 15;
+    /// A node with more peers than this reports no per-link counters, because their total across
+    /// the cluster would grow quadratically.
+    const REPORTED_LINKS_MAX: usize = 15;
 
-    /// As [`SentTraffic::note`], of a message to `peer`.
+    /// Counts a message like [`SentTraffic::note`], and adds its bytes to the link to `peer`.
     pub fn note_to(&mut self, peer: NodeId, kind: MessageKind, bytes: u64) {
         self.note(kind, bytes);
         if let Some(link) = self.links.iter_mut().find(|(to, _)| to.is_none_or(|to| to == peer)) {
@@ -134,21 +138,22 @@ impl SentTraffic {
         }
     }
 
-    /// Notes a message and the bytes of its frame, length and version included.
+    /// Counts a message and the size of its frame, including the length prefix and version byte.
     pub fn note(&mut self, kind: MessageKind, bytes: u64) {
         let (messages, sum) = &mut self.kinds[kind as usize];
         *messages += 1;
         *sum += bytes;
     }
 
-    /// Counters by name, of kinds that were sent, and of links where they are few.
+    /// Returns the named counters for every kind that was sent, and for each link if there are few
+    /// links.
     pub fn by_name(&self) -> impl Iterator<Item = (String, u64)> + '_ {
         let sent = MessageKind::ALL.into_iter().zip(self.kinds).filter(|(_, (messages, _))| *messages > 0);
         let kinds = sent.flat_map(|(kind, (messages, bytes))| {
             let name = kind.name();
             [(format!("sent_{name}_messages"), messages), (format!("sent_{name}_bytes"), bytes)]
         });
-        let links = self.links.iter().filter(|_| self.links[SentTraffic::LINKS_TOLD_MAX].0.is_none());
+        let links = self.links.iter().filter(|_| self.links[SentTraffic::REPORTED_LINKS_MAX].0.is_none());
         kinds.chain(links.filter_map(|(peer, bytes)| Some((format!("link_bytes_to_{}", (*peer)?), *bytes))))
     }
 }
@@ -161,11 +166,11 @@ mod tests {
     use super::*;
 
     #[test]
-    fn every_kind_has_a_place_and_a_name_of_its_own() {
+    fn every_kind_has_a_unique_index_and_name() {
         let mut sent = SentTraffic::default();
-        for (place, kind) in MessageKind::ALL.into_iter().enumerate() {
-            assert_eq!(kind as usize, place, "{}", kind.name());
-            sent.note(kind, 10 + place as u64);
+        for (index, kind) in MessageKind::ALL.into_iter().enumerate() {
+            assert_eq!(kind as usize, index, "{}", kind.name());
+            sent.note(kind, 10 + index as u64);
         }
         let counters: Vec<_> = sent.by_name().collect();
         let names: BTreeSet<_> = counters.iter().map(|(name, _)| name).collect();
@@ -174,7 +179,7 @@ mod tests {
     }
 
     #[test]
-    fn links_are_told_apart_where_they_are_few() {
+    fn link_counters_are_reported_only_for_few_links() {
         let mut sent = SentTraffic::default();
         let links = |sent: &SentTraffic| sent.by_name().filter(|(name, _)| name.starts_with("link_")).count();
         for peer in 2..=16 {
@@ -188,7 +193,7 @@ mod tests {
     }
 
     #[test]
-    fn what_was_never_sent_is_left_out() {
+    fn unsent_kinds_are_omitted() {
         let mut sent = SentTraffic::default();
         let operation = crate::api::peer::OperationId(1);
         for answer in [ReadAnswer::Digest([0; 16]), ReadAnswer::Full(None)] {

@@ -1,26 +1,28 @@
-//! The wire: a version byte, then postcard. One frame is one message; the driver adds a length in front on streams that
-//! carry many.
+//! The wire format: a version byte followed by a postcard-encoded message. Each frame holds one
+//! message. The driver adds a length prefix on streams that carry several frames.
 
 use alloc::vec::Vec;
 
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 
-/// First byte of every frame. Raised with every change of a message type, and of what the hashes in Merkle trees are made of.
+/// The first byte of every frame. Increment it whenever a message type or the input of the Merkle
+/// tree hashes changes.
 pub const FRAME_VERSION: u8 = 6;
-/// Longest frame in bytes, the version byte included. Every message is built to stay below.
+/// The maximum frame length in bytes, including the version byte. Senders keep every message within
+/// it.
 pub const FRAME_LENGTH_MAX: usize = 1 << 20;
 
 /// Why a frame was refused.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum CodecError {
-    /// No byte at all.
+    /// The frame is empty.
     #[error("the frame is empty")]
     Empty,
     /// Longer than [`FRAME_LENGTH_MAX`].
     #[error("the frame has {0} bytes, but the limit is {FRAME_LENGTH_MAX}")]
     TooLong(usize),
-    /// Another version byte.
+    /// The version byte is not [`FRAME_VERSION`].
     #[error(
         "the frame has protocol version {0}, but this build uses version {FRAME_VERSION}\n\
          help: run the same release on every node"
@@ -31,9 +33,9 @@ pub enum CodecError {
     Malformed,
 }
 
-/// A frame holding `message`.
+/// Encodes `message` as a frame.
 pub fn encode<T: Serialize>(message: &T) -> Vec<u8> {
-    // Room for a small value, so that most frames never grow.
+    // This capacity fits a small value, so most frames are never reallocated.
     let mut frame = Vec::with_capacity(192);
     frame.push(FRAME_VERSION);
     append(message, &mut frame);
@@ -41,12 +43,13 @@ pub fn encode<T: Serialize>(message: &T) -> Vec<u8> {
     frame
 }
 
-/// Writes `message` behind what is in `bytes`, without the version byte.
+/// Appends the encoding of `message` to `bytes`, without the version byte.
 pub fn append<T: Serialize>(message: &T, bytes: &mut Vec<u8>) {
     postcard::serialize_with_flavor(message, Append(bytes)).expect("messages of this crate always serialize");
 }
 
-/// Lets postcard write behind what is there. Its own `to_extend` copies byte by byte unless the caller is built for speed.
+/// A postcard flavor that appends to a vector. Postcard's own `to_extend` copies byte by byte
+/// unless the caller is optimized for speed.
 struct Append<'a>(&'a mut Vec<u8>);
 
 impl postcard::ser_flavors::Flavor for Append<'_> {
@@ -72,7 +75,7 @@ impl postcard::ser_flavors::Flavor for Append<'_> {
     }
 }
 
-/// The message in `frame`; every byte must belong to it.
+/// Decodes the message in `frame`. Trailing bytes are an error.
 pub fn decode<T: DeserializeOwned>(frame: &[u8]) -> Result<T, CodecError> {
     if frame.len() > FRAME_LENGTH_MAX {
         return Err(CodecError::TooLong(frame.len()));
@@ -84,7 +87,7 @@ pub fn decode<T: DeserializeOwned>(frame: &[u8]) -> Result<T, CodecError> {
     decode_exact(body).ok_or(CodecError::Malformed)
 }
 
-/// What these bytes hold in postcard's encoding, if none of them is left over.
+/// Decodes postcard bytes. Returns `None` if they are malformed or if bytes remain.
 pub(crate) fn decode_exact<T: DeserializeOwned>(bytes: &[u8]) -> Option<T> {
     postcard::take_from_bytes(bytes).ok().and_then(|(value, rest)| rest.is_empty().then_some(value))
 }

@@ -1,8 +1,9 @@
-//! Counters of everything a node does, by name. They only grow; nothing in the protocol reads them.
+//! The named counters of a node. Counters only increase, and the protocols never read them.
 
 use super::coverage::CoverageProbe;
 
-/// Declares the counters of a layer once: a field, its meaning, and its name in a status, which is the field's behind a prefix.
+/// Declares a struct of counters. A status report names each counter by the prefix followed by the
+/// field name.
 macro_rules! counters {
     (
         $(#[$about:meta])+ $vis:vis struct $counters:ident as $prefix:literal $(with $marks:ident)?;
@@ -16,7 +17,7 @@ macro_rules! counters {
         }
 
         impl $counters {
-            /// Every counter with its name.
+            /// Returns every counter with its name.
             pub(crate) fn named(&self) -> [(&'static str, u64); [$(stringify!($name)),+].len()] {
                 [$((concat!($prefix, stringify!($name)), self.$name),)+]
             }
@@ -45,7 +46,7 @@ counters! {
     replica_digest_reads,
     /// Replica reads refused because this node has not caught up.
     replica_reads_refused,
-    /// Links that were no longer needed.
+    /// Links closed because they were no longer needed.
     links_given_up,
     /// Reads whose first answers did not agree.
     digest_mismatches,
@@ -59,15 +60,15 @@ counters! {
     read_repairs_widened,
     /// Reads sent to further replicas because the first ones were silent or had not caught up.
     speculative_reads,
-    /// Versions taken over because they were newer than what was stored.
+    /// Versions applied because they were newer than the stored version.
     writes_applied,
-    /// Versions not taken over: the same or a newer one was stored.
+    /// Versions ignored because an equal or newer version was stored.
     writes_stale,
-    /// Expired tombstones for absent keys, not taken over.
+    /// Expired tombstones that were discarded because their key was absent.
     tombstones_refused,
     /// Tombstones removed after their grace.
     tombstones_removed,
-    /// Acknowledgements and read answers for work that was already done.
+    /// Acknowledgments and read responses for operations that had already finished.
     replies_late,
     /// Acknowledgements and read answers from nodes that were not asked, or a second time.
     replies_unexpected,
@@ -75,9 +76,9 @@ counters! {
     requests_refused,
     /// Client requests refused because too few replicas were reachable.
     requests_unavailable,
-    /// Client requests refused because too many were in work.
+    /// Client requests refused because too many were in flight.
     requests_overloaded,
-    /// Client requests given up after their time.
+    /// Client requests that timed out.
     requests_timed_out,
     /// Hints stored for replicas that were out of reach.
     hints_stored,
@@ -85,31 +86,31 @@ counters! {
     hints_dropped,
     /// Hints not stored because their target had been out of reach for longer than the window.
     hints_outside_window,
-    /// Hints and stand-ins' copies that their owner has acknowledged as durable.
+    /// Hints and fallback copies that their owner acknowledged as durable.
     hints_replayed,
-    /// Hints and stand-ins' copies removed unsent at the end of their time.
+    /// Hints and fallback copies that expired before delivery.
     hints_expired,
-    /// Hints and stand-ins' copies that went on to the new replicas of their key.
+    /// Hints and fallback copies forwarded to the new replicas of their key.
     hints_rerouted,
     /// Batches of hints that were not acknowledged in time.
     hints_replay_timeouts,
     /// Writes acknowledged at level `any` by a hint alone.
     writes_hinted_only,
-    /// Writes taken for another node.
+    /// Writes accepted as a fallback replica.
     stand_in_writes,
-    /// Writes for another node not taken, because its queue was full.
+    /// Writes refused as a fallback replica because the owner's queue was full.
     stand_in_writes_refused,
-    /// Reads answered for another node.
+    /// Reads answered as a fallback replica.
     stand_in_reads,
     /// Scans taken as coordinator.
     scans_coordinated,
     /// Pages of scans answered as replica, to itself included.
     replica_scans,
-    /// Pages that scans asked of replicas whose first page did not reach far enough.
+    /// Additional pages that scans requested from replicas whose first page ended too early.
     scan_pages_again,
     /// Keys that scans read one by one, because the replicas differed on them, under `dcc`.
     scan_reads,
-    /// Tombstones that scans came across and left out.
+    /// Tombstones that scans skipped.
     scan_tombstones,
     /// Versions that scans sent to replicas that lacked them.
     scan_repairs_sent,
@@ -117,11 +118,11 @@ counters! {
     heartbeats_sent,
     /// Heartbeats received.
     heartbeats_received,
-    /// Peers that came to be held for alive.
+    /// Times that a peer was marked up.
     peers_up,
-    /// Peers that came to be held for dead.
+    /// Times that a peer was marked down.
     peers_down,
-    /// Times this node noticed that it had itself been stopped, and judged no peer by that time.
+    /// Times that this node detected its own pause and did not count it as silence of its peers.
     own_pauses,
     /// Peer messages for keys this node does not replicate, ignored.
     messages_not_owned,
@@ -129,47 +130,47 @@ counters! {
     messages_invalid,
     /// Entries of the store at boot that this node does not replicate, left alone.
     recovered_not_owned,
-    /// Times that this node went on with other options.
+    /// Times that this node applied changed options.
     options_applied,
     /// Changes of the members of the ring that this node heard of or made.
     ring_changes,
-    /// Messages not carried out, because their sender had other members in view.
+    /// Messages ignored because their sender had a different membership view.
     ring_other_view,
-    /// Requests done again by their coordinator, because the members changed meanwhile.
+    /// Requests retried by their coordinator because the membership changed.
     ring_requests_again,
     /// Writes sent to nodes that will own the key.
     ring_pending_writes,
-    /// Writes taken and not acknowledged, because this node has not made sure of the range yet.
+    /// Writes applied but not acknowledged, because this node had not synchronized the range yet.
     ring_writes_unsure,
-    /// Keys taken from the disk after others had become their owners.
+    /// Keys removed from the disk after other nodes became their owners.
     ring_keys_dropped,
 }
 
 impl Counters {
-    /// Notes that a rare branch is taken.
-    pub(crate) fn hit(&mut self, mark: CoverageProbe) {
-        self.marks.hit(mark);
+    /// Records a hit of a coverage probe.
+    pub(crate) fn hit(&mut self, probe: CoverageProbe) {
+        self.marks.hit(probe);
     }
 
-    /// A peer said something impossible, which is ignored.
+    /// Counts an invalid peer message.
     pub(crate) fn note_invalid(&mut self) {
         self.messages_invalid += 1;
         self.hit(CoverageProbe::Invalid);
     }
 
-    /// A peer spoke of a key that is not here, which is ignored.
+    /// Counts a peer message about a key that this node does not replicate.
     pub(crate) fn note_not_owned(&mut self) {
         self.messages_not_owned += 1;
         self.hit(CoverageProbe::NotOwned);
     }
 
-    /// An answer came for work that is over.
+    /// Counts a reply to an operation that has already finished.
     pub(crate) fn note_late(&mut self, probe: CoverageProbe) {
         self.replies_late += 1;
         self.hit(probe);
     }
 
-    /// An answer came from somebody who was not asked, or a second time.
+    /// Counts a duplicate reply, or a reply from a node that was not queried.
     pub(crate) fn note_unexpected(&mut self, probe: CoverageProbe) {
         self.replies_unexpected += 1;
         self.hit(probe);

@@ -1,21 +1,22 @@
-//! Counts of rare branches: which of them were ever taken. Tests and campaigns that never get to a branch say nothing about
-//! it; a mark makes that visible.
+//! Coverage probes, which count how often rare branches are taken. They reveal the branches that a
+//! test or campaign never exercised.
 //!
-//! A mark is a count in a fixed array: counting asks for no memory, nothing in the protocol reads it, and two replicas share
-//! nothing. A branch that every run takes needs no mark.
+//! Each probe is a counter in a fixed array, so a hit allocates nothing. The protocols never read
+//! the counters, and replicas do not share them. A branch that every run takes needs no probe.
 
 use alloc::boxed::Box;
 
-/// What it takes to get to a branch.
+/// The condition required to reach a coverage probe.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Trigger {
     /// Faults, load and time.
     Faults,
-    /// A client or a peer that does what ours never do, or a limit far above the load of our campaigns.
+    /// A client or peer that misbehaves, or a limit far above the load of the shipped campaigns.
     Strangers,
 }
 
-/// Declares [`CoverageProbe`] once: a sentence, the variant, its name in reports, and what it takes.
+/// Declares [`CoverageProbe`] from a list of variants, each with its description, report name and
+/// trigger.
 macro_rules! coverage_probes {
     ($(#[doc = $sentence:literal] $probe:ident = $name:literal, $trigger:ident;)+) => {
         /// A rare branch.
@@ -28,22 +29,22 @@ macro_rules! coverage_probes {
             /// Every probe.
             pub const ALL: &'static [CoverageProbe] = &[$(CoverageProbe::$probe,)+];
 
-            /// Its name in reports.
+            /// Returns the name used in reports.
             pub fn name(self) -> &'static str {
                 match self { $(CoverageProbe::$probe => $name,)+ }
             }
 
-            /// What it means, as a sentence.
+            /// Returns a one-sentence description of the branch.
             pub fn sentence(self) -> &'static str {
                 match self { $(CoverageProbe::$probe => $sentence.trim_ascii(),)+ }
             }
 
-            /// What it takes to get there.
+            /// Returns the condition required to reach the branch.
             pub fn trigger(self) -> Trigger {
                 match self { $(CoverageProbe::$probe => Trigger::$trigger,)+ }
             }
 
-            /// The name of earlier releases.
+            /// The former name of [`CoverageProbe::trigger`].
             #[deprecated(note = "use `trigger`")]
             pub fn reach(self) -> Trigger {
                 self.trigger()
@@ -221,7 +222,8 @@ coverage_probes! {
     TwoChanges = "two_changes", Faults;
 }
 
-/// How often each branch was taken. Boxed: what every input touches of a node stays close together.
+/// The hit count of each coverage probe. The array is boxed to keep the node's frequently used
+/// fields close together.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct CoverageCounts(Box<[u64; CoverageProbe::ALL.len()]>);
 
@@ -232,17 +234,17 @@ impl Default for CoverageCounts {
 }
 
 impl CoverageCounts {
-    /// Notes that the branch was taken.
+    /// Records a hit of `probe`.
     pub(crate) fn hit(&mut self, probe: CoverageProbe) {
         self.0[probe as usize] += 1;
     }
 
-    /// How often it was taken.
+    /// Returns the hit count of `probe`.
     pub fn count(&self, probe: CoverageProbe) -> u64 {
         self.0[probe as usize]
     }
 
-    /// Adds what another replica, or another process of the same, has counted.
+    /// Adds the counts of another replica or process.
     pub fn add(&mut self, other: &CoverageCounts) {
         for (mine, theirs) in self.0.iter_mut().zip(other.0.iter()) {
             *mine += theirs;
@@ -262,23 +264,23 @@ mod tests {
     use super::*;
 
     #[test]
-    fn names_are_unique_and_sentences_are_sentences() {
-        let names: BTreeSet<&str> = CoverageProbe::ALL.iter().map(|mark| mark.name()).collect();
+    fn names_are_unique_and_descriptions_are_sentences() {
+        let names: BTreeSet<&str> = CoverageProbe::ALL.iter().map(|probe| probe.name()).collect();
         assert_eq!(names.len(), CoverageProbe::ALL.len());
-        for mark in CoverageProbe::ALL {
-            let (name, sentence) = (mark.name(), mark.sentence());
+        for probe in CoverageProbe::ALL {
+            let (name, sentence) = (probe.name(), probe.sentence());
             assert!(name.bytes().all(|byte| byte.is_ascii_lowercase() || byte == b'_'), "{name}");
             assert!(sentence.starts_with(|c: char| c.is_ascii_uppercase()) && sentence.ends_with('.'), "{sentence}");
         }
     }
 
     #[test]
-    fn marks_of_several_replicas_add_up() {
-        let mut one = CoverageCounts::default();
-        one.hit(CoverageProbe::StampTie);
-        let mut both = one.clone();
-        one.hit(CoverageProbe::OwnPause);
-        both.add(&one);
+    fn counts_of_several_replicas_add_up() {
+        let mut first = CoverageCounts::default();
+        first.hit(CoverageProbe::StampTie);
+        let mut both = first.clone();
+        first.hit(CoverageProbe::OwnPause);
+        both.add(&first);
         assert_eq!(
             both.hits().collect::<alloc::vec::Vec<_>>(),
             [(CoverageProbe::StampTie, 2), (CoverageProbe::OwnPause, 1)]

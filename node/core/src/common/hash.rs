@@ -1,18 +1,20 @@
-//! Names, seals and seeds that are the same on every node and in every release: the first bytes of BLAKE3.
+//! Truncated BLAKE3 hashes for IDs, checksums and seeds. They are equal on every node and in every
+//! release.
 
-/// The first `N` bytes, 32 at most, of the hash of these parts one behind the other.
+/// Returns the first `N` bytes (at most 32) of the hash of the concatenated parts.
 pub(crate) fn hash_of<const N: usize>(parts: &[&[u8]]) -> [u8; N] {
     let mut hasher = blake3::Hasher::new();
     parts.iter().for_each(|part| _ = hasher.update(part));
     first_bytes(hasher.finalize().as_bytes())
 }
 
-/// Where a process begins to number its questions: the upper half is its own, so no answer to a former one is taken for it.
+/// Returns the first request number of a process. The upper 32 bits derive from the incarnation, so
+/// that replies to a previous process do not match.
 pub(crate) fn first_number(label: &[u8], incarnation: u64) -> u64 {
     u64::from(u32::from_be_bytes(hash_of(&[label, &incarnation.to_be_bytes()]))) << 32
 }
 
-/// The first `N` bytes of a hash that has so many.
+/// Returns the first `N` bytes of `hash`, which must be long enough.
 pub(crate) fn first_bytes<const N: usize>(hash: &[u8]) -> [u8; N] {
     *hash.first_chunk().expect("a hash is no shorter than what is taken of it")
 }

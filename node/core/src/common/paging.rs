@@ -1,8 +1,10 @@
-//! Lists that have to fit a message. An item that is too large by itself goes alone, so that whoever asks gets on.
+//! Splits lists into pages that fit in a message. An oversized item gets its own page, so that
+//! paging always makes progress.
 
 use alloc::vec::Vec;
 
-/// The first items, at most `limit` and `bytes_max`, and whether there are more.
+/// Returns the leading items that fit within `limit` and `bytes_max`, and whether more items
+/// follow.
 pub(crate) fn first_page<T>(
     items: impl Iterator<Item = T>,
     (limit, bytes_max): (usize, usize),
@@ -19,7 +21,7 @@ pub(crate) fn first_page<T>(
     (page, false)
 }
 
-/// All items, in lists of at most `bytes_max`.
+/// Splits `items` into lists of at most `bytes_max` bytes.
 pub(crate) fn split<T>(items: Vec<T>, bytes_max: usize, bytes_of: impl Fn(&T) -> usize) -> Vec<Vec<T>> {
     let (mut lists, mut bytes) = (Vec::<Vec<T>>::new(), 0);
     for item in items {
@@ -43,7 +45,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn lists_are_filled_to_the_byte_and_what_is_too_large_goes_alone() {
+    fn pages_are_filled_exactly_and_oversized_items_get_their_own() {
         assert_eq!(split(vec![9, 2, 3, 1, 9], 5, |bytes| *bytes), [&[9][..], &[2, 3], &[1], &[9]]);
         let page = |items: &[usize], limit| first_page(items.iter().copied(), (limit, 5), |bytes| *bytes);
         assert_eq!([page(&[9, 1], 7), page(&[2, 3, 1], 7)], [(vec![9], true), (vec![2, 3], true)]);

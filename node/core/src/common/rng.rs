@@ -1,12 +1,12 @@
-//! Randomness: one seed per node, a named ChaCha stream per protocol, so that one more draw in one protocol changes no
-//! other.
+//! Random number streams. Each node has one seed, and each protocol derives a named ChaCha stream
+//! from it, so that sampling in one protocol does not affect another.
 
 use rand_chacha::ChaCha8Rng;
 use rand_chacha::rand_core::SeedableRng;
 
 use super::hash::hash_of;
 
-/// The stream of `name` under `seed`.
+/// Returns the stream called `name` for `seed`.
 pub(crate) fn sub_stream(seed: &[u8; 32], name: &str) -> ChaCha8Rng {
     ChaCha8Rng::from_seed(hash_of(&[seed, name.as_bytes()]))
 }
@@ -19,9 +19,9 @@ mod tests {
 
     #[test]
     fn streams_differ_by_name_and_by_seed_and_repeat() {
-        let draw = |seed: u8, name: &str| sub_stream(&[seed; 32], name).next_u64();
-        assert_eq!(draw(1, "reads"), draw(1, "reads"));
-        assert_ne!(draw(1, "reads"), draw(1, "sync"));
-        assert_ne!(draw(1, "reads"), draw(2, "reads"));
+        let sample = |seed: u8, name: &str| sub_stream(&[seed; 32], name).next_u64();
+        assert_eq!(sample(1, "reads"), sample(1, "reads"));
+        assert_ne!(sample(1, "reads"), sample(1, "sync"));
+        assert_ne!(sample(1, "reads"), sample(2, "reads"));
     }
 }

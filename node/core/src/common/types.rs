@@ -1,4 +1,4 @@
-//! Newtypes for what must not be mixed up: nodes, the two clocks, keys, values, versions.
+//! The basic types: node IDs, monotonic and wall clock times, keys, values and versions.
 
 use alloc::vec::Vec;
 use core::fmt;
@@ -16,8 +16,9 @@ impl fmt::Display for NodeId {
     }
 }
 
-/// Something for each peer of a node or replica of a request, in the order of their numbers. They are few, and seldom change. What
-/// is looked up for every message among hundreds of peers stays in a `BTreeMap`, whose keys share a cache line.
+/// A small, rarely changed map ordered by node ID, such as one entry per replica of a request. Maps
+/// that every message consults among hundreds of peers use `BTreeMap` instead, whose keys share a
+/// cache line.
 pub(crate) type NodeMap<V> = litemap::LiteMap<NodeId, V>;
 
 /// Nanoseconds on the monotonic clock of one node. Its zero means nothing to other nodes.
@@ -30,7 +31,8 @@ impl Time {
     pub fn plus_ms(self, milliseconds: u64) -> Time {
         Time(self.0.saturating_add(milliseconds.saturating_mul(1_000_000)))
     }
-    /// The earlier of two deadlines. Drivers ask after every input, and this costs a fraction of an iterator's `min`.
+    /// Returns the earlier of two deadlines. Drivers need this after every input, and it is much
+    /// cheaper than an iterator's `min`.
     pub(crate) fn earlier(a: Option<Time>, b: Option<Time>) -> Option<Time> {
         a.zip(b).map(|(a, b)| a.min(b)).or(a).or(b)
     }
@@ -40,8 +42,8 @@ impl Time {
     }
 }
 
-/// Nanoseconds since the Unix epoch as the node's own wall clock claims. It may jump, drift and be wrong: it only stamps
-/// writes (last write wins) and ages tombstones. Timers use [`Time`].
+/// Nanoseconds since the Unix epoch on the node's wall clock, which may jump or drift. It is used
+/// to timestamp writes and to age tombstones and hints. Timers use [`Time`].
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(transparent)]
 pub struct WallTime(pub u64);
@@ -75,10 +77,10 @@ impl Value {
     pub const LENGTH_MAX: usize = 64 * 1024;
 }
 
-/// What a replica stores under a key: a last-write-wins register.
+/// The state of a key under last-write-wins: a timestamped value or tombstone.
 ///
-/// The order of versions is the derived one: by stamp; at equal stamps a tombstone (`None`) loses to a value and values
-/// compare by their bytes. Every node orders two versions alike whatever the order they arrive in.
+/// Versions are ordered by timestamp. At equal timestamps, a tombstone loses to a value, and values
+/// compare by their bytes. Every node therefore picks the same winner regardless of arrival order.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub struct Version {
     /// The coordinator's wall clock when it took the write.
@@ -88,13 +90,13 @@ pub struct Version {
 }
 
 impl Version {
-    /// Whether this is a tombstone past its grace.
+    /// Returns whether this is a tombstone whose grace period has ended.
     pub(crate) fn is_expired(&self, wall: WallTime, grace_ns: u64) -> bool {
         self.value.is_none() && wall.0.saturating_sub(self.stamp.0) > grace_ns
     }
 }
 
-/// Whether a key and a version from outside are within the limits.
+/// Returns whether an externally supplied key and version are within the length limits.
 pub(crate) fn is_within_limits(key: &Key, version: Option<&Version>) -> bool {
     let value = version.and_then(|version| version.value.as_ref());
     (1..=Key::LENGTH_MAX).contains(&key.0.len()) && value.is_none_or(|value| value.0.len() <= Value::LENGTH_MAX)

@@ -1,4 +1,5 @@
-//! The knobs of dissemination. Durations are milliseconds on the monotonic clock.
+//! The settings of the broadcast and overlay protocols. Durations are in milliseconds on the
+//! monotonic clock.
 
 use alloc::format;
 use alloc::vec::Vec;
@@ -8,7 +9,7 @@ use serde::{Deserialize, Serialize};
 use super::ConfigError;
 use crate::common::types::NodeId;
 
-/// Which protocol spreads news.
+/// The broadcast protocol.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]
 pub enum BroadcastKind {
@@ -25,24 +26,24 @@ pub enum BroadcastKind {
     Plumtree,
 }
 
-/// Whom a node talks to.
+/// The set of peers with which a node gossips.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]
 pub enum MembershipKind {
     /// All members.
     Full,
-    /// A partial view of them.
+    /// A partial view, maintained by HyParView.
     #[default]
     HyParView,
 }
 
-/// Which way news go in a contact.
+/// The direction in which broadcasts flow during a contact.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum Direction {
-    /// From who makes the contact.
+    /// The initiator sends.
     Push,
-    /// To who makes the contact.
+    /// The initiator receives.
     Pull,
     /// Both ways.
     #[default]
@@ -50,28 +51,28 @@ pub enum Direction {
 }
 
 impl Direction {
-    /// Whether who makes the contact sends.
+    /// Returns whether the initiator of a contact sends.
     pub fn pushes(self) -> bool {
         self != Direction::Pull
     }
-    /// Whether who makes the contact receives.
+    /// Returns whether the initiator of a contact receives.
     pub fn pulls(self) -> bool {
         self != Direction::Push
     }
 }
 
-/// Which contacts cost interest in a rumor.
+/// Selects the contacts that reduce a node's interest in spreading a rumor.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]
 pub enum Interest {
-    /// All.
+    /// Every contact.
     Blind,
-    /// Those in which the other knew it.
+    /// Contacts with a peer that already knew the rumor.
     #[default]
     Feedback,
 }
 
-/// How interest is lost.
+/// The rule by which a node stops spreading a rumor.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]
 pub enum LossBy {
@@ -86,17 +87,17 @@ pub enum LossBy {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default, deny_unknown_fields)]
 pub struct RumorConfig {
-    /// Which way rumors go.
+    /// The direction in which rumors flow.
     pub direction: Direction,
-    /// Which contacts cost interest.
+    /// The contacts that reduce interest in a rumor.
     pub interest: Interest,
-    /// How it is lost.
+    /// The rule by which a node stops spreading a rumor.
     pub loss_by: LossBy,
-    /// The k of both.
+    /// The parameter k of [`LossBy`].
     pub k: u32,
-    /// Contacts of a node in a round.
+    /// The number of peers that a node contacts per round.
     pub fan_out: usize,
-    /// Between two rounds.
+    /// The interval between rounds.
     pub round_ms: u64,
 }
 
@@ -117,11 +118,11 @@ impl Default for RumorConfig {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default, deny_unknown_fields)]
 pub struct ExchangeConfig {
-    /// Which way.
+    /// The direction in which broadcasts flow.
     pub direction: Direction,
-    /// Between two exchanges that a node starts; 0 switches it off.
+    /// The interval between exchanges that a node starts. 0 disables them.
     pub interval_ms: u64,
-    /// Partners in each.
+    /// The number of peers per exchange.
     pub fan_out: usize,
 }
 
@@ -149,19 +150,21 @@ impl Default for TreeConfig {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default, deny_unknown_fields)]
 pub struct PlumtreeConfig {
-    /// How long announcements wait for company.
+    /// The delay for which announcements are collected into a batch.
     pub announce_delay_ms: u64,
-    /// How long an announced message may take by the tree, at most, before it is asked for; the node learns how long it does.
+    /// The maximum wait for an announced message to arrive through the tree before the node
+    /// requests it. The node adapts the actual timeout to observed delays.
     pub graft_timeout_ms: u64,
-    /// The least that it may learn.
+    /// The lower bound of the adaptive graft timeout.
     pub graft_timeout_min_ms: u64,
     /// How long each further announcer has to answer before the next is asked.
     pub graft_retry_ms: u64,
     /// How long a message that never comes is remembered as missing.
     pub missing_ms: u64,
-    /// How old a message may be to be announced to a new neighbour.
+    /// The maximum age of messages that are announced to a new neighbor.
     pub recent_ms: u64,
-    /// How many hops shorter an announced way must be to replace the one that delivered.
+    /// The number of hops by which an announced route must be shorter to replace the route that
+    /// delivered.
     pub threshold: u16,
 }
 
@@ -197,17 +200,20 @@ pub struct HyParViewConfig {
     pub shuffle_passive: usize,
     /// Hops of a shuffle.
     pub shuffle_ttl: u8,
-    /// Between two shuffles.
+    /// The interval between shuffles.
     pub shuffle_interval_ms: u64,
     /// How long an answer to JOIN or NEIGHBOR is awaited.
     pub neighbor_timeout_ms: u64,
-    /// Before candidates that were all tried in vain are tried again; doubles up to 32 times as much.
+    /// The delay before retrying after all candidates have failed. It doubles up to 32 times this
+    /// value.
     pub replenish_interval_ms: u64,
-    /// Before peers whose link broke, and other contacts, are tried again; doubles up to 8 times as much.
+    /// The delay before retrying contacts and peers whose link failed. It doubles up to 8 times
+    /// this value.
     pub probe_interval_ms: u64,
-    /// Before a node trades a neighbour to mix the overlay; four times as much after each trade, up to 1024 times. 0: never.
+    /// The delay before a node trades a neighbor to mix the overlay. It quadruples after each
+    /// trade, up to 1024 times this value. 0 disables trading.
     pub swap_interval_ms: u64,
-    /// Whom to join through. Empty: the first members.
+    /// The nodes through which to join. If empty, the first members are used.
     pub contacts: Vec<NodeId>,
 }
 
@@ -231,35 +237,35 @@ impl Default for HyParViewConfig {
     }
 }
 
-/// The whole layer.
+/// The settings of the dissemination layer.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default, deny_unknown_fields)]
 pub struct DisseminationConfig {
-    /// How news spreads.
+    /// The broadcast protocol.
     pub protocol: BroadcastKind,
-    /// Whom a node talks to.
+    /// The set of peers with which a node gossips.
     pub membership: MembershipKind,
-    /// The exchange behind every protocol; the whole of `periodic`.
+    /// The digest exchange that backs up every protocol. `periodic` uses nothing else.
     pub exchange: ExchangeConfig,
-    /// Of `rumor`.
+    /// The settings for `rumor`.
     pub rumor: RumorConfig,
-    /// Of `tree`.
+    /// The settings for `tree`.
     pub tree: TreeConfig,
-    /// Of `plumtree`.
+    /// The settings for `plumtree`.
     pub plumtree: PlumtreeConfig,
-    /// Of `hyparview`.
+    /// The settings for `hyparview`.
     pub hyparview: HyParViewConfig,
 }
 
 impl DisseminationConfig {
-    /// Checks everything that a protocol relies on. The first mistake is answered.
+    /// Checks every condition that the protocols rely on.
     ///
     /// # Errors
-    /// What is wrong, where, and the mend, as one sentence.
+    /// Returns an error that describes the first invalid setting and how to fix it.
     pub fn validate(&self) -> Result<(), ConfigError> {
         let hyparview = self.membership == MembershipKind::HyParView;
         let views = &self.hyparview;
-        let mistakes = [
+        let checks = [
             (
                 hyparview && matches!(self.protocol, BroadcastKind::Direct | BroadcastKind::Tree),
                 "the protocols direct and tree send to all members and cannot use a partial view\n\
@@ -295,8 +301,8 @@ impl DisseminationConfig {
                 "an interval or timeout of hyparview is 0\nhelp: choose at least 1",
             ),
         ];
-        match mistakes.iter().find(|(wrong, _)| *wrong) {
-            Some((_, sentence)) => Err(ConfigError(format!("dissemination: {sentence}"))),
+        match checks.iter().find(|(failed, _)| *failed) {
+            Some((_, message)) => Err(ConfigError(format!("dissemination: {message}"))),
             None => Ok(()),
         }
     }

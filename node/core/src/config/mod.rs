@@ -1,4 +1,4 @@
-//! The configuration of a cluster, as far as the protocols care. Equal on every node of a cluster.
+//! The cluster configuration that the protocols use. It must be equal on every node.
 
 pub(crate) mod dissemination;
 mod options;
@@ -12,11 +12,12 @@ use serde::{Deserialize, Serialize};
 use self::dissemination::{DisseminationConfig, MembershipKind};
 use crate::common::types::NodeId;
 
-/// What a coordinator does when the replicas it read from disagree.
+/// The action that a coordinator takes when the replicas of a read disagree.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]
 pub enum ReadRepair {
-    /// Repair, wait for the acknowledgements, then answer: monotonic quorum reads, at the price of availability.
+    /// Repair and wait for the acknowledgments before answering. This makes quorum reads monotonic
+    /// but reduces availability.
     #[default]
     Blocking,
     /// Answer, then repair.
@@ -25,40 +26,42 @@ pub enum ReadRepair {
     None,
 }
 
-/// What becomes of concurrent writes of a key.
+/// The policy for concurrent writes to a key.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]
 pub enum Conflict {
     /// Last write wins, by the coordinator's wall clock.
     #[default]
     Lww,
-    /// Dotted causal containers: all are kept as siblings until a write that has seen them replaces them.
+    /// Dotted causal containers: concurrent values remain as siblings until a write that has seen
+    /// them replaces them.
     Dcc,
 }
 
-/// Who keeps a write for a replica that is out of reach.
+/// Selects the node that stores a hint for an unreachable replica.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]
 pub enum Hints {
-    /// Nobody: read repair and anti-entropy bring it up to date.
+    /// No hints are stored. Read repair and anti-entropy bring the replica up to date.
     #[default]
     None,
     /// The coordinator of the write. Its hint counts toward no level but `any`.
     Coordinator,
 }
 
-/// How a node judges whether a peer is alive.
+/// The method by which a node decides that a peer is down.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]
 pub enum Detection {
-    /// Silence of a fixed length.
+    /// A fixed timeout.
     #[default]
     Timeout,
-    /// Phi-accrual: silence that is improbable after what was heard before.
+    /// Phi accrual: the timeout adapts to the peer's earlier heartbeats.
     Phi,
 }
 
-/// The configuration of a cluster. Every duration is in milliseconds on the monotonic clock, but the grace.
+/// The configuration of a cluster. Durations are in milliseconds on the monotonic clock, unless a
+/// field specifies the wall clock.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default, deny_unknown_fields)]
 pub struct ClusterConfig {
@@ -70,58 +73,69 @@ pub struct ClusterConfig {
     pub vnodes: u16,
     /// Read repair.
     pub read_repair: ReadRepair,
-    /// How long a coordinator works for one client request.
+    /// The timeout for a client request at its coordinator.
     pub request_timeout_ms: u64,
     /// How long blocking read repair waits before it turns to replicas that were not contacted yet.
     #[serde(alias = "repair_timeout_ms")]
     pub repair_patience_ms: u64,
-    /// Client requests in work at once at one coordinator; more are refused as overloaded.
+    /// The maximum number of client requests in flight at one coordinator. Further requests are
+    /// refused as overloaded.
     pub requests_max: u32,
-    /// Between two heartbeats to each linked peer. In a large cluster a node keeps links only to those it shares a range with
-    /// and those it used lately, so the load is bounded by `vnodes` and `replication`, not by the number of members. Over
-    /// `hyparview` it lies longer between them where there are many peers: see [`ClusterConfig::heartbeats_ms`].
+    /// The interval between heartbeats to each linked peer. In a large cluster, a node keeps links
+    /// only to peers that share a range with it or were used recently, so the load depends on
+    /// `vnodes` and `replication` rather than on the cluster size. With `hyparview`, the interval
+    /// grows with the number of peers: see [`ClusterConfig::heartbeats_ms`].
     pub heartbeat_interval_ms: u64,
-    /// Silence after which a peer is held for dead.
+    /// The silence after which a peer is marked down.
     pub heartbeat_timeout_ms: u64,
-    /// Between two Merkle exchanges that this node starts. 0 switches the schedule off (catching up still works).
+    /// The interval between Merkle exchanges that this node starts. 0 disables scheduled exchanges,
+    /// but not catching up.
     pub merkle_interval_ms: u64,
     /// Each owned range has a Merkle tree of 2^depth leaves.
     pub merkle_depth: u8,
-    /// Descendants of a differing tree node that one question of a Merkle exchange asks about: 2, 4, 8 or 16. More: fewer round
-    /// trips; fewer: fewer hashes.
+    /// The number of descendants of a differing tree node that one Merkle request covers: 2, 4, 8
+    /// or 16. Higher values need fewer round trips but send more hashes.
     pub merkle_fan_out: u8,
-    /// Bytes of keys and values that the Merkle exchanges of a node may move in a second. 0: as many as go.
+    /// The maximum bytes of keys and values per second that a node's Merkle exchanges transfer. 0
+    /// means unlimited.
     pub merkle_bytes_per_s: u64,
     /// Age in milliseconds of the wall clock at which a tombstone is removed.
     pub tombstone_grace_ms: u64,
-    /// How news spreads: broadcasts of clients. `None`: not at all.
+    /// The settings for broadcasts. `None` disables dissemination.
     pub dissemination: Option<DisseminationConfig>,
     /// Hinted handoff.
     pub hints: Hints,
-    /// Sloppy quorums: the next nodes on the ring stand in for replicas that are held for dead, count toward levels, and
-    /// hand over once these are back.
+    /// Whether quorums are sloppy. The next nodes on the ring then act as fallbacks for replicas
+    /// that are marked down, count toward consistency levels, and hand over their copies when the
+    /// replicas return.
     pub sloppy: bool,
-    /// No new hints for a node that has been out of reach for longer, in milliseconds of the wall clock.
+    /// The time, in wall clock milliseconds, after which no new hints are stored for an unreachable
+    /// node.
     pub hint_window_ms: u64,
-    /// Most bytes of hints and of copies in the place of replicas that a node keeps for one other.
+    /// The maximum bytes of hints and fallback copies that a node stores for one peer.
     pub hints_bytes_max: u64,
-    /// Records that a node hands over to one other per second, at most.
+    /// The maximum number of hints per second that a node delivers to one peer.
     pub hint_replay_per_s: u32,
     /// How long a read waits for a replica before it asks a further one. `None`: `repair_patience_ms`.
     pub speculative_delay_ms: Option<u64>,
-    /// The same, as a percentile (50 to 99) of the node's recent reads, but at most the delay. `None`: the delay alone.
+    /// Sets the speculative delay to this percentile (50 to 99) of the node's recent read
+    /// latencies, capped at the fixed delay. `None` uses the fixed delay.
     pub speculative_percentile: Option<u8>,
     /// Failure detection.
     pub detection: Detection,
-    /// With `detection: phi`, a peer is held for dead at this suspicion: 10^-phi is the chance that it is a mistake.
+    /// The suspicion level at which `detection: phi` marks a peer down. The probability of a false
+    /// positive is 10^-phi.
     pub phi_threshold: u8,
-    /// What becomes of concurrent writes.
+    /// The policy for concurrent writes.
     pub conflict: Conflict,
-    /// Under `dcc`: between two exchanges of bitmap version vectors that this node starts. 0 switches them off.
+    /// Under `dcc`, the interval between exchanges of bitmap version vectors that this node starts.
+    /// 0 disables them.
     pub exchange_interval_ms: u64,
-    /// Under `dcc`: most dots that a node logs for neighbours that may lack them; what is dropped is left to Merkle exchanges.
+    /// Under `dcc`, the maximum number of dots that a node logs for neighbors that may lack them.
+    /// Merkle exchanges repair the dots that are dropped.
     pub dot_log_max: u32,
-    /// Whether all replicas but one are asked for digests. Without, every replica sends the whole version: for comparison.
+    /// Whether a read requests only digests from all replicas but one. Disable it to compare with
+    /// reads that fetch the full version from every replica.
     #[serde(skip_serializing_if = "is_true")]
     pub digest_reads: bool,
 }
@@ -166,40 +180,43 @@ impl Default for ClusterConfig {
 }
 
 impl ClusterConfig {
-    /// Most members of a cluster.
+    /// The maximum number of members.
     pub const MEMBERS_MAX: usize = 10_000;
-    /// Most replicas of a key.
+    /// The maximum number of replicas per key.
     pub const REPLICATION_MAX: u8 = 9;
-    /// Most tokens of a node.
+    /// The maximum number of tokens per node.
     pub const VNODES_MAX: u16 = 256;
-    /// Deepest Merkle tree.
+    /// The maximum depth of a Merkle tree.
     pub const MERKLE_DEPTH_MAX: u8 = 16;
-    /// Most of `hints_bytes_max`.
+    /// The maximum value of `hints_bytes_max`.
     pub const HINTS_BYTES_MAX: u64 = 1 << 32;
     /// Highest `phi_threshold`.
     pub const PHI_THRESHOLD_MAX: u8 = 32;
 
-    /// Up to so many members everybody watches everybody, and every link stays.
+    /// The largest cluster in which every node watches every other node and keeps all links open.
     const FULL_MESH_MAX: usize = 50;
-    /// So many peers hear a heartbeat each `heartbeat_interval_ms` where dissemination goes over `hyparview`.
+    /// With `hyparview`, the number of peers that can each receive a heartbeat every
+    /// `heartbeat_interval_ms`.
     const PEERS_AT_FULL_RATE: u64 = 8;
 
-    /// Peers in a node's active view, if views are partial.
+    /// Returns the size of the active view, or `None` if views are not partial.
     fn partial_view(&self) -> Option<usize> {
         let layer = self.dissemination.as_ref()?;
         (layer.membership == MembershipKind::HyParView).then_some(layer.hyparview.active_max)
     }
 
-    /// Whether each of so many members watches all others and keeps its links to them, not only to those that it needs.
+    /// Returns whether each node in a cluster of this size watches all other nodes and keeps its
+    /// links to them open.
     pub fn is_full_mesh(&self, members: usize) -> bool {
-        let most =
+        let max =
             if self.partial_view().is_some() { 1 + Self::PEERS_AT_FULL_RATE as usize } else { Self::FULL_MESH_MAX };
-        members <= most
+        members <= max
     }
 
-    /// Between two heartbeats to each linked peer, and the silence after which it is held for dead, milliseconds; the same on
-    /// every node. Over `hyparview` a node sends as many heartbeats in a large cluster as in a small one: the more peers may
-    /// share ranges with it or be in its active view, the less often each hears one.
+    /// Returns the effective heartbeat interval and timeout in milliseconds, which are equal on
+    /// every node. With `hyparview`, the interval grows with the number of peers that can share
+    /// ranges with a node or be in its active view. A node therefore sends as many heartbeats in a
+    /// large cluster as in a small one.
     pub fn heartbeats_ms(&self) -> (u64, u64) {
         let (interval_ms, timeout_ms) = (self.heartbeat_interval_ms, self.heartbeat_timeout_ms);
         let Some(active) = self.partial_view() else { return (interval_ms, timeout_ms) };
@@ -209,13 +226,13 @@ impl ClusterConfig {
         (interval_ms, timeout_ms.max(interval_ms.saturating_mul(3)))
     }
 
-    /// Checks everything that a protocol relies on. The first mistake is answered.
+    /// Checks every condition that the protocols rely on.
     ///
     /// # Errors
-    /// What is wrong, where, and the mend, as one sentence.
+    /// Returns an error that describes the first invalid setting and how to fix it.
     pub fn validate(&self) -> Result<(), ConfigError> {
-        let check = |good: bool, sentence: &dyn Fn() -> alloc::string::String| {
-            if good { Ok(()) } else { Err(ConfigError(sentence())) }
+        let check = |valid: bool, message: &dyn Fn() -> alloc::string::String| {
+            if valid { Ok(()) } else { Err(ConfigError(message())) }
         };
         if let Some(dissemination) = &self.dissemination {
             dissemination.validate()?;
@@ -234,10 +251,10 @@ impl ClusterConfig {
             check(seen.insert(*member), &|| format!("members lists {member} twice\nhelp: remove the duplicate"))?;
         }
         let replication = self.replication;
-        let within = |name: &str, number: u16, least: u16, most: u16| {
-            let sentence =
-                || format!("{name} is {number}, which is out of range\nhelp: choose a number from {least} to {most}");
-            check((least..=most).contains(&number), &sentence)
+        let within = |name: &str, number: u16, min: u16, max: u16| {
+            let message =
+                || format!("{name} is {number}, which is out of range\nhelp: choose a number from {min} to {max}");
+            check((min..=max).contains(&number), &message)
         };
         within("replication", replication.into(), 1, Self::REPLICATION_MAX.into())?;
         check(usize::from(replication) <= members, &|| {
@@ -296,7 +313,8 @@ impl ClusterConfig {
             )
         })?;
         within("phi_threshold", self.phi_threshold.into(), 1, Self::PHI_THRESHOLD_MAX.into())?;
-        // A tombstone that expires while its delete is still under way would be refused by the replicas it reaches last.
+        // If a tombstone expired while its delete was in flight, the last replicas would discard
+        // it.
         check(self.tombstone_grace_ms >= self.request_timeout_ms, &|| {
             format!(
                 "tombstone_grace_ms is {}, less than request_timeout_ms ({}), so a delete could expire before it is \
@@ -307,10 +325,10 @@ impl ClusterConfig {
         })
     }
 
-    /// [`ClusterConfig::validate`], and that `identity` belongs to the cluster.
+    /// Runs [`ClusterConfig::validate`] and checks that `identity` is a member.
     ///
     /// # Errors
-    /// As `validate`.
+    /// Returns an error if the configuration is invalid or does not list `identity`.
     pub fn validate_for(&self, identity: NodeId) -> Result<(), ConfigError> {
         self.validate()?;
         if self.members.contains(&identity) {
@@ -324,7 +342,7 @@ pub(crate) fn not_a_member_error(identity: NodeId) -> ConfigError {
     ConfigError(format!("{identity} is not in the list of members\nhelp: add it, or start the node with another ID"))
 }
 
-/// A configuration that can't work, as a sentence with the mend.
+/// An invalid configuration. The text describes the problem and how to fix it.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("{0}")]
 pub struct ConfigError(pub alloc::string::String);
@@ -333,34 +351,36 @@ pub struct ConfigError(pub alloc::string::String);
 mod tests {
     use super::*;
 
-    fn good() -> ClusterConfig {
+    fn valid() -> ClusterConfig {
         ClusterConfig { members: (1..=5).map(NodeId).collect(), ..ClusterConfig::default() }
     }
 
     #[test]
-    fn defaults_with_members_are_good() {
-        assert_eq!(good().validate_for(NodeId(5)), Ok(()));
+    fn defaults_with_members_are_valid() {
+        assert_eq!(valid().validate_for(NodeId(5)), Ok(()));
     }
 
     #[test]
     fn over_partial_views_heartbeats_do_not_grow_with_the_cluster() {
-        let of = |members: u16, membership| {
+        let config_with = |members: u16, membership| {
             let dissemination = Some(DisseminationConfig { membership, ..DisseminationConfig::default() });
             ClusterConfig { members: (1..=members).map(NodeId).collect(), dissemination, ..ClusterConfig::default() }
         };
-        let paces = [5, 9, 17, 33, 10_000].map(|members| of(members, MembershipKind::HyParView).heartbeats_ms());
-        assert_eq!(paces, [(250, 1_500), (250, 1_500), (500, 1_500), (1_000, 3_000), (1_156, 3_468)]);
-        assert_eq!(of(10_000, MembershipKind::Full).heartbeats_ms(), (250, 1_500));
+        let timings =
+            [5, 9, 17, 33, 10_000].map(|members| config_with(members, MembershipKind::HyParView).heartbeats_ms());
+        assert_eq!(timings, [(250, 1_500), (250, 1_500), (500, 1_500), (1_000, 3_000), (1_156, 3_468)]);
+        assert_eq!(config_with(10_000, MembershipKind::Full).heartbeats_ms(), (250, 1_500));
         let meshes = [9, 10, 50, 51].map(|members| {
-            [MembershipKind::HyParView, MembershipKind::Full].map(|kind| of(members, kind).is_full_mesh(members.into()))
+            [MembershipKind::HyParView, MembershipKind::Full]
+                .map(|kind| config_with(members, kind).is_full_mesh(members.into()))
         });
         assert_eq!(meshes, [[true, true], [false, true], [false, true], [false, false]]);
     }
 
     #[test]
-    fn every_mistake_is_named_with_its_mend() {
-        type Mistake = fn(&mut ClusterConfig);
-        let table: &[(Mistake, &str)] = &[
+    fn every_invalid_setting_is_reported_with_a_fix() {
+        type Corruption = fn(&mut ClusterConfig);
+        let table: &[(Corruption, &str)] = &[
             (|c| c.members.clear(), "list at least one node"),
             (|c| c.members = (1..=10_001).map(NodeId).collect(), "the limit is 10000"),
             (|c| c.members.push(NodeId(0)), "numbered from 1"),
@@ -385,9 +405,9 @@ mod tests {
             (|c| c.phi_threshold = 0, "from 1 to 32"),
             (|c| c.members.retain(|id| id.0 != 1), "n1 is not in the list of members"),
         ];
-        for (mistake, expected) in table {
-            let mut config = good();
-            mistake(&mut config);
+        for (corrupt, expected) in table {
+            let mut config = valid();
+            corrupt(&mut config);
             let error = config.validate_for(NodeId(1)).expect_err(expected);
             assert!(error.0.contains(expected), "{error} should say: {expected}");
         }

@@ -1,7 +1,9 @@
-//! Options that a running cluster may change: the same names as in the configuration, with text for a value.
+//! The options that can change while a cluster runs. They have the same names as in the
+//! configuration, and their values are text.
 //!
-//! An option takes effect on a node as soon as it hears of it; what is in work goes on as it began. Everything else in the
-//! configuration (members, replication, tokens, trees) decides who holds what, and stays as it was at the start.
+//! An option takes effect on a node as soon as the node receives it. Operations in flight keep
+//! their old settings. The settings that determine data placement (members, replication, tokens and
+//! trees) cannot change.
 
 use alloc::format;
 use alloc::string::{String, ToString};
@@ -10,7 +12,7 @@ use alloc::vec::Vec;
 use super::{ClusterConfig, ConfigError, ReadRepair};
 
 impl ClusterConfig {
-    /// Names of the options, each with what it takes.
+    /// The name of each option, with a description of its allowed values.
     pub const OPTIONS: [(&'static str, &'static str); 7] = [
         ("hint_replay_per_s", "a number above 0"),
         ("hint_window_ms", "a number"),
@@ -21,26 +23,28 @@ impl ClusterConfig {
         ("speculative_delay_ms", "a number above 0, or an empty value"),
     ];
 
-    /// Whether this names an option.
+    /// Returns whether `name` is one of [`ClusterConfig::OPTIONS`].
     pub fn is_option(name: &str) -> bool {
-        ClusterConfig::OPTIONS.iter().any(|(known, _)| *known == name)
+        ClusterConfig::OPTIONS.iter().any(|(option, _)| *option == name)
     }
 
-    /// The same configuration with one option changed.
+    /// Returns a copy of the configuration with one option changed.
     ///
     /// # Errors
-    /// What is wrong and what is allowed, as a sentence.
+    /// Returns an error if the option is unknown or the value is invalid.
     pub fn with_option(&self, name: &str, value: &str) -> Result<ClusterConfig, ConfigError> {
-        let Some((_, takes)) = ClusterConfig::OPTIONS.iter().find(|(known, _)| *known == name) else {
-            let names: Vec<&str> = ClusterConfig::OPTIONS.iter().map(|(known, _)| *known).collect();
+        let Some((_, allowed)) = ClusterConfig::OPTIONS.iter().find(|(option, _)| *option == name) else {
+            let names: Vec<&str> = ClusterConfig::OPTIONS.iter().map(|(option, _)| *option).collect();
             return Err(ConfigError(format!(
                 "unknown option `{name}`\n\
                  help: the allowed options are {}, and names that begin with `schema.` or `keyspace.`",
                 names.join(", ")
             )));
         };
-        let wrong = || ConfigError(format!("invalid value `{value}` for {name}\nhelp: allowed values: {takes}"));
-        let number = || value.parse::<u64>().ok().filter(|number| number.to_string() == value).ok_or_else(wrong);
+        let invalid_value =
+            || ConfigError(format!("invalid value `{value}` for {name}\nhelp: allowed values: {allowed}"));
+        let number =
+            || value.parse::<u64>().ok().filter(|number| number.to_string() == value).ok_or_else(invalid_value);
         let mut config = self.clone();
         match name {
             "read_repair" => {
@@ -48,10 +52,10 @@ impl ClusterConfig {
                     "blocking" => ReadRepair::Blocking,
                     "async" => ReadRepair::Async,
                     "none" => ReadRepair::None,
-                    _ => return Err(wrong()),
+                    _ => return Err(invalid_value()),
                 }
             }
-            "hint_replay_per_s" => config.hint_replay_per_s = u32::try_from(number()?).map_err(|_| wrong())?,
+            "hint_replay_per_s" => config.hint_replay_per_s = u32::try_from(number()?).map_err(|_| invalid_value())?,
             "hint_window_ms" => config.hint_window_ms = number()?,
             "merkle_interval_ms" => config.merkle_interval_ms = number()?,
             "repair_patience_ms" => config.repair_patience_ms = number()?,
@@ -64,16 +68,17 @@ impl ClusterConfig {
         Ok(config)
     }
 
-    /// The same configuration with all of these options changed, in their order, and those that can't be, each as a sentence.
+    /// Applies the options in order. Returns the new configuration and an error message for each
+    /// option that was rejected.
     pub fn with_options<'a>(&self, options: impl Iterator<Item = (&'a str, &'a str)>) -> (ClusterConfig, Vec<String>) {
-        let (mut config, mut wrong) = (self.clone(), Vec::new());
+        let (mut config, mut errors) = (self.clone(), Vec::new());
         for (name, value) in options.filter(|(name, _)| ClusterConfig::is_option(name)) {
             match config.with_option(name, value) {
                 Ok(changed) => config = changed,
-                Err(ConfigError(sentence)) => wrong.push(sentence),
+                Err(ConfigError(message)) => errors.push(message),
             }
         }
-        (config, wrong)
+        (config, errors)
     }
 }
 
@@ -89,18 +94,21 @@ mod tests {
     }
 
     #[test]
-    fn every_option_can_be_changed_and_its_mistakes_are_named() {
+    fn every_option_can_be_changed_and_rejects_invalid_values() {
         for (name, _) in ClusterConfig::OPTIONS {
             let value = if name == "read_repair" { "async" } else { "77" };
             let changed = config().with_option(name, value).expect(name);
             assert_ne!(changed, config(), "{name}");
             for bad in ["-1", "x", "+7", "007", "99999999999999999999"] {
-                let ConfigError(sentence) = config().with_option(name, bad).expect_err(name);
-                assert!(sentence.contains(name) && sentence.contains("allowed"), "{sentence}");
+                let ConfigError(message) = config().with_option(name, bad).expect_err(name);
+                assert!(message.contains(name) && message.contains("allowed"), "{message}");
             }
         }
         let none = config().with_option("read_repair", "none").expect("it can be switched off");
-        assert_eq!(none.with_option("read_repair", "blocking").map(|it| it.read_repair), Ok(ReadRepair::Blocking));
+        assert_eq!(
+            none.with_option("read_repair", "blocking").map(|changed_config| changed_config.read_repair),
+            Ok(ReadRepair::Blocking)
+        );
         let set_and_unset = [("speculative_delay_ms", "5"), ("speculative_delay_ms", "")];
         assert_eq!(config().with_options(set_and_unset.into_iter()), (config(), vec![]));
         assert!(config().with_option("request_timeout_ms", "0").is_err());
@@ -114,12 +122,12 @@ mod tests {
     }
 
     #[test]
-    fn options_that_can_not_be_are_left_out_and_told() {
+    fn invalid_options_are_skipped_and_reported() {
         let options =
             [("read_repair", "none"), ("request_timeout_ms", "0"), ("schema.t1", "x"), ("hint_window_ms", "5")];
-        let (changed, wrong) = config().with_options(options.into_iter());
+        let (changed, errors) = config().with_options(options.into_iter());
         assert_eq!((changed.read_repair, changed.hint_window_ms), (ReadRepair::None, 5));
         assert_eq!(changed.request_timeout_ms, config().request_timeout_ms);
-        assert_eq!(wrong, vec![String::from("request_timeout_ms is 0\nhelp: choose at least 1")]);
+        assert_eq!(errors, vec![String::from("request_timeout_ms is 0\nhelp: choose at least 1")]);
     }
 }

@@ -1,39 +1,40 @@
-//! The timers of a node: a table by time, so that the whole machine has one next deadline and nothing ever scans the
-//! requests in work. (Anti-entropy keeps its own; the replica takes the earlier of both.)
+//! The timers of a node, ordered by time. This gives the node a single next deadline without
+//! scanning the requests in flight. Anti-entropy has its own timers, and the replica reports the
+//! earlier of the two deadlines.
 
 use alloc::collections::BTreeSet;
 
 use crate::api::peer::OperationId;
 use crate::common::types::{NodeId, Time};
 
-/// What is to be done at a time.
+/// The action to take when a timer fires.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum Timer {
-    /// Send heartbeats, judge the silent.
+    /// Send heartbeats and mark silent peers down.
     Heartbeat,
     /// Remove some expired tombstones.
     Sweep,
-    /// Hand over what is kept for a node, or look again whether it can be reached.
+    /// Deliver the hints for a node, or check again whether it is reachable.
     HandOff(NodeId),
-    /// A write that was answered is missing acknowledgements still.
+    /// Handle the missing acknowledgments of a write that was already answered.
     Unacknowledged(OperationId),
     /// A client request waited long enough for the replicas asked so far.
     Retry(OperationId),
-    /// A client request is given up.
+    /// Fail a client request that has timed out.
     RequestTimeout(OperationId),
     /// Give up repairs on demand that are overdue.
     Repair,
     /// Exchange bitmap version vectors with the next neighbour.
     Exchange,
-    /// Tell the cluster of a peer that is still held for dead.
+    /// Report to the cluster that a peer is still marked down.
     Suspicion(NodeId),
 }
 
-/// Timers by time. Two timers of one time go off in the order of [`Timer`].
+/// The pending timers. Timers with equal times fire in the order of [`Timer`].
 #[derive(Debug, Default)]
 pub(crate) struct Timers {
     by_time: BTreeSet<(Time, Timer)>,
-    /// The time of the first, which drivers ask for after every input.
+    /// The time of the earliest timer, cached because drivers request it after every input.
     next: Option<Time>,
 }
 

@@ -1,4 +1,4 @@
-//! What clients ask about the ring, and want changed: reports, leaving, removing the dead.
+//! Administrative client requests: reporting on the ring, leaving it, and removing dead members.
 
 use alloc::format;
 use alloc::string::String;
@@ -32,7 +32,7 @@ impl Membership {
         let pending = |range: &TokenRange| !self.topology.pending(Token(range.until)).is_empty();
         let change = &self.change;
         let comparing_with: Vec<NodeId> = change.comparing_with().into_iter().collect();
-        let to_do = change.comparisons as u64;
+        let total = change.comparisons as u64;
         let settled = change.awaited.len() - self.awaited_members().count();
         RingReport {
             node: self.identity,
@@ -40,14 +40,15 @@ impl Membership {
             members: self.topology.members().iter().map(member).collect(),
             ranges_pending: held.ranges().filter(pending).count() as u64,
             ranges_unsure: change.unsure.len() as u64,
-            compared: (to_do.saturating_sub(comparing_with.len() as u64), to_do),
+            compared: (total.saturating_sub(comparing_with.len() as u64), total),
             comparing_with,
             taken_over: (settled as u64, change.awaited.len() as u64),
             kept_for: if self.is_leaving() { hint_owners.collect() } else { Vec::new() },
         }
     }
 
-    /// Who has to take over from this node, or to serve what it had, before it takes its next step out of the ring.
+    /// Returns the members that must still take over this node's ranges, or start serving them,
+    /// before it takes its next step out of the ring.
     pub(crate) fn awaited_members(&self) -> impl Iterator<Item = NodeId> + '_ {
         let change = &self.change;
         change.awaited.iter().copied().filter(|node| change.seen.get(node) != Some(&true))
@@ -58,7 +59,7 @@ impl Membership {
         let refusal = match self.own_phase() {
             Phase::Joining | Phase::Entering => Some(format!("{} is joining: wait until it is normal", self.identity)),
             Phase::Normal => self.too_few_without(cx, self.identity),
-            // It is on its way already, or gone.
+            // The node is already leaving or has left.
             Phase::Leaving | Phase::Exiting | Phase::Left => None,
         };
         if let Some(message) = refusal {
@@ -92,11 +93,11 @@ impl Membership {
         let stays = |(other, member): &(&NodeId, &RingMember)| {
             **other != node && matches!(member.phase, Phase::Entering | Phase::Normal)
         };
-        let left = self.topology.members().iter().filter(stays).count();
+        let remaining = self.topology.members().iter().filter(stays).count();
         let replication = usize::from(cx.config.replication);
-        (left < replication).then(|| {
+        (remaining < replication).then(|| {
             format!(
-                "without {node} there are {left} nodes for {replication} replicas of each key: let another join first"
+                "without {node} there are {remaining} nodes for {replication} replicas of each key: let another join first"
             )
         })
     }

@@ -134,23 +134,23 @@ impl Membership {
         self.topology.phase(self.identity).expect("a node is in its own map")
     }
 
-    /// Whether this node may count as an owner of the key: it has made sure of its range, or always had it.
+    /// Returns whether this node has synchronized the key's range, or has always owned it.
     pub(crate) fn has_synced(&self, key: &Key) -> bool {
         self.change.is_sure()
             || !self.change.unsure.contains_key(&self.topology.held().range_at(Token::of_key(key)).id())
     }
 
-    /// Who will own the key and does not yet.
+    /// Returns the nodes that will own the key but do not own it yet.
     pub(crate) fn pending_for(&self, key: &Key) -> Vec<NodeId> {
         if self.topology.is_changing() { self.topology.pending(Token::of_key(key)) } else { Vec::new() }
     }
 
-    /// Whether this node answers reads of a key of its own.
+    /// Returns whether this node answers reads of a key that it owns.
     pub(crate) fn can_serve_reads(&self, key: &Key) -> bool {
         self.catching_up_from.is_empty() && self.has_synced(key)
     }
 
-    /// Whether this node is about to be gone for good.
+    /// Returns whether this node is leaving the ring permanently.
     pub(crate) fn is_leaving(&self) -> bool {
         matches!(self.own_phase(), Phase::Leaving | Phase::Exiting)
     }
@@ -183,13 +183,13 @@ impl Membership {
         }
     }
 
-    /// Writes the mark that this node is ready.
+    /// Records durably that this node has caught up, and logs the event.
     pub(crate) fn note_caught_up(&mut self, cx: &mut NodeContext) {
         self.persist_caught_up(cx);
         cx.output.events.push(Event::CaughtUp);
     }
 
-    /// The same, without a word.
+    /// Records durably that this node has caught up, without logging.
     pub(super) fn persist_caught_up(&mut self, cx: &mut NodeContext) {
         cx.output.durable.puts.push(disk_format::caught_up_entry(self.ring_fingerprint));
     }

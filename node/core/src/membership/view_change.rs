@@ -1,17 +1,21 @@
-//! The replica's part in changes of the ring: it keeps the map of the members, moves from view to view, makes sure of the ranges
-//! that it gains, takes the steps of its own change, and sees to it that others hear of them.
+//! View changes. This module holds the member map, switches between views, tracks the
+//! synchronization of gained ranges, advances this node's own join or leave, and spreads the
+//! changes to peers.
 //!
-//! What makes this safe is in [`crate::ring::topology`]. Here belongs:
+//! [`crate::ring::topology`] explains why the protocol is safe. This module adds these rules:
 //!
-//! - A move to another view is one output: the members are durable before anything is said in the new view, and what was said
-//!   before it in the same output keeps the name of the former one.
-//! - Maps spread by need: a message from another view, or a link that comes up, makes both sides exchange them. Who is in the
-//!   middle of a change tells its peers until all have seen it. Each of these is bounded in its rate, for each peer.
-//! - Keys that nobody holds here any more are forgotten at once and taken from the disk in small steps.
+//! - A view change happens within one output. The members are durable before any message is sent in
+//!   the new view, and earlier messages of that output keep the tag of the old view.
+//! - Member maps spread on demand. A message from another view, or a new link, makes both sides
+//!   exchange their maps. A joining or leaving node resends its map until all peers have seen it.
+//!   These messages are rate-limited per peer.
+//! - Keys that this node no longer holds leave memory immediately and are deleted from the disk in
+//!   small steps.
 //!
-//! Under the policy `dcc` the same holds; what a move means for containers and clocks is in `storage::causal::ring_changes`.
+//! `storage::causal::ring_changes` describes the effect on containers and clocks under `dcc`.
 //!
-//! Left out: a move takes time in proportion to the keys held, for the trees are built anew.
+//! A view change takes time proportional to the number of stored keys, because it rebuilds the
+//! Merkle trees.
 
 use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::format;
@@ -31,35 +35,37 @@ use crate::ring::topology::{MemberMap, Phase, RingMember, Topology, View, is_usa
 use crate::ring::{RangeId, Token, TokenRange};
 use crate::storage::disk_format;
 
-/// Between two tellings of the same view to the same peer.
+/// The minimum interval between sending the same view to the same peer.
 const RESEND_MEMBERS_MS: u64 = 250;
-/// Linked nodes that are no members, yet.
+/// The maximum number of linked non-members to track.
 const NON_MEMBERS_MAX: usize = 1_024;
 
-/// What a replica keeps about changes of the ring.
+/// This node's progress through a ring change.
 #[derive(Debug, Default)]
 pub(super) struct RingChange {
-    /// Ranges that this node owns and has not made sure of, with those it has still to compare itself with.
+    /// The owned ranges that are not synchronized yet, each with the peers still to compare with.
     pub(super) unsure: BTreeMap<RangeId, BTreeSet<NodeId>>,
-    /// Whom it has still to compare itself with to fill the ranges that it will own.
+    /// The peers still to compare with in order to fill the ranges that this node will own.
     filling: BTreeSet<NodeId>,
-    /// How many comparisons there were to do in this view.
+    /// The total number of comparisons required in this view.
     pub(super) comparisons: usize,
-    /// Who has to be settled before this node takes its next step.
+    /// The members that must be settled before this node takes its next step.
     pub(super) awaited: BTreeSet<NodeId>,
-    /// Who is in this view, and whether it is settled.
+    /// The peers known to be in this view, and whether each is settled.
     pub(super) seen: NodeMap<bool>,
-    /// Whether those in the middle of a change were told that this node is settled: once, and then with the ticks, or two of them would
-    /// answer each other without end.
+    /// Whether this node has informed the joining and leaving nodes that it is settled. It reports
+    /// once and then only on ticks, because two such nodes would otherwise answer each other
+    /// forever.
     has_reported_settled: bool,
-    /// When the members were last told to whom, in this view.
+    /// The time at which each peer was last sent the members of this view.
     members_sent_at: NodeMap<Time>,
-    /// Linked, and no members yet.
+    /// The linked nodes that are not members.
     non_members: BTreeSet<NodeId>,
 }
 
 impl RingChange {
-    /// A node that boots with members other than the configuration's; `unsure` of these ranges.
+    /// Creates the state at boot. If `unsure` is set, all of the node's natural ranges must be
+    /// synchronized.
     pub(super) fn of_boot(topology: &Topology, identity: NodeId, unsure: bool) -> RingChange {
         let mut change = RingChange::default();
         if unsure {
@@ -81,17 +87,17 @@ impl RingChange {
         self.comparisons = self.comparing_with().len();
     }
 
-    /// Whether every owned range is made sure of.
+    /// Returns whether every owned range is synchronized.
     pub(super) fn is_sure(&self) -> bool {
         self.unsure.is_empty()
     }
 
-    /// Whether this node is linked and no member, yet or any more.
+    /// Returns whether `node` is linked but is not a member.
     pub(super) fn is_linked_non_member(&self, node: NodeId) -> bool {
         self.non_members.contains(&node)
     }
 
-    /// Whom this node has still to compare itself with.
+    /// Returns the peers that this node must still compare its data with.
     pub(super) fn comparing_with(&self) -> BTreeSet<NodeId> {
         self.unsure.values().flatten().chain(&self.filling).copied().collect()
     }
@@ -127,7 +133,8 @@ impl Membership {
         self.catching_up_from.is_empty() && self.change.unsure.is_empty() && self.change.filling.is_empty()
     }
 
-    /// Whether this node has left and everybody who is alive knows: its process has nothing more to do.
+    /// Returns whether this node has left and every live peer knows it, so that its process can
+    /// exit.
     pub(crate) fn has_left(&self) -> bool {
         let knows = |peer: NodeId| self.change.seen.contains_key(&peer);
         self.topology.phase(self.identity) == Some(Phase::Left)
@@ -135,7 +142,7 @@ impl Membership {
             && self.detector.statuses().iter().all(|peer| !peer.alive || knows(peer.peer))
     }
 
-    /// Names the view in everything of this output that is about owners and has no name yet.
+    /// Tags the output's untagged ownership-dependent messages with the current view.
     pub(crate) fn tag_output_with_view(&self, cx: &mut NodeContext) {
         let view = self.topology.view();
         if view == View::INITIAL {
@@ -188,8 +195,8 @@ impl Membership {
             self.catching_up_from = neighbours.iter().copied().filter(|node| present.contains(node)).collect();
         }
         self.detector.on_members(&present, &neighbours);
-        let known: Vec<NodeId> = self.change.non_members.intersection(&present).copied().collect();
-        for node in known {
+        let new_members: Vec<NodeId> = self.change.non_members.intersection(&present).copied().collect();
+        for node in new_members {
             self.change.non_members.remove(&node);
             self.detector.on_link(node, Link::Up, cx.now.time, &mut cx.counters, &mut cx.output.events);
         }
@@ -204,7 +211,7 @@ impl Membership {
         cx.output.events.push(Event::Ring(self.describe_change(&former)));
     }
 
-    /// Tells the driver where members are that the configuration does not name.
+    /// Gives the driver the addresses of members that are not in the configuration.
     pub(crate) fn report_addresses(&mut self, cx: &mut NodeContext) {
         let others = self.topology.members().iter().filter(|(node, member)| {
             **node != self.identity && member.phase != Phase::Left && !member.address.is_empty()
@@ -213,14 +220,14 @@ impl Membership {
     }
 
     fn describe_change(&self, former: &Topology) -> String {
-        let mut sentence = String::from("the ring changes:");
+        let mut description = String::from("the ring changes:");
         for (node, member) in self.topology.members() {
             if former.phase(*node) != Some(member.phase) {
-                sentence += &format!(" {node} is {},", member.phase.name());
+                description += &format!(" {node} is {},", member.phase.name());
             }
         }
-        sentence.pop();
-        sentence
+        description.pop();
+        description
     }
 
     /// Informs the joining and leaving nodes, once per view, that this node has all its data.
@@ -271,25 +278,25 @@ impl Membership {
         }
     }
 
-    /// Tells a peer the members, unless it was told these lately. Whether it was.
+    /// Sends the members to `peer`, unless they were sent recently. Returns whether it sent them.
     pub(crate) fn send_members(&mut self, cx: &mut NodeContext, peer: NodeId) -> bool {
         let now = cx.now.time;
-        let lately = |at: &Time| now.since_ms(*at) < RESEND_MEMBERS_MS;
-        if peer == self.identity || self.change.members_sent_at.get(&peer).is_some_and(lately) {
+        let is_recent = |at: &Time| now.since_ms(*at) < RESEND_MEMBERS_MS;
+        if peer == self.identity || self.change.members_sent_at.get(&peer).is_some_and(is_recent) {
             return false;
         }
         self.change.members_sent_at.insert(peer, now);
         let mut members = self.topology.members().clone();
-        // Nobody needs the addresses of those that left.
+        // The addresses of members that have left are not needed.
         members.values_mut().filter(|member| member.phase == Phase::Left).for_each(|member| member.address.clear());
         self.send(cx, peer, Lane::Data, PeerMessage::Ring(RingMessage::Members(members)));
         true
     }
 
-    /// Tells every peer that is watched and has not seen this view.
+    /// Sends the members to every watched peer that has not seen this view.
     pub(crate) fn send_members_to_all(&mut self, cx: &mut NodeContext) {
         let unseen = |peer: &NodeId| {
-            // Who is dead hears of it when its link comes up.
+            // A dead peer learns of the view when its link comes up.
             !self.change.seen.contains_key(peer) && self.detector.liveness(*peer, cx.now.time) != Liveness::Dead
         };
         let peers: Vec<NodeId> = self.detector.statuses().iter().map(|peer| peer.peer).filter(unseen).collect();
@@ -303,7 +310,7 @@ impl Membership {
         self.send(cx, peer, Lane::Control, PeerMessage::Ring(message));
     }
 
-    /// Tells those in the middle of a change how far this node is.
+    /// Reports this node's progress to the joining and leaving nodes.
     pub(super) fn send_progress_to_changing(&mut self, cx: &mut NodeContext) {
         let identity = self.identity;
         let changing = self.topology.changing().map(|(node, _)| node).filter(|node| *node != identity);
@@ -323,14 +330,14 @@ impl Membership {
         }
     }
 
-    /// A link came up: whoever knows other members than those of the configuration says which view it is in.
+    /// Reports the current view to a newly linked peer, unless it is the initial view.
     pub(crate) fn on_ring_link(&mut self, cx: &mut NodeContext, peer: NodeId) {
         if self.topology.view() != View::INITIAL {
             self.send_progress(cx, peer);
         }
     }
 
-    /// A link of a node that is no member, yet or any more.
+    /// Tracks the link to a node that is not a member.
     pub(crate) fn on_non_member_link(&mut self, peer: NodeId, state: Link) {
         if state == Link::Down {
             self.change.non_members.remove(&peer);
@@ -339,7 +346,7 @@ impl Membership {
         }
     }
 
-    /// A message about owners that was made in another view: not carried out.
+    /// Handles a message that was rejected because it belongs to another view.
     pub(crate) fn on_other_view(&mut self, cx: &mut NodeContext, from: NodeId) {
         cx.counters.ring_other_view += 1;
         cx.counters.hit(CoverageProbe::OtherView);
@@ -381,7 +388,7 @@ impl Membership {
     }
 }
 
-/// Names a ring: what the configuration makes of it, and the view.
+/// Returns the fingerprint of a ring, derived from the configured ring and the view.
 pub(crate) fn fingerprint_of(founders: &[u8; 32], view: View) -> [u8; 32] {
     if view == View::INITIAL { *founders } else { hash_of(&[founders, &view.0.to_be_bytes()]) }
 }

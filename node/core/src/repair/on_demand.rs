@@ -1,7 +1,8 @@
-//! Repair on demand: a client asks a node to compare itself with all its neighbours now, and hears what differed.
+//! Repair on demand: a client asks a node to compare its data with all neighbors, and receives a
+//! report of the differences.
 //!
-//! Neighbours that are not alive are left out at once, those that do not finish in time at the end; both are named. What was
-//! repaired by then stays repaired.
+//! Neighbors that are down are skipped immediately, and neighbors that do not finish in time are
+//! skipped at the end. The response names both. Repairs made before a timeout remain in effect.
 
 use alloc::collections::BTreeSet;
 use alloc::vec::Vec;
@@ -16,12 +17,12 @@ use crate::common::types::{NodeId, Time};
 use crate::context::timers::Timer;
 use crate::membership::failure_detector::Liveness;
 
-/// Repairs on demand at one node at once.
+/// The maximum number of concurrent repair requests per node.
 const REPAIRS_MAX: usize = 8;
-/// How long one may take.
+/// The timeout of a repair request.
 pub(crate) const REPAIR_TIMEOUT_MS: u64 = 600_000;
 
-/// A repair in work.
+/// A repair request in progress.
 #[derive(Debug)]
 pub(super) struct RepairRequest {
     request_id: RequestId,
@@ -32,7 +33,7 @@ pub(super) struct RepairRequest {
 }
 
 impl RepairRequest {
-    /// Whom it waits for.
+    /// Returns the neighbors whose sessions have not finished.
     pub(super) fn waiting_for(&self) -> impl Iterator<Item = NodeId> + '_ {
         self.waiting.iter().copied()
     }
@@ -68,7 +69,7 @@ impl Repair {
         Some(peers)
     }
 
-    /// A session that began after a request has finished.
+    /// Records a finished session in the repair requests that were waiting for it.
     pub(super) fn note_repaired(&mut self, cx: &mut Context<'_>, report: &SessionReport) {
         for repair in &mut self.requests {
             if repair.waiting.remove(&report.peer) {
@@ -86,14 +87,14 @@ impl Repair {
         self.answer_repairs(cx);
     }
 
-    /// Answers the repairs that are done, and those whose time is over.
+    /// Responds to the repair requests that have finished or timed out.
     pub(crate) fn answer_repairs(&mut self, cx: &mut Context<'_>) {
         let now = cx.node.now.time;
-        let (over, going): (Vec<RepairRequest>, Vec<RepairRequest>) = core::mem::take(&mut self.requests)
+        let (finished, in_progress): (Vec<RepairRequest>, Vec<RepairRequest>) = core::mem::take(&mut self.requests)
             .into_iter()
             .partition(|repair| repair.waiting.is_empty() || repair.deadline <= now);
-        self.requests = going;
-        for repair in over {
+        self.requests = in_progress;
+        for repair in finished {
             if self.requests.iter().all(|other| other.deadline != repair.deadline) {
                 cx.node.timers.clear(repair.deadline, Timer::Repair);
             }

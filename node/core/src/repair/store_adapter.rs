@@ -38,7 +38,8 @@ impl<S> StoreAdapter<'_, S> {
         self.membership.send(self.node, to, Lane::Bulk, message);
     }
 
-    /// Only peers with a link: a question to another may be dropped, and would hold up its session until the time-out.
+    /// Requires a link, because a question to an unlinked peer may be dropped and would stall its
+    /// session until the timeout.
     fn is_alive(&self, peer: NodeId) -> bool {
         self.membership.liveness(peer, self.node.now.time) == Liveness::Alive
     }
@@ -82,7 +83,7 @@ impl SyncHost for StoreAdapter<'_, CausalStore> {
     type Stored = Container;
     const JOINS: bool = true;
 
-    /// Also of a key of which nothing is stored there is something to tell: what was deleted.
+    /// Always returns a container. For an absent key, its causal context carries the deletes.
     fn outgoing(&self, key: &Key) -> Option<Container> {
         Some(self.data.get(key))
     }
@@ -92,11 +93,11 @@ impl SyncHost for StoreAdapter<'_, CausalStore> {
             return false;
         }
         let update = Update { key, container, dots: Vec::new() };
-        let news = self.data.apply(update, &mut self.node.output.durable);
-        if news.is_none() {
+        let changed = self.data.apply(update, &mut self.node.output.durable);
+        if changed.is_none() {
             self.node.counters.note_invalid();
         }
-        news == Some(true)
+        changed == Some(true)
     }
 
     fn table(&mut self) -> &mut Table<Container> {

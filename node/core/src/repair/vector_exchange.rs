@@ -1,4 +1,5 @@
-//! When exchanges run, and what follows from them: one neighbour after the other, a Merkle session where a log can't help.
+//! Schedules version-vector exchanges with the neighbors in turn, and falls back to a Merkle
+//! session when the dot log is insufficient.
 
 use super::{Context, Repair};
 use crate::api::io::Lane;

@@ -1,17 +1,19 @@
-//! The consistent-hash ring: which nodes hold which keys.
+//! The consistent-hash ring, which assigns keys to nodes.
 //!
-//! Source: *Database Internals*, chapter 12, and the Dynamo paper (section 4.2), with virtual nodes and the preference
-//! list of the first N distinct nodes clockwise.
+//! Source: *Database Internals*, chapter 12, and the Dynamo paper (section 4.2). The ring uses
+//! virtual nodes, and a key's preference list is the first N distinct nodes clockwise.
 //!
 //! Invariants:
-//! - The ring depends on the *set* of members, `vnodes` and `replication` alone, never on the order members are named in.
-//! - The ranges cut the whole token circle: each token lies in exactly one.
+//! - The ring depends only on the set of members, `vnodes` and `replication`, not on the order of
+//!   the members.
+//! - The ranges partition the token space: each token is in exactly one range.
 //! - Each range has min(N, members) distinct replicas.
 //!
-//! Two members may draw the same token. Both stay on the ring at that place, the smaller id first; the place begins
-//! one range, not two.
+//! Two members may get the same token. Both stay at that position, with the smaller ID first, and
+//! the position delimits only one range.
 //!
-//! A ring never changes; members that come and go make a new one (see [`topology`]). Left out: weights and racks.
+//! A ring is immutable. A membership change creates a new ring (see [`topology`]). Weights and
+//! racks are not implemented.
 
 #[cfg(test)]
 mod tests;
@@ -26,17 +28,17 @@ use crate::common::types::{Key, NodeId};
 
 pub use token_set::TokenSet;
 
-/// A place on the circle of 2^64 tokens.
+/// A position on the ring of 2^64 tokens.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Token(pub u64);
 
 impl Token {
-    /// Where a key lies: the first 8 bytes of its blake3 hash, big endian.
+    /// Returns the token of a key: the first 8 bytes of its BLAKE3 hash, big-endian.
     pub fn of_key(key: &Key) -> Token {
         Token(u64::from_be_bytes(first_bytes(blake3::hash(&key.0).as_bytes())))
     }
 
-    /// Where a virtual node lies.
+    /// Returns the token of a virtual node.
     fn of_vnode(node: NodeId, vnode: u16) -> Token {
         Token(u64::from_be_bytes(hash_of(&[b"hearsay token", &node.0.to_be_bytes(), &vnode.to_be_bytes()])))
     }
@@ -46,7 +48,8 @@ impl Token {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct RangeId(pub u64);
 
-/// The tokens behind `after` up to and with `until`, clockwise; it may pass through zero. Equal ends: the whole circle.
+/// The tokens clockwise after `after`, up to and including `until`. A range may wrap around zero.
+/// Equal ends denote the entire ring.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct TokenRange {
     /// Last token of the range before.
@@ -56,12 +59,12 @@ pub struct TokenRange {
 }
 
 impl TokenRange {
-    /// Its name.
+    /// Returns the ID of the range.
     pub fn id(self) -> RangeId {
         RangeId(self.until)
     }
 
-    /// How many tokens it has, 1 to 2^64.
+    /// Returns the number of tokens in the range, from 1 to 2^64.
     pub fn width(self) -> u128 {
         match self.until.wrapping_sub(self.after) {
             0 => 1 << 64,
@@ -69,7 +72,8 @@ impl TokenRange {
         }
     }
 
-    /// How far behind the range's first token `token` lies, clockwise. Below [`TokenRange::width`] if it is inside.
+    /// Returns the clockwise distance from the range's first token to `token`. It is less than
+    /// [`TokenRange::width`] if the range contains the token.
     pub fn offset(self, token: Token) -> u64 {
         token.0.wrapping_sub(self.after).wrapping_sub(1)
     }
@@ -80,14 +84,16 @@ impl TokenRange {
     }
 }
 
-/// The ring of a cluster, with every range's preference list made beforehand.
+/// The ring of a cluster, with a precomputed preference list for every range.
 #[derive(Clone, Debug)]
 pub struct Ring {
     /// Ends of the ranges, ascending, distinct.
     ends: Vec<u64>,
-    /// Preference lists of the ranges in the order of `ends`, `copies` nodes each unless `starts` says otherwise.
+    /// The concatenated preference lists in the order of `ends`. Each has `copies` nodes if
+    /// `starts` is empty.
     preference: Vec<NodeId>,
-    /// Where each list begins, and the end of the last; empty if all have the same length.
+    /// The start of each list, followed by the end of the last list. Empty if all lists have the
+    /// same length.
     starts: Vec<u32>,
     /// Length of each preference list.
     copies: usize,
@@ -96,11 +102,12 @@ pub struct Ring {
 }
 
 impl Ring {
-    /// The ring of these members. A member named twice counts once; with fewer than `replication` members, every member
-    /// holds everything.
+    /// Builds the ring of these members, ignoring duplicates. With fewer than `replication`
+    /// members, every member holds every key.
     ///
     /// # Panics
-    /// Without members, virtual nodes or replicas: a configuration is validated before a ring is made of it.
+    /// Panics if there are no members, virtual nodes or replicas. A validated configuration rules
+    /// this out.
     pub fn new(members: &[NodeId], vnodes: u16, replication: u8) -> Ring {
         assert!(vnodes > 0, "a ring needs at least one virtual node a member");
         let members: BTreeSet<NodeId> = members.iter().copied().collect();
@@ -111,7 +118,7 @@ impl Ring {
         Ring::from_places(places, replication)
     }
 
-    /// A ring of these ranges, by their ends (ascending, distinct), each with a list of its own.
+    /// Builds a ring from the end token and preference list of each range.
     fn from_lists(lists: BTreeMap<u64, Vec<NodeId>>, copies: usize) -> Ring {
         assert!(!lists.is_empty(), "a ring needs at least one range");
         let mut ring =
@@ -161,7 +168,7 @@ impl Ring {
         ring
     }
 
-    /// Where a key lies.
+    /// Returns the token of `key`.
     pub fn token(&self, key: &Key) -> Token {
         Token::of_key(key)
     }
@@ -176,8 +183,8 @@ impl Ring {
         self.list(self.index_at(token))
     }
 
-    /// Every member, distinct, clockwise from the key's place: first its replicas in the order of [`Ring::replicas`], then those
-    /// that may stand in for them.
+    /// Returns every member once, clockwise from the key's token. The replicas come first, in the
+    /// order of [`Ring::replicas`], followed by the fallback candidates.
     pub fn walk(&self, key: &Key) -> impl Iterator<Item = NodeId> + '_ {
         let first = self.index_at(Token::of_key(key));
         let mut seen = BTreeSet::new();
@@ -212,12 +219,13 @@ impl Ring {
         (0..self.ends.len()).map(|index| self.range_at_index(index))
     }
 
-    /// The ranges that the node is a replica of, ascending; none for a stranger.
+    /// Returns the ranges that `node` replicates, in ascending order. A non-member has none.
     pub fn owned_ranges(&self, node: NodeId) -> &[RangeId] {
         self.owned.get(&node).map_or(&[], Vec::as_slice)
     }
 
-    /// The same with their tokens, as [`crate::storage::table::Table::new`] wants them.
+    /// Returns the token ranges that `node` replicates, as input for
+    /// [`crate::storage::table::Table::new`].
     pub fn owned_token_ranges(&self, node: NodeId) -> Vec<TokenRange> {
         self.owned_ranges(node).iter().filter_map(|&range| self.range(range)).collect()
     }
@@ -251,7 +259,7 @@ impl Ring {
     }
 
     fn index_at(&self, token: Token) -> usize {
-        // Behind the last end the circle closes: those tokens belong to the first range.
+        // The ring wraps around: tokens after the last end belong to the first range.
         self.ends.partition_point(|&end| end < token.0) % self.ends.len()
     }
 

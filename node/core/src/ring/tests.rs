@@ -1,4 +1,4 @@
-//! The ring against a walk round the circle done by hand.
+//! Tests the ring against a naive clockwise walk.
 
 use alloc::format;
 use alloc::vec;
@@ -15,7 +15,7 @@ fn key(number: u32) -> Key {
     Key(format!("key {number}").into_bytes())
 }
 
-/// The first N distinct nodes at or behind the token, by looking at every place.
+/// Returns the first N distinct nodes at or after the token, by checking every virtual node.
 fn walk(members: &[NodeId], vnodes: u16, replication: u8, token: Token) -> Vec<NodeId> {
     let mut places: Vec<(u64, NodeId)> = Vec::new();
     for &node in members {
@@ -35,7 +35,7 @@ fn walk(members: &[NodeId], vnodes: u16, replication: u8, token: Token) -> Vec<N
 }
 
 #[test]
-fn a_keys_token_is_the_begin_of_its_blake3_hash() {
+fn key_token_is_a_prefix_of_its_blake3_hash() {
     // The published hash of "abc". Nodes of different builds must agree on it.
     assert_eq!(Token::of_key(&Key(b"abc".to_vec())), Token(0x6437_b3ac_3846_5133));
 }
@@ -56,7 +56,7 @@ fn members_at_the_same_place_share_one_range() {
 }
 
 #[test]
-fn a_single_place_owns_the_whole_circle() {
+fn single_token_owns_the_entire_ring() {
     let ring = Ring::from_places(vec![(7, NodeId(1))], 3);
     let range = ring.range(RangeId(7)).unwrap();
     assert_eq!(range.width(), 1 << 64);
@@ -81,13 +81,13 @@ fn a_range_holds_its_end_and_not_its_begin_also_through_zero() {
 }
 
 #[test]
-fn two_hundred_members_cut_the_circle_without_a_gap_and_evenly_enough() {
+fn two_hundred_members_partition_the_ring_evenly() {
     let ring = Ring::new(&nodes(200), 8, 3);
     let width: u128 = ring.ranges().map(TokenRange::width).sum();
     assert_eq!(width, 1 << 64);
     assert_eq!(ring.ranges().count(), 1600);
     for node in nodes(200) {
-        // Three copies of eight ranges are the mean; a node without load or with a tenth of all would be a bug.
+        // The mean is 3 x 8 ranges. Owning none, or a tenth of all ranges, would be a bug.
         let owned = ring.owned_ranges(node).len();
         assert!((8..=60).contains(&owned), "{node} owns {owned} ranges");
         for peer in ring.neighbours(node) {

@@ -1,6 +1,7 @@
-//! Sets of tokens, as pieces of the circle cut open at zero.
+//! Sets of tokens, stored as inclusive intervals that do not wrap around zero.
 //!
-//! Invariant: the pieces ascend, none is empty, and between two of them lies a token that is in neither. So equal sets are equal.
+//! Invariant: the intervals are sorted, nonempty and separated by at least one token. Equal sets
+//! therefore have equal representations.
 
 use alloc::vec::Vec;
 
@@ -14,25 +15,25 @@ use super::{Token, TokenRange};
 pub struct TokenSet(Vec<(u64, u64)>);
 
 impl TokenSet {
-    /// Whether the token is in it.
+    /// Returns whether the set contains `token`.
     pub fn contains(&self, token: Token) -> bool {
-        let behind = self.0.partition_point(|(first, _)| *first <= token.0);
-        behind > 0 && token.0 <= self.0[behind - 1].1
+        let next = self.0.partition_point(|(first, _)| *first <= token.0);
+        next > 0 && token.0 <= self.0[next - 1].1
     }
 
-    /// The tokens at which the set begins, and those behind its ends.
+    /// Returns the first token of each interval and the token after its end.
     pub(crate) fn edges(&self) -> impl Iterator<Item = u64> {
         self.0.iter().flat_map(|(first, last)| [*first, last.wrapping_add(1)])
     }
 
-    /// What is in both.
+    /// Returns the tokens that are in both sets.
     pub fn intersection(&self, other: &TokenSet) -> TokenSet {
         let (mut mine, mut theirs) = (self.0.iter().peekable(), other.0.iter().peekable());
-        let mut pieces = Vec::new();
+        let mut intervals = Vec::new();
         while let (Some(&&(first, last)), Some(&&(other_first, other_last))) = (mine.peek(), theirs.peek()) {
-            let piece = (first.max(other_first), last.min(other_last));
-            if piece.0 <= piece.1 {
-                pieces.push(piece);
+            let interval = (first.max(other_first), last.min(other_last));
+            if interval.0 <= interval.1 {
+                intervals.push(interval);
             }
             if last <= other_last {
                 mine.next()
@@ -40,17 +41,17 @@ impl TokenSet {
                 theirs.next()
             };
         }
-        TokenSet::from(pieces)
+        TokenSet::from(intervals)
     }
 }
 
 impl From<Vec<(u64, u64)>> for TokenSet {
-    /// Pieces by their first and last token, in any order; what comes from outside is brought to normal form.
-    fn from(mut pieces: Vec<(u64, u64)>) -> TokenSet {
-        pieces.retain(|(first, last)| first <= last);
-        pieces.sort_unstable();
+    /// Builds a normalized set from inclusive intervals in any order.
+    fn from(mut intervals: Vec<(u64, u64)>) -> TokenSet {
+        intervals.retain(|(first, last)| first <= last);
+        intervals.sort_unstable();
         let mut set: Vec<(u64, u64)> = Vec::new();
-        for (first, last) in pieces {
+        for (first, last) in intervals {
             match set.last_mut() {
                 Some((_, until)) if first <= until.saturating_add(1) => *until = last.max(*until),
                 _ => set.push((first, last)),
@@ -62,17 +63,17 @@ impl From<Vec<(u64, u64)>> for TokenSet {
 
 impl FromIterator<TokenRange> for TokenSet {
     fn from_iter<I: IntoIterator<Item = TokenRange>>(ranges: I) -> TokenSet {
-        let mut pieces = Vec::new();
+        let mut intervals = Vec::new();
         for TokenRange { after, until } in ranges {
             let first = after.wrapping_add(1);
             if first <= until {
-                pieces.push((first, until));
+                intervals.push((first, until));
             } else {
                 // It passes through zero.
-                pieces.extend([(first, u64::MAX), (0, until)]);
+                intervals.extend([(first, u64::MAX), (0, until)]);
             }
         }
-        TokenSet::from(pieces)
+        TokenSet::from(intervals)
     }
 }
 
@@ -91,7 +92,7 @@ mod tests {
 
     proptest! {
         #[test]
-        fn a_set_holds_what_its_ranges_do_and_an_intersection_what_both_do(a in ranges(), b in ranges()) {
+        fn membership_and_intersection_match_the_source_ranges(a in ranges(), b in ranges()) {
             let (in_a, in_b): (TokenSet, TokenSet) = (a.iter().copied().collect(), b.iter().copied().collect());
             let both = in_a.intersection(&in_b);
             for token in (0_u64..60).map(|token| Token(token.wrapping_sub(30))) {

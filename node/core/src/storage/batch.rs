@@ -17,14 +17,14 @@ impl WriteBatch {
         self.puts.is_empty() && self.deletes.is_empty()
     }
 
-    /// Adds a put, and takes back a delete of its key, which would be carried out behind it.
+    /// Adds a put and cancels any delete of its key, because deletes are applied after puts.
     pub(crate) fn put(&mut self, key: Vec<u8>, value: Vec<u8>) {
         self.deletes.retain(|deleted| *deleted != key);
         self.puts.push((key, value));
     }
 }
 
-/// The whole content of the store at boot, in any order. Empty: a new node, or one that lost its disk.
+/// All entries of the store at boot, in any order. It is empty for a new node or after a disk loss.
 #[derive(Clone, Debug, Default)]
 pub struct RecoveredState {
     /// Entries as [`WriteBatch::puts`] wrote them.

@@ -1,4 +1,5 @@
-//! How the replica lays its state out in the store: opaque keys and values for the driver, read back at boot.
+//! The layout of a replica's state on the disk. The driver treats the keys and values as opaque and
+//! returns them at boot.
 //!
 //! | store key | store value |
 //! |---|---|
@@ -9,8 +10,8 @@
 //! | `d` key bytes | format byte, stamp (8 bytes big endian), tag (0 tombstone, 1 value), value bytes |
 //! | `h` node (2 bytes big endian) key bytes | kind (0 hint, 1 fallback's copy), born (8 bytes), time to live in ms (8 bytes), then as under `d`, or format byte 2 and a container with dots (postcard) |
 //!
-//! Invariant: an entry written by one release is either read alike or refused by another, never misread: every data
-//! value begins with its format.
+//! Invariant: every data value begins with its format byte, so another release either reads an
+//! entry correctly or rejects it.
 
 use alloc::vec::Vec;
 
@@ -22,7 +23,7 @@ use crate::common::codec::decode_exact;
 use crate::common::types::{Key, NodeId, Value, Version, WallTime};
 use crate::ring::topology::MemberMap;
 
-/// Raised with every change of the layout of a value.
+/// The format byte of stored values. Increment it whenever their layout changes.
 pub(super) const FORMAT: u8 = 1;
 pub(super) const META: u8 = b'm';
 pub(super) const DATA: u8 = b'd';
@@ -44,7 +45,7 @@ pub(crate) fn ring_entry(members: &MemberMap) -> (Vec<u8>, Vec<u8>) {
     (RING.to_vec(), encode_with_prefix(FORMAT, members))
 }
 
-/// What a value holds behind its format byte.
+/// Checks the format byte of a stored value and decodes the rest.
 pub(super) fn decode_value<T: DeserializeOwned>(value: &[u8]) -> Option<T> {
     decode_exact(value.strip_prefix(&[FORMAT])?)
 }
@@ -67,13 +68,13 @@ pub(crate) fn metadata_entry(name: &Name, record: &Record) -> (Vec<u8>, Vec<u8>)
     (encode_with_prefix(METADATA, name), encode_with_prefix(FORMAT, record))
 }
 
-/// A byte that says what follows, and the value in postcard's encoding.
+/// Encodes `value` with postcard, after the prefix byte `first`.
 pub(crate) fn encode_with_prefix<T: Serialize>(first: u8, value: &T) -> Vec<u8> {
     postcard::to_extend(value, alloc::vec![first]).expect("what this crate makes always serializes")
 }
 
-/// The key whose version an entry of the store holds; `None`: it holds something else, or nothing this build can read.
-/// For tools that look at what a node writes.
+/// Returns the key of a stored data entry, or `None` if the entry is of another kind or unreadable.
+/// Tools use this to inspect a node's writes.
 pub fn stored_key(store_key: &[u8]) -> Option<Key> {
     match store_key.split_first() {
         Some((&DATA, key)) if (1..=Key::LENGTH_MAX).contains(&key.len()) => Some(Key(key.to_vec())),
@@ -81,7 +82,8 @@ pub fn stored_key(store_key: &[u8]) -> Option<Key> {
     }
 }
 
-/// The key and the version that an entry of the store holds; `None` as for [`stored_key`].
+/// Returns the key and version of a stored data entry, or `None` if the entry is of another kind or
+/// unreadable.
 pub fn stored_version(store_key: &[u8], store_value: &[u8]) -> Option<(Key, Version)> {
     Some((stored_key(store_key)?, decode_version(store_value)?))
 }

@@ -1,9 +1,9 @@
-//! Values that can be *joined*: what makes replicas agree, whatever they heard in whatever order.
+//! Values that can be *joined*, so that replicas converge regardless of the order of their updates.
 //!
-//! A replica that knows one thing of a key and another that knows something else come to know the same by joining both: join is
-//! idempotent, commutative and associative, and the default knows nothing. The two conflict policies differ in this alone: of two
-//! versions of a [`Register`] the newer wins (`lww`), and [`Siblings`] merge their causal contexts (`dcc`). How a client's write becomes
-//! one of them, and how it travels, is in [`crate::coordination::policy`].
+//! A join is idempotent, commutative and associative, and the default value is its identity. The
+//! two conflict policies differ only in their join: the newer version of a [`Register`] wins
+//! (`lww`), and [`Siblings`] merge their causal contexts (`dcc`). [`crate::coordination::policy`]
+//! turns a client's write into such a value and replicates it.
 
 use core::fmt::Debug;
 
@@ -18,19 +18,20 @@ pub(crate) type Register = Option<Version>;
 /// Concurrent values with their causal context.
 pub(crate) type Siblings = Container;
 
-/// What a replica knows of a key.
+/// A replica's state for one key.
 pub(crate) trait Joinable: Clone + Debug + Default + Eq {
-    /// Takes over what another replica knows.
+    /// Merges another replica's state into this state.
     fn join(&mut self, other: &Self);
-    /// What digest reads compare: equal digests, nothing to repair.
+    /// Returns the digest that reads compare. Equal digests mean that no repair is needed.
     fn digest(&self, key: &Key, planted: Planted) -> Digest;
-    /// Whether who knows this and who knows `other` would answer a client differently.
+    /// Returns whether a client would get different results from the two states.
     fn differs(&self, other: &Self) -> bool;
-    /// Whether it is a removal past its grace: storing nothing is as good then, and it must not spread.
+    /// Returns whether this is a tombstone past its grace period, which equals absence and must not
+    /// be propagated.
     fn is_expired_tombstone(&self, wall: WallTime, grace_ns: u64) -> bool;
-    /// Whether a client finds nothing: never stored, or removed.
+    /// Returns whether the key was never written or was deleted.
     fn is_absent(&self) -> bool;
-    /// Bytes on the wire besides a constant.
+    /// Returns the encoded size in bytes, excluding a constant overhead.
     fn size(&self) -> usize;
 }
 
@@ -64,11 +65,11 @@ impl Joinable for Siblings {
     fn digest(&self, key: &Key, _: Planted) -> Digest {
         record_digest(key, Some(self).filter(|container| !container.values().is_empty()))
     }
-    /// What two replicas know beyond the values differs while they agree.
+    /// Compares only the values, because the vectors can differ between replicas that agree.
     fn differs(&self, other: &Siblings) -> bool {
         self.values() != other.values()
     }
-    /// A removal is told by the context, and leaves no tombstone.
+    /// The causal context records deletes, so there are no tombstones.
     fn is_expired_tombstone(&self, _: WallTime, _: u64) -> bool {
         false
     }

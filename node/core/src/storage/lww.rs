@@ -1,12 +1,15 @@
-//! What this replica stores: the table in memory and its changes on the way to the disk.
+//! The store of a replica under the last-write-wins policy.
 //!
-//! Invariant: every change of the table is in the `durable` part of the output being made. Behind the boot
-//! [`LwwStore::merge`], [`LwwStore::sweep`] and a change of the ring are the only ways to change it.
+//! Invariant: every change of the table is in the `durable` part of the current output. After boot,
+//! only [`LwwStore::merge`], [`LwwStore::sweep`] and ring changes modify the table.
 //!
-//! Tombstones are removed once they are older than the grace, by a sweep in small steps. An expired tombstone that comes
-//! from elsewhere for a key of which nothing is stored is not taken over: else replicas that swept at different times would
-//! hand it to and fro for ever. Its acknowledgement stays truthful as far as readers can tell: nothing older can be read here.
-//! Known limit: a replica that missed a delete for longer than the grace brings the old value back.
+//! An incremental sweep removes tombstones after their grace period. An expired tombstone for an
+//! absent key is discarded on arrival. Otherwise, replicas that sweep at different times would pass
+//! it back and forth forever. Acknowledging it is still correct, because no older value can be read
+//! here.
+//!
+//! Limitation: a replica that misses a delete for longer than the grace period resurrects the old
+//! value.
 
 use alloc::vec::Vec;
 
@@ -19,17 +22,17 @@ use crate::common::types::{Key, Version, WallTime};
 use crate::planted;
 use crate::ring::Token;
 
-/// Keys looked at in one step of the sweep.
+/// The number of keys examined per sweep step.
 const SWEEP_KEYS: usize = 512;
 
 /// The store of one replica.
 #[derive(Debug)]
 pub(crate) struct LwwStore {
-    /// To read. Records change by the methods here alone.
+    /// The records. Other modules must modify them only through this store's methods.
     pub(crate) table: Table,
-    /// Of tombstones.
+    /// The grace period of tombstones.
     pub(crate) grace_ns: u64,
-    /// Where the next step of the sweep goes on.
+    /// The key after which the next sweep step resumes.
     sweep_after: Option<Key>,
 }
 
@@ -39,21 +42,23 @@ impl LwwStore {
         LwwStore { table, grace_ns: tombstone_grace_ms.saturating_mul(unit_ns), sweep_after: None }
     }
 
-    /// Takes an entry that was forgotten from the disk, unless the key has come back since.
+    /// Deletes from the disk a key that this node no longer holds, unless the key has returned
+    /// since.
     pub(crate) fn delete_unowned(&self, key: &Key, durable: &mut WriteBatch) {
         if self.table.get(key).is_none() {
             durable.deletes.push(disk_format::data_key(key));
         }
     }
 
-    /// Forgets a key that should be held: a planted bug.
+    /// Drops a key that this node should hold. Only a planted bug calls this.
     #[cfg(feature = "planted-bugs")]
     pub(crate) fn lose(&mut self, key: &Key, durable: &mut WriteBatch) {
         self.table.remove(key);
         durable.deletes.push(disk_format::data_key(key));
     }
 
-    /// Takes the version over if it is newer than what is stored; whether it did. The key must be owned.
+    /// Stores the version if it is newer than the stored version, and returns whether it did. The
+    /// key must be owned.
     pub(crate) fn merge(
         &mut self,
         wall: WallTime,
@@ -90,25 +95,25 @@ impl LwwStore {
         true
     }
 
-    /// One step of the sweep over all keys: removes expired tombstones.
+    /// Runs one bounded step of the sweep that removes expired tombstones.
     pub(crate) fn sweep(&mut self, wall: WallTime, durable: &mut WriteBatch, counters: &mut Counters) {
         let mut expired = Vec::new();
         let mut last = None;
-        let mut looked_at = 0;
+        let mut examined = 0;
         for (key, version) in self.table.scan(self.sweep_after.as_ref()).take(SWEEP_KEYS) {
-            looked_at += 1;
+            examined += 1;
             last = Some(key);
             if version.is_expired(wall, self.grace_ns) {
                 expired.push(key.clone());
             }
         }
-        self.sweep_after = if looked_at == SWEEP_KEYS { last.cloned() } else { None };
+        self.sweep_after = if examined == SWEEP_KEYS { last.cloned() } else { None };
         if self.sweep_after.is_some() {
             counters.hit(CoverageProbe::SweepInPieces);
         }
         for key in expired {
             let store_key = disk_format::data_key(&key);
-            // A put of this output is replaced by the removal, which comes after it anyway.
+            // Deletes are applied after puts, so this also overrides a put in the same output.
             durable.deletes.push(store_key);
             self.table.remove(&key);
             counters.tombstones_removed += 1;
@@ -156,7 +161,7 @@ mod tests {
     }
 
     #[test]
-    fn an_expired_tombstone_removes_an_older_value_but_is_not_taken_for_nothing() {
+    fn expired_tombstone_removes_an_older_value_but_is_discarded_for_an_absent_key() {
         let (mut store, mut durable, mut counters) = (store(), WriteBatch::default(), Counters::default());
         let wall = WallTime(100 * MS);
         assert!(!store.merge(wall, key("absent"), tombstone(50), &mut durable, &mut counters));

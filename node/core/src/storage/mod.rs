@@ -157,7 +157,7 @@ impl Storage {
         store.move_to(topology.held().clone(), members, has_left, durable);
     }
 
-    /// Drops the keys that this node should hold until their new owners have them. This is a planted bug.
+    /// Implements a planted bug that drops keys before their new owners have them.
     #[cfg(feature = "planted-bugs")]
     fn drop_too_early(&mut self, topology: &Topology, identity: NodeId, durable: &mut WriteBatch) {
         if crate::planted!(self.lww.table.planted(), DropsTooEarly) && topology.is_changing() {

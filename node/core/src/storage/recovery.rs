@@ -18,26 +18,27 @@ use crate::ring::topology::MemberMap;
 /// The content of a store, decoded.
 #[derive(Debug, Default, PartialEq, Eq)]
 pub(crate) struct StoreContent {
-    /// Whose store it is; `None` when nothing was ever written.
+    /// The node that owns the store, or `None` if the store is empty.
     pub(crate) identity: Option<NodeId>,
     /// The ring for which the node had caught up.
     pub(crate) caught_up: Option<[u8; 32]>,
     /// The members of the ring, if they ever changed.
     pub(crate) ring: Option<MemberMap>,
-    /// What is stored, in the order of the store.
+    /// The versions under the policy `lww`, in disk order.
     pub(crate) data: Vec<(Key, Version)>,
-    /// What is stored under the policy `dcc`.
+    /// The state under the policy `dcc`.
     pub(crate) causal: CausalContent,
-    /// What is kept for other nodes, in the order of the store.
+    /// The hints for other nodes, in disk order.
     pub(crate) hints: Vec<(NodeId, Key, StoredHint)>,
     /// Cluster metadata, in the order of the store.
     pub(crate) metadata: Vec<(Name, Record)>,
 }
 
-/// Reads a whole store.
+/// Decodes all entries of a store.
 ///
 /// # Errors
-/// An entry that this build did not write: refusing to start is better than serving without acknowledged writes.
+/// Returns an error if an entry is unreadable or belongs to the other conflict policy. Refusing to
+/// start is safer than serving without acknowledged writes.
 pub(crate) fn decode(recovered: RecoveredState, conflict: Conflict) -> Result<StoreContent, ConfigError> {
     let mut content = StoreContent::default();
     for (store_key, store_value) in recovered.entries {
@@ -52,7 +53,7 @@ pub(crate) fn decode(recovered: RecoveredState, conflict: Conflict) -> Result<St
                 store_value.len()
             ))
         };
-        let of_policy = |policy: &str| {
+        let policy_mismatch = |policy: &str| {
             ConfigError(format!(
                 "the store was written under the conflict policy {policy}\n\
                  help: set conflict: {policy}, or move the data directory away so that the node starts empty and \
@@ -61,10 +62,10 @@ pub(crate) fn decode(recovered: RecoveredState, conflict: Conflict) -> Result<St
         };
         match store_key.split_first() {
             Some((&DATA, _)) if conflict == Conflict::Dcc && store_value.first() == Some(&FORMAT) => {
-                return Err(of_policy("lww"));
+                return Err(policy_mismatch("lww"));
             }
             Some(_) if conflict == Conflict::Lww && content.causal.take(&store_key, &store_value).is_some() => {
-                return Err(of_policy("dcc"));
+                return Err(policy_mismatch("dcc"));
             }
             Some((&DATA, key)) if conflict == Conflict::Lww && (1..=Key::LENGTH_MAX).contains(&key.len()) => {
                 let version = decode_version(&store_value).ok_or_else(unreadable)?;
@@ -72,13 +73,13 @@ pub(crate) fn decode(recovered: RecoveredState, conflict: Conflict) -> Result<St
             }
             Some((&HINT, rest)) if (3..=2 + Key::LENGTH_MAX).contains(&rest.len()) => {
                 let (owner, key) = rest.split_first_chunk::<2>().ok_or_else(unreadable)?;
-                let held = decode_held(&store_value).ok_or_else(unreadable)?;
-                match (&held.content, conflict) {
-                    (HintContent::Version(_), Conflict::Dcc) => return Err(of_policy("lww")),
-                    (HintContent::ContainerUpdate(_), Conflict::Lww) => return Err(of_policy("dcc")),
+                let hint = decode_held(&store_value).ok_or_else(unreadable)?;
+                match (&hint.content, conflict) {
+                    (HintContent::Version(_), Conflict::Dcc) => return Err(policy_mismatch("lww")),
+                    (HintContent::ContainerUpdate(_), Conflict::Lww) => return Err(policy_mismatch("dcc")),
                     _ => {}
                 }
-                content.hints.push((NodeId(u16::from_be_bytes(*owner)), Key(key.to_vec()), held));
+                content.hints.push((NodeId(u16::from_be_bytes(*owner)), Key(key.to_vec()), hint));
             }
             Some((&METADATA, name)) => {
                 content.metadata.push(decode_exact(name).zip(decode_value(&store_value)).ok_or_else(unreadable)?);
@@ -124,7 +125,7 @@ mod tests {
 
     proptest! {
         #[test]
-        fn what_was_written_is_read_back(
+        fn data_round_trips(
             entries in proptest::collection::vec((proptest::collection::vec(any::<u8>(), 1..20), version()), 0..8),
             node in any::<u16>(),
             ring in any::<[u8; 32]>(),
@@ -145,8 +146,8 @@ mod tests {
         ) {
             let store_key = [prefix, &key].concat();
             if let Ok(content) = decode(RecoveredState { entries: vec![(store_key.clone(), value.clone())] }, Conflict::Lww) {
-                for (owner, key, held) in content.hints {
-                    prop_assert_eq!((hint_key(owner, &key), hint_value(&held)), (store_key.clone(), value.clone()));
+                for (owner, key, hint) in content.hints {
+                    prop_assert_eq!((hint_key(owner, &key), hint_value(&hint)), (store_key.clone(), value.clone()));
                 }
                 for (key, version) in content.data {
                     prop_assert_eq!(stored_version(&store_key, &value), Some((key.clone(), version.clone())));
@@ -158,25 +159,25 @@ mod tests {
 
     proptest! {
         #[test]
-        fn what_is_kept_for_others_is_read_back(
+        fn hints_round_trip(
             version in version(),
             key in proptest::collection::vec(any::<u8>(), 1..20),
             owner in any::<u16>(),
             born in any::<u64>(),
             ttl_ms in any::<u64>(),
-            stand_in in any::<bool>(),
+            is_fallback in any::<bool>(),
         ) {
-            let kind = if stand_in { HintKind::Fallback } else { HintKind::Hint };
-            let held = StoredHint { content: HintContent::Version(version), born: WallTime(born), ttl_ms, kind };
+            let kind = if is_fallback { HintKind::Fallback } else { HintKind::Hint };
+            let hint = StoredHint { content: HintContent::Version(version), born: WallTime(born), ttl_ms, kind };
             let (owner, key) = (NodeId(owner), Key(key));
-            let entries = vec![(hint_key(owner, &key), hint_value(&held))];
+            let entries = vec![(hint_key(owner, &key), hint_value(&hint))];
             let content = decode(RecoveredState { entries }, Conflict::Lww).expect("own entries");
-            prop_assert_eq!(content.hints, vec![(owner, key, held)]);
+            prop_assert_eq!(content.hints, vec![(owner, key, hint)]);
         }
     }
 
     #[test]
-    fn another_format_is_refused_with_the_mend() {
+    fn unknown_format_is_rejected_with_a_fix() {
         let key = Key(b"k".to_vec());
         let data = (data_key(&key), data_value(&Version { stamp: WallTime(1), value: None }));
         let member = metadata_entry(&Name::Member(NodeId(2)), &Record::Member(MemberRecord::Gone));

@@ -1,4 +1,4 @@
-//! What nodes say to each other under the policy `dcc`.
+//! The peer messages of the conflict policy `dcc` (dotted causal containers).
 
 use alloc::vec::Vec;
 
@@ -13,106 +13,111 @@ use crate::storage::causal::{Container, ExchangeMessage, Update, VersionVector};
 /// A message of the policy `dcc`.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub enum CausalMessage {
-    /// Join this, make it durable, acknowledge. Writes and read repairs alike. Data lane.
+    /// Asks the receiver to join an update durably and acknowledge it. Used for writes and read
+    /// repairs. Data lane.
     Write {
-        /// Comes back in the acknowledgement.
+        /// Echoed in the acknowledgment.
         operation: OperationId,
-        /// The container, filled.
+        /// The container, with its full causal context.
         update: Update,
     },
-    /// That update is durable here. Data lane.
+    /// Confirms that an update is durable on the sender. Data lane.
     WriteAck {
         /// The operation of the write.
         operation: OperationId,
     },
-    /// Tell me what you know of this key. Data lane.
+    /// Requests the receiver's container for a key. Data lane.
     Read {
-        /// Comes back in the answer.
+        /// Echoed in the reply.
         operation: OperationId,
         /// The key; the receiver must be one of its replicas.
         key: Key,
-        /// Only the digest of the values.
+        /// Whether to return only the digest of the values.
         digest_only: bool,
     },
     /// Answer to a read. Data lane.
     ReadReply {
         /// The operation of the read.
         operation: OperationId,
-        /// What is known, durably.
+        /// The replica's durable state for the key.
         answer: CausalAnswer,
     },
-    /// Coordinate this write: only a replica of the key can make a dot for it. Data lane.
+    /// Asks the receiver to coordinate a write, because only a replica of the key can create a dot
+    /// for it. Data lane.
     Forward {
-        /// Comes back in the answer.
+        /// Echoed in the reply.
         operation: OperationId,
         /// The key; the receiver must be one of its replicas.
         key: Key,
         /// `None` deletes.
         value: Option<Value>,
-        /// What the client has seen; `None`: all that the receiver has.
+        /// The client's causal context. `None` stands for everything that the receiver has.
         seen: Option<VersionVector>,
         /// Acknowledgements to wait for.
         needed: u8,
-        /// Of these, replicas of the key itself.
+        /// The number of acknowledgments required from the key's own replicas.
         primaries: u8,
     },
-    /// What became of it. Data lane.
+    /// Reports the outcome of a forwarded write. Data lane.
     Forwarded {
         /// The operation of the forwarded write.
         operation: OperationId,
         /// `None`: it is durable on as many replicas as were asked for.
         error: Option<ClientError>,
     },
-    /// Keep this for `owner`, which is out of reach, make it durable, acknowledge ([`CausalMessage::WriteAck`]). Data lane.
+    /// Asks a fallback replica to store an update durably for the unreachable `owner`, and to reply
+    /// with [`CausalMessage::WriteAck`]. Data lane.
     StandInWrite {
-        /// Comes back in the acknowledgement.
+        /// Echoed in the acknowledgment.
         operation: OperationId,
-        /// The replica that the receiver stands in for.
+        /// The replica for which the receiver is a fallback.
         owner: NodeId,
-        /// The container, filled.
+        /// The container, with its full causal context.
         update: Update,
     },
-    /// Tell me what you keep under this key for `owner` ([`CausalMessage::ReadReply`]). Data lane.
+    /// Requests the container that a fallback replica holds for `owner`. The reply is
+    /// [`CausalMessage::ReadReply`]. Data lane.
     StandInRead {
-        /// Comes back in the answer.
+        /// Echoed in the reply.
         operation: OperationId,
-        /// The replica that the receiver stands in for.
+        /// The replica for which the receiver is a fallback.
         owner: NodeId,
         /// The key.
         key: Key,
-        /// Only the digest of the values.
+        /// Whether to return only the digest of the values.
         digest_only: bool,
     },
-    /// Join these, which were kept for you while you were out of reach, make them durable, acknowledge. Bulk lane.
+    /// Delivers hints to their owner, which joins them durably and acknowledges. Bulk lane.
     HandOver {
-        /// Comes back in the acknowledgement.
+        /// Echoed in the acknowledgment.
         operation: OperationId,
-        /// The containers, filled.
+        /// The containers, with their full causal contexts.
         updates: Vec<Update>,
     },
-    /// Of the updates of that [`CausalMessage::HandOver`] all but these are durable here. Data lane.
+    /// Confirms that the updates of a [`CausalMessage::HandOver`] are durable, except those in
+    /// `foreign`. Data lane.
     HandedOver {
         /// The operation of the hand-over.
         operation: OperationId,
         /// Positions of updates that the sender can't take, ascending.
         foreign: Vec<u32>,
     },
-    /// Tell me what you store in this range of keys, in key order. Data lane.
+    /// Requests the receiver's entries in a key range, in key order. Data lane.
     Scan {
-        /// Comes back in the reply.
+        /// Echoed in the reply.
         operation: OperationId,
-        /// Which keys.
+        /// The keys to scan.
         range: KeyRange,
-        /// At most so many entries.
+        /// The maximum number of entries.
         limit: u32,
     },
     /// Answer to a scan. Data lane.
     ScanReply {
         /// The operation of the scan.
         operation: OperationId,
-        /// Where the answered range began.
+        /// The start of the range that this reply covers.
         from: KeyBound,
-        /// The containers with values, filled.
+        /// The containers that have values, with their full causal contexts.
         answer: ScanAnswer<Container>,
     },
     /// Bitmap version vectors. Bulk lane.
@@ -122,7 +127,7 @@ pub enum CausalMessage {
 }
 
 impl CausalMessage {
-    /// Whether it must be carried out in the view of the members that it was made in.
+    /// Returns whether the message is only valid in the membership view in which it was created.
     pub fn is_about_owners(&self) -> bool {
         !matches!(
             self,
@@ -131,5 +136,5 @@ impl CausalMessage {
     }
 }
 
-/// What a replica answers to a read.
+/// A replica's answer to a read under the policy `dcc`.
 pub type CausalAnswer = ReadAnswer<Container>;

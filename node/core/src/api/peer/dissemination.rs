@@ -1,7 +1,7 @@
-//! What nodes say to each other to spread news.
+//! The peer messages of the broadcast and overlay protocols.
 //!
-//! Lists in messages are bounded when they are made (`IDS_MAX`, `BATCH_BYTES_MAX`): what is longer is split into several
-//! messages, never refused.
+//! Senders bound the lists in a message by `IDS_MAX` and `BATCH_BYTES_MAX`. A longer list is split
+//! into several messages, never rejected.
 
 use alloc::sync::Arc;
 use alloc::vec::Vec;
@@ -12,30 +12,31 @@ use serde::{Deserialize, Serialize, Serializer};
 
 use crate::common::types::NodeId;
 
-/// Most message ids in one list of a message.
+/// The maximum number of message IDs in one list.
 pub(crate) const IDS_MAX: usize = 512;
-/// Most bytes of payload in one message that carries several.
+/// The maximum payload size of a message that carries several broadcasts, in bytes.
 pub(crate) const BATCH_BYTES_MAX: usize = 64 * 1024;
 
-/// Names a broadcast, in the whole cluster and for ever: a restarted node has another incarnation.
+/// Identifies a broadcast. IDs are never reused, because a restarted node has a new incarnation.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct MessageId {
-    /// Who published it.
+    /// The node that published the broadcast.
     pub origin: NodeId,
-    /// Of the origin's process.
+    /// The incarnation of the origin's process.
     pub incarnation: u64,
-    /// From 0, without gaps.
+    /// Numbers that process's broadcasts consecutively from 0.
     pub sequence: u64,
 }
 
-/// What a broadcast carries: up to [`Payload::LENGTH_MAX`] bytes, shared by all who hold it in one process.
+/// The content of a broadcast, up to [`Payload::LENGTH_MAX`] bytes. Clones share the bytes.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Payload(pub Arc<[u8]>);
 
 impl Payload {
     /// Longest payload, in bytes.
     pub const LENGTH_MAX: usize = 16 * 1024;
-    /// The same with the byte in front by which the node tells applications' broadcasts from its own.
+    /// The maximum length including the tag byte, which distinguishes application broadcasts from
+    /// the node's own.
     pub const TAGGED_MAX: usize = Payload::LENGTH_MAX + 1;
 }
 
@@ -64,7 +65,7 @@ impl<'de> Deserialize<'de> for Payload {
 /// A broadcast.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Message {
-    /// Its name.
+    /// The ID of the broadcast.
     pub id: MessageId,
     /// Its content.
     pub payload: Payload,
@@ -73,7 +74,7 @@ pub struct Message {
 /// A message of this layer.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum DisseminationMessage {
-    /// A broadcast on its way: `direct`, `tree`, and `plumtree`'s GOSSIP.
+    /// Carries a broadcast under `direct`, `tree` and `plumtree` (the paper's GOSSIP).
     Gossip {
         /// Hops it has travelled when it arrives.
         round: u16,
@@ -97,36 +98,36 @@ pub enum RumorMessage {
     Rumors {
         /// Each with the hops it has travelled when it arrives.
         rumors: Vec<(u16, Message)>,
-        /// Whether the sender wants to hear which of them were news.
+        /// Whether the sender wants to know which rumors were new to the receiver.
         feedback: bool,
     },
-    /// Which of the rumors were news to the receiver, and which were not.
+    /// Reports which rumors were new to the node that received them.
     Feedback {
-        /// News.
+        /// The rumors that were new.
         needed: Vec<MessageId>,
         /// Known already.
         known: Vec<MessageId>,
     },
-    /// Send me what you are infective with.
+    /// Requests the rumors that the receiver is still spreading.
     Pull,
 }
 
-/// Digest exchange: who asks gets an offer, who is offered wants, who is wanted from sends.
+/// The digest exchange. Each variant is the reply to the previous variant.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum ExchangeMessage {
-    /// Offer me what you hold.
+    /// Requests an offer.
     Ask,
-    /// What I hold and may send.
+    /// Lists the broadcasts that the sender can supply.
     Offer {
         /// Ids, ascending.
         ids: Vec<MessageId>,
     },
-    /// Send me these.
+    /// Requests some of the offered broadcasts.
     Want {
         /// Ids, ascending.
         ids: Vec<MessageId>,
     },
-    /// What was wanted.
+    /// Carries the requested broadcasts.
     Messages {
         /// Each with the hops it has travelled when it arrives.
         messages: Vec<(u16, Message)>,
@@ -136,63 +137,65 @@ pub enum ExchangeMessage {
 /// Plumtree (Leitao, Pereira, Rodrigues 2007); its GOSSIP is [`DisseminationMessage::Gossip`].
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum PlumtreeMessage {
-    /// The sender has these.
+    /// Announces broadcasts that the sender has.
     IHave {
         /// Each with the hops it had travelled when the sender got it.
         announced: Vec<(MessageId, u16)>,
     },
-    /// Send me that, and from now on everything.
+    /// Makes the link eager and requests a missing broadcast.
     Graft {
-        /// What is missing; `None`: only the link is to become eager.
+        /// The missing broadcast, or `None` to only make the link eager.
         id: Option<MessageId>,
     },
-    /// Announce to me instead of sending.
+    /// Makes the link lazy, so that the receiver announces broadcasts instead of sending them.
     Prune,
 }
 
-/// How much a node needs a neighbour.
+/// The urgency of a request to become a neighbor.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Priority {
-    /// Taken only if a slot of the active view is free.
+    /// Accepted only if the active view has a free slot.
     Low,
-    /// Never refused, and answered with who was put out: the sender trades a neighbour to mix the overlay.
+    /// Always accepted, and the reply names the evicted neighbor. The sender is trading a neighbor
+    /// to mix the overlay.
     Swap,
-    /// Never refused: the sender has no neighbour, is new, or reaches over to an overlay that was parted.
+    /// Always accepted. The sender has no neighbor, is new, or is reconnecting a partitioned
+    /// overlay.
     High,
 }
 
 /// HyParView (Leitao, Pereira, Rodrigues 2007).
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum HyParViewMessage {
-    /// I am new here.
+    /// Asks to join the overlay.
     Join,
-    /// That node is new here; a random walk.
+    /// Announces a new node along a random walk.
     ForwardJoin {
         /// The new node.
         node: NodeId,
         /// Hops that are left.
         ttl: u8,
     },
-    /// Take me into your active view.
+    /// Asks the receiver to add the sender to its active view.
     Neighbor {
-        /// How much it matters.
+        /// The urgency of the request.
         priority: Priority,
     },
     /// Answer to a JOIN or a NEIGHBOR.
     NeighborReply {
         /// Whether the sender is now in the receiver's active view.
         accepted: bool,
-        /// Who was put out for a swap.
+        /// The neighbor that was evicted for a swap.
         replaced: Option<NodeId>,
     },
-    /// I have removed you from my active view (or you are not in it).
+    /// Reports that the receiver is not, or is no longer, in the sender's active view.
     Disconnect {
-        /// Who may take my place in yours, the first above all.
+        /// Nodes that can replace the sender in the receiver's view, with the preferred node first.
         alternatives: Vec<NodeId>,
     },
     /// A sample of views; a random walk.
     Shuffle {
-        /// Who began it.
+        /// The node that started the shuffle.
         origin: NodeId,
         /// Hops that are left.
         ttl: u8,
@@ -207,7 +210,7 @@ pub enum HyParViewMessage {
 }
 
 impl DisseminationMessage {
-    /// How many broadcasts it carries.
+    /// Returns the number of broadcasts that the message carries.
     pub fn payloads(&self) -> usize {
         match self {
             DisseminationMessage::Gossip { .. } => 1,
@@ -217,7 +220,7 @@ impl DisseminationMessage {
         }
     }
 
-    /// Bytes of its encoding, without frame and transport.
+    /// Returns the encoded size in bytes, excluding framing and transport.
     pub fn bytes(&self) -> usize {
         let size = postcard::ser_flavors::Size::default();
         postcard::serialize_with_flavor(self, size).expect("messages of this crate always serialize")

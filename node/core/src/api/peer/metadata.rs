@@ -11,15 +11,16 @@ use crate::storage::metadata::map::{Name, Record};
 pub enum MetadataMessage {
     /// The digest of the sender's map.
     Root {
-        /// As [`MetadataMap::root`](crate::storage::metadata::map::MetadataMap::root).
+        /// The result of [`MetadataMap::root`](crate::storage::metadata::map::MetadataMap::root).
         root: u64,
     },
     /// The roots differ: these are the sender's buckets.
     Buckets {
-        /// As [`MetadataMap::buckets`](crate::storage::metadata::map::MetadataMap::buckets).
+        /// The result of
+        /// [`MetadataMap::buckets`](crate::storage::metadata::map::MetadataMap::buckets).
         hashes: Vec<u64>,
     },
-    /// What the sender has in buckets that differ.
+    /// Lists the sender's names in the buckets that differ.
     Pages {
         /// In the order of the buckets.
         pages: Vec<Page>,
@@ -36,11 +37,11 @@ pub enum MetadataMessage {
 /// All names that the sender has in a part of a bucket.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Page {
-    /// Which bucket.
+    /// The index of the bucket.
     pub bucket: u8,
-    /// The part begins behind this name; `None`: with the bucket.
+    /// The exclusive start of the page, or `None` for the start of the bucket.
     pub after: Option<Name>,
-    /// The part ends with this name; `None`: with the bucket.
+    /// The inclusive end of the page, or `None` for the end of the bucket.
     pub until: Option<Name>,
     /// The names there, ascending, each with the hash of its record.
     pub names: Vec<(Name, u64)>,

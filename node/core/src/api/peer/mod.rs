@@ -1,4 +1,4 @@
-//! What nodes say to each other.
+//! The messages that nodes send to each other.
 
 pub(crate) mod causal;
 pub(crate) mod dissemination;
@@ -16,8 +16,8 @@ use crate::common::key_range::{KeyBound, KeyRange};
 use crate::common::types::{Key, NodeId, Version};
 use crate::ring::topology::{MemberMap, View};
 
-/// Names one piece of work of a coordinator; unique for the life of that coordinator's process, and drawn so that a
-/// restarted coordinator does not take late answers to its former self for its own.
+/// Identifies an operation of a coordinator, uniquely within its process. IDs depend on the
+/// incarnation, so a restarted coordinator does not accept late replies to its previous process.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(transparent)]
 pub struct OperationId(pub u64);
@@ -25,104 +25,109 @@ pub struct OperationId(pub u64);
 /// A message between two nodes.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub enum PeerMessage {
-    /// "I live." A datagram; control lane where there are none.
+    /// Shows that the sender is alive. Sent as a datagram, or on the control lane if datagrams are
+    /// unavailable.
     Heartbeat,
-    /// Merge this version, make it durable, acknowledge. Writes and read repairs alike. Data lane.
+    /// Asks the receiver to merge a version durably and acknowledge it. Used for writes and read
+    /// repairs. Data lane.
     Write {
-        /// Comes back in the acknowledgement.
+        /// Echoed in the acknowledgment.
         operation: OperationId,
         /// The key; the receiver must be one of its replicas.
         key: Key,
         /// The version to merge.
         version: Version,
     },
-    /// The version of that operation, or a newer one, is durable here. Data lane.
+    /// Confirms that the written version, or a newer one, is durable on the sender. Data lane.
     WriteAck {
         /// The operation of the write.
         operation: OperationId,
     },
-    /// Tell me what you store under this key. Data lane.
+    /// Requests the receiver's version of a key. Data lane.
     Read {
-        /// Comes back in the reply.
+        /// Echoed in the reply.
         operation: OperationId,
         /// The key; the receiver must be one of its replicas.
         key: Key,
-        /// Only the digest.
+        /// Whether to return only the digest.
         digest_only: bool,
     },
     /// Answer to a read. Data lane.
     ReadReply {
         /// The operation of the read.
         operation: OperationId,
-        /// What is stored, durably.
+        /// The replica's durable state for the key.
         answer: ReadAnswer,
     },
     /// Merkle anti-entropy. Bulk lane.
     Sync(SyncMessage),
-    /// Keep this version for `owner`, which is out of reach, make it durable, acknowledge ([`PeerMessage::WriteAck`]). Data
-    /// lane. Sloppy quorums.
+    /// Asks a fallback replica in a sloppy quorum to store a version durably for the unreachable
+    /// `owner`, and to reply with [`PeerMessage::WriteAck`]. Data lane.
     StandInWrite {
-        /// Comes back in the acknowledgement.
+        /// Echoed in the acknowledgment.
         operation: OperationId,
-        /// The replica that the receiver stands in for.
+        /// The replica for which the receiver is a fallback.
         owner: NodeId,
         /// The key.
         key: Key,
         /// The version to keep.
         version: Version,
     },
-    /// Tell me what you keep under this key for `owner` ([`PeerMessage::ReadReply`]). Data lane. Sloppy quorums.
+    /// Requests the version that a fallback replica in a sloppy quorum holds for `owner`. The reply
+    /// is [`PeerMessage::ReadReply`]. Data lane.
     StandInRead {
-        /// Comes back in the reply.
+        /// Echoed in the reply.
         operation: OperationId,
-        /// The replica that the receiver stands in for.
+        /// The replica for which the receiver is a fallback.
         owner: NodeId,
         /// The key.
         key: Key,
-        /// Only the digest.
+        /// Whether to return only the digest.
         digest_only: bool,
     },
-    /// Merge these versions, make them durable, acknowledge. Hints and fallbacks' copies on the bulk lane, repairs of scans
-    /// on the data lane.
+    /// Asks the receiver to merge versions durably and acknowledge them. Hints and fallback copies
+    /// use the bulk lane, and scan repairs use the data lane.
     Merge {
-        /// Comes back in the acknowledgement.
+        /// Echoed in the acknowledgment.
         operation: OperationId,
-        /// The versions; keys that the receiver does not replicate are left out by it.
+        /// The versions. The receiver skips keys that it does not replicate.
         entries: Vec<(Key, Version)>,
     },
-    /// Of the entries of that [`PeerMessage::Merge`] all but these are durable here, or were not newer. Data lane.
+    /// Confirms that the entries of a [`PeerMessage::Merge`] are durable or superseded, except
+    /// those in `foreign`. Data lane.
     MergeAck {
         /// The operation of the merge.
         operation: OperationId,
         /// Positions of entries that the sender does not replicate, ascending.
         foreign: Vec<u32>,
     },
-    /// Tell me what you store in this range of keys, tombstones included, in key order. Data lane.
+    /// Requests the receiver's entries in a key range, in key order and including tombstones. Data
+    /// lane.
     Scan {
-        /// Comes back in the reply.
+        /// Echoed in the reply.
         operation: OperationId,
-        /// Which keys.
+        /// The keys to scan.
         range: KeyRange,
-        /// At most so many entries.
+        /// The maximum number of entries.
         limit: u32,
     },
     /// Answer to a scan. Data lane.
     ScanReply {
         /// The operation of the scan.
         operation: OperationId,
-        /// Where the answered range began.
+        /// The start of the range that this reply covers.
         from: KeyBound,
-        /// What is stored.
+        /// The stored entries.
         answer: ScanAnswer,
     },
-    /// All of the policy `dcc`.
+    /// A message of the policy `dcc`.
     Causal(CausalMessage),
     /// Dissemination: broadcasts and the overlay they travel on. Control lane.
     Dissemination(DisseminationMessage),
     /// Cluster metadata: the exchange of digests. Control lane.
     Metadata(MetadataMessage),
-    /// A message that is about the owners of keys, with the view of the members that it was made in. Without this around it, it was
-    /// made in that of the configuration. Never one in another.
+    /// Tags a message that depends on key ownership with the sender's membership view. An untagged
+    /// message belongs to the view of the configuration. Tags are never nested.
     InView {
         /// The sender's view.
         view: View,
@@ -134,24 +139,27 @@ pub enum PeerMessage {
     Ring(RingMessage),
 }
 
-/// How nodes come to one view of the members.
+/// The messages by which nodes converge on one membership view.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum RingMessage {
-    /// All members that the sender knows. Data lane: what is sent behind it is judged by it.
+    /// Lists all members that the sender knows. It uses the data lane, because later messages on
+    /// that lane are checked against it.
     Members(MemberMap),
-    /// How far the sender is with the members it knows. Control lane.
+    /// Reports the sender's progress in its current view. Control lane.
     Seen {
-        /// Its view.
+        /// The sender's view.
         view: View,
-        /// Whether it has, durably, all that it serves and will serve in that view.
+        /// Whether the sender durably has all data that it serves or will serve in that view.
         settled: bool,
     },
-    /// Do you keep anything for me from before this view? Control lane. Policy `dcc`.
+    /// Asks whether the receiver holds hints for the sender from before this view. Used under the
+    /// policy `dcc`. Control lane.
     AnythingKept {
         /// The view.
         view: View,
     },
-    /// No, and I never will. While there is something the question is not answered. Control lane.
+    /// Confirms that the sender holds no such hints and never will. A node does not reply while it
+    /// still holds some. Control lane.
     NothingKept {
         /// The view of the question.
         view: View,
@@ -159,7 +167,7 @@ pub enum RingMessage {
 }
 
 impl PeerMessage {
-    /// Whether it must be carried out in the view that it was made in.
+    /// Returns whether the message is only valid in the membership view in which it was created.
     pub fn is_about_owners(&self) -> bool {
         if let PeerMessage::Causal(message) = self {
             return message.is_about_owners();
@@ -176,7 +184,7 @@ impl PeerMessage {
         )
     }
 
-    /// The message itself, whatever view it was made in.
+    /// Returns the message without its view tag.
     pub fn bare(&self) -> &PeerMessage {
         match self {
             PeerMessage::InView { message, .. } => message,
@@ -185,7 +193,7 @@ impl PeerMessage {
     }
 }
 
-/// A message in a message, as bytes: so that a frame can't be nested deeper than once.
+/// Serializes a nested message as bytes, so that decoding can limit the nesting to one level.
 mod inner {
     use alloc::boxed::Box;
     use alloc::vec::Vec;
@@ -212,21 +220,22 @@ mod inner {
 }
 
 impl PeerMessage {
-    /// Whether it may travel as a datagram, out of order with everything else: if it is lost the next one says the same, and
-    /// sent again it would say what is no longer true.
+    /// Returns whether the message may be sent as an unordered datagram. The next such message
+    /// replaces a lost one, and a retransmission would be out of date.
     pub fn may_be_lost(&self) -> bool {
         matches!(self, PeerMessage::Heartbeat)
     }
 }
 
-/// What a replica answers to a scan.
+/// A replica's answer to a scan.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum ScanAnswer<V = Version> {
-    /// Everything stored in the range up to the last entry, or up to the end of the range unless there is more.
+    /// All stored entries of the range. If `more` is set, the page covers the range only up to its
+    /// last entry.
     Page {
         /// In key order.
         entries: Vec<(Key, V)>,
-        /// Whether a limit was reached with more behind it.
+        /// Whether a limit was reached and more entries follow.
         more: bool,
     },
     /// The replica has not caught up yet and must not be counted.
@@ -234,7 +243,7 @@ pub enum ScanAnswer<V = Version> {
 }
 
 impl<V> ScanAnswer<V> {
-    /// The same, with each entry as what is known of its key.
+    /// Converts the value of each entry to `U`.
     pub(crate) fn into_values<U: From<V>>(self) -> ScanAnswer<U> {
         match self {
             ScanAnswer::CatchingUp => ScanAnswer::CatchingUp,
@@ -246,10 +255,11 @@ impl<V> ScanAnswer<V> {
     }
 }
 
-/// What a replica answers to a read.
+/// A replica's answer to a read.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum ReadAnswer<V = Option<Version>> {
-    /// The whole version (`None`: nothing stored), or the container, filled.
+    /// The complete version (`None` if nothing is stored), or the container with its full causal
+    /// context.
     Full(V),
     /// Digest of the version or of the container's values (of a fixed pattern when nothing is stored).
     Digest([u8; 16]),
@@ -257,53 +267,57 @@ pub enum ReadAnswer<V = Option<Version>> {
     CatchingUp,
 }
 
-/// The Merkle exchange. The initiator drives and keeps the state of a session; the responder answers each question from
-/// its store as it is then and keeps nothing. Ranges are named by their end token.
+/// The messages of the Merkle exchange. The initiator drives a session and holds its state. The
+/// responder is stateless and answers each request from its current store. A range is identified by
+/// its end token.
 ///
-/// `question` is a number that the initiator never uses twice; the answer repeats it, so that a late answer is told from
-/// the awaited one.
+/// `question` is a request number that the initiator never reuses. The response echoes it, so that
+/// the initiator can recognize late responses.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub enum SyncMessage<V = Version> {
-    /// Initiator: my hashes of some tree nodes; level 0 of a tree is its root.
+    /// From the initiator: its hashes of some tree nodes. Level 0 of a tree is the root.
     Nodes {
-        /// Names the question.
+        /// The request number.
         question: u64,
-        /// Which nodes, each with the initiator's hash.
+        /// The tree nodes, each with the initiator's hash.
         nodes: Vec<(TreeNode, [u8; 32])>,
     },
-    /// Responder: which of these hashes differ from mine.
+    /// From the responder: the hashes that differ from its own.
     NodesDiffer {
         /// The question answered.
         question: u64,
         /// Positions in the question's list, ascending.
         differ: Vec<u32>,
     },
-    /// Initiator: what I store in some leaves, a page of each.
+    /// From the initiator: its entries in some leaves, one page per leaf.
     Leaves {
-        /// Names the question.
+        /// The request number.
         question: u64,
         /// The pages.
         pages: Vec<LeafPage>,
     },
-    /// Responder: what the initiator lacks, and what I lack, in the order of the pages.
+    /// From the responder: the versions that each side lacks, in page order.
     LeavesReply {
         /// The question answered.
         question: u64,
-        /// Versions that the initiator lacks or has otherwise and not newer.
+        /// Versions that the initiator lacks, or for which it has a different version that is not
+        /// newer.
         push: Vec<(Key, V)>,
-        /// Keys that the responder lacks or has otherwise and not newer.
+        /// Keys that the responder lacks, or for which it has a different version that is not
+        /// newer.
         want: Vec<Key>,
-        /// The answer was cut to its size limit; ask again from here. `None`: it covers all pages.
+        /// The position to continue from if the response was truncated. `None` if it covers all
+        /// pages.
         resume: Option<Resume>,
     },
-    /// Initiator: what the responder wanted.
+    /// From the initiator: the versions that the responder requested.
     Values {
-        /// Names the question.
+        /// The request number.
         question: u64,
         /// The versions.
         entries: Vec<(Key, V)>,
     },
-    /// Responder: these values are durable here.
+    /// From the responder: confirms that the versions are durable.
     ValuesAck {
         /// The question answered.
         question: u64,
@@ -321,22 +335,23 @@ pub struct TreeNode {
     pub position: u32,
 }
 
-/// All that the initiator stores in one leaf behind `after` up to and with `until`, in the table's order.
+/// The initiator's entries in one leaf, after `after` and up to and including `until`, in table
+/// order.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct LeafPage {
     /// End token of the range.
     pub range: u64,
     /// Position of the leaf.
     pub leaf: u32,
-    /// The page begins behind this key; `None`: at the leaf's begin.
+    /// The exclusive start of the page, or `None` for the start of the leaf.
     pub after: Option<Key>,
-    /// The page ends with this key; `None`: at the leaf's end.
+    /// The inclusive end of the page, or `None` for the end of the leaf.
     pub until: Option<Key>,
     /// In the table's order.
     pub entries: Vec<LeafEntry>,
 }
 
-/// A line of a [`LeafPage`].
+/// An entry of a [`LeafPage`].
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct LeafEntry {
     /// The key.
@@ -347,8 +362,8 @@ pub struct LeafEntry {
     pub digest: [u8; 16],
 }
 
-/// Where a [`SyncMessage::LeavesReply`] stopped: the pages before `page` are answered, and of `page` the keys up to and
-/// with `after`.
+/// The position at which a [`SyncMessage::LeavesReply`] stopped. The response covers all pages
+/// before `page`, and the keys of `page` up to and including `after`.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Resume {
     /// Position in the question's list of pages.

@@ -1,4 +1,4 @@
-//! Failure detection by heartbeats: good enough to choose replicas, no more.
+//! A heartbeat failure detector. Its only purpose is to help choose replicas.
 //!
 //! ```text
 //!            link up                     silent for the timeout
@@ -10,27 +10,32 @@
 //!   dead (no link) <------- link down / nothing came of trying -----'
 //! ```
 //!
-//! - *Alive*: linked and heard of within the timeout. Any message counts as life.
-//! - *Assumed*: not linked and no reason to doubt it: a coordinator may use it (the driver dials at first use).
-//! - *Dead*: everything else. Neighbours (nodes that share a range) are probed each second and stay dead until their link is up;
-//!   the others are assumed again after a while, since only use can tell.
+//! - *Alive*: the peer is linked and sent any message within the timeout.
+//! - *Assumed*: the peer is not linked, and no failure is known. A coordinator may use it, and the
+//!   driver dials on first use.
+//! - *Dead*: every other case. Neighbors (nodes that share a range) are probed every second and
+//!   stay dead until their link is up. Other peers become assumed again after a delay, because only
+//!   using them reveals their state.
 //!
-//! A node that was itself stopped (its heartbeat timer went off much too late) judges nobody by that time: it did not listen.
+//! If the heartbeat timer fires much too late, this node was paused. It does not count that time as
+//! silence of its peers.
 //!
-//! *Who is watched.* In a small cluster ([`crate::config::ClusterConfig::is_full_mesh`]) everybody, and links stay. In a larger one only
-//! the peers that are needed: the neighbours, at most `2 (replication - 1) vnodes` on the average whatever the number of
-//! members, those of the overlay, and those that requests were lately coordinated with. A link to one of the latter that
-//! carried nothing but heartbeats for [`STRANGER_IDLE_MS`] is given up and its state forgotten; the end that hears of it
-//! forgets, too, instead of taking it for a failure. What is not watched is assumed: it is dialled at first use, suspected when nothing comes of that, and forgiven
-//! after a while. So state, heartbeats and links of a node do not grow with the cluster.
+//! *Watched peers.* In a small cluster ([`crate::config::ClusterConfig::is_full_mesh`]), a node
+//! watches every peer and keeps all links open. In a larger cluster, it watches only its neighbors
+//! (on average at most `2 (replication - 1) vnodes`), its overlay peers, and peers used by recent
+//! requests. A link of the last kind is closed and forgotten once it has carried only heartbeats
+//! for [`IDLE_LINK_TIMEOUT_MS`]. The other end forgets it too, instead of recording a failure. An
+//! unwatched peer is assumed: it is dialed on first use, marked dead if that fails, and assumed
+//! again later. A node's state, heartbeats and links therefore do not grow with the cluster.
 //!
-//! *Few wake-ups.* In a large cluster a heartbeat is answered by one, and who answered lets its own next one be: the two cross
-//! the link together, with the transport's acknowledgement, so that a node with dozens of idle peers is woken half as often.
+//! *Fewer wake-ups.* In a large cluster, a node answers a heartbeat immediately and skips its next
+//! scheduled one. The answer travels with the transport's acknowledgment, so a node with dozens of
+//! idle peers wakes half as often.
 //!
-//! How long a silence is borne is fixed (`detection: timeout`), or follows from what was heard of the peer before (`detection:
-//! phi`, see [`phi`]); all else is the same for both.
+//! The tolerated silence is either fixed (`detection: timeout`) or derived from earlier heartbeats
+//! (`detection: phi`, see [`phi`]). The two modes are otherwise identical.
 //!
-//! Left out: any publication of these opinions: each node uses its own.
+//! This module does not publish its conclusions. Each node uses its own.
 
 mod phi;
 
@@ -48,20 +53,20 @@ use crate::common::types::{NodeId, Time};
 use crate::planted;
 use crate::planted::Planted;
 
-/// Between two attempts to reach a neighbour without a link.
+/// The interval between attempts to reach a neighbor that has no link.
 const PROBE_INTERVAL_MS: u64 = 1_000;
 /// How long a peer that is no neighbour stays dead after its link went down.
 const DEAD_AFTER_LINK_DOWN_MS: u64 = 2_000;
 
-/// In a larger cluster: a link to a peer that is no neighbour is given up after so long without use.
-const STRANGER_IDLE_MS: u64 = 10_000;
+/// In a large cluster, the idle time after which a link to a non-neighbor is closed.
+const IDLE_LINK_TIMEOUT_MS: u64 = 10_000;
 
-/// What a message says about the need for its link.
+/// Classifies a message by whether it shows that its link is needed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Traffic {
-    /// Only that its sender lives.
+    /// A heartbeat, which shows only that the sender is alive.
     Heartbeat,
-    /// The link is of use.
+    /// Any other message, which shows that the link is in use.
     Use,
 }
 
@@ -74,21 +79,21 @@ impl Traffic {
     }
 }
 
-/// What is due when the heartbeat timer goes off.
+/// The actions that are due when the heartbeat timer fires.
 #[derive(Debug, Default, PartialEq, Eq)]
 pub(crate) struct Round {
-    /// Whom to send a heartbeat.
+    /// The peers to send a heartbeat to.
     pub(crate) heartbeats: Vec<NodeId>,
-    /// Whose link is no longer needed.
+    /// The peers whose links should be closed.
     pub(crate) hang_up: Vec<NodeId>,
 }
 
-/// What a coordinator may think of a peer.
+/// The state of a peer, as a coordinator sees it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum Liveness {
     /// Linked, and heard of within the timeout.
     Alive,
-    /// Not linked; nothing known against it.
+    /// Not linked, and no failure is known.
     Assumed,
     /// Silent, or its link is down.
     Dead,
@@ -97,58 +102,60 @@ pub(crate) enum Liveness {
 #[derive(Debug, Default)]
 struct Peer {
     /// Shares a range with this node.
-    neighbour: bool,
+    is_neighbor: bool,
     linked: bool,
-    /// Linked and not judged silent.
+    /// Whether the peer is linked and has not timed out.
     alive: bool,
-    /// When it was last heard of; counts only while linked.
+    /// The time of the peer's last message. Meaningful only while the peer is linked.
     heard: Time,
-    /// First use without a link, until a link goes up or down.
+    /// The time of the first send without a link. Cleared when a link goes up or down.
     tried: Option<Time>,
-    /// When its link went down, or nothing came of trying.
+    /// The time at which the link went down or a connection attempt timed out.
     failed: Option<Time>,
     /// Last attempt to reach it without a link.
     probed: Option<Time>,
-    /// The last event about it, so that each change is told once.
-    told_up: Option<bool>,
+    /// The last reported state, so that each change is reported once.
+    reported_up: Option<bool>,
     /// When its link was last made or carried more than heartbeats.
     used: Time,
-    /// In a large cluster: when it was last sent a heartbeat.
-    beaten: Option<Time>,
-    /// When its heartbeats came; `None` with a fixed time-out.
+    /// The time at which the peer was last sent a heartbeat. Used in large clusters.
+    heartbeat_sent: Option<Time>,
+    /// The heartbeat history for phi accrual. `None` with a fixed timeout.
     arrivals: Option<Box<Arrivals>>,
 }
 
 /// The failure detector of one node.
 #[derive(Debug)]
 pub(crate) struct FailureDetector {
-    /// Those that are watched.
+    /// The watched peers.
     peers: BTreeMap<NodeId, Peer>,
-    /// Others than neighbours are watched while they are used, and then forgotten.
-    forgets: bool,
+    /// Whether non-neighbors are watched only while they are in use.
+    forgets_idle_peers: bool,
     interval_ms: u64,
     timeout_ms: u64,
-    /// The suspicion at which a peer is held for dead; `None`: silence of the fixed length.
+    /// The suspicion level at which a peer is marked down. `None` selects the fixed timeout.
     phi_threshold: Option<u8>,
     last_tick: Time,
     pub(crate) planted: Planted,
 }
 
 impl FailureDetector {
-    /// Watches all `peers` (all members but the node itself) for ever; to be ticked every `interval_ms`.
+    /// Creates a detector that permanently watches `peers`, which are all other members. The caller
+    /// must tick it every `interval_ms`.
     pub(crate) fn watching_all(
         peers: impl Iterator<Item = NodeId>,
-        neighbours: &[NodeId],
+        neighbors: &[NodeId],
         interval_ms: u64,
         timeout_ms: u64,
         now: Time,
     ) -> FailureDetector {
-        let peers = peers.map(|id| (id, Peer { neighbour: neighbours.contains(&id), ..Peer::default() })).collect();
+        let peers = peers.map(|id| (id, Peer { is_neighbor: neighbors.contains(&id), ..Peer::default() })).collect();
         let (phi_threshold, last_tick, planted) = (None, now, Planted::NONE);
-        FailureDetector { peers, forgets: false, interval_ms, timeout_ms, phi_threshold, last_tick, planted }
+        FailureDetector { peers, forgets_idle_peers: false, interval_ms, timeout_ms, phi_threshold, last_tick, planted }
     }
 
-    /// Watches the neighbours for ever and others while they are used; to be ticked every `interval_ms`.
+    /// Creates a detector that watches neighbors permanently and other peers while they are in use.
+    /// The caller must tick it every `interval_ms`.
     pub(crate) fn watching_neighbors(
         peers: &[NodeId],
         interval_ms: u64,
@@ -156,52 +163,57 @@ impl FailureDetector {
         now: Time,
     ) -> FailureDetector {
         let watches = FailureDetector::watching_all(peers.iter().copied(), peers, interval_ms, timeout_ms, now);
-        FailureDetector { forgets: true, ..watches }
+        FailureDetector { forgets_idle_peers: true, ..watches }
     }
 
-    /// Leaves the first dial to the neighbours above `identity` for a time-out, unless they are needed before. Where hundreds of nodes
-    /// start at once, two of five handshakes would be of pairs that dial each other.
+    /// Delays probing the neighbors with IDs above `identity` by one timeout, so that they dial
+    /// first. When hundreds of nodes start at once, 40% of the handshakes would otherwise be
+    /// between pairs that dial each other.
     pub(crate) fn await_higher_ids(&mut self, identity: NodeId) {
         let until = self.last_tick.plus_ms(self.timeout_ms);
         self.peers.range_mut(identity..).for_each(|(_, peer)| peer.probed = Some(until));
     }
 
-    /// The same, judging by suspicion.
+    /// Switches the detector to phi accrual.
     pub(crate) fn with_phi(self, threshold: u8) -> FailureDetector {
         FailureDetector { phi_threshold: Some(threshold), ..self }
     }
 
-    /// The members are others: `peers` are all that there are but the node itself. What is known of those that stay, stays.
-    pub(crate) fn on_members(&mut self, peers: &BTreeSet<NodeId>, neighbours: &[NodeId]) {
+    /// Applies a membership change. `peers` are all other members. Peers that remain keep their
+    /// state.
+    pub(crate) fn on_members(&mut self, peers: &BTreeSet<NodeId>, neighbors: &[NodeId]) {
         self.peers.retain(|id, _| peers.contains(id));
-        for id in peers.iter().filter(|id| !self.forgets || neighbours.contains(id)) {
+        for id in peers.iter().filter(|id| !self.forgets_idle_peers || neighbors.contains(id)) {
             self.peers.entry(*id).or_default();
         }
         for (id, peer) in &mut self.peers {
-            peer.neighbour = neighbours.contains(id);
+            peer.is_neighbor = neighbors.contains(id);
         }
     }
 
-    /// What to think of `peer`, which is another member. Asked about anybody else, it says that it is dead if it can tell.
+    /// Returns the state of `peer`. A non-member is reported as dead if the detector watches all
+    /// members.
     pub(crate) fn liveness(&self, peer: NodeId, now: Time) -> Liveness {
         let Some(peer) = self.peers.get(&peer) else {
-            return if self.forgets { Liveness::Assumed } else { Liveness::Dead };
+            return if self.forgets_idle_peers { Liveness::Assumed } else { Liveness::Dead };
         };
         match (peer.linked, peer.failed) {
             (true, _) if peer.alive => Liveness::Alive,
             (true, _) => Liveness::Dead,
             (false, None) => Liveness::Assumed,
-            (false, Some(failed)) if peer.neighbour || now.since_ms(failed) < DEAD_AFTER_LINK_DOWN_MS => Liveness::Dead,
+            (false, Some(failed)) if peer.is_neighbor || now.since_ms(failed) < DEAD_AFTER_LINK_DOWN_MS => {
+                Liveness::Dead
+            }
             (false, Some(_)) => Liveness::Assumed,
         }
     }
 
-    /// The state of `peer`, another member; from now on it is watched.
+    /// Returns the state of the member `peer`, and starts watching it if necessary.
     fn watched(&mut self, peer: NodeId) -> Option<&mut Peer> {
-        if self.forgets { Some(self.peers.entry(peer).or_default()) } else { self.peers.get_mut(&peer) }
+        if self.forgets_idle_peers { Some(self.peers.entry(peer).or_default()) } else { self.peers.get_mut(&peer) }
     }
 
-    /// A message of `peer`, another member, came in.
+    /// Records a message from the member `peer`.
     pub(crate) fn on_heard(
         &mut self,
         peer: NodeId,
@@ -210,7 +222,7 @@ impl FailureDetector {
         counters: &mut Counters,
         events: &mut Vec<Event>,
     ) {
-        // What is not watched has no link that its life could count for.
+        // An unwatched peer has no link that could be marked alive.
         let Some(state) = self.peers.get_mut(&peer) else { return };
         state.heard = now;
         if traffic == Traffic::Heartbeat && self.phi_threshold.is_some() {
@@ -219,7 +231,7 @@ impl FailureDetector {
         if traffic == Traffic::Use {
             state.used = now;
         }
-        if planted!(self.planted, DeadForEver) && state.told_up == Some(false) {
+        if planted!(self.planted, DeadForEver) && state.reported_up == Some(false) {
             return;
         }
         if state.linked && !state.alive {
@@ -228,22 +240,25 @@ impl FailureDetector {
                 state.arrivals.get_or_insert_default().on_return(now);
             }
             counters.hit(CoverageProbe::PeerRevived);
-            tell(peer, state, true, counters, events);
+            report_change(peer, state, true, counters, events);
         }
     }
 
-    /// A heartbeat of `peer` came: whether one is to be sent back at once, in place of the next one. Only in a large cluster.
+    /// Returns whether to answer a heartbeat from `peer` immediately, in place of the next
+    /// scheduled heartbeat. This happens only in large clusters.
     pub(crate) fn answers_heartbeat(&mut self, peer: NodeId, now: Time) -> bool {
         let half_ms = self.interval_ms / 2;
-        let Some(peer) = self.peers.get_mut(&peer).filter(|peer| self.forgets && peer.linked) else { return false };
-        let due = peer.beaten.is_none_or(|at| now.since_ms(at) >= half_ms);
+        let Some(peer) = self.peers.get_mut(&peer).filter(|peer| self.forgets_idle_peers && peer.linked) else {
+            return false;
+        };
+        let due = peer.heartbeat_sent.is_none_or(|at| now.since_ms(at) >= half_ms);
         if due {
-            peer.beaten = Some(now);
+            peer.heartbeat_sent = Some(now);
         }
         due
     }
 
-    /// Something is being sent to `peer`, another member.
+    /// Records that a message is being sent to the member `peer`.
     pub(crate) fn on_sent(&mut self, peer: NodeId, traffic: Traffic, now: Time) {
         let Some(state) = self.watched(peer) else { return };
         if traffic == Traffic::Use {
@@ -263,17 +278,18 @@ impl FailureDetector {
         counters: &mut Counters,
         events: &mut Vec<Event>,
     ) {
-        let (forgets, planted, phi) = (self.forgets, self.planted, self.phi_threshold.is_some());
+        let (forgets_idle_peers, planted, phi) = (self.forgets_idle_peers, self.planted, self.phi_threshold.is_some());
         let Some(state) = self.watched(peer) else { return };
-        // The other end gives a link up that neither has used for long. Half the time, for what is still under way.
-        let unused = state.linked && now.since_ms(state.used) > STRANGER_IDLE_MS / 2;
-        if forgets && link == Link::Down && !state.neighbour && unused {
+        // The other end closes idle links, which is not a failure. Using half of the idle timeout
+        // allows for messages in flight.
+        let unused = state.linked && now.since_ms(state.used) > IDLE_LINK_TIMEOUT_MS / 2;
+        if forgets_idle_peers && link == Link::Down && !state.is_neighbor && unused {
             self.peers.remove(&peer);
             return;
         }
         state.tried = None;
         match link {
-            Link::Up if planted!(planted, DeadForEver) && state.told_up == Some(false) => {
+            Link::Up if planted!(planted, DeadForEver) && state.reported_up == Some(false) => {
                 state.linked = true;
                 return;
             }
@@ -284,7 +300,7 @@ impl FailureDetector {
                 state.used = now;
                 state.failed = None;
                 if phi {
-                    state.arrivals.get_or_insert_default().begin_anew(now);
+                    state.arrivals.get_or_insert_default().restart_interval(now);
                 }
             }
             Link::Down => {
@@ -293,12 +309,12 @@ impl FailureDetector {
                 state.failed = Some(now);
             }
         }
-        tell(peer, state, link == Link::Up, counters, events);
+        report_change(peer, state, link == Link::Up, counters, events);
     }
 
-    /// The heartbeat timer went off: judges the silent, and answers whom to send a heartbeat: every linked peer (also the
-    /// silent, who may hear us again), and neighbours without a link, once a second. Forgets who is not needed; `is_needed` says
-    /// of whom else than neighbours the link is to stay.
+    /// Handles the heartbeat timer: marks silent peers down and forgets unneeded peers. The result
+    /// schedules a heartbeat for every linked peer, including silent ones, and one per second for
+    /// each unlinked neighbor. `is_needed` selects the non-neighbors whose links stay open.
     pub(crate) fn tick(
         &mut self,
         now: Time,
@@ -306,7 +322,8 @@ impl FailureDetector {
         counters: &mut Counters,
         events: &mut Vec<Event>,
     ) -> Round {
-        // Between the interval and the timeout, so that neither a slow machine nor a short pause is misjudged.
+        // The threshold lies between the interval and the timeout, so that a slow machine is not
+        // taken for a pause and a short pause is still detected.
         let own_pause = now.since_ms(self.last_tick) > self.interval_ms.midpoint(self.timeout_ms);
         if own_pause {
             counters.own_pauses += 1;
@@ -318,34 +335,38 @@ impl FailureDetector {
             if own_pause && peer.alive {
                 peer.heard = now;
                 if self.phi_threshold.is_some() {
-                    peer.arrivals.get_or_insert_default().begin_anew(now);
+                    peer.arrivals.get_or_insert_default().restart_interval(now);
                 }
             }
             if own_pause && peer.tried.is_some() {
                 peer.tried = Some(now);
             }
             if peer.linked {
-                if self.forgets && !peer.neighbour && now.since_ms(peer.used) > STRANGER_IDLE_MS {
+                if self.forgets_idle_peers && !peer.is_neighbor && now.since_ms(peer.used) > IDLE_LINK_TIMEOUT_MS {
                     if !is_needed(*id) {
                         round.hang_up.push(*id);
                         continue;
                     }
                     peer.used = now;
                 }
-                let borne_ms = match self.phi_threshold {
-                    Some(threshold) => peer.arrivals.get_or_insert_default().borne_ms(threshold, self.interval_ms, now),
+                let tolerated_silence_ms = match self.phi_threshold {
+                    Some(threshold) => {
+                        peer.arrivals.get_or_insert_default().tolerated_silence_ms(threshold, self.interval_ms, now)
+                    }
                     None => self.timeout_ms,
                 };
-                if peer.alive && now.since_ms(peer.heard) > borne_ms {
+                if peer.alive && now.since_ms(peer.heard) > tolerated_silence_ms {
                     peer.alive = false;
                     counters.hit(CoverageProbe::SilentPeer);
-                    tell(*id, peer, false, counters, events);
+                    report_change(*id, peer, false, counters, events);
                 }
-                // It answered the peer's own heartbeat a moment ago.
-                if self.forgets && peer.beaten.is_some_and(|at| now.since_ms(at) < self.interval_ms * 3 / 4) {
+                // This node recently answered the peer's heartbeat.
+                if self.forgets_idle_peers
+                    && peer.heartbeat_sent.is_some_and(|at| now.since_ms(at) < self.interval_ms * 3 / 4)
+                {
                     continue;
                 }
-                peer.beaten = Some(now);
+                peer.heartbeat_sent = Some(now);
                 round.heartbeats.push(*id);
                 continue;
             }
@@ -353,9 +374,9 @@ impl FailureDetector {
                 peer.tried = None;
                 peer.failed = Some(now);
                 counters.hit(CoverageProbe::TryFailed);
-                tell(*id, peer, false, counters, events);
+                report_change(*id, peer, false, counters, events);
             }
-            if peer.neighbour && peer.probed.is_none_or(|probed| now.since_ms(probed) >= PROBE_INTERVAL_MS) {
+            if peer.is_neighbor && peer.probed.is_none_or(|probed| now.since_ms(probed) >= PROBE_INTERVAL_MS) {
                 peer.probed = Some(now);
                 round.heartbeats.push(*id);
             }
@@ -363,16 +384,17 @@ impl FailureDetector {
         for id in &round.hang_up {
             self.peers.remove(id);
         }
-        if self.forgets {
-            let forgiven =
+        if self.forgets_idle_peers {
+            let failure_expired =
                 |failed: Option<Time>| failed.is_none_or(|failed| now.since_ms(failed) >= DEAD_AFTER_LINK_DOWN_MS);
-            self.peers
-                .retain(|_, peer| peer.neighbour || peer.linked || peer.tried.is_some() || !forgiven(peer.failed));
+            self.peers.retain(|_, peer| {
+                peer.is_neighbor || peer.linked || peer.tried.is_some() || !failure_expired(peer.failed)
+            });
         }
         round
     }
 
-    /// Those that are watched, in order.
+    /// Returns the status of every watched peer, ordered by ID.
     pub(crate) fn statuses(&self) -> Vec<PeerStatus> {
         self.peers
             .iter()
@@ -381,11 +403,12 @@ impl FailureDetector {
     }
 }
 
-fn tell(id: NodeId, peer: &mut Peer, up: bool, counters: &mut Counters, events: &mut Vec<Event>) {
-    if peer.told_up == Some(up) {
+/// Counts and logs a change in the state of a peer, unless it was already reported.
+fn report_change(id: NodeId, peer: &mut Peer, up: bool, counters: &mut Counters, events: &mut Vec<Event>) {
+    if peer.reported_up == Some(up) {
         return;
     }
-    peer.told_up = Some(up);
+    peer.reported_up = Some(up);
     if up {
         counters.peers_up += 1;
         events.push(Event::PeerUp(id));
@@ -401,8 +424,8 @@ mod tests {
 
     use super::*;
 
-    const NEIGHBOUR: NodeId = NodeId(2);
-    const STRANGER: NodeId = NodeId(3);
+    const NEIGHBOR: NodeId = NodeId(2);
+    const NON_NEIGHBOR: NodeId = NodeId(3);
 
     enum Step {
         Up(NodeId),
@@ -415,17 +438,17 @@ mod tests {
     use Liveness::*;
     use Step::*;
 
-    /// Runs (milliseconds, step, peer, opinion afterwards) rows; answers the events.
+    /// Runs rows of (milliseconds, step, peer, expected state) and returns the events.
     fn run(rows: &[(u64, Step, NodeId, Liveness)]) -> Vec<Event> {
         run_on(&mut all(), rows)
     }
 
     fn all() -> FailureDetector {
-        FailureDetector::watching_all([NEIGHBOUR, STRANGER].into_iter(), &[NEIGHBOUR], 1_000, 1_500, Time(0))
+        FailureDetector::watching_all([NEIGHBOR, NON_NEIGHBOR].into_iter(), &[NEIGHBOR], 1_000, 1_500, Time(0))
     }
 
     fn watching_neighbors() -> FailureDetector {
-        FailureDetector::watching_neighbors(&[NEIGHBOUR], 1_000, 1_500, Time(0))
+        FailureDetector::watching_neighbors(&[NEIGHBOR], 1_000, 1_500, Time(0))
     }
 
     fn run_on(detector: &mut FailureDetector, rows: &[(u64, Step, NodeId, Liveness)]) -> Vec<Event> {
@@ -448,21 +471,21 @@ mod tests {
     #[test]
     fn a_silent_linked_peer_dies_and_any_message_revives_it() {
         let events = run(&[
-            (0, Tick, NEIGHBOUR, Assumed),
-            (1, Up(NEIGHBOUR), NEIGHBOUR, Alive),
-            (1_000, Tick, NEIGHBOUR, Alive),
-            (1_100, Heard(NEIGHBOUR), NEIGHBOUR, Alive),
-            (2_000, Tick, NEIGHBOUR, Alive),
-            (2_600, Tick, NEIGHBOUR, Alive),
-            (2_601, Tick, NEIGHBOUR, Dead),
-            (3_000, Tick, NEIGHBOUR, Dead),
-            (3_001, Heard(NEIGHBOUR), NEIGHBOUR, Alive),
+            (0, Tick, NEIGHBOR, Assumed),
+            (1, Up(NEIGHBOR), NEIGHBOR, Alive),
+            (1_000, Tick, NEIGHBOR, Alive),
+            (1_100, Heard(NEIGHBOR), NEIGHBOR, Alive),
+            (2_000, Tick, NEIGHBOR, Alive),
+            (2_600, Tick, NEIGHBOR, Alive),
+            (2_601, Tick, NEIGHBOR, Dead),
+            (3_000, Tick, NEIGHBOR, Dead),
+            (3_001, Heard(NEIGHBOR), NEIGHBOR, Alive),
         ]);
-        assert_eq!(events, vec![Event::PeerUp(NEIGHBOUR), Event::PeerDown(NEIGHBOUR), Event::PeerUp(NEIGHBOUR)]);
+        assert_eq!(events, vec![Event::PeerUp(NEIGHBOR), Event::PeerDown(NEIGHBOR), Event::PeerUp(NEIGHBOR)]);
     }
 
     #[test]
-    fn at_the_first_start_those_above_get_a_time_out_to_dial() {
+    fn higher_ids_get_one_timeout_to_dial_at_first_start() {
         let mut detector = FailureDetector::watching_neighbors(&[1, 3].map(NodeId), 1_000, 1_500, Time(0));
         detector.await_higher_ids(NodeId(2));
         let mut tick = |ms| detector.tick(Time(0).plus_ms(ms), |_| false, &mut Counters::default(), &mut Vec::new());
@@ -472,41 +495,41 @@ mod tests {
     #[test]
     fn a_neighbour_whose_link_went_down_is_dead_until_it_is_up() {
         let events = run(&[
-            (0, Up(NEIGHBOUR), NEIGHBOUR, Alive),
-            (10, Down(NEIGHBOUR), NEIGHBOUR, Dead),
-            (20, Down(NEIGHBOUR), NEIGHBOUR, Dead),
-            (60_000, Tick, NEIGHBOUR, Dead),
-            (60_001, Up(NEIGHBOUR), NEIGHBOUR, Alive),
+            (0, Up(NEIGHBOR), NEIGHBOR, Alive),
+            (10, Down(NEIGHBOR), NEIGHBOR, Dead),
+            (20, Down(NEIGHBOR), NEIGHBOR, Dead),
+            (60_000, Tick, NEIGHBOR, Dead),
+            (60_001, Up(NEIGHBOR), NEIGHBOR, Alive),
         ]);
-        assert_eq!(events, vec![Event::PeerUp(NEIGHBOUR), Event::PeerDown(NEIGHBOUR), Event::PeerUp(NEIGHBOUR)]);
+        assert_eq!(events, vec![Event::PeerUp(NEIGHBOR), Event::PeerDown(NEIGHBOR), Event::PeerUp(NEIGHBOR)]);
     }
 
     #[test]
     fn another_peer_is_assumed_again_two_seconds_after_a_failure() {
         run(&[
-            (0, Down(STRANGER), STRANGER, Dead),
-            (1_999, Sent(NEIGHBOUR), STRANGER, Dead),
-            (2_000, Sent(NEIGHBOUR), STRANGER, Assumed),
+            (0, Down(NON_NEIGHBOR), NON_NEIGHBOR, Dead),
+            (1_999, Sent(NEIGHBOR), NON_NEIGHBOR, Dead),
+            (2_000, Sent(NEIGHBOR), NON_NEIGHBOR, Assumed),
         ]);
     }
 
     #[test]
-    fn trying_without_any_result_ends_in_death() {
+    fn unanswered_connection_attempt_marks_the_peer_dead() {
         run(&[
-            (0, Sent(STRANGER), STRANGER, Assumed),
-            (800, Tick, STRANGER, Assumed),
-            (1_500, Tick, STRANGER, Assumed),
-            (1_501, Tick, STRANGER, Dead),
+            (0, Sent(NON_NEIGHBOR), NON_NEIGHBOR, Assumed),
+            (800, Tick, NON_NEIGHBOR, Assumed),
+            (1_500, Tick, NON_NEIGHBOR, Assumed),
+            (1_501, Tick, NON_NEIGHBOR, Dead),
         ]);
     }
 
     #[test]
-    fn a_node_that_was_stopped_itself_judges_nobody_by_that_time() {
+    fn own_pause_does_not_count_as_peer_silence() {
         run(&[
-            (0, Up(NEIGHBOUR), NEIGHBOUR, Alive),
-            (10_000, Tick, NEIGHBOUR, Alive),
-            (11_000, Tick, NEIGHBOUR, Alive),
-            (11_501, Tick, NEIGHBOUR, Dead),
+            (0, Up(NEIGHBOR), NEIGHBOR, Alive),
+            (10_000, Tick, NEIGHBOR, Alive),
+            (11_000, Tick, NEIGHBOR, Alive),
+            (11_501, Tick, NEIGHBOR, Dead),
         ]);
     }
 
@@ -514,13 +537,13 @@ mod tests {
     fn heartbeats_go_to_the_linked_each_time_and_to_unlinked_neighbours_once_a_second() {
         let mut detector = all();
         let (mut counters, mut events) = (Counters::default(), Vec::new());
-        detector.on_link(STRANGER, Link::Up, Time(0), &mut counters, &mut events);
+        detector.on_link(NON_NEIGHBOR, Link::Up, Time(0), &mut counters, &mut events);
         let mut sent = Vec::new();
         for ms in [0, 250, 500, 750, 1_000] {
             sent.push(detector.tick(Time::default().plus_ms(ms), |_| false, &mut counters, &mut events).heartbeats);
         }
-        let both = vec![NEIGHBOUR, STRANGER];
-        let one = vec![STRANGER];
+        let both = vec![NEIGHBOR, NON_NEIGHBOR];
+        let one = vec![NON_NEIGHBOR];
         assert_eq!(sent, vec![both.clone(), one.clone(), one.clone(), one, both]);
     }
 
@@ -530,127 +553,127 @@ mod tests {
         let mut ends = [watching_neighbors(), watching_neighbors()];
         let (mut sent, mut answered) = (0, 0);
         for end in &mut ends {
-            end.on_link(NEIGHBOUR, Link::Up, Time(0), &mut counters, &mut events);
+            end.on_link(NEIGHBOR, Link::Up, Time(0), &mut counters, &mut events);
         }
         for ms in (0..20_000).step_by(100) {
             let now = Time::default().plus_ms(ms);
-            for (place, phase_ms) in [(0, 0), (1, 600)] {
+            for (sender, phase_ms) in [(0, 0), (1, 600)] {
                 let [one, other] = &mut ends;
-                let (from, to) = if place == 0 { (one, other) } else { (other, one) };
+                let (from, to) = if sender == 0 { (one, other) } else { (other, one) };
                 if ms % 1_000 != phase_ms || from.tick(now, |_| false, &mut counters, &mut events).heartbeats.is_empty()
                 {
                     continue;
                 }
                 sent += 1;
-                to.on_heard(NEIGHBOUR, Traffic::Heartbeat, now, &mut counters, &mut events);
-                if to.answers_heartbeat(NEIGHBOUR, now) {
+                to.on_heard(NEIGHBOR, Traffic::Heartbeat, now, &mut counters, &mut events);
+                if to.answers_heartbeat(NEIGHBOR, now) {
                     answered += 1;
-                    from.on_heard(NEIGHBOUR, Traffic::Heartbeat, now, &mut counters, &mut events);
-                    assert!(!from.answers_heartbeat(NEIGHBOUR, now), "an answer is not answered");
+                    from.on_heard(NEIGHBOR, Traffic::Heartbeat, now, &mut counters, &mut events);
+                    assert!(!from.answers_heartbeat(NEIGHBOR, now), "an answer is not answered");
                 }
             }
         }
         assert_eq!((sent, answered), (20, 20), "as many as without, in pairs");
-        assert_eq!(events, [Event::PeerUp(NEIGHBOUR), Event::PeerUp(NEIGHBOUR)], "no peer was marked down");
+        assert_eq!(events, [Event::PeerUp(NEIGHBOR), Event::PeerUp(NEIGHBOR)], "no peer was marked down");
         let mut small = all();
-        small.on_link(NEIGHBOUR, Link::Up, Time(0), &mut counters, &mut events);
-        assert!(!small.answers_heartbeat(NEIGHBOUR, Time::default().plus_ms(5_000)), "not in a small cluster");
+        small.on_link(NEIGHBOR, Link::Up, Time(0), &mut counters, &mut events);
+        assert!(!small.answers_heartbeat(NEIGHBOR, Time::default().plus_ms(5_000)), "not in a small cluster");
     }
 
     #[test]
     fn a_small_cluster_keeps_every_link_however_little_it_is_used() {
         let mut detector = all();
-        run_on(&mut detector, &[(0, Up(STRANGER), STRANGER, Alive)]);
+        run_on(&mut detector, &[(0, Up(NON_NEIGHBOR), NON_NEIGHBOR, Alive)]);
         for second in 1..=60 {
-            run_on(&mut detector, &[(second * 1_000, Heard(STRANGER), STRANGER, Alive)]);
+            run_on(&mut detector, &[(second * 1_000, Heard(NON_NEIGHBOR), NON_NEIGHBOR, Alive)]);
             let now = Time::default().plus_ms(second * 1_000);
             let round = detector.tick(now, |_| false, &mut Counters::default(), &mut Vec::new());
             assert_eq!(round.hang_up, []);
-            assert!(round.heartbeats.contains(&STRANGER));
+            assert!(round.heartbeats.contains(&NON_NEIGHBOR));
         }
     }
 
     #[test]
     fn a_large_cluster_gives_up_a_link_that_carries_only_heartbeats_but_never_a_neighbours() {
         let mut detector = watching_neighbors();
-        run_on(&mut detector, &[(0, Up(NEIGHBOUR), NEIGHBOUR, Alive), (0, Up(STRANGER), STRANGER, Alive)]);
+        run_on(&mut detector, &[(0, Up(NEIGHBOR), NEIGHBOR, Alive), (0, Up(NON_NEIGHBOR), NON_NEIGHBOR, Alive)]);
         let mut given_up = Vec::new();
         for second in 1..=40 {
             let now_ms = second * 1_000;
-            run_on(&mut detector, &[(now_ms, Heard(NEIGHBOUR), NEIGHBOUR, Alive)]);
+            run_on(&mut detector, &[(now_ms, Heard(NEIGHBOR), NEIGHBOR, Alive)]);
             if given_up.is_empty() {
-                run_on(&mut detector, &[(now_ms, Heard(STRANGER), STRANGER, Alive)]);
+                run_on(&mut detector, &[(now_ms, Heard(NON_NEIGHBOR), NON_NEIGHBOR, Alive)]);
             }
             if second == 5 {
-                run_on(&mut detector, &[(now_ms, Used(STRANGER), STRANGER, Alive)]);
+                run_on(&mut detector, &[(now_ms, Used(NON_NEIGHBOR), NON_NEIGHBOR, Alive)]);
             }
             let round =
                 detector.tick(Time::default().plus_ms(now_ms), |_| false, &mut Counters::default(), &mut Vec::new());
             given_up.extend(round.hang_up.into_iter().map(|id| (second, id)));
         }
-        assert_eq!(given_up, vec![(16, STRANGER)], "ten seconds after its last use");
+        assert_eq!(given_up, vec![(16, NON_NEIGHBOR)], "ten seconds after its last use");
         let watched: Vec<NodeId> = detector.statuses().iter().map(|status| status.peer).collect();
-        assert_eq!(watched, vec![NEIGHBOUR]);
-        run_on(&mut detector, &[(41_000, Sent(STRANGER), STRANGER, Assumed)]);
+        assert_eq!(watched, vec![NEIGHBOR]);
+        run_on(&mut detector, &[(41_000, Sent(NON_NEIGHBOR), NON_NEIGHBOR, Assumed)]);
     }
 
     #[test]
-    fn a_link_that_the_overlay_needs_stays_and_is_watched_however_seldom_there_is_news() {
+    fn idle_overlay_link_stays_open_and_watched() {
         let mut detector = watching_neighbors();
-        run_on(&mut detector, &[(0, Up(STRANGER), STRANGER, Alive)]);
+        run_on(&mut detector, &[(0, Up(NON_NEIGHBOR), NON_NEIGHBOR, Alive)]);
         let (mut counters, mut events) = (Counters::default(), Vec::new());
         for second in 1..=60 {
             let now = Time::default().plus_ms(second * 1_000);
-            detector.on_heard(STRANGER, Traffic::Heartbeat, now, &mut counters, &mut events);
-            let round = detector.tick(now, |peer| peer == STRANGER, &mut counters, &mut events);
-            assert_eq!((round.hang_up, round.heartbeats.contains(&STRANGER)), (vec![], true), "second {second}");
+            detector.on_heard(NON_NEIGHBOR, Traffic::Heartbeat, now, &mut counters, &mut events);
+            let round = detector.tick(now, |peer| peer == NON_NEIGHBOR, &mut counters, &mut events);
+            assert_eq!((round.hang_up, round.heartbeats.contains(&NON_NEIGHBOR)), (vec![], true), "second {second}");
             if second % 12 == 0 {
-                detector.on_sent(STRANGER, Traffic::Use, now);
+                detector.on_sent(NON_NEIGHBOR, Traffic::Use, now);
             }
         }
         assert_eq!(events, [], "an update over a link that is up is not a connection attempt");
-        run_on(&mut detector, &[(61_000, Tick, STRANGER, Alive), (62_000, Tick, STRANGER, Dead)]);
+        run_on(&mut detector, &[(61_000, Tick, NON_NEIGHBOR, Alive), (62_000, Tick, NON_NEIGHBOR, Dead)]);
     }
 
     #[test]
-    fn the_end_of_an_unused_link_is_no_failure_and_that_of_a_used_one_is() {
+    fn losing_a_link_is_a_failure_only_if_it_was_in_use() {
         let mut detector = watching_neighbors();
         let events = run_on(
             &mut detector,
             &[
-                (0, Up(STRANGER), STRANGER, Alive),
-                (9_900, Down(STRANGER), STRANGER, Assumed),
-                (20_000, Up(STRANGER), STRANGER, Alive),
-                (20_100, Used(STRANGER), STRANGER, Alive),
-                (21_000, Down(STRANGER), STRANGER, Dead),
-                (30_000, Up(NEIGHBOUR), NEIGHBOUR, Alive),
-                (40_000, Down(NEIGHBOUR), NEIGHBOUR, Dead),
+                (0, Up(NON_NEIGHBOR), NON_NEIGHBOR, Alive),
+                (9_900, Down(NON_NEIGHBOR), NON_NEIGHBOR, Assumed),
+                (20_000, Up(NON_NEIGHBOR), NON_NEIGHBOR, Alive),
+                (20_100, Used(NON_NEIGHBOR), NON_NEIGHBOR, Alive),
+                (21_000, Down(NON_NEIGHBOR), NON_NEIGHBOR, Dead),
+                (30_000, Up(NEIGHBOR), NEIGHBOR, Alive),
+                (40_000, Down(NEIGHBOR), NEIGHBOR, Dead),
             ],
         );
-        let told = [Event::PeerUp(STRANGER), Event::PeerUp(STRANGER), Event::PeerDown(STRANGER)];
-        assert_eq!(events[..3], told);
+        let expected = [Event::PeerUp(NON_NEIGHBOR), Event::PeerUp(NON_NEIGHBOR), Event::PeerDown(NON_NEIGHBOR)];
+        assert_eq!(events[..3], expected);
     }
 
     #[test]
-    fn a_stranger_that_can_not_be_reached_is_suspected_forgiven_and_forgotten() {
+    fn unreachable_non_neighbor_is_marked_dead_and_later_forgotten() {
         let mut detector = watching_neighbors();
         run_on(
             &mut detector,
             &[
-                (0, Sent(STRANGER), STRANGER, Assumed),
-                (800, Tick, STRANGER, Assumed),
-                (1_501, Tick, STRANGER, Dead),
-                (2_500, Tick, STRANGER, Dead),
-                (3_400, Tick, STRANGER, Dead),
+                (0, Sent(NON_NEIGHBOR), NON_NEIGHBOR, Assumed),
+                (800, Tick, NON_NEIGHBOR, Assumed),
+                (1_501, Tick, NON_NEIGHBOR, Dead),
+                (2_500, Tick, NON_NEIGHBOR, Dead),
+                (3_400, Tick, NON_NEIGHBOR, Dead),
             ],
         );
         assert_eq!(detector.statuses().len(), 2);
-        run_on(&mut detector, &[(3_501, Tick, STRANGER, Assumed)]);
+        run_on(&mut detector, &[(3_501, Tick, NON_NEIGHBOR, Assumed)]);
         assert_eq!(detector.statuses().len(), 1, "what is known of it is that it may be tried again");
     }
 
     #[test]
-    fn what_is_watched_does_not_grow_with_the_peers_once_used() {
+    fn number_of_watched_peers_stays_bounded() {
         let mut detector = watching_neighbors();
         let (mut counters, mut events) = (Counters::default(), Vec::new());
         for number in 0..10_000_u64 {
@@ -663,53 +686,53 @@ mod tests {
         }
     }
 
-    /// What a detector tells of a peer that is silent for `silent_ms` and then sends heartbeats for a second, again and
-    /// again for ten minutes.
+    /// Counts how often the detector marks down a peer that, for ten minutes, alternates between
+    /// `silent_ms` of silence and one second of heartbeats.
     fn flaps(detector: &mut FailureDetector, silent_ms: u64) -> usize {
         let (mut counters, mut events) = (Counters::default(), Vec::new());
-        detector.on_link(NEIGHBOUR, Link::Up, Time(0), &mut counters, &mut events);
+        detector.on_link(NEIGHBOR, Link::Up, Time(0), &mut counters, &mut events);
         let interval_ms = 250;
         for step in 0..(600_000 / interval_ms) {
             let now = Time::default().plus_ms(step * interval_ms);
             if (step * interval_ms) % (silent_ms + 1_000) >= silent_ms {
-                detector.on_heard(NEIGHBOUR, Traffic::Heartbeat, now, &mut counters, &mut events);
+                detector.on_heard(NEIGHBOR, Traffic::Heartbeat, now, &mut counters, &mut events);
             }
             detector.tick(now, |_| false, &mut counters, &mut events);
         }
-        events.iter().filter(|event| **event == Event::PeerDown(NEIGHBOUR)).count()
+        events.iter().filter(|event| **event == Event::PeerDown(NEIGHBOR)).count()
     }
 
     #[test]
     fn suspicion_does_not_flap_without_bound_where_a_fixed_time_out_does() {
-        let quick = || FailureDetector::watching_all([NEIGHBOUR].into_iter(), &[NEIGHBOUR], 250, 1_500, Time(0));
+        let quick = || FailureDetector::watching_all([NEIGHBOR].into_iter(), &[NEIGHBOR], 250, 1_500, Time(0));
         for silent_ms in [2_000, 5_000, 10_000, 17_000] {
             let fixed = flaps(&mut quick(), silent_ms);
             let phi = flaps(&mut quick().with_phi(8), silent_ms);
             assert!(fixed as u64 > 600_000 / (silent_ms + 1_000) - 3, "{fixed} with {silent_ms} ms");
-            // One in half a minute, and those that it took to learn.
+            // The bound allows one flap per 30 seconds, plus those needed to adapt.
             assert!(phi <= 22, "{phi} with {silent_ms} ms, the fixed time-out {fixed}");
         }
-        // A peer that is gone is held for dead all the same.
+        // A peer that never returns is still marked down.
         let mut detector = quick().with_phi(8);
         assert_eq!(flaps(&mut detector, 600_000), 1);
-        assert_eq!(detector.liveness(NEIGHBOUR, Time::default().plus_ms(600_000)), Dead);
+        assert_eq!(detector.liveness(NEIGHBOR, Time::default().plus_ms(600_000)), Dead);
     }
 
     #[test]
-    fn a_node_that_was_stopped_judges_nobody_by_suspicion_either() {
+    fn own_pause_does_not_raise_phi() {
         let mut detector = watching_neighbors().with_phi(2);
         run_on(
             &mut detector,
             &[
-                (0, Up(NEIGHBOUR), NEIGHBOUR, Alive),
-                (1_000, Heard(NEIGHBOUR), NEIGHBOUR, Alive),
-                (1_000, Tick, NEIGHBOUR, Alive),
-                (31_000, Tick, NEIGHBOUR, Alive),
-                (32_000, Tick, NEIGHBOUR, Alive),
-                (33_000, Tick, NEIGHBOUR, Alive),
-                (34_000, Tick, NEIGHBOUR, Alive),
-                (35_000, Tick, NEIGHBOUR, Alive),
-                (36_000, Tick, NEIGHBOUR, Dead),
+                (0, Up(NEIGHBOR), NEIGHBOR, Alive),
+                (1_000, Heard(NEIGHBOR), NEIGHBOR, Alive),
+                (1_000, Tick, NEIGHBOR, Alive),
+                (31_000, Tick, NEIGHBOR, Alive),
+                (32_000, Tick, NEIGHBOR, Alive),
+                (33_000, Tick, NEIGHBOR, Alive),
+                (34_000, Tick, NEIGHBOR, Alive),
+                (35_000, Tick, NEIGHBOR, Alive),
+                (36_000, Tick, NEIGHBOR, Dead),
             ],
         );
     }

@@ -1,31 +1,34 @@
-//! Whether another process has this node's identity: peers say so when they refuse its connection, see [`super::Verdict::Contested`].
+//! Detects that another process is using this node's identity. Peers report this when they refuse
+//! its connection: see [`super::Verdict::Contested`].
 //!
-//! A peer asks the process that is linked whether it is there, and takes the next acknowledgement for an answer. When that
-//! process has died just now, an acknowledgement may still be on its way. So a node believes a peer that says it
-//! [`BELIEVED`] times in a row, with the dialler's back-off between.
+//! A peer probes the linked process and treats the next acknowledgment as proof that it is alive.
+//! An acknowledgment can still be in flight from a process that has just died. A node therefore
+//! accepts the report only after [`BELIEVED`] consecutive refusals from one peer, with the dialer's
+//! backoff between them.
 
 use crate::common::types::{NodeId, NodeMap};
 
-/// How often one peer has to say it.
+/// The number of consecutive reports from one peer that confirm a duplicate.
 pub const BELIEVED: u32 = 3;
 
-/// Who has said so how often since it was last linked.
+/// Counts each peer's reports of a duplicate since that peer was last linked.
 #[derive(Debug, Default)]
 pub struct Contest {
-    said: NodeMap<u32>,
+    reports: NodeMap<u32>,
 }
 
 impl Contest {
-    /// A peer says that another process of this identity answers; whether that is believed now.
+    /// Records a report from `peer` that another process has this identity. Returns whether the
+    /// duplicate is confirmed.
     pub fn said_by(&mut self, peer: NodeId) -> bool {
-        let times = self.said.entry(peer).or_default();
+        let times = self.reports.entry(peer).or_default();
         *times += 1;
         *times >= BELIEVED
     }
 
-    /// A peer has linked this process.
+    /// Resets the count for `peer`, which has accepted a link from this process.
     pub fn linked(&mut self, peer: NodeId) {
-        self.said.remove(&peer);
+        self.reports.remove(&peer);
     }
 }
 
@@ -34,13 +37,13 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_peer_is_believed_that_says_so_again_and_again_and_never_links() {
+    fn duplicate_is_confirmed_by_repeated_reports_without_a_link() {
         let mut contest = Contest::default();
-        let [one, other] = [1, 2].map(NodeId);
-        assert_eq!([one, other, one, other].map(|peer| contest.said_by(peer)), [false; 4], "twice each");
-        contest.linked(one);
-        assert_eq!([one, one].map(|peer| contest.said_by(peer)), [false; 2], "it was wrong about it before");
-        assert!(contest.said_by(other), "the third time, and never linked");
-        assert!(contest.said_by(one));
+        let [first, second] = [1, 2].map(NodeId);
+        assert_eq!([first, second, first, second].map(|peer| contest.said_by(peer)), [false; 4], "twice each");
+        contest.linked(first);
+        assert_eq!([first, first].map(|peer| contest.said_by(peer)), [false; 2], "it was wrong about it before");
+        assert!(contest.said_by(second), "the third time, and never linked");
+        assert!(contest.said_by(first));
     }
 }

@@ -1,36 +1,40 @@
-//! All numbers of a link, and of a client's connection where it is kept alike: times in milliseconds, and how much may wait.
+//! The timeouts and queue limits of peer links and client connections. Times are in milliseconds.
 //!
-//! What drives a link takes them from here, so none stands anywhere else.
+//! Every driver takes these values from this module.
 
 use crate::api::io::Lane;
 
-/// Silence after which a connection is taken for dead.
+/// The silence after which a connection is considered dead.
 pub const IDLE_TIMEOUT_MS: u64 = 3_000;
-/// The dialling side of a link breaks its silence this often. Heartbeats go over it anyway, in a large cluster every 2.2 s unless the
-/// configuration says otherwise: breaking the silence sooner would cost each of dozens of idle links two packets more a second.
+/// The interval at which the dialing side of an idle link sends a keep-alive. In a large cluster,
+/// heartbeats cross the link every 2.2 s by default. A shorter interval would add two packets per
+/// second on each of dozens of idle links.
 pub const KEEP_ALIVE_MS: u64 = 2_300;
-/// A client breaks the silence of its connection this often; the node need not.
+/// The interval at which a client sends a keep-alive. The node sends none.
 pub const CLIENT_KEEP_ALIVE_MS: u64 = 1_000;
-/// There and back between two nodes, as long as nothing was measured: a LAN. A first packet without an answer is sent again after three
-/// times this.
+/// The initial estimate of the round-trip time, which assumes a LAN. An unanswered first packet is
+/// retransmitted after three times this value.
 pub const ROUND_TRIP_MS: u64 = 20;
 /// How long a handshake may take before the dial is given up.
 pub const HANDSHAKE_TIMEOUT_MS: u64 = 2_000;
 /// How long the other side may take for its hello after the handshake.
 pub const HELLO_TIMEOUT_MS: u64 = 5_000;
-/// Between a failed dial and the next; doubles with each up to [`BACK_OFF_MAX_MS`].
+/// The initial delay after a failed dial. It doubles with each failure, up to [`BACK_OFF_MAX_MS`].
 pub const BACK_OFF_MIN_MS: u64 = 100;
 /// Longest time between a failed dial and the next.
 pub const BACK_OFF_MAX_MS: u64 = 1_000;
 /// How long the other side's own connection is awaited after it refused ours as a duplicate.
 pub const EXPECTATION_MS: u64 = 500;
-/// Dials of one node under way at once: bounds the storm when a large cluster starts, or a partition has healed. Hundreds of nodes on one
-/// machine that dial all their peers at once only make each other's dials time out.
+/// The maximum number of concurrent dials per node. It bounds the burst when a large cluster starts
+/// or a partition heals. Without it, hundreds of nodes on one machine make each other's dials time
+/// out.
 pub const DIALS_MAX: usize = 8;
 
-/// How long a linked process may take to answer before another one of the same identity, from another address, has its place.
+/// The time that a linked process has to respond before a process with the same identity at another
+/// address replaces it.
 pub const ANSWERS_WITHIN_MS: u64 = 1_000;
-/// How often a contested connection is offered: a process that was silent may have a new link meanwhile.
+/// The maximum number of times that a contested connection is offered. A silent process may have
+/// made a new link in the meantime.
 pub const OFFERS_MAX: usize = 3;
 
 /// The lanes of a link, in the order of their priority.
@@ -40,7 +44,7 @@ pub const LANE_FRAMES_MAX: [usize; 3] = [1_024, 8_192, 1_024];
 /// Bytes that may wait in each of the [`LANES`].
 pub const LANE_BYTES_MAX: [usize; 3] = [1 << 20, 8 << 20, 4 << 20];
 
-/// A lane's place in [`LANES`], and the byte its stream begins with.
+/// Returns the index of `lane` in [`LANES`], which is also the first byte of its stream.
 pub fn lane_index(lane: Lane) -> usize {
     match lane {
         Lane::Control => 0,
@@ -49,8 +53,9 @@ pub fn lane_index(lane: Lane) -> usize {
     }
 }
 
-/// Whether a lane in which so many frames of so many bytes wait takes another one.
+/// Returns whether a lane with `frames` queued frames totaling `bytes` can accept a frame of
+/// `frame_bytes`.
 pub fn has_room(lane: Lane, frames: usize, bytes: usize, frame_bytes: usize) -> bool {
-    let at = lane_index(lane);
-    frames < LANE_FRAMES_MAX[at] && bytes + frame_bytes <= LANE_BYTES_MAX[at]
+    let index = lane_index(lane);
+    frames < LANE_FRAMES_MAX[index] && bytes + frame_bytes <= LANE_BYTES_MAX[index]
 }

@@ -1,8 +1,10 @@
-//! The link between two nodes: which connection it is, when to dial, and whom.
+//! The connection state machine, which decides when to dial a peer and which connection is the link
+//! between two nodes.
 //!
-//! One state machine, without I/O and without a clock. A driver tells it what happened (a message is wanted somewhere, a dial was
-//! answered, a connection was lost) and carries out what it says; connections, and messages that wait for one, are the driver's. The
-//! real node and the simulator have the same rules because they have this module, with its numbers in [`limits`].
+//! The state machine has no I/O and no clock. A driver reports events (a message to send, an
+//! answered dial, a lost connection) and executes the results. The driver owns the connections and
+//! the messages that wait for them. The real node and the simulator share this module and its
+//! [`limits`].
 //!
 //! ```text
 //! Idle     -- wanted --> Waiting -- next_dial --> Dialling -- answered --> Up
@@ -13,18 +15,20 @@
 //! ```
 //!
 //! Invariants:
-//! - One link per pair. When both dial at once, the connection dialled by the smaller id stays: the smaller id refuses the
-//!   other's while its own dial is under way; the larger takes the other's in place of its own.
-//! - One process per identity. A new incarnation from the address of the old one is a restart (two processes can't have one
-//!   address) and replaces it at once, so does one from where everybody looks for it. From anywhere else it is *contested*: the
-//!   driver finds out whether the old one still answers, and offers again if it does not. What the other process is then told, and when
-//!   it believes it, is in [`duplicate_node`].
-//! - Somebody waits to be dialled only while as many dials are under way as may be. What is sent meanwhile waits with it: who says
-//!   something to all members at once, few of which it is linked to, says it to all.
-//! - The replica hears `Down` once per link that was up, and once per failed dial; never `Up` twice without `Down` between.
-//! - Only peers with a link, a wish for one, or a dial that failed are remembered: who has none of these costs nothing.
+//! - Each pair has one link. If both nodes dial at once, the connection dialed by the smaller ID
+//!   wins. The smaller ID refuses the other connection while its own dial is in flight, and the
+//!   larger ID abandons its own.
+//! - Each identity has one process. A new incarnation from the old address or the peer's known
+//!   address is a restart and replaces the link immediately. From any other address, the connection
+//!   is *contested*: the driver probes the old process and repeats the offer if it does not
+//!   respond. [`duplicate_node`] describes how the second process finds out.
+//! - A peer waits to be dialed only while the maximum number of dials is in flight. Its messages
+//!   wait with it, so a message to all members reaches them even if few are linked.
+//! - The replica receives `Down` once per link that was up and once per failed dial. It never
+//!   receives `Up` twice without a `Down` in between.
+//! - Only peers with a link, a pending link or a failed dial use memory.
 //!
-//! Left out: silence. That a connection is dead, or needs a sign of life, is QUIC's to find, by the times in [`limits`].
+//! QUIC handles idle timeouts and keep-alives, using the times in [`limits`].
 
 pub mod duplicate_node;
 pub mod limits;
@@ -40,14 +44,14 @@ use crate::common::types::{NodeId, Time};
 /// One of the two sides of a connection.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Side {
-    /// Made the connection.
+    /// The side that opened the connection.
     Dialler = 0,
-    /// Was asked for it.
+    /// The side that accepted the connection.
     Acceptor = 1,
 }
 
 impl Side {
-    /// The one across.
+    /// Returns the opposite side.
     pub fn other(self) -> Side {
         match self {
             Side::Dialler => Side::Acceptor,
@@ -56,45 +60,45 @@ impl Side {
     }
 }
 
-/// What a node knows of its link to a peer. `C` names a connection; the driver uses no name twice.
+/// The state of the link to a peer. `C` is a connection ID, which the driver never reuses.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum State<C> {
-    /// No link, and nobody wants one.
+    /// There is no link, and none is needed.
     Idle {
-        /// The last dial failed: no other one until then.
+        /// The earliest time for the next dial after a failure.
         not_before: Time,
     },
-    /// Is dialled when it is its turn.
+    /// The peer is queued to be dialed.
     Waiting,
-    /// Our dial is under way.
+    /// This node's dial is in flight.
     Dialling {
-        /// What it will be.
+        /// The connection being dialed.
         connection: C,
     },
-    /// The peer refused our dial because its own is under way.
+    /// The peer refused this node's dial because its own dial is in flight.
     Expecting {
-        /// It is dialled again if nothing came by then.
+        /// The time after which the peer may be dialed again.
         until: Time,
     },
     /// There is a link.
     Up {
-        /// It.
+        /// The connection that is the link.
         connection: C,
-        /// This node's.
+        /// This node's side of the connection.
         side: Side,
-        /// The peer's start.
+        /// The incarnation of the peer's process.
         incarnation: u64,
-        /// Where the peer is.
+        /// The peer's address.
         from: SocketAddr,
     },
 }
 
-/// A peer, as far as its link goes.
+/// The link state of one peer.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Peer<C> {
-    /// Dials that failed since it was linked last.
+    /// The number of failed dials since the peer was last linked.
     pub failures: u32,
-    /// Its link.
+    /// The state of the link.
     pub state: State<C>,
 }
 
@@ -104,14 +108,14 @@ impl<C> Default for Peer<C> {
     }
 }
 
-/// What to do with a message.
+/// The action that the driver must take for an outgoing message.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Wanted<C> {
     /// Send it over the link, from this side.
     Send(C, Side),
-    /// Keep it until the peer is linked, or a dial has failed. See to [`Links::next_dial`].
+    /// Queue the message until the peer is linked or a dial fails, and call [`Links::next_dial`].
     Keep,
-    /// Drop it: the peer could not be reached just now.
+    /// Drop the message, because a dial to the peer failed recently.
     Drop,
 }
 
@@ -124,35 +128,37 @@ pub struct Offer<C> {
     pub acceptor: NodeId,
     /// The connection.
     pub connection: C,
-    /// The peer's start.
+    /// The incarnation of the peer's process.
     pub incarnation: u64,
-    /// Where the peer is.
+    /// The address from which the peer connected.
     pub from: SocketAddr,
-    /// Where everybody looks for it.
+    /// The address at which other nodes dial the peer.
     pub known_at: SocketAddr,
-    /// The link that did not answer, after this offer was contested because of it.
+    /// The existing link, if it contested this offer and then failed to respond.
     pub silent: Option<C>,
 }
 
-/// What becomes of an [`Offer`].
+/// The decision on an [`Offer`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Verdict<C> {
-    /// It is the link now.
+    /// The offered connection becomes the link.
     Link {
-        /// What was the link before, with this node's side: to be closed, and the replica hears `Down` before `Up`.
+        /// The previous link and this node's side of it. The driver closes it and reports `Down` to
+        /// the replica before `Up`.
         former: Option<(C, Side)>,
     },
-    /// The pair has, or gets, another: to be refused as a duplicate.
+    /// The pair has or will have another link. The driver refuses the offer as a duplicate.
     Duplicate {
-        /// The link, with this node's side, on which something has to be sent. Either both dialled at once, or the peer has lost it
-        /// without our noticing: then it resets what comes, and its next attempt finds no link here.
+        /// The existing link and this node's side of it, on which the driver must send a probe.
+        /// Either both nodes dialed at once, or the peer has lost this link. In the second case,
+        /// the peer resets the probe, and its next dial succeeds.
         probe: Option<(C, Side)>,
     },
     /// Another process of the same identity is linked.
     Contested {
-        /// Its link.
+        /// The link to that process.
         connection: C,
-        /// Where it is.
+        /// The address of that process.
         from: SocketAddr,
     },
 }
@@ -161,9 +167,9 @@ pub enum Verdict<C> {
 #[derive(Clone, Debug)]
 pub struct Links<C> {
     peers: BTreeMap<NodeId, Peer<C>>,
-    /// Dials under way, those included whose peer got a link meanwhile.
+    /// The number of dials in flight, including dials to peers that have since been linked.
     dials: usize,
-    /// Those in the state `Waiting`, in their order.
+    /// The peers in the state `Waiting`, in dialing order.
     waiting: VecDeque<NodeId>,
 }
 
@@ -174,22 +180,22 @@ impl<C> Default for Links<C> {
 }
 
 impl<C: Copy + Eq> Links<C> {
-    /// A peer with a link, a wish for one, or a dial that failed.
+    /// Returns the state of `peer` if it has a link, a pending link or a failed dial.
     pub fn get(&self, peer: &NodeId) -> Option<&Peer<C>> {
         self.peers.get(peer)
     }
 
-    /// All that [`Links::get`] finds, in the order of their ids.
+    /// Returns the states of all tracked peers, ordered by ID.
     pub fn values(&self) -> impl Iterator<Item = &Peer<C>> {
         self.peers.values()
     }
 
-    /// How many [`Links::get`] finds.
+    /// Returns the number of tracked peers.
     pub fn len(&self) -> usize {
         self.peers.len()
     }
 
-    /// Whether there is no peer to speak of.
+    /// Returns whether no peer is tracked.
     pub fn is_empty(&self) -> bool {
         self.peers.is_empty()
     }
@@ -199,29 +205,31 @@ impl<C: Copy + Eq> Links<C> {
         matches!(self.peers.get(&peer), Some(Peer { state: State::Up { connection, .. }, .. }) if *connection == link)
     }
 
-    /// There is a message for a peer.
+    /// Returns the action for a message to `peer`, and queues a dial if necessary.
     pub fn wanted(&mut self, now: Time, peer: NodeId) -> Wanted<C> {
-        let known = self.peers.entry(peer).or_default();
-        match known.state {
+        let entry = self.peers.entry(peer).or_default();
+        match entry.state {
             State::Up { connection, side, .. } => return Wanted::Send(connection, side),
             State::Idle { not_before } if now < not_before => return Wanted::Drop,
             State::Expecting { until } if now < until => {}
             State::Waiting | State::Dialling { .. } => {}
             State::Idle { .. } | State::Expecting { .. } => {
-                known.state = State::Waiting;
+                entry.state = State::Waiting;
                 self.waiting.push_back(peer);
             }
         }
         Wanted::Keep
     }
 
-    /// Whom to dial now: the driver begins, and says so with [`Links::dialling`]. To be asked after every [`Wanted::Keep`] and every end
-    /// of a dial, until there is nobody.
+    /// Returns the peer to dial next. The driver starts the dial and calls [`Links::dialling`].
+    /// After every [`Wanted::Keep`] and every finished dial, the driver must repeat this until it
+    /// returns `None`.
     pub fn next_dial(&self) -> Option<NodeId> {
         self.waiting.front().copied().filter(|_| self.dials < DIALS_MAX)
     }
 
-    /// The dial that was due is under way. It ends exactly once: [`Links::answered`], [`Links::refused`] or [`Links::failed`].
+    /// Records that the next dial has started. The driver must end it with exactly one call to
+    /// [`Links::answered`], [`Links::refused`] or [`Links::failed`].
     pub fn dialling(&mut self, peer: NodeId, connection: C) {
         assert_eq!(self.next_dial(), Some(peer), "only who is due is dialled");
         self.waiting.pop_front();
@@ -229,61 +237,67 @@ impl<C: Copy + Eq> Links<C> {
         self.peers.get_mut(&peer).expect("who waits is known").state = State::Dialling { connection };
     }
 
-    /// A dial has come to its end; the peer, if it still waits for this one.
+    /// Ends a dial. Returns the peer's state if the peer was still waiting for this dial.
     fn end_dial(&mut self, peer: NodeId, connection: C) -> Option<&mut Peer<C>> {
         self.dials = self.dials.checked_sub(1).expect("a dial ends once");
-        self.peers.get_mut(&peer).filter(|known| known.state == State::Dialling { connection })
+        self.peers.get_mut(&peer).filter(|entry| entry.state == State::Dialling { connection })
     }
 
-    /// The peer has answered our hello. Whether this is the link now: otherwise the pair has another, and it is to be closed as a
-    /// duplicate.
+    /// Records that the peer answered this node's hello. Returns whether the connection becomes the
+    /// link. Otherwise, the driver closes it as a duplicate.
     pub fn answered(&mut self, peer: NodeId, connection: C, incarnation: u64, from: SocketAddr) -> bool {
-        let Some(known) = self.end_dial(peer, connection) else { return false };
-        *known = Peer { failures: 0, state: State::Up { connection, side: Side::Dialler, incarnation, from } };
+        let Some(entry) = self.end_dial(peer, connection) else { return false };
+        *entry = Peer { failures: 0, state: State::Up { connection, side: Side::Dialler, incarnation, from } };
         true
     }
 
-    /// The peer has refused our dial as a duplicate: it prefers a connection of its own. What waits for the link goes on waiting.
+    /// Records that the peer refused the dial in favor of its own connection. Queued messages keep
+    /// waiting.
     pub fn refused(&mut self, now: Time, peer: NodeId, connection: C) {
-        if let Some(known) = self.end_dial(peer, connection) {
-            known.state = State::Expecting { until: now.plus_ms(EXPECTATION_MS) };
+        if let Some(entry) = self.end_dial(peer, connection) {
+            entry.state = State::Expecting { until: now.plus_ms(EXPECTATION_MS) };
         }
     }
 
-    /// A dial came to nothing. Whether somebody is concerned: then what waits for the link is dropped, and the replica hears `Down`.
+    /// Records a failed dial. Returns whether the peer was waiting for it. If so, the driver drops
+    /// the queued messages and reports `Down` to the replica.
     pub fn failed(&mut self, now: Time, peer: NodeId, connection: C) -> bool {
-        let Some(known) = self.end_dial(peer, connection) else { return false };
-        let back_off_ms = BACK_OFF_MIN_MS.saturating_mul(1 << known.failures.min(16)).min(BACK_OFF_MAX_MS);
-        known.failures = known.failures.saturating_add(1);
-        known.state = State::Idle { not_before: now.plus_ms(back_off_ms) };
+        let Some(entry) = self.end_dial(peer, connection) else { return false };
+        let back_off_ms = BACK_OFF_MIN_MS.saturating_mul(1 << entry.failures.min(16)).min(BACK_OFF_MAX_MS);
+        entry.failures = entry.failures.saturating_add(1);
+        entry.state = State::Idle { not_before: now.plus_ms(back_off_ms) };
         true
     }
 
-    /// A peer has dialled.
+    /// Decides whether a connection dialed by a peer becomes the link.
     pub fn offered(&mut self, offer: Offer<C>) -> Verdict<C> {
         let Offer { dialler, acceptor, connection, incarnation, from, .. } = offer;
-        let known = self.peers.entry(dialler).or_default();
+        let entry = self.peers.entry(dialler).or_default();
         let mut former = None;
-        match known.state {
+        match entry.state {
             State::Idle { .. } | State::Expecting { .. } => {}
             State::Waiting => self.waiting.retain(|waiting| *waiting != dialler),
             State::Dialling { .. } if acceptor < dialler => return Verdict::Duplicate { probe: None },
             State::Dialling { .. } => {}
-            State::Up { connection: link, side, incarnation: linked, from: there } => {
-                if linked == incarnation && side == Side::Dialler && acceptor < dialler {
+            State::Up { connection: link, side, incarnation: linked_incarnation, from: linked_from } => {
+                if linked_incarnation == incarnation && side == Side::Dialler && acceptor < dialler {
                     return Verdict::Duplicate { probe: Some((link, side)) };
                 }
-                if linked != incarnation && ![there, offer.known_at].contains(&from) && offer.silent != Some(link) {
-                    return Verdict::Contested { connection: link, from: there };
+                if linked_incarnation != incarnation
+                    && ![linked_from, offer.known_at].contains(&from)
+                    && offer.silent != Some(link)
+                {
+                    return Verdict::Contested { connection: link, from: linked_from };
                 }
                 former = Some((link, side));
             }
         }
-        *known = Peer { failures: 0, state: State::Up { connection, side: Side::Acceptor, incarnation, from } };
+        *entry = Peer { failures: 0, state: State::Up { connection, side: Side::Acceptor, incarnation, from } };
         Verdict::Link { former }
     }
 
-    /// A connection has ended. Whether it was the link: then what was not sent is lost, and the replica hears `Down`.
+    /// Records that a connection has ended. Returns whether it was the link. If so, unsent messages
+    /// are lost, and the driver reports `Down` to the replica.
     pub fn lost(&mut self, peer: NodeId, connection: C) -> bool {
         let was_link = self.is_link(peer, connection);
         if was_link {
@@ -292,7 +306,8 @@ impl<C: Copy + Eq> Links<C> {
         was_link
     }
 
-    /// The replica no longer needs its link to a peer, and hears nothing of its end. What is to be closed, with this node's side.
+    /// Removes a link that the replica no longer needs. Returns the connection to close and this
+    /// node's side of it. The replica is not notified.
     pub fn unneeded(&mut self, peer: NodeId) -> Option<(C, Side)> {
         let State::Up { connection, side, .. } = self.peers.get(&peer)?.state else { return None };
         self.peers.remove(&peer);

@@ -1,4 +1,4 @@
-//! The table of states and events, the bounds on dials, and two nodes with a bad line between them.
+//! Tests of the link state table, the dial limits, and two nodes on an unreliable network.
 
 use alloc::string::String;
 use alloc::vec::Vec;
@@ -9,7 +9,8 @@ use proptest::prelude::*;
 use super::limits::HELLO_TIMEOUT_MS;
 use super::*;
 
-/// The peer of all tables: n2. Nodes of a smaller and of a larger id differ in what they do when both dial.
+/// The peer in all table tests. Nodes with smaller and larger IDs behave differently when both
+/// sides dial.
 const PEER: NodeId = NodeId(2);
 const SMALL: NodeId = NodeId(1);
 const LARGE: NodeId = NodeId(3);
@@ -24,25 +25,26 @@ fn address(port: u16) -> SocketAddr {
     SocketAddr::from(([127, 0, 0, 1], port))
 }
 
-/// Where the first process of the peer is, and where everybody looks for it.
+/// The port of the peer's first process, which is also its known address.
 const HOME: u16 = 7_002;
 
 fn idle(not_before: Time) -> State<u8> {
     State::Idle { not_before }
 }
 
-/// Our dial, or the link that came of it, is connection 1; a link that the peer dialled is connection 2.
+/// Returns a link state. The connection is 1 if this node dialed it, and 2 if the peer did.
 fn up(side: Side) -> State<u8> {
     State::Up { connection: side as u8 + 1, side, incarnation: 70, from: address(HOME) }
 }
 
-/// What happens.
+/// An event to apply to the state machine.
 #[derive(Clone, Copy, Debug)]
 enum On {
     Wanted,
-    /// The peer's connection 9, of this incarnation, from this port, after connection 2 was silent or not.
+    /// The peer offers connection 9. The fields are its incarnation, its port, and whether
+    /// connection 2 failed to respond.
     Offered(u64, u16, bool),
-    /// What becomes of the dial of this connection.
+    /// The dial of this connection is answered.
     Answered(u8),
     Refused(u8),
     Failed(u8),
@@ -50,14 +52,15 @@ enum On {
     Unneeded,
 }
 
-/// Puts a node's link to n2 into a state, lets something happen, and tells the state after it and what was said.
+/// Applies an event to a link to n2 in the given state. Returns the new state and a description of
+/// the result.
 fn step(own: NodeId, state: State<u8>, on: On) -> (State<u8>, String) {
     let mut links = Links::default();
     links.peers.insert(PEER, Peer { failures: 0, state });
     links.waiting.extend((state == State::Waiting).then_some(PEER));
-    // Another dial may be under way beside that of the state.
+    // Another dial may be in flight in addition to the dial of this state.
     links.dials = 2;
-    let said = match on {
+    let outcome = match on {
         On::Wanted => format!("{:?}", links.wanted(NOW, PEER)),
         On::Offered(incarnation, port, silent) => {
             let (from, silent) = (address(port), silent.then_some(2));
@@ -83,7 +86,7 @@ fn step(own: NodeId, state: State<u8>, on: On) -> (State<u8>, String) {
     let after = links.get(&PEER).map_or(idle(Time(0)), |peer| peer.state);
     let waits = links.waiting.iter().filter(|waiting| **waiting == PEER).count();
     assert_eq!(waits, usize::from(after == State::Waiting), "{state:?}, {on:?}: who waits is in the list once");
-    (after, said)
+    (after, outcome)
 }
 
 #[test]
@@ -91,7 +94,7 @@ fn every_event_in_every_state() {
     use On::{Answered, Failed, Lost, Offered, Refused, Unneeded, Wanted};
     let (fresh, backing_off, over) = (idle(Time(0)), idle(later(1)), idle(NOW));
     let dialling = State::Dialling { connection: 1 };
-    let (expecting, in_vain) = (State::Expecting { until: later(1) }, State::Expecting { until: NOW });
+    let (expecting, expectation_expired) = (State::Expecting { until: later(1) }, State::Expecting { until: NOW });
     let (dialled, accepted) = (up(Side::Dialler), up(Side::Acceptor));
     let taken = |incarnation, port| State::Up { connection: 9, side: Side::Acceptor, incarnation, from: address(port) };
     let offered = Offered(70, HOME, false);
@@ -104,10 +107,10 @@ fn every_event_in_every_state() {
         (SMALL, State::Waiting, Wanted, State::Waiting, "Keep"),
         (SMALL, dialling, Wanted, dialling, "Keep"),
         (SMALL, expecting, Wanted, expecting, "Keep"),
-        (SMALL, in_vain, Wanted, State::Waiting, "Keep"),
+        (SMALL, expectation_expired, Wanted, State::Waiting, "Keep"),
         (SMALL, dialled, Wanted, dialled, "Send(1, Dialler)"),
         (SMALL, accepted, Wanted, accepted, "Send(2, Acceptor)"),
-        // The peer dials. Only where this node's own connection stays is it refused.
+        // The peer dials. The offer is refused only if this node's own connection wins.
         (SMALL, fresh, offered, taken(70, HOME), linked),
         (SMALL, backing_off, offered, taken(70, HOME), linked),
         (SMALL, State::Waiting, offered, taken(70, HOME), linked),
@@ -117,7 +120,8 @@ fn every_event_in_every_state() {
         (SMALL, dialled, offered, dialled, "Duplicate { probe: Some((1, Dialler)) }"),
         (LARGE, dialled, offered, taken(70, HOME), "Link { former: Some((1, Dialler)) }"),
         (SMALL, accepted, offered, taken(70, HOME), "Link { former: Some((2, Acceptor)) }"),
-        // Another process of the peer: restarted in its place, or at home, or somewhere else.
+        // A new process of the peer dials from the old address, the known address or another
+        // address.
         (SMALL, dialled, Offered(71, HOME, false), taken(71, HOME), "Link { former: Some((1, Dialler)) }"),
         (SMALL, accepted, Offered(71, 9_000, false), accepted, "contested by 2 at 7002"),
         (SMALL, accepted, Offered(71, 9_000, true), taken(71, 9_000), "Link { former: Some((2, Acceptor)) }"),
@@ -125,7 +129,7 @@ fn every_event_in_every_state() {
         (SMALL, accepted, Offered(70, 9_000, false), taken(70, 9_000), "Link { former: Some((2, Acceptor)) }"),
         (SMALL, taken(71, 9_000), Offered(72, 9_000, false), taken(72, 9_000), "Link { former: Some((9, Acceptor)) }"),
         (SMALL, taken(71, 9_000), Offered(72, HOME, false), taken(72, HOME), "Link { former: Some((9, Acceptor)) }"),
-        // What becomes of this node's dial, and of one that nobody waits for any more.
+        // This node's dial ends, or an obsolete dial ends.
         (SMALL, dialling, Answered(1), dialled, "link: true"),
         (SMALL, dialling, Answered(8), dialling, "link: false"),
         (LARGE, accepted, Answered(1), accepted, "link: false"),
@@ -144,13 +148,13 @@ fn every_event_in_every_state() {
         (SMALL, dialling, Unneeded, dialling, "close: None"),
         (SMALL, State::Waiting, Unneeded, State::Waiting, "close: None"),
     ];
-    for (own, state, on, after, said) in table {
-        assert_eq!(step(own, state, on), (after, String::from(said)), "{own}, {state:?}, {on:?}");
+    for (own, state, on, after, outcome) in table {
+        assert_eq!(step(own, state, on), (after, String::from(outcome)), "{own}, {state:?}, {on:?}");
     }
 }
 
 #[test]
-fn who_can_not_be_reached_is_dialled_more_and_more_rarely_until_it_is_linked() {
+fn failed_dials_back_off_until_the_peer_is_linked() {
     let mut links = Links::default();
     let mut now = NOW;
     let dial = |links: &mut Links<u8>, now| {
@@ -172,78 +176,78 @@ fn who_can_not_be_reached_is_dialled_more_and_more_rarely_until_it_is_linked() {
 }
 
 #[test]
-fn dials_under_way_are_bounded_and_the_others_have_their_turn_in_order() {
+fn concurrent_dials_are_bounded_and_queued_in_order() {
     let mut links = Links::default();
-    let mut under_way = VecDeque::new();
-    let dial = |links: &mut Links<NodeId>, under_way: &mut VecDeque<NodeId>| {
+    let mut in_flight = VecDeque::new();
+    let dial = |links: &mut Links<NodeId>, in_flight: &mut VecDeque<NodeId>| {
         while let Some(peer) = links.next_dial() {
             links.dialling(peer, peer);
-            under_way.push_back(peer);
+            in_flight.push_back(peer);
         }
-        assert!(under_way.len() <= DIALS_MAX);
+        assert!(in_flight.len() <= DIALS_MAX);
     };
     for peer in 2..=100 {
         assert_eq!(links.wanted(NOW, NodeId(peer)), Wanted::Keep);
-        dial(&mut links, &mut under_way);
+        dial(&mut links, &mut in_flight);
     }
-    assert_eq!(under_way.len(), DIALS_MAX);
+    assert_eq!(in_flight.len(), DIALS_MAX);
     let mut dialled = Vec::new();
-    while let Some(peer) = under_way.pop_front() {
+    while let Some(peer) = in_flight.pop_front() {
         dialled.push(peer.0);
         match peer.0 % 3 {
             0 => assert!(links.failed(NOW, peer, peer)),
             1 => assert!(links.answered(peer, peer, 70, address(HOME))),
             _ => links.refused(NOW, peer, peer),
         }
-        dial(&mut links, &mut under_way);
+        dial(&mut links, &mut in_flight);
     }
     assert_eq!(dialled, (2..=100).collect::<Vec<u16>>());
 }
 
-/// What is on its way to one of two nodes, on a connection.
+/// A packet in flight on a connection.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Packet {
-    /// Of whoever dialled.
+    /// The dialer's hello.
     Hello,
-    /// The hello of whoever accepted.
+    /// The acceptor's hello.
     Answer,
     /// Closed as a duplicate.
     Refusal,
-    /// Closed, or not known there.
+    /// The connection was closed or is unknown to the sender.
     End,
     /// A message, or a probe.
     Frame,
 }
 
-/// A connection, as its ends know it, by node.
+/// A simulated connection. `open` holds each node's view of it.
 #[derive(Clone, Copy, Debug)]
 struct Connection {
     open: [bool; 2],
     begun: Time,
-    /// The node whose dial it is, until that has ended.
+    /// The dialing node, until the dial has ended.
     dialled_by: Option<usize>,
 }
 
-/// n1 and n2, and the line between them.
+/// Nodes n1 and n2 and the network between them.
 #[derive(Debug, Default)]
 struct Pair {
     links: [Links<usize>; 2],
-    /// What the replicas were told.
+    /// The link state last reported to each replica.
     up: [bool; 2],
     connections: Vec<Connection>,
-    /// To each node.
-    line: [Vec<(Packet, usize)>; 2],
+    /// The packets in flight to each node.
+    network: [Vec<(Packet, usize)>; 2],
     now: Time,
 }
 
-/// What the world does to the two.
+/// A random action applied to the pair.
 #[derive(Clone, Copy, Debug)]
-enum Doing {
+enum Action {
     /// A node sends a message.
     Send(usize),
     /// One of the packets to a node arrives, in any order.
     Arrive(usize, prop::sample::Index),
-    /// One of them never does.
+    /// A packet to a node is lost.
     Lose(usize, prop::sample::Index),
     /// A node hears nothing on a connection for too long.
     TimeOut(usize, prop::sample::Index),
@@ -259,7 +263,7 @@ impl Pair {
     fn send(&mut self, node: usize) {
         let peer = Pair::id(1 - node);
         match self.links[node].wanted(self.now, peer) {
-            Wanted::Send(connection, _) => self.line[1 - node].push((Packet::Frame, connection)),
+            Wanted::Send(connection, _) => self.network[1 - node].push((Packet::Frame, connection)),
             Wanted::Keep if self.links[node].next_dial().is_some() => {
                 let connection = self.connections.len();
                 self.links[node].dialling(peer, connection);
@@ -268,35 +272,35 @@ impl Pair {
                     begun: self.now,
                     dialled_by: Some(node),
                 });
-                self.line[1 - node].push((Packet::Hello, connection));
+                self.network[1 - node].push((Packet::Hello, connection));
             }
             Wanted::Keep | Wanted::Drop => {}
         }
     }
 
-    fn tell(&mut self, node: usize, up: bool) {
+    fn report_link(&mut self, node: usize, up: bool) {
         assert_ne!(std::mem::replace(&mut self.up[node], up), up, "n{} hears twice that up is {up}", node + 1);
     }
 
     fn close(&mut self, node: usize, connection: usize, packet: Packet) {
         self.connections[connection].open[node] = false;
-        self.line[1 - node].push((packet, connection));
+        self.network[1 - node].push((packet, connection));
     }
 
     /// A node learns that a connection is gone.
     fn ended(&mut self, node: usize, connection: usize, refused: bool) {
         let peer = Pair::id(1 - node);
-        let known = &mut self.connections[connection];
-        if !std::mem::replace(&mut known.open[node], false) {
+        let tracked = &mut self.connections[connection];
+        if !std::mem::replace(&mut tracked.open[node], false) {
             return;
         }
-        if known.dialled_by != Some(node) {
+        if tracked.dialled_by != Some(node) {
             if self.links[node].lost(peer, connection) {
-                self.tell(node, false);
+                self.report_link(node, false);
             }
             return;
         }
-        known.dialled_by = None;
+        tracked.dialled_by = None;
         if refused {
             self.links[node].refused(self.now, peer, connection);
         } else if self.links[node].failed(self.now, peer, connection) {
@@ -305,7 +309,7 @@ impl Pair {
     }
 
     fn arrive(&mut self, node: usize, at: usize) {
-        let (packet, connection) = self.line[node].remove(at);
+        let (packet, connection) = self.network[node].remove(at);
         let (own, peer) = (Pair::id(node), Pair::id(1 - node));
         let open = self.connections[connection].open[node];
         match packet {
@@ -317,25 +321,25 @@ impl Pair {
                 match self.links[node].offered(offer) {
                     Verdict::Link { former } => {
                         if let Some((former, _)) = former {
-                            self.tell(node, false);
+                            self.report_link(node, false);
                             self.close(node, former, Packet::End);
                         }
-                        self.tell(node, true);
+                        self.report_link(node, true);
                         self.connections[connection].open[node] = true;
-                        self.line[1 - node].push((Packet::Answer, connection));
+                        self.network[1 - node].push((Packet::Answer, connection));
                     }
                     Verdict::Duplicate { probe } => {
-                        self.line[1 - node].push((Packet::Refusal, connection));
-                        self.line[1 - node].extend(probe.map(|(link, _)| (Packet::Frame, link)));
+                        self.network[1 - node].push((Packet::Refusal, connection));
+                        self.network[1 - node].extend(probe.map(|(link, _)| (Packet::Frame, link)));
                     }
                     Verdict::Contested { .. } => panic!("each is one process"),
                 }
             }
-            Packet::Answer | Packet::Frame if !open => self.line[1 - node].push((Packet::End, connection)),
+            Packet::Answer | Packet::Frame if !open => self.network[1 - node].push((Packet::End, connection)),
             Packet::Answer => {
                 self.connections[connection].dialled_by = None;
                 if self.links[node].answered(peer, connection, 1, address(peer.0)) {
-                    self.tell(node, true);
+                    self.report_link(node, true);
                 } else {
                     self.close(node, connection, Packet::End);
                 }
@@ -345,37 +349,39 @@ impl Pair {
         }
     }
 
-    fn does(&mut self, doing: Doing) {
-        match doing {
-            Doing::Send(node) => self.send(node),
-            Doing::Arrive(node, at) if !self.line[node].is_empty() => {
-                self.arrive(node, at.index(self.line[node].len()))
+    fn apply(&mut self, action: Action) {
+        match action {
+            Action::Send(node) => self.send(node),
+            Action::Arrive(node, at) if !self.network[node].is_empty() => {
+                self.arrive(node, at.index(self.network[node].len()))
             }
-            Doing::Lose(node, at) if !self.line[node].is_empty() => {
-                self.line[node].remove(at.index(self.line[node].len()));
+            Action::Lose(node, at) if !self.network[node].is_empty() => {
+                self.network[node].remove(at.index(self.network[node].len()));
             }
-            Doing::TimeOut(node, at) if !self.connections.is_empty() => {
+            Action::TimeOut(node, at) if !self.connections.is_empty() => {
                 self.ended(node, at.index(self.connections.len()), false);
             }
-            Doing::Pass(milliseconds) => self.now = self.now.plus_ms(milliseconds),
-            Doing::Arrive(..) | Doing::Lose(..) | Doing::TimeOut(..) => {}
+            Action::Pass(milliseconds) => self.now = self.now.plus_ms(milliseconds),
+            Action::Arrive(..) | Action::Lose(..) | Action::TimeOut(..) => {}
         }
     }
 
-    /// The line is good again, and both go on sending as heartbeats would: long enough for every time-out.
+    /// Runs a reliable network with regular messages from both nodes until every timeout has
+    /// passed.
     fn settle(&mut self) {
         for _ in 0..40 {
             self.now = self.now.plus_ms(600);
             for node in [0, 1] {
                 self.send(node);
-                for _ in 0..self.line[node].len() {
+                for _ in 0..self.network[node].len() {
                     self.arrive(node, 0);
                 }
             }
             for connection in 0..self.connections.len() {
                 let Connection { open, begun, dialled_by } = self.connections[connection];
                 for node in [0, 1] {
-                    let silent = !open[1 - node] && !self.line[node].iter().any(|(_, of)| *of == connection);
+                    let silent = !open[1 - node]
+                        && !self.network[node].iter().any(|(_, packet_connection)| *packet_connection == connection);
                     let late = dialled_by == Some(node) && begun.plus_ms(HELLO_TIMEOUT_MS) <= self.now;
                     if silent || late {
                         self.ended(node, connection, false);
@@ -386,14 +392,14 @@ impl Pair {
     }
 }
 
-fn doing() -> impl Strategy<Value = Doing> {
+fn any_action() -> impl Strategy<Value = Action> {
     let index = any::<prop::sample::Index>;
     prop_oneof![
-        4 => (0..2_usize).prop_map(Doing::Send),
-        6 => (0..2_usize, index()).prop_map(|(node, at)| Doing::Arrive(node, at)),
-        1 => (0..2_usize, index()).prop_map(|(node, at)| Doing::Lose(node, at)),
-        1 => (0..2_usize, index()).prop_map(|(node, at)| Doing::TimeOut(node, at)),
-        2 => (1..700_u64).prop_map(Doing::Pass),
+        4 => (0..2_usize).prop_map(Action::Send),
+        6 => (0..2_usize, index()).prop_map(|(node, at)| Action::Arrive(node, at)),
+        1 => (0..2_usize, index()).prop_map(|(node, at)| Action::Lose(node, at)),
+        1 => (0..2_usize, index()).prop_map(|(node, at)| Action::TimeOut(node, at)),
+        2 => (1..700_u64).prop_map(Action::Pass),
     ]
 }
 
@@ -401,11 +407,11 @@ proptest! {
     #![proptest_config(ProptestConfig::with_cases(1_000))]
 
     #[test]
-    fn whatever_the_line_does_both_end_with_the_same_connection_and_no_other(
-        doings in prop::collection::vec(doing(), 0..80),
+    fn both_nodes_converge_on_one_connection_despite_network_faults(
+        actions in prop::collection::vec(any_action(), 0..80),
     ) {
         let mut pair = Pair::default();
-        doings.into_iter().for_each(|doing| pair.does(doing));
+        actions.into_iter().for_each(|action| pair.apply(action));
         pair.settle();
         let open: Vec<usize> = (0..pair.connections.len()).filter(|&at| pair.connections[at].open != [false; 2]).collect();
         prop_assert_eq!(open.len(), 1, "{:?}", pair);

@@ -1,6 +1,8 @@
-//! Handing over: batches, pace, back-off. A state machine of its own; the node's part in it is in [`super::placement`].
+//! The state machine that delivers hints, with batching, rate limiting and backoff.
+//! [`super::placement`] connects it to the rest of the node.
 //!
-//! Each owner that something is kept for has its turns ([`Timer::HandOff`]). At most one batch is on its way to it.
+//! Each owner with pending hints gets delivery attempts, called turns, from [`Timer::HandOff`]. At
+//! most one batch per owner is in flight.
 
 use alloc::collections::BTreeMap;
 use alloc::vec::Vec;
@@ -15,25 +17,26 @@ use crate::planted;
 use crate::storage::hints::content::HintContent;
 use crate::storage::hints::queue::{HintKind, HintOutcome, HintQueues};
 
-/// Most records of a batch.
+/// The maximum number of hints in a batch.
 const BATCH_RECORDS: usize = 256;
-/// Most bytes of a batch, unless a single record has more.
+/// The maximum size of a batch in bytes, unless a single hint is larger.
 const BATCH_BYTES: u64 = 256 << 10;
-/// Between two looks whether an owner that is out of reach has come back without a link going up.
-const LOOK_AGAIN_MS: u64 = 1_000;
-/// Longest wait after batches that were not acknowledged.
+/// The interval for checking whether an unreachable owner has returned without a link event.
+const POLL_INTERVAL_MS: u64 = 1_000;
+/// The maximum backoff after unacknowledged batches.
 const BACK_OFF_MAX_MS: u64 = 60_000;
 
-/// What follows from an owner's turn.
+/// The result of a delivery attempt for one owner.
 #[derive(Debug, PartialEq, Eq)]
 pub(crate) enum Turn {
-    /// Nothing now.
+    /// There is nothing to send yet.
     Wait,
-    /// These are to be sent to it ([`HintedHandoff::on_sent`]).
+    /// Send these hints to the owner and call [`HintedHandoff::on_sent`].
     Send(Vec<(Key, HintContent)>),
-    /// It is out of reach, and these wait for it. So many times in a row others did not take what was to go on to them.
+    /// The owner is unreachable and these hints are pending. The number counts the consecutive
+    /// failed attempts to transfer them to other members.
     Away(Vec<(Key, HintContent)>, usize),
-    /// Nothing is kept for it any more.
+    /// No hints remain for the owner.
     Done,
 }
 
@@ -46,26 +49,26 @@ struct Batch {
 
 #[derive(Debug, Default)]
 struct Owner {
-    on_its_way: Option<Batch>,
-    /// Batches in a row that were not acknowledged.
+    in_flight: Option<Batch>,
+    /// The number of consecutive unacknowledged batches.
     failures: u32,
-    /// Times in a row that others did not take all that was to go on to them.
+    /// The number of consecutive transfers to other members that did not complete.
     refusals: usize,
     next_turn: Option<Time>,
 }
 
-/// What is kept for others, and handing it over.
+/// The hints that a node stores for other nodes, and the state of their delivery.
 #[derive(Debug)]
 pub(crate) struct HintedHandoff {
     pub(super) queues: HintQueues,
     owners: NodeMap<Owner>,
-    /// What goes on to other members, because this node leaves.
+    /// The hints in flight to other members because this node is leaving.
     pub(super) transfers: BTreeMap<OperationId, Transfer>,
-    /// Whether any of it has arrived in this view.
+    /// Whether any transfer has succeeded in this view.
     pub(super) has_transferred: bool,
 }
 
-/// How long to wait after so many batches in a row were not acknowledged, in milliseconds.
+/// Returns the delay in milliseconds after `failures` consecutive unacknowledged batches.
 fn back_off_ms(timeout_ms: u64, failures: u32) -> u64 {
     timeout_ms.saturating_mul(1 << failures.min(16)).min(BACK_OFF_MAX_MS)
 }
@@ -85,7 +88,7 @@ impl HintedHandoff {
         self.queues.set_window(config.hint_window_ms);
     }
 
-    /// Keeps something for an owner and sees to it that it is handed over; `at_once`: without a first wait.
+    /// Stores a hint and schedules its delivery. `at_once` skips the initial delay.
     pub(super) fn keep(
         &mut self,
         cx: &mut NodeContext,
@@ -97,12 +100,13 @@ impl HintedHandoff {
         let wall = cx.now.wall;
         let put = self.queues.put(owner, key, content, kind, wall, &mut cx.output.durable, &mut cx.counters);
         if put == HintOutcome::Kept && !self.owners.contains_key(&owner) {
-            self.next_turn_in(cx, owner, if at_once { 0 } else { LOOK_AGAIN_MS });
+            self.next_turn_in(cx, owner, if at_once { 0 } else { POLL_INTERVAL_MS });
         }
         put
     }
 
-    /// Begins with all that is kept. What is on its way was sent in another view.
+    /// Restarts the delivery of all stored hints. Batches in flight are forgotten, because they
+    /// were sent in another view.
     pub(super) fn begin(&mut self, cx: &mut NodeContext) {
         self.transfers.clear();
         for (owner, state) in core::mem::take(&mut self.owners) {
@@ -111,7 +115,7 @@ impl HintedHandoff {
             }
         }
         for owner in self.queues.pending().map(|(owner, ..)| owner).collect::<Vec<_>>() {
-            self.next_turn_in(cx, owner, LOOK_AGAIN_MS);
+            self.next_turn_in(cx, owner, POLL_INTERVAL_MS);
         }
     }
 
@@ -128,10 +132,10 @@ impl HintedHandoff {
         self.owners.get(&owner).is_some_and(|state| state.failures > 0)
     }
 
-    /// A link to an owner came up: no need to wait.
+    /// Brings the next delivery forward, because a link to `owner` came up.
     pub(crate) fn on_linked(&mut self, cx: &mut NodeContext, owner: NodeId) {
         self.queues.mark_reachable(owner);
-        let Some(state) = self.owners.get(&owner).filter(|state| state.on_its_way.is_none()) else { return };
+        let Some(state) = self.owners.get(&owner).filter(|state| state.in_flight.is_none()) else { return };
         // A link that comes up again and again must not undo the back-off.
         let wait_ms = if state.failures == 0 { 0 } else { cx.config.request_timeout_ms };
         if state.next_turn.is_none_or(|at| at > cx.now.time.plus_ms(wait_ms)) {
@@ -139,14 +143,14 @@ impl HintedHandoff {
         }
     }
 
-    /// The turn of an owner has come: a batch was not acknowledged, or another may go.
+    /// Handles the timer of `owner`: either a batch has timed out, or the next batch may be sent.
     pub(super) fn take_turn(&mut self, cx: &mut NodeContext, owner: NodeId, is_dead: bool) -> Turn {
         let is_refused = self.give_up_transfers(owner);
         let Some(state) = self.owners.get_mut(&owner) else { return Turn::Wait };
         state.next_turn = None;
         state.refusals = if is_refused { state.refusals + 1 } else { 0 };
         let refusals = state.refusals;
-        if state.on_its_way.take().is_some() {
+        if state.in_flight.take().is_some() {
             state.failures += 1;
             cx.counters.hints_replay_timeouts += 1;
             let wait_ms = back_off_ms(cx.config.request_timeout_ms, state.failures);
@@ -160,14 +164,14 @@ impl HintedHandoff {
         }
         let entries = self.queues.batch(owner, BATCH_RECORDS, BATCH_BYTES, cx.now.wall);
         if entries.is_empty() || is_dead {
-            // The sweep takes the expired away.
-            self.next_turn_in(cx, owner, LOOK_AGAIN_MS);
+            // The sweep removes expired hints.
+            self.next_turn_in(cx, owner, POLL_INTERVAL_MS);
             return if entries.is_empty() { Turn::Wait } else { Turn::Away(entries, refusals) };
         }
         Turn::Send(entries)
     }
 
-    /// A batch was sent under this name.
+    /// Records a batch that was sent as `operation`.
     pub(crate) fn on_sent(
         &mut self,
         cx: &mut NodeContext,
@@ -183,10 +187,11 @@ impl HintedHandoff {
         let (sent, timeout_ms) = (cx.now.time, cx.config.request_timeout_ms);
         self.next_turn_in(cx, owner, timeout_ms);
         let state = self.owners.get_mut(&owner).expect("it has a turn");
-        state.on_its_way = Some(Batch { operation, entries, sent });
+        state.in_flight = Some(Batch { operation, entries, sent });
     }
 
-    /// An owner has merged a batch, all but the `foreign`; whether it was one of these.
+    /// Handles the acknowledgment of a batch. `foreign` lists the entries that the owner does not
+    /// replicate. Returns whether the operation was the batch in flight.
     pub(crate) fn on_acknowledged(
         &mut self,
         cx: &mut NodeContext,
@@ -195,18 +200,18 @@ impl HintedHandoff {
         foreign: &[u32],
     ) -> bool {
         let Some(state) = self.owners.get_mut(&owner) else { return false };
-        let Some(batch) = state.on_its_way.take_if(|batch| batch.operation == operation) else { return false };
+        let Some(batch) = state.in_flight.take_if(|batch| batch.operation == operation) else { return false };
         state.failures = 0;
         self.queues.mark_reachable(owner);
-        for (place, (key, content)) in batch.entries.iter().enumerate() {
-            // A key that its owner does not replicate can't be handed over: nodes of another ring refuse each other, so
-            // there is nobody to send it to instead.
-            let is_foreign = foreign.iter().any(|foreign| *foreign as usize == place);
+        for (index, (key, content)) in batch.entries.iter().enumerate() {
+            // A hint for a key that its owner does not replicate is dropped. Nodes with different
+            // rings refuse each other, so no other node could receive it.
+            let is_foreign = foreign.iter().any(|foreign| *foreign as usize == index);
             if self.queues.remove(owner, key, content, &mut cx.output.durable).is_some() && !is_foreign {
                 cx.counters.hints_replayed += 1;
             }
         }
-        // The pace: as long as so many records may take, counted from their sending.
+        // The rate limit allots time to this batch, measured from when it was sent.
         let pace_ms = (batch.entries.len() as u64 * 1_000).div_ceil(u64::from(cx.config.hint_replay_per_s));
         let passed_ms = cx.now.time.since_ms(batch.sent);
         self.next_turn_in(cx, owner, pace_ms.saturating_sub(passed_ms));
@@ -224,15 +229,15 @@ mod tests {
     const OWNER: NodeId = NodeId(2);
     const MS: u64 = 1_000_000;
 
-    /// The machine alone, at some time.
-    struct Alone {
+    /// The state machine in isolation, with a simulated clock.
+    struct Fixture {
         handoff: HintedHandoff,
         node: NodeContext,
         ms: u64,
     }
 
-    impl Alone {
-        fn new() -> Alone {
+    impl Fixture {
+        fn new() -> Fixture {
             let config =
                 ClusterConfig { request_timeout_ms: 1_000, hint_replay_per_s: 100, ..ClusterConfig::default() };
             let handoff = HintedHandoff::new(HintQueues::new(1 << 20, 60_000, 600_000, Planted::NONE));
@@ -240,7 +245,7 @@ mod tests {
             let (config, identity, now) = (config.into(), NodeId(1), Now { time: Time(0), wall: WallTime(0) });
             let node =
                 NodeContext { config, identity, planted: Planted::NONE, now, output, timers, incarnation: 1, counters };
-            Alone { handoff, node, ms: 0 }
+            Fixture { handoff, node, ms: 0 }
         }
 
         fn with<T>(&mut self, call: impl FnOnce(&mut HintedHandoff, &mut NodeContext) -> T) -> T {
@@ -250,14 +255,14 @@ mod tests {
 
         fn keep(&mut self, name: u8) {
             let version = Version { stamp: WallTime(1), value: Some(Value(Vec::new())) };
-            let kept = (HintContent::Version(version), HintKind::Hint);
+            let hint = (HintContent::Version(version), HintKind::Hint);
             assert_eq!(
-                self.with(|handoff, cx| handoff.keep(cx, OWNER, &Key([name].into()), kept, false)),
+                self.with(|handoff, cx| handoff.keep(cx, OWNER, &Key([name].into()), hint, false)),
                 HintOutcome::Kept
             );
         }
 
-        /// Waits for the next turn of the owner; when it came, and how many records are to be sent.
+        /// Advances to the owner's next turn. Returns its time and the number of hints sent.
         fn turn(&mut self, is_dead: bool) -> (u64, Option<usize>) {
             self.ms = self.node.timers.next().expect("a turn").0 / MS;
             assert_eq!(self.node.timers.take_due(Time(self.ms * MS)), Some(Timer::HandOff(OWNER)));
@@ -270,32 +275,32 @@ mod tests {
     }
 
     #[test]
-    fn a_batch_goes_when_its_owner_is_back_and_what_is_acknowledged_is_forgotten() {
-        let mut alone = Alone::new();
-        (0..50).for_each(|name| alone.keep(name));
-        assert_eq!(alone.turn(true), (1_000, None));
-        assert_eq!(alone.turn(false), (2_000, Some(50)));
-        assert!(!alone.with(|handoff, cx| handoff.on_acknowledged(cx, OWNER, OperationId(9), &[])), "another");
-        assert!(alone.with(|handoff, cx| handoff.on_acknowledged(cx, OWNER, OperationId(2_000), &[3])));
-        assert_eq!(alone.node.counters.hints_replayed, 49);
-        assert_eq!(alone.turn(false), (2_500, None), "at the pace of 100 a second");
-        assert_eq!(alone.node.timers.next(), None);
+    fn batch_is_sent_when_the_owner_returns_and_removed_when_acknowledged() {
+        let mut fixture = Fixture::new();
+        (0..50).for_each(|name| fixture.keep(name));
+        assert_eq!(fixture.turn(true), (1_000, None));
+        assert_eq!(fixture.turn(false), (2_000, Some(50)));
+        assert!(!fixture.with(|handoff, cx| handoff.on_acknowledged(cx, OWNER, OperationId(9), &[])), "another");
+        assert!(fixture.with(|handoff, cx| handoff.on_acknowledged(cx, OWNER, OperationId(2_000), &[3])));
+        assert_eq!(fixture.node.counters.hints_replayed, 49);
+        assert_eq!(fixture.turn(false), (2_500, None), "at the pace of 100 a second");
+        assert_eq!(fixture.node.timers.next(), None);
     }
 
     #[test]
     fn the_wait_doubles_while_nothing_is_acknowledged_and_a_new_link_shortens_it_once() {
-        let mut alone = Alone::new();
-        alone.keep(1);
-        alone.with(|handoff, cx| handoff.on_linked(cx, OWNER));
-        let turns: Vec<_> = (0..5).map(|_| alone.turn(false)).collect();
+        let mut fixture = Fixture::new();
+        fixture.keep(1);
+        fixture.with(|handoff, cx| handoff.on_linked(cx, OWNER));
+        let turns: Vec<_> = (0..5).map(|_| fixture.turn(false)).collect();
         assert_eq!(turns, [(0, Some(1)), (1_000, None), (3_000, Some(1)), (4_000, None), (8_000, Some(1))]);
-        alone.turn(false);
-        alone.with(|handoff, cx| handoff.on_linked(cx, OWNER));
-        assert_eq!(alone.turn(false), (10_000, Some(1)));
+        fixture.turn(false);
+        fixture.with(|handoff, cx| handoff.on_linked(cx, OWNER));
+        assert_eq!(fixture.turn(false), (10_000, Some(1)));
     }
 
     #[test]
-    fn the_wait_has_a_limit() {
+    fn backoff_is_capped() {
         assert_eq!(back_off_ms(1_000, 6), BACK_OFF_MAX_MS);
         assert_eq!(back_off_ms(u64::MAX, u32::MAX), BACK_OFF_MAX_MS);
     }

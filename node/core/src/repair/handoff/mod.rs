@@ -1,39 +1,45 @@
-//! What a node keeps for others that are out of reach, and how it hands it over.
+//! Hinted handoff: storing writes for unreachable replicas and delivering them later.
 //!
 //! ```text
-//!  a replica is held for dead, or did not acknowledge in time          its fallback took the write
-//!                         | (hints: coordinator)                            | (sloppy: true)
-//!                         v                                                v
-//!                    Kind::Hint ------------> queue of the owner <---- Kind::Fallback
-//!                                                  |  owner not held for dead
-//!                                                  v
-//!                         batch in flight --acknowledged as durable--> removed
-//!                           ^       | no answer in time: wait twice as long
-//!                           +-------+
+//! a replica is down or did not acknowledge in time     a fallback replica took the write
+//!             | (hints: coordinator)                          | (sloppy: true)
+//!             v                                               v
+//!       HintKind::Hint ------> queue of the owner <------ HintKind::Fallback
+//!                                     | owner is not marked down
+//!                                     v
+//!                              batch in flight --acknowledged as durable--> removed
+//!                                ^       | timeout: double the delay
+//!                                +-------+
 //! ```
 //!
-//! Two ways to one queue. A *hint* is kept by the coordinator of a write and counts toward no level but `any`. A *fallback's
-//! copy* is kept by the next node on the ring with the name of the replica whose place it takes; it counts toward W and is read
-//! meanwhile. Both lie apart from the node's own data, under a prefix of their own, and survive restarts.
+//! The queue holds two kinds of record. A *hint* is stored by the coordinator of a write and counts
+//! only toward the level `any`. A *fallback copy* is stored by the next node on the ring on behalf
+//! of a replica. It counts toward W and serves reads. Both kinds are stored under their own key
+//! prefix and survive restarts.
 //!
 //! Invariants:
-//! - One record for each (owner, key): the greatest version, or under `dcc` all containers joined. So the order of handing over
-//!   can't matter.
-//! - A record is removed only when its owner has acknowledged *that* content as durable, or at the end of its time.
-//! - A version lives at most as long as a tombstone (the lesser of the grace when it was kept and the grace now), counted from
-//!   its stamp: what was deleted meanwhile can't come back by it. A container has no end, and brings nothing back (`content`).
-//! - The queue of each owner is bounded in bytes. A full one drops hints and refuses fallbacks' copies; it never fails a write.
-//! - At most one batch per owner is in flight, and the rate is bounded.
+//! - There is one record per owner and key: the greatest version, or under `dcc` the join of all
+//!   containers. The order of delivery is therefore irrelevant.
+//! - A record is removed only when it expires or its owner acknowledges that exact content as
+//!   durable.
+//! - A version lives no longer than a tombstone, measured from its timestamp, so it cannot
+//!   resurrect a deleted value. The limit is the smaller of the grace period at the time of storing
+//!   and the current one. A container never expires and cannot resurrect values (see `content`).
+//! - Each owner's queue is bounded in bytes. A full queue drops hints and refuses fallback copies,
+//!   but never fails a write.
+//! - At most one batch per owner is in flight, and the rate is limited.
 //!
-//! Source: *Database Internals*, chapter 12, "Hinted handoff" and "Sloppy quorums"; the window and the time to live are
-//! Cassandra's, the fallbacks Dynamo's and Riak's.
+//! Source: *Database Internals*, chapter 12, "Hinted handoff" and "Sloppy quorums". The window and
+//! the time to live follow Cassandra, and the fallbacks follow Dynamo and Riak.
 //!
-//! When the ring changes, what is kept for nodes that are no owners of its key any more goes on to those that are, where their
-//! queues have room. Only a last copy is moved into a full queue, so the node keeps no more for it than before. A node that
-//! leaves stays until it keeps nothing any more, for its writes for others would end with its process; what it keeps for a node that is out
-//! of reach goes on to members that stay (`transfer`).
+//! When the ring changes, records for nodes that no longer own the key move to the new owners'
+//! queues if those have capacity. Only a last copy moves into a full queue, so the node stores no
+//! more for it than before. A leaving node stays until its queues are empty, because the records
+//! would be lost with its process. It passes records for unreachable nodes to remaining members
+//! (see `transfer`).
 //!
-//! Left out: a copy whose owner stays away for the whole grace is dropped with a warning, as a hint is.
+//! Limitation: a fallback copy whose owner stays away for the entire grace period is dropped with a
+//! warning, like a hint.
 
 mod delivery;
 mod placement;

@@ -1,4 +1,5 @@
-//! The node's part in hinted handoff: for whom something is kept when the ring changes, and what is sent.
+//! Connects hinted handoff to the membership: chooses the recipients of hints, and reroutes hints
+//! when the ring changes.
 
 use alloc::format;
 use alloc::vec::Vec;
@@ -16,8 +17,8 @@ use crate::storage::hints::content::HintContent;
 use crate::storage::hints::queue::{HintKind, HintOutcome};
 
 impl HintedHandoff {
-    /// Keeps something for `owner` and sees to it that it is handed over. Who is being replaced, or does not hold the key any more, will
-    /// never take it: it is for those that do then.
+    /// Stores a hint for `owner` and schedules its delivery. If `owner` is being replaced or no
+    /// longer holds the key, the hint is stored for the key's current holders instead.
     pub(crate) fn store_hint(
         &mut self,
         cx: &mut NodeContext,
@@ -28,17 +29,18 @@ impl HintedHandoff {
         kind: HintKind,
     ) -> HintOutcome {
         assert!(owner != cx.identity, "a node keeps nothing for itself");
-        // A write that was in work when this node left must not be acknowledged for a hint that ends with the process.
+        // This node has left and its hints are lost when it exits, so a write still in flight must
+        // not rely on one.
         if membership.topology().phase(cx.identity) == Some(Phase::Left) {
             return HintOutcome::Full;
         }
         let heirs =
             if membership.topology().will_take(owner, key) { [owner].into() } else { membership.topology().heirs(key) };
-        // A node that leaves waits for nothing but this.
+        // A leaving node is waiting for its hints to be delivered, so it skips the initial delay.
         let (identity, at_once) = (cx.identity, membership.is_leaving());
         let heirs = heirs.into_iter().filter(|heir| *heir != identity);
         let puts = heirs.map(|heir| self.keep(cx, heir, key, (content.clone(), kind), at_once));
-        // For all of them, or it was not kept.
+        // The hint counts as stored only if it was stored for every recipient.
         puts.reduce(|all, put| if all == HintOutcome::Kept { put } else { all }).unwrap_or(HintOutcome::Full)
     }
 
@@ -65,8 +67,9 @@ impl HintedHandoff {
         self.reroute(cx, membership, storage, to_all);
     }
 
-    /// Begins to hand over what was kept before this process, or before the ring changed. What belongs to nodes that are no replicas of
-    /// its key any more goes to those that are. `to_all`: everything goes to everybody who holds its key (see `storage::causal::ring_changes`).
+    /// Moves hints whose owner no longer replicates the key to the current replicas, and restarts
+    /// delivery. With `to_all`, every hint goes to every holder of its key (see
+    /// `storage::causal::ring_changes`).
     fn reroute(&mut self, cx: &mut NodeContext, membership: &Membership, storage: &mut Storage, to_all: bool) {
         let topology = membership.topology();
         let heirs = |owner: NodeId, key: &Key| {
@@ -95,7 +98,8 @@ impl HintedHandoff {
     pub(crate) fn on_timer(&mut self, cx: &mut NodeContext, membership: &Membership, owner: NodeId) -> Turn {
         let is_dead = match membership.liveness(owner, cx.now.time) {
             Liveness::Alive => false,
-            // Who shares no range with this node is given another chance again and again: a node that leaves takes silence for an answer.
+            // A non-neighbor never stays marked down, so a leaving node treats an unacknowledged
+            // batch as evidence that it is dead.
             Liveness::Assumed => membership.is_leaving() && self.was_silent(owner),
             Liveness::Dead => true,
         };
@@ -113,7 +117,7 @@ impl HintedHandoff {
         }
     }
 
-    /// Removes some of what has outlived its time.
+    /// Removes a bounded number of expired hints.
     pub(crate) fn sweep(&mut self, cx: &mut NodeContext) {
         let lost = self.queues.sweep(cx.now.wall, &mut cx.output.durable, &mut cx.counters);
         if lost > 0 {

@@ -1,16 +1,19 @@
-//! A node leaves while a member is out of reach that it keeps something for. It waits for nobody then: what it keeps goes on to members that
-//! stay, who take it as fallback replicas take a write, and hand it over when its owner is back.
+//! Transfers the hints of a leaving node to other members while their owner is unreachable, so that
+//! the node does not have to wait. The new holder stores them as fallback copies and delivers them
+//! when the owner returns.
 //!
 //! Invariants:
-//! - A record is removed here only when another member has acknowledged *that* content as durable. Whoever was asked and is silent
-//!   may have it, too; the same content twice does no harm.
-//! - A node that gave something away says nothing of what it keeps until the ring has changed again ([`RingMessage::NothingKept`]): who
-//!   took it may have said already that it keeps nothing older than this view, and only marks it as older with the next one.
+//! - A record is removed only when another member has acknowledged that exact content as durable. A
+//!   member that did not respond may have it too, which is harmless.
+//! - After a transfer, a node does not send [`RingMessage::NothingKept`] until the ring changes
+//!   again. The new holder may already have reported that it has no hints from before this view,
+//!   and it marks the record as old only in the next view.
 //!
-//! Left out:
-//! - Who takes a record counts its time to live with the grace of tombstones as it is then, so a grace that was raised since it was kept
-//!   first applies to it, too.
-//! - There is no end while clients have the node coordinate so many writes for the absent that one is always on its way.
+//! Limitations:
+//! - The new holder computes the time to live from the current tombstone grace period, even if that
+//!   was raised after the hint was first stored.
+//! - The node cannot finish leaving while clients send it so many writes for the absent member that
+//!   a transfer is always in flight.
 //!
 //! Source: Cassandra, whose nodes stream their hints to a live peer when they are decommissioned.
 //!
@@ -26,10 +29,10 @@ use crate::membership::Membership;
 use crate::ring::topology::Phase;
 use crate::storage::hints::content::HintContent;
 
-/// Nodes looked at on the ring for one that can keep a record, for each replica of its key.
+/// The number of additional ring nodes to consider as hint holders, per replica of the key.
 const WALK_PER_REPLICA: usize = 8;
 
-/// A record on its way to another member.
+/// A hint in flight to another member.
 #[derive(Debug)]
 pub(crate) struct Transfer {
     pub(crate) owner: NodeId,
@@ -39,7 +42,7 @@ pub(crate) struct Transfer {
 }
 
 impl HintedHandoff {
-    /// Gives up what is on its way to others and was kept for `owner`; whether there was anything.
+    /// Abandons the transfers of hints for `owner`. Returns whether there were any.
     pub(super) fn give_up_transfers(&mut self, owner: NodeId) -> bool {
         let before = self.transfers.len();
         self.transfers.retain(|_, transfer| transfer.owner != owner);
@@ -76,8 +79,8 @@ impl HintedHandoff {
     }
 }
 
-/// Who can keep a record in the place of this node: first those behind the replicas of its key, where coordinators look for
-/// fallbacks, then the replicas.
+/// Chooses the member that takes over a hint from this node. Successive attempts try the nodes
+/// after the key's replicas, where coordinators look for fallbacks, and then the replicas.
 pub(crate) fn choose_hint_holder(
     cx: &NodeContext,
     membership: &Membership,
@@ -86,9 +89,10 @@ pub(crate) fn choose_hint_holder(
     attempt: usize,
 ) -> Option<NodeId> {
     let replicas = membership.ring().replicas(key).len();
-    let mut near: Vec<NodeId> = membership.ring().walk(key).take((1 + WALK_PER_REPLICA) * replicas).collect();
-    near.rotate_left(replicas);
+    let mut candidates: Vec<NodeId> = membership.ring().walk(key).take((1 + WALK_PER_REPLICA) * replicas).collect();
+    candidates.rotate_left(replicas);
     let stays = |node: &NodeId| matches!(membership.topology().phase(*node), Some(Phase::Entering | Phase::Normal));
-    near.retain(|node| ![owner, cx.identity].contains(node) && stays(node) && membership.is_usable(*node, cx.now.time));
-    near.get(attempt % near.len().max(1)).copied()
+    candidates
+        .retain(|node| ![owner, cx.identity].contains(node) && stays(node) && membership.is_usable(*node, cx.now.time));
+    candidates.get(attempt % candidates.len().max(1)).copied()
 }

@@ -1,25 +1,31 @@
-//! Merkle anti-entropy between replicas: finds what two nodes store differently in the ranges they share, and mends it
-//! both ways.
+//! Merkle anti-entropy, which finds the differences between two replicas in their shared ranges and
+//! repairs both sides.
 //!
 //! Source: *Database Internals*, chapter 12; the Dynamo paper, section 4.7.
 //!
-//! A session belongs to its *initiator*; the *responder* keeps nothing (see [`SyncMessage`]). The initiator walks:
+//! The *initiator* holds the state of a session, and the *responder* is stateless (see
+//! [`SyncMessage`]). A request of the initiator is called a question. The initiator proceeds as
+//! follows:
 //!
 //! ```text
-//! roots of a page of shared ranges -> differing nodes, four levels at a time -> pages of differing leaves
-//!   -> (takes what the responder pushed) -> values that the responder wants, in chunks -> next leaves, nodes, ranges
+//! roots of some shared ranges -> differing nodes, four levels at a time
+//!   -> pages of differing leaves -> merge the versions that the responder pushed
+//!   -> send the versions that it wants, in chunks -> next leaves, nodes and ranges
 //! ```
 //!
 //! Invariants:
-//! - One question in flight in a session, one session for each peer, at most [`SESSIONS_MAX`] in all. Every message is
-//!   bounded far below the frame limit, every list a session keeps by the sizes below and the depth of the trees.
-//! - A session counts as finished only if every shared range was found equal or repaired to its end, both ways, with the
-//!   responder's word that what it got is durable. Anything lost on the way ends in abandonment.
-//! - A message that is not valid from end to end has no effect but a count.
-//! - A version is merged before it is acknowledged, and the host releases no message before what it states is durable.
+//! - A session has one question in flight. There is one session per peer and at most
+//!   [`SESSIONS_MAX`] in total. Messages stay far below the frame limit, and a session's lists are
+//!   bounded by the page limits and the tree depth.
+//! - A session finishes only when every shared range was found equal or was completely repaired in
+//!   both directions, and the responder has confirmed durability. Any lost message causes the
+//!   session to be abandoned.
+//! - An invalid message only increments a counter.
+//! - A version is merged before it is acknowledged, and the host releases no message until the
+//!   state that it reports is durable.
 //!
-//! Left out: snapshots. A write that comes in during a session may look like a difference; sending it once more is
-//! harmless, because merging is idempotent.
+//! Sessions use no snapshots. A concurrent write may appear as a difference, but resending it is
+//! harmless because merging is idempotent.
 
 mod pages;
 mod responder;
@@ -42,39 +48,40 @@ use crate::common::types::{Key, NodeId, NodeMap, Time};
 use crate::ring::{RangeId, Ring};
 use crate::storage::table::{Record, Table};
 
-/// Sessions that a node runs as initiator at once.
+/// The maximum number of concurrent sessions that a node initiates.
 pub const SESSIONS_MAX: usize = 4;
-/// The schedule starts none while this many run.
+/// The number of running sessions at which the schedule stops starting new ones.
 pub const SCHEDULED_SESSIONS_MAX: usize = 2;
 /// A question unanswered for this long ends its session.
 pub const ANSWER_TIMEOUT_MS: u64 = 10_000;
-/// Between two attempts at a requested session.
+/// The delay between attempts at a requested session.
 pub const REQUEST_RETRY_MS: u64 = 1_000;
 
-/// What anti-entropy needs of the replica around it.
+/// The storage and network access that anti-entropy needs from its replica.
 pub trait SyncHost {
-    /// What is stored under a key.
+    /// The type of record stored under a key.
     type Stored: Record;
-    /// Whether two records of a key are joined to one that is neither, and a missing one may tell something: then the responder
-    /// answers a difference with what it knows, and the initiator sends back what came out if that is more.
+    /// Whether merging two records can produce a third, and an absent record carries information.
+    /// If so, the responder answers every difference with its own record, and the initiator sends
+    /// the merged result back if it differs.
     const JOINS: bool;
-    /// Merges a version that came from a peer into the table and, if it was newer, makes it durable with this output.
-    /// Says whether it was taken. The key lies in an owned range.
+    /// Merges a peer's version into the table. If it is newer, this adds it to the current output's
+    /// durable writes and returns `true`. The key is in an owned range.
     fn merge(&mut self, key: Key, version: Self::Stored) -> bool;
-    /// What to send for a key; `None`: there is nothing to tell.
+    /// Returns the record to send for `key`, or `None` if there is nothing to send.
     fn outgoing(&self, key: &Key) -> Option<Self::Stored>;
-    /// The table.
+    /// Returns the table for modification.
     fn table(&mut self) -> &mut Table<Self::Stored>;
-    /// The same to look at.
+    /// Returns the table for reading.
     fn table_ref(&self) -> &Table<Self::Stored>;
     /// Sends on the bulk lane.
     fn send(&mut self, to: NodeId, message: SyncMessage<Self::Stored>);
-    /// Whether a session with this peer is worth a try: there is a link, and it is not held for dead. (A question dropped
-    /// for want of a link would hold up its session until the time-out.)
+    /// Returns whether the peer is linked and not marked down. A question to an unlinked peer may
+    /// be dropped, which would stall the session until it times out.
     fn alive(&self, peer: NodeId) -> bool;
 }
 
-/// What a finished session did.
+/// The statistics of a finished session.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct SessionReport {
     /// The responder.
@@ -100,7 +107,7 @@ counters! {
     pub struct SyncCounters as "sync_" with marks;
     /// Sessions started as initiator.
     sessions_started,
-    /// Sessions carried to their end as initiator.
+    /// Sessions finished as initiator.
     sessions_finished,
     /// Sessions given up as initiator: no answer in time, or the peer went away.
     sessions_abandoned,
@@ -114,7 +121,7 @@ counters! {
     keys_received,
     /// Versions received that were newer than what was stored.
     keys_applied,
-    /// Messages without effect: malformed, from nodes that share nothing, or answers nobody waits for.
+    /// Messages ignored because they were malformed, unexpected, or from nodes that share no range.
     messages_ignored,
 }
 
@@ -128,7 +135,7 @@ impl SyncCounters {
 /// The anti-entropy of one node: its schedule, the sessions it initiated, its answers to others.
 #[derive(Debug)]
 pub struct AntiEntropy {
-    /// Every node that shares ranges with this one, and which.
+    /// The ranges shared with each neighbor.
     shared: NodeMap<Vec<RangeId>>,
     sessions: NodeMap<Session>,
     /// Peers that a session must be finished with, and when to try next.
@@ -139,21 +146,24 @@ pub struct AntiEntropy {
     /// The peer that the schedule chose last.
     scheduled_last: Option<NodeId>,
     rng: Box<ChaCha8Rng>,
-    /// The next question's number: this process in the upper half, a count in the lower.
+    /// The number of the next question. The upper half identifies this process, and the lower half
+    /// is a counter.
     question_next: u64,
     finished: Vec<SessionReport>,
     counters: SyncCounters,
-    /// Levels that one question descends.
+    /// The number of tree levels that one question descends.
     levels: u8,
-    /// Payload that sessions of this node may move in a second, both ways; 0: as much as goes.
+    /// The rate limit for the payload of this node's sessions in both directions. 0 means
+    /// unlimited.
     bytes_per_s: u64,
-    /// No further question before this time.
+    /// The earliest time at which the rate limit allows the next question.
     paced_until: Time,
 }
 
 impl AntiEntropy {
-    /// The anti-entropy of `identity`. `incarnation` keeps answers to a former process apart; `interval_ms` 0 switches the
-    /// schedule off; `rng` is a stream of its own.
+    /// Creates the anti-entropy state of `identity`. `incarnation` distinguishes answers to earlier
+    /// processes, an `interval_ms` of 0 disables the schedule, and `rng` must be a dedicated
+    /// stream.
     pub fn new(
         ring: &Ring,
         identity: NodeId,
@@ -181,15 +191,15 @@ impl AntiEntropy {
         anti_entropy
     }
 
-    /// The same, with `fan_out` descendants of each differing node asked about at once (a power of 2), and at most so much payload
-    /// moved in a second (0: as much as goes).
+    /// Sets the number of descendants per differing node that one question covers (a power of 2),
+    /// and the payload rate limit (0 means unlimited).
     pub fn with_limits(mut self, fan_out: u8, bytes_per_s: u64) -> AntiEntropy {
         self.levels = u8::try_from(fan_out.max(2).ilog2()).expect("at most 7");
         self.bytes_per_s = bytes_per_s;
         self
     }
 
-    /// The ring is another: every session and every request for one ends.
+    /// Switches to a new ring, and cancels all sessions and session requests.
     pub fn on_ring(&mut self, now: Time, ring: &Ring, identity: NodeId) {
         self.counters.sessions_abandoned += self.sessions.len() as u64;
         self.sessions.clear();
@@ -200,23 +210,25 @@ impl AntiEntropy {
         self.scheduled_at = match self.scheduled_at {
             _ if self.interval_ms == 0 || self.shared.is_empty() => None,
             Some(at) => Some(at),
-            None => Some(self.draw_next_schedule(now)),
+            None => Some(self.sample_next_start(now)),
         };
     }
 
-    /// Another time between two sessions by schedule; 0 switches it off. Without a change nothing happens.
+    /// Sets the interval between scheduled sessions. 0 disables the schedule. An unchanged value
+    /// has no effect.
     pub fn set_interval(&mut self, interval_ms: u64, now: Time) {
         if interval_ms == self.interval_ms {
             return;
         }
         self.interval_ms = interval_ms;
         let scheduled = interval_ms > 0 && !self.shared.is_empty();
-        self.scheduled_at = scheduled.then(|| self.draw_next_schedule(now));
+        self.scheduled_at = scheduled.then(|| self.sample_next_start(now));
     }
 
-    /// Asks for a session with a peer as soon as it is alive, tried again until one that began after this call has
-    /// finished. Repeating a request that still stands only brings the next try forward. A peer that shares no range is
-    /// finished at once. Finished means compared with what the peer holds then, also if the peer is catching up itself.
+    /// Requests a session with `peer` as soon as it is alive, and retries until a session that
+    /// began after the request has finished. Repeating a pending request only brings the next
+    /// attempt forward. A request for a peer that shares no range finishes immediately. The session
+    /// compares with the peer's current data, even if the peer is still catching up.
     pub fn request_session(&mut self, now: Time, peer: NodeId, host: &mut impl SyncHost) {
         if self.shared.contains_key(&peer) {
             self.requested.insert(peer, now);
@@ -226,7 +238,8 @@ impl AntiEntropy {
         }
     }
 
-    /// The same, where a session that is running already does not count: one has to begin after this call.
+    /// Requests a session that starts after this call, even if a requested session is already
+    /// running.
     pub fn request_fresh_session(&mut self, now: Time, peer: NodeId, host: &mut impl SyncHost) {
         if let Some(session) = self.sessions.get_mut(&peer) {
             session.requested = false;
@@ -234,7 +247,7 @@ impl AntiEntropy {
         self.request_session(now, peer, host);
     }
 
-    /// Takes a message of a peer.
+    /// Handles a message from a peer.
     pub fn on_sync<H: SyncHost>(&mut self, now: Time, from: NodeId, message: SyncMessage<H::Stored>, host: &mut H) {
         let Some(ranges) = self.shared.get(&from) else { return self.ignore(CoverageProbe::SyncInvalid) };
         match message {
@@ -256,15 +269,16 @@ impl AntiEntropy {
         }
     }
 
-    /// Does all that is due: gives up sessions without an answer or whose peer is not alive, starts sessions by request
-    /// and by schedule. To be called when [`AntiEntropy::next_deadline`] has come; earlier calls are harmless.
+    /// Abandons sessions that timed out or whose peer is down, and starts requested and scheduled
+    /// sessions. Call it at [`AntiEntropy::next_deadline`]. Earlier calls are harmless.
     pub fn on_deadline(&mut self, now: Time, host: &mut impl SyncHost) {
-        let over = |(&peer, session): (&NodeId, &Session)| session.deadline <= now || !host.alive(peer);
-        let lost: Vec<NodeId> = self.sessions.iter().filter(|&entry| over(entry)).map(|(&peer, _)| peer).collect();
+        let has_failed = |(&peer, session): (&NodeId, &Session)| session.deadline <= now || !host.alive(peer);
+        let lost: Vec<NodeId> =
+            self.sessions.iter().filter(|&entry| has_failed(entry)).map(|(&peer, _)| peer).collect();
         for peer in lost {
             let is_late = self.sessions.get(&peer).is_some_and(|session| session.deadline <= now);
-            let why = if is_late { CoverageProbe::SessionTimedOut } else { CoverageProbe::SessionPeerDead };
-            self.counters.marks.hit(why);
+            let probe = if is_late { CoverageProbe::SessionTimedOut } else { CoverageProbe::SessionPeerDead };
+            self.counters.marks.hit(probe);
             self.abandon(now, peer);
         }
         if self.paced_until <= now {
@@ -275,12 +289,12 @@ impl AntiEntropy {
         }
         self.start_requested(now, host);
         if self.scheduled_at.is_some_and(|time| time <= now) {
-            self.scheduled_at = Some(self.draw_next_schedule(now));
+            self.scheduled_at = Some(self.sample_next_start(now));
             self.start_scheduled(now, host);
         }
     }
 
-    /// When to call [`AntiEntropy::on_deadline`] at the latest.
+    /// Returns the time at which [`AntiEntropy::on_deadline`] is due.
     pub fn next_deadline(&self) -> Option<Time> {
         if self.sessions.is_empty() && self.requested.is_empty() {
             return self.scheduled_at;
@@ -293,7 +307,7 @@ impl AntiEntropy {
         answers.chain(waiting.map(|(_, &time)| time)).chain(self.scheduled_at).chain(held).min()
     }
 
-    /// The link to a peer is gone, or the peer is held for dead: what it was asked may never be answered.
+    /// Abandons the session with `peer`, whose link was lost or which was marked down.
     pub fn on_link_down(&mut self, now: Time, peer: NodeId) {
         if self.sessions.contains_key(&peer) {
             self.counters.marks.hit(CoverageProbe::SessionLostLink);
@@ -311,9 +325,9 @@ impl AntiEntropy {
         &self.counters
     }
 
-    fn ignore(&mut self, why: CoverageProbe) {
+    fn ignore(&mut self, probe: CoverageProbe) {
         self.counters.messages_ignored += 1;
-        self.counters.marks.hit(why);
+        self.counters.marks.hit(probe);
     }
 
     fn abandon(&mut self, now: Time, peer: NodeId) {
@@ -350,10 +364,10 @@ impl AntiEntropy {
             self.counters.marks.hit(CoverageProbe::ScheduleBusy);
             return;
         }
-        // Round robin: the peers behind the last one, then the others.
+        // Round robin: first the peers after the last one, then the others.
         let last = self.scheduled_last.unwrap_or(NodeId(0));
-        let behind = self.shared.keys().skip_while(|peer| **peer <= last);
-        let mut peers = behind.chain(self.shared.keys().take_while(|peer| **peer <= last)).copied();
+        let after_last = self.shared.keys().skip_while(|peer| **peer <= last);
+        let mut peers = after_last.chain(self.shared.keys().take_while(|peer| **peer <= last)).copied();
         if let Some(peer) = peers.find(|&peer| !self.sessions.contains_key(&peer) && host.alive(peer)) {
             self.scheduled_last = Some(peer);
             self.start(now, peer, host);
@@ -370,14 +384,15 @@ impl AntiEntropy {
         self.advance(now, peer, host);
     }
 
-    /// Charges what an answer and its question moved.
+    /// Charges the payload of the last question and answer against the rate limit.
     fn pace(&mut self, now: Time, peer: NodeId) {
         let bytes = self.sessions.get_mut(&peer).map_or(0, |session| core::mem::take(&mut session.bytes_moved));
         let Some(cost_ns) = bytes.saturating_mul(1_000_000_000).checked_div(self.bytes_per_s) else { return };
         self.paced_until = Time(self.paced_until.max(now).0.saturating_add(cost_ns));
     }
 
-    /// Asks a session's next question, or ends it. A session that has to wait for the others' payload asks later.
+    /// Sends the next question of a session or finishes the session. The rate limit may postpone
+    /// this.
     fn advance(&mut self, now: Time, peer: NodeId, host: &mut impl SyncHost) {
         let levels = self.levels;
         let session = self.sessions.get_mut(&peer).expect("only running sessions advance");
@@ -406,8 +421,9 @@ impl AntiEntropy {
         }
     }
 
-    /// One interval from now, give or take a fifth, so that nodes started together drift apart.
-    fn draw_next_schedule(&mut self, now: Time) -> Time {
+    /// Returns the time of the next scheduled session: one interval from now with 20% jitter, so
+    /// that nodes started together drift apart.
+    fn sample_next_start(&mut self, now: Time) -> Time {
         let fifth_ns = (self.interval_ms / 5).saturating_mul(1_000_000);
         let jitter_ns = self.rng.next_u64() % fifth_ns.saturating_mul(2).saturating_add(1);
         Time(now.plus_ms(self.interval_ms).0.saturating_sub(fifth_ns).saturating_add(jitter_ns))

@@ -1,52 +1,52 @@
-//! Sizes of the exchange's messages, and the piece of a leaf that a page covers: what both sides must agree on.
+//! The message size limits and leaf spans on which both sides of a Merkle exchange must agree.
 //!
-//! Invariant: a message built within these limits stays below two thirds of the frame limit, and one received beyond them is
-//! not taken.
+//! Invariant: a message within these limits is smaller than two thirds of the frame limit. A
+//! received message that exceeds them is ignored.
 
 use crate::api::peer::LeafPage;
 use crate::common::types::Key;
 use crate::ring::{RangeId, Token, TokenRange};
 use crate::storage::table::{Record, Table};
 
-/// Tree nodes in one question.
+/// The maximum number of tree nodes in one question.
 pub(super) const NODES_MAX: usize = 1024;
-/// Levels that one question descends.
+/// The default number of levels that one question descends.
 pub(super) const LEVELS_PER_QUESTION: u8 = 4;
-/// Leaves in one question.
+/// The maximum number of leaves in one question.
 pub(super) const LEAF_PAGES_MAX: usize = 128;
-/// Keys in one question's leaves together.
+/// The maximum total number of keys in the leaves of one question.
 pub(super) const LEAF_ENTRIES_MAX: usize = 512;
-/// Versions in one message.
+/// The maximum number of versions in one message.
 pub(super) const VERSIONS_MAX: usize = 4096;
-/// Bytes of keys and values in one message, above which nothing more is added.
+/// The size of keys and values in bytes at which a message is considered full.
 pub(super) const PAYLOAD_MAX: usize = 256 * 1024;
-/// What an entry takes on the wire besides its key and value, at most: stamp, digest, lengths.
+/// An upper bound on the encoded size of an entry's timestamp, digest and lengths.
 const ENTRY_OVERHEAD: usize = 40;
 
-/// What a key alone, with stamp and digest, takes on the wire at most.
+/// Returns an upper bound on the encoded size of a key with its timestamp and digest.
 pub(super) fn key_size(key: &Key) -> usize {
     key.0.len() + ENTRY_OVERHEAD
 }
 
-/// What a key with its version takes on the wire at most.
+/// Returns an upper bound on the encoded size of a key with its version.
 pub(super) fn version_size(key: &Key, version: &impl Record) -> usize {
     key_size(key) + version.payload_bytes()
 }
 
-/// Whether a key and version from outside may be stored at all.
+/// Returns whether a received key and version are within the length limits.
 pub(super) fn is_storable(key: &Key, version: &impl Record) -> bool {
     (1..=Key::LENGTH_MAX).contains(&key.0.len()) && version.is_storable()
 }
 
-/// A place in the table's order within a range.
+/// A sort key for the table's order within a range.
 pub(super) type Position<'a> = (u64, &'a [u8]);
 
-/// Where a key at a token stands in the table's order within the range.
+/// Returns the sort key of `key`, whose token is `token`, within `range`.
 pub(super) fn position(range: TokenRange, token: Token, key: &Key) -> Position<'_> {
     (range.offset(token), &key.0)
 }
 
-/// The keys of a leaf behind `after` up to and with `until`.
+/// The keys of a leaf after `after`, up to and including `until`.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) struct LeafSpan {
     pub(super) range: RangeId,
@@ -56,7 +56,8 @@ pub(super) struct LeafSpan {
 }
 
 impl LeafSpan {
-    /// The span of a page, if it is one: an owned range, a leaf of its tree, ends in that leaf and in order.
+    /// Returns the span of a valid page. The page must name a leaf of an owned range, and its
+    /// bounds must be in that leaf and in order.
     pub(super) fn of_page(page: &LeafPage, table: &Table<impl Record>) -> Option<LeafSpan> {
         let span = LeafSpan {
             range: RangeId(page.range),
@@ -79,9 +80,9 @@ impl LeafSpan {
     /// Whether the key belongs to this span.
     pub(super) fn contains(&self, table: &Table<impl Record>, key: &Key) -> bool {
         let Some(tokens) = table.token_range(self.range) else { return false };
-        let place = position(tokens, Token::of_key(key), key);
+        let key_position = position(tokens, Token::of_key(key), key);
         table.leaf_of(key) == Some((self.range, self.leaf))
-            && self.after.as_ref().is_none_or(|after| place > position(tokens, Token::of_key(after), after))
-            && self.until.as_ref().is_none_or(|until| place <= position(tokens, Token::of_key(until), until))
+            && self.after.as_ref().is_none_or(|after| key_position > position(tokens, Token::of_key(after), after))
+            && self.until.as_ref().is_none_or(|until| key_position <= position(tokens, Token::of_key(until), until))
     }
 }

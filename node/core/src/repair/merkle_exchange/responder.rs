@@ -1,6 +1,8 @@
-//! The responder: answers each question from the table as it is, and remembers nothing.
+//! The stateless responder of a Merkle exchange, which answers each question from the current
+//! table.
 //!
-//! Invariant: a question is checked from end to end before it has any effect; one that fails is not answered at all.
+//! Invariant: a question is validated completely before it has any effect. An invalid question gets
+//! no answer.
 
 use alloc::vec::Vec;
 
@@ -16,7 +18,8 @@ use crate::ring::{RangeId, Token};
 use crate::storage::merkle::Hash;
 use crate::storage::table::{LeafItem, Record, Table};
 
-/// The answer to a question of a peer that shares `ranges` (ascending) with this node; `None`: not a valid question.
+/// Answers a question from a peer that shares the sorted `ranges` with this node. Returns `None` if
+/// the question is invalid.
 pub(super) fn answer<H: SyncHost>(
     message: SyncMessage<H::Stored>,
     ranges: &[RangeId],
@@ -65,7 +68,7 @@ fn differing_nodes(nodes: &[(TreeNode, Hash)], ranges: &[RangeId], table: &mut T
     Some(differ)
 }
 
-/// A page that is what it should be.
+/// A page that has passed validation.
 struct CheckedPage<'a> {
     span: LeafSpan,
     /// The page's entries with their keys' tokens, in the table's order.
@@ -86,9 +89,10 @@ fn check_pages<'a>(
         let tokens = table.token_range(span.range)?;
         let entries: Vec<(Token, &LeafEntry)> =
             page.entries.iter().map(|entry| (Token::of_key(&entry.key), entry)).collect();
-        let place = |&(token, entry): &(Token, &'a LeafEntry)| position(tokens, token, &entry.key);
+        let position_of = |&(token, entry): &(Token, &'a LeafEntry)| position(tokens, token, &entry.key);
         let in_span = entries.iter().all(|(_, entry)| span.contains(table, &entry.key));
-        (in_span && entries.is_sorted_by(|a, b| place(a) < place(b))).then_some(CheckedPage { span, entries })
+        (in_span && entries.is_sorted_by(|a, b| position_of(a) < position_of(b)))
+            .then_some(CheckedPage { span, entries })
     };
     pages.iter().map(check).collect()
 }
@@ -97,7 +101,7 @@ struct LeavesAnswer<V> {
     push: Vec<(Key, V)>,
     want: Vec<Key>,
     resume: Option<Resume>,
-    /// Some version went both ways.
+    /// Whether some key was both pushed and requested because its timestamps were equal.
     tied: bool,
 }
 
@@ -110,22 +114,25 @@ fn compare<'a, H: SyncHost>(pages: &[CheckedPage<'_>], host: &'a H) -> LeavesAns
         let span = &page.span;
         let tokens = table.token_range(span.range).expect("a checked page is of an owned range");
         let end = span.until.as_ref().map(|key| position(tokens, Token::of_key(key), key));
-        let place = |item: &LeafItem<'a, H::Stored>| position(tokens, item.token, item.key);
+        let position_of = |item: &LeafItem<'a, H::Stored>| position(tokens, item.token, item.key);
         let in_span = |place: &Position<'_>| end.is_none_or(|end| *place <= end);
 
         let mut mine = table.leaf(span.range, span.leaf, span.after.as_ref()).peekable();
         let mut theirs = page.entries.iter().peekable();
         let mut answered_to = None;
         loop {
-            let my_place = mine.peek().map(place).filter(in_span);
-            let their_place = theirs.peek().map(|(token, entry)| position(tokens, *token, &entry.key));
-            let (take_mine, take_theirs) = match (my_place, their_place) {
+            let my_position = mine.peek().map(position_of).filter(in_span);
+            let their_position = theirs.peek().map(|(token, entry)| position(tokens, *token, &entry.key));
+            let (take_mine, take_theirs) = match (my_position, their_position) {
                 (None, None) => break,
-                (my_place, None) => (my_place.is_some(), false),
+                (my_position, None) => (my_position.is_some(), false),
                 (None, Some(_)) => (false, true),
-                (Some(my_place), Some(their_place)) => (my_place <= their_place, their_place <= my_place),
+                (Some(my_position), Some(their_position)) => {
+                    (my_position <= their_position, their_position <= my_position)
+                }
             };
-            // Only before a key is taken, so that each answer holds at least one, and the next begins behind it.
+            // Truncate only before taking a key, so that each answer holds at least one key and the
+            // next answer starts after it.
             if (take_mine || H::JOINS)
                 && !answer.push.is_empty()
                 && (pushed_bytes >= PAYLOAD_MAX || answer.push.len() >= VERSIONS_MAX)
@@ -138,7 +145,8 @@ fn compare<'a, H: SyncHost>(pages: &[CheckedPage<'_>], host: &'a H) -> LeavesAns
             let (mut push, mut want) = (my_item.is_some(), their_entry.is_some());
             if let (Some(item), Some((_, entry))) = (&my_item, their_entry) {
                 let (differ, stamp) = (item.digest != entry.digest, item.version.stamp());
-                // With equal stamps nobody can tell from here which version wins: both go both ways.
+                // With equal timestamps, the digests do not show which version wins, so both sides
+                // send theirs.
                 push = differ && stamp >= entry.stamp;
                 want = differ && stamp <= entry.stamp;
                 answer.tied |= push && want && !H::JOINS;

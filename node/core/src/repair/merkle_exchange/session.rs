@@ -1,4 +1,5 @@
-//! One session at its initiator: where the walk stands, the question in flight, what the answer leads to.
+//! The initiator's state of one Merkle session: its position in the trees and the question in
+//! flight.
 //!
 //! ```text
 //! next_question: values wanted? -> Values
@@ -11,7 +12,8 @@
 //!                ValuesAck   -> on
 //! ```
 //!
-//! The walk goes depth first, so that what a session keeps is bounded by one question's worth of nodes per level.
+//! The traversal is depth first, so a session stores at most one question's worth of nodes per
+//! level.
 
 use alloc::collections::{BTreeMap, VecDeque};
 use alloc::vec::Vec;
@@ -36,11 +38,11 @@ pub(super) struct Session {
     pub(super) deadline: Time,
     /// Whether a request waits for this session.
     pub(super) requested: bool,
-    /// What was done so far.
+    /// The statistics so far.
     pub(super) report: SessionReport,
-    /// Whether its next question waits for the pace.
+    /// Whether the rate limit is delaying the next question.
     pub(super) held: bool,
-    /// Payload moved since it was charged, both ways.
+    /// The payload bytes in both directions that have not been charged against the rate limit yet.
     pub(super) bytes_moved: u64,
     /// The shared ranges, ascending.
     ranges: Vec<RangeId>,
@@ -48,7 +50,7 @@ pub(super) struct Session {
     ranges_asked: usize,
     /// Inner nodes found to differ, the deepest last.
     nodes: Vec<TreeNode>,
-    /// What is left to compare of leaves found to differ.
+    /// The uncompared remainders of the differing leaves.
     leaves: VecDeque<LeafRest>,
     /// Keys that the responder wants.
     wanted: VecDeque<Key>,
@@ -71,7 +73,7 @@ enum Asked {
     Values,
 }
 
-/// What comes next in a session.
+/// The next step of a session.
 pub(super) enum Next<V> {
     /// Send this to the responder.
     Ask(SyncMessage<V>),
@@ -139,7 +141,8 @@ impl Session {
         Next::Ask(message)
     }
 
-    /// Takes an answer if it is valid and the awaited one; says whether it was. If not, nothing has changed.
+    /// Applies an answer if it is valid and matches the question in flight, and returns whether it
+    /// did. Any other answer changes nothing.
     pub(super) fn take_answer<H: SyncHost>(
         &mut self,
         message: SyncMessage<H::Stored>,
@@ -170,7 +173,7 @@ impl Session {
                     for (key, version) in push {
                         let theirs = H::JOINS.then(|| (key.clone(), stored_form(&key, &version)));
                         counters.keys_applied += u64::from(host.merge(key, version));
-                        // What came of it is more than the responder knows.
+                        // If the join differs from the responder's record, it must be sent back.
                         let more = theirs.filter(|(key, digest)| host.table_ref().digest(key) != *digest);
                         self.wanted.extend(more.map(|(key, _)| key));
                     }
@@ -188,7 +191,8 @@ impl Session {
         taken.is_some()
     }
 
-    /// A message's worth of the wanted versions that are still there.
+    /// Takes as many of the requested versions as fit in a message, skipping those that no longer
+    /// exist.
     fn wanted_values<H: SyncHost>(&mut self, host: &H, marks: &mut CoverageCounts) -> Vec<(Key, H::Stored)> {
         let mut entries = Vec::new();
         let mut bytes = 0;
@@ -205,7 +209,7 @@ impl Session {
         entries
     }
 
-    /// Roots of the next ranges.
+    /// Returns the roots of the next ranges.
     fn roots(&mut self) -> Vec<TreeNode> {
         let end = self.ranges.len().min(self.ranges_asked + NODES_MAX);
         let ranges = &self.ranges[self.ranges_asked..end];
@@ -213,7 +217,8 @@ impl Session {
         ranges.iter().map(|range| TreeNode { range: range.0, level: 0, position: 0 }).collect()
     }
 
-    /// Some levels further down from as many differing nodes as one question takes.
+    /// Returns the descendants, `levels` further down, of as many differing nodes as fit in one
+    /// question.
     fn descendants(&mut self, table: &Table<impl Record>, levels: u8) -> Vec<TreeNode> {
         let depth = table.depth();
         let skipped = u32::from(planted!(table.planted(), MerkleLastChildSkipped));
@@ -235,7 +240,7 @@ impl Session {
         descendants
     }
 
-    /// Pages of the next leaves, as many as one question takes.
+    /// Returns the pages of as many leaves as fit in one question.
     fn leaf_pages(&mut self, table: &Table<impl Record>) -> (Vec<LeafSpan>, Vec<LeafPage>) {
         let (mut spans, mut pages) = (Vec::new(), Vec::new());
         let (mut entries_left, mut bytes) = (LEAF_ENTRIES_MAX, 0);
@@ -249,7 +254,8 @@ impl Session {
                 bytes += key_size(item.key);
                 entries.push(LeafEntry { key: item.key.clone(), stamp: item.version.stamp(), digest: item.digest });
             }
-            // Cut short: the page ends with its last key. (At least one was taken, or the loop would not have begun.)
+            // A truncated page ends with its last key. The outer loop's condition ensures that it
+            // has at least one.
             let until = items.peek().and(entries.last()).map(|entry| entry.key.clone());
             let span = LeafSpan { range: rest.range, leaf: rest.leaf, after: rest.after, until };
             pages.push(LeafPage {
@@ -285,7 +291,7 @@ impl Session {
         counters: &mut SyncCounters,
     ) {
         let resume = resume.unwrap_or(Resume { page: spans.len() as u32, after: None });
-        // Backwards, because what is left of them goes to the front.
+        // Iterate in reverse, because the remainders are pushed to the front of the queue.
         for (index, LeafSpan { range, leaf, after, until }) in (0..).zip(spans).collect::<Vec<_>>().into_iter().rev() {
             let after = match index {
                 _ if index > resume.page => after,
@@ -302,7 +308,7 @@ impl Session {
     }
 }
 
-/// The digest that the table has of a key once this record is all that is stored under it.
+/// Returns the digest that a table would have for `key` if it stored exactly `record`.
 fn stored_form<V: Record>(key: &Key, record: &V) -> Digest {
     record_digest(key, Some(record).filter(|record| !record.is_absent()))
 }
@@ -315,7 +321,7 @@ fn differing(nodes: &[TreeNode], positions: &[u32]) -> Option<Vec<TreeNode>> {
     positions.iter().map(|&position| nodes.get(position as usize).copied()).collect()
 }
 
-/// Whether all of an answer lies in the pages asked about, and gets the walk further.
+/// Returns whether the entire answer lies within the requested pages and makes progress.
 fn is_valid_reply<V: Record>(
     spans: &[LeafSpan],
     push: &[(Key, V)],

@@ -1,55 +1,65 @@
-//! Members that come and go: what the ring is before, during and after a change.
+//! The rings before, during and after a membership change.
 //!
 //! ```text
-//!  joins:   Joining ----> Entering ----> Normal          leaves:   Normal ----> Leaving ----> Exiting ----> Left
-//!           fills its     serves         others drop               the gainers  the gainers   its process
-//!           ranges        those it has   what they                 fill theirs  serve those   ends
-//!                         made sure of   lost                                   they made
-//!                                                                               sure of
-//!  replaces: as joins, on the tokens of the dead node, which becomes Left when its replacement enters
-//!  removed:  any ----> Left at once, for a dead node whose place nobody takes
+//! join:     Joining ------> Entering ------> Normal
+//!           fills its       serves the       former owners
+//!           ranges          synchronized     drop the ranges
+//!                           ranges
+//! leave:    Normal ------> Leaving ------> Exiting ------> Left
+//!                          new owners      new owners      the process
+//!                          fill ranges     serve them      exits
+//! replace:  a join on the tokens of a dead node, which becomes Left when its replacement enters
+//! remove:   any phase ------> Left, for a dead node that is not replaced
 //! ```
 //!
-//! Of the members three rings are made:
+//! The members define three rings:
 //!
-//! - *natural* (Entering, Normal, Leaving): who serves; levels count these alone;
-//! - *target* (Joining, Entering, Normal, but those that are being replaced): who will serve. Who is in it and not natural yet is
-//!   *pending*: every write is sent to it, too, and counts for nothing;
-//! - *former* (Normal, Leaving, Exiting): who served before.
+//! - The *natural* ring (Entering, Normal, Leaving) serves requests. Only its nodes count toward
+//!   consistency levels.
+//! - The *target* ring (Joining, Entering, Normal, except nodes being replaced) will serve them. A
+//!   node that owns a range only in the target ring is *pending*: it receives every write, but its
+//!   acknowledgments do not count.
+//! - The *former* ring (Normal, Leaving, Exiting) served them before the change.
 //!
-//! A node *holds* the ranges it has in any of the three. A range that nobody holds it for any more is dropped: that is when the last
-//! change is over, and so not before every new owner has everything, durably.
+//! A node *holds* the ranges that it has in any of the three rings. It drops a range only when the
+//! last change has ended, so every new owner has the data durably by then.
 //!
-//! # Why no acknowledged write is lost, and no quorum read goes back
+//! # Why no acknowledged write is lost and quorum reads are monotonic
 //!
-//! There is no agreement on the members, only a map that merges (per member the later phase wins). A *view* is the digest of that
-//! map; nodes only move forward in it, and durably so before they say anything in the new view. Two rules:
+//! There is no consensus on the members, only a map that merges by taking the later phase of each
+//! member. A *view* is the digest of that map. Nodes only move forward through views, and persist a
+//! view before they send anything in it. Two rules apply:
 //!
-//! 1. *One view.* Every request of a coordinator to a replica, and every message of a Merkle session, names the view it was made in.
-//!    A replica in another view does not carry it out; both sides exchange their maps, and the coordinator does the whole request again in the
-//!    merged view. So the answers that make up a quorum were all given in one view.
-//! 2. *Made sure of.* A node that became a natural owner of a range neither answers reads of it nor acknowledges writes to it
-//!    (it takes them) until it has compared itself, in the new view and by a session from begin to end, with every other natural and
-//!    former owner of it. Those were in the new view by then.
+//! 1. *One view.* Every request from a coordinator to a replica, and every Merkle message, carries
+//!    its view. A replica in another view does not execute it. Both sides exchange their maps, and
+//!    the coordinator retries the entire request in the merged view. All responses in a quorum
+//!    therefore come from one view.
+//! 2. *Synchronized ranges.* A new natural owner of a range applies writes to it, but neither
+//!    acknowledges them nor answers reads, until it has finished a complete session in the new view
+//!    with every other natural and former owner. Those owners were in the new view by then.
 //!
-//! Let a request succeed by the quorum Q1, and one that begins later by Q2, on the same key.
-//! - *Same owners*: they share a node, as ever; if Q2 is in an older view, that node would have gone back in its view.
-//! - *Q2 in the newer view, with a new owner n in it*: n has compared itself, in its view, with all former owners, of which Q1 was. Each
-//!   of Q1 gave its answer before it moved to n's view, so what it held then it gave to n.
-//! - *Q1 in the newer view, with a new owner in it*: all former owners had moved before it could count, so no quorum of these can
-//!   answer in the old view any more: Q2 does not exist.
-//! - *Neither has a new owner*: both are quorums among the former owners, and share a node.
+//! Suppose that a request on a key succeeds with quorum Q1, and a later request with quorum Q2.
+//! - *Same owners*: the quorums share a node. If Q2 were in an older view, that node would have
+//!   moved backward.
+//! - *Q2 is in the newer view and contains a new owner n*: n has compared its data, in its view,
+//!   with all former owners, which include Q1. Each node of Q1 responded before it moved to n's
+//!   view, so n received its data.
+//! - *Q1 is in the newer view and contains a new owner*: all former owners had moved to that view
+//!   before the new owner could count, so no quorum Q2 can form in the old view.
+//! - *Neither contains a new owner*: both are quorums of the former owners and share a node.
 //!
-//! Hence acknowledgements of pending nodes are not needed, and a joining node that is slow or dead makes no write fail. Two changes at
-//! once are safe by the same rules, because a new owner compares itself with natural *and* former owners; a node does not
-//! take the second step of its change while it sees another one between its second and third.
-//! A node that was removed or replaced is compared with by nobody: fewer than W nodes may be lost at a time, as with any N copies.
-//! Replacing a node that lives loses what only it has.
+//! Acknowledgments from pending nodes are therefore unnecessary, and a slow or dead joining node
+//! fails no write. The same rules make two concurrent changes safe, because a new owner compares
+//! its data with both natural and former owners. A node does not take the second step of its change
+//! while it sees another node between its second and third steps. No node compares its data with a
+//! removed or replaced node, so fewer than W nodes may be lost at a time. Replacing a live node
+//! loses the data that only it has.
 //!
-//! Source: *Database Internals*, chapter 12; the phases are those of Cassandra's transactional metadata (CEP-21) without its log.
+//! Source: *Database Internals*, chapter 12. The phases are those of Cassandra's transactional
+//! metadata (CEP-21), without its log.
 //!
-//! Left out: the ids of nodes that left are kept for ever (5 bytes each) and never used again: forgetting them would let a node that
-//! slept through a join and a leave take its old view for the present one.
+//! Limitation: the IDs of departed nodes are retained forever (5 bytes each) and never reused.
+//! Otherwise, a node that missed a join and a leave could mistake its old view for the current one.
 
 #[cfg(test)]
 mod tests;
@@ -64,26 +74,26 @@ use super::{RangeId, Ring, Token, TokenRange};
 use crate::common::hash::first_bytes;
 use crate::common::types::{Key, NodeId};
 
-/// Where a member is in its life; only forward.
+/// The lifecycle phase of a member. Phases only advance.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]
 pub enum Phase {
-    /// It fetches the ranges that will be its own.
+    /// The member is fetching the ranges that it will own.
     Joining,
-    /// It serves each of its ranges that it has made sure of.
+    /// The member serves each of its ranges once it has synchronized that range.
     Entering,
-    /// It serves its ranges.
+    /// The member serves its ranges.
     Normal,
-    /// It serves its ranges, others fetch them.
+    /// The member serves its ranges while their new owners fetch them.
     Leaving,
-    /// Others serve each of its ranges that they have made sure of.
+    /// The new owners serve each of the member's ranges once they have synchronized it.
     Exiting,
-    /// Out for good; so is a dead member that was replaced or removed.
+    /// The member has left permanently, or was replaced or removed.
     Left,
 }
 
 impl Phase {
-    /// Its name for people.
+    /// Returns the lowercase name of the phase.
     pub fn name(self) -> &'static str {
         match self {
             Phase::Joining => "joining",
@@ -95,7 +105,7 @@ impl Phase {
         }
     }
 
-    /// Whether a change is under way.
+    /// Returns whether a member in this phase is joining or leaving.
     pub fn is_changing(self) -> bool {
         !matches!(self, Phase::Normal | Phase::Left)
     }
@@ -104,11 +114,11 @@ impl Phase {
 /// A member of the ring.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct RingMember {
-    /// Where it is in its life.
+    /// The member's lifecycle phase.
     pub phase: Phase,
     /// The dead member whose tokens it takes.
     pub replaces: Option<NodeId>,
-    /// Where others reach it, opaque to the core. Empty: as configured.
+    /// The member's address, which is opaque to the core. Empty if the configured address applies.
     #[serde(with = "serde_bytes")]
     pub address: Vec<u8>,
 }
@@ -122,7 +132,7 @@ impl RingMember {
         RingMember { phase: Phase::Normal, replaces: None, address: Vec::new() }
     }
 
-    /// Both in one: the later phase, and what is known about it.
+    /// Merges `other` into this member, keeping the later phase. Returns whether anything changed.
     fn join(&mut self, other: &RingMember) -> bool {
         let order = |member: &RingMember| (member.phase, member.replaces);
         let newer = order(other) > order(self);
@@ -136,20 +146,20 @@ impl RingMember {
     }
 }
 
-/// Every member that anybody ever heard of, those that left included.
+/// All known members, including those that have left.
 pub type MemberMap = BTreeMap<NodeId, RingMember>;
 
-/// Most members that have not left.
+/// The maximum number of members that have not left.
 pub const MEMBERS_MAX: usize = 10_000;
-/// Most ids in a map.
+/// The maximum number of IDs in a member map.
 pub const IDS_MAX: usize = 32_000;
 
-/// Takes `other` into `members`; whether anything was new.
+/// Merges `other` into `members`. Returns whether anything changed.
 pub fn merge_members(members: &mut MemberMap, other: &MemberMap) -> bool {
     let mut changed = false;
     for (node, member) in other {
         match members.get_mut(node) {
-            Some(known) => changed |= known.join(member),
+            Some(existing) => changed |= existing.join(member),
             None => {
                 members.insert(*node, member.clone());
                 changed = true;
@@ -159,7 +169,7 @@ pub fn merge_members(members: &mut MemberMap, other: &MemberMap) -> bool {
     changed
 }
 
-/// Whether a map from outside can be worked with: bounded, and somebody serves.
+/// Returns whether a received map is within the limits and has at least one serving member.
 pub fn is_usable(members: &MemberMap) -> bool {
     let serves = |member: &&RingMember| matches!(member.phase, Phase::Entering | Phase::Normal | Phase::Leaving);
     let bounded = |(node, member): (&NodeId, &RingMember)| {
@@ -182,7 +192,7 @@ impl View {
     /// The view of the configuration.
     pub const INITIAL: View = View(0);
 
-    /// The name of earlier releases.
+    /// The former name of [`View::INITIAL`].
     #[deprecated(note = "use `INITIAL`")]
     pub const FOUNDERS: View = View::INITIAL;
 
@@ -206,13 +216,13 @@ impl View {
 #[derive(Clone, Debug)]
 pub struct Topology {
     members: Arc<MemberMap>,
-    /// Their phases by id: each message asks for one.
+    /// The phases indexed by node ID, because every message needs a lookup.
     phases: Arc<[Option<Phase>]>,
     view: View,
     natural: Arc<Ring>,
-    /// While a change is under way.
+    /// The additional rings while a change is in progress.
     change: Option<Arc<Change>>,
-    /// Dead members whose places are being taken.
+    /// The dead members that are being replaced.
     replaced: Arc<BTreeSet<NodeId>>,
 }
 
@@ -220,12 +230,13 @@ pub struct Topology {
 struct Change {
     target: Ring,
     former: Ring,
-    /// Cut by the tokens of all three; in each list the natural owners first.
+    /// The union of all three rings, split at all of their tokens. Each list has the natural owners
+    /// first.
     held: Arc<Ring>,
 }
 
 impl Topology {
-    /// The members of the configuration, whose ring is made already.
+    /// Returns the topology of the configured members, whose ring is already built.
     pub fn of_founders(founders: &[NodeId], ring: Arc<Ring>) -> Topology {
         let members: MemberMap = founders.iter().map(|node| (*node, RingMember::founder())).collect();
         Topology {
@@ -238,10 +249,10 @@ impl Topology {
         }
     }
 
-    /// The rings of these members. `founders` are those of the configuration.
+    /// Builds the rings of `members`. `founders` are the members in the configuration.
     ///
     /// # Panics
-    /// Members that are not usable (see [`is_usable`]).
+    /// Panics if the members are not usable (see [`is_usable`]).
     pub fn new(members: MemberMap, founders: &[NodeId], vnodes: u16, replication: u8) -> Topology {
         let replaced: BTreeSet<NodeId> = members
             .values()
@@ -295,16 +306,16 @@ impl Topology {
         }
     }
 
-    /// The same view, where addresses are known better.
+    /// Copies the addresses from `members` without changing the view.
     pub fn with_addresses_of(&mut self, members: &MemberMap) {
         for (node, member) in Arc::make_mut(&mut self.members) {
-            if let Some(known) = members.get(node) {
-                member.address = known.address.clone();
+            if let Some(existing) = members.get(node) {
+                member.address = existing.address.clone();
             }
         }
     }
 
-    /// Names it.
+    /// Returns the ID of this view.
     pub fn view(&self) -> View {
         self.view
     }
@@ -314,37 +325,38 @@ impl Topology {
         &self.members
     }
 
-    /// Where a member is in its life; `None`: nobody ever heard of it.
+    /// Returns the phase of `node`, or `None` if the node is unknown.
     pub fn phase(&self, node: NodeId) -> Option<Phase> {
         *self.phases.get(usize::from(node.0))?
     }
 
-    /// Whether messages of this node are listened to.
+    /// Returns whether `node` is a member that has not left.
     pub fn is_member(&self, node: NodeId) -> bool {
         self.phase(node).is_some_and(|phase| phase != Phase::Left)
     }
 
-    /// Those that have not left, ascending.
+    /// Returns the members that have not left, in ascending order.
     pub fn present(&self) -> impl Iterator<Item = NodeId> + '_ {
         self.members.iter().filter(|(_, member)| member.phase != Phase::Left).map(|(node, _)| *node)
     }
 
-    /// Who holds a key, but the dead that are being replaced.
+    /// Returns the holders of `key`, except dead members that are being replaced.
     pub fn heirs(&self, key: &Key) -> Vec<NodeId> {
         self.held().replicas(key).iter().filter(|node| !self.replaced.contains(node)).copied().collect()
     }
 
-    /// Whether it is one of them.
+    /// Returns whether `node` is one of the [`Topology::heirs`] of `key`.
     pub fn will_take(&self, node: NodeId, key: &Key) -> bool {
         self.held().is_replica(node, key) && !self.replaced.contains(&node)
     }
 
-    /// Who may keep something for `node`: everybody present but the dead that are being replaced.
+    /// Returns the members that may hold hints for `node`: all other present members that are not
+    /// being replaced.
     pub fn keepers(&self, node: NodeId) -> BTreeSet<NodeId> {
         self.present().filter(|other| *other != node && !self.replaced.contains(other)).collect()
     }
 
-    /// Whether a change is under way.
+    /// Returns whether a join or leave is in progress.
     pub fn is_changing(&self) -> bool {
         self.change.is_some()
     }
@@ -354,30 +366,34 @@ impl Topology {
         self.members.iter().filter(|(_, member)| member.phase.is_changing()).map(|(node, member)| (*node, member.phase))
     }
 
-    /// Who serves.
+    /// Returns the ring of the members that serve requests.
     pub fn natural(&self) -> &Arc<Ring> {
         &self.natural
     }
 
-    /// Who holds what: the ranges, cut by the tokens of all rings, with everybody who holds them.
+    /// Returns the union of the natural, target and former rings, which lists every holder of each
+    /// range.
     pub fn held(&self) -> &Arc<Ring> {
         self.change.as_ref().map_or(&self.natural, |change| &change.held)
     }
 
-    /// Whether the node served the key before the change that is under way.
+    /// Returns whether `node` served the token before the current change. It is always true if no
+    /// change is in progress.
     pub fn has_served(&self, node: NodeId, token: Token) -> bool {
         self.change.as_ref().is_none_or(|change| change.former.replicas_at(token).contains(&node))
     }
 
-    /// Who will serve the key and does not yet: they are sent its writes, too.
+    /// Returns the nodes that will serve the token but do not serve it yet. They also receive its
+    /// writes.
     pub fn pending(&self, token: Token) -> Vec<NodeId> {
         let Some(change) = &self.change else { return Vec::new() };
         let natural = self.natural.replicas_at(token);
         change.target.replicas_at(token).iter().copied().filter(|node| !natural.contains(node)).collect()
     }
 
-    /// Whom `node` has to compare itself with to make sure of a range of [`Topology::held`] that it became a natural owner of:
-    /// every other natural and former owner, but those that are being replaced: they are dead.
+    /// Returns the peers with which `node` must synchronize a range of [`Topology::held`] that it
+    /// has gained: all other natural and former owners, except dead members that are being
+    /// replaced.
     pub fn sources(&self, node: NodeId, range: TokenRange) -> BTreeSet<NodeId> {
         let at = Token(range.until);
         let former = self.change.iter().flat_map(|change| change.former.replicas_at(at));
@@ -385,8 +401,8 @@ impl Topology {
         owners.filter(|source| *source != node && !self.replaced.contains(source)).collect()
     }
 
-    /// Whom a node has to compare itself with to fill the ranges that it is pending for: their natural owners but those that are
-    /// being replaced.
+    /// Returns the peers from which `node` fills its pending ranges: their natural owners, except
+    /// members that are being replaced.
     pub fn fill_from(&self, node: NodeId) -> BTreeSet<NodeId> {
         let ranges = self.held().owned_ranges(node).iter().map(|range| Token(range.0));
         let pending = ranges.filter(|at| self.pending(*at).contains(&node));
@@ -401,7 +417,8 @@ impl Topology {
         ranges.filter(|range| self.natural.replicas_at(Token(range.until)).contains(&node)).collect()
     }
 
-    /// Who has to be settled before a member in the middle of a change may take its next step; the dead that are being replaced never are.
+    /// Returns the members that must be settled before the leaving `node` takes its next step. Dead
+    /// members that are being replaced are excluded, because they never settle.
     pub fn awaited(&self, node: NodeId) -> BTreeSet<NodeId> {
         let Some(change) = &self.change else { return BTreeSet::new() };
         let held = &change.held;
@@ -433,11 +450,13 @@ impl Topology {
         }
     }
 
-    /// [`Topology::held`] without `node` in the ranges that it lost and got back unawares since `former`, while all their other holders
-    /// were exchanged; `None`: there is no such range.
+    /// Returns [`Topology::held`] with `node` removed from each range that it lost and regained
+    /// unnoticed since `former`, while all other holders were replaced. Returns `None` if there is
+    /// no such range.
     ///
-    /// That it lost one shows in a member before it in the preference list that has become normal, and that it never saw enter: who enters
-    /// compares itself with every holder.
+    /// The loss is detected from a member earlier in the preference list that became normal without
+    /// `node` seeing it enter. An entering member compares its data with every holder, so `node`
+    /// would otherwise have seen it.
     pub(crate) fn missed_since(&self, former: &Topology, node: NodeId) -> Option<Ring> {
         let is_new =
             |other: &NodeId| former.phase(*other) < Some(Phase::Entering) && self.phase(*other) >= Some(Phase::Normal);
@@ -447,8 +466,8 @@ impl Topology {
         let ends: BTreeSet<u64> = self.held().ends.iter().chain(&former.held().ends).copied().collect();
         let mut has_missed = false;
         let list = |end: u64| {
-            let (then, now) = (former.held().replicas_at(Token(end)), self.held().replicas_at(Token(end)));
-            let was_lost = then.iter().filter(|holder| now.contains(holder)).eq([&node])
+            let (before, now) = (former.held().replicas_at(Token(end)), self.held().replicas_at(Token(end)));
+            let was_lost = before.iter().filter(|holder| now.contains(holder)).eq([&node])
                 && !former.natural.replicas_at(Token(end)).contains(&node)
                 && now.iter().take_while(|holder| **holder != node).any(is_new);
             has_missed |= was_lost;
@@ -469,10 +488,12 @@ fn phases_of(members: &MemberMap) -> Arc<[Option<Phase>]> {
     (0..=last).map(|id| members.get(&NodeId(id)).map(|member| member.phase)).collect()
 }
 
-/// Whose tokens a member sits on: its own, or those of whom it replaces, whose tokens may be another's again.
+/// Returns the ID from which a member's tokens derive: its own, or that of the first member in its
+/// chain of replacements.
 fn token_id(members: &MemberMap, node: NodeId) -> NodeId {
     let mut at = node;
-    // A chain is no longer than the map; a circle, which only a wrong map has, ends here, too.
+    // A chain is no longer than the map. The bound also stops a cycle, which only an invalid map
+    // has.
     for _ in 0..members.len() {
         match members.get(&at).and_then(|member| member.replaces) {
             Some(replaced) if replaced != node => at = replaced,

@@ -1,4 +1,4 @@
-//! Topologies against what the rings of their members say by themselves.
+//! Tests topologies against the plain rings of their members.
 
 use alloc::format;
 use alloc::vec;
@@ -44,13 +44,13 @@ fn any_phase() -> impl Strategy<Value = Phase> {
     ]
 }
 
-/// Maps that hold the founders and some others, whoever replaces whom.
+/// Generates maps with the founders and some other members, with arbitrary replacements.
 fn any_map() -> impl Strategy<Value = MemberMap> {
     let member = (any_phase(), prop::option::of(1..=FOUNDERS), prop::collection::vec(any::<u8>(), 0..3));
     prop::collection::vec(member, 0..5).prop_map(|members| {
         let mut map: MemberMap = founders().into_iter().map(|node| (node, RingMember::founder())).collect();
-        for (place, (phase, replaces, address)) in members.into_iter().enumerate() {
-            let node = NodeId(3 + place as u16); // some of the founders, too
+        for (index, (phase, replaces, address)) in members.into_iter().enumerate() {
+            let node = NodeId(3 + index as u16); // some of the founders, too
             let replaces = replaces.map(NodeId).filter(|_| node.0 > FOUNDERS);
             map.insert(node, RingMember { phase, replaces, address });
         }
@@ -149,20 +149,20 @@ fn a_leaving_node_waits_for_those_that_take_its_ranges() {
 }
 
 #[test]
-fn maps_that_nobody_could_work_with_are_told() {
+fn unusable_maps_are_rejected() {
     let good: MemberMap = founders().into_iter().map(|node| (node, RingMember::founder())).collect();
     assert!(is_usable(&good));
-    type Mistake = fn(&mut MemberMap);
-    let mistakes: [Mistake; 5] = [
+    type Corruption = fn(&mut MemberMap);
+    let corruptions: [Corruption; 5] = [
         |map| map.values_mut().for_each(|member| member.phase = Phase::Left),
         |map| drop(map.insert(NodeId(0), RingMember::founder())),
         |map| map.get_mut(&NodeId(1)).unwrap().address = vec![0; 65],
         |map| map.get_mut(&NodeId(1)).unwrap().replaces = Some(NodeId(0)),
         |map| map.get_mut(&NodeId(1)).unwrap().replaces = Some(NodeId(1)),
     ];
-    for mistake in mistakes {
+    for corrupt in corruptions {
         let mut map = good.clone();
-        mistake(&mut map);
+        corrupt(&mut map);
         assert!(!is_usable(&map), "{map:?}");
     }
 }
@@ -188,7 +188,7 @@ proptest! {
     }
 
     #[test]
-    fn everybody_holds_what_any_of_the_three_rings_gives_it(map in any_map()) {
+    fn held_ring_is_the_union_of_the_three_rings(map in any_map()) {
         prop_assume!(is_usable(&map));
         let topology = Topology::new(map, &founders(), VNODES, 3);
         let width: u128 = topology.held().ranges().map(TokenRange::width).sum();
@@ -224,7 +224,7 @@ proptest! {
 }
 
 #[test]
-fn who_enters_has_not_served_its_keys_and_the_others_have() {
+fn only_the_entering_node_has_not_served_its_keys() {
     let entering = topology(&[(6, Phase::Entering, None)]);
     for key in keys().filter(|key| entering.natural().is_replica(NodeId(6), key)) {
         for node in entering.natural().replicas(&key) {
@@ -235,7 +235,7 @@ fn who_enters_has_not_served_its_keys_and_the_others_have() {
 }
 
 #[test]
-fn nobody_waits_for_itself_or_for_the_dead_that_are_being_replaced() {
+fn leaving_node_does_not_await_itself_or_replaced_members() {
     for phase in [Phase::Leaving, Phase::Exiting] {
         let awaited = topology(&[(1, phase, None), (6, Phase::Joining, Some(2))]).awaited(NodeId(1));
         assert!(!awaited.is_empty() && !awaited.contains(&NodeId(1)) && !awaited.contains(&NodeId(2)), "{awaited:?}");
@@ -243,7 +243,7 @@ fn nobody_waits_for_itself_or_for_the_dead_that_are_being_replaced() {
 }
 
 #[test]
-fn those_that_left_do_not_count_towards_the_most_members() {
+fn departed_members_do_not_count_toward_the_limit() {
     for (phase, usable) in [(Phase::Left, true), (Phase::Normal, false)] {
         let mut members: MemberMap =
             (1..=MEMBERS_MAX as u16).map(|node| (NodeId(node), RingMember::founder())).collect();
@@ -267,7 +267,7 @@ fn a_range_was_missed_if_it_was_being_given_up_and_all_its_other_holders_were_ex
     let [first, second] = [(); 2].map(|()| before.next().expect("some token"));
     let is_behind = |node: &NodeId| holders(&[(owner, Phase::Left), (*node, Phase::Normal)]) == [sleeper, *node];
     let behind = newcomers().find(is_behind).expect("some token");
-    // The holders of the key without the sleeper, if it has missed its range.
+    // Returns the key's holders without the sleeper, if the sleeper has missed its range.
     let missed = |then: Phase, newcomer: (NodeId, Phase)| {
         let now = with(&[(owner, Phase::Left), (first, Phase::Left), newcomer]);
         let ring = now.missed_since(&with(&[(first, then)]), sleeper)?;

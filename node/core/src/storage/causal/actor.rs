@@ -1,4 +1,4 @@
-//! Who makes dots, and dots.
+//! Dots, which identify writes, and the actors that create them.
 
 use core::fmt;
 
@@ -7,55 +7,59 @@ use serde::{Deserialize, Serialize};
 use crate::common::types::NodeId;
 use crate::ring::topology::View;
 
-/// One life of a node, from an empty disk to the loss of it. A node that lost its disk is another actor: it does not know how
-/// many dots it had made, and using a counter twice would silently drop a write.
+/// One incarnation of a node's store, from an empty disk until the loss of that disk. A node that
+/// lost its disk becomes a new actor, because it no longer knows its last counter and reusing a
+/// counter would silently drop a write.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct ActorId {
     /// The node.
     pub node: NodeId,
-    /// Drawn when its store was begun.
+    /// Identifies the incarnation of the store. It is chosen when the store is created.
     pub life: u64,
 }
 
-/// Set in the lives of proxy actors alone.
+/// The bit of `life` that marks a proxy actor.
 const PROXY: u64 = 1 << 63;
-/// Bits of a proxy actor's life that are its own; above them stands the view that it writes in.
+/// The number of low bits of `life` that identify a proxy actor. The bits above them identify its
+/// view.
 const PROXY_BITS: u32 = 48;
 
 impl ActorId {
-    /// One life of a node's store. `life` must be new.
+    /// Returns the actor of a node's store. `life` must not have been used before.
     pub fn of_store(node: NodeId, life: u64) -> ActorId {
         ActorId { node, life: life & !PROXY }
     }
 
-    /// Who writes for a node that is out of reach, in this view. `drawn` must be new.
+    /// Returns an actor that writes on behalf of the unreachable `node` in `view`. `drawn` must not
+    /// have been used before.
     pub fn proxy(node: NodeId, view: View, drawn: u64) -> ActorId {
         ActorId { node, life: PROXY | ActorId::view_bits(view) | (drawn & ((1 << PROXY_BITS) - 1)) }
     }
 
-    /// Whether it is no store of a node.
+    /// Returns whether this is a proxy actor rather than a node's store.
     pub fn is_proxy(self) -> bool {
         self.life & PROXY != 0
     }
 
-    /// Whether it is a proxy actor that writes no more, for it did so in another view. In one of 32,768 cases this is not noticed.
+    /// Returns whether this is a proxy actor of another view, which creates no more dots. One in
+    /// 32,768 such actors goes undetected.
     pub fn is_proxy_of_the_past(self, view: View) -> bool {
         self.is_proxy() && (self.life & !PROXY) >> PROXY_BITS << PROXY_BITS != ActorId::view_bits(view)
     }
 
-    /// The name of earlier releases.
+    /// The former name of [`ActorId::proxy`].
     #[deprecated(note = "use `proxy`")]
     pub fn guest(node: NodeId, view: View, drawn: u64) -> ActorId {
         ActorId::proxy(node, view, drawn)
     }
 
-    /// The name of earlier releases.
+    /// The former name of [`ActorId::is_proxy`].
     #[deprecated(note = "use `is_proxy`")]
     pub fn is_guest(self) -> bool {
         self.is_proxy()
     }
 
-    /// The name of earlier releases.
+    /// The former name of [`ActorId::is_proxy_of_the_past`].
     #[deprecated(note = "use `is_proxy_of_the_past`")]
     pub fn is_guest_of_the_past(self, view: View) -> bool {
         self.is_proxy_of_the_past(view)
@@ -72,12 +76,12 @@ impl fmt::Display for ActorId {
     }
 }
 
-/// Names one write: the actor that coordinated it, and its count of writes then, from 1.
+/// Identifies a write by the actor that coordinated it and that actor's write counter.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct Dot {
-    /// Who coordinated the write.
+    /// The actor that coordinated the write.
     pub actor: ActorId,
-    /// Which of its writes, from 1.
+    /// The position among the actor's writes, starting at 1.
     pub counter: u64,
 }
 

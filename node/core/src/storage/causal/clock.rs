@@ -1,11 +1,11 @@
-//! The node clock, a bitmap version vector: per actor a base, up to which every dot is accounted for, and a bitmap of single dots
-//! above it.
+//! The node clock, a bitmap version vector. For each actor, it has a base up to which every dot is
+//! accounted for, and a bitmap of individual dots above the base.
 //!
-//! The bitmap is kept in words of 64 dots at fixed places, the words without a dot left out: a gap of any length costs nothing,
-//! and a dot far ahead of the base, which anybody may send, costs one word.
+//! The bitmap is a sparse map of aligned 64-bit words. A gap costs no memory, and a dot far ahead
+//! of the base, which any peer may send, costs one word.
 //!
-//! Invariant (normal form): the dot behind the base is not set, no dot up to the base is, and no word is zero. So clocks of equal
-//! dots are equal.
+//! Invariant (normal form): no bit is set for dots up to and including base + 1, and no word is
+//! zero. Clocks with the same dots are therefore equal.
 
 use alloc::collections::BTreeMap;
 use alloc::vec::Vec;
@@ -32,23 +32,24 @@ impl Entry {
     fn set(&mut self, counter: u64) {
         if counter > self.base {
             *self.words.entry((counter - 1) / WORD).or_default() |= bit(counter);
-            self.normalise();
+            self.normalize();
         }
     }
 
     fn raise(&mut self, base: u64) {
         self.base = self.base.max(base);
-        self.normalise();
+        self.normalize();
     }
 
-    fn normalise(&mut self) {
+    fn normalize(&mut self) {
         loop {
             let first = self.base / WORD;
-            while self.words.first_key_value().is_some_and(|(place, word)| *place < first || *word == 0) {
+            while self.words.first_key_value().is_some_and(|(index, word)| *index < first || *word == 0) {
                 self.words.pop_first();
             }
             let Some(word) = self.words.get_mut(&first) else { break };
-            // What the base covers is no bit any more; what follows it without a gap moves the base.
+            // Clear the bits that the base covers, and advance the base over the bits that directly
+            // follow it.
             let covered = self.base % WORD;
             *word = *word >> covered << covered;
             let run = u64::from((*word >> covered).trailing_ones());
@@ -83,7 +84,7 @@ impl NodeClock {
         self.0.get(&actor).map_or(0, |entry| entry.base)
     }
 
-    /// Accounts for one dot; whether it was not before.
+    /// Adds a dot. Returns whether it was new.
     pub fn add(&mut self, dot: Dot) -> bool {
         let added = dot.counter > 0 && !self.contains(dot);
         if added {
@@ -103,8 +104,8 @@ impl NodeClock {
     pub fn join_entry(&mut self, actor: ActorId, other: &NodeClock) {
         if let Some(theirs) = other.0.get(&actor) {
             let mine = self.0.entry(actor).or_default();
-            for (place, word) in &theirs.words {
-                *mine.words.entry(*place).or_default() |= word;
+            for (index, word) in &theirs.words {
+                *mine.words.entry(*index).or_default() |= word;
             }
             mine.raise(theirs.base);
         }
@@ -117,12 +118,12 @@ impl NodeClock {
         }
     }
 
-    /// One actor's entry alone.
+    /// Returns a clock with only the entry of `actor`.
     pub fn entry(&self, actor: ActorId) -> NodeClock {
         NodeClock(self.0.get(&actor).map(|entry| (actor, entry.clone())).into_iter().collect())
     }
 
-    /// The bases alone.
+    /// Returns the bases as a version vector.
     pub fn bases(&self) -> VersionVector {
         self.actors().map(|actor| (actor, self.base(actor))).collect()
     }
@@ -132,12 +133,13 @@ impl NodeClock {
         self.0.keys().copied()
     }
 
-    /// Words of the bitmaps together: what the clock takes besides its bases.
+    /// Returns the total number of 64-bit words in the bitmaps.
     pub fn words(&self) -> usize {
         self.0.values().map(|entry| entry.words.len()).sum()
     }
 
-    /// The same with at most so many words of bitmaps, the highest left out: a clock that claims less.
+    /// Returns a copy with at most `words_max` bitmap words. It omits the highest words and
+    /// therefore claims fewer dots.
     pub fn with_words_max(&self, mut words_max: usize) -> NodeClock {
         let mut clock = self.clone();
         for entry in clock.0.values_mut() {
@@ -151,13 +153,13 @@ impl NodeClock {
 }
 
 impl From<Vec<(ActorId, Entry)>> for NodeClock {
-    /// Whatever comes from outside is brought to normal form.
+    /// Normalizes a deserialized clock.
     fn from(entries: Vec<(ActorId, Entry)>) -> NodeClock {
         let mut clock = NodeClock(entries.into_iter().collect());
         for entry in clock.0.values_mut() {
-            // No word may stand where its dots would have no number.
-            entry.words.retain(|place, word| *word != 0 && *place < u64::MAX / WORD);
-            entry.normalise();
+            // Drop words whose dot counters would overflow.
+            entry.words.retain(|index, word| *word != 0 && *index < u64::MAX / WORD);
+            entry.normalize();
         }
         clock.0.retain(|_, entry| entry.base > 0 || !entry.words.is_empty());
         clock

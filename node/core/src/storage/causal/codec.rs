@@ -1,18 +1,18 @@
-//! How the causal store lies on the disk, beside the entries of `disk_format`.
+//! The disk layout of the causal store, in addition to the entries of `disk_format`.
 //!
 //! | store key | store value |
 //! |---|---|
-//! | `m` `life` | the life of this node's actor, 8 bytes big endian |
+//! | `m` `life` | the `life` of this node's actor, 8 bytes big endian |
 //! | `m` `log_mark` | drops of the dot log so far, 8 bytes big endian |
-//! | `m` `spoken_for` | what the clock speaks for, postcard; absent while that is all that is held |
+//! | `m` `spoken_for` | the tokens for which the clock is valid, postcard; absent if all are |
 //! | `m` `range_clocks` | postcard; absent until some are adopted |
-//! | `c` actor | the clock's entry of this actor, postcard; the log's dots of it belong to it as well |
+//! | `c` actor | the actor's clock entry, postcard; its logged dots also belong to the clock |
 //! | `l` actor, counter (8 bytes big endian) | the key that the dot belongs to |
-//! | `x` actor | mark of that neighbour's log when everything was last compared with it, 8 bytes big endian |
-//! | `x` own actor | 0: every member has handed over what it kept from before this view |
+//! | `x` actor | that neighbor's log mark at the last full comparison, 8 bytes big endian |
+//! | `x` own actor | 0: every member has delivered its hints from before this view |
 //! | `d` key | format byte 2, the stripped container, postcard |
 //!
-//! An actor is its node (2 bytes) and its life (8 bytes), big endian.
+//! An actor is encoded as its node (2 bytes) and its `life` (8 bytes), big-endian.
 
 use alloc::collections::BTreeMap;
 use alloc::vec::Vec;
@@ -34,22 +34,22 @@ const CLOCK: u8 = b'c';
 const LOG: u8 = b'l';
 const COMPARED: u8 = b'x';
 
-/// What a disk holds of a causal store.
+/// The state of a causal store as read from the disk.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct CausalContent {
-    /// The life of the node's actor; `None`: the disk is empty.
+    /// The `life` of the node's actor, or `None` if the disk is empty.
     pub life: Option<u64>,
-    /// Drops of the dot log.
+    /// The number of dots dropped from the dot log.
     pub log_mark: u64,
-    /// What the clock speaks for; `None`: all that is held.
+    /// The tokens for which the clock is valid. `None` means all held tokens.
     pub spoken_for: Option<TokenSet>,
     /// The clock without the dots of the log.
     pub clock: NodeClock,
-    /// What is accounted for beyond the clock.
+    /// The dots accounted for per token range, beyond the node clock.
     pub range_clocks: RangeClocks,
     /// The dot log.
     pub log: BTreeMap<Dot, Key>,
-    /// Marks of neighbours' logs.
+    /// The drop count of each neighbor's log at the last full comparison with it.
     pub compared: BTreeMap<ActorId, u64>,
     /// The containers.
     pub containers: Vec<(Key, Container)>,
@@ -65,7 +65,8 @@ impl CausalContent {
         clock
     }
 
-    /// Takes an entry of the store. `None`: it is none of a causal store, or not readable.
+    /// Adds a stored entry. Returns `None` if it is unreadable or does not belong to a causal
+    /// store.
     pub fn take(&mut self, store_key: &[u8], store_value: &[u8]) -> Option<()> {
         if store_key == LIFE {
             self.life = Some(number(store_value)?);
@@ -99,7 +100,7 @@ impl CausalContent {
     }
 }
 
-/// Notes what the clock speaks for, in place of what was noted before.
+/// Stores the tokens for which the clock is valid.
 pub(super) fn put_spoken_for(durable: &mut WriteBatch, tokens: Option<&TokenSet>) {
     let Some(tokens) = tokens else { return durable.deletes.push(SPOKEN_FOR.to_vec()) };
     put(durable, SPOKEN_FOR.to_vec(), tokens);

@@ -1,14 +1,15 @@
-//! Dotted causal containers: what a replica stores under a key.
+//! Dotted causal containers, which a replica stores for each key under `dcc`.
 //!
-//! The vector covers every dot of the key that this container knows of. A dot that is covered and not among the values is
-//! overwritten. So joining two containers needs no tombstones: a value lives if both hold it, or one holds it and the other
-//! has never heard of it.
+//! The vector covers every dot of the key that the container has seen. A covered dot without a
+//! value has been overwritten. Joining therefore needs no tombstones: a value survives if both
+//! containers hold it, or if one holds it and the other has not seen it.
 //!
-//! *Strip* and *fill*: the stored vector leaves out what the node's clock covers by its bases, and gets it back when it is read or
-//! sent. A container without values whose stripped vector is empty says nothing that the clock does not: it is removed.
+//! *Stripping* removes the vector entries that the bases of the node clock cover, before the
+//! container is stored. *Filling* restores them before it is read or sent. A stripped container
+//! without values or vector entries is removed.
 //!
-//! Invariants: values ascend by dot and every dot is covered by the vector *once filled*; fill after strip with the same clock, or
-//! a later one of the same node, loses nothing.
+//! Invariants: values are sorted by dot, and the filled vector covers every dot. Filling with the
+//! clock used for stripping, or a later clock of the same node, loses nothing.
 
 use alloc::vec::Vec;
 
@@ -47,17 +48,18 @@ impl Container {
         &self.values
     }
 
-    /// Their dots, ascending.
+    /// Returns the dots of the values in ascending order.
     pub fn dots(&self) -> impl Iterator<Item = Dot> + '_ {
         self.values.iter().map(|(dot, _)| *dot)
     }
 
-    /// What it knows of besides the node's clock.
+    /// Returns the version vector. If the container is stripped, it omits the dots that the node
+    /// clock covers.
     pub fn vector(&self) -> &VersionVector {
         &self.vector
     }
 
-    /// Whether it says nothing.
+    /// Returns whether the container has no values and an empty vector.
     pub fn is_empty(&self) -> bool {
         self.values.is_empty() && self.vector.is_empty()
     }
@@ -72,8 +74,8 @@ impl Container {
         self.values.iter().map(|(_, value)| value.0.len()).sum()
     }
 
-    /// A write that has seen `context`: what the context covers is overwritten. Without a value it is a delete, which has a
-    /// dot like any other write: that is how it travels. The container must be filled.
+    /// Applies a write that overwrites the values covered by `context`. A delete has no value, but
+    /// it has a dot so that it can be replicated. The container must be filled.
     pub fn write(&mut self, context: &VersionVector, dot: Dot, value: Option<Value>) {
         self.values.retain(|(held, _)| !context.contains(*held));
         self.vector.join(context);
@@ -83,18 +85,18 @@ impl Container {
         }
     }
 
-    /// Takes over what another container of this key knows. Both must be filled.
+    /// Merges another container of the same key. Both must be filled.
     pub fn join(&mut self, other: &Container) {
-        let news = |(dot, _): &&(Dot, Value)| !self.vector.contains(*dot) && !self.dots().any(|held| held == *dot);
-        let news: Vec<(Dot, Value)> = other.values.iter().filter(news).cloned().collect();
+        let unseen = |(dot, _): &&(Dot, Value)| !self.vector.contains(*dot) && !self.dots().any(|held| held == *dot);
+        let unseen: Vec<(Dot, Value)> = other.values.iter().filter(unseen).cloned().collect();
         self.values.retain(|(dot, _)| !other.vector.contains(*dot) || other.dots().any(|held| held == *dot));
-        for (dot, value) in news {
+        for (dot, value) in unseen {
             self.insert(dot, value);
         }
         self.vector.join(&other.vector);
     }
 
-    /// Leaves out of the vector what the bases of the node's clock cover.
+    /// Removes the vector entries that the bases of the node clock cover.
     pub fn strip(&mut self, clock: &NodeClock) {
         self.strip_by(|actor| clock.base(actor));
     }
@@ -103,7 +105,8 @@ impl Container {
         self.vector.retain(|actor, counter| counter > base(actor));
     }
 
-    /// Puts back into the vector what the clock covers by its bases: of the key's replicas, for nobody else made a dot of this key.
+    /// Restores the vector from the bases of the node clock. It uses only the actors of `replicas`,
+    /// because no other node creates dots for this key.
     pub fn fill(&mut self, clock: &NodeClock, replicas: &[NodeId]) {
         self.fill_by(clock.actors().map(|actor| (actor, clock.base(actor))), replicas);
     }
@@ -115,20 +118,21 @@ impl Container {
     }
 
     fn insert(&mut self, dot: Dot, value: Value) {
-        if let Err(place) = self.values.binary_search_by_key(&dot, |(held, _)| *held) {
-            self.values.insert(place, (dot, value));
+        if let Err(index) = self.values.binary_search_by_key(&dot, |(held, _)| *held) {
+            self.values.insert(index, (dot, value));
         }
     }
 
-    /// Whether it is what a replica sends: filled, so that the vector covers each dot, and all of it made by these replicas.
+    /// Returns whether the container is valid in a message: its vector covers every dot, and all of
+    /// its actors belong to `replicas`.
     pub fn is_whole(&self, replicas: &[NodeId]) -> bool {
-        let of = |actor: ActorId| replicas.contains(&actor.node);
-        self.dots().all(|dot| self.vector.contains(dot)) && self.vector.iter().all(|(actor, _)| of(actor))
+        let is_replica_actor = |actor: ActorId| replicas.contains(&actor.node);
+        self.dots().all(|dot| self.vector.contains(dot)) && self.vector.iter().all(|(actor, _)| is_replica_actor(actor))
     }
 }
 
 impl crate::storage::table::Record for Container {
-    /// Dots and values, and not the vector: what two replicas know beyond the values differs while they agree.
+    /// Hashes the dots and values but not the vector, which can differ between replicas that agree.
     fn hash_canonical(&self, hasher: &mut blake3::Hasher) {
         hasher.update(&[3]);
         hasher.update(&(self.values.len() as u64).to_be_bytes());

@@ -1,10 +1,11 @@
-//! What a client has seen of a key, as opaque bytes: it gets them with a read and sends them with the write that builds on it.
+//! The causal context: opaque bytes that record the writes a client has seen of a key. The client
+//! receives it from a read and sends it with its next write.
 //!
 //! | byte | |
 //! |---|---|
 //! | 0 | format, [`FORMAT`] |
 //! | 1.. | the version vector, postcard |
-//! | last 4 | of the blake3 hash of all before and of the key: a context of another key, or a damaged one, is refused |
+//! | last 4 | checksum: a BLAKE3 prefix over the key and the preceding bytes |
 
 use alloc::vec::Vec;
 
@@ -13,9 +14,9 @@ use crate::common::codec::decode_exact;
 use crate::common::hash::hash_of;
 use crate::common::types::Key;
 
-/// First byte of every context. Raised with every change of the layout.
+/// The first byte of every context. Increment it whenever the layout changes.
 const FORMAT: u8 = 1;
-const SEAL: usize = 4;
+const CHECKSUM_BYTES: usize = 4;
 
 /// A causal context.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -45,18 +46,18 @@ impl CausalContext {
     /// Longest context, in bytes.
     pub const LENGTH_MAX: usize = 16 * 1024;
 
-    /// The bytes for a client that read this key.
+    /// Encodes the context for a client that read `key`.
     pub fn encode(&self, key: &Key) -> Vec<u8> {
         let mut bytes = postcard::to_extend(&self.vector, alloc::vec![FORMAT]).expect("a vector always serializes");
-        let seal = seal(&bytes, key);
-        bytes.extend_from_slice(&seal);
+        let checksum = checksum(&bytes, key);
+        bytes.extend_from_slice(&checksum);
         bytes
     }
 
-    /// The context in a client's bytes; none at all is one that has seen nothing.
+    /// Decodes a client's context. Empty input is a context that has seen nothing.
     ///
     /// # Errors
-    /// Bytes that no read of this key returned.
+    /// Returns an error if the bytes did not come from a read of `key`.
     pub fn decode(bytes: &[u8], key: &Key) -> Result<CausalContext, ContextError> {
         if bytes.is_empty() {
             return Ok(CausalContext::default());
@@ -67,15 +68,15 @@ impl CausalContext {
         if bytes[0] != FORMAT {
             return Err(ContextError::Format(bytes[0]));
         }
-        let (body, sealed) = bytes.split_last_chunk::<SEAL>().ok_or(ContextError::Foreign)?;
-        if body.is_empty() || *sealed != seal(body, key) {
+        let (body, stored_checksum) = bytes.split_last_chunk::<CHECKSUM_BYTES>().ok_or(ContextError::Foreign)?;
+        if body.is_empty() || *stored_checksum != checksum(body, key) {
             return Err(ContextError::Foreign);
         }
         decode_exact(&body[1..]).map(|vector| CausalContext { vector }).ok_or(ContextError::Foreign)
     }
 }
 
-fn seal(body: &[u8], key: &Key) -> [u8; SEAL] {
+fn checksum(body: &[u8], key: &Key) -> [u8; CHECKSUM_BYTES] {
     hash_of(&[b"hearsay context", &key.0, body])
 }
 
@@ -105,18 +106,18 @@ mod tests {
     }
 
     #[test]
-    fn what_is_no_context_is_refused_with_the_reason() {
+    fn invalid_context_is_rejected_with_the_reason() {
         let mut bytes = context().encode(&key("k"));
         bytes[0] = 2;
         assert_eq!(CausalContext::decode(&bytes, &key("k")), Err(ContextError::Format(2)));
         let long = alloc::vec![1; CausalContext::LENGTH_MAX + 1];
         assert_eq!(CausalContext::decode(&long, &key("k")), Err(ContextError::TooLong(long.len())));
         assert_eq!(CausalContext::decode(&[1], &key("k")), Err(ContextError::Foreign));
-        // Sealed well, but the vector names an actor twice.
+        // The checksum is valid, but the vector lists an actor twice.
         let twice = (ActorId { node: NodeId(1), life: 1 }, 5_u64);
         let mut bytes = postcard::to_extend(&alloc::vec![twice, twice], alloc::vec![1]).unwrap();
-        let seal = seal(&bytes, &key("k"));
-        bytes.extend_from_slice(&seal);
+        let checksum = checksum(&bytes, &key("k"));
+        bytes.extend_from_slice(&checksum);
         assert_eq!(CausalContext::decode(&bytes, &key("k")), Err(ContextError::Foreign));
     }
 

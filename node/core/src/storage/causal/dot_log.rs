@@ -1,7 +1,7 @@
-//! The dot log: which key each dot belongs to, as long as some replica of the key may not know the dot.
+//! The dot log, which maps each dot to its key while some replica of the key may lack the dot.
 //!
-//! It is bounded. What does not fit any more is dropped, the lowest dots first, and the drop is remembered: a node that lacks such
-//! a dot can't be served from this log and has to compare everything, by Merkle trees.
+//! The log is bounded. When it is full, it drops the lowest dots and records the drop. A node that
+//! lacks a dropped dot needs a full comparison by Merkle trees.
 
 use alloc::collections::BTreeMap;
 use core::ops::Bound;
@@ -15,14 +15,15 @@ pub struct DotLog {
     entries: BTreeMap<Dot, Key>,
     /// Per actor, the highest dot that was dropped.
     dropped: VersionVector,
-    /// Counts the drops. A node that compared everything after the last one needs nothing of them.
+    /// The number of dropped dots. A node that did a full comparison after the last drop needs none
+    /// of them.
     mark: u64,
-    /// Where this process began to count: which dots were dropped before is not known any more.
+    /// The value of `mark` when this process started. The dots dropped before then are unknown.
     mark_recovered: u64,
 }
 
 impl DotLog {
-    /// An empty log that goes on with the count of a former process.
+    /// Returns an empty log that continues the drop count of an earlier process.
     pub fn after_mark(mark: u64) -> DotLog {
         DotLog { mark, mark_recovered: mark, ..DotLog::default() }
     }
@@ -37,22 +38,22 @@ impl DotLog {
         self.entries.is_empty()
     }
 
-    /// Counts the drops so far.
+    /// Returns the log's mark: the number of dots dropped so far.
     pub fn mark(&self) -> u64 {
         self.mark
     }
 
-    /// Notes whose dot it is.
+    /// Records that `dot` belongs to `key`.
     pub fn insert(&mut self, dot: Dot, key: Key) {
         self.entries.insert(dot, key);
     }
 
-    /// Forgets a dot that everybody knows whom it concerns.
+    /// Removes a dot that no replica needs anymore, and returns its key.
     pub fn remove(&mut self, dot: Dot) -> Option<Key> {
         self.entries.remove(&dot)
     }
 
-    /// Drops the lowest dot although somebody may not know it.
+    /// Drops the lowest dot, even though a replica may lack it.
     pub fn drop_first(&mut self) -> Option<Dot> {
         let (dot, _) = self.entries.pop_first()?;
         self.dropped.raise(dot.actor, dot.counter);
@@ -60,7 +61,8 @@ impl DotLog {
         Some(dot)
     }
 
-    /// Whether a node with this clock lacks nothing that was dropped; `compared` is the mark it last compared everything at.
+    /// Returns whether a node with `clock` lacks none of the dropped dots. `compared` is the mark
+    /// at its last full comparison.
     pub fn can_serve(&self, clock: &NodeClock, compared: Option<u64>) -> bool {
         compared.is_some_and(|mark| {
             let of_this_process = mark >= self.mark_recovered;
@@ -69,8 +71,8 @@ impl DotLog {
         })
     }
 
-    /// The dots behind `after` that the clock lacks, ascending, with their keys. What lies below the clock's bases is skipped
-    /// without a look.
+    /// Returns the dots after `after` that `clock` lacks, in ascending order and with their keys.
+    /// Dots below the clock's bases are skipped without being visited.
     pub fn missing<'a>(
         &'a self,
         clock: &'a NodeClock,
@@ -93,7 +95,7 @@ impl DotLog {
         })
     }
 
-    /// Every dot behind `after`, ascending, with its key.
+    /// Returns the dots after `after`, in ascending order and with their keys.
     pub fn iter_after(&self, after: Option<Dot>) -> impl Iterator<Item = (Dot, &Key)> {
         let begin = after.map_or(Bound::Unbounded, Bound::Excluded);
         self.entries.range((begin, Bound::Unbounded)).map(|(dot, key)| (*dot, key))

@@ -1,24 +1,26 @@
-//! The exchange of bitmap version vectors: repair by recency, without comparing what is old.
+//! The exchange of bitmap version vectors, which repairs recent writes without comparing old data.
 //!
 //! ```text
-//! A -> B  request: my clock, and the mark of your log when I last compared everything with you
-//! B -> A  page: of the dots in my log that you lack, and whose keys are yours: the containers, stripped; my clock
-//!         A fills them with *B's* clock, joins, stores
-//! ...     while there are more: the next request names where to go on
-//!         at the end A accounts for all of *B's own* dots that B had at the first page, and of those that proxy actors made in its name
-//!         (see `siblings::proxy_actors`), and for no other entry of B's clock: B knows every key that these dots concern; of other
-//!         nodes' dots it knows only those of its own keys
-//! B -> A  or, when B's log does not reach back to what A lacks: compare everything with me first
-//! A -> B  behind either end, if deletes wait for A's clock in vain: what do you vouch for? (see `range_clocks`)
-//! B -> A  this, once you have compared everything with me
+//! A -> B  Request: A's clock, and the mark of B's log at their last full comparison.
+//! B -> A  Page: B's clock, and the stripped containers of A's keys for the logged dots that A
+//!         lacks. A fills them with B's clock, joins them and stores them.
+//! ...     While more remain, the next request names the position to resume from.
+//!         At the end, A claims the dots of B and of B's proxy actors that B had at the first
+//!         page. It claims no other entry of B's clock, because B knows the dots of other nodes
+//!         only for its own keys.
+//! B -> A  CompareFirst, instead of a page, if B's log no longer has the dots that A lacks.
+//! A -> B  After either ending, if A's clock still blocks the removal of deletes: a request to
+//!         vouch (see `range_clocks`).
+//! B -> A  Vouch: the clocks that A may adopt after a full comparison.
 //! ```
 //!
-//! The responder keeps nothing. What B's log can't tell A (A is new to B, or B's log was full) is left to a full comparison by Merkle
-//! trees. That counts only if B answers afterwards in the same life: so nothing is claimed that a node with an empty disk could not
-//! show.
+//! The responder is stateless. If A is new to B or B's log overflowed, a full comparison by Merkle
+//! trees repairs the difference. The comparison counts only if B answers afterward as the same
+//! actor, so A claims nothing on the basis of a store that has since been lost.
 //!
-//! Invariant: whatever is claimed or known here takes effect with the write batch of the same call; the host releases no later
-//! message before that is durable, so no clock that leaves a node says more than its disk.
+//! Invariant: every claim is in the write batch of the same call, and the host releases no later
+//! message until that batch is durable. A clock in a message therefore never exceeds the sender's
+//! disk.
 
 use alloc::collections::BTreeMap;
 use alloc::vec::Vec;
@@ -32,86 +34,90 @@ use crate::common::types::{Key, NodeId, NodeMap, Time};
 use crate::planted;
 use crate::storage::batch::WriteBatch;
 
-/// Words of bitmaps in a clock on the wire; a clock with more claims less there.
+/// The maximum number of bitmap words in a transmitted clock. A larger clock is truncated and
+/// claims fewer dots.
 pub const CLOCK_WORDS_MAX: usize = 4_096;
-/// Dots in one page.
+/// The maximum number of dots in one page.
 const DOTS_MAX: usize = 2_048;
-/// Log entries looked at for one page.
-const LOOKED_AT_MAX: usize = 65_536;
-/// Bytes of keys and values in one page, above which nothing more is added.
+/// The maximum number of log entries examined for one page.
+const EXAMINED_MAX: usize = 65_536;
+/// The size of keys and values in bytes at which a page is considered full.
 const PAYLOAD_MAX: usize = 256 * 1024;
 /// A question unanswered for this long ends its exchange.
 pub const ANSWER_TIMEOUT_MS: u64 = 5_000;
 
-/// What two nodes say to each other in an exchange. `question` is a number that the asking node never uses twice.
+/// A message of the exchange. `question` is a request number that the requester never reuses.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub enum ExchangeMessage {
-    /// What do I lack?
+    /// Requests the updates that the sender lacks.
     Request {
-        /// Names the question.
+        /// The request number.
         question: u64,
-        /// Who asks.
+        /// The requester's actor.
         actor: ActorId,
-        /// What the asker accounts for.
+        /// The requester's node clock.
         clock: NodeClock,
-        /// The responder's actor, and its log's mark, when everything was last compared with it. The asker's own actor asks for
-        /// [`ExchangeMessage::Vouch`]; a node that does not know that message answers [`ExchangeMessage::CompareFirst`].
+        /// The responder's actor and log mark at the last full comparison. Passing the requester's
+        /// own actor requests [`ExchangeMessage::Vouch`]. A node that does not support that message
+        /// answers [`ExchangeMessage::CompareFirst`].
         compared: Option<(ActorId, u64)>,
-        /// Go on behind this dot.
+        /// The dot after which to resume.
         after: Option<Dot>,
     },
-    /// This.
+    /// Carries one page of the missing updates.
     Page {
         /// The question answered.
         question: u64,
-        /// Who answers.
+        /// The responder's actor.
         actor: ActorId,
-        /// What the responder accounts for, as the containers were taken.
+        /// The responder's node clock when it built the page.
         clock: NodeClock,
-        /// Containers, stripped by that clock, or not.
+        /// The containers, which may be stripped by `clock`.
         updates: Vec<Update>,
-        /// Whether they are stripped: not while that clock does not speak for all of the responder's keys.
+        /// Whether the containers are stripped. They are not while `clock` is invalid for some of
+        /// the responder's keys.
         stripped: bool,
-        /// There is more behind this dot.
+        /// The dot after which to resume, if more updates remain.
         resume: Option<Dot>,
     },
-    /// More than the log still knows.
+    /// Reports that the log is insufficient and a full comparison is needed.
     CompareFirst {
         /// The question answered.
         question: u64,
-        /// Who answers.
+        /// The responder's actor.
         actor: ActorId,
         /// The mark of its log.
         mark: u64,
     },
-    /// The same, and what holds for the asker after that comparison.
+    /// Asks for a full comparison, and supplies clocks that the requester may adopt afterward.
     Vouch {
         /// The question answered.
         question: u64,
-        /// Who answers.
+        /// The responder's actor.
         actor: ActorId,
         /// The mark of its log.
         mark: u64,
-        /// What it accounts for of the shared tokens.
+        /// The dots that the responder accounts for in the shared token ranges.
         clocks: RangeClocks,
     },
 }
 
-/// What became of an exchange.
+/// The outcome of an exchange.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum ExchangeOutcome {
     /// This node lacks nothing that the peer had when it began.
     Finished,
-    /// Everything has to be compared with the peer; [`Exchanges::on_compared`] is to be told when that is done.
+    /// A full comparison with the peer is needed. Call [`Exchanges::on_compared`] when it has
+    /// finished.
     Compare,
 }
 
-/// What to do after a message.
+/// The result of handling a message.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct Reaction {
     /// Send this to the peer.
     pub send: Option<ExchangeMessage>,
-    /// The exchange with it is over.
+    /// The outcome, if the exchange has ended.
     pub outcome: Option<ExchangeOutcome>,
 }
 
@@ -122,7 +128,7 @@ struct Running {
     deadline: Time,
     compared: Option<(ActorId, u64)>,
     after: Option<Dot>,
-    /// Since the first page: who answers, and what it knew then of its own dots and of those made in its name.
+    /// The responder's actor, and the bases of its own and its proxies' dots at the first page.
     claim: Option<(ActorId, VersionVector)>,
 }
 
@@ -132,21 +138,23 @@ pub struct Exchanges {
     running: NodeMap<Running>,
     /// Peers that are asked to vouch at the end of their next exchange.
     pub(crate) to_ask: Vec<NodeId>,
-    /// Peers to be compared with, and then what their log's mark was before, and what they vouched for.
+    /// The peers that await a full comparison, each with its actor, earlier log mark and vouched
+    /// clocks.
     to_compare: NodeMap<((ActorId, u64), RangeClocks)>,
-    /// Compared, but not yet confirmed by an answer of the same life.
+    /// The finished comparisons that an answer from the same actor has not confirmed yet.
     unconfirmed: NodeMap<((ActorId, u64), RangeClocks)>,
     question_next: u64,
 }
 
 impl Exchanges {
-    /// No exchange yet. `incarnation` keeps answers to a former process apart.
+    /// Creates the state with no exchanges. `incarnation` distinguishes answers to earlier
+    /// processes.
     pub fn new(incarnation: u64) -> Exchanges {
         let (running, to_ask, to_compare, unconfirmed) = Default::default();
         Exchanges { running, to_ask, to_compare, unconfirmed, question_next: first_number(&[], incarnation) }
     }
 
-    /// The ring is another: every exchange and every comparison ends, and counts for nothing.
+    /// Discards all exchanges and unconfirmed comparisons, because the ring has changed.
     pub fn on_ring(&mut self) {
         self.running.clear();
         self.to_compare.clear();
@@ -164,7 +172,7 @@ impl Exchanges {
         Some(self.ask(now, peer, Running { compared, ..Running::default() }, store))
     }
 
-    /// Peers with an exchange running.
+    /// Returns whether an exchange with `peer` is running.
     pub fn is_running(&self, peer: NodeId) -> bool {
         self.running.contains_key(&peer)
     }
@@ -174,7 +182,7 @@ impl Exchanges {
         self.to_compare.contains_key(&peer)
     }
 
-    /// When [`Exchanges::expire`] has something to do.
+    /// Returns the time at which [`Exchanges::expire`] is due.
     pub fn next_deadline(&self) -> Option<Time> {
         self.running.values().map(|running| running.deadline).min()
     }
@@ -184,20 +192,20 @@ impl Exchanges {
         self.running.retain(|_, running| running.deadline > now);
     }
 
-    /// The link to the peer is gone.
+    /// Abandons the exchange with `peer`, whose link was lost.
     pub fn abandon(&mut self, peer: NodeId) {
         self.running.remove(&peer);
     }
 
-    /// Everything was compared with the peer, by a comparison that began after [`ExchangeOutcome::Compare`]. The next exchange
-    /// confirms it.
+    /// Records a full comparison with `peer` that began after [`ExchangeOutcome::Compare`]. The
+    /// next exchange confirms it.
     pub fn on_compared(&mut self, peer: NodeId) {
         if let Some(mark) = self.to_compare.remove(&peer) {
             self.unconfirmed.insert(peer, mark);
         }
     }
 
-    /// Takes a message of a peer. `None`: it was not valid, or too late, and had no effect.
+    /// Handles a message from a peer. Returns `None` if it was invalid or late.
     pub fn on_message(
         &mut self,
         now: Time,
@@ -208,10 +216,10 @@ impl Exchanges {
     ) -> Option<Reaction> {
         match message {
             ExchangeMessage::Request { question, actor, clock, compared, after } => {
-                if actor.node != from || !store.hear(actor, &clock) {
+                if actor.node != from || !store.record_peer_clock(actor, &clock) {
                     return None;
                 }
-                let answer = if compared.is_some_and(|(of, _)| of == actor) {
+                let answer = if compared.is_some_and(|(entry_actor, _)| entry_actor == actor) {
                     ExchangeMessage::Vouch {
                         question,
                         actor: store.actor,
@@ -239,22 +247,25 @@ impl Exchanges {
             ExchangeMessage::Page { question, actor, clock, updates, stripped, resume } => {
                 let mut running = {
                     let running = self.running.get(&from)?;
-                    let same = running.claim.as_ref().is_none_or(|(of, _)| *of == actor);
+                    let same = running.claim.as_ref().is_none_or(|(entry_actor, _)| *entry_actor == actor);
                     let advances = resume.is_none_or(|dot| running.after.is_none_or(|after| dot > after));
                     if running.question != question || actor.node != from || !same || !advances {
                         return None;
                     }
                     self.running.remove(&from).expect("just seen")
                 };
-                if !store.hear(actor, &clock) {
+                if !store.record_peer_clock(actor, &clock) {
                     return None;
                 }
                 if let Some(mark) = self.confirm(actor, &running, store, durable) {
                     store.note_compared(actor, mark, durable);
                 }
-                let own = |of: &ActorId| *of == actor || (of.node == from && of.is_proxy());
-                let known = || clock.actors().filter(own).map(|of| (of, clock.base(of))).collect();
-                let (_, claim) = running.claim.get_or_insert_with(|| (actor, known())).clone();
+                let own = |entry_actor: &ActorId| {
+                    *entry_actor == actor || (entry_actor.node == from && entry_actor.is_proxy())
+                };
+                let own_bases =
+                    || clock.actors().filter(own).map(|entry_actor| (entry_actor, clock.base(entry_actor))).collect();
+                let (_, claim) = running.claim.get_or_insert_with(|| (actor, own_bases())).clone();
                 store.take_page(stripped.then_some(&clock), updates, durable)?;
                 if planted!(store.planted, ExchangeMergesAllEntries) {
                     store.claim_all(&clock, durable);
@@ -266,7 +277,7 @@ impl Exchanges {
                     let send = Some(self.ask(now, from, running, store));
                     return Some(Reaction { send, outcome: None });
                 }
-                claim.iter().for_each(|(of, base)| store.claim(of, base, durable));
+                claim.iter().for_each(|(entry_actor, base)| store.claim(entry_actor, base, durable));
                 store.claim_non_replica_dots(&clock.bases(), durable);
                 store.strip_step(durable);
                 store.prune_step(durable);
@@ -276,7 +287,8 @@ impl Exchanges {
         }
     }
 
-    /// An answer of the same life as before a comparison shows that it was this store that everything was compared with. Its mark then.
+    /// Confirms a full comparison if the answer comes from the actor that was compared with, and
+    /// adopts its vouched clocks. Returns the log mark from before the comparison.
     fn confirm(
         &mut self,
         by: ActorId,
@@ -284,8 +296,10 @@ impl Exchanges {
         store: &mut CausalStore,
         durable: &mut WriteBatch,
     ) -> Option<u64> {
-        let ((of, mark), vouched) = self.unconfirmed.remove(&by.node)?;
-        (asked.compared == Some((of, mark)) && of == by).then(|| store.adopt(&vouched, durable)).map(|()| mark)
+        let ((entry_actor, mark), vouched) = self.unconfirmed.remove(&by.node)?;
+        (asked.compared == Some((entry_actor, mark)) && entry_actor == by)
+            .then(|| store.adopt(&vouched, durable))
+            .map(|()| mark)
     }
 
     fn end(&mut self, now: Time, peer: NodeId, outcome: ExchangeOutcome, store: &CausalStore) -> Reaction {
@@ -315,12 +329,13 @@ impl Exchanges {
 }
 
 impl CausalStore {
-    /// Notes what a neighbour accounts for; false for a former life of it.
-    fn hear(&mut self, actor: ActorId, clock: &NodeClock) -> bool {
+    /// Records a neighbor's clock. Returns `false` if `actor` is an earlier incarnation of that
+    /// neighbor.
+    fn record_peer_clock(&mut self, actor: ActorId, clock: &NodeClock) -> bool {
         self.watermarks.hear(actor, clock)
     }
 
-    /// What `peer`, that accounts for `theirs`, lacks.
+    /// Builds the answer for `peer`, whose clock is `theirs`.
     fn answer(
         &mut self,
         question: u64,
@@ -330,15 +345,15 @@ impl CausalStore {
         after: Option<Dot>,
     ) -> ExchangeMessage {
         let actor = self.actor;
-        let compared = compared.filter(|(of, _)| *of == actor).map(|(_, mark)| mark);
+        let compared = compared.filter(|(entry_actor, _)| *entry_actor == actor).map(|(_, mark)| mark);
         if !self.log.can_serve(theirs, compared) && !planted!(self.planted, LogGoneUnnoticed) {
             return ExchangeMessage::CompareFirst { question, actor, mark: self.log.mark() };
         }
         let stripped = self.speaks_for_all();
         let mut page: BTreeMap<Key, (Container, Vec<Dot>)> = BTreeMap::new();
         let (mut dots, mut bytes, mut resume, mut last) = (0, 0, None, after);
-        for (looked_at, (dot, key)) in self.log.missing(theirs, after).enumerate() {
-            if dots >= DOTS_MAX || bytes >= PAYLOAD_MAX || looked_at >= LOOKED_AT_MAX {
+        for (examined, (dot, key)) in self.log.missing(theirs, after).enumerate() {
+            if dots >= DOTS_MAX || bytes >= PAYLOAD_MAX || examined >= EXAMINED_MAX {
                 resume = last;
                 break;
             }
@@ -365,8 +380,8 @@ impl CausalStore {
         ExchangeMessage::Page { question, actor, clock, updates, stripped, resume }
     }
 
-    /// Fills the containers of a page with the clock that they were stripped by, and takes them over. `None`: one can't be; those
-    /// before it are taken.
+    /// Fills the containers of a page with the clock that stripped them, and applies them. Returns
+    /// `None` at the first invalid container, after applying the earlier ones.
     fn take_page(&mut self, by: Option<&NodeClock>, updates: Vec<Update>, durable: &mut WriteBatch) -> Option<()> {
         for mut update in updates {
             if let Some(theirs) = by.filter(|_| !planted!(self.planted, StripWithoutFill)) {
@@ -378,7 +393,7 @@ impl CausalStore {
         Some(())
     }
 
-    /// Accounts for all that another clock does: a planted bug.
+    /// Claims every base of another clock. Only a planted bug calls this.
     fn claim_all(&mut self, theirs: &NodeClock, durable: &mut WriteBatch) {
         for actor in theirs.actors().collect::<Vec<ActorId>>() {
             self.claim(actor, theirs.base(actor), durable);

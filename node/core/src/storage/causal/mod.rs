@@ -5,20 +5,22 @@
 //! Internals*, chapter 12.
 //!
 //! ```text
-//! dot        who wrote, and their how manieth write it was
-//! vector     per actor: all dots up to here
-//! clock      per actor: all dots up to a base, and single ones above it (the bitmap). What a *node* has accounted for
-//! container  per key: dot -> value, and the vector of all dots of this key that were ever seen: the rest is overwritten
-//! context    what a client has seen of a key, to be sent with its next write
-//! dot log    dot -> key: what to send to a node whose clock lacks the dot
-//! watermarks per neighbour: the clock it was last heard to have. What all know need not be logged
+//! dot         identifies a write: an actor and its write counter
+//! vector      per actor, all dots up to a counter
+//! clock       per actor, all dots up to a base and a bitmap above it; one per node
+//! container   per key, the live values by dot and a vector of all dots seen
+//! context     the dots that a client has seen of a key, sent with its next write
+//! dot log     maps dots to keys, to find the data for a node whose clock lacks a dot
+//! watermarks  per neighbor, its last reported clock; dots that all have leave the log
 //! ```
 //!
-//! `store` binds them together, `exchange` brings two stores up to date with each other, `ring_changes` keeps all of it true when the ring
-//! changes, `range_clocks` lets deletes be forgotten where the clock can't go on.
+//! `store` combines these parts, and `exchange` synchronizes two stores. `ring_changes` preserves
+//! the invariants when the ring changes. `range_clocks` allows deletes to be forgotten when the
+//! node clock cannot advance.
 //!
-//! Invariant that all of it serves: *a node's clock holds a dot only if the node has accounted for it*: the dot's key is not its
-//! own, or its container holds the dot's value, or that value is known to be overwritten.
+//! The central invariant: *a node's clock contains a dot only if the node has accounted for it*.
+//! Either the node does not replicate the dot's key, or its container holds the dot's value, or it
+//! knows that the value was overwritten.
 
 mod actor;
 mod clock;

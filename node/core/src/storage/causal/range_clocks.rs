@@ -1,12 +1,16 @@
-//! Range clocks: per token, dots that a store has accounted for although its node clock can't say so.
+//! Range clocks, which record per token range the dots that a store has accounted for beyond its
+//! node clock.
 //!
-//! A node clock's base speaks for all keys at once, so it stops at a dot that only an absent member can tell of, or that was lost with a
-//! disk; and deletes whose vectors lie beyond it would keep their containers. But a neighbour's clock may be further. Having compared
-//! everything with that neighbour is the same as having joined its container of every shared key, of those that neither stores, too.
-//! So what its clock said before the comparison holds here from then on, for the shared tokens. The absent member is not needed for that,
-//! and what it alone keeps is covered by nobody's clock.
+//! The base of a node clock applies to all keys, so it stops at a dot that only an absent member
+//! has or that was lost with a disk. Deletes whose vectors lie beyond that base would keep their
+//! containers forever. A neighbor's clock may be further ahead. A full comparison with that
+//! neighbor is equivalent to joining its container for every shared key, including keys that
+//! neither node stores. Its clock from before the comparison is therefore valid here for the shared
+//! tokens. This does not need the absent member, and no clock covers the writes that only that
+//! member has.
 //!
-//! Range clocks only strip and fill. Exchanges, the log and the making of dots go by the node clock.
+//! Range clocks are used only to strip and fill. Exchanges, the dot log and new dots use the node
+//! clock.
 
 use alloc::vec::Vec;
 
@@ -17,10 +21,10 @@ use crate::common::types::{Key, NodeId};
 use crate::ring::{Token, TokenSet};
 use crate::storage::batch::WriteBatch;
 
-/// Entries of vectors in one message; what is beyond them is not vouched for.
+/// The maximum number of vector entries in one message. Further entries are not vouched for.
 const ENTRIES_MAX: usize = 16_384;
 
-/// Version vectors by ascending token, each for the tokens up to the next one's.
+/// Version vectors sorted by start token. Each applies up to the start of the next.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct RangeClocks(Vec<(u64, VersionVector)>);
 
@@ -29,19 +33,23 @@ impl RangeClocks {
         self.0[..self.0.partition_point(|(first, _)| *first <= token.0)].last().map(|(_, vector)| vector)
     }
 
-    /// What is accounted for of a key.
+    /// Returns the vector that applies to `key`.
     pub(super) fn of(&self, key: &Key) -> Option<&VersionVector> {
-        // Most stores have none, and are spared the hash.
+        // Most stores have no range clocks and can skip hashing the key.
         if self.0.is_empty() { None } else { self.at(Token::of_key(key)) }
     }
 
-    /// What either covers of these tokens, and nothing of others.
+    /// Returns the join of both range clocks, restricted to `tokens`.
     fn join_within(&self, other: &RangeClocks, tokens: &TokenSet) -> RangeClocks {
         let mut edges: Vec<u64> =
             self.0.iter().chain(&other.0).map(|(first, _)| *first).chain(tokens.edges()).collect();
         edges.sort_unstable();
-        let joined =
-            |token| [self, other].into_iter().filter_map(move |clocks| clocks.at(token)).flat_map(|it| it.iter());
+        let joined = |token| {
+            [self, other]
+                .into_iter()
+                .filter_map(move |clocks| clocks.at(token))
+                .flat_map(|token_vector| token_vector.iter())
+        };
         let piece = |first| (first, joined(Token(first)).filter(|_| tokens.contains(Token(first))).collect());
         let mut pieces: Vec<(u64, VersionVector)> = edges.into_iter().map(piece).collect();
         pieces.dedup_by(|a, b| a.1 == b.1);
@@ -50,7 +58,8 @@ impl RangeClocks {
 }
 
 impl CausalStore {
-    /// Whether the node clock still fails to cover what deletes waited for when this was last asked.
+    /// Returns whether the node clock still lacks dots that deletes were waiting for at the
+    /// previous call.
     pub(crate) fn is_behind(&mut self) -> bool {
         let is_open = |(actor, counter)| !self.is_settled() || self.clock.base(actor) < counter;
         let is_behind = self.awaited.iter().any(is_open);
@@ -58,7 +67,8 @@ impl CausalStore {
         is_behind
     }
 
-    /// What this store accounts for of the tokens that it shares with a peer.
+    /// Returns the dots that this store accounts for in the token ranges that it shares with
+    /// `peer`.
     pub(super) fn vouch(&self, peer: NodeId) -> RangeClocks {
         let bases = RangeClocks([(0, self.clock.bases())].into());
         let own = bases.join_within(&bases, &self.spoken_for());
@@ -72,7 +82,8 @@ impl CausalStore {
         vouched
     }
 
-    /// Takes over what a peer vouched for before everything was compared with it, and lets go of tokens that are not held.
+    /// Adopts the clocks that a peer vouched for before a full comparison, and discards the clocks
+    /// of tokens that are not held.
     pub(super) fn adopt(&mut self, vouched: &RangeClocks, durable: &mut WriteBatch) {
         let joined = self.range_clocks.join_within(vouched, &self.table.ranges().collect());
         if joined != self.range_clocks {

@@ -1,51 +1,63 @@
-//! The causal store when the ring changes: what its clock says about keys that it did not always hold.
+//! Keeps the causal store correct when the ring changes.
 //!
-//! A clock holds a dot if the node has accounted for it *or the dot's key was not its own*. So when a node gains a range, its clock
-//! covers dots of that range whose values it never had. Filled with it, an empty container would claim to have seen them, and
-//! the next join would delete them everywhere. And a dot that a neighbour made may be of a key that this neighbour has given
-//! away since: what it can tell no longer accounts for all of its own dots.
+//! A clock contains a dot if the node has accounted for it *or did not replicate its key*. When a
+//! node gains a range, its clock therefore covers dots whose values it never had. An empty
+//! container filled with that clock would claim to have seen them, and the next join would delete
+//! them everywhere. Also, a neighbor may have given away the key of a dot that it created, so its
+//! updates no longer account for all of its own dots.
 //!
-//! The node keeps its clock, for nothing else remembers what was deleted. Instead it knows what the clock speaks for:
+//! The node keeps its clock, because nothing else records deletes. Instead, it tracks the tokens
+//! that the clock *speaks for*, meaning those for which it is valid:
 //!
 //! ```text
-//! a move to another view:   the clock speaks for those tokens that it spoke for and that are still held
-//!                           every comparison with a neighbour counts for nothing any more
-//! until it is settled:      containers of other tokens are neither stripped nor filled: their vectors are whole
-//!                           what others claim to have made is not claimed, single dots still enter the clock
-//!                           it makes no dots for other tokens: it may have made some before it lost them, and not know them
-//! settled:                  every member has handed over what it kept of this node's keys from before, and then everything was
-//!                           compared, in this view, with everybody who holds any of its ranges in it:
-//!                           the clock speaks for all that is held, and grows by claims again
+//! view change:    the clock speaks for the tokens that it spoke for and that are still held;
+//!                 all earlier comparisons with neighbors are discarded
+//! until settled:  containers of other tokens are neither stripped nor filled;
+//!                 peers' bases are not claimed, but individual dots still enter the clock;
+//!                 the node creates no dots for other tokens, because it may have forgotten
+//!                 dots that it created before it lost them
+//! settled:        every member has delivered its older hints for this node's keys, and the node
+//!                 has then done a full comparison with every neighbor in this view;
+//!                 the clock speaks for all held tokens and grows by claims again
 //! ```
 //!
-//! # Why that is sound
+//! # Why this is sound
 //!
-//! Let a node be settled in a view, and take a dot that is older than the view, of a key that it holds. Whoever else holds the key has
-//! come to the view with all it knew, and was compared from begin to end after that. So if any holder has the dot's value, or
-//! knows that it is overwritten, then this node does, too. If none does, the value can't come back: only holders send values, and
-//! nobody carries out what was sent in another view. So every older dot may be claimed, whoever made it. A dot of this view was made by
-//! a holder that stays one as long as the view, so what holds without changes holds for it.
+//! Consider a settled node and a dot from before the view, for a key that the node holds. Every
+//! other holder of the key entered the view with all of its data and was fully compared afterward.
+//! If any holder has the dot's value or knows that it was overwritten, then so does this node.
+//! Otherwise, the value cannot reappear, because only holders send values and no node executes
+//! messages from another view. Every older dot may therefore be claimed, whichever actor created
+//! it. A dot from this view was created by a node that remains a holder throughout the view, so the
+//! rules for a static ring apply.
 //!
-//! Hints, what fallback replicas took, and what proxy actors wrote are values that no holder may have. So whoever keeps such a thing when the
-//! members change keeps it for *somebody* who holds its key from then on (a write that its coordinator can't store any more is kept the same
-//! way). Every member says, in this view, when nothing older is left of the node's keys. Only comparisons after the last such word count:
-//! they bring what was handed to other holders, and tell whether what came late was deleted. A member that is away is waited for, until
-//! it is removed, for it may keep the only copy of an acknowledged write; the status names it (`causal_awaits_n3`). Meanwhile others make
-//! the dots of ranges that were gained, and deletes are forgotten by `range_clocks`. Who has heard them all asks no more after a restart.
+//! Hints, fallback copies and writes of proxy actors may exist on no holder. A node that has such a
+//! value when the members change stores it for some current holder of the key. The same applies to
+//! a write that its coordinator can no longer store. Each member reports in this view when it has
+//! no older values for the node's keys. Only comparisons after the last report count, because they
+//! bring the values delivered to other holders and show whether late values were deleted. The node
+//! waits for an absent member until it is removed, because that member may have the only copy of an
+//! acknowledged write. The status names the member (`causal_awaits_n3`). Meanwhile, other nodes
+//! create the dots for gained ranges, and `range_clocks` lets deletes be forgotten. A node that has
+//! all reports does not ask again after a restart.
 //!
-//! Who holds none of this node's ranges makes no dot for them in this view. Once settled, whatever a vector or a neighbour's clock names
-//! of such an actor is claimed. So what is left of nodes that are out for good is stripped, and their deletes take no room, as everybody's.
-//! And who slept while it lost a range and got it back brings back no value that was deleted meanwhile: others have its dot in their
-//! clocks. Where all of those were exchanged, it drops the range as it would have awake, and gains it anew.
+//! A node that holds none of this node's ranges creates no dots for them in this view. A settled
+//! node therefore claims every dot of such an actor that a vector or a neighbor's clock mentions.
+//! This strips the entries of departed nodes, so their deletes take no space. A node that lost and
+//! regained a range while it was unresponsive cannot resurrect a deleted value, because other nodes
+//! have the dot in their clocks. If all of those nodes were replaced, it drops the range and gains
+//! it again.
 //!
-//! Invariants: all of a move is in one write batch, that of the new members: a crash finds both or neither. What the clock speaks for
-//! and the comparisons of this view are on the disk.
+//! Invariants: a view change is in the same write batch as the new members, so a crash preserves
+//! both or neither. The tokens that the clock speaks for and the comparisons of this view are
+//! durable.
 //!
-//! Left out:
-//! - What a member keeps while it is away and *all* holders of the key are exchanged may have been deleted at the former ones.
-//! - Once the ring has changed anybody may have made dots of a key, so vectors are filled with every actor of the clock, not with the
-//!   key's replicas alone: some bytes more for each node.
-//! - A move deletes what is no longer held at once, not in steps.
+//! Limitations:
+//! - If all holders of a key are replaced while a member is away, that member's hints may contain
+//!   values that were deleted on the former holders.
+//! - After a ring change, any node may have created dots for a key. Vectors are then filled with
+//!   every actor of the clock, which costs a few bytes per node.
+//! - A view change deletes the keys that are no longer held all at once.
 
 use alloc::collections::BTreeSet;
 use alloc::sync::Arc;
@@ -60,31 +72,31 @@ use crate::ring::{Ring, Token, TokenSet};
 use crate::storage::batch::WriteBatch;
 use crate::storage::disk_format;
 
-/// Of the members, what a store has to know.
+/// The membership information that a causal store needs.
 #[derive(Clone, Debug)]
 pub struct Members {
-    /// Everybody who was ever one, ascending.
+    /// Every node that has ever been a member, in ascending order.
     pub ever: Vec<NodeId>,
-    /// Who may keep something for this node.
+    /// The members that may hold hints for this node.
     pub keepers: BTreeSet<NodeId>,
     /// Names the view.
     pub view: View,
 }
 
-/// What a store knows about a ring that is not that of the configuration.
+/// The additional state of a store whose ring differs from the configured ring.
 #[derive(Debug)]
 pub(super) struct Changed {
-    /// Keepers are those that have not said yet that nothing older than the view is left.
+    /// The members. `keepers` lists only those that may still hold hints from an earlier view.
     members: Members,
-    /// Who holds ranges of this node in this view.
+    /// The nodes that share a range with this node in this view.
     neighbours: BTreeSet<NodeId>,
-    /// What the clock speaks for; `None`: all that is held.
+    /// The tokens for which the clock is valid. `None` means all held tokens.
     spoken_for: Option<TokenSet>,
     settled: bool,
 }
 
 impl CausalStore {
-    /// The same store, opened in a ring that has changed since the configuration was written.
+    /// Adapts a newly opened store to a ring that differs from the configured ring.
     pub fn in_changed_ring(mut self, mut members: Members, spoken_for: Option<TokenSet>) -> CausalStore {
         if self.compared.contains_key(&self.actor) {
             members.keepers.clear();
@@ -95,13 +107,13 @@ impl CausalStore {
         self
     }
 
-    /// The ring is another: `ring` says who holds what, `members` who ever was one. What is no longer held is taken from the disk, unless
-    /// this node is out for good.
+    /// Switches to a new ring and its members. Keys that are no longer held are deleted from the
+    /// disk, unless `is_out` says that this node has left permanently.
     pub fn move_to(&mut self, ring: Arc<Ring>, members: Members, is_out: bool, durable: &mut WriteBatch) {
         let owned = ring.owned_token_ranges(self.actor.node);
         let held: TokenSet = owned.iter().copied().collect();
         let spoken_for = self.spoken_for().intersection(&held);
-        // A clock without a dot says nothing wrong about anything.
+        // An empty clock is valid for every key.
         let speaks_for_all = spoken_for == held || self.clock.actors().next().is_none();
         let spoken_for = (!speaks_for_all && !planted!(self.planted, ClockKeptForGained)).then_some(spoken_for);
         codec::put_spoken_for(durable, spoken_for.as_ref());
@@ -130,19 +142,20 @@ impl CausalStore {
         self.check_settled(durable);
     }
 
-    /// Whether the clock says something about this key: what it covers was seen of it.
+    /// Returns whether the clock is valid for `key`, meaning that the store has seen every dot of
+    /// the key that the clock covers.
     pub fn speaks_for(&self, key: &Key) -> bool {
         let spoken_for = self.changed.as_ref().and_then(|changed| changed.spoken_for.as_ref());
         spoken_for.is_none_or(|tokens| tokens.contains(Token::of_key(key)))
     }
 
-    /// The tokens that it does so about.
+    /// Returns the tokens for which the clock is valid.
     pub(super) fn spoken_for(&self) -> TokenSet {
-        let some = self.changed.as_ref().and_then(|changed| changed.spoken_for.clone());
-        some.unwrap_or_else(|| self.table.ranges().collect())
+        let restricted = self.changed.as_ref().and_then(|changed| changed.spoken_for.clone());
+        restricted.unwrap_or_else(|| self.table.ranges().collect())
     }
 
-    /// Whether it does so about every key held.
+    /// Returns whether the clock is valid for every held key.
     pub(super) fn speaks_for_all(&self) -> bool {
         self.changed.as_ref().is_none_or(|changed| changed.spoken_for.is_none())
     }
@@ -152,30 +165,33 @@ impl CausalStore {
         self.changed.as_ref().is_none_or(|changed| changed.settled)
     }
 
-    /// Who may have made dots of the key.
+    /// Returns the nodes that may have created dots for `key`.
     pub fn authors(&self, key: &Key) -> &[NodeId] {
         self.changed.as_ref().map_or_else(|| self.ring.replicas(key), |changed| &changed.members.ever)
     }
 
-    /// Who has not said yet that nothing is kept for this node from before this view.
+    /// Returns the members that have not yet confirmed that they hold no hints for this node from
+    /// an earlier view.
     pub fn keepers(&self) -> Vec<NodeId> {
         self.changed.iter().flat_map(|changed| changed.members.keepers.iter().copied()).collect()
     }
 
-    /// A member keeps nothing of this node's keys from before this view. With the last one's word the comparisons begin again.
+    /// Records that `keeper` holds no hints for this node from an earlier view. The last such
+    /// report restarts the comparisons.
     pub fn on_nothing_kept(&mut self, keeper: NodeId, durable: &mut WriteBatch) {
         let Some(Changed { members: Members { keepers, .. }, .. }) = &mut self.changed else { return };
         if keepers.remove(&keeper) && keepers.is_empty() {
             if !planted!(self.planted, KeptNewsNotCompared) {
                 self.forget_comparisons(durable);
             }
-            // Noted among the comparisons, since it holds as long as they do.
+            // The fact is stored with the comparisons, because it stays valid as long as they do.
             self.note_compared(self.actor, 0, durable);
         }
     }
 
-    /// Something that was kept for this node was news. Whether comparisons count for nothing any more: whoever was compared before may know
-    /// that it is deleted.
+    /// Handles a hint that contained new data. If hints are still awaited, this discards the
+    /// comparisons and returns `true`, because an already compared peer may know that the value was
+    /// deleted.
     #[deprecated(note = "use `on_nothing_kept`, which restarts the comparisons")]
     pub fn on_kept_news(&mut self, durable: &mut WriteBatch) -> bool {
         let waits = !self.keepers().is_empty();
@@ -191,7 +207,7 @@ impl CausalStore {
         }
     }
 
-    /// A comparison was noted: perhaps it was the last one.
+    /// Marks the store as settled if all comparisons have finished.
     pub(super) fn check_settled(&mut self, durable: &mut WriteBatch) {
         if !self.is_settled() && self.has_compared_all() {
             let changed = self.changed_mut();
@@ -201,15 +217,16 @@ impl CausalStore {
         }
     }
 
-    /// Once settled, claims all that is named of actors that make no dots for this node's ranges.
+    /// In a settled store, claims the dots in `named` whose actors create no dots for this node's
+    /// ranges.
     pub(super) fn claim_non_replica_dots(&mut self, named: &VersionVector, durable: &mut WriteBatch) {
         let Some(changed) = self.changed.as_ref().filter(|changed| changed.settled) else { return };
         let can_create_dots = |actor: ActorId| {
-            let is_near = actor.node == self.actor.node || changed.neighbours.contains(&actor.node);
-            is_near && !actor.is_proxy_of_the_past(changed.members.view)
+            let shares_a_range = actor.node == self.actor.node || changed.neighbours.contains(&actor.node);
+            shares_a_range && !actor.is_proxy_of_the_past(changed.members.view)
         };
-        let strangers: Vec<(ActorId, u64)> = named.iter().filter(|(actor, _)| !can_create_dots(*actor)).collect();
-        for (actor, counter) in strangers {
+        let non_replicas: Vec<(ActorId, u64)> = named.iter().filter(|(actor, _)| !can_create_dots(*actor)).collect();
+        for (actor, counter) in non_replicas {
             self.claim(actor, counter, durable);
         }
     }

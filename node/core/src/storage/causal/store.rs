@@ -1,16 +1,19 @@
-//! What a replica stores under the policy `dcc`: containers, the node clock, the dot log, and the rules that bind them.
+//! The store of a replica under the policy `dcc`, which combines the containers, the node clock and
+//! the dot log.
 //!
-//! Durable layout: see `codec`. A dot enters the clock together with its log entry, or with its actor's clock entry; so the stored
-//! clock is the union of both, and a write costs no clock entry.
+//! `codec` describes the disk layout. A dot is persisted in either its log entry or its actor's
+//! clock entry. The stored clock is the union of both, so a write does not rewrite a clock entry.
 //!
 //! Invariants:
-//! - The stored containers are stripped; whatever leaves this store is filled. A container is filled *before* the dots that it is
-//!   joined with enter the clock: else it would seem to have seen them already, and drop their values.
-//! - Containers without values are not in the table, so they leave no trace in its Merkle trees: one that has forgotten a
-//!   delete and one that has not yet are equal.
-//! - Everything that changes is in the write batch of the same call.
+//! - Stored containers are stripped, and returned containers are filled. A container is filled
+//!   *before* incoming dots enter the clock. Otherwise, it would appear to have seen them and would
+//!   drop their values.
+//! - Containers without values are not in the table or its Merkle trees, so a replica that has
+//!   forgotten a delete compares equal to one that has not.
+//! - Every change is in the write batch of the same call.
 //!
-//! Left out: forgetting the clock entries of actors that lost their disk; each such loss leaves an entry with every node.
+//! Limitation: the clock entries of actors that lost their disk are never removed, so each disk
+//! loss leaves an entry on every node.
 
 use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::sync::Arc;
@@ -28,28 +31,29 @@ use crate::storage::batch::WriteBatch;
 use crate::storage::disk_format;
 use crate::storage::table::Table;
 
-/// Siblings beyond which a coordinator takes no further one.
+/// The maximum number of siblings. A coordinator refuses a write that would exceed it.
 pub const SIBLINGS_MAX: usize = 32;
-/// Keys looked at in one step of stripping, and dots in one step of pruning.
+/// The number of keys examined per stripping step, and of dots per pruning step.
 pub(super) const STEP: usize = 1_024;
 
-/// A container on its way to another replica, filled, and dots that it accounts for without holding their values.
+/// A filled container sent to another replica, with the dots that it accounts for but has no values
+/// for.
 #[derive(Clone, Debug, PartialEq, Eq, serde::Serialize, serde::Deserialize)]
 pub struct Update {
     /// The key.
     pub key: Key,
-    /// What is known of it.
+    /// The filled container.
     pub container: Container,
-    /// Dots of this key that are not among the values: of deletes, and of what was overwritten.
+    /// The dots of this key that belong to deletes or overwritten values.
     pub dots: Vec<Dot>,
 }
 
-/// What a causal store is to be told at its start.
+/// The settings of a causal store.
 #[derive(Clone, Copy, Debug)]
 pub struct CausalConfig {
     /// Depth of the Merkle trees.
     pub merkle_depth: u8,
-    /// Most dots in the log.
+    /// The maximum number of dots in the log.
     pub log_max: usize,
     /// A planted bug.
     pub planted: Planted,
@@ -60,11 +64,11 @@ counters! {
     pub struct CausalCounters as "causal_";
     /// Writes and deletes that made a dot here.
     dots_made,
-    /// Containers from other replicas that told something new.
+    /// Containers from other replicas that contained new information.
     updates_applied,
-    /// Containers from other replicas that told nothing new.
+    /// Containers from other replicas that contained no new information.
     updates_stale,
-    /// Containers from other replicas that can't be, ignored.
+    /// Invalid containers from other replicas, which were ignored.
     updates_invalid,
     /// Containers without values that were removed for good.
     containers_removed,
@@ -72,9 +76,9 @@ counters! {
     dots_pruned,
     /// Log entries removed because the log was full.
     dots_dropped,
-    /// Exchanges carried to their end.
+    /// Exchanges that finished.
     exchanges_finished,
-    /// Exchanges that ended in a full comparison, because the peer's log does not reach back far enough.
+    /// Exchanges that needed a full comparison because the peer's log was insufficient.
     exchanges_compared,
     /// Containers sent in answers to exchanges.
     updates_sent,
@@ -89,10 +93,11 @@ impl CausalCounters {
     }
 }
 
-/// Why a write was not taken.
+/// The reason why a write was refused.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum WriteRefused {
-    /// Nobody merges the siblings.
+    /// The key has too many or too large siblings that the write has not seen. The field is their
+    /// number.
     #[error("the key has {0} siblings that this write has not seen: read it, and write with the context of that read")]
     Siblings(usize),
 }
@@ -101,23 +106,23 @@ pub enum WriteRefused {
 #[derive(Debug)]
 pub struct CausalStore {
     pub(super) actor: ActorId,
-    /// Who holds what.
+    /// The ring that lists the holders of each key.
     pub(super) ring: Arc<Ring>,
-    /// While the ring is not that of the configuration.
+    /// Present while the ring differs from the configured ring.
     pub(super) changed: Option<Changed>,
     pub(super) planted: Planted,
     pub(super) clock: NodeClock,
     pub(super) range_clocks: RangeClocks,
-    /// What deletes waited for when [`CausalStore::is_behind`] last looked.
+    /// The dots that deletes were waiting for at the last call of [`CausalStore::is_behind`].
     pub(super) awaited: VersionVector,
     pub(super) log: DotLog,
     log_max: usize,
     pub(super) watermarks: Watermarks,
-    /// Of each neighbour, in its present life, the mark of its log when everything was last compared with it.
+    /// The log mark of each neighbor's current actor at the last full comparison with it.
     pub(super) compared: BTreeMap<ActorId, u64>,
     /// Containers with values.
     pub(super) table: Table<Container>,
-    /// Containers without.
+    /// Containers without values.
     pub(super) bare: BTreeMap<Key, Container>,
     /// Keys whose stored vector is not empty.
     pub(super) unstripped: BTreeSet<Key>,
@@ -127,7 +132,8 @@ pub struct CausalStore {
 }
 
 impl CausalStore {
-    /// The store of `node` on a ring, as its disk has it. An empty disk begins the life `life`, which must be new.
+    /// Opens the store of `node` from its disk content. If the disk is empty, this creates an actor
+    /// from `life`, which must not have been used before.
     pub fn open(
         node: NodeId,
         life: u64,
@@ -166,13 +172,13 @@ impl CausalStore {
         }
         for (key, container) in content.containers {
             if store.owns(&key) {
-                store.place(key, container);
+                store.store_in_memory(key, container);
             }
         }
         store
     }
 
-    /// Who writes here.
+    /// Returns the actor that creates this store's dots.
     pub fn actor(&self) -> ActorId {
         self.actor
     }
@@ -197,12 +203,13 @@ impl CausalStore {
         &mut self.table
     }
 
-    /// The same to look at.
+    /// Returns the table for reading.
     pub fn table_ref(&self) -> &Table<Container> {
         &self.table
     }
 
-    /// Containers without values that wait for the clock.
+    /// Returns the number of containers without values that cannot be removed until the clock
+    /// advances.
     pub fn bare_len(&self) -> usize {
         self.bare.len()
     }
@@ -212,7 +219,7 @@ impl CausalStore {
         self.table.owns(key)
     }
 
-    /// What is known of a key: its values, and all that was seen of it.
+    /// Returns the filled container of `key`, which has no values if the key is absent.
     pub fn get(&self, key: &Key) -> Container {
         let mut container = self.stored(key).cloned().unwrap_or_default();
         if !planted!(self.planted, StripWithoutFill) && self.speaks_for(key) {
@@ -224,10 +231,10 @@ impl CausalStore {
         container
     }
 
-    /// Whether a write that has seen `context` would be taken.
+    /// Checks whether a write with `context` would be accepted.
     ///
     /// # Errors
-    /// Too many siblings that it has not seen.
+    /// Returns an error if the siblings that the write has not seen are too many or too large.
     pub fn check_write(&self, key: &Key, context: &VersionVector, value: Option<&Value>) -> Result<(), WriteRefused> {
         let Some(value) = value else { return Ok(()) };
         let stored = self.stored(key).map_or(&[][..], Container::values);
@@ -238,10 +245,11 @@ impl CausalStore {
         if fits { Ok(()) } else { Err(WriteRefused::Siblings(count)) }
     }
 
-    /// A client's write, or delete without a value, by somebody who has seen `context`. The result goes to the other replicas.
+    /// Applies a client's write, or a delete if `value` is `None`. Returns the update for the other
+    /// replicas.
     ///
     /// # Panics
-    /// This node is no replica of the key, or does not know which dots it has made for it.
+    /// Panics if this node does not replicate the key or its clock is not valid for the key.
     pub fn write(
         &mut self,
         key: &Key,
@@ -258,7 +266,7 @@ impl CausalStore {
         }
         let has_value = value.is_some();
         container.write(&seen, dot, value);
-        self.enter(dot, key, durable);
+        self.record_dot(dot, key, durable);
         assert_eq!(self.clock.base(self.actor), dot.counter, "own dots are made in order");
         self.counters.dots_made += 1;
         let update = Update {
@@ -271,23 +279,24 @@ impl CausalStore {
         update
     }
 
-    /// Takes over what another replica knows of a key; whether that was news. `None`: it can't be, and nothing was changed.
+    /// Merges an update from another replica. Returns whether it changed the store, or `None` if it
+    /// is invalid and was ignored.
     pub fn apply(&mut self, update: Update, durable: &mut WriteBatch) -> Option<bool> {
         let Update { key, container, dots } = update;
         if !self.is_possible(&key, &container, &dots) {
             self.counters.updates_invalid += 1;
             return None;
         }
-        let news: BTreeSet<Dot> = container.dots().chain(dots).filter(|dot| !self.clock.contains(*dot)).collect();
+        let new_dots: BTreeSet<Dot> = container.dots().chain(dots).filter(|dot| !self.clock.contains(*dot)).collect();
         if planted!(self.planted, ClockBeforeFill) {
-            news.iter().for_each(|dot| self.enter(*dot, &key, durable));
+            new_dots.iter().for_each(|dot| self.record_dot(*dot, &key, durable));
         }
         let before = self.get(&key);
         let mut joined = before.clone();
         joined.join(&container);
-        let changed = joined != before || !news.is_empty();
-        for dot in news {
-            self.enter(dot, &key, durable);
+        let changed = joined != before || !new_dots.is_empty();
+        for dot in new_dots {
+            self.record_dot(dot, &key, durable);
         }
         if changed {
             self.counters.updates_applied += 1;
@@ -299,13 +308,15 @@ impl CausalStore {
         Some(changed)
     }
 
-    /// Whether an update can come from a replica that works as this one does: it must not claim what nobody made.
+    /// Returns whether a correct replica could have sent the update. It must not claim dots that
+    /// were never created.
     fn is_possible(&self, key: &Key, container: &Container, dots: &[Dot]) -> bool {
         if !(1..=Key::LENGTH_MAX).contains(&key.0.len()) || !self.owns(key) {
             return false;
         }
         let authors = self.authors(key);
-        // A dot of this life that this node has not made: its disk is older than what it has told others.
+        // An unknown dot of this actor means that the disk is older than the messages that this
+        // node has sent.
         let known_to_us = |dot: Dot| dot.actor != self.actor || dot.counter <= self.clock.base(self.actor);
         container.is_whole(authors)
             && container.values().iter().all(|(_, value)| value.0.len() <= Value::LENGTH_MAX)
@@ -315,7 +326,8 @@ impl CausalStore {
             && container.dots().chain(dots.iter().copied()).all(known_to_us)
     }
 
-    /// Strips again what could not be stripped whole before, and removes what is empty then. One bounded step.
+    /// Strips a bounded number of containers that still have vector entries, and removes those that
+    /// become empty.
     pub fn strip_step(&mut self, durable: &mut WriteBatch) {
         use core::ops::Bound;
         let begin = self.strip_after.take().map_or(Bound::Unbounded, Bound::Excluded);
@@ -329,7 +341,8 @@ impl CausalStore {
         }
     }
 
-    /// Forgets the log entries of dots that every other replica of their key is known to know. One bounded step.
+    /// Removes a bounded number of logged dots that all other replicas of their key are known to
+    /// have.
     pub fn prune_step(&mut self, durable: &mut WriteBatch) {
         let dots: Vec<(Dot, bool)> = self
             .log
@@ -348,7 +361,8 @@ impl CausalStore {
         self.forget(&pruned, durable);
     }
 
-    /// Accounts for every dot of a neighbour's life up to `base`: it has told all it knew of them. Not while the ring changes.
+    /// Accounts for every dot of `actor` up to `base`, after the neighbor has sent all updates for
+    /// them. This has no effect until the store is settled.
     pub(super) fn claim(&mut self, actor: ActorId, base: u64, durable: &mut WriteBatch) {
         if self.is_settled() && base > self.clock.base(actor) && actor != self.actor {
             self.clock.raise(actor, base);
@@ -356,9 +370,9 @@ impl CausalStore {
         }
     }
 
-    /// Notes that everything was compared with a neighbour since its log had this mark.
+    /// Records a full comparison with a neighbor that began when its log had `mark`.
     pub(super) fn note_compared(&mut self, actor: ActorId, mark: u64, durable: &mut WriteBatch) {
-        // Of one life per neighbour, the present one.
+        // Keep only the current actor of each neighbor.
         let former: Vec<ActorId> =
             self.compared.keys().filter(|a| a.node == actor.node && **a != actor).copied().collect();
         for former in former {
@@ -370,8 +384,8 @@ impl CausalStore {
         self.check_settled(durable);
     }
 
-    /// A dot enters the clock and the log.
-    fn enter(&mut self, dot: Dot, key: &Key, durable: &mut WriteBatch) {
+    /// Adds a dot to the clock and the log.
+    fn record_dot(&mut self, dot: Dot, key: &Key, durable: &mut WriteBatch) {
         if self.clock.add(dot) {
             self.log.insert(dot, key.clone());
             durable.put(codec::log_key(dot), key.0.clone());
@@ -391,7 +405,7 @@ impl CausalStore {
         }
     }
 
-    /// Removes log entries; the clock entries keep what they stood for.
+    /// Removes log entries and persists their dots in the clock entries instead.
     pub(super) fn forget(&mut self, dots: &[Dot], durable: &mut WriteBatch) {
         let mut actors = BTreeSet::new();
         for dot in dots {
@@ -408,7 +422,7 @@ impl CausalStore {
         self.table.get(key).or_else(|| self.bare.get(key))
     }
 
-    /// Stores a filled container, stripped; removes it if it says nothing that the clock does not.
+    /// Strips and stores a filled container, or removes it if it is empty after stripping.
     fn put(&mut self, key: &Key, mut container: Container, durable: &mut WriteBatch) {
         if self.speaks_for(key) {
             container.strip(&self.clock);
@@ -430,10 +444,10 @@ impl CausalStore {
         } else {
             durable.put(disk_format::data_key(key), disk_format::encode_with_prefix(codec::FORMAT, &container));
         }
-        self.place(key.clone(), container);
+        self.store_in_memory(key.clone(), container);
     }
 
-    fn place(&mut self, key: Key, container: Container) {
+    fn store_in_memory(&mut self, key: Key, container: Container) {
         if container.vector().is_empty() {
             self.unstripped.remove(&key);
         } else {

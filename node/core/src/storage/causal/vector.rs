@@ -1,6 +1,7 @@
-//! Version vectors: per actor, all of its dots up to a counter.
+//! Version vectors, which cover each actor's dots up to a counter.
 //!
-//! Invariant: ascending by actor, no actor twice, no counter 0. What comes from outside is checked when it is decoded.
+//! Invariant: entries are sorted by actor, no actor appears twice, and no counter is 0. Decoding
+//! checks this.
 
 use alloc::vec::Vec;
 
@@ -19,14 +20,14 @@ impl VersionVector {
         self.0.is_empty()
     }
 
-    /// Actors with a counter.
+    /// Returns the number of actors with an entry.
     pub fn len(&self) -> usize {
         self.0.len()
     }
 
     /// The counter up to which the actor's dots are covered, 0 for none.
     pub fn get(&self, actor: ActorId) -> u64 {
-        self.place(actor).map_or(0, |place| self.0[place].1)
+        self.index(actor).map_or(0, |index| self.0[index].1)
     }
 
     /// Whether it covers the dot.
@@ -34,23 +35,23 @@ impl VersionVector {
         dot.counter <= self.get(dot.actor)
     }
 
-    /// Covers the actor's dots up to `counter`, and what it covered before.
+    /// Raises the actor's counter to at least `counter`.
     pub fn raise(&mut self, actor: ActorId, counter: u64) {
-        match self.place(actor) {
-            Ok(place) => self.0[place].1 = self.0[place].1.max(counter),
-            Err(place) if counter > 0 => self.0.insert(place, (actor, counter)),
+        match self.index(actor) {
+            Ok(index) => self.0[index].1 = self.0[index].1.max(counter),
+            Err(index) if counter > 0 => self.0.insert(index, (actor, counter)),
             Err(_) => {}
         }
     }
 
-    /// Covers what either covers.
+    /// Raises every counter to at least its value in `other`.
     pub fn join(&mut self, other: &VersionVector) {
         for (actor, counter) in other.iter() {
             self.raise(actor, counter);
         }
     }
 
-    /// Keeps the entries for which this is true.
+    /// Retains the entries for which `keep` returns `true`.
     pub fn retain(&mut self, mut keep: impl FnMut(ActorId, u64) -> bool) {
         self.0.retain(|(actor, counter)| keep(*actor, *counter));
     }
@@ -60,7 +61,7 @@ impl VersionVector {
         self.0.iter().copied()
     }
 
-    fn place(&self, actor: ActorId) -> Result<usize, usize> {
+    fn index(&self, actor: ActorId) -> Result<usize, usize> {
         self.0.binary_search_by_key(&actor, |(actor, _)| *actor)
     }
 }

@@ -1,30 +1,32 @@
-//! The watermark matrix: per neighbour the clock that it was last heard to have. It only says what a neighbour knew for certain:
-//! a row may be behind, never ahead.
+//! The watermark matrix, which holds the last reported clock of each neighbor. A row may lag behind
+//! the neighbor's real clock but is never ahead of it.
 //!
-//! It is not stored: after a restart nothing is known of anybody until they are heard again, and the log is kept so long.
+//! The matrix is not persisted. After a restart, the node retains its dot log until the neighbors
+//! have reported again.
 
 use alloc::collections::BTreeSet;
 
 use super::{ActorId, Dot, NodeClock};
 use crate::common::types::{NodeId, NodeMap};
 
-/// The rows of the matrix but the node's own, which is its clock.
+/// The clocks of a node's neighbors.
 #[derive(Clone, Debug, Default)]
 pub struct Watermarks {
     rows: NodeMap<(ActorId, NodeClock)>,
-    /// Former lives of neighbours. A late message of one says nothing about the present one.
+    /// The earlier actors of neighbors, whose late messages are ignored.
     retired: BTreeSet<ActorId>,
 }
 
 impl Watermarks {
-    /// A neighbour said that this is its clock. False: it was a late message of a former life.
+    /// Records a neighbor's clock. Returns `false` if the message came from an earlier actor of
+    /// that neighbor.
     pub fn hear(&mut self, actor: ActorId, clock: &NodeClock) -> bool {
         if self.retired.contains(&actor) {
             return false;
         }
         match self.rows.get_mut(&actor.node) {
-            // Messages overtake each other: joined, not replaced.
-            Some((known, row)) if *known == actor => row.join(clock),
+            // Messages can be reordered, so join the clock instead of replacing it.
+            Some((row_actor, row)) if *row_actor == actor => row.join(clock),
             _ => {
                 let former = self.rows.insert(actor.node, (actor, clock.clone()));
                 self.retired.extend(former.map(|(actor, _)| actor));
@@ -33,7 +35,7 @@ impl Watermarks {
         true
     }
 
-    /// The ring is another: what a neighbour accounted for was said of other keys.
+    /// Clears all clocks after a ring change, because they referred to other keys.
     pub fn forget_clocks(&mut self) {
         self.rows.iter_mut().for_each(|(_, (_, clock))| *clock = NodeClock::default());
     }
@@ -43,7 +45,7 @@ impl Watermarks {
         self.rows.get(&node).is_some_and(|(_, clock)| clock.contains(dot))
     }
 
-    /// Who the neighbour is in its present life, if it was heard.
+    /// Returns the neighbor's current actor, if it has reported a clock.
     pub fn actor(&self, node: NodeId) -> Option<ActorId> {
         self.rows.get(&node).map(|(actor, _)| *actor)
     }

@@ -13,21 +13,22 @@ pub(crate) fn hint_key(owner: NodeId, key: &Key) -> Vec<u8> {
     [&[HINT][..], &owner.0.to_be_bytes(), &key.0].concat()
 }
 
-pub(crate) fn hint_value(held: &StoredHint) -> Vec<u8> {
-    let mut bytes = Vec::with_capacity(27 + held.content.payload_bytes());
-    bytes.push(u8::from(held.kind == HintKind::Fallback));
-    bytes.extend_from_slice(&held.born.0.to_be_bytes());
-    bytes.extend_from_slice(&held.ttl_ms.to_be_bytes());
-    match &held.content {
+pub(crate) fn hint_value(hint: &StoredHint) -> Vec<u8> {
+    let mut bytes = Vec::with_capacity(27 + hint.content.payload_bytes());
+    bytes.push(u8::from(hint.kind == HintKind::Fallback));
+    bytes.extend_from_slice(&hint.born.0.to_be_bytes());
+    bytes.extend_from_slice(&hint.ttl_ms.to_be_bytes());
+    match &hint.content {
         HintContent::Version(version) => bytes.extend_from_slice(&data_value(version)),
-        HintContent::ContainerUpdate(parcel) => {
+        HintContent::ContainerUpdate(update) => {
             bytes.push(codec::FORMAT);
-            bytes = postcard::to_extend(parcel, bytes).expect("a container always serializes");
+            bytes = postcard::to_extend(update, bytes).expect("a container always serializes");
         }
     }
     bytes
 }
 
+/// Decodes a value written by [`hint_value`].
 pub(crate) fn decode_held(bytes: &[u8]) -> Option<StoredHint> {
     let (&kind, rest) = bytes.split_first()?;
     let kind = match kind {
@@ -39,7 +40,7 @@ pub(crate) fn decode_held(bytes: &[u8]) -> Option<StoredHint> {
     let (ttl_ms, rest) = rest.split_first_chunk::<8>()?;
     let (born, ttl_ms) = (WallTime(u64::from_be_bytes(*born)), u64::from_be_bytes(*ttl_ms));
     let content = match rest.split_first() {
-        Some((&codec::FORMAT, parcel)) => HintContent::ContainerUpdate(decode_exact(parcel)?),
+        Some((&codec::FORMAT, update)) => HintContent::ContainerUpdate(decode_exact(update)?),
         _ => HintContent::Version(decode_version(rest)?),
     };
     Some(StoredHint { content, born, ttl_ms, kind })

@@ -1,8 +1,9 @@
-//! What is kept for another node: a version under `lww`, a container with its causal context under `dcc`.
+//! The content of a hint: a version under `lww`, or a container with its causal context under
+//! `dcc`.
 //!
-//! Versions have an end: an old one could bring back what was deleted, once the tombstone is gone. Containers have none and need
-//! none. A value of theirs is news to its owner only if the owner has never accounted for its dot; and a removal that the owner
-//! has heard of covers the dots of what it removed. So it makes no difference how old a container is.
+//! Versions expire, because an old version could resurrect a deleted value once its tombstone is
+//! gone. Containers need no expiry. The owner applies a container's value only if it has never
+//! accounted for the dot, and every delete that it has seen covers the dots that it removed.
 
 use alloc::collections::BTreeSet;
 use alloc::vec::Vec;
@@ -13,9 +14,10 @@ use crate::common::types::{Key, Version, WallTime};
 use crate::storage::causal::{Container, Dot, Update};
 use crate::storage::table::Record;
 
-/// Most dots that a kept container names besides those of its values, the highest: others come by exchanges.
+/// The maximum number of dots without values in a hint. The highest are retained, and exchanges
+/// deliver the others.
 const DOTS_MAX: usize = 64;
-/// Bytes of a dot, at most.
+/// The maximum encoded size of a dot.
 const DOT_BYTES: usize = 23;
 
 /// A container for another replica, filled, and dots that it accounts for without their values.
@@ -25,7 +27,7 @@ pub(crate) struct ContainerUpdate {
     pub(crate) dots: Vec<Dot>,
 }
 
-/// What is kept.
+/// The data that a hint delivers.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum HintContent {
     /// Under `lww`.
@@ -35,22 +37,22 @@ pub(crate) enum HintContent {
 }
 
 impl ContainerUpdate {
-    /// Takes over what another container of the same key knows. Both are filled.
+    /// Merges another container of the same key. Both must be filled.
     pub(crate) fn join(&mut self, container: &Container, dots: &[Dot]) {
-        let known: Vec<Dot> = self.container.dots().chain(container.dots()).chain(dots.iter().copied()).collect();
+        let all_dots: Vec<Dot> = self.container.dots().chain(container.dots()).chain(dots.iter().copied()).collect();
         self.container.join(container);
-        self.name(known);
+        self.name(all_dots);
     }
 
-    /// Names further dots that it accounts for.
+    /// Adds dots that the container accounts for, except those that it has values for.
     pub(crate) fn name(&mut self, dots: Vec<Dot>) {
-        let known: BTreeSet<Dot> = self.dots.drain(..).chain(dots).collect();
+        let all_dots: BTreeSet<Dot> = self.dots.drain(..).chain(dots).collect();
         let held: BTreeSet<Dot> = self.container.dots().collect();
-        self.dots = known.difference(&held).copied().collect();
+        self.dots = all_dots.difference(&held).copied().collect();
         self.dots.drain(..self.dots.len().saturating_sub(DOTS_MAX));
     }
 
-    /// As it is sent.
+    /// Converts the hint into the update that is sent to its owner.
     pub(crate) fn into_update(self, key: Key) -> Update {
         Update { key, container: self.container, dots: self.dots }
     }
@@ -75,7 +77,7 @@ impl From<ContainerUpdate> for HintContent {
 }
 
 impl HintContent {
-    /// Bytes besides the key and a constant.
+    /// Returns the size in bytes, excluding the key and a constant overhead.
     pub(crate) fn payload_bytes(&self) -> usize {
         match self {
             HintContent::Version(version) => version.payload_bytes(),
@@ -85,7 +87,8 @@ impl HintContent {
         }
     }
 
-    /// When its life begins: with the stamp of a version, unless that is ahead of the clock.
+    /// Returns the start of the hint's time to live: the version's timestamp, but no later than
+    /// `wall`.
     pub(crate) fn born(&self, wall: WallTime) -> WallTime {
         match self {
             HintContent::Version(version) => wall.min(version.stamp),
@@ -93,12 +96,13 @@ impl HintContent {
         }
     }
 
-    /// Whether its life ends by time.
+    /// Returns whether the hint has a time to live.
     pub(crate) fn expires(&self) -> bool {
         matches!(self, HintContent::Version(_))
     }
 
-    /// Takes over what is kept already; whether it says more than that.
+    /// Merges the already stored `former` content into this content. Returns whether the result
+    /// differs from `former`.
     pub(crate) fn merge(&mut self, former: &HintContent) -> bool {
         match (&mut *self, former) {
             (HintContent::Version(version), HintContent::Version(former)) => {

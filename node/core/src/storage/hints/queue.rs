@@ -1,4 +1,4 @@
-//! The queues: one per owner, in memory and on the way to the disk.
+//! The hint queues, one per owner. Every change is also added to a write batch.
 
 use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::vec::Vec;
@@ -12,27 +12,27 @@ use crate::planted::Planted;
 use crate::ring::Ring;
 use crate::storage::batch::WriteBatch;
 
-/// Bytes that a record takes besides its key and value.
+/// The size charged for a record in addition to its key and value.
 const RECORD_BYTES: u64 = 64;
-/// Records looked at in one step of the sweep.
+/// The number of records examined per sweep step.
 const SWEEP_RECORDS: usize = 512;
 
-/// Who made the record, and so what it is worth.
+/// The role in which this node stored a record.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum HintKind {
-    /// A coordinator; it counts for nothing but `any`.
+    /// Stored as coordinator. It counts only toward the level `any`.
     Hint,
-    /// A fallback replica; it was counted, and is read.
+    /// Stored as a fallback replica. It counted toward the write's level and serves reads.
     Fallback,
 }
 
-/// Something kept for another node.
+/// A write stored for another node.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct StoredHint {
     pub(crate) content: HintContent,
-    /// When its life began: see [`HintContent::born`].
+    /// The start of the time to live: see [`HintContent::born`].
     pub(crate) born: WallTime,
-    /// The grace of tombstones when it was kept.
+    /// The tombstone grace period at the time of storing.
     pub(crate) ttl_ms: u64,
     pub(crate) kind: HintKind,
 }
@@ -42,7 +42,7 @@ impl StoredHint {
         (key.0.len() + self.content.payload_bytes()) as u64 + RECORD_BYTES
     }
 
-    /// Takes over what another record of the same key and owner says.
+    /// Merges another record of the same key and owner.
     fn join(&mut self, other: &StoredHint) {
         if !self.content.merge(&other.content) {
             (self.born, self.ttl_ms) = (other.born, other.ttl_ms);
@@ -51,16 +51,16 @@ impl StoredHint {
     }
 }
 
-/// What became of what was to be kept.
+/// The result of an attempt to store a hint.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum HintOutcome {
-    /// It, or something that says all of it and more, is kept.
+    /// The hint, or one that supersedes it, is stored.
     Kept,
-    /// The queue of its owner is full, or there is no queue that it could wait in.
+    /// The owner's queue is full, or no queue can take the hint.
     Full,
-    /// Its owner has been out of reach for too long.
+    /// The owner has been unreachable for longer than the hint window.
     OutsideWindow,
-    /// It is older than the time to live.
+    /// The hint is older than its time to live.
     Expired,
 }
 
@@ -68,31 +68,31 @@ pub(crate) enum HintOutcome {
 struct Queue {
     held: BTreeMap<Key, StoredHint>,
     bytes: u64,
-    /// When the first record came since the owner was last in reach.
+    /// The time of the first record since the owner was last reachable.
     since: Option<WallTime>,
-    /// What was kept before the ring last changed.
+    /// The keys that were queued before the last ring change.
     former: BTreeSet<Key>,
-    /// Who holds any of those keys.
+    /// The nodes that hold any of those keys.
     former_holders: BTreeSet<NodeId>,
 }
 
-/// A record on its way to other queues.
+/// A record that is moving to the queues of other owners.
 struct Reassignment {
     key: Key,
     held: StoredHint,
     heirs: Vec<NodeId>,
-    /// This node has it nowhere else.
+    /// Whether this is the node's only copy of the record.
     is_last: bool,
 }
 
-/// What is kept for the other nodes.
+/// The hints that a node stores for all other nodes.
 #[derive(Debug)]
 pub(crate) struct HintQueues {
     queues: NodeMap<Queue>,
     bytes_max: u64,
     window_ms: u64,
     grace_ms: u64,
-    /// Where the next step of the sweep goes on.
+    /// The position after which the next sweep step resumes.
     sweep_after: Option<(NodeId, Key)>,
     planted: Planted,
 }
@@ -102,12 +102,13 @@ impl HintQueues {
         HintQueues { queues: NodeMap::new(), bytes_max, window_ms, grace_ms, sweep_after: None, planted }
     }
 
-    /// Another length of the window, for hints from now on.
+    /// Sets the hint window for future hints.
     pub(crate) fn set_window(&mut self, window_ms: u64) {
         self.window_ms = window_ms;
     }
 
-    /// A record of the store at boot, or what was another owner's: it was taken once and is not refused now.
+    /// Inserts a record recovered at boot or moved from another queue. It was accepted before, so
+    /// no limit applies.
     pub(crate) fn recover(&mut self, owner: NodeId, key: Key, mut held: StoredHint) {
         let queue = self.queues.entry(owner).or_default();
         queue.since = Some(queue.since.map_or(held.born, |since| since.min(held.born)));
@@ -119,8 +120,8 @@ impl HintQueues {
         queue.held.insert(key, held);
     }
 
-    /// Hands what is kept to others: `heirs` says for whom the record of an owner is kept from now on. Answers what is left for
-    /// `identity` itself, and how many records changed hands.
+    /// Moves each record to the owners that `heirs` returns for its current owner and key. Returns
+    /// the records that now belong to `identity`, and the number of moved records.
     pub(crate) fn reassign(
         &mut self,
         identity: NodeId,
@@ -156,33 +157,34 @@ impl HintQueues {
         (own, count)
     }
 
-    /// Keeps records for those of their heirs that have room, durably with the output being made. Last copies go first, each to the
-    /// shortest queue, and are never refused: a write may have been acknowledged for them.
-    fn adopt(&mut self, bequests: Vec<Reassignment>, durable: &mut WriteBatch) {
+    /// Stores each record durably for those of its new owners whose queues have capacity. Last
+    /// copies are placed first, each in the shortest queue. They are never refused, because a write
+    /// may have been acknowledged on their account.
+    fn adopt(&mut self, moves: Vec<Reassignment>, durable: &mut WriteBatch) {
         let mut puts = BTreeMap::new();
         let mut keep = |queues: &mut HintQueues, heir: NodeId, Reassignment { key, held, .. }: &Reassignment| {
             queues.recover(heir, key.clone(), held.clone());
             puts.insert(hint_key(heir, key), hint_value(&queues.queues[&heir].held[key]));
         };
         let bytes = |queues: &HintQueues, heir: &NodeId| queues.queues.get(heir).map_or(0, |queue| queue.bytes);
-        for bequest in bequests.iter().filter(|bequest| bequest.is_last) {
-            if let Some(heir) = bequest.heirs.iter().min_by_key(|heir| bytes(self, heir)) {
-                keep(self, *heir, bequest);
+        for reassignment in moves.iter().filter(|reassignment| reassignment.is_last) {
+            if let Some(heir) = reassignment.heirs.iter().min_by_key(|heir| bytes(self, heir)) {
+                keep(self, *heir, reassignment);
             }
         }
-        for bequest in &bequests {
-            for heir in &bequest.heirs {
-                if bytes(self, heir) + bequest.held.bytes(&bequest.key) <= self.bytes_max {
-                    keep(self, *heir, bequest);
+        for reassignment in &moves {
+            for heir in &reassignment.heirs {
+                if bytes(self, heir) + reassignment.held.bytes(&reassignment.key) <= self.bytes_max {
+                    keep(self, *heir, reassignment);
                 }
             }
         }
-        // Deletes are carried out after the puts.
+        // Deletes are applied after puts and would undo them.
         durable.deletes.retain(|deleted| !puts.contains_key(deleted));
         durable.puts.extend(puts);
     }
 
-    /// Keeps each update for one of its owners at least, without asking for a window.
+    /// Stores each update for at least one of its owners, ignoring the hint window.
     pub(crate) fn force_put(
         &mut self,
         updates: Vec<(Vec<NodeId>, Key, HintContent)>,
@@ -192,11 +194,12 @@ impl HintQueues {
         let ttl_ms = self.grace_ms;
         let held =
             |content: HintContent| StoredHint { born: content.born(wall), content, ttl_ms, kind: HintKind::Hint };
-        let bequest = |(heirs, key, content)| Reassignment { key, held: held(content), heirs, is_last: true };
-        self.adopt(updates.into_iter().map(bequest).collect(), durable);
+        let reassignment = |(heirs, key, content)| Reassignment { key, held: held(content), heirs, is_last: true };
+        self.adopt(updates.into_iter().map(reassignment).collect(), durable);
     }
 
-    /// The ring is another, in which `ring` says who holds what: whatever is kept now was kept before.
+    /// Marks all current records as belonging to an earlier view. `ring` lists the holders in the
+    /// new view.
     pub(crate) fn begin_view(&mut self, ring: &Ring) {
         for (_, queue) in &mut self.queues {
             queue.former = queue.held.keys().cloned().collect();
@@ -204,14 +207,15 @@ impl HintQueues {
         }
     }
 
-    /// Whether something may be kept, for whomever, of a key that `holder` holds and from before the ring last changed.
+    /// Returns whether any queue may have a record from an earlier view for a key that `holder`
+    /// holds.
     pub(crate) fn has_hints_from_earlier_view(&self, holder: NodeId) -> bool {
         self.queues.values().any(|queue| !queue.former.is_empty() && queue.former_holders.contains(&holder))
     }
 
-    /// Keeps something for its owner, durably with the output being made. Fallbacks' copies know no window: they were
-    /// asked for.
-    #[allow(clippy::too_many_arguments)] // What it is, when, and where the effects go.
+    /// Stores a record durably for `owner`. The hint window does not apply to fallback copies,
+    /// because a coordinator requested them.
+    #[allow(clippy::too_many_arguments)] // The arguments are the record, the time, and the destinations of the effects.
     pub(crate) fn put(
         &mut self,
         owner: NodeId,
@@ -237,11 +241,11 @@ impl HintQueues {
         }
         let former = queue.held.get(key);
         if let Some(former) = former {
-            let says_more = held.content.merge(&former.content);
-            if !says_more && former.kind >= kind {
+            let adds_data = held.content.merge(&former.content);
+            if !adds_data && former.kind >= kind {
                 return HintOutcome::Kept;
             }
-            if !says_more || planted!(self.planted, HintKeepsOldest) {
+            if !adds_data || planted!(self.planted, HintKeepsOldest) {
                 held.content = former.content.clone();
                 held.born = former.born;
             }
@@ -265,13 +269,13 @@ impl HintQueues {
         HintOutcome::Kept
     }
 
-    /// What is kept under a key that can be read: the greatest version whoever owns it.
+    /// Returns the greatest unexpired version of `key` in any queue.
     pub(crate) fn newest(&self, key: &Key, wall: WallTime) -> Option<&Version> {
         let held = self.queues.values().filter_map(|queue| queue.held.get(key));
         held.filter(|held| !self.is_expired(held, wall)).filter_map(|held| held.content.version()).max()
     }
 
-    /// The same under `dcc`: all containers that are kept under a key, joined.
+    /// Returns the join of the containers of `key` in all queues, under `dcc`.
     pub(crate) fn joined(&self, key: &Key) -> Option<ContainerUpdate> {
         let held = self.queues.values().filter_map(|queue| queue.held.get(key));
         held.filter_map(|held| held.content.parcel()).cloned().reduce(|mut all, ContainerUpdate { container, dots }| {
@@ -280,8 +284,8 @@ impl HintQueues {
         })
     }
 
-    /// The next records for an owner, in key order, behind `after`: at most so many, and so many bytes of them (but at
-    /// least one). The expired are left out.
+    /// Returns the first unexpired records for `owner` in key order, within both limits. The first
+    /// record is included even if it exceeds `bytes_max`.
     pub(crate) fn batch(
         &self,
         owner: NodeId,
@@ -303,7 +307,8 @@ impl HintQueues {
             .collect()
     }
 
-    /// Removes a record if it still holds this; more has come meanwhile otherwise, and stays. The record.
+    /// Removes and returns a record if it still equals `content`. A record that has been updated in
+    /// the meantime stays.
     pub(crate) fn remove(
         &mut self,
         owner: NodeId,
@@ -321,7 +326,7 @@ impl HintQueues {
         Some(held)
     }
 
-    /// The owner was heard of: the window begins anew.
+    /// Restarts the hint window of `owner`, which is reachable again.
     pub(crate) fn mark_reachable(&mut self, owner: NodeId) {
         if let Some(queue) = self.queues.get_mut(&owner) {
             queue.since = None;
@@ -331,11 +336,11 @@ impl HintQueues {
         }
     }
 
-    /// One step of the sweep over all records: removes the expired. Answers how many fallbacks' copies were among them:
-    /// writes that were counted.
+    /// Runs one bounded step of the sweep that removes expired records. Returns the number of
+    /// removed fallback copies, which had counted toward a write's level.
     pub(crate) fn sweep(&mut self, wall: WallTime, durable: &mut WriteBatch, counters: &mut Counters) -> u64 {
         let mut expired = Vec::new();
-        let (mut looked_at, mut last) = (0, None);
+        let (mut examined, mut last) = (0, None);
         let (first, after) = match &self.sweep_after {
             Some((owner, key)) => (*owner, Some(key.clone())),
             None => (NodeId(0), None),
@@ -344,27 +349,27 @@ impl HintQueues {
             let after = after.as_ref().filter(|_| *owner == first);
             let bound = after.map_or(core::ops::Bound::Unbounded, core::ops::Bound::Excluded);
             for (key, held) in queue.held.range::<Key, _>((bound, core::ops::Bound::Unbounded)) {
-                looked_at += 1;
+                examined += 1;
                 last = Some((*owner, key.clone()));
                 if self.is_expired(held, wall) {
                     expired.push((*owner, key.clone(), held.content.clone()));
                 }
-                if looked_at == SWEEP_RECORDS {
+                if examined == SWEEP_RECORDS {
                     break 'step;
                 }
             }
         }
-        self.sweep_after = last.filter(|_| looked_at == SWEEP_RECORDS);
-        let mut stand_ins = 0;
+        self.sweep_after = last.filter(|_| examined == SWEEP_RECORDS);
+        let mut fallback_copies = 0;
         for (owner, key, content) in expired {
             let held = self.remove(owner, &key, &content, durable).expect("seen just now");
             counters.hints_expired += 1;
-            stand_ins += u64::from(held.kind == HintKind::Fallback);
+            fallback_copies += u64::from(held.kind == HintKind::Fallback);
         }
-        stand_ins
+        fallback_copies
     }
 
-    /// Owners that something is kept for, with records and bytes.
+    /// Returns each owner that has pending hints, with their number and total bytes.
     pub(crate) fn pending(&self) -> impl Iterator<Item = (NodeId, u64, u64)> + '_ {
         let queues = self.queues.iter().filter(|(_, queue)| !queue.held.is_empty());
         queues.map(|(owner, queue)| (*owner, queue.held.len() as u64, queue.bytes))
@@ -379,7 +384,7 @@ impl HintQueues {
             return false;
         }
         let age_ms = wall.0.saturating_sub(held.born.0) / 1_000_000;
-        // At the very grace a tombstone may go already.
+        // A tombstone may already be gone exactly at the end of the grace period.
         age_ms >= held.ttl_ms.min(self.grace_ms)
     }
 }

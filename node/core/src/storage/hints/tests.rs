@@ -1,4 +1,4 @@
-//! The queues alone: what is kept, its bound, its end, and that the disk holds the same.
+//! Tests of the hint queues: their contents, size limit, expiry and persistence.
 
 use alloc::collections::BTreeMap;
 use alloc::vec;
@@ -34,7 +34,7 @@ fn wall(ms: u64) -> WallTime {
     WallTime(ms * MS)
 }
 
-/// Puts, and gives what became of it with what is to be made durable.
+/// Stores a hint. Returns the outcome and the write batch.
 fn put(queues: &mut HintQueues, n: u8, version: &Version, kind: HintKind, ms: u64) -> (HintOutcome, WriteBatch) {
     let (mut durable, mut counters) = (WriteBatch::default(), Counters::default());
     let put =
@@ -63,7 +63,7 @@ fn the_greatest_version_of_a_key_is_kept_and_only_it_can_be_removed() {
 }
 
 #[test]
-fn a_hint_that_was_also_taken_as_a_stand_in_is_worth_the_more() {
+fn hint_that_is_also_a_fallback_copy_is_stored_as_fallback() {
     let mut queues = queues(1_000);
     let (version, newer) = (version(1, 3), version(2, 3));
     put(&mut queues, 1, &version, HintKind::Fallback, 1);
@@ -84,7 +84,7 @@ fn the_time_to_live_counts_from_the_stamp_and_ends_at_the_grace() {
     assert!(queues.newest(&key(1), wall(1_099)).is_some());
     assert_eq!(queues.batch(OWNER, 9, 900, wall(1_100)).len(), 0);
     assert!(queues.newest(&key(1), wall(1_100)).is_none());
-    // A stamp ahead of the clock makes no longer life.
+    // A timestamp in the future does not extend the time to live.
     put(&mut queues, 2, &version(9_000, 1), HintKind::Hint, 900);
     assert_eq!(queues.batch(OWNER, 9, 900, wall(1_901)).len(), 0);
     let (mut durable, mut counters) = (WriteBatch::default(), Counters::default());
@@ -95,15 +95,15 @@ fn the_time_to_live_counts_from_the_stamp_and_ends_at_the_grace() {
 
 #[test]
 fn a_shorter_grace_after_a_restart_ends_old_hints_sooner_and_a_longer_one_not_later() {
-    for (grace_ms, lives_ms) in [(300, 300), (9_000, GRACE_MS)] {
+    for (grace_ms, lifetime_ms) in [(300, 300), (9_000, GRACE_MS)] {
         let mut before = queues(1_000);
         let (_, durable) = put(&mut before, 1, &version(100, 1), HintKind::Hint, 100);
         let content = crate::storage::recovery::decode(RecoveredState { entries: durable.puts }, Conflict::Lww)
             .expect("own entries");
         let mut after = HintQueues::new(1_000, 500, grace_ms, Planted::NONE);
         content.hints.into_iter().for_each(|(owner, key, held)| after.recover(owner, key, held));
-        assert_eq!(after.batch(OWNER, 9, 900, wall(100 + lives_ms - 1)).len(), 1, "grace {grace_ms}");
-        assert_eq!(after.batch(OWNER, 9, 900, wall(100 + lives_ms)).len(), 0, "grace {grace_ms}");
+        assert_eq!(after.batch(OWNER, 9, 900, wall(100 + lifetime_ms - 1)).len(), 1, "grace {grace_ms}");
+        assert_eq!(after.batch(OWNER, 9, 900, wall(100 + lifetime_ms)).len(), 0, "grace {grace_ms}");
     }
 }
 
@@ -158,20 +158,21 @@ fn a_sweep_over_many_owners_gets_to_everything_in_steps() {
 }
 
 proptest! {
-    /// Whatever is put and removed: the bound holds, and the disk holds what memory does.
+    /// After any sequence of puts and removals, the size limit holds and the disk matches the
+    /// memory.
     #[test]
     fn bytes_are_bounded_and_the_disk_follows(
         steps in proptest::collection::vec((0u8..6, 1u64..9, 0usize..60, any::<bool>(), 0u8..4), 0..80),
     ) {
         let mut queues = queues(400);
         let mut disk: BTreeMap<Vec<u8>, Vec<u8>> = BTreeMap::new();
-        for (n, stamp, length, stand_in, what) in steps {
+        for (n, stamp, length, is_fallback, action) in steps {
             let version = version(stamp, length);
             let mut durable = WriteBatch::default();
-            if what == 0 {
+            if action == 0 {
                 queues.remove(OWNER, &key(n), &HintContent::Version(version), &mut durable);
             } else {
-                let kind = if stand_in { HintKind::Fallback } else { HintKind::Hint };
+                let kind = if is_fallback { HintKind::Fallback } else { HintKind::Hint };
                 durable = put(&mut queues, n, &version, kind, 10).1;
             }
             disk.extend(durable.puts);
@@ -195,7 +196,7 @@ fn a_record_that_moves_frees_its_bytes_and_never_replaces_a_newer_one() {
     put(&mut queues, 1, &version(1, 10), HintKind::Fallback, 1);
     put(&mut queues, 2, &version(1, 10), HintKind::Hint, 1);
     queues.force_put(vec![(vec![heir], key(1), newer.clone())], wall(500), &mut durable);
-    let heirs = |owner, of: &Key| vec![if *of == key(1) { heir } else { owner }];
+    let heirs = |owner, queued_key: &Key| vec![if *queued_key == key(1) { heir } else { owner }];
     assert_eq!(queues.reassign(NodeId(1), heirs, &mut durable), (vec![], 1));
     assert_eq!(queues.pending().collect::<Vec<_>>(), [(OWNER, 1, 1 + 10 + 64), (heir, 1, 1 + 20 + 64)]);
     assert_eq!(
@@ -228,7 +229,7 @@ fn the_sweep_gets_past_many_that_stay_and_on_to_the_next_owner() {
 }
 
 #[test]
-fn what_is_kept_again_in_the_output_that_removed_it_stays_on_the_disk() {
+fn hint_stored_again_in_the_batch_that_removed_it_stays_on_disk() {
     let (mut queues, content) = (queues(1_000), HintContent::Version(version(1, 3)));
     let deletes = [1, 2, 3].map(|n| crate::storage::hints::codec::hint_key(OWNER, &key(n))).into();
     let mut durable = WriteBatch { puts: Vec::new(), deletes };
@@ -238,7 +239,7 @@ fn what_is_kept_again_in_the_output_that_removed_it_stays_on_the_disk() {
 }
 
 #[test]
-fn an_older_fallback_copy_makes_the_newer_hint_worth_more_and_a_queue_may_be_full_to_the_byte() {
+fn older_fallback_copy_keeps_the_newer_version_in_an_exactly_full_queue() {
     let mut sized = queues(1_000);
     put(&mut sized, 1, &version(2, 3), HintKind::Hint, 2);
     let mut queues = queues(sized.pending().map(|(_, _, bytes)| bytes).sum());

@@ -1,18 +1,21 @@
 //! The Merkle tree of one token range.
 //!
-//! Source: *Database Internals*, chapter 12 ("Merkle trees"); the Dynamo paper, section 4.7. A complete binary tree of
-//! 2^depth leaves; a leaf covers the keys of an even share of the range's tokens.
+//! Source: *Database Internals*, chapter 12 ("Merkle trees"); the Dynamo paper, section 4.7. The
+//! tree is a complete binary tree with 2^depth leaves, each covering an equal share of the range's
+//! tokens.
 //!
 //! Invariants:
-//! - A hash depends on the content alone, never on the order it came about in: an empty leaf is all zero, an inner node is
-//!   all zero when both children are, else blake3(left || right).
-//! - The hash of a leaf is the sum of its keys' digests, and their number. So a write costs the key that changed and not the leaf, and
-//!   no hashing. Sums can be forged by whoever chooses values by the million for that purpose; replicas of one cluster have no reason to.
-//! - Hashes above the leaves are made anew only when somebody asks, and only on the paths of leaves that changed.
+//! - A hash depends only on the content, not on the order of changes. An empty leaf is zero. An
+//!   inner node is zero if both children are, and blake3(left || right) otherwise.
+//! - A leaf's hash is the sum of its keys' digests together with their count, so a write updates it
+//!   without rehashing the leaf. An attacker who tries millions of values could forge a sum, but
+//!   replicas of one cluster have no reason to.
+//! - Inner hashes are recomputed lazily, and only on the paths above changed leaves.
 //!
-//! Only what is not zero is kept, so that a deep tree of a small store costs little memory.
+//! Only nonzero hashes are stored, so a deep tree over a small store uses little memory.
 //!
-//! Left out: fan-outs other than 2 (an exchange skips levels instead), and what a digest is made of (see [`super::table::Table`]).
+//! The fan-out is always 2, and an exchange skips levels instead. [`super::table::Table`] defines
+//! the digests.
 
 #[cfg(test)]
 mod tests;
@@ -23,25 +26,26 @@ use alloc::vec::Vec;
 
 use crate::common::hash::Digest;
 
-/// A hash in a tree; all zero for nothing.
+/// The hash of a tree node. It is all zeros for an empty subtree.
 pub type Hash = [u8; 32];
 
-/// The hash of nothing.
+/// The hash of an empty subtree.
 pub const EMPTY: Hash = [0; 32];
 
-/// Deepest tree that can be made: positions are 32 bits wide.
+/// The maximum depth, limited by the 32-bit positions.
 pub const DEPTH_MAX: u8 = 30;
 
-/// Neighbouring leaves kept in one piece, as a power of 2: few enough that a store of few keys stays small, enough that the map of the
-/// pieces stays in the processor's cache.
+/// The base-2 logarithm of the number of adjacent leaves stored in one page. Small pages keep a
+/// sparse store small, and large pages keep the page map in the CPU cache.
 const PAGE_BITS: u32 = 4;
 
-/// What a leaf holds.
+/// The sum and the number of the digests in a leaf.
 #[derive(Clone, Copy, Debug, Default)]
 pub(crate) struct Leaf {
     lanes: [u64; 2],
     keys: u32,
-    /// Whether the hashes above are out of date. Then it is in the tree's list.
+    /// Whether the hashes above this leaf are out of date. A dirty leaf is in the tree's `dirty`
+    /// list.
     dirty: bool,
 }
 
@@ -81,28 +85,31 @@ impl Leaf {
 #[derive(Clone, Debug)]
 pub struct MerkleTree {
     depth: u8,
-    /// Leaves by their position without its last bits.
+    /// The pages of leaves, keyed by leaf position shifted right by `PAGE_BITS`.
     leaves: BTreeMap<u32, Box<Page>>,
-    /// Hashes above the leaves by heap number (root 1, children of n are 2n and 2n + 1), the zero ones left out.
+    /// The nonzero inner hashes by heap index: the root is 1, and the children of n are 2n and 2n +
+    /// 1.
     hashes: BTreeMap<u32, Hash>,
     /// Positions of the leaves that changed since the last refresh, each once.
     dirty: Vec<u32>,
 }
 
 impl MerkleTree {
-    /// The tree of an empty range.
+    /// Returns the tree of an empty range.
     ///
     /// # Panics
-    /// Deeper than [`DEPTH_MAX`].
+    /// Panics if `depth` exceeds [`DEPTH_MAX`].
     pub fn new(depth: u8) -> MerkleTree {
         assert!(depth <= DEPTH_MAX, "a Merkle tree of depth {depth}, the limit is {DEPTH_MAX}");
         MerkleTree { depth, leaves: BTreeMap::new(), hashes: BTreeMap::new(), dirty: Vec::new() }
     }
 
-    /// A key of a leaf had this digest, and has that one now; `None`: it was not there, or is not any more.
+    /// Replaces the digest `before` of a key in `leaf` with `after`. `None` means that the key is
+    /// absent.
     ///
     /// # Panics
-    /// No such leaf, or one that is empty without a digest that it never had.
+    /// Panics if the leaf does not exist, or if it becomes empty after the removal of a digest that
+    /// it never had.
     pub fn change(&mut self, leaf: u32, before: Option<&Digest>, after: Option<&Digest>) {
         let changed = self.change_unseen(leaf, before, after);
         if !core::mem::replace(&mut changed.dirty, true) {
@@ -110,11 +117,11 @@ impl MerkleTree {
         }
     }
 
-    /// The same, and the hashes above are taken for up to date.
+    /// Updates a leaf like [`MerkleTree::change`], without marking it dirty.
     pub(crate) fn change_unseen(&mut self, leaf: u32, before: Option<&Digest>, after: Option<&Digest>) -> &mut Leaf {
         assert!(leaf >> self.depth == 0, "leaf {leaf} in a tree of depth {}", self.depth);
         let page = self.leaves.entry(leaf >> PAGE_BITS).or_default();
-        let leaf = &mut page[place_in_page(leaf)];
+        let leaf = &mut page[index_in_page(leaf)];
         if let Some(digest) = after {
             leaf.add(digest);
         }
@@ -124,7 +131,7 @@ impl MerkleTree {
         leaf
     }
 
-    /// Leaves that changed since the last refresh.
+    /// Returns the number of leaves that changed since the last refresh.
     pub fn dirty_count(&self) -> usize {
         self.dirty.len()
     }
@@ -138,7 +145,7 @@ impl MerkleTree {
         changed.sort_unstable();
         for &leaf in &changed {
             let page = self.leaves.get_mut(&(leaf >> PAGE_BITS)).expect("a leaf that changed is kept");
-            page[place_in_page(leaf)].dirty = false;
+            page[index_in_page(leaf)].dirty = false;
             if page.iter().all(|leaf| leaf.keys == 0 && !leaf.dirty) {
                 self.leaves.remove(&(leaf >> PAGE_BITS));
             }
@@ -156,10 +163,11 @@ impl MerkleTree {
         }
     }
 
-    /// The hash of a node; level 0 is the root. `None`: no such node.
+    /// Returns the hash of a node, or `None` if there is no such node. Level 0 is the root.
     ///
     /// # Panics
-    /// With dirty leaves: the answer would be of a state that never was.
+    /// Panics if leaves have changed since the last refresh, because the hashes would be
+    /// inconsistent.
     pub fn hash(&self, level: u8, position: u32) -> Option<Hash> {
         assert!(self.dirty.is_empty(), "a Merkle tree was asked before it was refreshed");
         (level <= self.depth && position >> level == 0).then(|| self.get(level, position))
@@ -170,11 +178,11 @@ impl MerkleTree {
             return self.hashes.get(&(1 << level | position)).copied().unwrap_or(EMPTY);
         }
         let page = self.leaves.get(&(position >> PAGE_BITS));
-        page.map_or(EMPTY, |page| page[place_in_page(position)].hash())
+        page.map_or(EMPTY, |page| page[index_in_page(position)].hash())
     }
 }
 
-fn place_in_page(leaf: u32) -> usize {
+fn index_in_page(leaf: u32) -> usize {
     (leaf & ((1 << PAGE_BITS) - 1)) as usize
 }
 

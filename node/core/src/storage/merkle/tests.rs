@@ -1,4 +1,4 @@
-//! The lazy sparse tree against one built whole.
+//! Tests the lazy, sparse tree against an eagerly built complete tree.
 
 use alloc::vec;
 use alloc::vec::Vec;
@@ -93,21 +93,21 @@ proptest! {
     #![proptest_config(ProptestConfig::with_cases(64))]
 
     #[test]
-    fn hashes_are_those_of_a_tree_built_whole(
+    fn hashes_match_an_eagerly_built_tree(
         depth in 0_u8..7, writes in prop::collection::vec((any::<u32>(), 0_u8..6, any::<bool>()), 0..80),
     ) {
         let mut tree = MerkleTree::new(depth);
         let mut leaves: Vec<Vec<Digest>> = vec![Vec::new(); 1 << depth];
-        for (place, number, refresh) in writes {
-            let leaf = place % (1 << depth);
+        for (choice, number, refresh) in writes {
+            let leaf = choice % (1 << depth);
             let held = &mut leaves[leaf as usize];
-            // What is there goes, or becomes another; what is not there comes.
+            // Insert an absent digest, and replace or remove a present digest.
             match held.iter().position(|held| *held == digest(number)) {
                 None => {
                     tree.change(leaf, None, Some(&digest(number)));
                     held.push(digest(number));
                 }
-                Some(at) if place % 3 == 0 => {
+                Some(at) if choice % 3 == 0 => {
                     tree.change(leaf, Some(&held[at]), Some(&digest(number + 100)));
                     held[at] = digest(number + 100);
                 }

@@ -1,8 +1,9 @@
-//! The map: records by name, merged, with a digest that two nodes compare.
+//! The metadata map: mergeable records by name, with a digest that two nodes can compare.
 //!
-//! The digest is a hash per bucket of names; a bucket's hash is the exclusive or of the hashes of its records, so that a change
-//! costs two hashes and not a pass over ten thousand members. Equal maps have equal digests; unequal ones have equal digests
-//! with a chance of about 2^-64 (nobody is assumed to look for such maps on purpose: peers are authenticated).
+//! Names are grouped into buckets. A bucket's hash is the XOR of its records' hashes, so a change
+//! costs two hashes instead of a pass over all members. Unequal maps have equal digests with a
+//! probability of about 2^-64. Peers are authenticated, so deliberate collisions are not
+//! considered.
 
 use alloc::collections::BTreeMap;
 use alloc::string::String;
@@ -19,11 +20,11 @@ use crate::planted::Planted;
 
 /// Buckets of the digest.
 pub const BUCKETS: usize = 256;
-/// Most names of options; a client's change that would add another is refused. What peers bring is taken up to four times as many:
-/// nodes that add at once don't know of each other.
+/// The maximum number of options that clients may create. The map accepts four times as many from
+/// peers, because nodes can add options concurrently.
 pub const OPTIONS_MAX: usize = 1_024;
 
-/// What a record is about.
+/// The key of a record in the metadata map.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub enum Name {
     /// A member.
@@ -33,7 +34,7 @@ pub enum Name {
 }
 
 impl Name {
-    /// Bytes in a message, about and at most.
+    /// Returns an upper bound on the encoded size in bytes.
     pub(crate) fn bytes(&self) -> usize {
         match self {
             Name::Member(_) => 4,
@@ -46,17 +47,17 @@ impl Name {
     }
 }
 
-/// What is known under a name.
+/// A value in the metadata map.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Record {
-    /// Of a member.
+    /// The record of a member.
     Member(MemberRecord),
-    /// Of an option.
+    /// The record of an option.
     Option(OptionRecord),
 }
 
 impl Record {
-    /// Bytes in a message, at most.
+    /// Returns an upper bound on the encoded size in bytes.
     pub(crate) fn bytes(&self) -> usize {
         match self {
             Record::Member(MemberRecord::Known { member, .. }) => member.address.len() + 32,
@@ -65,7 +66,7 @@ impl Record {
         }
     }
 
-    /// Whether it can be the record of that name.
+    /// Returns whether this is a valid record for `name`.
     fn belongs_to(&self, name: &Name) -> bool {
         match (name, self) {
             (Name::Member(NodeId(0)), _) => false,
@@ -82,14 +83,14 @@ impl Record {
     }
 }
 
-/// What merging a record did.
+/// The result of merging a record.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Merged {
-    /// The map is another one now.
+    /// The map changed.
     Changed,
-    /// All of it was known.
+    /// The record contained nothing new.
     Known,
-    /// It can't be, or is beyond a bound, and was left out.
+    /// The record was invalid or exceeded a limit, and was ignored.
     Refused,
 }
 
@@ -97,18 +98,18 @@ pub enum Merged {
 struct Entry {
     record: Record,
     hash: u64,
-    /// Of its name.
+    /// The bucket of the entry's name.
     bucket: u8,
 }
 
-/// The versioned map. Clones share what the configuration says of the members.
+/// The versioned map. Clones share the entries that come from the configuration.
 #[derive(Clone, Debug)]
 pub struct MetadataMap {
-    /// Of the configured members, those included of which more is known by now.
+    /// The entries of the configured members, including those that `entries` overrides.
     configured: Arc<BTreeMap<Name, Entry>>,
-    /// What came to be known since, and stands above it.
+    /// The entries learned since the start, which override `configured`.
     entries: BTreeMap<Name, Entry>,
-    /// How many names there are in both.
+    /// The number of distinct names in both maps.
     len: usize,
     /// Exclusive or of the hashes of the records, by bucket.
     buckets: Vec<u64>,
@@ -123,13 +124,13 @@ fn hash<T: Serialize>(value: &T) -> u64 {
 }
 
 impl MetadataMap {
-    /// An empty one.
+    /// Returns an empty map.
     pub fn new(planted: Planted) -> MetadataMap {
         let (configured, entries) = (Arc::default(), BTreeMap::new());
         MetadataMap { configured, entries, len: 0, buckets: alloc::vec![0; BUCKETS], options: 0, planted }
     }
 
-    /// The map of a cluster of which nothing is known but the configuration.
+    /// Returns a map that contains only the configured members.
     pub fn configured(members: impl IntoIterator<Item = Member>) -> MetadataMap {
         let mut map = MetadataMap::new(Planted::NONE);
         for member in members {
@@ -139,7 +140,7 @@ impl MetadataMap {
         map
     }
 
-    /// The same, of a node with this bug.
+    /// Returns the map with a planted bug enabled.
     pub(crate) fn with(self, planted: Planted) -> MetadataMap {
         MetadataMap { planted, ..self }
     }
@@ -164,33 +165,37 @@ impl MetadataMap {
         })
     }
 
-    /// The names of which more is known than the configuration says.
+    /// Returns the names whose records are new or differ from the configuration.
     pub(crate) fn learned(&self) -> impl Iterator<Item = &Name> {
         self.entries.keys()
     }
 
-    /// Merges a record from wherever.
+    /// Merges a record into the map.
     pub fn merge(&mut self, name: Name, record: Record) -> Merged {
         if !record.belongs_to(&name) {
             return Merged::Refused;
         }
-        let known = self.entry(&name);
-        if known.is_none() && matches!(name, Name::Option(_)) && self.options >= 4 * OPTIONS_MAX {
+        let existing = self.entry(&name);
+        if existing.is_none() && matches!(name, Name::Option(_)) && self.options >= 4 * OPTIONS_MAX {
             return Merged::Refused;
         }
         if planted!(self.planted, OptionsShareAVersion)
             && let Record::Option(option) = &record
-            && option.version <= self.options().map(|(_, known)| known.version).max().unwrap_or_default()
+            && option.version <= self.options().map(|(_, existing)| existing.version).max().unwrap_or_default()
         {
             return Merged::Known;
         }
-        let joined = match (known.map(|entry| entry.record.clone()), record) {
+        let joined = match (existing.map(|entry| entry.record.clone()), record) {
             (None, record) => record,
-            (Some(Record::Member(known)), Record::Member(record)) => Record::Member(known.join(record, self.planted)),
-            (Some(Record::Option(known)), Record::Option(record)) => Record::Option(known.join(record, self.planted)),
+            (Some(Record::Member(existing)), Record::Member(record)) => {
+                Record::Member(existing.join(record, self.planted))
+            }
+            (Some(Record::Option(existing)), Record::Option(record)) => {
+                Record::Option(existing.join(record, self.planted))
+            }
             _ => unreachable!("both belong to one name"),
         };
-        if known.is_some_and(|entry| entry.record == joined) {
+        if existing.is_some_and(|entry| entry.record == joined) {
             return Merged::Known;
         }
         self.put(name, joined);
@@ -211,7 +216,8 @@ impl MetadataMap {
         self.entries.insert(name, Entry { record, hash, bucket: bucket as u8 });
     }
 
-    /// Drops what is known of a member that left; whether there was anything.
+    /// Replaces the record of a member that has left with [`MemberRecord::Gone`]. Returns whether
+    /// it did.
     pub fn collect(&mut self, node: NodeId) -> bool {
         let left = self.member(node).is_some_and(|member| member.state == MemberState::Left);
         if left {
@@ -225,7 +231,7 @@ impl MetadataMap {
         self.entry(name).map(|entry| &entry.record)
     }
 
-    /// What is known of a member: also of one that left, not of one that is gone.
+    /// Returns a member, including one that has left, unless its record was collected.
     pub fn member(&self, node: NodeId) -> Option<&Member> {
         self.member_record(node).and_then(MemberRecord::member)
     }
@@ -238,7 +244,7 @@ impl MetadataMap {
         }
     }
 
-    /// Every member that is not gone, by id, each with who holds it for dead.
+    /// Returns every uncollected member in ID order, with the node that marked it down, if any.
     pub fn members(&self) -> impl Iterator<Item = (&Member, Option<NodeId>)> {
         self.member_records().filter_map(|(_, record)| Some((record.member()?, record.down())))
     }
@@ -251,7 +257,7 @@ impl MetadataMap {
         })
     }
 
-    /// An option.
+    /// Returns the option called `name`.
     pub fn option(&self, name: &str) -> Option<&OptionRecord> {
         match self.get(&Name::Option(name.into())) {
             Some(Record::Option(option)) => Some(option),
@@ -273,7 +279,7 @@ impl MetadataMap {
         self.len
     }
 
-    /// Whether there is none.
+    /// Returns whether the map has no records.
     pub fn is_empty(&self) -> bool {
         self.len == 0
     }
@@ -283,7 +289,7 @@ impl MetadataMap {
         self.options
     }
 
-    /// Digest of the whole map.
+    /// Returns the digest of the entire map.
     pub fn root(&self) -> u64 {
         if planted!(self.planted, RootsCountRecords) {
             return self.len as u64;
@@ -296,7 +302,7 @@ impl MetadataMap {
         &self.buckets
     }
 
-    /// The records of one bucket, by name, each with its hash. A pass over the map.
+    /// Returns the sorted names and record hashes of each wanted bucket. This scans the entire map.
     pub(crate) fn in_buckets(&self, wanted: &[bool]) -> BTreeMap<usize, Vec<(&Name, u64)>> {
         let mut found: BTreeMap<usize, Vec<(&Name, u64)>> = BTreeMap::new();
         for bucket in (0..BUCKETS).filter(|bucket| wanted[*bucket]) {

@@ -1,4 +1,4 @@
-//! Members of the cluster as the metadata knows them, and how two records of one member merge.
+//! Member records in the cluster metadata, and the rules for merging them.
 //!
 //! ```text
 //!   incarnation 4:  Joining < Normal < Leaving     each with or without a failure mark
@@ -7,19 +7,22 @@
 //!   Gone            above everything
 //! ```
 //!
-//! *Incarnations.* A number that only the member itself raises: when it starts again, and when it hears something about itself
-//! that it did not say. A failure mark belongs to one incarnation, so raising it is how a member that is alive refutes a mark.
+//! *Incarnations.* Only the member itself raises its incarnation number: when it restarts, and when
+//! it receives a claim about itself that it did not make. A failure mark applies to one
+//! incarnation, so a live member refutes a mark by raising the number.
 //!
-//! *Failure marks.* Whoever holds a member for dead may mark it; of several marks of one incarnation that of the highest id is
-//! kept, so that marks cost one field, however many nodes watch. Nobody takes a mark away but the member itself.
+//! *Failure marks.* Any node that considers a member dead may mark it. Among marks for one
+//! incarnation, the highest node ID wins, so one field suffices for any number of observers. Only
+//! the member itself can clear a mark.
 //!
-//! *Leaving for good.* `Left` stands above every incarnation: a member that was replaced while it was dead must not return by
-//! starting again. Its id is never used again: a replacement has an id of its own.
+//! *Leaving.* `Left` ranks above every incarnation, so a dead member that was replaced cannot
+//! return by restarting. IDs are never reused, and a replacement has its own ID.
 //!
-//! *Collection.* What is known of a member that left (tokens, address) is dropped some time after that, and `Gone` remains: two
-//! bytes of id. It is above everything, so an old digest or a node that slept for a year can't revive the member: what they say
-//! merges into `Gone`. Therefore nodes need not agree on when to collect, nobody has to be known alive for it, and no clock
-//! matters; whoever collects first, tells the others. What remains is bounded by the number of ids, 65,535.
+//! *Garbage collection.* Some time after a member has left, its tokens and address are dropped and
+//! only `Gone` remains, which costs two bytes. `Gone` ranks above everything, so no stale digest or
+//! node can revive the member. Nodes therefore need no agreement, liveness information or clocks to
+//! collect a record: the first node to do so informs the others. There can be at most 65,535 such
+//! records.
 
 use alloc::vec::Vec;
 use core::cmp::Ordering;
@@ -30,22 +33,22 @@ use crate::common::types::NodeId;
 use crate::planted;
 use crate::planted::Planted;
 
-/// Where a member is in its life. Within one incarnation only forward.
+/// The lifecycle state of a member. It only advances within one incarnation.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]
 pub enum MemberState {
-    /// It fetches the ranges that will be its own.
+    /// The member is fetching the ranges that it will own.
     Joining,
-    /// It serves its ranges.
+    /// The member serves its ranges.
     Normal,
-    /// It hands its ranges over.
+    /// The member is handing over its ranges.
     Leaving,
-    /// Out for good; so is a dead member that was replaced.
+    /// The member has left permanently, or was replaced.
     Left,
 }
 
 impl MemberState {
-    /// Its name for people.
+    /// Returns the lowercase name of the state.
     pub fn name(self) -> &'static str {
         match self {
             MemberState::Joining => "joining",
@@ -56,22 +59,24 @@ impl MemberState {
     }
 }
 
-/// What is known of a member.
+/// The metadata of a member.
 ///
-/// Field order matters: two records of one incarnation and state are ordered by what follows, so that every node keeps the same.
+/// Records with the same incarnation and state are ordered by their remaining fields, so that every
+/// node keeps the same record.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Member {
-    /// Which one.
+    /// The member's ID.
     pub node: NodeId,
-    /// Where it is in its life.
+    /// The member's lifecycle state.
     pub state: MemberState,
-    /// Raised by the member alone. 0: nothing was heard of it yet but the configuration.
+    /// The incarnation number, which only the member raises. 0 means that the record comes from the
+    /// configuration.
     pub incarnation: u64,
     /// Its tokens on the ring.
     pub vnodes: u16,
     /// The dead member whose ranges it takes over.
     pub replaces: Option<NodeId>,
-    /// Where it is reached, opaque to the core. Empty: as configured.
+    /// The member's address, which is opaque to the core. Empty if the configured address applies.
     pub address: Vec<u8>,
 }
 
@@ -79,7 +84,7 @@ impl Member {
     /// Longest address, in bytes.
     pub const ADDRESS_MAX: usize = 256;
 
-    /// A member as the configuration names it.
+    /// Returns the record of a member listed in the configuration.
     pub fn configured(node: NodeId, vnodes: u16) -> Member {
         Member { node, state: MemberState::Normal, incarnation: 0, vnodes, replaces: None, address: Vec::new() }
     }
@@ -88,7 +93,7 @@ impl Member {
         self.state == MemberState::Left
     }
 
-    /// The order of records of one member; equal only if they are the same.
+    /// A total order on the records of one member.
     fn order(&self, other: &Member) -> Ordering {
         let rank = |member: &Member| (member.has_left(), member.incarnation, member.state);
         let rest = |member: &Member| (member.vnodes, member.replaces);
@@ -99,22 +104,22 @@ impl Member {
     }
 }
 
-/// What the map holds of a member.
+/// The entry of a member in the metadata map.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum MemberRecord {
-    /// It is known.
+    /// The member's metadata is available.
     Known {
         /// The member.
         member: Member,
-        /// Who holds this incarnation of it for dead; nobody holds a member for dead that left.
+        /// The node that marked this incarnation down. A member that has left is never marked.
         down: Option<NodeId>,
     },
-    /// It left, and nothing else is known of it any more.
+    /// The member has left, and its metadata was collected.
     Gone,
 }
 
 impl MemberRecord {
-    /// A member that nobody holds for dead.
+    /// Returns the record of a member that is not marked down.
     pub fn of(member: Member) -> MemberRecord {
         MemberRecord::Known { member, down: None }
     }
@@ -127,7 +132,7 @@ impl MemberRecord {
         }
     }
 
-    /// Who holds it for dead.
+    /// Returns the node that marked the member down, if any.
     pub fn down(&self) -> Option<NodeId> {
         match self {
             MemberRecord::Known { down, .. } => *down,
@@ -135,7 +140,7 @@ impl MemberRecord {
         }
     }
 
-    /// Both in one: the least record that is at least each of them.
+    /// Returns the least upper bound of both records.
     pub(crate) fn join(self, other: MemberRecord, planted: Planted) -> MemberRecord {
         let (member, down, other, other_down) = match (self, other) {
             (MemberRecord::Gone, known @ MemberRecord::Known { .. }) if planted!(planted, CollectedMemberRevived) => {
@@ -146,13 +151,17 @@ impl MemberRecord {
                 (member, down, other, other_down)
             }
         };
-        let same_life = member.incarnation == other.incarnation && member.has_left() == other.has_left();
-        if same_life && planted!(planted, StateMovesBackward) {
+        let same_incarnation = member.incarnation == other.incarnation && member.has_left() == other.has_left();
+        if same_incarnation && planted!(planted, StateMovesBackward) {
             return MemberRecord::Known { member: other, down: down.max(other_down) };
         }
-        let (greater, its_down) =
+        let (greater, greater_down) =
             if member.order(&other) == Ordering::Less { (other, other_down) } else { (member, down) };
-        let down = if same_life || planted!(planted, FailureMarkOutlives) { down.max(other_down) } else { its_down };
+        let down = if same_incarnation || planted!(planted, FailureMarkOutlives) {
+            down.max(other_down)
+        } else {
+            greater_down
+        };
         let down = down.filter(|_| !greater.has_left());
         MemberRecord::Known { member: greater, down }
     }

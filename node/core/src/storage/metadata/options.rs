@@ -1,11 +1,12 @@
-//! Options of the cluster: values by name, and how two records of one name merge.
+//! Cluster options in the metadata, and the rule for merging them.
 //!
-//! A change takes the version after the one that its node knows. Of two changes that travelled at once, and so have the same
-//! version, the one of the higher node id stays, everywhere: an option is a last-write-wins register, counted in place of timed.
-//! Options of different names never touch each other.
+//! A change increments the version that its node knows. Between concurrent changes with the same
+//! version, the higher node ID wins on every node. Each option is thus an independent
+//! last-write-wins register with a counter instead of a timestamp.
 //!
-//! Some names are options of this program ([`ClusterConfig::with_option`](crate::config::ClusterConfig::with_option)); names that begin
-//! with `schema.` or `keyspace.` belong to the applications, and are only carried.
+//! Some names configure the node
+//! ([`ClusterConfig::with_option`](crate::config::ClusterConfig::with_option)). Names that begin
+//! with `schema.` or `keyspace.` belong to applications and are only replicated.
 
 use alloc::string::String;
 
@@ -32,7 +33,7 @@ impl OptionRecord {
     /// Longest value, in bytes.
     pub const VALUE_MAX: usize = 1_024;
 
-    /// The later of both.
+    /// Returns the later of the two records.
     pub(crate) fn join(self, other: OptionRecord, planted: Planted) -> OptionRecord {
         if self.version == other.version && planted!(planted, OptionTieByArrival) {
             return other;
@@ -40,13 +41,14 @@ impl OptionRecord {
         self.max(other)
     }
 
-    /// Whether a name can be one: words of small letters, digits, `_` and `-`, with dots between them.
+    /// Returns whether `name` is valid: dot-separated segments of ASCII letters, digits, `_` and
+    /// `-`.
     pub fn is_name(name: &str) -> bool {
-        let word = |word: &str| {
-            !word.is_empty()
-                && word.bytes().all(|byte| matches!(byte, b'a'..=b'z' | b'A'..=b'Z' | b'0'..=b'9' | b'_' | b'-'))
+        let segment = |segment: &str| {
+            !segment.is_empty()
+                && segment.bytes().all(|byte| matches!(byte, b'a'..=b'z' | b'A'..=b'Z' | b'0'..=b'9' | b'_' | b'-'))
         };
-        name.len() <= OptionRecord::NAME_MAX && name.split('.').all(word)
+        name.len() <= OptionRecord::NAME_MAX && name.split('.').all(segment)
     }
 
     /// Whether a name belongs to the applications.

@@ -1,17 +1,18 @@
-//! What a replica stores, in memory, in the order of the ring, with a Merkle tree over each owned range.
+//! A replica's in-memory table, ordered by token, with a Merkle tree for each owned range.
 //!
 //! Invariants:
-//! - Under each key lies the greatest version ever merged (last write wins, see [`Version`]); merging is idempotent,
+//! - Each key holds the greatest version ever merged (see [`Version`]). Merging is idempotent,
 //!   commutative and associative.
-//! - Equal contents have equal roots and digests, whatever the history of inserts, updates and removals was.
-//! - Digests cover the canonical version (key, stamp, kind, value), never an encoding that may differ between builds.
-//! - Only keys of owned ranges are held; the caller asks [`Table::owns`] about keys from outside.
+//! - Equal contents have equal roots and digests, regardless of the history of changes.
+//! - Digests cover a canonical form (key, timestamp, kind and value) that does not depend on the
+//!   build.
+//! - The table holds only keys of owned ranges. Callers check received keys with [`Table::owns`].
 //!
-//! The *table's order* within a range is clockwise by token, then by key. So a leaf, which covers a contiguous share of
-//! the range's tokens, is a contiguous piece of the table.
+//! The *table order* within a range is clockwise by token, then by key. A leaf covers a contiguous
+//! share of the tokens and is therefore a contiguous part of the table.
 //!
-//! Left out: durability (the replica writes the same versions to its store) and snapshots: hashes are of the state at the
-//! moment they are asked for.
+//! The table is not durable: the replica writes the same versions to its disk. There are no
+//! snapshots, so hashes always reflect the current state.
 
 #[cfg(test)]
 mod tests;
@@ -31,23 +32,24 @@ use crate::planted;
 use crate::planted::Planted;
 use crate::ring::{RangeId, Token, TokenRange};
 
-/// The canonical digest of what is stored under a key: blake3 over the key's length, the key, the kind (absent, tombstone,
-/// value), the stamp and the value.
+/// Returns the canonical digest of a key and its version: BLAKE3 over the key's length, the key,
+/// the kind (absent, tombstone or value), the timestamp and the value.
 pub fn version_digest(key: &Key, version: Option<&Version>) -> Digest {
     record_digest(key, version)
 }
 
-/// What a table can hold under a key: a last-write-wins [`Version`], or a dotted causal container.
+/// A value that a table can store: a last-write-wins [`Version`] or a dotted causal container.
 pub trait Record: Clone + fmt::Debug {
-    /// Feeds the canonical form, which begins with a byte for its kind: equal forms, equal records.
+    /// Hashes the canonical form of the record, which begins with a byte for its kind. Equal forms
+    /// mean equal records.
     fn hash_canonical(&self, hasher: &mut blake3::Hasher);
     /// The stamp by which the greater of two records wins; 0 for records that are joined.
     fn stamp(&self) -> u64;
-    /// Bytes on the wire besides the key and a constant.
+    /// Returns the encoded size in bytes, excluding the key and a constant overhead.
     fn payload_bytes(&self) -> usize;
-    /// Whether one from outside may be stored.
+    /// Returns whether a received record is within the length limits.
     fn is_storable(&self) -> bool;
-    /// Whether it is told to others but never in the table.
+    /// Returns whether the record is only sent to peers and never stored in the table.
     fn is_absent(&self) -> bool {
         false
     }
@@ -62,7 +64,7 @@ impl Record for Version {
                 hasher.update(&header);
             }
             Some(value) => {
-                // In one piece: each call has its price.
+                // One buffer avoids the overhead of several hasher calls.
                 let mut header = [2; 17];
                 header[1..9].copy_from_slice(&self.stamp.0.to_be_bytes());
                 header[9..].copy_from_slice(&(value.0.len() as u64).to_be_bytes());
@@ -109,7 +111,7 @@ pub(crate) fn stored_digest(planted: Planted, key: &Key, version: Option<&Versio
     version_digest(key, version)
 }
 
-/// Whether what is stored stays when `version` comes.
+/// Returns whether the stored version wins over the incoming `version`.
 pub(crate) fn keeps(planted: Planted, stored: &Version, version: &Version) -> bool {
     if planted!(planted, TieBrokenByArrival) {
         return stored.stamp > version.stamp || stored == version;
@@ -117,17 +119,18 @@ pub(crate) fn keeps(planted: Planted, stored: &Version, version: &Version) -> bo
     stored >= version
 }
 
-/// A key at its place in the table.
+/// The sort key of a table entry: its token, then its key.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
-struct Place {
+struct SortKey {
     token: u64,
     key: Key,
 }
 
-impl Place {
-    /// To look up. The copy of the key costs less than a search for the first key of its token.
-    fn of(token: Token, key: &Key) -> Place {
-        Place { token: token.0, key: key.clone() }
+impl SortKey {
+    /// Builds a lookup key. Cloning the key is cheaper than searching for the first key with its
+    /// token.
+    fn of(token: Token, key: &Key) -> SortKey {
+        SortKey { token: token.0, key: key.clone() }
     }
 }
 
@@ -146,24 +149,24 @@ struct OwnedRange {
 /// A key of a leaf, as the exchange sees it.
 #[derive(Clone, Copy, Debug)]
 pub struct LeafItem<'a, V = Version> {
-    /// Where the key lies.
+    /// The key's token.
     pub token: Token,
     /// The key.
     pub key: &'a Key,
     /// Its version.
     pub version: &'a V,
-    /// Their digest.
+    /// The digest of the key and its version.
     pub digest: Digest,
 }
 
 /// Groups of keys in [`Table::weighted_digests`].
 pub const KEY_GROUPS: usize = 128;
 
-/// What a replica stores.
+/// The records of a replica, with a Merkle tree for each owned range.
 #[derive(Clone, Debug)]
 pub struct Table<V = Version> {
-    data: BTreeMap<Place, Stored<V>>,
-    /// The same keys in the order of their bytes, with their tokens.
+    data: BTreeMap<SortKey, Stored<V>>,
+    /// An index of the keys in byte order, with their tokens.
     keys: BTreeMap<Key, Token>,
     /// Owned ranges by their end.
     ranges: BTreeMap<u64, OwnedRange>,
@@ -172,17 +175,17 @@ pub struct Table<V = Version> {
 }
 
 impl<V: Record> Table<V> {
-    /// An empty table over disjoint ranges, each with a tree of 2^depth leaves.
+    /// Returns an empty table over disjoint ranges, each with a tree of 2^depth leaves.
     ///
     /// # Panics
-    /// A depth above [`super::merkle::DEPTH_MAX`].
+    /// Panics if `depth` exceeds [`super::merkle::DEPTH_MAX`].
     pub fn new(owned: &[TokenRange], depth: u8) -> Table<V> {
         let range = |&tokens: &TokenRange| (tokens.until, OwnedRange { tokens, tree: MerkleTree::new(depth) });
         let ranges = owned.iter().map(range).collect();
         Table { data: BTreeMap::new(), keys: BTreeMap::new(), ranges, depth, planted: Planted::NONE }
     }
 
-    /// The same with a planted bug.
+    /// Returns the table with a planted bug enabled.
     pub(crate) fn with(self, planted: Planted) -> Table<V> {
         Table { planted, ..self }
     }
@@ -192,23 +195,24 @@ impl<V: Record> Table<V> {
         self.planted
     }
 
-    /// Owns these ranges, disjoint, from now on, and forgets what lies in none of them: those keys, in the table's order.
+    /// Replaces the owned ranges with the disjoint ranges `owned`. Removes the keys outside them
+    /// and returns those keys in token order.
     pub fn hold(&mut self, owned: &[TokenRange]) -> Vec<Key> {
         let planted = self.planted;
         let former = core::mem::replace(self, Table::new(owned, self.depth).with(planted));
-        let mut forgotten = Vec::new();
-        for (place, stored) in former.data {
-            let token = Token(place.token);
+        let mut removed = Vec::new();
+        for (sort_key, stored) in former.data {
+            let token = Token(sort_key.token);
             let Some(range) = self.range_of(token) else {
-                forgotten.push(place.key);
+                removed.push(sort_key.key);
                 continue;
             };
             let tree = &mut self.ranges.get_mut(&range.until).expect("the range was found just now").tree;
             tree.change(leaf_at(range, self.depth, token), None, Some(&stored.digest));
-            self.keys.insert(place.key.clone(), token);
-            self.data.insert(place, stored);
+            self.keys.insert(sort_key.key.clone(), token);
+            self.data.insert(sort_key, stored);
         }
-        forgotten
+        removed
     }
 
     /// Whether the key lies in an owned range.
@@ -221,12 +225,12 @@ impl<V: Record> Table<V> {
         self.range_of(Token::of_key(key)).map(TokenRange::id)
     }
 
-    /// What is stored under a key; a version may be a tombstone.
+    /// Returns the record of `key`, which may be a tombstone.
     pub fn get(&self, key: &Key) -> Option<&V> {
         self.get_at(Token::of_key(key), key)
     }
 
-    /// The same, by the key's token: for who needs it again.
+    /// Returns the record of `key`, for callers that already have its token.
     pub(crate) fn get_at(&self, token: Token, key: &Key) -> Option<&V> {
         Some(&self.stored(token, key)?.version)
     }
@@ -240,30 +244,31 @@ impl<V: Record> Table<V> {
         self.stored(token, key).map_or_else(|| record_digest::<V>(key, None), |stored| stored.digest)
     }
 
-    /// Stores a record in place of what is there.
+    /// Stores a record, replacing any existing record.
     ///
     /// # Panics
-    /// The key lies in no owned range.
+    /// Panics if the key is not in an owned range.
     pub fn put(&mut self, key: Key, record: V) {
         let token = Token::of_key(&key);
         let stored = Stored { digest: record_digest(&key, Some(&record)), version: record };
         let after = stored.digest;
         let (tree, leaf) = leaf_of_owned(&mut self.ranges, self.depth, token);
-        let before = match self.data.entry(Place { token: token.0, key }) {
-            Entry::Occupied(mut place) => Some(place.insert(stored).digest),
-            Entry::Vacant(place) => {
-                self.keys.insert(place.key().key.clone(), token);
-                place.insert(stored);
+        let before = match self.data.entry(SortKey { token: token.0, key }) {
+            Entry::Occupied(mut entry) => Some(entry.insert(stored).digest),
+            Entry::Vacant(entry) => {
+                self.keys.insert(entry.key().key.clone(), token);
+                entry.insert(stored);
                 None
             }
         };
         tree.change(leaf, before.as_ref(), Some(&after));
     }
 
-    /// Forgets a key and gives back what was stored. Only for expired tombstones: anything else comes back by repair.
+    /// Removes a key and returns its record. Repair restores any removed version other than an
+    /// expired tombstone.
     pub fn remove(&mut self, key: &Key) -> Option<V> {
         let token = Token::of_key(key);
-        let stored = self.data.remove(&Place::of(token, key))?;
+        let stored = self.data.remove(&SortKey::of(token, key))?;
         self.keys.remove(key);
         let (tree, leaf) = leaf_of_owned(&mut self.ranges, self.depth, token);
         tree.change(leaf, Some(&stored.digest), None);
@@ -280,7 +285,8 @@ impl<V: Record> Table<V> {
         self.data.is_empty()
     }
 
-    /// Keys behind `after` (`None`: from the first) in the order of their bytes, with their versions.
+    /// Returns the entries after `after` in byte order of their keys. `None` starts at the first
+    /// key.
     pub fn scan<'a>(&'a self, after: Option<&Key>) -> impl Iterator<Item = (&'a Key, &'a V)> + use<'a, V> {
         let begin = after.map_or(Bound::Unbounded, Bound::Excluded);
         let keys = self.keys.range::<Key, _>((begin, Bound::Unbounded));
@@ -292,30 +298,31 @@ impl<V: Record> Table<V> {
         let from = Bound::Included(Key(range.from.0.clone()));
         let to = range.to.as_ref().map_or(Bound::Unbounded, |to| Bound::Excluded(Key(to.0.clone())));
         // A range that ends before it begins is empty, not a panic.
-        let turned = range.to.as_ref().is_some_and(|to| *to <= range.from);
-        let keys = (!turned).then(|| self.keys.range::<Key, _>((from, to)));
+        let is_reversed = range.to.as_ref().is_some_and(|to| *to <= range.from);
+        let keys = (!is_reversed).then(|| self.keys.range::<Key, _>((from, to)));
         let keys = keys.into_iter().flatten();
         keys.map(|(key, token)| (key, self.get_at(*token, key).expect("both orders hold the same keys")))
     }
 
-    /// Digest of everything held, straight from keys and versions: no tree and no stored digest has a part in it.
+    /// Returns a digest of all entries, computed without the trees or the cached digests.
     pub fn state_digest(&self) -> [u8; 32] {
         let mut hasher = blake3::Hasher::new();
-        // In the order of the tokens: that of the keys would look each of them up again.
-        for (place, stored) in &self.data {
-            hash_record(&mut hasher, &place.key, Some(&stored.version));
+        // Iterate in token order, because key order would need a lookup for each key.
+        for (sort_key, stored) in &self.data {
+            hash_record(&mut hasher, &sort_key.key, Some(&stored.version));
         }
         hasher.finalize().into()
     }
 
-    /// Digest of each owned range by its end, made like [`Table::state_digest`]; zero for an empty range. Two replicas
-    /// agree on a range exactly if these are equal.
+    /// Returns the end token and digest of each owned range, computed like [`Table::state_digest`].
+    /// An empty range has a zero digest. Two replicas agree on a range exactly if its digests are
+    /// equal.
     pub fn range_digests(&self) -> Vec<(u64, [u8; 32])> {
         let digest = |range: &OwnedRange| {
             let mut hasher = blake3::Hasher::new();
             let mut empty = true;
-            for (place, stored) in self.span(range.tokens, 0, range.tokens.width(), None) {
-                hash_record(&mut hasher, &place.key, Some(&stored.version));
+            for (sort_key, stored) in self.span(range.tokens, 0, range.tokens.width(), None) {
+                hash_record(&mut hasher, &sort_key.key, Some(&stored.version));
                 empty = false;
             }
             if empty { EMPTY } else { hasher.finalize().into() }
@@ -323,22 +330,23 @@ impl<V: Record> Table<V> {
         self.ranges.iter().map(|(&until, range)| (until, digest(range))).collect()
     }
 
-    /// For groups of keys a byte each: the sum of their digests, times the weight of the range that they lie in.
+    /// Returns one checksum byte per group of keys: the sum of the keys' digests, each multiplied
+    /// by the weight of its range.
     pub fn weighted_digests(&self, weight: impl Fn(RangeId) -> u8) -> [u8; KEY_GROUPS] {
         let mut sums = [0_u8; KEY_GROUPS];
         for range in self.ranges.values() {
             let weight = weight(range.tokens.id());
-            for (place, stored) in self.span(range.tokens, 0, range.tokens.width(), None) {
-                let sum = &mut sums[place.token as usize % KEY_GROUPS];
+            for (sort_key, stored) in self.span(range.tokens, 0, range.tokens.width(), None) {
+                let sum = &mut sums[sort_key.token as usize % KEY_GROUPS];
                 *sum = sum.wrapping_add(weight.wrapping_mul(stored.digest[0]));
             }
         }
         sums
     }
 
-    /// Keys whose record is such.
-    pub fn count(&self, is_such: impl Fn(&V) -> bool) -> usize {
-        self.data.values().filter(|stored| is_such(&stored.version)).count()
+    /// Returns the number of records that match `predicate`.
+    pub fn count(&self, predicate: impl Fn(&V) -> bool) -> usize {
+        self.data.values().filter(|stored| predicate(&stored.version)).count()
     }
 
     /// The owned ranges, ascending by their end.
@@ -363,22 +371,23 @@ impl<V: Record> Table<V> {
         ends.into_iter().map(root).collect()
     }
 
-    /// Hash of a node of a range's tree, level 0 being the root; `None`: the range is not owned, or has no such node.
+    /// Returns the hash of a tree node, where level 0 is the root. Returns `None` if the range is
+    /// not owned or has no such node.
     pub fn node_hash(&mut self, range: RangeId, level: u8, position: u32) -> Option<Hash> {
         let tree = &mut self.ranges.get_mut(&range.0)?.tree;
         tree.refresh();
         tree.hash(level, position)
     }
 
-    /// Which leaf of which owned range a key lies in.
+    /// Returns the owned range and the leaf that contain `key`.
     pub fn leaf_of(&self, key: &Key) -> Option<(RangeId, u32)> {
         let token = Token::of_key(key);
         let range = self.range_of(token)?;
         Some((range.id(), leaf_at(range, self.depth, token)))
     }
 
-    /// A leaf's keys behind `after` (`None`: from the first) in the table's order; none if there is no such leaf. `after`
-    /// must lie in the leaf.
+    /// Returns a leaf's entries after `after` in table order, or nothing if there is no such leaf.
+    /// `after` must be in the leaf, and `None` starts at its first key.
     pub fn leaf<'a>(
         &'a self,
         range: RangeId,
@@ -390,61 +399,62 @@ impl<V: Record> Table<V> {
             let (begin, end) = leaf_offsets(range.tokens, self.depth, leaf);
             self.span(range.tokens, begin, end, after)
         });
-        items.into_iter().flatten().map(|(place, stored)| LeafItem {
-            token: Token(place.token),
-            key: &place.key,
+        items.into_iter().flatten().map(|(sort_key, stored)| LeafItem {
+            token: Token(sort_key.token),
+            key: &sort_key.key,
             version: &stored.version,
             digest: stored.digest,
         })
     }
 
-    /// What is stored at offsets `begin..end` of a range, behind `after` if it is given, clockwise.
+    /// Returns the entries at offsets `begin..end` of a range, clockwise and after `after` if it is
+    /// given.
     fn span<'a>(
         &'a self,
         range: TokenRange,
         begin: u128,
         end: u128,
         after: Option<&Key>,
-    ) -> impl Iterator<Item = (&'a Place, &'a Stored<V>)> + use<'a, V> {
+    ) -> impl Iterator<Item = (&'a SortKey, &'a Stored<V>)> + use<'a, V> {
         // At most two pieces: up to the greatest token, and from zero on.
         let first = u128::from(range.after.wrapping_add(1));
-        let (low, high) = (first + begin, first + end); // no circle yet: up to 2^65
-        const CIRCLE: u128 = 1 << 64;
-        let before_zero = (low.min(CIRCLE), high.min(CIRCLE));
-        let behind_zero = (low.max(CIRCLE) - CIRCLE, high.max(CIRCLE) - CIRCLE);
+        let (low, high) = (first + begin, first + end); // Not wrapped yet, so up to 2^65.
+        const RING_SIZE: u128 = 1 << 64;
+        let before_wrap = (low.min(RING_SIZE), high.min(RING_SIZE));
+        let after_wrap = (low.max(RING_SIZE) - RING_SIZE, high.max(RING_SIZE) - RING_SIZE);
         let after = after.map(|key| (Token::of_key(key).0, key));
-        let after_is_behind_zero =
-            after.is_some_and(|(token, _)| u128::from(token) < behind_zero.1 && u128::from(token) >= behind_zero.0);
-        let before = self.piece(before_zero, after.filter(|_| !after_is_behind_zero));
-        let before = before.filter(move |_| !after_is_behind_zero);
-        before.chain(self.piece(behind_zero, after.filter(|_| after_is_behind_zero)))
+        let resumes_after_wrap =
+            after.is_some_and(|(token, _)| u128::from(token) < after_wrap.1 && u128::from(token) >= after_wrap.0);
+        let before = self.piece(before_wrap, after.filter(|_| !resumes_after_wrap));
+        let before = before.filter(move |_| !resumes_after_wrap);
+        before.chain(self.piece(after_wrap, after.filter(|_| resumes_after_wrap)))
     }
 
-    /// What is stored at tokens `begin..end`, behind `after` if it is given.
+    /// Returns the entries with tokens in `begin..end`, after `after` if it is given.
     fn piece<'a>(
         &'a self,
         (begin, end): (u128, u128),
         after: Option<(u64, &Key)>,
-    ) -> impl Iterator<Item = (&'a Place, &'a Stored<V>)> + use<'a, V> {
-        // An end of 2^64 has no token of its own: the last one stands for it.
+    ) -> impl Iterator<Item = (&'a SortKey, &'a Stored<V>)> + use<'a, V> {
+        // An end of 2^64 does not fit in a token, so use the inclusive last token.
         let bounds = (begin < end).then(|| (begin as u64, (end - 1) as u64));
         let items = bounds.map(|(first, last)| {
             let begin = match after {
-                Some((token, key)) => Bound::Excluded(Place::of(Token(token), key)),
-                None => Bound::Included(Place { token: first, key: Key(Vec::new()) }),
+                Some((token, key)) => Bound::Excluded(SortKey::of(Token(token), key)),
+                None => Bound::Included(SortKey { token: first, key: Key(Vec::new()) }),
             };
             let items = self.data.range((begin, Bound::Unbounded));
-            items.take_while(move |(place, _)| place.token <= last)
+            items.take_while(move |(sort_key, _)| sort_key.token <= last)
         });
         items.into_iter().flatten()
     }
 
     fn stored(&self, token: Token, key: &Key) -> Option<&Stored<V>> {
-        self.data.get(&Place::of(token, key))
+        self.data.get(&SortKey::of(token, key))
     }
 
     pub(crate) fn range_of(&self, token: Token) -> Option<TokenRange> {
-        // The first end at or behind the token; behind the last end the circle closes.
+        // Find the first end at or after the token, wrapping around past the last end.
         let next = self.ranges.range(token.0..).next().or_else(|| self.ranges.iter().next())?;
         let range = next.1.tokens;
         range.contains(token).then_some(range)
@@ -452,33 +462,33 @@ impl<V: Record> Table<V> {
 }
 
 impl Table {
-    /// Takes the version if it is greater than the stored one; says whether it did.
+    /// Stores the version if it is greater than the stored version, and returns whether it did.
     ///
     /// # Panics
-    /// The key lies in no owned range.
+    /// Panics if the key is not in an owned range.
     pub fn merge(&mut self, key: Key, version: Version) -> bool {
         self.merge_at(Token::of_key(&key), key, version)
     }
 
-    /// The same, by the key's token.
+    /// Merges like [`Table::merge`], for callers that already have the key's token.
     pub(crate) fn merge_at(&mut self, token: Token, key: Key, version: Version) -> bool {
         let planted = self.planted;
         let is_delete = version.value.is_none();
         let (tree, leaf) = leaf_of_owned(&mut self.ranges, self.depth, token);
-        let (before, after) = match self.data.entry(Place { token: token.0, key }) {
-            Entry::Occupied(place) if keeps(planted, &place.get().version, &version) => return false,
-            Entry::Occupied(mut place) => {
+        let (before, after) = match self.data.entry(SortKey { token: token.0, key }) {
+            Entry::Occupied(entry) if keeps(planted, &entry.get().version, &version) => return false,
+            Entry::Occupied(mut entry) => {
                 let digest = if planted!(planted, StaleDigest) {
-                    place.get().digest
+                    entry.get().digest
                 } else {
-                    stored_digest(planted, &place.key().key, Some(&version))
+                    stored_digest(planted, &entry.key().key, Some(&version))
                 };
-                (Some(place.insert(Stored { version, digest }).digest), digest)
+                (Some(entry.insert(Stored { version, digest }).digest), digest)
             }
-            Entry::Vacant(place) => {
-                let digest = stored_digest(planted, &place.key().key, Some(&version));
-                self.keys.insert(place.key().key.clone(), token);
-                place.insert(Stored { version, digest });
+            Entry::Vacant(entry) => {
+                let digest = stored_digest(planted, &entry.key().key, Some(&version));
+                self.keys.insert(entry.key().key.clone(), token);
+                entry.insert(Stored { version, digest });
                 (None, digest)
             }
         };
@@ -491,12 +501,12 @@ impl Table {
     }
 }
 
-/// The tree and the leaf of a token.
+/// Returns the tree and the leaf that contain `token`.
 ///
 /// # Panics
-/// The token lies in no owned range.
+/// Panics if the token is not in an owned range.
 fn leaf_of_owned(ranges: &mut BTreeMap<u64, OwnedRange>, depth: u8, token: Token) -> (&mut MerkleTree, u32) {
-    // As in `Table::range_of`.
+    // This is the same search as in `Table::range_of`.
     let until = ranges.range(token.0..).next().or_else(|| ranges.iter().next()).map(|(&until, _)| until);
     let range = until.and_then(|until| ranges.get_mut(&until)).filter(|range| range.tokens.contains(token));
     let range = range.expect("a key of another node's range was merged into the table");

@@ -1,4 +1,5 @@
-//! The table against a plain map, and its trees against tables with the same content and another history.
+//! Tests the table against a plain map, and its trees against tables with the same content but a
+//! different history.
 
 use alloc::collections::BTreeSet;
 use alloc::format;
@@ -44,7 +45,7 @@ fn change() -> impl Strategy<Value = Change> {
 }
 
 #[test]
-fn digests_tell_absence_tombstone_and_empty_value_apart() {
+fn digests_distinguish_absence_tombstone_and_empty_value() {
     let key = key(1);
     let empty = Version { stamp: WallTime(1), value: Some(Value(vec![])) };
     let digests: BTreeSet<Digest> = [
@@ -106,7 +107,7 @@ fn leaves_of_a_range_narrower_than_its_tree_still_cut_it() {
     }
 }
 
-/// Whole circles that begin anywhere: a leaf that passes through zero is one piece like any other.
+/// A leaf that wraps around zero behaves like any other leaf, wherever the range begins.
 #[test]
 fn leaves_cut_the_table_through_zero() {
     for after in [0, 1, 1 << 63, u64::MAX - 1, u64::MAX] {

@@ -1,4 +1,5 @@
-//! Lost, late, repeated, forged messages: a session may be abandoned, never half finished, and nothing panics.
+//! Tests with lost, late, duplicated and forged messages. A session may be abandoned, but it never
+//! finishes incomplete or panics.
 
 use proptest::prelude::*;
 
@@ -9,110 +10,110 @@ fn number_key(number: u16) -> Key {
     Key(format!("k{number}").into_bytes())
 }
 
-/// A room where n1 and n2 have much to tell each other, and every kind of message is needed for it.
-fn room_with_differences() -> Room {
-    let mut room = Room::new(3, 2, 6);
+/// Returns a cluster in which n1 and n2 differ enough that a session needs every kind of message.
+fn cluster_with_differences() -> TestCluster {
+    let mut cluster = TestCluster::new(3, 2, 6);
     for number in 0..900 {
         match number % 3 {
-            0 => room.put(N1, &number_key(number), version(2, Some(b"n1"))),
-            1 => room.put(N2, &number_key(number), version(2, Some(b"n2"))),
-            _ => [N1, N2].into_iter().for_each(|id| room.put(id, &number_key(number), version(1, None))),
+            0 => cluster.put(N1, &number_key(number), version(2, Some(b"n1"))),
+            1 => cluster.put(N2, &number_key(number), version(2, Some(b"n2"))),
+            _ => [N1, N2].into_iter().for_each(|id| cluster.put(id, &number_key(number), version(1, None))),
         }
     }
-    room
+    cluster
 }
 
 #[test]
 fn whatever_message_is_lost_the_session_is_abandoned_and_tried_again() {
-    let mut room = room_with_differences();
-    room.run_session(N1, N2);
-    let messages = room.sent;
+    let mut cluster = cluster_with_differences();
+    cluster.run_session(N1, N2);
+    let messages = cluster.sent;
     assert!(messages > 10, "{messages} messages are too few to lose one of");
 
     for lost in 0..messages {
-        let mut room = room_with_differences();
-        room.lost.insert(lost);
-        room.request(N1, N2);
-        room.settle();
-        assert_eq!(room.finished(N1), [], "finished without message {lost}");
-        // Not given up before the time, and then once.
-        let deadline = room.nodes[&N1].sync.next_deadline().unwrap();
+        let mut cluster = cluster_with_differences();
+        cluster.lost.insert(lost);
+        cluster.request(N1, N2);
+        cluster.settle();
+        assert_eq!(cluster.finished(N1), [], "finished without message {lost}");
+        // The session is abandoned exactly once, and not before its deadline.
+        let deadline = cluster.nodes[&N1].sync.next_deadline().unwrap();
         assert_eq!(deadline, Time(0).plus_ms(ANSWER_TIMEOUT_MS));
-        room.now = Time(deadline.0 - 1);
-        room.act(N1, |now, sync, host| sync.on_deadline(now, host));
-        assert_eq!(room.counters(N1).sessions_abandoned, 0);
-        room.pass_deadline(N1);
-        assert_eq!(room.counters(N1).sessions_abandoned, 1);
-        assert_eq!(room.nodes[&N1].sync.next_deadline(), Some(deadline.plus_ms(REQUEST_RETRY_MS)));
-        room.pass_deadline(N1);
-        room.settle();
-        assert_eq!(room.finished(N1).len(), 1, "not finished after message {lost} was lost");
-        assert_eq!(room.nodes[&N1].sync.next_deadline(), None, "the request is met");
-        room.assert_agree(N1, N2);
+        cluster.now = Time(deadline.0 - 1);
+        cluster.act(N1, |now, sync, host| sync.on_deadline(now, host));
+        assert_eq!(cluster.counters(N1).sessions_abandoned, 0);
+        cluster.pass_deadline(N1);
+        assert_eq!(cluster.counters(N1).sessions_abandoned, 1);
+        assert_eq!(cluster.nodes[&N1].sync.next_deadline(), Some(deadline.plus_ms(REQUEST_RETRY_MS)));
+        cluster.pass_deadline(N1);
+        cluster.settle();
+        assert_eq!(cluster.finished(N1).len(), 1, "not finished after message {lost} was lost");
+        assert_eq!(cluster.nodes[&N1].sync.next_deadline(), None, "the request is met");
+        cluster.assert_agree(N1, N2);
     }
 }
 
 #[test]
-fn a_session_ends_with_the_link_or_the_life_of_its_peer() {
+fn session_ends_when_the_link_fails_or_the_peer_dies() {
     for dies in [false, true] {
-        let mut room = room_with_differences();
-        room.request(N1, N2);
-        room.deliver_next();
+        let mut cluster = cluster_with_differences();
+        cluster.request(N1, N2);
+        cluster.deliver_next();
         if dies {
-            room.dead.insert(N2);
-            room.act(N1, |now, sync, host| sync.on_deadline(now, host));
+            cluster.dead.insert(N2);
+            cluster.act(N1, |now, sync, host| sync.on_deadline(now, host));
         } else {
-            room.act(N1, |now, sync, _| sync.on_link_down(now, N2));
-            room.act(N1, |now, sync, _| sync.on_link_down(now, N2));
+            cluster.act(N1, |now, sync, _| sync.on_link_down(now, N2));
+            cluster.act(N1, |now, sync, _| sync.on_link_down(now, N2));
         }
-        assert_eq!(room.counters(N1).sessions_abandoned, 1);
-        assert_eq!(room.counters(N1).marks.count(CoverageProbe::SessionPeerDead), u64::from(dies));
+        assert_eq!(cluster.counters(N1).sessions_abandoned, 1);
+        assert_eq!(cluster.counters(N1).marks.count(CoverageProbe::SessionPeerDead), u64::from(dies));
         // The late answer does nothing.
-        room.settle();
-        assert_eq!(room.counters(N1).messages_ignored, 1);
-        assert_eq!(room.finished(N1), []);
+        cluster.settle();
+        assert_eq!(cluster.counters(N1).messages_ignored, 1);
+        assert_eq!(cluster.finished(N1), []);
     }
 }
 
-/// Answers to a former session come in during the next one, at every step of it.
+/// Answers from an earlier session arrive at every step of the next session.
 #[test]
 fn late_and_repeated_answers_are_ignored() {
-    let mut room = room_with_differences();
-    room.request(N1, N2);
+    let mut cluster = cluster_with_differences();
+    cluster.request(N1, N2);
     let mut answers = Vec::new();
-    while let Some((from, to, message)) = room.flying.pop_front() {
+    while let Some((from, to, message)) = cluster.in_flight.pop_front() {
         if to == N1 {
             answers.push(message.clone());
         }
-        room.deliver(from, to, message);
+        cluster.deliver(from, to, message);
     }
-    assert_eq!(room.finished(N1).len(), 1);
-    let expected = room_with_differences();
+    assert_eq!(cluster.finished(N1).len(), 1);
+    let expected = cluster_with_differences();
     for id in [N1, N2] {
-        *room.table(id) = expected.nodes[&id].table.clone();
+        *cluster.table(id) = expected.nodes[&id].table.clone();
     }
 
-    room.request(N1, N2);
+    cluster.request(N1, N2);
     let mut ignored = 0;
-    while let Some((from, to, message)) = room.flying.pop_front() {
+    while let Some((from, to, message)) = cluster.in_flight.pop_front() {
         let mut stray = answers.clone();
         if to == N1 {
-            room.deliver(from, to, message.clone());
+            cluster.deliver(from, to, message.clone());
             stray.push(message);
         } else {
-            room.deliver(from, to, message);
+            cluster.deliver(from, to, message);
         }
         for late in stray {
-            room.deliver(N2, N1, late.clone());
+            cluster.deliver(N2, N1, late.clone());
             ignored += 1;
-            assert_eq!(room.counters(N1).messages_ignored, ignored, "taken: {late:?}");
+            assert_eq!(cluster.counters(N1).messages_ignored, ignored, "taken: {late:?}");
         }
     }
-    assert_eq!(room.finished(N1).len(), 1);
-    room.assert_agree(N1, N2);
+    assert_eq!(cluster.finished(N1).len(), 1);
+    cluster.assert_agree(N1, N2);
 }
 
-/// A process that restarts asks under other numbers than its former self.
+/// A restarted process uses different question numbers.
 #[test]
 fn question_numbers_differ_between_incarnations() {
     let ring = Ring::new(&[N1, N2], 1, 2);
@@ -123,22 +124,22 @@ fn question_numbers_differ_between_incarnations() {
     assert_eq!(number(1) & u64::from(u32::MAX), 0);
 }
 
-/// What no honest initiator asks: no answer, no effect, a count.
+/// An invalid question gets no answer and only increments a counter.
 #[test]
 fn forged_questions_are_ignored() {
-    let mut room = room_with_differences();
-    let shared = room.ring.shared_ranges(N1, N2);
-    let digests = room.nodes[&N1].table.range_digests();
+    let mut cluster = cluster_with_differences();
+    let shared = cluster.ring.shared_ranges(N1, N2);
+    let digests = cluster.nodes[&N1].table.range_digests();
     let is_filled = |range: &u64| digests.iter().any(|(until, digest)| until == range && *digest != [0; 32]);
     let range = *shared.iter().find(|range| is_filled(range)).unwrap();
-    let not_shared = room.ring.owned_ranges(N1).iter().find(|id| !shared.contains(&id.0)).unwrap().0;
+    let not_shared = cluster.ring.owned_ranges(N1).iter().find(|id| !shared.contains(&id.0)).unwrap().0;
     let unknown = range.wrapping_add(1);
     let id = RangeId(range);
     let (leaf, keys) = (0..64)
-        .map(|leaf| (leaf, room.table(N1).leaf(id, leaf, None).map(|item| item.key.clone()).collect::<Vec<_>>()))
+        .map(|leaf| (leaf, cluster.table(N1).leaf(id, leaf, None).map(|item| item.key.clone()).collect::<Vec<_>>()))
         .find(|(_, keys)| keys.len() >= 2)
         .expect("a leaf of two keys");
-    let table = &room.nodes[&N1].table;
+    let table = &cluster.nodes[&N1].table;
     let in_range = |key: &Key| table.leaf_of(key);
     let elsewhere =
         (0..).map(number_key).find(|key| in_range(key).is_some_and(|found| found.0 == id && found.1 != leaf));
@@ -195,30 +196,32 @@ fn forged_questions_are_ignored() {
         ("an answer to nothing", SyncMessage::NodesDiffer { question: 0, differ: vec![0] }),
         ("an answer to nothing", SyncMessage::LeavesReply { question: 0, push: vec![], want: vec![], resume: None }),
     ];
-    let (digest, mut ignored) = (room.table(N1).state_digest(), 0);
-    for (what, message) in forged {
-        room.deliver(N2, N1, message);
+    let (digest, mut ignored) = (cluster.table(N1).state_digest(), 0);
+    for (case, message) in forged {
+        cluster.deliver(N2, N1, message);
         ignored += 1;
-        assert_eq!(room.counters(N1).messages_ignored, ignored, "{what} was taken");
-        assert!(room.flying.is_empty(), "{what} was answered");
-        assert_eq!(room.table(N1).state_digest(), digest, "{what} had an effect");
+        assert_eq!(cluster.counters(N1).messages_ignored, ignored, "{case} was taken");
+        assert!(cluster.in_flight.is_empty(), "{case} was answered");
+        assert_eq!(cluster.table(N1).state_digest(), digest, "{case} had an effect");
     }
-    // The same from a node that shares nothing; and the messages that they were forged from are taken.
-    room.deliver(NodeId(77), N1, nodes(vec![node(range, 0, 0)]));
-    assert_eq!(room.counters(N1).messages_ignored, ignored + 1);
-    room.deliver(N2, N1, nodes(vec![node(range, 6, 63)]));
-    room.deliver(N2, N1, leaves(page(range, leaf, Some(&keys[0]), Some(&keys[1]), vec![entry(&keys[1])])));
-    room.deliver(N2, N1, values(&keys[1], Value::LENGTH_MAX));
-    assert_eq!((room.counters(N1).messages_ignored, room.flying.len()), (ignored + 1, 3));
+    // A node that shares no range is ignored too, but the valid forms of these messages are
+    // accepted.
+    cluster.deliver(NodeId(77), N1, nodes(vec![node(range, 0, 0)]));
+    assert_eq!(cluster.counters(N1).messages_ignored, ignored + 1);
+    cluster.deliver(N2, N1, nodes(vec![node(range, 6, 63)]));
+    cluster.deliver(N2, N1, leaves(page(range, leaf, Some(&keys[0]), Some(&keys[1]), vec![entry(&keys[1])])));
+    cluster.deliver(N2, N1, values(&keys[1], Value::LENGTH_MAX));
+    assert_eq!((cluster.counters(N1).messages_ignored, cluster.in_flight.len()), (ignored + 1, 3));
 }
 
-/// What no honest responder answers, under the right number: the session waits on for the real answer, and gets it.
+/// After an invalid answer with the right question number, the session still accepts the real
+/// answer.
 #[test]
 fn forged_answers_leave_the_session_as_it_was() {
-    let mut room = room_with_differences();
-    room.request(N1, N2);
+    let mut cluster = cluster_with_differences();
+    cluster.request(N1, N2);
     let (mut forged_nodes, mut forged_leaves, mut forged_values) = (0, 0, 0);
-    while let Some((from, to, message)) = room.flying.pop_front() {
+    while let Some((from, to, message)) = cluster.in_flight.pop_front() {
         let forged = match &message {
             SyncMessage::NodesDiffer { question, .. } => {
                 forged_nodes += 1;
@@ -234,7 +237,7 @@ fn forged_answers_leave_the_session_as_it_was() {
             SyncMessage::LeavesReply { question, .. } => {
                 forged_leaves += 1;
                 let question = *question;
-                let foreign = (0..).map(number_key).find(|key| !room.nodes[&N1].table.owns(key)).unwrap();
+                let foreign = (0..).map(number_key).find(|key| !cluster.nodes[&N1].table.owns(key)).unwrap();
                 let reply = |push, want, resume| SyncMessage::LeavesReply { question, push, want, resume };
                 let pushed = |key: &Key, value| vec![(key.clone(), version(9, Some(&vec![0; value])))];
                 let resume = |page, after| Some(Resume { page, after });
@@ -255,18 +258,18 @@ fn forged_answers_leave_the_session_as_it_was() {
             _ => vec![],
         };
         for forged in forged {
-            let ignored = room.counters(N1).messages_ignored;
-            room.deliver(N2, N1, forged.clone());
-            assert_eq!(room.counters(N1).messages_ignored, ignored + 1, "taken: {forged:?}");
+            let ignored = cluster.counters(N1).messages_ignored;
+            cluster.deliver(N2, N1, forged.clone());
+            assert_eq!(cluster.counters(N1).messages_ignored, ignored + 1, "taken: {forged:?}");
         }
-        room.deliver(from, to, message);
+        cluster.deliver(from, to, message);
     }
     assert!(forged_nodes > 1 && forged_leaves > 0 && forged_values > 0);
-    assert_eq!(room.finished(N1).len(), 1);
-    room.assert_agree(N1, N2);
+    assert_eq!(cluster.finished(N1).len(), 1);
+    cluster.assert_agree(N1, N2);
 }
 
-/// Messages from anywhere, their numbers drawn near the true ones.
+/// Generates arbitrary messages whose question numbers are close to the real ones.
 fn any_message(ranges: Vec<u64>) -> impl Strategy<Value = SyncMessage> {
     let process =
         AntiEntropy::new(&Ring::new(&[N1, N2], 1, 2), N1, 0, 1, ChaCha8Rng::from_seed([0; 32]), Time(0)).question_next;
@@ -303,37 +306,37 @@ proptest! {
     fn garbage_never_panics_and_never_holds_foreign_keys(
         garbage in prop::collection::vec(any_message(Ring::new(&[N1, N2, N3], 8, 2).ranges().map(|range| range.until).collect()), 1..40),
     ) {
-        let mut room = room_with_differences();
-        room.request(N1, N2);
+        let mut cluster = cluster_with_differences();
+        cluster.request(N1, N2);
         for message in garbage {
-            room.deliver(N2, N1, message);
-            room.deliver_next();
+            cluster.deliver(N2, N1, message);
+            cluster.deliver_next();
         }
-        // It ends, one way or the other, and a later session is whole again.
-        room.settle();
-        while room.nodes[&N1].sync.next_deadline().is_some() {
-            room.pass_deadline(N1);
-            room.settle();
+        // The session finishes or is abandoned, and a later session repairs everything.
+        cluster.settle();
+        while cluster.nodes[&N1].sync.next_deadline().is_some() {
+            cluster.pass_deadline(N1);
+            cluster.settle();
         }
-        room.finished(N1);
-        room.run_session(N1, N2);
-        room.assert_agree(N1, N2);
-        let Room { ring, nodes, .. } = &room;
+        cluster.finished(N1);
+        cluster.run_session(N1, N2);
+        cluster.assert_agree(N1, N2);
+        let TestCluster { ring, nodes, .. } = &cluster;
         prop_assert!(nodes[&N1].table.scan(None).all(|(key, _)| ring.is_replica(N1, key)));
     }
 
     #[test]
-    fn under_losses_a_finished_session_is_a_whole_one(lost in prop::collection::btree_set(0_usize..60, 0..20)) {
-        let mut room = room_with_differences();
-        room.lost = lost;
-        room.request(N1, N2);
-        room.settle();
-        while room.nodes[&N1].sync.next_deadline().is_some() {
-            prop_assert_eq!(room.finished(N1), []);
-            room.pass_deadline(N1);
-            room.settle();
+    fn finished_session_is_complete_despite_lost_messages(lost in prop::collection::btree_set(0_usize..60, 0..20)) {
+        let mut cluster = cluster_with_differences();
+        cluster.lost = lost;
+        cluster.request(N1, N2);
+        cluster.settle();
+        while cluster.nodes[&N1].sync.next_deadline().is_some() {
+            prop_assert_eq!(cluster.finished(N1), []);
+            cluster.pass_deadline(N1);
+            cluster.settle();
         }
-        prop_assert_eq!(room.finished(N1).len(), 1);
-        room.assert_agree(N1, N2);
+        prop_assert_eq!(cluster.finished(N1).len(), 1);
+        cluster.assert_agree(N1, N2);
     }
 }

@@ -1,4 +1,4 @@
-//! Nodes in a room: every session ends in equal tables, or in abandonment.
+//! A test cluster for Merkle sessions. Every session must end with equal tables or be abandoned.
 
 mod faults;
 mod repair;
@@ -60,13 +60,13 @@ impl SyncHost for Host<'_> {
 }
 
 /// Some nodes and the messages between them, in order.
-struct Room {
+struct TestCluster {
     ring: Ring,
     nodes: NodeMap<Node>,
     now: Time,
-    /// Whom everybody holds for dead.
+    /// The nodes that are marked down on every node.
     dead: BTreeSet<NodeId>,
-    flying: VecDeque<(NodeId, NodeId, SyncMessage)>,
+    in_flight: VecDeque<(NodeId, NodeId, SyncMessage)>,
     /// Messages sent so far.
     sent: usize,
     /// The messages, by their number, that get lost.
@@ -75,12 +75,12 @@ struct Room {
     frame_longest: usize,
 }
 
-impl Room {
-    fn new(members: u16, replication: u8, depth: u8) -> Room {
-        Room::with_schedule(members, replication, depth, 0)
+impl TestCluster {
+    fn new(members: u16, replication: u8, depth: u8) -> TestCluster {
+        TestCluster::with_schedule(members, replication, depth, 0)
     }
 
-    fn with_schedule(members: u16, replication: u8, depth: u8, interval_ms: u64) -> Room {
+    fn with_schedule(members: u16, replication: u8, depth: u8, interval_ms: u64) -> TestCluster {
         let members: Vec<NodeId> = (1..=members).map(NodeId).collect();
         let ring = Ring::new(&members, 8, replication);
         let node = |&id: &NodeId| {
@@ -89,19 +89,19 @@ impl Room {
             (id, Node { sync, table: Table::new(&ring.owned_token_ranges(id), depth) })
         };
         let nodes = members.iter().map(node).collect();
-        Room {
+        TestCluster {
             ring,
             nodes,
             now: Time(0),
             dead: BTreeSet::new(),
-            flying: VecDeque::new(),
+            in_flight: VecDeque::new(),
             sent: 0,
             lost: BTreeSet::new(),
             frame_longest: 0,
         }
     }
 
-    /// Lets a node do something and collects what it sends.
+    /// Runs `act` on a node and collects the messages that it sends.
     fn act<T>(&mut self, id: NodeId, act: impl FnOnce(Time, &mut AntiEntropy, &mut Host<'_>) -> T) -> T {
         let node = self.nodes.get_mut(&id).unwrap();
         let mut host = Host { table: &mut node.table, sent: Vec::new(), dead: &self.dead };
@@ -109,7 +109,8 @@ impl Room {
         for (to, message) in host.sent {
             let frame = codec::encode(&PeerMessage::Sync(message.clone()));
             self.frame_longest = self.frame_longest.max(frame.len());
-            // Whatever a test is about, each message keeps to its own bound: payload, one entry over it, and envelope.
+            // Every test checks the size bound of each message: the payload, one extra entry, and
+            // the envelope.
             let (payload, value, envelope) = (256 * 1024, Key::LENGTH_MAX + Value::LENGTH_MAX, 8 * 1024);
             let bound = match &message {
                 SyncMessage::Nodes { .. } | SyncMessage::NodesDiffer { .. } => 64 * 1024,
@@ -121,7 +122,7 @@ impl Room {
             assert!(frame.len() <= bound, "{} bytes, the bound is {bound}", frame.len());
             assert_eq!(codec::decode(&frame), Ok(PeerMessage::Sync(message.clone())), "a frame was not itself again");
             if !self.lost.contains(&self.sent) {
-                self.flying.push_back((id, to, message));
+                self.in_flight.push_back((id, to, message));
             }
             self.sent += 1;
         }
@@ -138,12 +139,12 @@ impl Room {
 
     /// Delivers one message; `false`: there was none.
     fn deliver_next(&mut self) -> bool {
-        let Some((from, to, message)) = self.flying.pop_front() else { return false };
+        let Some((from, to, message)) = self.in_flight.pop_front() else { return false };
         self.deliver(from, to, message);
         true
     }
 
-    /// Delivers until nobody says anything more.
+    /// Delivers messages until none is in flight.
     fn settle(&mut self) {
         let mut steps = 0;
         while self.deliver_next() {
@@ -152,7 +153,7 @@ impl Room {
         }
     }
 
-    /// Lets the time of a node's next deadline come.
+    /// Advances the clock to a node's next deadline and handles it.
     fn pass_deadline(&mut self, id: NodeId) {
         self.now = self.now.max(self.nodes[&id].sync.next_deadline().expect("a deadline"));
         self.act(id, |now, sync, host| sync.on_deadline(now, host));
@@ -186,7 +187,7 @@ impl Room {
         }
     }
 
-    /// Digests of the ranges that both hold, as one of them has them.
+    /// Returns the digests that `id` has for the ranges that it shares with `peer`.
     fn shared_digests(&self, id: NodeId, peer: NodeId) -> Vec<(u64, [u8; 32])> {
         let shared = self.ring.shared_ranges(id, peer);
         let digests = self.nodes[&id].table.range_digests();
@@ -197,7 +198,7 @@ impl Room {
         assert_eq!(self.shared_digests(a, b), self.shared_digests(b, a), "{a} and {b} hold different data");
     }
 
-    /// A second session must find nothing, at the price of the roots alone.
+    /// Asserts that another session finds no difference and compares only the roots.
     fn assert_nothing_left(&mut self, a: NodeId, b: NodeId) {
         let report = self.run_session(a, b);
         let ranges_compared = self.ring.shared_ranges(a, b).len() as u64;

@@ -26,8 +26,8 @@ fn node(id: NodeId, planted: Planted) -> Node {
     let ring = Arc::new(Ring::new(&[A, B], 2, 2));
     let config = CausalConfig { merkle_depth: 4, log_max: 100_000, planted };
     let content = CausalContent::default();
-    let life = 0xdead_beef_0000_0000 | u64::from(id.0);
-    let store = CausalStore::open(id, life, ring, config, content, &mut WriteBatch::default());
+    let incarnation = 0xdead_beef_0000_0000 | u64::from(id.0);
+    let store = CausalStore::open(id, incarnation, ring, config, content, &mut WriteBatch::default());
     Node { store, exchanges: Exchanges::new(u64::from(id.0)) }
 }
 
@@ -37,7 +37,7 @@ fn write(node: &mut Node, number: usize) {
     node.store.write(&key, Some(value), &VersionVector::default(), &mut WriteBatch::default());
 }
 
-/// B's answer to A's question, and A's to that.
+/// Delivers A's request to B and B's answer to A. Returns the answer and A's reaction.
 fn turn(a: &mut Node, b: &mut Node, request: ExchangeMessage) -> (ExchangeMessage, Reaction) {
     let mut durable = WriteBatch::default();
     let reaction = b.exchanges.on_message(Time(0), A, request, &mut b.store, &mut durable).expect("a question");
@@ -46,7 +46,7 @@ fn turn(a: &mut Node, b: &mut Node, request: ExchangeMessage) -> (ExchangeMessag
     (answer, reaction)
 }
 
-/// Both have compared everything: nothing, as yet.
+/// Returns two empty nodes that have done a full comparison.
 fn compared(planted: Planted) -> (Node, Node) {
     let (mut a, mut b) = (node(A, planted), node(B, planted));
     let request = a.exchanges.start(Time(0), B, &a.store).expect("none is running");
@@ -57,7 +57,7 @@ fn compared(planted: Planted) -> (Node, Node) {
     (a, b)
 }
 
-/// Carries an exchange to its end; the pages and their bytes on the wire.
+/// Runs an exchange to its end. Returns the number of pages and of encoded bytes.
 fn exchange(a: &mut Node, b: &mut Node) -> (usize, usize) {
     let (mut pages, mut bytes) = (0, 0);
     let mut request = a.exchanges.start(Time(0), B, &a.store);
@@ -82,7 +82,7 @@ fn pages_of_a_long_exchange(planted: Planted) -> Result<(), &'static str> {
     }
     assert!(pages >= 3, "{pages}");
     assert_eq!(a.store.clock().base(b.store.actor()), COUNT as u64);
-    // A's next question tells B that A knows all of it, and its log is empty.
+    // A's next request shows B that A has every dot, so B can empty its log.
     exchange(&mut a, &mut b);
     for node in [&mut a, &mut b] {
         (0..10).for_each(|_| node.store.prune_step(&mut WriteBatch::default()));
@@ -152,7 +152,7 @@ fn a_comparison_with_a_store_that_was_lost_since_does_not_count() {
 }
 
 #[test]
-fn an_update_that_claims_what_nobody_made_changes_nothing() {
+fn update_with_impossible_dots_changes_nothing() {
     let (mut a, b) = compared(Planted::NONE);
     let update = |dot: Dot, vector: VersionVector, dots: Vec<Dot>| {
         let mut container = Container::default();
@@ -161,14 +161,14 @@ fn an_update_that_claims_what_nobody_made_changes_nothing() {
     };
     let none = VersionVector::default;
     let (mine, theirs) = (a.store.actor(), b.store.actor());
-    let stranger = ActorId { node: NodeId(9), life: 1 };
+    let non_member = ActorId { node: NodeId(9), life: 1 };
     let dot = |actor, counter| Dot { actor, counter };
     let mut empty_key = update(dot(theirs, 1), none(), vec![]);
     empty_key.key = Key(vec![]);
     let bad = [
         update(dot(mine, 1), none(), vec![]),
-        update(dot(stranger, 1), none(), vec![]),
-        update(dot(theirs, 1), [(stranger, 4)].into_iter().collect(), vec![]),
+        update(dot(non_member, 1), none(), vec![]),
+        update(dot(theirs, 1), [(non_member, 4)].into_iter().collect(), vec![]),
         update(dot(theirs, 1), none(), vec![dot(theirs, 7)]),
         update(dot(theirs, 1), none(), vec![dot(mine, 1)]),
         empty_key,
@@ -186,7 +186,7 @@ fn an_update_that_claims_what_nobody_made_changes_nothing() {
 }
 
 #[test]
-fn siblings_nobody_merges_are_refused_at_the_bound() {
+fn writes_are_refused_at_the_sibling_limit() {
     let mut a = node(A, Planted::NONE);
     let (key, none) = (Key(b"k".to_vec()), VersionVector::default());
     for number in 0..SIBLINGS_MAX {
@@ -205,61 +205,61 @@ fn siblings_nobody_merges_are_refused_at_the_bound() {
     assert_eq!(a.store.get(&key).values().len(), 1);
 }
 
-/// What paging finds.
+/// The planted bug that the paging test detects.
 #[cfg(feature = "planted-bugs")]
 pub(crate) const PLANTED: crate::planted::Bug = crate::planted::Bug::ExchangeClaimsFirstPage;
 
-/// A's question, and B's answer, which A has not seen yet.
-fn asked(a: &mut Node, b: &mut Node) -> ExchangeMessage {
+/// Starts an exchange and returns B's answer without delivering it.
+fn pending_answer(a: &mut Node, b: &mut Node) -> ExchangeMessage {
     let request = a.exchanges.start(Time(0), B, &a.store).expect("none is running");
     let reaction = b.exchanges.on_message(Time(0), A, request, &mut b.store, &mut WriteBatch::default());
     reaction.and_then(|reaction| reaction.send).expect("an answer")
 }
 
-fn takes(a: &mut Node, answer: &ExchangeMessage) -> Option<Reaction> {
+fn deliver_answer(a: &mut Node, answer: &ExchangeMessage) -> Option<Reaction> {
     a.exchanges.on_message(Time(0), B, answer.clone(), &mut a.store, &mut WriteBatch::default())
 }
 
 #[test]
 fn the_answer_to_an_exchange_that_was_given_up_is_not_taken_for_that_of_the_next() {
-    let ways: [fn(&mut Exchanges); 3] = [
+    let cancellations: [fn(&mut Exchanges); 3] = [
         |exchanges| exchanges.abandon(B),
         |exchanges| exchanges.expire(Time(0).plus_ms(ANSWER_TIMEOUT_MS)),
         Exchanges::on_ring,
     ];
-    for (give_up, are_compared) in ways.into_iter().flat_map(|way| [(way, false), (way, true)]) {
+    for (give_up, are_compared) in cancellations.into_iter().flat_map(|cancel| [(cancel, false), (cancel, true)]) {
         let (mut a, mut b) =
             if are_compared { compared(Planted::NONE) } else { (node(A, Planted::NONE), node(B, Planted::NONE)) };
-        let late = asked(&mut a, &mut b);
+        let late = pending_answer(&mut a, &mut b);
         assert!(a.exchanges.is_running(B));
         assert_eq!(a.exchanges.next_deadline(), Some(Time(0).plus_ms(ANSWER_TIMEOUT_MS)));
         give_up(&mut a.exchanges);
         assert_eq!(a.exchanges.next_deadline(), None);
-        let awaited = asked(&mut a, &mut b);
-        assert!(takes(&mut a, &late).is_none() && takes(&mut a, &awaited).is_some());
+        let awaited = pending_answer(&mut a, &mut b);
+        assert!(deliver_answer(&mut a, &late).is_none() && deliver_answer(&mut a, &awaited).is_some());
     }
 }
 
 #[test]
-fn a_page_is_of_the_life_that_began_the_answer_and_goes_beyond_the_page_before() {
+fn pages_must_come_from_one_actor_and_make_progress() {
     let (mut a, mut b) = compared(Planted::NONE);
     (0..5_000).for_each(|number| write(&mut b, number));
-    let first = asked(&mut a, &mut b);
+    let first = pending_answer(&mut a, &mut b);
     let ExchangeMessage::Page { resume: first_end, .. } = first else { panic!("no page") };
-    let request = takes(&mut a, &first).and_then(|reaction| reaction.send).expect("there is more");
+    let request = deliver_answer(&mut a, &first).and_then(|reaction| reaction.send).expect("there is more");
     let reaction = b.exchanges.on_message(Time(0), A, request, &mut b.store, &mut WriteBatch::default());
     let second = reaction.and_then(|reaction| reaction.send).expect("an answer");
-    for is_of_another_life in [false, true] {
+    for is_from_another_actor in [false, true] {
         let mut forged = second.clone();
         let ExchangeMessage::Page { actor, resume, .. } = &mut forged else { panic!("no page") };
-        if is_of_another_life {
+        if is_from_another_actor {
             actor.life += 1
         } else {
             *resume = first_end
         }
-        assert_eq!(takes(&mut a, &forged), None);
+        assert_eq!(deliver_answer(&mut a, &forged), None);
     }
-    assert!(takes(&mut a, &second).is_some());
+    assert!(deliver_answer(&mut a, &second).is_some());
 }
 
 #[test]
@@ -270,16 +270,16 @@ fn a_page_ends_by_its_dots_or_by_its_bytes() {
             let (key, value) = (Key(format!("{number:010}").into_bytes()), Some(Value(vec![7; length])));
             b.store.write(&key, value, &VersionVector::default(), &mut WriteBatch::default());
         }
-        let page = asked(&mut a, &mut b);
+        let page = pending_answer(&mut a, &mut b);
         assert!(matches!(&page, ExchangeMessage::Page { updates, resume: Some(_), .. } if updates.len() == in_page));
-        let request = takes(&mut a, &page).and_then(|reaction| reaction.send).expect("there is more");
+        let request = deliver_answer(&mut a, &page).and_then(|reaction| reaction.send).expect("there is more");
         turn(&mut a, &mut b, request);
         assert_eq!(b.store.counters().updates_sent, written);
         assert_eq!((a.store.counters().exchanges_compared, a.store.counters().exchanges_finished), (1, 1));
     }
 }
 
-/// What its former life or another node wrote, the peer may have heard of only in part.
+/// The peer may have only some of the dots of its earlier actor or of another node.
 #[test]
 fn an_exchange_vouches_for_the_peers_own_dots_and_those_of_its_proxies() {
     let (mut a, mut b) = compared(Planted::NONE);
@@ -291,7 +291,7 @@ fn an_exchange_vouches_for_the_peers_own_dots_and_those_of_its_proxies() {
 }
 
 #[test]
-fn what_a_peer_vouches_for_holds_once_that_very_store_was_compared_with() {
+fn vouched_clocks_are_adopted_only_after_comparing_with_the_same_store() {
     for loses_its_disk in [false, true] {
         let (mut a, mut b) = compared(Planted::NONE);
         a.exchanges.to_ask.push(B);

@@ -1,11 +1,14 @@
-//! Some nodes with disks, and a network that loses, doubles and delays, against sets of writes.
+//! A randomized model test of causal stores with disks and a network that loses, duplicates and
+//! delays messages.
 //!
-//! A write is acknowledged when two of its three replicas have it on their disks, and at most one disk is lost between two times at
-//! which everything was repaired. Under that:
-//! - an acknowledged value is there in the end unless some write that had seen it overwrote it;
-//! - a value that an acknowledged write had seen is gone in the end, and stays so whatever arrives late;
-//! - a node that accounts for the dot of a key of its own holds its value, unless somebody overwrote it;
-//! - after enough exchanges all replicas are equal, the logs are empty, and of deletes nothing is left.
+//! A write is acknowledged when it is durable on two of its three replicas. At most one disk is
+//! lost between two complete repairs. The test checks that:
+//! - an acknowledged value survives unless a write that saw it overwrote it;
+//! - a value that an acknowledged write saw is eventually gone, and late messages do not restore
+//!   it;
+//! - a node that accounts for a dot of one of its keys holds the value, unless it was overwritten;
+//! - after enough exchanges, all replicas are equal, the logs are empty, and deletes leave no
+//!   trace.
 
 use alloc::collections::{BTreeMap, BTreeSet, VecDeque};
 use alloc::format;
@@ -39,7 +42,7 @@ enum Message {
 struct Node {
     running: Option<(CausalStore, Exchanges)>,
     disk: BTreeMap<Vec<u8>, Vec<u8>>,
-    /// What waits for the disk: a batch, and what is sent after it.
+    /// The batches waiting for the disk, each with the messages to send afterward.
     pending: VecDeque<(WriteBatch, Vec<(NodeId, Message)>)>,
 }
 
@@ -52,7 +55,8 @@ struct Write {
     /// Nodes that have it on their disks, or had.
     holders: BTreeSet<NodeId>,
     acknowledged: bool,
-    /// Its coordinator died before it was on any disk: it never happened, and its dot is made again.
+    /// Whether the coordinator crashed before the write reached any disk. The write then never
+    /// happened, and its dot is reused.
     void: bool,
 }
 
@@ -62,16 +66,16 @@ struct Model {
     planted: Planted,
     log_max: usize,
     nodes: BTreeMap<NodeId, Node>,
-    flying: Vec<(NodeId, NodeId, Message)>,
+    in_flight: Vec<(NodeId, NodeId, Message)>,
     /// Copies that arrive long afterwards.
     late: Vec<(NodeId, NodeId, Message)>,
     writes: Vec<Write>,
-    /// What clients have read: a key, its context, and the writes it covers.
+    /// The results of client reads: the key, its context, and the writes that the context covers.
     reads: Vec<(Key, Vec<u8>, BTreeSet<usize>)>,
-    lives: u64,
+    incarnations: u64,
     disks_lost: usize,
     comparisons: usize,
-    siblings_most: usize,
+    siblings_max: usize,
     removed: u64,
 }
 
@@ -98,14 +102,14 @@ impl Model {
             planted,
             log_max,
             nodes: members.iter().map(|node| (*node, Node::default())).collect(),
-            flying: Vec::new(),
+            in_flight: Vec::new(),
             late: Vec::new(),
             writes: Vec::new(),
             reads: Vec::new(),
-            lives: 0,
+            incarnations: 0,
             disks_lost: 0,
             comparisons: 0,
-            siblings_most: 0,
+            siblings_max: 0,
             removed: 0,
         };
         members.iter().for_each(|node| model.start(*node));
@@ -121,7 +125,7 @@ impl Model {
     }
 
     fn start(&mut self, node: NodeId) {
-        self.lives += 1;
+        self.incarnations += 1;
         let mut content = CausalContent::default();
         let state = self.nodes.get_mut(&node).unwrap();
         for (key, value) in &state.disk {
@@ -129,15 +133,15 @@ impl Model {
         }
         let config = CausalConfig { merkle_depth: 3, log_max: self.log_max, planted: self.planted };
         let mut durable = WriteBatch::default();
-        let store = CausalStore::open(node, self.lives, self.ring.clone(), config, content, &mut durable);
-        state.running = Some((store, Exchanges::new(self.lives)));
+        let store = CausalStore::open(node, self.incarnations, self.ring.clone(), config, content, &mut durable);
+        state.running = Some((store, Exchanges::new(self.incarnations)));
         state.pending.push_back((durable, Vec::new()));
     }
 
     fn stop(&mut self, node: NodeId) {
         let state = self.nodes.get_mut(&node).unwrap();
         self.removed += state.running.take().map_or(0, |(store, _)| store.counters().containers_removed);
-        // Some of what waited may have reached the disk, in order.
+        // A prefix of the pending batches may have reached the disk.
         let durable = self.rng.random_range(0..=state.pending.len());
         let batches: Vec<WriteBatch> =
             core::mem::take(&mut state.pending).into_iter().take(durable).map(|(batch, _)| batch).collect();
@@ -152,7 +156,7 @@ impl Model {
         }
     }
 
-    /// Lets a node do something; what it sends waits for its disk.
+    /// Runs `act` on a node. Its messages are held until its batch is durable.
     fn act<T>(
         &mut self,
         node: NodeId,
@@ -169,7 +173,7 @@ impl Model {
     fn sync(&mut self, node: NodeId) {
         for (batch, send) in core::mem::take(&mut self.nodes.get_mut(&node).unwrap().pending) {
             self.apply(node, batch);
-            self.flying.extend(send.into_iter().map(|(to, message)| (node, to, message)));
+            self.in_flight.extend(send.into_iter().map(|(to, message)| (node, to, message)));
         }
     }
 
@@ -179,7 +183,8 @@ impl Model {
             let logged = |write: &&mut Write| !write.void && codec::log_key(write.dot) == key;
             if let Some(write) = self.writes.iter_mut().find(logged) {
                 write.holders.insert(node);
-                // What a client would hear: acknowledgements of distinct nodes, durable.
+                // A client sees an acknowledgment once enough distinct nodes have the write
+                // durably.
                 write.acknowledged |= write.holders.len() >= WRITE_LEVEL;
             }
             disk.insert(key, value);
@@ -193,14 +198,14 @@ impl Model {
         if !self.is_up(node) || !self.ring.is_replica(node, key) {
             return;
         }
-        // What is not on the disk yet may not be told.
+        // A read must not return state that is not durable yet.
         self.sync(node);
         let (store, _) = self.nodes[&node].running.as_ref().unwrap();
         let container = store.get(key);
         let context = CausalContext { vector: container.vector().clone() };
         let covered = |(_, write): &(usize, &Write)| write.key == *key && context.vector.contains(write.dot);
         let seen = self.writes.iter().enumerate().filter(covered).map(|(index, _)| index).collect();
-        self.siblings_most = self.siblings_most.max(container.values().len());
+        self.siblings_max = self.siblings_max.max(container.values().len());
         self.reads.push((key.clone(), context.encode(key), seen));
     }
 
@@ -208,7 +213,7 @@ impl Model {
         if !self.is_up(node) || !self.ring.is_replica(node, key) {
             return;
         }
-        let of_key = self.reads.iter().filter(|(of, ..)| of == key);
+        let of_key = self.reads.iter().filter(|(read_key, ..)| read_key == key);
         let read = of_key.choose(&mut self.rng).filter(|_| with_context).cloned();
         let (_, context, seen) = read.unwrap_or((key.clone(), Vec::new(), BTreeSet::new()));
         let context = CausalContext::decode(&context, key).unwrap();
@@ -285,7 +290,7 @@ impl Model {
         NodeId(self.rng.random_range(1..=NODES))
     }
 
-    /// One thing happens.
+    /// Executes one random step.
     fn step(&mut self, faults: bool) -> Result<(), String> {
         let (node, other) = (self.random_node(), self.random_node());
         let key = key(self.rng.random_range(0..KEYS));
@@ -301,10 +306,10 @@ impl Model {
             62..66 if !self.is_up(node) => self.start(node),
             66..67 if faults && !self.late.is_empty() => {
                 let message = self.late.swap_remove(self.rng.random_range(0..self.late.len()));
-                self.flying.push(message);
+                self.in_flight.push(message);
             }
-            _ if !self.flying.is_empty() => {
-                let (from, to, message) = self.flying.swap_remove(self.rng.random_range(0..self.flying.len()));
+            _ if !self.in_flight.is_empty() => {
+                let (from, to, message) = self.in_flight.swap_remove(self.rng.random_range(0..self.in_flight.len()));
                 let fate = self.rng.random_range(0..100);
                 if fate < 15 && self.late.len() < 200 {
                     self.late.push((from, to, message.clone()));
@@ -318,7 +323,8 @@ impl Model {
         self.check_clock(node)
     }
 
-    /// Whoever accounts for a dot of its own key holds the value, unless somebody overwrote it.
+    /// Checks that a node that accounts for a dot of one of its keys holds the value, unless it was
+    /// overwritten.
     fn check_clock(&self, node: NodeId) -> Result<(), String> {
         let Some((store, _)) = &self.nodes[&node].running else { return Ok(()) };
         let overwritten: BTreeSet<usize> =
@@ -336,7 +342,7 @@ impl Model {
         Ok(())
     }
 
-    /// No faults: everybody exchanges with everybody until nothing is left to do.
+    /// Runs fault-free exchanges between all nodes until they converge, and checks the result.
     fn settle(&mut self) -> Result<(), String> {
         for node in self.members() {
             if !self.is_up(node) {
@@ -367,7 +373,7 @@ impl Model {
     fn quiesce(&mut self) {
         loop {
             self.members().into_iter().for_each(|node| self.sync(node));
-            let Some((from, to, message)) = self.flying.pop() else { return };
+            let Some((from, to, message)) = self.in_flight.pop() else { return };
             self.deliver(from, to, message);
         }
     }
@@ -402,7 +408,7 @@ impl Model {
             if !store.log().is_empty() {
                 return Err(format!("{node} still logs {:?}", store.log().iter_after(None).collect::<Vec<_>>()));
             }
-            // A lost disk leaves gaps in its former actor's dots that nobody can close.
+            // A lost disk leaves permanent gaps in the dots of its former actor.
             if store.bare_len() > 0 && self.disks_lost == 0 {
                 return Err(format!("{node} still keeps {} containers without values", store.bare_len()));
             }
@@ -435,11 +441,11 @@ fn nothing_acknowledged_is_lost_nothing_overwritten_returns_and_nothing_is_left_
         let mut model = Model::new(seed, 10_000, Planted::NONE);
         model.run(6).unwrap_or_else(|error| panic!("seed {seed}: {error}"));
         comparisons += model.comparisons;
-        siblings = siblings.max(model.siblings_most);
+        siblings = siblings.max(model.siblings_max);
         removed += model.removed;
         acknowledged += model.writes.iter().filter(|write| write.acknowledged).count();
     }
-    // That it was worth something.
+    // Check that the runs exercised the interesting cases.
     assert!(comparisons > 12 && siblings > 3 && removed > 12, "{comparisons} {siblings} {removed}");
     assert!(acknowledged > 900, "{acknowledged}");
 }
@@ -455,7 +461,7 @@ fn a_log_that_is_too_small_falls_back_to_full_comparisons() {
     assert!(comparisons > 60, "{comparisons}");
 }
 
-/// What the model finds.
+/// The planted bugs that the model detects.
 #[cfg(feature = "planted-bugs")]
 pub(crate) const PLANTED: &[crate::planted::Bug] = {
     use crate::planted::Bug;

@@ -1,4 +1,4 @@
-//! The data types against sets of dots.
+//! Tests the causal data types against a reference model based on sets of dots.
 
 use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::vec;
@@ -65,10 +65,10 @@ proptest! {
         joined.join(&clock_of(&b));
         prop_assert_eq!(&joined, &clock_of(&a.union(&b).copied().collect()));
 
-        let mut one = clock_of(&a);
-        one.join_entry(actor(node), &clock_of(&b));
+        let mut single_entry = clock_of(&a);
+        single_entry.join_entry(actor(node), &clock_of(&b));
         let theirs = b.iter().filter(|dot| dot.actor == actor(node));
-        prop_assert_eq!(&one, &clock_of(&a.iter().chain(theirs).copied().collect()));
+        prop_assert_eq!(&single_entry, &clock_of(&a.iter().chain(theirs).copied().collect()));
 
         let mut raised = clock_of(&a);
         raised.raise(actor(node), base);
@@ -129,7 +129,7 @@ fn an_unordered_vector_or_container_from_outside_is_refused() {
 }
 
 #[test]
-fn a_late_message_of_a_former_life_changes_no_row() {
+fn late_message_from_an_earlier_actor_changes_no_watermark() {
     let (old, new) = (ActorId { node: NodeId(1), life: 1 }, ActorId { node: NodeId(1), life: 2 });
     let known = clock_of(&BTreeSet::from([dot(2, 1)]));
     let mut watermarks = Watermarks::default();
@@ -141,7 +141,8 @@ fn a_late_message_of_a_former_life_changes_no_row() {
     assert!(!watermarks.knows(NodeId(1), dot(2, 1)));
 }
 
-/// A key's replica by sets: the dots it has seen of the key, and those among them whose values live.
+/// The reference model of a replica of one key: the dots that it has seen, and those whose values
+/// are live.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 struct Naive {
     seen: BTreeSet<Dot>,
@@ -160,7 +161,8 @@ impl Naive {
     }
 }
 
-/// Replicas 1 to 3 of one key, each as a container, and as sets. Writes have seen what some replica had, then or earlier.
+/// Replicas 1 to 3 of one key, each as a container and as a reference model. Each write uses a
+/// context read earlier from some replica.
 #[derive(Default)]
 struct Pair {
     container: BTreeMap<u16, Container>,
@@ -244,7 +246,7 @@ proptest! {
             let naive = &pair.naive[node];
             prop_assert_eq!(container.dots().collect::<BTreeSet<Dot>>(), naive.live.clone());
             for other in 1..4 {
-                // What the vector covers was seen or, being of another key or lost, never made here.
+                // The vector's counter is the highest dot seen from that actor.
                 let seen = naive.seen.iter().filter(|dot| dot.actor == actor(other)).map(|dot| dot.counter).max();
                 prop_assert_eq!(container.vector().get(actor(other)), seen.unwrap_or(0));
             }
@@ -280,11 +282,11 @@ proptest! {
             prop_assert!(container.vector().iter().all(|(actor, counter)| stripped.vector().get(actor) >= counter));
             prop_assert_eq!(joined(&stripped, &container), stripped.clone());
 
-            let mut strange = container.clone();
-            strange.strip(&clock_of(&others));
+            let mut partly_stripped = container.clone();
+            partly_stripped.strip(&clock_of(&others));
             for (actor, counter) in container.vector().iter() {
-                let kept = strange.vector().get(actor);
-                prop_assert_eq!(kept, if counter > clock_of(&others).base(actor) { counter } else { 0 });
+                let remaining = partly_stripped.vector().get(actor);
+                prop_assert_eq!(remaining, if counter > clock_of(&others).base(actor) { counter } else { 0 });
             }
         }
     }

@@ -1,4 +1,4 @@
-//! What a store says of its keys before and after the ring changes, with a restart in between.
+//! Tests of the causal store across ring changes, with and without a restart.
 
 use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::format;
@@ -41,14 +41,14 @@ fn open(node: NodeId, disk: &mut Disk) -> CausalStore {
     store
 }
 
-/// A key that these two hold while there are three nodes.
+/// Returns a key that these two nodes hold in the three-node ring.
 fn key_of(holders: [NodeId; 2]) -> Key {
     let ring = ring(&[A, B, C]);
     let keys = (0..).map(|number| Key(format!("{number}").into_bytes()));
     keys.into_iter().find(|key| holders.iter().all(|node| ring.is_replica(*node, key))).expect("some key")
 }
 
-/// C leaves for good. The store as it runs, and as it starts again behind the move.
+/// Removes C from the ring. Returns the running store and the store as reopened from its disk.
 fn without_c(mut store: CausalStore, disk: &mut Disk) -> [CausalStore; 2] {
     let mut durable = WriteBatch::default();
     let members = Members { ever: [A, B, C].into(), keepers: BTreeSet::new(), view: View(1) };
@@ -81,7 +81,7 @@ fn a_node_that_gains_a_key_claims_to_have_seen_nothing_of_it() {
 }
 
 #[test]
-fn what_was_deleted_before_the_change_is_known_after_it() {
+fn deletes_survive_a_ring_change() {
     let (own, mut disk) = (key_of([A, B]), Disk::new());
     let mut a = open(A, &mut disk);
     let mut durable = WriteBatch::default();
@@ -97,7 +97,7 @@ fn what_was_deleted_before_the_change_is_known_after_it() {
 }
 
 #[test]
-fn claims_wait_until_everybody_was_compared_and_then_cover_who_has_left() {
+fn claims_wait_for_all_comparisons_and_then_cover_departed_nodes() {
     let (own, of_others, mut disk) = (key_of([A, C]), key_of([B, C]), Disk::new());
     let (a, mut c) = (open(A, &mut disk), open(C, &mut Disk::new()));
     c.write(&of_others, None, &VersionVector::default(), &mut WriteBatch::default());
@@ -141,7 +141,7 @@ fn a_node_vouches_for_what_it_shares_and_its_clock_speaks_for() {
 }
 
 #[test]
-fn what_was_vouched_for_is_passed_on_and_goes_with_the_range() {
+fn vouched_clocks_propagate_and_are_dropped_with_their_range() {
     let (own, durable) = (key_of([A, B]), &mut WriteBatch::default());
     let (mut a, mut b) = (open(A, &mut Disk::new()), open(B, &mut Disk::new()));
     b.write(&own, None, &VersionVector::default(), durable);
@@ -156,7 +156,7 @@ fn what_was_vouched_for_is_passed_on_and_goes_with_the_range() {
 }
 
 #[test]
-fn what_is_vouched_for_fits_into_a_frame_however_many_actors_there_are() {
+fn vouched_clocks_fit_in_a_frame_for_any_number_of_actors() {
     let mut a = open(A, &mut Disk::new());
     (0..16_000).for_each(|life| a.clock.raise(ActorId { node: B, life: u64::MAX - life }, u64::MAX));
     let vouched = a.vouch(B);

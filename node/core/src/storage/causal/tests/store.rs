@@ -1,4 +1,4 @@
-//! One store and its parts: bounds, what is written to the disk, and what can't have come from a replica.
+//! Tests of a single causal store: its limits, its disk writes, and the rejection of invalid input.
 
 use alloc::collections::BTreeSet;
 use alloc::format;
@@ -22,7 +22,7 @@ fn ring(members: &[NodeId]) -> Arc<Ring> {
     Arc::new(Ring::new(members, 4, 2))
 }
 
-/// Of n1, which holds every key with n2.
+/// Returns the store of n1, which shares every key with n2.
 fn store(log_max: usize) -> CausalStore {
     let config = CausalConfig { merkle_depth: 4, log_max, planted: Planted::NONE };
     CausalStore::open(A, 1, ring(&[A, B]), config, CausalContent::default(), &mut WriteBatch::default())
@@ -36,7 +36,7 @@ fn put(store: &mut CausalStore, number: usize, durable: &mut WriteBatch) -> Upda
     store.write(&key(number), Some(Value(vec![7])), &VersionVector::default(), durable)
 }
 
-/// n3 comes in; `keepers` may keep something from before.
+/// Adds n3 to the ring. `keepers` may hold hints from the earlier view.
 fn with_c(store: &mut CausalStore, keepers: &[NodeId]) -> WriteBatch {
     let members = Members { ever: [A, B, C].into(), keepers: BTreeSet::from_iter(keepers.to_vec()), view: View(1) };
     let mut durable = WriteBatch::default();
@@ -68,7 +68,7 @@ fn pruning_gets_past_more_dots_than_one_step_looks_at() {
 }
 
 #[test]
-fn what_changes_nothing_is_not_written() {
+fn no_op_changes_are_not_written() {
     let (mut store, mut durable) = (store(9), WriteBatch::default());
     store.write(&key(1), None, &VersionVector::default(), &mut durable);
     assert_eq!((durable.deletes.len(), store.counters().containers_removed), (0, 0), "there was nothing to delete");
@@ -90,7 +90,7 @@ fn what_changes_nothing_is_not_written() {
 }
 
 #[test]
-fn a_comparison_with_a_neighbours_new_life_replaces_that_with_its_former() {
+fn comparison_with_a_new_actor_replaces_the_old_one() {
     let mut store = store(9);
     for (life, forgotten) in [(2, 0), (2, 0), (3, 1)] {
         let mut durable = WriteBatch::default();
@@ -100,10 +100,10 @@ fn a_comparison_with_a_neighbours_new_life_replaces_that_with_its_former() {
 }
 
 #[test]
-fn with_a_key_its_dots_go_and_what_neighbours_were_known_to_know() {
+fn ring_change_drops_the_dots_of_lost_keys_and_the_watermarks() {
     let (mut store, durable) = (store(999), &mut WriteBatch::default());
     (0..50).for_each(|number| drop(put(&mut store, number, durable)));
-    // Deletes that have seen what this node has not: containers without a value.
+    // These deletes have seen dots that this node lacks, so they leave containers without values.
     let unseen = VersionVector::from_iter([(OF_B, 5)]);
     (50..100).for_each(|number| drop(store.write(&key(number), None, &unseen, durable)));
     store.watermarks.hear(OF_B, &store.clock().clone());
@@ -133,7 +133,7 @@ fn a_clock_speaks_for_gained_ranges_only_while_it_has_no_dot() {
 
 #[test]
 #[allow(deprecated, reason = "`on_kept_news` of earlier releases still reports whether a hint holder is awaited")]
-fn comparisons_count_only_behind_the_word_of_the_last_keeper() {
+fn comparisons_count_only_after_the_last_hint_holder_reports() {
     let (mut store, durable) = (store(9), &mut WriteBatch::default());
     with_c(&mut store, &[B, C]);
     let compare_all = |store: &mut CausalStore| {
@@ -157,14 +157,14 @@ fn comparisons_count_only_behind_the_word_of_the_last_keeper() {
 }
 
 #[test]
-fn no_dot_has_the_number_nought() {
+fn counter_zero_is_not_a_valid_dot() {
     let (mut store, durable) = (store(9), &mut WriteBatch::default());
-    let nought = Dot { actor: store.actor(), counter: 0 };
-    let update = Update { dots: vec![nought], ..put(&mut store, 1, durable) };
+    let zero_dot = Dot { actor: store.actor(), counter: 0 };
+    let update = Update { dots: vec![zero_dot], ..put(&mut store, 1, durable) };
     assert_eq!(store.apply(update, durable), None);
     let mut clock = NodeClock::default();
     clock.raise(OF_B, 0);
-    assert!(!clock.add(nought) && clock == NodeClock::default());
+    assert!(!clock.add(zero_dot) && clock == NodeClock::default());
 }
 
 #[test]
@@ -187,7 +187,7 @@ fn a_container_from_outside_has_each_dot_once() {
     }
 }
 
-/// Messages are filled by it, and must fit a frame.
+/// Senders use the size estimate to keep messages within the frame limit.
 #[test]
 fn the_size_of_a_container_is_no_less_than_its_bytes_on_the_wire() {
     let mut container = Container::default();
@@ -206,7 +206,7 @@ fn the_size_of_a_container_is_no_less_than_its_bytes_on_the_wire() {
 
 #[test]
 #[allow(deprecated, reason = "the names of earlier releases mean the same")]
-fn whatever_its_life_the_actor_of_a_store_is_no_proxy() {
+fn store_actor_is_never_a_proxy() {
     let [own, next] = [View(u64::MAX), View(1 << 48)];
     let actors: Vec<ActorId> = vec![ActorId::of_store(A, 9), ActorId::of_store(A, u64::MAX), ActorId::proxy(A, own, 9)];
     for (actor, is_proxy) in actors.into_iter().zip([false, false, true]) {
