@@ -7,18 +7,18 @@ use std::process::{Command, Output, Stdio};
 use std::time::{Duration, Instant};
 
 /// The timeout for any wait in a test.
-pub const PATIENCE: Duration = Duration::from_secs(120);
+pub const WAIT_TIMEOUT: Duration = Duration::from_secs(120);
 
 /// A temporary working directory for one test.
-pub struct Workplace {
+pub struct TestDirectory {
     directory: tempfile::TempDir,
 }
 
-impl Workplace {
+impl TestDirectory {
     /// Creates an empty directory.
     #[expect(clippy::new_without_default, reason = "making a folder is no default")]
-    pub fn new() -> Workplace {
-        Workplace { directory: tempfile::tempdir().expect("a temporary folder can be made") }
+    pub fn new() -> TestDirectory {
+        TestDirectory { directory: tempfile::tempdir().expect("a temporary folder can be made") }
     }
 
     /// Returns the path of the directory.
@@ -47,9 +47,9 @@ impl Workplace {
     }
 
     /// Runs `hearsay` with these arguments and waits for it to exit.
-    pub fn run(&self, arguments: &[&str]) -> Ended {
+    pub fn run(&self, arguments: &[&str]) -> ProcessOutput {
         let output = self.hearsay(arguments).output().expect("the program starts");
-        Ended::from(output)
+        ProcessOutput::from(output)
     }
 
     /// Returns the directory of the most recent stored run.
@@ -71,7 +71,7 @@ pub fn program() -> PathBuf {
 
 /// The exit code and output of a finished process.
 #[derive(Debug)]
-pub struct Ended {
+pub struct ProcessOutput {
     /// The exit code, or `None` if a signal terminated the process.
     pub code: Option<i32>,
     /// The standard output, which contains the results.
@@ -80,24 +80,24 @@ pub struct Ended {
     pub stderr: String,
 }
 
-impl From<Output> for Ended {
-    fn from(output: Output) -> Ended {
+impl From<Output> for ProcessOutput {
+    fn from(output: Output) -> ProcessOutput {
         let text = |bytes: Vec<u8>| String::from_utf8_lossy(&bytes).into_owned();
-        Ended { code: output.status.code(), stdout: text(output.stdout), stderr: text(output.stderr) }
+        ProcessOutput { code: output.status.code(), stdout: text(output.stdout), stderr: text(output.stderr) }
     }
 }
 
-impl Ended {
+impl ProcessOutput {
     /// Asserts that the process exited with `code`. On failure, shows all of its output.
     #[track_caller]
-    pub fn expect_code(&self, code: i32) -> &Ended {
+    pub fn expect_code(&self, code: i32) -> &ProcessOutput {
         assert_eq!(self.code, Some(code), "stdout:\n{}\nstderr:\n{}", self.stdout, self.stderr);
         self
     }
 
     /// Asserts that standard output or standard error contains `expected`, ignoring line wrapping.
     #[track_caller]
-    pub fn expect_words(&self, expected: &str) -> &Ended {
+    pub fn expect_output(&self, expected: &str) -> &ProcessOutput {
         let found = [&self.stdout, &self.stderr]
             .iter()
             .any(|text| text.contains(expected) || unwrapped(text).contains(expected));
@@ -137,12 +137,12 @@ pub fn require_tool(program: &str, debian_package: &str) -> bool {
 /// Polls `probe` until it returns a value. On timeout, fails the test with `description`.
 #[track_caller]
 pub fn wait_for<T>(description: &str, mut probe: impl FnMut() -> Option<T>) -> T {
-    let deadline = Instant::now() + PATIENCE;
+    let deadline = Instant::now() + WAIT_TIMEOUT;
     loop {
         if let Some(found) = probe() {
             return found;
         }
-        assert!(Instant::now() < deadline, "timed out after {PATIENCE:?} waiting for: {description}");
+        assert!(Instant::now() < deadline, "timed out after {WAIT_TIMEOUT:?} waiting for: {description}");
         std::thread::sleep(Duration::from_millis(20)); // poll
     }
 }

@@ -162,7 +162,7 @@ fn a_server_that_forgets_to_sync_is_found_by_power_cuts_and_shrunk() {
     let run = workdir.run(&["run", "unsynced.yaml", "--seed", "3"]);
     assert_eq!(run.code, Some(0), "{}{}", run.stdout, run.stderr);
     assert!(run.stdout.contains("\nverdict: as expected"), "{}", run.stdout);
-    run.expect_words("linearizable violated violated").expect_words("unsynced on 1 node");
+    run.expect_output("linearizable violated violated").expect_output("unsynced on 1 node");
     // Commands that read stored runs also work on the run of a subject.
     workdir.run(&["check", "latest"]).expect_code(0);
     let page = fs::read_to_string(workdir.latest().join("report.html")).expect("there is a page");

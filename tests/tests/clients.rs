@@ -4,7 +4,7 @@ use std::fs;
 use std::io::Read;
 use std::path::{Path, PathBuf};
 
-use hearsay_tests::{Ended, Workplace, require_tool};
+use hearsay_tests::{ProcessOutput, TestDirectory, require_tool};
 use serde_json::Value;
 
 const PASSWORD: &str = "s3cret-Xy7";
@@ -40,12 +40,12 @@ fn shipped(name: &str, replacements: &[(&str, &str)]) -> String {
     })
 }
 
-fn hearsay(place: &Workplace, arguments: &[&str]) -> Ended {
+fn hearsay(place: &TestDirectory, arguments: &[&str]) -> ProcessOutput {
     place.hearsay(arguments).env(VARIABLE, PASSWORD).output().expect("Hearsay starts").into()
 }
 
 /// Runs a campaign with these keys on a subject.
-fn run(place: &Workplace, subject: &str, keys: &str) -> Ended {
+fn run(place: &TestDirectory, subject: &str, keys: &str) -> ProcessOutput {
     place.file("subject.yaml", subject);
     place.file("campaign.yaml", &format!("campaign: client\nsubject: subject.yaml\n{keys}\n"));
     hearsay(place, &["run", "campaign.yaml", "--seed", "1", "--junit", "store/junit.xml"])
@@ -61,12 +61,12 @@ fn read_text(path: &Path) -> String {
 }
 
 /// Reads a file of the latest run, which may be compressed.
-fn stored(place: &Workplace, name: &str) -> String {
+fn stored(place: &TestDirectory, name: &str) -> String {
     let plain = place.latest().join(name);
     read_text(&if plain.exists() { plain } else { place.latest().join(format!("{name}.gz")) })
 }
 
-fn assert_password_is_hidden(place: &Workplace, ended: &Ended) {
+fn assert_password_is_hidden(place: &TestDirectory, ended: &ProcessOutput) {
     assert!(!format!("{}{}", ended.stdout, ended.stderr).contains(PASSWORD), "{}{}", ended.stdout, ended.stderr);
     let mut paths = vec![place.path().join("store")];
     while let Some(path) = paths.pop() {
@@ -79,7 +79,7 @@ fn assert_password_is_hidden(place: &Workplace, ended: &Ended) {
 }
 
 /// Runs a workload while the leader is paused several times, and returns the paused nodes.
-fn run_and_pause_leader(place: &Workplace, subject: &str, workload: &str, checker: &str) -> Vec<String> {
+fn run_and_pause_leader(place: &TestDirectory, subject: &str, workload: &str, checker: &str) -> Vec<String> {
     let keys = format!(
         "workload: {{{workload}: {{keys: 2, clients: 4, rate: 20, client_timeout: 10s, overdue_skip: 60s}}}}\n\
          phases: {{warmup: 2s, faults: 5s, healed: 2s}}\n\
@@ -114,7 +114,7 @@ fn assert_all_are(nodes: &[String], leader: &str) {
 fn run_all_workloads(name: &str, replacements: &[(&str, &str)]) {
     let subject = hearsay::plan::subject::load(name, Path::new("")).expect("the subject is shipped");
     for workload in subject.promises.keys() {
-        let place = Workplace::new();
+        let place = TestDirectory::new();
         let run_for = |duration: &str| {
             let keys = format!(
                 "cluster: {{nodes: 1}}\nphases: {{warmup: {duration}}}\n\
@@ -197,7 +197,7 @@ fn redis_authenticates_on_another_port_and_finds_the_master() {
     if !has_redis() {
         return;
     }
-    let place = Workplace::new();
+    let place = TestDirectory::new();
     assert_all_are(&run_and_pause_leader(&place, REDIS, "set", "eventual"), "n2");
     assert!(stored(&place, "logs/n1.log").contains("masterauth [redacted]"));
     assert!(stored(&place, "history.jsonl").contains("READONLY"));
@@ -210,7 +210,7 @@ fn sentinel_authenticates_on_another_port_and_finds_the_master() {
     }
     let subject = REDIS.replace("name: redis, port: 7001", "name: redis-sentinel, port: 7002")
         + "sidecars: [[redis-sentinel, '{files}/sentinel.conf']]\n";
-    assert_all_are(&run_and_pause_leader(&Workplace::new(), &subject, "register", "linearizable"), "n2");
+    assert_all_are(&run_and_pause_leader(&TestDirectory::new(), &subject, "register", "linearizable"), "n2");
 }
 
 #[test]
@@ -238,7 +238,7 @@ stop_signal: SIGINT
 files: {password: "{password}"}
 client: {name: postgres, port: 7003, user: tester, password_env: HEARSAY_TEST_PASSWORD, database: template1}
 "#;
-    let place = Workplace::new();
+    let place = TestDirectory::new();
     let subject = subject.replace("BIN", programs.to_str().expect("the path is UTF-8"));
     assert_all_are(&run_and_pause_leader(&place, &subject, "list-append", "snapshot-isolation"), "n2");
     let history = stored(&place, "history.jsonl");
@@ -265,7 +265,7 @@ fn nats_authenticates_on_another_port_and_finds_the_stream_leader() {
             ("client: nats", "client: {name: nats, port: 7004, user: tester, password: s3cret-Xy7}"),
         ],
     );
-    let place = Workplace::new();
+    let place = TestDirectory::new();
     for node in run_and_pause_leader(&place, &subject, "set", "eventual") {
         let log = stored(&place, &format!("logs/{node}.log"));
         assert!(log.contains("new stream leader"), "{node} was never the leader");
@@ -290,7 +290,7 @@ fn zookeeper_authenticates_on_another_port_and_finds_the_leader() {
         ],
     );
     // Both servers start empty, so the one with the higher ID wins the election.
-    assert_all_are(&run_and_pause_leader(&Workplace::new(), &subject, "register", "linearizable"), "n2");
+    assert_all_are(&run_and_pause_leader(&TestDirectory::new(), &subject, "register", "linearizable"), "n2");
 }
 
 #[test]
@@ -303,7 +303,7 @@ fn an_idle_zookeeper_session_keeps_its_lock() {
     let subject = shipped("zookeeper", &[("maxSessionTimeout=3600000", "maxSessionTimeout=4000")]);
     let keys = "cluster: {nodes: 1}\nphases: {warmup: 15s}\n\
                 workload: {lock: {keys: 1, clients: 8, rate: 1, client_timeout: 10s}}";
-    run(&Workplace::new(), &subject, keys).expect_code(0);
+    run(&TestDirectory::new(), &subject, keys).expect_code(0);
 }
 
 #[test]
@@ -327,27 +327,27 @@ fn etcd_authenticates_on_another_port() {
       until etcdctl user add root:{password} || etcdctl user get root; do sleep 0.2; done
       etcdctl auth enable && exec sleep 600
 "#;
-    assert_all_are(&run_and_pause_leader(&Workplace::new(), &subject, "watch", "watch"), "n1");
+    assert_all_are(&run_and_pause_leader(&TestDirectory::new(), &subject, "watch", "watch"), "n1");
 }
 
 #[test]
 fn a_failing_node_does_not_reveal_the_password_and_its_run_can_be_replayed() {
-    let place = Workplace::new();
+    let place = TestDirectory::new();
     let subject = "subject: leaky\nnodes: 1\nstart: [sh, -c, 'echo fatal: rejected s3cret-Xy7; exit 3']\n\
                    client: {name: redis, password: s3cret-Xy7}\npromises: {register: linearizable}\n";
     let first = run(&place, subject, "workload: {register: {keys: 1, clients: 1, rate: 5}}\nphases: {warmup: 1s}");
     let replayed = hearsay(&place, &["run", "--plan", "store/latest/plan.yaml"]);
     let checked = hearsay(&place, &["subject", "check", "subject.yaml"]);
     for ended in [first, replayed, checked] {
-        assert_password_is_hidden(&place, ended.expect_words("rejected [redacted]"));
+        assert_password_is_hidden(&place, ended.expect_output("rejected [redacted]"));
     }
     fs::remove_file(place.path().join("subject.yaml")).expect("the subject exists");
-    hearsay(&place, &["run", "--plan", "store/latest/plan.yaml"]).expect_code(64).expect_words("HEARSAY_PASSWORD");
+    hearsay(&place, &["run", "--plan", "store/latest/plan.yaml"]).expect_code(64).expect_output("HEARSAY_PASSWORD");
 }
 
 #[test]
 fn options_that_a_client_cannot_use_are_errors() {
-    let place = Workplace::new();
+    let place = TestDirectory::new();
     for (client, message) in [
         ("{name: redis, database: test}", "does not use `database`"),
         ("{name: zookeeper, user: tester}", "without a password"),
@@ -360,6 +360,6 @@ fn options_that_a_client_cannot_use_are_errors() {
     ] {
         place.file("subject.yaml", &format!("subject: mine\nstart: [cat]\nclient: {client}\n"));
         let ended = hearsay(&place, &["subject", "check", "subject.yaml"]);
-        assert_password_is_hidden(&place, ended.expect_code(64).expect_words(message));
+        assert_password_is_hidden(&place, ended.expect_code(64).expect_output(message));
     }
 }

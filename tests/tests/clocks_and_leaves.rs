@@ -2,19 +2,19 @@
 //!
 //! These tests need the prerequisites that `hearsay doctor` checks.
 
-use hearsay_tests::{Workplace, small_campaign};
+use hearsay_tests::{TestDirectory, small_campaign};
 
 const PHASES: &str = "{warmup: 1s, faults: 14s, healed: 1s, converge_within: 30s}";
 
 /// Returns the records of `faults.jsonl`, which contain the evidence for every fault.
-fn evidence(workdir: &Workplace) -> Vec<serde_json::Value> {
+fn evidence(workdir: &TestDirectory) -> Vec<serde_json::Value> {
     let text = std::fs::read_to_string(workdir.latest().join("faults.jsonl")).expect("the faults of the run");
     text.lines().map(|line| serde_json::from_str(line).expect("a line of JSON")).collect()
 }
 
 #[test]
 fn clock_skew_loses_later_writes_and_is_reported() {
-    let workdir = Workplace::new();
+    let workdir = TestDirectory::new();
     let faults = "  between: [300ms, 500ms]\n  kinds:\n    \
                   - clock: {nodes: one, offset: [-2s, -1s], drift: 300ppm, for: 4s, at_least: 2}";
     let campaign = small_campaign(faults, PHASES)
@@ -22,7 +22,7 @@ fn clock_skew_loses_later_writes_and_is_reported() {
         .replace("acknowledged-writes: holds", "linearizable: violated\n  acknowledged-writes: any");
     workdir.file("small.yaml", &campaign);
     let output = workdir.run(&["run", "small.yaml", "--seed", "7"]);
-    output.expect_code(0).expect_words("nodes reported a skew of up to").expect_words("clocks restored");
+    output.expect_code(0).expect_output("nodes reported a skew of up to").expect_output("clocks restored");
     let lines = evidence(&workdir);
     let injection = lines.iter().find(|line| line["step"] == "inject").expect("a fault was made");
     let numbers = injection["evidence"]["numbers"].as_object().expect("numbers");
@@ -33,12 +33,12 @@ fn clock_skew_loses_later_writes_and_is_reported() {
 
 #[test]
 fn nodes_leave_gracefully_and_rejoin_with_their_disk_or_an_empty_one() {
-    let workdir = Workplace::new();
+    let workdir = TestDirectory::new();
     let faults = "  between: [300ms, 500ms]\n  kinds:\n    - leave: {nodes: [one, all], for: 1s}\n    \
                   - leave: {nodes: one, join: empty, for: 1s, quiet: 2s, weight: 0}";
     workdir.file("small.yaml", &small_campaign(faults, PHASES));
     let output = workdir.run(&["run", "small.yaml", "--seed", "7"]);
-    output.expect_code(0).expect_words("shut down on request").expect_words("rejoined with an empty disk");
+    output.expect_code(0).expect_output("shut down on request").expect_output("rejoined with an empty disk");
     let logs: String = (1..=3)
         .map(|node| std::fs::read_to_string(workdir.latest().join(format!("logs/n{node}.log"))).expect("a log"))
         .collect();

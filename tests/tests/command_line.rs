@@ -4,14 +4,14 @@
 use std::path::Path;
 use std::process::Stdio;
 
-use hearsay_tests::{Ended, Workplace, small_campaign, wait_for};
+use hearsay_tests::{ProcessOutput, TestDirectory, small_campaign, wait_for};
 use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;
 use serde_json::Value;
 
 const NO_FAULT_PHASES: &str = "{warmup: 2s, converge_within: 30s}";
 
-fn json_object(output: &Ended) -> Value {
+fn json_object(output: &ProcessOutput) -> Value {
     let value: Value = serde_json::from_str(&output.stdout)
         .unwrap_or_else(|error| panic!("not one JSON object ({error}):\n{}\n{}", output.stdout, output.stderr));
     assert!(value.is_object(), "{value}");
@@ -20,7 +20,7 @@ fn json_object(output: &Ended) -> Value {
 
 #[test]
 fn usage_errors_are_json_objects_with_the_json_flag() {
-    let workdir = Workplace::new();
+    let workdir = TestDirectory::new();
     for arguments in [
         &["run", "no-such-campaign", "--json"][..],
         &["run", "quickstart", "--seed", "minus", "--json"],
@@ -40,7 +40,7 @@ fn usage_errors_are_json_objects_with_the_json_flag() {
 
 #[test]
 fn doctor_prints_one_json_object() {
-    let output = Workplace::new().run(&["doctor", "--json"]);
+    let output = TestDirectory::new().run(&["doctor", "--json"]);
     output.expect_code(0);
     let result = json_object(&output);
     assert_eq!((&result["fit"], &result["nodes"]), (&true.into(), &5.into()));
@@ -50,18 +50,18 @@ fn doctor_prints_one_json_object() {
 
 #[test]
 fn devices_and_pipes_are_rejected_as_campaigns_and_plans() {
-    let workdir = Workplace::new();
+    let workdir = TestDirectory::new();
     nix::unistd::mkfifo(&workdir.path().join("pipe.yaml"), nix::sys::stat::Mode::S_IRWXU).expect("a pipe can be made");
     for path in ["/dev/zero", "pipe.yaml"] {
         for arguments in [&["run", path, "--sim"][..], &["run", "--sim", "--plan", path]] {
-            workdir.run(arguments).expect_code(64).expect_words("not a regular file");
+            workdir.run(arguments).expect_code(64).expect_output("not a regular file");
         }
     }
 }
 
 #[test]
 fn long_source_lines_are_truncated_in_errors() {
-    let workdir = Workplace::new();
+    let workdir = TestDirectory::new();
     let long = "x".repeat(100_000);
     let campaign =
         small_campaign("", NO_FAULT_PHASES).replace("about: a short run for tests", &format!("about: {{{long}: 1}}"));
@@ -72,23 +72,23 @@ fn long_source_lines_are_truncated_in_errors() {
 
 #[test]
 fn an_explicitly_requested_model_must_hold() {
-    let workdir = Workplace::new();
+    let workdir = TestDirectory::new();
     let text = hearsay_workloads::campaign("stale-reads").expect("it ships");
     let text = text.replace("campaign: stale-reads", "campaign: lenient").replace(": violated", ": any");
     workdir.file("lenient.yaml", &text);
     workdir.run(&["run", "lenient.yaml", "--sim", "--seed", "1"]).expect_code(0);
     let run = workdir.latest().display().to_string();
-    workdir.run(&["check", &run]).expect_code(0).expect_words("monotonic-reads");
-    workdir.run(&["check", &run, "--model", "monotonic-reads"]).expect_code(1).expect_words("violated");
+    workdir.run(&["check", &run]).expect_code(0).expect_output("monotonic-reads");
+    workdir.run(&["check", &run, "--model", "monotonic-reads"]).expect_code(1).expect_output("violated");
     workdir.run(&["check", &run, "--model", "convergence"]).expect_code(0);
 }
 
 #[test]
 fn the_replay_line_finds_the_same_store() {
-    let workdir = Workplace::new();
+    let workdir = TestDirectory::new();
     workdir.file("small.yaml", &small_campaign("", NO_FAULT_PHASES));
     let output = workdir.run(&["run", "small.yaml", "--sim", "--seed", "7", "--store", "my store"]);
-    output.expect_code(0).expect_words(" --store 'my store'");
+    output.expect_code(0).expect_output(" --store 'my store'");
     let replay = output.stdout.lines().find_map(|line| line.strip_prefix("replay: hearsay ")).expect("the replay line");
     let runs = || std::fs::read_dir(workdir.path().join("my store/small")).expect("the store").count();
     assert_eq!(runs(), 1);
@@ -107,7 +107,7 @@ fn the_replay_line_finds_the_same_store() {
 
 #[test]
 fn an_interrupted_simulation_is_reported() {
-    let workdir = Workplace::new();
+    let workdir = TestDirectory::new();
     let campaign = small_campaign("", "{warmup: 10m, converge_within: 30s}");
     workdir.file("long.yaml", &campaign);
     for json in [false, true] {
@@ -123,8 +123,8 @@ fn an_interrupted_simulation_is_reported() {
             (threads >= 2).then_some(())
         });
         kill(Pid::from_raw(child.id() as i32), Signal::SIGINT).expect("it takes signals");
-        let output = Ended::from(child.wait_with_output().expect("it ends"));
-        output.expect_code(2).expect_words("interrupted");
+        let output = ProcessOutput::from(child.wait_with_output().expect("it ends"));
+        output.expect_code(2).expect_output("interrupted");
         if json {
             assert_eq!(json_object(&output)["interrupted"], Value::Bool(true));
         }
@@ -146,7 +146,7 @@ impl Drop for Nodes {
 #[test]
 fn the_overlay_of_a_running_cluster_is_drawn_over_time() {
     const NODES: usize = 7;
-    let workdir = Workplace::new();
+    let workdir = TestDirectory::new();
     workdir.run(&["certificates", "--cluster", "demo", "--nodes", "7", "--out", "demo"]).expect_code(0);
     let sockets: Vec<std::net::UdpSocket> =
         (0..NODES).map(|_| std::net::UdpSocket::bind("127.0.0.1:0").expect("a free port")).collect();
@@ -179,7 +179,7 @@ fn the_overlay_of_a_running_cluster_is_drawn_over_time() {
     });
     nodes.0.pop().expect("the last one").kill().expect("it can be killed");
     let output = render("2");
-    output.expect_code(0).expect_words("after 0.0 s").expect_words("6 nodes");
+    output.expect_code(0).expect_output("after 0.0 s").expect_output("6 nodes");
     let svg = std::fs::read_to_string(workdir.path().join("overlay.svg")).expect("the picture is there");
     // The unresponsive node is still drawn, as dead, in both snapshots.
     assert_eq!((svg.matches("<circle").count(), svg.matches("n7, dead</title>").count()), (12, 2), "{svg}");
@@ -187,11 +187,15 @@ fn the_overlay_of_a_running_cluster_is_drawn_over_time() {
 
 #[test]
 fn imported_histories_are_checked_and_converted() {
-    let workdir = Workplace::new();
+    let workdir = TestDirectory::new();
     let lines = "0\t:invoke\t:add\t1\n0\t:ok\t:add\t1\n1\t:invoke\t:read\tnil\n1\t:ok\t:read\t#{1}\n";
     workdir.file("good.log", lines);
     let valid = workdir.run(&["check", "good.log"]);
-    valid.expect_code(0).expect_words("Format: log (detected)").expect_words("set-full").expect_words("verdict: holds");
+    valid
+        .expect_code(0)
+        .expect_output("Format: log (detected)")
+        .expect_output("set-full")
+        .expect_output("verdict: holds");
     let edn = workdir.run(&["convert", "good.log", "--to", "edn"]);
     edn.expect_code(0);
     assert!(edn.stdout.starts_with("{:index 0, :type :invoke, :process 0, :f :add, :value 1}\n"), "{}", edn.stdout);
@@ -205,16 +209,16 @@ fn imported_histories_are_checked_and_converted() {
     workdir.file("again.edn", &edn.stdout);
     let text = workdir.run(&["convert", "again.edn", "--to", "text"]);
     assert_eq!(text.stdout, lines);
-    workdir.run(&["check", "good.log", "--format", "edn"]).expect_code(64).expect_words("line 1, column 1");
+    workdir.run(&["check", "good.log", "--format", "edn"]).expect_code(64).expect_output("line 1, column 1");
     workdir.file("other.edn", "{:type :ok :f :juggle :process 1}\n");
-    workdir.run(&["check", "other.edn"]).expect_code(64).expect_words("no model fits");
-    workdir.run(&["check", "good.log", "--memory", "lots"]).expect_code(64).expect_words("`lots` is not a size");
+    workdir.run(&["check", "other.edn"]).expect_code(64).expect_output("no model fits");
+    workdir.run(&["check", "good.log", "--memory", "lots"]).expect_code(64).expect_output("`lots` is not a size");
     workdir
         .file("register.log", "0\t:invoke\t:write\t1\n0\t:ok\t:write\t1\n1\t:invoke\t:read\tnil\n1\t:ok\t:read\tnil\n");
     workdir
         .run(&["check", "register.log", "--strongest", "--svg", "models.svg"])
         .expect_code(0)
-        .expect_words("linearizable");
+        .expect_output("linearizable");
     workdir.run(&["check", "register.log", "--model", "linearizable", "--svg", "line.svg"]).expect_code(1);
     for name in ["models.svg", "line.svg"] {
         let svg = std::fs::read_to_string(workdir.path().join(name)).expect("the picture is there");
@@ -224,7 +228,7 @@ fn imported_histories_are_checked_and_converted() {
 
 #[test]
 fn a_history_is_streamed_under_a_memory_limit() {
-    let workdir = Workplace::new();
+    let workdir = TestDirectory::new();
     let mut lines = String::new();
     for operation in 0..400_u64 {
         let (f, value) = if operation % 2 == 0 { ("write", operation) } else { ("read", operation - 1) };
@@ -244,18 +248,18 @@ fn a_history_is_streamed_under_a_memory_limit() {
     // states the required memory.
     check("good.jsonl")
         .expect_code(2)
-        .expect_words("Checked 400 operations while reading, in 1 pass over the file.")
-        .expect_words("needs 280 kB for 400 operations, but the limit is 100 kB");
+        .expect_output("Checked 400 operations while reading, in 1 pass over the file.")
+        .expect_output("needs 280 kB for 400 operations, but the limit is 100 kB");
     workdir.file(
         "bad.jsonl",
         &lines.replace("\"read\",\"key\":\"x\",\"value\":398", "\"read\",\"key\":\"x\",\"value\":4"),
     );
-    check("bad.jsonl").expect_code(1).expect_words("the first violation in the history");
+    check("bad.jsonl").expect_code(1).expect_output("the first violation in the history");
 }
 
 #[test]
 fn imported_histories_are_streamed_under_a_memory_limit() {
-    let workdir = Workplace::new();
+    let workdir = TestDirectory::new();
     let (mut lines, mut lists) = (String::new(), String::new());
     for operation in 0..400_u64 {
         let (f, invoked, value) = match operation % 2 {
@@ -275,21 +279,23 @@ fn imported_histories_are_streamed_under_a_memory_limit() {
     workdir.file("lists.edn", &lists);
     let check = |name: &str, models: &str| workdir.run(&["check", name, "--model", models, "--memory", "100kB"]);
     for name in ["good.edn", "vector.edn"] {
-        check(name, "linearizable").expect_code(0).expect_words("Checked 400 operations while reading, in 2 passes");
-        check(name, "regular").expect_code(2).expect_words("needs 280 kB for 400 operations, but the limit is 100 kB");
+        check(name, "linearizable").expect_code(0).expect_output("Checked 400 operations while reading, in 2 passes");
+        check(name, "regular").expect_code(2).expect_output("needs 280 kB for 400 operations, but the limit is 100 kB");
     }
-    check("bad.edn", "linearizable").expect_code(1).expect_words("the first violation in the history");
-    check("lists.edn", "serializable").expect_code(2).expect_words("`txn` is not a register operation");
-    check("lists.edn", "serializable").expect_words("but the limit is 100 kB. Raise --memory.");
-    workdir.run(&["check", "lists.edn", "--memory", "100kB"]).expect_code(2).expect_words("strict-serializable");
-    workdir.run(&["check", "good.edn", "--memory", "100kB", "--strongest"]).expect_code(64).expect_words("--memory");
+    check("bad.edn", "linearizable").expect_code(1).expect_output("the first violation in the history");
+    check("lists.edn", "serializable").expect_code(2).expect_output("`txn` is not a register operation");
+    check("lists.edn", "serializable").expect_output("but the limit is 100 kB. Raise --memory.");
+    workdir.run(&["check", "lists.edn", "--memory", "100kB"]).expect_code(2).expect_output("strict-serializable");
+    workdir.run(&["check", "good.edn", "--memory", "100kB", "--strongest"]).expect_code(64).expect_output("--memory");
     // Without `--memory`, the entire history is loaded.
-    workdir.run(&["check", "lists.edn", "--model", "serializable"]).expect_words("No committed transaction read a key");
+    workdir
+        .run(&["check", "lists.edn", "--model", "serializable"])
+        .expect_output("No committed transaction read a key");
 }
 
 #[test]
 fn a_file_that_is_not_a_history_is_rejected_with_the_reason() {
-    let workdir = Workplace::new();
+    let workdir = TestDirectory::new();
     for (name, content, expected) in [
         ("empty.edn", "", "the file is empty\nhelp: give a history"),
         ("blank.log", "\n\n; nothing\n", "the file has only blank lines and comments"),
@@ -302,27 +308,27 @@ fn a_file_that_is_not_a_history_is_rejected_with_the_reason() {
     ] {
         workdir.file(name, content);
         for command in [&["check", name][..], &["check", name, "--memory", "1kB"]] {
-            workdir.run(command).expect_code(64).expect_words(name).expect_words(expected);
+            workdir.run(command).expect_code(64).expect_output(name).expect_output(expected);
         }
     }
     std::fs::write(workdir.path().join("cut.jsonl.gz"), b"\x1f\x8b\x08\x00\x00").expect("it is written");
-    workdir.run(&["check", "cut.jsonl.gz"]).expect_code(64).expect_words("is empty");
+    workdir.run(&["check", "cut.jsonl.gz"]).expect_code(64).expect_output("is empty");
     workdir
         .run(&["check", "."])
         .expect_code(64)
-        .expect_words("no history.jsonl")
-        .expect_words("help: name one of its files: blank.log");
+        .expect_output("no history.jsonl")
+        .expect_output("help: name one of its files: blank.log");
 }
 
 #[test]
 fn an_isolation_anomaly_is_rendered_as_svg() {
-    let workdir = Workplace::new();
+    let workdir = TestDirectory::new();
     workdir.file(
         "skew.txt",
         "w(1,1,0,0)\nr(2,0,0,0)\nw(2,1,1,1)\nr(1,0,1,1)\nr(1,1,2,2)\nr(2,0,2,2)\nr(2,1,3,3)\nr(1,0,3,3)\n",
     );
     let render = workdir.run(&["check", "skew.txt", "--model", "serializable", "--svg", "skew.svg"]);
-    render.expect_code(1).expect_words("Format: plume (detected), 4 events.");
+    render.expect_code(1).expect_output("Format: plume (detected), 4 events.");
     let svg = std::fs::read_to_string(workdir.path().join("skew.svg")).expect("the picture is there");
     assert!(svg.contains("rw: ") && svg.matches("<polygon").count() >= 2, "{svg}");
 }

@@ -2,7 +2,7 @@
 
 use std::fs::OpenOptions;
 
-use hearsay_tests::{Ended, Workplace, small_campaign};
+use hearsay_tests::{ProcessOutput, TestDirectory, small_campaign};
 
 const PHASES: &str = "{warmup: 1s, faults: 6s, healed: 1s, converge_within: 30s}";
 const POWER_CUTS: &str = "  between: [300ms, 500ms]\n  kinds:\n    - power-cut: {nodes: [one, all], for: 1s}";
@@ -18,8 +18,8 @@ fn can_serve() -> bool {
     false
 }
 
-fn run(faults: &str, arguments: &[&str]) -> Ended {
-    let place = Workplace::new();
+fn run(faults: &str, arguments: &[&str]) -> ProcessOutput {
+    let place = TestDirectory::new();
     place.file("small.yaml", &small_campaign(faults, PHASES));
     place.run(&[&["run", "small.yaml", "--seed", "7"], arguments].concat())
 }
@@ -27,10 +27,10 @@ fn run(faults: &str, arguments: &[&str]) -> Ended {
 #[test]
 fn power_cuts_lose_what_was_not_synced_and_nothing_that_was_acknowledged() {
     let ended = run(POWER_CUTS, &[]);
-    ended.expect_code(0).expect_words("power-cut");
+    ended.expect_code(0).expect_output("power-cut");
     match can_serve() {
-        true => ended.expect_words("unsynced bytes lost"),
-        false => ended.expect_words("note: weaker evidence").expect_words("/dev/fuse"),
+        true => ended.expect_output("unsynced bytes lost"),
+        false => ended.expect_output("note: weaker evidence").expect_output("/dev/fuse"),
     };
 }
 
@@ -39,9 +39,9 @@ fn on_plain_disks_a_power_cut_is_only_a_kill_and_the_report_says_so() {
     let ended = run(&format!("{POWER_CUTS}\ndisk: {{size: 1GiB}}"), &["--disks", "plain"]);
     ended
         .expect_code(0)
-        .expect_words("the `disk` settings had no effect")
-        .expect_words("killed only: the disks are plain directories")
-        .expect_words("note: weaker evidence");
+        .expect_output("the `disk` settings had no effect")
+        .expect_output("killed only: the disks are plain directories")
+        .expect_output("note: weaker evidence");
 }
 
 #[test]
@@ -49,10 +49,10 @@ fn slow_and_failing_disks_take_effect_on_served_disks() {
     let ended = run(SYNCS, &[]);
     match can_serve() {
         true => {
-            ended.expect_code(0).expect_words("syncs took").expect_words("1 of 1 nodes exited");
+            ended.expect_code(0).expect_output("syncs took").expect_output("1 of 1 nodes exited");
         }
         false => {
-            ended.expect_code(2).expect_words("disk faults cannot be injected");
+            ended.expect_code(2).expect_output("disk faults cannot be injected");
         }
     }
 }
@@ -62,28 +62,28 @@ fn served_disks_either_work_or_fail_with_a_fix() {
     let ended = run(POWER_CUTS, &["--disks", "served"]);
     match can_serve() {
         true => ended.expect_code(0),
-        false => ended.expect_code(70).expect_words("disks that lose power").expect_words("help: "),
+        false => ended.expect_code(70).expect_output("disks that lose power").expect_output("help: "),
     };
 }
 
 #[test]
 fn the_simulator_rejects_disk_settings() {
-    run(&format!("{POWER_CUTS}\ndisk: {{size: 1GiB}}"), &["--sim"]).expect_code(64).expect_words("`disk` settings");
+    run(&format!("{POWER_CUTS}\ndisk: {{size: 1GiB}}"), &["--sim"]).expect_code(64).expect_output("`disk` settings");
     run(&SYNCS.replace("failing-disk: {", "failing-disk: {mode: transient, "), &["--sim"])
         .expect_code(64)
-        .expect_words("`mode: permanent`");
+        .expect_output("`mode: permanent`");
 }
 
 /// Runs the example server under one fault. `on_error` is the Python statement that handles a
 /// failed `fsync`, and `settings` are additional lines of the campaign.
-fn run_example_server(on_error: &str, fault: &str, settings: &str) -> Option<Ended> {
+fn run_example_server(on_error: &str, fault: &str, settings: &str) -> Option<ProcessOutput> {
     if !can_serve() || !hearsay_tests::require_tool("python3", "python3") {
         return None;
     }
     let sync =
         format!("def sync_log() -> None:\n    try: os.fsync(log)\n    except OSError: {on_error}\n\n\nclass Client");
     let server = include_str!("../../harness/subjects/examples/node.py");
-    let place = Workplace::new();
+    let place = TestDirectory::new();
     place.file("node.py", &server.replace("os.fsync(log)", "sync_log()").replace("class Client", &sync));
     place.file("client.py", include_str!("../../harness/subjects/examples/client.py"));
     place.file("python.yaml", include_str!("../../harness/subjects/examples/python.yaml"));
@@ -99,21 +99,21 @@ fn run_example_server(on_error: &str, fault: &str, settings: &str) -> Option<End
 #[test]
 fn a_server_that_retries_a_failed_sync_loses_writes() {
     let Some(ended) = run_example_server("os.fsync(log)", "failing-disk: {nodes: one, for: 1s}", "") else { return };
-    ended.expect_code(1).expect_words("0 of 1 nodes exited");
+    ended.expect_code(1).expect_output("0 of 1 nodes exited");
 }
 
 #[test]
 fn a_server_that_exits_after_a_failed_sync_loses_nothing() {
     let fault = "failing-disk: {nodes: one, for: 1s, mode: transient}";
     let Some(ended) = run_example_server("os._exit(1)", fault, "") else { return };
-    ended.expect_code(0).expect_words("1 of 1 nodes exited");
+    ended.expect_code(0).expect_output("1 of 1 nodes exited");
 }
 
 #[test]
 fn a_server_keeps_running_through_a_transient_failure() {
     let fault = "failing-disk: {nodes: one, for: 1s, mode: transient}";
     let Some(ended) = run_example_server("pass", fault, "") else { return };
-    ended.expect_code(0).expect_words("1 of 1 nodes kept running");
+    ended.expect_code(0).expect_output("1 of 1 nodes kept running");
 }
 
 #[test]

@@ -10,7 +10,7 @@ use std::path::Path;
 use std::process::{Child, Stdio};
 
 use hearsay::store::open_lines;
-use hearsay_tests::{Ended, Workplace, processes_naming, small_campaign, unwrapped, wait_for};
+use hearsay_tests::{ProcessOutput, TestDirectory, processes_naming, small_campaign, unwrapped, wait_for};
 use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;
 
@@ -21,16 +21,16 @@ const FAULTS: &str = "  between: [300ms, 500ms]\n  kinds:\n    - partition: {sha
                       - crash: {nodes: all, for: 500ms}\n    - pause: {nodes: one, for: 1s}\n    - wipe: {for: 500ms, quiet: 1500ms}\n    \
                       - links: {between: all, latency: 2ms, jitter: 20ms, distribution: pareto, loss: 1%, for: 3s}";
 
-fn start(workdir: &Workplace, arguments: &[&str]) -> Child {
+fn start(workdir: &TestDirectory, arguments: &[&str]) -> Child {
     workdir.hearsay(arguments).stdout(Stdio::piped()).stderr(Stdio::piped()).spawn().expect("the program starts")
 }
 
-fn wait_for_exit(child: Child) -> Ended {
-    Ended::from(child.wait_with_output().expect("the program ends"))
+fn wait_for_exit(child: Child) -> ProcessOutput {
+    ProcessOutput::from(child.wait_with_output().expect("the program ends"))
 }
 
 /// Waits until the run in this directory has completed some client operations.
-fn wait_for_load(workdir: &Workplace) {
+fn wait_for_load(workdir: &TestDirectory) {
     wait_for("a history with completed operations", || {
         let history = fs::read_to_string(workdir.path().join("store/latest/history.jsonl")).ok()?;
         (history.matches("\"type\":\"ok\"").count() > 50).then_some(())
@@ -38,12 +38,12 @@ fn wait_for_load(workdir: &Workplace) {
 }
 
 /// Returns the host PIDs of the nodes of the run in this directory.
-fn node_pids(workdir: &Workplace) -> Vec<i32> {
+fn node_pids(workdir: &TestDirectory) -> Vec<i32> {
     let nodes = |line: &str| line.contains(" node --config ");
     processes_naming(workdir.path()).into_iter().filter(|(_, line)| nodes(line)).map(|(pid, _)| pid).collect()
 }
 
-fn expect_nothing_left(workdir: &Workplace) {
+fn expect_nothing_left(workdir: &TestDirectory) {
     wait_for("the end of every process of the run", || processes_naming(workdir.path()).is_empty().then_some(()));
     let mounts = fs::read_to_string("/proc/self/mountinfo").expect("mounts can be read");
     assert!(!mounts.contains(&workdir.path().display().to_string()), "a mount is left:\n{mounts}");
@@ -56,7 +56,7 @@ fn lines(path: &Path) -> Vec<serde_json::Value> {
 
 #[test]
 fn a_short_run_with_faults_passes_and_can_be_checked_and_replayed() {
-    let workdir = Workplace::new();
+    let workdir = TestDirectory::new();
     workdir.file("small.yaml", &small_campaign(FAULTS, SHORT_PHASES));
     let ended = workdir.run(&["run", "small.yaml", "--seed", "7"]);
     ended.expect_code(0);
@@ -100,7 +100,7 @@ fn a_short_run_with_faults_passes_and_can_be_checked_and_replayed() {
 
 #[test]
 fn results_for_machines_are_one_json_object() {
-    let workdir = Workplace::new();
+    let workdir = TestDirectory::new();
     workdir.file("small.yaml", &small_campaign("", NO_FAULT_PHASES));
     let ended = workdir.run(&["run", "small.yaml", "--seed", "7", "--json"]);
     let verdict: serde_json::Value = serde_json::from_str(&ended.stdout)
@@ -110,7 +110,7 @@ fn results_for_machines_are_one_json_object() {
 
 #[test]
 fn several_seeds_give_one_summary() {
-    let workdir = Workplace::new();
+    let workdir = TestDirectory::new();
     let faults = "  between: [300ms, 500ms]\n  kinds:\n    - partition: {shapes: [isolate-one], for: 2s}";
     workdir.file("small.yaml", &small_campaign(faults, "{warmup: 1s, faults: 4s, healed: 1s, converge_within: 30s}"));
     let ended = workdir.run(&["run", "small.yaml", "--seed", "3", "--seeds", "2"]);
@@ -121,7 +121,7 @@ fn several_seeds_give_one_summary() {
 
 #[test]
 fn a_missing_expected_violation_fails_the_run() {
-    let workdir = Workplace::new();
+    let workdir = TestDirectory::new();
     let campaign = small_campaign("", NO_FAULT_PHASES);
     workdir.file("small.yaml", &campaign.replace("monotonic-reads: holds", "monotonic-reads: violated"));
     workdir.run(&["run", "small.yaml", "--seed", "7"]).expect_code(1);
@@ -130,13 +130,13 @@ fn a_missing_expected_violation_fails_the_run() {
 #[test]
 fn an_interrupted_run_writes_a_verdict_and_cleans_up() {
     for signal in [Signal::SIGINT, Signal::SIGTERM] {
-        let workdir = Workplace::new();
+        let workdir = TestDirectory::new();
         workdir.file("small.yaml", &small_campaign(FAULTS, LONG_PHASES));
         let child = start(&workdir, &["run", "small.yaml", "--seed", "7"]);
         wait_for_load(&workdir);
         kill(Pid::from_raw(child.id() as i32), signal).expect("the harness takes signals");
         let ended = wait_for_exit(child);
-        ended.expect_words("interrupted").expect_code(2);
+        ended.expect_output("interrupted").expect_code(2);
         assert!(workdir.latest().join("verdict.json").exists(), "{ended:?}");
         expect_nothing_left(&workdir);
     }
@@ -144,7 +144,7 @@ fn an_interrupted_run_writes_a_verdict_and_cleans_up() {
 
 #[test]
 fn a_killed_harness_leaves_nothing_but_a_readable_history() {
-    let workdir = Workplace::new();
+    let workdir = TestDirectory::new();
     workdir.file("small.yaml", &small_campaign(FAULTS, LONG_PHASES));
     let mut child = start(&workdir, &["run", "small.yaml", "--seed", "7"]);
     wait_for_load(&workdir);
@@ -161,7 +161,7 @@ fn a_killed_harness_leaves_nothing_but_a_readable_history() {
 
 #[test]
 fn an_unexpected_node_exit_fails_the_run_and_shows_its_log() {
-    let workdir = Workplace::new();
+    let workdir = TestDirectory::new();
     workdir.file("small.yaml", &small_campaign("", "{warmup: 120s}"));
     let child = start(&workdir, &["run", "small.yaml", "--seed", "7"]);
     wait_for_load(&workdir);
@@ -169,7 +169,7 @@ fn an_unexpected_node_exit_fails_the_run_and_shows_its_log() {
     kill(Pid::from_raw(victim), Signal::SIGABRT).expect("the node is there");
     let ended = wait_for_exit(child);
     assert!(ended.code.is_some_and(|code| code != 0), "{ended:?}");
-    ended.expect_words("serving n");
+    ended.expect_output("serving n");
     expect_nothing_left(&workdir);
 }
 
@@ -188,15 +188,15 @@ fn an_invalid_campaign_is_rejected_with_its_position_before_anything_starts() {
         ("rate: 100", "rate: 0", "rate"),
     ];
     for (right, wrong, expected) in cases {
-        let workdir = Workplace::new();
+        let workdir = TestDirectory::new();
         assert!(good.contains(right), "the case `{right}` is out of date");
         workdir.file("bad.yaml", &good.replacen(right, wrong, 1));
         let ended = workdir.run(&["run", "bad.yaml"]);
-        ended.expect_code(64).expect_words("bad.yaml:").expect_words(expected);
+        ended.expect_code(64).expect_output("bad.yaml:").expect_output(expected);
         assert!(!workdir.path().join("store").exists(), "{wrong}: something was started");
     }
-    let workdir = Workplace::new();
-    workdir.run(&["run", "no-such-campaign"]).expect_code(64).expect_words("help: run `hearsay list --all`");
+    let workdir = TestDirectory::new();
+    workdir.run(&["run", "no-such-campaign"]).expect_code(64).expect_output("help: run `hearsay list --all`");
     workdir.file("empty.yaml", "");
     workdir.run(&["run", "empty.yaml"]).expect_code(64);
     workdir.file("binary.yaml", "\u{0}\u{1}");
@@ -205,43 +205,43 @@ fn an_invalid_campaign_is_rejected_with_its_position_before_anything_starts() {
 
 #[test]
 fn usage_errors_exit_with_code_64() {
-    let workdir = Workplace::new();
+    let workdir = TestDirectory::new();
     for arguments in [&["run"][..], &["frobnicate"], &["run", "quickstart", "--seed", "minus"], &["check"]] {
         workdir.run(arguments).expect_code(64);
     }
     workdir.run(&["check", "no-such-file"]).expect_code(64);
-    workdir.run(&["--help"]).expect_code(0).expect_words("run");
-    workdir.run(&["list"]).expect_code(0).expect_words("quickstart").expect_words("monotonic-reads");
+    workdir.run(&["--help"]).expect_code(0).expect_output("run");
+    workdir.run(&["list"]).expect_code(0).expect_output("quickstart").expect_output("monotonic-reads");
     workdir.run(&["doctor"]).expect_code(0);
 }
 
 #[test]
 fn a_broken_history_is_refused_with_its_line() {
-    let workdir = Workplace::new();
+    let workdir = TestDirectory::new();
     let event =
         "{\"index\":0,\"time\":5,\"type\":\"invoke\",\"process\":0,\"f\":\"read\",\"key\":\"k1\",\"value\":null}";
     workdir.file("history.jsonl", &format!("{event}\nnonsense\n{event}\n"));
-    workdir.run(&["check", "history.jsonl"]).expect_code(64).expect_words("2");
+    workdir.run(&["check", "history.jsonl"]).expect_code(64).expect_output("2");
     // The history of a crashed run ends in a partial line, which is accepted and reported.
     workdir.file("cut.jsonl", &format!("{event}\n{}", &event[..40]));
     let ended = workdir.run(&["check", "cut.jsonl", "--model", "monotonic-reads"]);
-    ended.expect_code(2).expect_words("cut");
+    ended.expect_code(2).expect_output("cut");
 }
 
 #[test]
 fn a_store_that_cannot_be_created_is_reported() {
-    let workdir = Workplace::new();
+    let workdir = TestDirectory::new();
     workdir.file("small.yaml", &small_campaign("", NO_FAULT_PHASES));
     workdir.file("store", "a file where the store should be");
     let ended = workdir.run(&["run", "small.yaml"]);
     assert!(matches!(ended.code, Some(64 | 70)), "{ended:?}");
-    ended.expect_words("store");
+    ended.expect_output("store");
     expect_nothing_left(&workdir);
 }
 
 #[test]
 fn a_full_disk_ends_the_run_and_the_history_stays_readable() {
-    let workdir = Workplace::new();
+    let workdir = TestDirectory::new();
     workdir.file("small.yaml", &small_campaign("", "{warmup: 120s}"));
     fs::create_dir(workdir.path().join("store")).expect("a folder can be made");
     // The store is a private file system that disappears with the shell. Another process fills it
@@ -256,7 +256,7 @@ fn a_full_disk_ends_the_run_and_the_history_stays_readable() {
         .current_dir(workdir.path())
         .output()
         .expect("unshare is part of every Linux");
-    let ended = Ended::from(output);
+    let ended = ProcessOutput::from(output);
     assert!(matches!(ended.code, Some(1 | 70)), "{ended:?}");
     let combined_output = format!("{}{}", ended.stdout, ended.stderr).to_lowercase();
     assert!(combined_output.contains("no space left") || combined_output.contains("full"), "{ended:?}");
@@ -267,7 +267,7 @@ fn a_full_disk_ends_the_run_and_the_history_stays_readable() {
 
 /// Starts a run and returns once its workload has ended. The replicas then differ for a minute,
 /// because nothing repairs the crashed node.
-fn waiting_for_convergence(workdir: &Workplace) -> Child {
+fn waiting_for_convergence(workdir: &TestDirectory) -> Child {
     let faults = "  between: 300ms\n  kinds:\n    - crash: {nodes: one, for: 1s}";
     let campaign = small_campaign(faults, "{warmup: 500ms, faults: 2s, healed: 500ms, converge_within: 60s}");
     let campaign = campaign.replace("merkle_interval: 500ms", "merkle_interval: 0s").replace("keys: 8", "keys: 1000");
@@ -279,19 +279,19 @@ fn waiting_for_convergence(workdir: &Workplace) -> Child {
 
 #[test]
 fn the_wait_for_convergence_can_be_interrupted() {
-    let workdir = Workplace::new();
+    let workdir = TestDirectory::new();
     let child = waiting_for_convergence(&workdir);
     kill(Pid::from_raw(child.id() as i32), Signal::SIGINT).expect("it takes signals");
-    wait_for_exit(child).expect_code(2).expect_words("the run was interrupted");
+    wait_for_exit(child).expect_code(2).expect_output("the run was interrupted");
     expect_nothing_left(&workdir);
 }
 
 #[test]
 fn a_node_that_dies_after_the_load_is_named() {
-    let workdir = Workplace::new();
+    let workdir = TestDirectory::new();
     let child = waiting_for_convergence(&workdir);
     let victim = *node_pids(&workdir).first().expect("nodes are running");
     kill(Pid::from_raw(victim), Signal::SIGABRT).expect("the node is there");
-    wait_for_exit(child).expect_words("exited unexpectedly");
+    wait_for_exit(child).expect_output("exited unexpectedly");
     expect_nothing_left(&workdir);
 }

@@ -4,7 +4,7 @@
 use std::os::unix::fs::MetadataExt;
 use std::path::Path;
 
-use hearsay_tests::{Workplace, report_skipped, small_campaign};
+use hearsay_tests::{TestDirectory, report_skipped, small_campaign};
 use nix::unistd::Uid;
 use serde_json::Value;
 
@@ -20,7 +20,7 @@ fn a_store_below_run_is_kept() {
     };
     std::fs::write(directory.path().join("small.yaml"), small_campaign("", NO_FAULT_PHASES))
         .expect("a campaign can be written");
-    let workdir = Workplace::new();
+    let workdir = TestDirectory::new();
     let mut command = workdir.hearsay(&["run", "small.yaml", "--seed", "1"]);
     let status = command.current_dir(directory.path()).status().expect("the program starts");
     assert!(status.success(), "as the working directory");
@@ -35,7 +35,7 @@ fn a_store_below_run_is_kept() {
     workdir
         .run(&["run", &path("small.yaml"), "--store", lost])
         .expect_code(70)
-        .expect_words("would be deleted together with the sandbox");
+        .expect_output("would be deleted together with the sandbox");
     assert!(!Path::new(lost).exists());
 }
 
@@ -44,7 +44,7 @@ fn a_store_created_with_sudo_belongs_to_the_invoking_user() {
     if !Uid::effective().is_root() {
         return report_skipped("only root can change the owner of a file");
     }
-    let workdir = Workplace::new();
+    let workdir = TestDirectory::new();
     workdir.file("small.yaml", &small_campaign("", NO_FAULT_PHASES));
     let mut with_sudo = workdir.hearsay(&["run", "small.yaml", "--sim", "--seed", "1"]);
     with_sudo.env("SUDO_UID", "65534").env("SUDO_GID", "65534");
@@ -60,19 +60,19 @@ fn a_store_created_with_sudo_belongs_to_the_invoking_user() {
 
 #[test]
 fn an_unsupported_fault_is_rejected_before_the_run_starts() {
-    let workdir = Workplace::new();
+    let workdir = TestDirectory::new();
     for fault in ["slow-disk", "failing-disk", "full-disk"] {
         let faults = format!("  between: [500ms, 1s]\n  kinds: [{{{fault}: {{nodes: one, for: 1s}}}}]");
         workdir.file("disks.yaml", &small_campaign(&faults, FAULT_PHASES));
         let output = workdir.run(&["run", "disks.yaml", "--disks", "plain"]);
-        output.expect_code(70).expect_words("nothing was started").expect_words("help: ");
+        output.expect_code(70).expect_output("nothing was started").expect_output("help: ");
         assert!(!workdir.path().join("store").exists(), "{fault}");
     }
 }
 
 #[test]
 fn verbosity_flags_control_the_output() {
-    let workdir = Workplace::new();
+    let workdir = TestDirectory::new();
     workdir.file("small.yaml", &small_campaign("", NO_FAULT_PHASES));
     let run = |flags: &[&str]| {
         let output = workdir.run(&[&["run", "small.yaml", "--sim", "--seed", "1"], flags].concat());
@@ -88,23 +88,23 @@ fn verbosity_flags_control_the_output() {
 
 #[test]
 fn json_lists_shell_completions_and_man_pages_are_generated() {
-    let workdir = Workplace::new();
+    let workdir = TestDirectory::new();
     let listed = workdir.run(&["list", "--json"]);
     let listed: Value = serde_json::from_str(&listed.expect_code(0).stdout).expect("one JSON object");
     assert!(listed["faults"].as_array().is_some_and(|faults| faults.iter().any(|fault| fault["name"] == "bit-rot")));
     for shell in ["bash", "zsh", "fish"] {
-        workdir.run(&["completions", shell]).expect_code(0).expect_words("shrink");
+        workdir.run(&["completions", shell]).expect_code(0).expect_output("shrink");
     }
     std::fs::create_dir(workdir.path().join("man")).expect("a folder can be made");
     workdir.run(&["manual", "man"]).expect_code(0);
     let page = std::fs::read_to_string(workdir.path().join("man/hearsay-run.1")).expect("a page for each command");
     assert!(page.contains("seeds"), "{page}");
-    workdir.run(&["manual", "no-such-folder"]).expect_code(70).expect_words("no-such-folder");
+    workdir.run(&["manual", "no-such-folder"]).expect_code(70).expect_output("no-such-folder");
 }
 
 #[test]
 fn stored_runs_are_listed_named_and_pruned() {
-    let workdir = Workplace::new();
+    let workdir = TestDirectory::new();
     workdir.file("small.yaml", &small_campaign("", NO_FAULT_PHASES));
     workdir.file(
         "strict.yaml",
@@ -128,16 +128,16 @@ fn stored_runs_are_listed_named_and_pruned() {
     let pruned = runs(&["--keep", "1", "--keep-failures"]);
     assert_eq!((count(&pruned, "runs"), count(&pruned, "removed")), (2, 3), "{pruned}");
     assert!(workdir.path().join("store/small/notes-1").exists(), "what is no run stays");
-    workdir.run(&["runs", "--store", "elsewhere"]).expect_code(64).expect_words("cannot read the store elsewhere");
-    workdir.run(&["runs", "--store", "store"]).expect_code(0).expect_words("2 runs");
-    workdir.run(&["runs"]).expect_code(0).expect_words("2 runs").expect_words("VIOLATION");
+    workdir.run(&["runs", "--store", "elsewhere"]).expect_code(64).expect_output("cannot read the store elsewhere");
+    workdir.run(&["runs", "--store", "store"]).expect_code(0).expect_output("2 runs");
+    workdir.run(&["runs"]).expect_code(0).expect_output("2 runs").expect_output("VIOLATION");
     runs(&["--keep", "0"]);
     assert!(!workdir.path().join("store/latest").is_symlink(), "it would point nowhere");
 }
 
 #[test]
 fn an_unexpected_result_is_retried_with_the_same_plan() {
-    let workdir = Workplace::new();
+    let workdir = TestDirectory::new();
     workdir.file(
         "strict.yaml",
         &small_campaign("", NO_FAULT_PHASES).replace("convergence: holds", "convergence: violated"),
@@ -149,7 +149,7 @@ fn an_unexpected_result_is_retried_with_the_same_plan() {
 
 #[test]
 fn real_and_simulated_seed_summaries_have_the_same_json_shape() {
-    let workdir = Workplace::new();
+    let workdir = TestDirectory::new();
     workdir.file(
         "strict.yaml",
         &small_campaign("", NO_FAULT_PHASES).replace("convergence: holds", "convergence: violated"),
@@ -170,8 +170,8 @@ fn real_and_simulated_seed_summaries_have_the_same_json_shape() {
 
 #[test]
 fn a_benchmark_prints_its_figures_and_progress() {
-    let output = Workplace::new().run(&["bench", "recorder", "--time", "100ms", "--rounds", "1", "--json"]);
-    let figures = output.expect_code(0).expect_words("measuring the recorder").stdout.lines();
+    let output = TestDirectory::new().run(&["bench", "recorder", "--time", "100ms", "--rounds", "1", "--json"]);
+    let figures = output.expect_code(0).expect_output("measuring the recorder").stdout.lines();
     let figures: Vec<Value> = figures.map(|line| serde_json::from_str(line).expect("JSON lines")).collect();
     assert!(!figures.is_empty() && figures.iter().all(|figure| figure["reference"].is_string()), "{figures:?}");
 }
@@ -179,7 +179,7 @@ fn a_benchmark_prints_its_figures_and_progress() {
 #[test]
 fn reads_and_writes_are_compared_with_an_echo_at_each_concurrency() {
     let flags = ["bench", "key-value", "--in-flight", "1,128", "--time", "50ms", "--rounds", "1", "--json"];
-    let output = Workplace::new().run(&flags);
+    let output = TestDirectory::new().run(&flags);
     let figures = output.stdout.lines().map(|line| serde_json::from_str::<Value>(line).expect("JSON lines"));
     let measured = figures.filter(|figure| figure["ratio"].as_f64().is_some_and(|ratio| ratio > 0.0));
     assert_eq!(measured.count(), 4, "{output:?}");
@@ -187,34 +187,34 @@ fn reads_and_writes_are_compared_with_an_echo_at_each_concurrency() {
 
 #[test]
 fn counter_limits_are_checked_in_real_simulated_and_stored_runs() {
-    let workdir = Workplace::new();
+    let workdir = TestDirectory::new();
     let run = |limits: &str, environment: &[&str]| {
         let campaign = small_campaign("", "{warmup: 2500ms}");
         workdir.file("small.yaml", &format!("{campaign}\nlimits: {{{limits}}}\n"));
         workdir.run(&[&["run", "small.yaml", "--seed", "1"], environment].concat())
     };
     run("hints_dropped: 0, writes_applied: [1, 1000000]", &["--sim"]).expect_code(0);
-    run("writes_aplied: 5", &["--sim"]).expect_code(2).expect_words("No node reported a counter named writes_aplied");
+    run("writes_aplied: 5", &["--sim"]).expect_code(2).expect_output("No node reported a counter named writes_aplied");
     run("writes_applied: many", &["--sim"]).expect_code(64);
     for environment in [&[][..], &["--sim"]] {
         run("writes_applied: 0", environment)
             .expect_code(1)
-            .expect_words("The counter writes_applied totals ")
-            .expect_words("; the campaign allows 0 to 0");
+            .expect_output("The counter writes_applied totals ")
+            .expect_output("; the campaign allows 0 to 0");
         workdir.run(&["check", "latest"]).expect_code(1);
     }
-    workdir.run(&["shrink", "latest"]).expect_code(0).expect_words("too-many-writes-applied");
+    workdir.run(&["shrink", "latest"]).expect_code(0).expect_output("too-many-writes-applied");
 }
 
 #[test]
 fn a_stored_run_is_run_and_reported_by_each_of_its_names() {
-    let workdir = Workplace::new();
+    let workdir = TestDirectory::new();
     workdir.file("small.yaml", &small_campaign("", "{warmup: 2s}"));
     workdir.run(&["run", "small.yaml", "--sim", "--seed", "77"]).expect_code(0);
     for name in ["latest", "store/latest", "store/latest/plan.yaml"] {
-        workdir.run(&["run", name, "--sim", "--junit", "junit.xml"]).expect_code(0).expect_words("seed 77");
-        workdir.run(&["report", name]).expect_code(0).expect_words("report.html");
+        workdir.run(&["run", name, "--sim", "--junit", "junit.xml"]).expect_code(0).expect_output("seed 77");
+        workdir.run(&["report", name]).expect_code(0).expect_output("report.html");
     }
-    workdir.run(&["run", "latest"]).expect_code(0).expect_words("seed 77");
-    workdir.run(&["run", "latest", "--sim", "--seeds", "2"]).expect_code(64).expect_words("the plan of a single run");
+    workdir.run(&["run", "latest"]).expect_code(0).expect_output("seed 77");
+    workdir.run(&["run", "latest", "--sim", "--seeds", "2"]).expect_code(64).expect_output("the plan of a single run");
 }

@@ -4,7 +4,7 @@
 use std::fs;
 use std::os::unix::fs::{PermissionsExt, symlink};
 
-use hearsay_tests::{Ended, Workplace, require_tool};
+use hearsay_tests::{ProcessOutput, TestDirectory, require_tool};
 use serde_json::Value;
 
 const INIT_FILES: [&str; 4] = ["campaign.yaml", "client.py", "server.py", "subject.yaml"];
@@ -18,11 +18,11 @@ fn tiny_campaign(name: &str) -> String {
     )
 }
 
-fn read(workdir: &Workplace, name: &str) -> String {
+fn read(workdir: &TestDirectory, name: &str) -> String {
     fs::read_to_string(workdir.path().join(name)).expect("the file exists")
 }
 
-fn json(ended: &Ended) -> Value {
+fn json(ended: &ProcessOutput) -> Value {
     serde_json::from_str(&ended.stdout).unwrap_or_else(|error| panic!("{error}: {ended:?}"))
 }
 
@@ -31,9 +31,9 @@ fn the_files_of_init_pass_as_written() {
     if !require_tool("python3", "python3") {
         return;
     }
-    let workdir = Workplace::new();
+    let workdir = TestDirectory::new();
     let init = workdir.run(&["init", "new/my test"]);
-    init.expect_code(0).expect_words("cd 'new/my test'\n").expect_words("hearsay run campaign.yaml\n");
+    init.expect_code(0).expect_output("cd 'new/my test'\n").expect_output("hearsay run campaign.yaml\n");
     workdir.run(&["subject", "check", "new/my test/subject.yaml"]).expect_code(0);
     let report = json(workdir.run(&["run", "new/my test/campaign.yaml", "--seed", "1", "--json"]).expect_code(0));
     let faults = report["faults"].as_array().expect("a list of faults");
@@ -45,15 +45,15 @@ fn without_its_fsync_the_server_of_init_fails_and_the_failure_shrinks() {
     if !require_tool("python3", "python3") {
         return;
     }
-    let workdir = Workplace::new();
-    workdir.run(&["init"]).expect_code(0).expect_words("delete the line `os.fsync(self.log)`");
+    let workdir = TestDirectory::new();
+    workdir.run(&["init"]).expect_code(0).expect_output("delete the line `os.fsync(self.log)`");
     let server = read(&workdir, "server.py");
     let edited: Vec<&str> = server.lines().filter(|line| !line.contains("os.fsync(self.log)")).collect();
     assert_eq!(edited.len() + 1, server.lines().count(), "the edit removes exactly one line");
     workdir.file("server.py", &edited.join("\n"));
     // A shorter fault phase keeps the test fast.
     workdir.file("campaign.yaml", &read(&workdir, "campaign.yaml").replace("faults: 8s", "faults: 4s"));
-    workdir.run(&["run", "campaign.yaml", "--seed", "1"]).expect_code(1).expect_words("linearizable: violated");
+    workdir.run(&["run", "campaign.yaml", "--seed", "1"]).expect_code(1).expect_output("linearizable: violated");
 
     let shrunk = json(workdir.run(&["shrink", "latest", "--json"]).expect_code(0));
     assert_eq!(shrunk["after"]["faults"], 1, "{shrunk}");
@@ -64,25 +64,25 @@ fn without_its_fsync_the_server_of_init_fails_and_the_failure_shrinks() {
 #[test]
 fn init_writes_nothing_if_one_of_its_files_exists() {
     for name in INIT_FILES {
-        let workdir = Workplace::new();
+        let workdir = TestDirectory::new();
         workdir.file(name, "mine");
-        workdir.run(&["init"]).expect_code(64).expect_words(name).expect_words("\nhelp: ");
+        workdir.run(&["init"]).expect_code(64).expect_output(name).expect_output("\nhelp: ");
         assert_eq!(read(&workdir, name), "mine");
         assert_eq!(fs::read_dir(workdir.path()).expect("a directory").count(), 1);
     }
-    let workdir = Workplace::new();
+    let workdir = TestDirectory::new();
     symlink("missing", workdir.path().join("client.py")).expect("a link can be created");
     workdir.run(&["init"]).expect_code(64);
     assert!(!workdir.path().join("missing").exists(), "init wrote through a dangling link");
     workdir.file("file", "mine");
-    workdir.run(&["init", "file"]).expect_code(64).expect_words("error: cannot create the directory file");
+    workdir.run(&["init", "file"]).expect_code(64).expect_output("error: cannot create the directory file");
 }
 
 #[test]
 fn list_is_short_by_default_and_complete_on_request() {
-    let workdir = Workplace::new();
+    let workdir = TestDirectory::new();
     let (overview, all) = (workdir.run(&["list"]), workdir.run(&["list", "--all"]));
-    let has_row = |list: &Ended, name: &str| list.stdout.contains(&format!("\n  {name} "));
+    let has_row = |list: &ProcessOutput, name: &str| list.stdout.contains(&format!("\n  {name} "));
     assert!(has_row(&overview, "quickstart") && has_row(&overview, "etcd-power"), "{overview:?}");
     assert!(!has_row(&overview, "crossing-prunes"), "{overview:?}");
     let listed = json(&workdir.run(&["list", "--json"]));
@@ -95,7 +95,7 @@ fn list_is_short_by_default_and_complete_on_request() {
 
 #[test]
 fn quiet_prints_one_line_whatever_else_is_written() {
-    let workdir = Workplace::new();
+    let workdir = TestDirectory::new();
     workdir.file("a.yaml", &tiny_campaign("a"));
     workdir.file("b.yaml", &tiny_campaign("b"));
     workdir.file("failing.yaml", &(tiny_campaign("failing") + "expect: {convergence: violated}\n"));
@@ -118,7 +118,7 @@ fn quiet_prints_one_line_whatever_else_is_written() {
 /// Fails unless the output shows the text `::error::x`, and neither a terminal nor GitHub would act
 /// on it.
 #[track_caller]
-fn assert_harmless(ended: &Ended) {
+fn assert_harmless(ended: &ProcessOutput) {
     let output = format!("{}\n{}", ended.stdout, ended.stderr);
     assert!(output.contains("::error::x"), "the text was not printed at all: {ended:?}");
     assert!(!output.contains(|c: char| c.is_control() && c != '\n'), "{ended:?}");
@@ -130,7 +130,7 @@ fn a_node_log_cannot_control_the_terminal_or_github() {
     if !require_tool("python3", "python3") {
         return;
     }
-    let workdir = Workplace::new();
+    let workdir = TestDirectory::new();
     let node = workdir.file("node.sh", "#!/bin/sh\nprintf '\\033[31mred\\n::error::x\\n##[error]y\\n' >&2\nexit 1\n");
     fs::set_permissions(node, fs::Permissions::from_mode(0o755)).expect("the script can be made executable");
     workdir.run(&["init"]).expect_code(0);
@@ -147,7 +147,7 @@ fn a_node_log_cannot_control_the_terminal_or_github() {
 
 #[test]
 fn a_history_cannot_control_the_terminal_or_github() {
-    let workdir = Workplace::new();
+    let workdir = TestDirectory::new();
     let key = "\u{1b}[31m\u{9b}\n::error::x\n##[error]y";
     let events = [("invoke", "write", 1), ("ok", "write", 1), ("invoke", "read", 0), ("ok", "read", 2)];
     let line = |(kind, f, value)| serde_json::json!({"process": 0, "type": kind, "f": f, "key": key, "value": value});
@@ -161,11 +161,11 @@ fn a_history_cannot_control_the_terminal_or_github() {
 
 #[test]
 fn the_only_workflow_commands_are_the_annotations_of_hearsay() {
-    let workdir = Workplace::new();
+    let workdir = TestDirectory::new();
     let about = "about: \"\\e[31m\\n::warning::x\"\nexpect: {convergence: violated}\n";
     workdir.file("a\n::warning::x.yaml", &(tiny_campaign("a") + about));
     let mut command = workdir.hearsay(&["run", "a\n::warning::x.yaml", "--sim", "--seeds", "1"]);
-    let ended = Ended::from(command.env("GITHUB_ACTIONS", "true").output().expect("the program starts"));
+    let ended = ProcessOutput::from(command.env("GITHUB_ACTIONS", "true").output().expect("the program starts"));
     let output = format!("{}\n{}", ended.stdout, ended.stderr);
     let commands: Vec<&str> = output.lines().filter(|line| line.trim_start().starts_with("::")).collect();
     assert!(!commands.is_empty() && commands.iter().all(|line| line.starts_with("::error title=")), "{ended:?}");

@@ -6,7 +6,7 @@
 use std::path::Path;
 use std::process::Stdio;
 
-use hearsay_tests::{Ended, Workplace};
+use hearsay_tests::{ProcessOutput, TestDirectory};
 use serde_json::Value;
 
 fn histories_directory() -> std::path::PathBuf {
@@ -32,7 +32,7 @@ fn expected() -> Vec<(String, Vec<String>, i32, String)> {
 
 #[test]
 fn each_history_gets_its_verdict() {
-    let workdir = Workplace::new();
+    let workdir = TestDirectory::new();
     let mut mismatches = Vec::new();
     for (file, arguments, code, text) in expected() {
         let path = histories_directory().join(&file).display().to_string();
@@ -48,7 +48,7 @@ fn each_history_gets_its_verdict() {
 }
 
 /// Runs `hearsay` with `input` on its standard input.
-fn piped(workdir: &Workplace, arguments: &[&str], input: &[u8]) -> Ended {
+fn piped(workdir: &TestDirectory, arguments: &[&str], input: &[u8]) -> ProcessOutput {
     let mut child = workdir
         .hearsay(arguments)
         .stdin(Stdio::piped())
@@ -57,12 +57,12 @@ fn piped(workdir: &Workplace, arguments: &[&str], input: &[u8]) -> Ended {
         .spawn()
         .expect("the program starts");
     std::io::Write::write_all(&mut child.stdin.take().expect("it is piped"), input).expect("it reads");
-    Ended::from(child.wait_with_output().expect("it ends"))
+    ProcessOutput::from(child.wait_with_output().expect("it ends"))
 }
 
 #[test]
 fn encoding_and_line_endings_do_not_change_the_verdict() {
-    let workdir = Workplace::new();
+    let workdir = TestDirectory::new();
     let text = read("by-client-stale.edn");
     let utf16: Vec<u8> = [0xff, 0xfe].into_iter().chain(text.encode_utf16().flat_map(u16::to_le_bytes)).collect();
     let files: [(&str, Vec<u8>); 5] = [
@@ -75,32 +75,32 @@ fn encoding_and_line_endings_do_not_change_the_verdict() {
     let model = ["--model", "linearizable"];
     for (name, bytes) in files {
         std::fs::write(workdir.path().join(name), &bytes).expect("it is written");
-        workdir.run(&["check", name, model[0], model[1]]).expect_code(1).expect_words("violated");
-        piped(&workdir, &["check", "-", model[0], model[1]], &bytes).expect_code(1).expect_words("violated");
+        workdir.run(&["check", name, model[0], model[1]]).expect_code(1).expect_output("violated");
+        piped(&workdir, &["check", "-", model[0], model[1]], &bytes).expect_code(1).expect_output("violated");
     }
 }
 
 #[test]
 fn a_violation_is_reported_once_by_default_and_per_model_when_verbose() {
-    let workdir = Workplace::new();
+    let workdir = TestDirectory::new();
     let path = histories_directory().join("by-client-stale.edn").display().to_string();
     let short = workdir.run(&["check", &path]);
     short
         .expect_code(1)
-        .expect_words("`safe` is violated, and so are 2 stronger models")
-        .expect_words("use -v to see every model");
+        .expect_output("`safe` is violated, and so are 2 stronger models")
+        .expect_output("use -v to see every model");
     assert!(short.stdout.lines().count() < 20, "{}", short.stdout);
     let long = workdir.run(&["check", &path, "-v"]);
-    long.expect_code(1).expect_words("linearizable");
+    long.expect_code(1).expect_output("linearizable");
     assert!(long.stdout.len() > 2 * short.stdout.len(), "{}", long.stdout);
 }
 
 #[test]
 fn a_valid_history_is_checked_and_rendered() {
-    let workdir = Workplace::new();
+    let workdir = TestDirectory::new();
     let path = histories_directory().join("by-client-good.edn").display().to_string();
     let output = workdir.run(&["check", &path, "--model", "linearizable", "--svg", "good.svg"]);
-    output.expect_code(0).expect_words("verdict: holds");
+    output.expect_code(0).expect_output("verdict: holds");
     let svg = std::fs::read_to_string(workdir.path().join("good.svg")).expect("the picture is there");
     assert!(svg.starts_with("<svg") && svg.contains("linearizable: holds"), "{svg}");
     assert_eq!(svg.matches("rx=\"3\"").count(), 4, "four operations: {svg}");
@@ -108,7 +108,7 @@ fn a_valid_history_is_checked_and_rendered() {
 
 #[test]
 fn misspelled_names_get_a_suggestion() {
-    let workdir = Workplace::new();
+    let workdir = TestDirectory::new();
     let path = histories_directory().join("by-client-good.edn").display().to_string();
     for (arguments, suggestion) in [
         (&["check", &path, "--model", "linearisable"][..], "did you mean `linearizable`?"),
@@ -116,13 +116,13 @@ fn misspelled_names_get_a_suggestion() {
         (&["run", "quickstrat"], "did you mean `quickstart`?"),
         (&["chekc", &path], "check"),
     ] {
-        workdir.run(arguments).expect_code(64).expect_words(suggestion);
+        workdir.run(arguments).expect_code(64).expect_output(suggestion);
     }
 }
 
 #[test]
 fn the_keyed_flag_takes_an_optional_value() {
-    let workdir = Workplace::new();
+    let workdir = TestDirectory::new();
     let path = histories_directory().join("keyed-without-a-read.edn").display().to_string();
     for (arguments, code) in [
         (&["check", "--keyed", &path][..], 0),
@@ -140,7 +140,7 @@ fn the_keyed_flag_takes_an_optional_value() {
 
 #[test]
 fn json_verdicts_keep_their_fields() {
-    let workdir = Workplace::new();
+    let workdir = TestDirectory::new();
     let native = histories_directory().join("own-lines-good.jsonl").display().to_string();
     let imported = histories_directory().join("by-client-good.edn").display().to_string();
     let check_as_json = |path: &str| -> Value {

@@ -5,7 +5,7 @@ use std::io::Write;
 use std::path::Path;
 use std::process::Command;
 
-use hearsay_tests::{Ended, Workplace, program};
+use hearsay_tests::{ProcessOutput, TestDirectory, program};
 use serde_json::Value;
 
 const STALE: &str = "client,op,key,value,start,end\n0,write,x,1,10,20\n0,write,x,2,30,40\n1,read,x,1,500,600\n";
@@ -18,22 +18,25 @@ fn the_example_of_the_guide_prints_what_the_guide_shows() {
         let text = &guide[guide.find(start).expect("the guide has the block")..];
         &text[..text.find("```").expect("the block ends")]
     };
-    let workdir = Workplace::new();
+    let workdir = TestDirectory::new();
     workdir.file("log.csv", block("client,op,key"));
-    workdir.run(&["check", "log.csv"]).expect_code(1).expect_words("process 0 wrote 2, acknowledged at 0.500 s (op 2)");
+    workdir
+        .run(&["check", "log.csv"])
+        .expect_code(1)
+        .expect_output("process 0 wrote 2, acknowledged at 0.500 s (op 2)");
     let inspected = workdir.run(&["inspect", "log.csv"]);
     assert!(inspected.expect_code(0).stdout.starts_with(block("format:  csv")), "{}", inspected.stdout);
 
     workdir.file("log.csv", &block("client,op,key").replace("key", "object").replace("1,get,x", "1,get,y"));
     let refused = workdir.run(&["check", "log.csv"]);
     assert_eq!(refused.expect_code(64).stderr, block("error: log.csv"));
-    workdir.run(&["inspect", "log.csv"]).expect_code(64).expect_words("ignored: object");
+    workdir.run(&["inspect", "log.csv"]).expect_code(64).expect_output("ignored: object");
     workdir.run(&["check", "log.csv", "--map", "key=object"]).expect_code(1);
 }
 
 #[test]
 fn inspect_prints_json() {
-    let workdir = Workplace::new();
+    let workdir = TestDirectory::new();
     workdir.file("log.csv", STALE);
     let output = workdir.run(&["inspect", "log.csv", "--json", "--time-unit", "ms", "--first", "1"]);
     let found: Value = serde_json::from_str(&output.expect_code(0).stdout).expect("one JSON object");
@@ -45,13 +48,13 @@ fn inspect_prints_json() {
 
 #[test]
 fn a_clock_error_needs_a_time_unit_only_if_the_unit_decides() {
-    let workdir = Workplace::new();
+    let workdir = TestDirectory::new();
     workdir.file("stale.csv", STALE);
     workdir.file("fresh.csv", &STALE.replace("read,x,1", "read,x,2"));
     let check = |file: &str, more: &[&str]| {
         workdir.run(&[&["check", file, "--model", "linearizable", "--clock-error", "5ms"], more].concat())
     };
-    check("stale.csv", &[]).expect_code(64).expect_words("--time-unit");
+    check("stale.csv", &[]).expect_code(64).expect_output("--time-unit");
     check("stale.csv", &["--time-unit", "ms"]).expect_code(1);
     check("stale.csv", &["--time-unit", "us"]).expect_code(0);
     check("fresh.csv", &[]).expect_code(0);
@@ -59,49 +62,49 @@ fn a_clock_error_needs_a_time_unit_only_if_the_unit_decides() {
 
 #[test]
 fn a_violation_that_rests_on_a_doubtful_last_line_is_unknown() {
-    let workdir = Workplace::new();
+    let workdir = TestDirectory::new();
     let log = "client,op,start,end,value\n0,write,1,2,1\n0,write,3,4,12\n1,read,5,6,12\n1,read,7,8,1";
     workdir.file("log.csv", log);
-    workdir.run(&["check", "log.csv"]).expect_code(2).expect_words("may be cut off");
-    workdir.run(&["convert", "log.csv", "--to", "edn"]).expect_code(64).expect_words("add a line end");
+    workdir.run(&["check", "log.csv"]).expect_code(2).expect_output("may be cut off");
+    workdir.run(&["convert", "log.csv", "--to", "edn"]).expect_code(64).expect_output("add a line end");
     workdir.file("log.csv", &format!("{log}\n"));
     workdir.run(&["check", "log.csv"]).expect_code(1);
 }
 
 #[test]
 fn several_files_form_one_history_and_errors_name_their_file() {
-    let workdir = Workplace::new();
+    let workdir = TestDirectory::new();
     workdir.file("a.csv", "op,value,start,end\nwrite,1,10,20\nwrite,2,30,40\n");
     workdir.file("b.csv", "op,value,start,end\nread,1,50,60\n");
     workdir.file("c.csv", "op,value,start,end\nread,1,70,soon\n");
-    workdir.run(&["check", "a.csv", "b.csv"]).expect_code(1).expect_words("client b.csv");
-    workdir.run(&["check", "a.csv", "c.csv"]).expect_code(64).expect_words("error: c.csv: line 2");
-    workdir.run(&["check", "a.csv", "./a.csv"]).expect_code(64).expect_words("given twice");
+    workdir.run(&["check", "a.csv", "b.csv"]).expect_code(1).expect_output("client b.csv");
+    workdir.run(&["check", "a.csv", "c.csv"]).expect_code(64).expect_output("error: c.csv: line 2");
+    workdir.run(&["check", "a.csv", "./a.csv"]).expect_code(64).expect_output("given twice");
 }
 
 #[test]
 fn a_jepsen_store_directory_stands_for_its_history() {
-    let workdir = Workplace::new();
+    let workdir = TestDirectory::new();
     workdir.file("log.csv", STALE);
     std::fs::create_dir(workdir.path().join("test")).expect("the directory is created");
     workdir.file("test/test.jepsen", "JEPSEN\0\0");
-    workdir.run(&["check", "test"]).expect_code(64).expect_words("history.edn that Jepsen writes");
+    workdir.run(&["check", "test"]).expect_code(64).expect_output("history.edn that Jepsen writes");
     workdir.file("test/history.edn", &workdir.run(&["convert", "log.csv", "--to", "edn"]).expect_code(0).stdout);
     workdir.run(&["check", "test"]).expect_code(1);
-    workdir.run(&["check", "test/test.jepsen"]).expect_code(64).expect_words("check test/history.edn instead");
+    workdir.run(&["check", "test/test.jepsen"]).expect_code(64).expect_output("check test/history.edn instead");
 }
 
 #[test]
 fn without_a_fitting_model_the_error_names_the_closest_model_and_the_line() {
-    let workdir = Workplace::new();
+    let workdir = TestDirectory::new();
     workdir.file("log.csv", &format!("{STALE}1,frobnicate,x,7,700,800\n").replace("read,x,1", "read,x,2"));
-    workdir.run(&["check", "log.csv"]).expect_code(64).expect_words("closest model").expect_words("line 5");
+    workdir.run(&["check", "log.csv"]).expect_code(64).expect_output("closest model").expect_output("line 5");
     workdir.run(&["check", "log.csv", "--ignore", "frobnicate"]).expect_code(0);
 }
 
 #[test]
 fn input_beyond_the_address_space_limit_is_refused() {
-    let workdir = Workplace::new();
+    let workdir = TestDirectory::new();
     let mut member = flate2::write::GzEncoder::new(Vec::new(), flate2::Compression::best());
     member.write_all("1 ".repeat(1 << 19).as_bytes()).expect("the text is compressed");
     let member = member.finish().expect("the text is compressed");
@@ -113,6 +116,6 @@ fn input_beyond_the_address_space_limit_is_refused() {
             .arg(program())
             .arg(workdir.path().join(file))
             .output();
-        Ended::from(output.expect("bash runs")).expect_code(64).expect_words(expected);
+        ProcessOutput::from(output.expect("bash runs")).expect_code(64).expect_output(expected);
     }
 }

@@ -1,24 +1,24 @@
 //! Runs Maelstrom nodes as real processes: the example nodes with and without their bugs, and
 //! `maelstrom_node.py`, which exercises details of the protocol.
 
-use hearsay_tests::{Ended, Workplace};
+use hearsay_tests::{ProcessOutput, TestDirectory};
 
 /// Runs `hearsay maelstrom test` on a program, given relative to this crate.
-fn run_node(workload: &str, program: &str, flags: &str) -> Ended {
+fn run_node(workload: &str, program: &str, flags: &str) -> ProcessOutput {
     let bin = format!("{}/{program}", env!("CARGO_MANIFEST_DIR"));
-    let workplace = Workplace::new();
+    let workplace = TestDirectory::new();
     let mut arguments = vec!["maelstrom", "test", "-w", workload, "--bin", &bin, "--seed", "7"];
     arguments.extend(flags.split_whitespace());
     workplace.run(&arguments)
 }
 
-fn run_example(workload: &str, example: &str, flags: &str) -> Ended {
+fn run_example(workload: &str, example: &str, flags: &str) -> ProcessOutput {
     let program = format!("../harness/subjects/examples/maelstrom/{example}");
     run_node(workload, &program, &format!("--converge-within 3 {flags}"))
 }
 
 /// Runs `maelstrom_node.py` for one second.
-fn run_mode(workload: &str, mode: &str, flags: &str) -> Ended {
+fn run_mode(workload: &str, mode: &str, flags: &str) -> ProcessOutput {
     run_node(workload, "tests/maelstrom_node.py", &format!("--time-limit 1 --rate 200 {flags} -- {mode}"))
 }
 
@@ -26,11 +26,11 @@ fn run_mode(workload: &str, mode: &str, flags: &str) -> Ended {
 fn broadcasts_survive_partitions_only_with_retries() {
     let flags = "--time-limit 4 --rate 50 --latency 5 --nemesis partition --nemesis-interval 1";
     let ended = run_example("broadcast", "broadcast.py", flags);
-    ended.expect_code(0).expect_words("messages per operation").expect_words("eventual");
+    ended.expect_code(0).expect_output("messages per operation").expect_output("eventual");
     let flags = format!("{flags} -- forgetful");
     run_example("broadcast", "broadcast.py", &flags)
         .expect_code(3)
-        .expect_words("In the final reads, that element is present at");
+        .expect_output("In the final reads, that element is present at");
 }
 
 #[test]
@@ -38,7 +38,7 @@ fn ids_without_the_node_name_are_duplicates() {
     let flags = "--time-limit 2 --rate 200 --nemesis partition --nemesis-interval 1 --availability total";
     run_example("unique-ids", "unique_ids.pl", flags).expect_code(0);
     let flags = format!("{flags} -- nameless");
-    run_example("unique-ids", "unique_ids.pl", &flags).expect_code(1).expect_words("IDs generated more than once");
+    run_example("unique-ids", "unique_ids.pl", &flags).expect_code(1).expect_output("IDs generated more than once");
 }
 
 #[test]
@@ -46,7 +46,7 @@ fn a_counter_without_compare_and_set_loses_adds() {
     let flags = "--time-limit 2 --rate 100 --concurrency 2n --latency 5";
     run_example("pn-counter", "counter.py", flags).expect_code(0);
     let flags = format!("{flags} -- overwriting");
-    run_example("g-counter", "counter.py", &flags).expect_code(1).expect_words("adds were lost");
+    run_example("g-counter", "counter.py", &flags).expect_code(1).expect_output("adds were lost");
 }
 
 #[test]
@@ -70,13 +70,13 @@ fn a_single_primary_passes_and_independent_nodes_fail() {
 
 #[test]
 fn invalid_output_and_an_unexpected_exit_are_reported() {
-    let workplace = Workplace::new();
+    let workplace = TestDirectory::new();
     let script = "#!/usr/bin/env python3\nprint('hello')\ninput()\nraise SystemExit('no more')\n";
     let bin = workplace.file("broken.py", script);
     let executable = std::os::unix::fs::PermissionsExt::from_mode(0o755);
     std::fs::set_permissions(&bin, executable).expect("the script can be made executable");
     let ended = workplace.run(&["maelstrom", "test", "-w", "echo", "--bin", "./broken.py", "--time-limit", "1"]);
-    ended.expect_code(1).expect_words("no more").expect_words("hello");
+    ended.expect_code(1).expect_output("no more").expect_output("hello");
 }
 
 #[test]
@@ -89,34 +89,34 @@ fn acknowledged_kafka_messages_that_are_never_polled_are_unseen() {
     for mode in ["stores-three", "stores-none"] {
         run_mode("kafka", mode, "--node-count 1 --key-count 1 --converge-within 0")
             .expect_code(3)
-            .expect_words("unseen");
+            .expect_output("unseen");
     }
 }
 
 #[test]
 fn forwarded_requests_reach_a_node_named_n0() {
-    run_mode("g-counter", "needs-n0", "--nodes n0,n1,n2").expect_code(0).expect_words("n1 is `n0`");
+    run_mode("g-counter", "needs-n0", "--nodes n0,n1,n2").expect_code(0).expect_output("n1 is `n0`");
 }
 
 #[test]
 fn a_message_to_a_missing_n0_suggests_the_nodes_flag() {
-    run_mode("echo", "needs-n0", "--node-count 2").expect_code(2).expect_words("--nodes n0,n1");
+    run_mode("echo", "needs-n0", "--node-count 2").expect_code(2).expect_output("--nodes n0,n1");
 }
 
 #[test]
 fn one_reply_of_the_wrong_type_prevents_a_pass() {
-    run_mode("echo", "wrong-type", "--node-count 1").expect_code(1).expect_words("wrong_ok");
-    run_mode("g-counter", "wrong-type", "--node-count 1").expect_code(2).expect_words("wrong_ok");
+    run_mode("echo", "wrong-type", "--node-count 1").expect_code(1).expect_output("wrong_ok");
+    run_mode("g-counter", "wrong-type", "--node-count 1").expect_code(2).expect_output("wrong_ok");
 }
 
 #[test]
 fn one_failed_echo_prevents_a_pass() {
-    run_mode("echo", "one-error", "--node-count 1").expect_code(2).expect_words("1 of the echo requests");
+    run_mode("echo", "one-error", "--node-count 1").expect_code(2).expect_output("1 of the echo requests");
 }
 
 #[test]
 fn a_register_that_rejects_every_cas_does_not_pass() {
-    run_mode("lin-kv", "no-cas", "--node-count 1").expect_code(2).expect_words("`cas`");
+    run_mode("lin-kv", "no-cas", "--node-count 1").expect_code(2).expect_output("`cas`");
 }
 
 #[test]

@@ -8,7 +8,7 @@ use std::process::{Command, Stdio};
 
 use hearsay::plan::subject::PLACEHOLDERS;
 use hearsay::subjects::CLIENTS;
-use hearsay_tests::{Ended, Workplace, program, require_tool};
+use hearsay_tests::{ProcessOutput, TestDirectory, program, require_tool};
 use pulldown_cmark::{BrokenLink, CodeBlockKind, Event, LinkType, Options, Parser, Tag, TagEnd};
 
 use crate::conventions::{files, read, top};
@@ -135,7 +135,7 @@ fn relative_links_resolve() {
 
 #[test]
 fn link_check_finds_missing_files_headings_and_labels() {
-    let workdir = Workplace::new();
+    let workdir = TestDirectory::new();
     workdir.file("b.md", "# The `--sim` flag\n\n# Twice\n\n# Twice\n\n```sh\n# comment\n```\n");
     workdir.file(
         "a.md",
@@ -185,7 +185,7 @@ fn example_campaigns_pass() {
     let campaigns: Vec<CodeBlock> = blocks.filter(|block| block.annotation == "campaign").collect();
     assert!(!campaigns.is_empty(), "no page shows a campaign");
     for campaign in campaigns {
-        let workdir = Workplace::new();
+        let workdir = TestDirectory::new();
         workdir.file("example.yaml", &campaign.text);
         workdir.run(&["run", "example.yaml", "--sim", "--seed", "1"]).expect_code(0);
     }
@@ -213,7 +213,7 @@ fn tutorial_commands_work() {
     if !require_tool("python3", "python3") {
         return;
     }
-    let (workdir, bin) = (Workplace::new(), Workplace::new());
+    let (workdir, bin) = (TestDirectory::new(), TestDirectory::new());
     std::os::unix::fs::symlink(program(), bin.path().join("hearsay")).unwrap();
     // The system's Python starts much faster than a version manager's.
     let search_path = format!("{}:/usr/bin:{}", bin.path().display(), std::env::var("PATH").unwrap_or_default());
@@ -228,7 +228,7 @@ fn tutorial_commands_work() {
                 let mut shell = Command::new("sh");
                 shell.args(["-c", line]).current_dir(workdir.path()).env("PATH", &search_path).stdin(Stdio::null());
                 shell.env_remove("GITHUB_ACTIONS").env_remove("GITHUB_STEP_SUMMARY");
-                let ended = Ended::from(shell.output().expect("the shell starts"));
+                let ended = ProcessOutput::from(shell.output().expect("the shell starts"));
                 ended.expect_code(code);
                 output = ended.stdout;
             }

@@ -5,14 +5,14 @@ use std::fs;
 use std::path::Path;
 use std::process::Stdio;
 
-use hearsay_tests::{Workplace, processes_naming, small_campaign, wait_for};
+use hearsay_tests::{TestDirectory, processes_naming, small_campaign, wait_for};
 use serde_json::Value;
 
 const NO_FAULT_PHASES: &str = "{warmup: 1s, converge_within: 30s}";
 /// Phases that are long enough for stale reads to occur.
 const STALE_READ_PHASES: &str = "{warmup: 1s, faults: 11s, healed: 1s, converge_within: 30s}";
 
-fn write_passing_campaign(workdir: &Workplace, name: &str) {
+fn write_passing_campaign(workdir: &TestDirectory, name: &str) {
     workdir.file(
         &format!("{name}.yaml"),
         &small_campaign("", NO_FAULT_PHASES).replace("campaign: small", &format!("campaign: {name}")),
@@ -20,7 +20,7 @@ fn write_passing_campaign(workdir: &Workplace, name: &str) {
 }
 
 /// Writes `red.yaml`, a campaign whose faults violate its expectations with every seed.
-fn write_failing_campaign(workdir: &Workplace) {
+fn write_failing_campaign(workdir: &TestDirectory) {
     let text = hearsay_workloads::campaign("stale-reads").expect("it ships");
     let (text, _) = text.split_once("\nexpect:").expect("it expects something");
     let text = text.replace("campaign: stale-reads", "campaign: red");
@@ -32,13 +32,13 @@ fn write_failing_campaign(workdir: &Workplace) {
     workdir.file("red.yaml", &text);
 }
 
-fn read(workdir: &Workplace, name: &str) -> String {
+fn read(workdir: &TestDirectory, name: &str) -> String {
     fs::read_to_string(workdir.path().join(name)).unwrap_or_else(|error| panic!("{name}: {error}"))
 }
 
 #[test]
 fn merging_reports_violations_and_a_missing_shard() {
-    let workdir = Workplace::new();
+    let workdir = TestDirectory::new();
     write_passing_campaign(&workdir, "calm");
     write_failing_campaign(&workdir);
     // Seeds 1 to 6 are split across three shards, and the third shard never reports.
@@ -46,11 +46,11 @@ fn merging_reports_violations_and_a_missing_shard() {
         let directory = format!("results/{}", &shard[..1]);
         let run = ["run", "calm.yaml", "red.yaml", "--sim", "--seed", "1", "--seeds", "6"];
         let output = workdir.run(&[&run[..], &["--shard", shard, "--results", &directory]].concat());
-        output.expect_code(1).expect_words("shard").expect_words("red");
+        output.expect_code(1).expect_output("shard").expect_output("red");
     }
     let merge = ["merge", "results", "--shards", "3", "--junit", "out/junit.xml", "--summary", "out/summary.md"];
     let output = workdir.run(&merge);
-    output.expect_code(1).expect_words("shard 3/3 is missing").expect_words("red: monotonic-reads: stale-read");
+    output.expect_code(1).expect_output("shard 3/3 is missing").expect_output("red: monotonic-reads: stale-read");
     let junit = read(&workdir, "out/junit.xml");
     for expected in [
         r#"<testcase name="monotonic-reads" classname="calm""#,
@@ -76,10 +76,10 @@ fn merging_reports_violations_and_a_missing_shard() {
     workdir
         .run(&merge)
         .expect_code(1)
-        .expect_words("Findings: 1 new, 0 known")
-        .expect_words("\nVIOLATION: red: monotonic");
+        .expect_output("Findings: 1 new, 0 known")
+        .expect_output("\nVIOLATION: red: monotonic");
     let output = workdir.run(&merge);
-    output.expect_code(1).expect_words("Findings: 0 new, 1 known").expect_words("\nknown since 20");
+    output.expect_code(1).expect_output("Findings: 0 new, 1 known").expect_output("\nknown since 20");
     let summary = read(&workdir, "out/summary.md");
     assert_eq!(summary.matches("| 4 | red: monotonic-reads: stale-read | 20").count(), 1, "{summary}");
 
@@ -94,20 +94,20 @@ fn merging_reports_violations_and_a_missing_shard() {
             ["run", "calm.yaml", "--sim", "--seed", "1", "--seeds", "6", "--shard", &number, "--results", &directory];
         workdir.run(&run).expect_code(0);
     }
-    workdir.run(&["merge", "results", "--shards", "3"]).expect_code(2).expect_words("shard 3/3 is missing");
-    workdir.run(&["merge", "results/1", "results/2", "no-such"]).expect_code(2).expect_words("no-such is missing");
+    workdir.run(&["merge", "results", "--shards", "3"]).expect_code(2).expect_output("shard 3/3 is missing");
+    workdir.run(&["merge", "results/1", "results/2", "no-such"]).expect_code(2).expect_output("no-such is missing");
     workdir.file("results/hearsay-damaged.json", "{\"format\":\"hearsay-results\",\"vers");
     workdir
         .run(&["merge", "results"])
         .expect_code(2)
-        .expect_words("hearsay-damaged.json cannot be used")
-        .expect_words("the file is damaged");
-    workdir.run(&["merge", "no-such"]).expect_code(4).expect_words("nothing ran");
+        .expect_output("hearsay-damaged.json cannot be used")
+        .expect_output("the file is damaged");
+    workdir.run(&["merge", "no-such"]).expect_code(4).expect_output("nothing ran");
 }
 
 #[test]
 fn one_campaign_prints_the_same_with_reports_and_without() {
-    let workdir = Workplace::new();
+    let workdir = TestDirectory::new();
     write_passing_campaign(&workdir, "calm");
     let run = ["run", "calm.yaml", "--sim", "--seed", "1", "--seeds", "2", "--json"];
     let object = |arguments: &[&str]| {
@@ -132,18 +132,18 @@ fn one_campaign_prints_the_same_with_reports_and_without() {
 
 #[test]
 fn github_gets_a_summary_and_annotations_unless_a_program_reads_the_output() {
-    let workdir = Workplace::new();
+    let workdir = TestDirectory::new();
     write_failing_campaign(&workdir);
     let run = |json: &[&str]| {
         let known = ["--known", "known.json"];
         let arguments = [&["run", "red.yaml", "--sim", "--seed", "1", "--seeds", "2"], &known[..], json].concat();
         let mut command = workdir.hearsay(&arguments);
         command.env("GITHUB_ACTIONS", "true").env("GITHUB_STEP_SUMMARY", "step.md");
-        hearsay_tests::Ended::from(command.output().expect("the program starts"))
+        hearsay_tests::ProcessOutput::from(command.output().expect("the program starts"))
     };
     let output = run(&[]);
-    output.expect_code(1).expect_words("\n::error title=red%3A monotonic-reads%3A stale-read::");
-    output.expect_words(
+    output.expect_code(1).expect_output("\n::error title=red%3A monotonic-reads%3A stale-read::");
+    output.expect_output(
         "Findings: 1 new, 0 known from earlier batches.\n\nVIOLATION: red: monotonic-reads: stale-read; ",
     );
     let output = run(&["--json"]);
@@ -159,7 +159,7 @@ fn github_gets_a_summary_and_annotations_unless_a_program_reads_the_output() {
 
 #[test]
 fn batch_reports_show_how_often_a_failure_was_reproduced() {
-    let workdir = Workplace::new();
+    let workdir = TestDirectory::new();
     let calm = small_campaign("", NO_FAULT_PHASES);
     let (calm, _) = calm.split_once("\nexpect:").expect("it expects something");
     workdir.file("wrong.yaml", &format!("{calm}\nexpect: {{convergence: violated}}\n"));
@@ -187,7 +187,7 @@ fn the_pods_of_the_kubernetes_job_print_mergeable_results() {
     assert!(run.contains(original), "the case is out of date:\n{run}");
     let run = run.replace(original, "../calm.yaml --sim --seed $((0x${JOB%%-*})) --seeds 3");
     let print = between(&manifest, "args: [\"", "\"]");
-    let workdir = Workplace::new();
+    let workdir = TestDirectory::new();
     write_passing_campaign(&workdir, "calm");
     std::os::unix::fs::symlink(hearsay_tests::program(), workdir.path().join("hearsay")).expect("it is linked");
     fs::create_dir(workdir.path().join("results")).expect("a folder can be made");
@@ -203,46 +203,46 @@ fn the_pods_of_the_kubernetes_job_print_mergeable_results() {
                 .env("JOB_COMPLETION_INDEX", index)
                 .env("SHARDS", "3")
                 .env("JOB", "9f0c3a52-7d1e-4a4e-8f3b-0d9b8e6c1a77");
-            hearsay_tests::Ended::from(shell.output().expect("there is a shell"))
+            hearsay_tests::ProcessOutput::from(shell.output().expect("there is a shell"))
         };
         shell(&run).expect_code(0);
         let printed = shell(print);
         workdir.file(&format!("results/hearsay-{index}-x7k2p.json"), &printed.expect_code(0).stdout);
     }
-    workdir.run(&["merge", "results", "--shards", "3"]).expect_code(0).expect_words("3 runs  as expected");
+    workdir.run(&["merge", "results", "--shards", "3"]).expect_code(0).expect_output("3 runs  as expected");
 }
 
 #[test]
 fn a_report_that_can_not_be_written_loses_no_result() {
-    let workdir = Workplace::new();
+    let workdir = TestDirectory::new();
     write_passing_campaign(&workdir, "calm");
     let run = ["run", "calm.yaml", "--sim", "--seed", "1", "--junit"];
     let output = workdir.run(&[&run[..], &["/dev/full", "--results", "results"]].concat());
-    output.expect_code(70).expect_words("verdict: as expected").expect_words("cannot write /dev/full");
+    output.expect_code(70).expect_output("verdict: as expected").expect_output("cannot write /dev/full");
     workdir.run(&["merge", "results"]).expect_code(0);
     let output = workdir.run(&[&run[..], &["/dev/stdout"]].concat());
-    output.expect_code(0).expect_words("verdict: as expected");
+    output.expect_code(0).expect_output("verdict: as expected");
     assert_eq!(output.stdout.matches("<?xml").count(), 1, "{}", output.stdout);
 }
 
 #[test]
 fn too_few_runs_and_invalid_arguments_fail_the_batch() {
-    let workdir = Workplace::new();
+    let workdir = TestDirectory::new();
     write_passing_campaign(&workdir, "calm");
     let run = ["run", "calm.yaml", "--sim", "--seeds", "2", "--at-least"];
     workdir.run(&[&run[..], &["2"]].concat()).expect_code(0);
     let output = workdir.run(&[&run[..], &["3", "--junit", "junit.xml"]].concat());
-    output.expect_code(4).expect_words("too few runs: 2 reached a verdict, but --at-least requires 3");
+    output.expect_code(4).expect_output("too few runs: 2 reached a verdict, but --at-least requires 3");
     assert!(read(&workdir, "junit.xml").contains("too few runs"));
     // Usage errors are detected before anything runs.
-    workdir.run(&["run", "calm.yaml", "no-such.yaml", "--sim"]).expect_code(64).expect_words("no-such.yaml");
-    workdir.run(&["run", "calm.yaml", "--sim", "--junit", "calm.yaml/j.xml"]).expect_code(64).expect_words("--junit");
-    workdir.run(&["run", "calm.yaml", "calm.yaml", "--sim"]).expect_code(64).expect_words("both named `calm`");
+    workdir.run(&["run", "calm.yaml", "no-such.yaml", "--sim"]).expect_code(64).expect_output("no-such.yaml");
+    workdir.run(&["run", "calm.yaml", "--sim", "--junit", "calm.yaml/j.xml"]).expect_code(64).expect_output("--junit");
+    workdir.run(&["run", "calm.yaml", "calm.yaml", "--sim"]).expect_code(64).expect_output("both named `calm`");
 }
 
 #[test]
 fn a_killed_batch_fails_and_leaves_no_processes() {
-    let workdir = Workplace::new();
+    let workdir = TestDirectory::new();
     write_passing_campaign(&workdir, "calm");
     let arguments = ["run", "calm.yaml", "--sim", "--seeds", "90000", "--junit", "junit.xml", "--results", "results"];
     let mut batch = workdir.hearsay(&arguments);
@@ -251,5 +251,5 @@ fn a_killed_batch_fails_and_leaves_no_processes() {
     batch.kill().and_then(|()| batch.wait()).expect("it can be killed");
     wait_for("the end of the runs", || processes_naming(workdir.path()).is_empty().then_some(()));
     assert!(read(&workdir, "junit.xml").contains("type=\"did not end\""));
-    workdir.run(&["merge", "results"]).expect_code(2).expect_words("calm: runs: did not finish");
+    workdir.run(&["merge", "results"]).expect_code(2).expect_output("calm: runs: did not finish");
 }

@@ -5,7 +5,7 @@ use std::os::unix::fs::{MetadataExt, PermissionsExt};
 use std::path::Path;
 use std::process::Command;
 
-use hearsay_tests::{Ended, Workplace, program, report_skipped};
+use hearsay_tests::{ProcessOutput, TestDirectory, program, report_skipped};
 use seccompy::{Filter, FilterAction, FilterArgs, FilterFlags};
 use serde_json::Value;
 
@@ -45,7 +45,7 @@ fn read(path: &Path) -> String {
 }
 
 /// Writes `subject.yaml`, which runs the shell script `start` and has the additional `keys`.
-fn write_subject(place: &Workplace, start: &str, keys: &str) {
+fn write_subject(place: &TestDirectory, start: &str, keys: &str) {
     place.file("start.sh", &format!("set -e\n{start}\n"));
     let subject = "subject: hosts\nstart: [sh, start.sh, '{address}', '{data}', '{node}']\n\
                    client: {program: [python3, client.py]}\npromises: {register: linearizable}\n";
@@ -54,7 +54,7 @@ fn write_subject(place: &Workplace, start: &str, keys: &str) {
 }
 
 /// Returns the command that runs `subject.yaml` with one kind of fault.
-fn campaign(place: &Workplace, fault: &str) -> Command {
+fn campaign(place: &TestDirectory, fault: &str) -> Command {
     let campaign = format!(
         "campaign: hosts\nsubject: subject.yaml\nworkload:\n  register: {{keys: 9, clients: 2, rate: 60, \
          mix: {{read: 2, write: 1}}, read_level: one, write_level: one, client_timeout: 20s}}\n\
@@ -65,12 +65,12 @@ fn campaign(place: &Workplace, fault: &str) -> Command {
     place.hearsay(&["run", "campaign.yaml", "--seed", "3"])
 }
 
-fn run(command: &mut Command) -> Ended {
+fn run(command: &mut Command) -> ProcessOutput {
     command.output().expect("the program starts").into()
 }
 
 /// Returns the stored report, after asserting that the JSON and the HTML page contain `text`.
-fn report_with(place: &Workplace, text: &str) -> Value {
+fn report_with(place: &TestDirectory, text: &str) -> Value {
     assert!(read(&place.latest().join("report.html")).contains(text), "the page lacks `{text}`");
     let json = read(&place.latest().join("verdict.json"));
     assert!(json.contains(text), "{json}");
@@ -78,7 +78,7 @@ fn report_with(place: &Workplace, text: &str) -> Value {
 }
 
 /// Returns a file name that no other test uses.
-fn unique_name(place: &Workplace) -> String {
+fn unique_name(place: &TestDirectory) -> String {
     format!("trace{}", place.path().file_name().expect("a name").display())
 }
 
@@ -150,11 +150,11 @@ fn a_failed_sidecar_makes_the_run_unknown() {
     let sidecars = "sidecars: [['true'], [sleep, '1000'], [sh, -c, 'echo FATAL: no $0; exit 3', quorum]]";
     write_subject(&place, "exec python3 node.py $1 $2", sidecars);
     let failure = "of n1 failed (exit status: 3)";
-    run(&mut campaign(&place, "crash")).expect_code(2).expect_words(failure).expect_words("FATAL: no quorum");
+    run(&mut campaign(&place, "crash")).expect_code(2).expect_output(failure).expect_output("FATAL: no quorum");
     let report = report_with(&place, failure);
     let problems = report["problems"].as_array().expect("a list");
     assert!(problems.len() == 1 && problems[0]["kind"] == "sidecar-failed", "{problems:?}");
-    place.run(&["subject", "check", "subject.yaml"]).expect_code(1).expect_words(failure);
+    place.run(&["subject", "check", "subject.yaml"]).expect_code(1).expect_output(failure);
 }
 
 #[test]
@@ -174,7 +174,7 @@ fn the_report_shows_why_a_node_died() {
                  echo 'panic: the log is corrupt'\nyes 'main.replay(0x1)' | head -5000\nexit 2";
     write_subject(&place, start, "");
     let ended = run(&mut campaign(&place, "crash"));
-    ended.expect_code(1).expect_words("panic: the log is corrupt");
+    ended.expect_code(1).expect_output("panic: the log is corrupt");
     assert!(!report_with(&place, "panic: the log is corrupt").to_string().contains("harmless"));
 }
 
@@ -205,7 +205,7 @@ socketserver.ThreadingTCPServer.allow_reuse_address = True
 socketserver.ThreadingTCPServer((address, 7000), Client).serve_forever()
 "#;
 
-fn mapped_server(sync: &str) -> Workplace {
+fn mapped_server(sync: &str) -> TestDirectory {
     let place = examples();
     place.file("mapped.py", MAPPED_SERVER);
     write_subject(&place, &format!("exec python3 mapped.py $1 $2 \"{sync}\""), "");
@@ -229,7 +229,7 @@ fn syncfs_of_another_file_system_makes_nothing_durable() {
 }
 
 /// Runs a command for which the `seccomp` system call fails, as it does in some containers.
-fn run_without_seccomp(mut command: Command) -> Ended {
+fn run_without_seccomp(mut command: Command) -> ProcessOutput {
     // The filter applies only to this thread and its child processes.
     let thread = std::thread::spawn(move || {
         let (default_action, arch_mismatch_action) = (FilterAction::Allow, FilterAction::Allow);
@@ -249,11 +249,11 @@ fn without_seccomp_a_violation_after_a_power_cut_is_unknown() {
         return;
     }
     let (place, reason) = (mapped_server("libc.syncfs(file)"), "the seccomp system call failed");
-    run_without_seccomp(campaign(&place, "power-cut")).expect_code(2).expect_words(reason);
+    run_without_seccomp(campaign(&place, "power-cut")).expect_code(2).expect_output(reason);
     assert_eq!(report_with(&place, reason)["verdicts"][0]["verdict"]["judgement"], "unknown");
-    place.run(&["check", "store/latest"]).expect_code(2).expect_words(reason);
-    place.run(&["check", "store/latest", "--model", "linearizable"]).expect_code(2).expect_words(reason);
-    run_without_seccomp(place.hearsay(&["doctor"])).expect_words(reason);
+    place.run(&["check", "store/latest"]).expect_code(2).expect_output(reason);
+    place.run(&["check", "store/latest", "--model", "linearizable"]).expect_code(2).expect_output(reason);
+    run_without_seccomp(place.hearsay(&["doctor"])).expect_output(reason);
     // A server that does not depend on these calls still passes.
     run_without_seccomp(campaign(&mapped_server("page.flush()"), "power-cut")).expect_code(0);
 }

@@ -7,7 +7,7 @@
 use std::collections::BTreeMap;
 use std::sync::{Mutex, PoisonError};
 
-use hearsay_tests::{Workplace, small_campaign};
+use hearsay_tests::{TestDirectory, small_campaign};
 
 use hearsay::planted::{CASES, Case, FIRST_SEED, ShrunkBug, case, hunt, is_as_expected, seeds, shrink_planted};
 use hearsay::shrink::Budget;
@@ -198,12 +198,12 @@ shrinking_tests! {
 /// acknowledged.
 #[test]
 fn a_plan_that_fails_in_the_simulator_fails_on_real_processes_and_only_with_the_bug() {
-    let workdir = Workplace::new();
+    let workdir = TestDirectory::new();
     let faults = "  between: [300ms, 500ms]\n  kinds:\n    - crash: {nodes: all, for: 500ms}";
     let phases = "{warmup: 1s, faults: 4s, healed: 1s, converge_within: 30s}";
     workdir.file("small.yaml", &small_campaign(faults, phases));
     let planted = ["run", "small.yaml", "--sim", "--seed", "1", "--plant", "update-not-logged"];
-    workdir.run(&planted).expect_code(1).expect_words("PLANTED BUG: update-not-logged");
+    workdir.run(&planted).expect_code(1).expect_output("PLANTED BUG: update-not-logged");
     let plan = std::fs::read_to_string(workdir.latest().join("plan.yaml")).expect("the plan is stored");
     let with = workdir.file("with.yaml", &plan);
     let without = workdir.file("without.yaml", &plan.replace("planted: update-not-logged\n", ""));

@@ -9,7 +9,7 @@ use std::net::UdpSocket;
 use std::path::{Path, PathBuf};
 use std::process::{Child, Stdio};
 
-use hearsay_tests::{Workplace, wait_for};
+use hearsay_tests::{TestDirectory, wait_for};
 
 fn released_directory() -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR")).join("released")
@@ -21,7 +21,7 @@ fn read(path: &Path) -> String {
 
 #[test]
 fn a_campaign_and_a_seed_give_the_released_plan() {
-    let workdir = Workplace::new();
+    let workdir = TestDirectory::new();
     let campaign = released_directory().join("every-fault.yaml").display().to_string();
     workdir.run(&["run", &campaign, "--sim", "--seed", "2"]).expect_code(0);
     assert_eq!(read(&workdir.latest().join("plan.yaml")), read(&released_directory().join("run/plan.yaml")));
@@ -29,7 +29,7 @@ fn a_campaign_and_a_seed_give_the_released_plan() {
 
 #[test]
 fn a_released_run_can_be_checked_and_replayed() {
-    let workdir = Workplace::new();
+    let workdir = TestDirectory::new();
     let run = released_directory().join("run").display().to_string();
     workdir.run(&["check", &run]).expect_code(0);
     workdir.run(&["run", "--sim", "--plan", &format!("{run}/plan.yaml")]).expect_code(0);
@@ -48,7 +48,7 @@ impl Drop for Nodes {
 
 #[test]
 fn nodes_start_from_released_data_directories() {
-    let workdir = Workplace::new();
+    let workdir = TestDirectory::new();
     workdir.run(&["certificates", "--cluster", "kept", "--nodes", "3", "--out", "."]).expect_code(0);
     let sockets = [(); 3].map(|()| UdpSocket::bind("127.0.0.1:0").expect("loopback has free ports"));
     let address = |socket: &UdpSocket| socket.local_addr().expect("it is bound").to_string();

@@ -8,7 +8,7 @@ use std::io::{BufRead, BufReader};
 use std::path::Path;
 use std::process::{Child, Command, Stdio};
 
-use hearsay_tests::{Workplace, small_campaign, wait_for};
+use hearsay_tests::{TestDirectory, small_campaign, wait_for};
 use serde_json::{Value, json};
 
 const DRIVER: &str = "chromedriver";
@@ -94,7 +94,7 @@ const LOCATE_OPERATION: &str =
 
 #[test]
 fn the_run_report_is_interactive() {
-    let workdir = Workplace::new();
+    let workdir = TestDirectory::new();
     workdir.run(&["run", "stale-reads", "--sim", "--seed", "4"]).expect_code(0);
     let run = workdir.latest();
     let verdict = fs::read(run.join("verdict.json")).expect("a run has a verdict");
@@ -164,7 +164,7 @@ fn the_run_report_is_interactive() {
     let smaller = browser.script("return document.getElementById('smaller').innerText");
     let arguments: Vec<&str> = smaller.as_str().expect("a command").split(' ').skip(1).collect();
     for _ in 0..2 {
-        workdir.run(&arguments).expect_words("violated");
+        workdir.run(&arguments).expect_output("violated");
     }
 
     let console_messages = browser.console_messages();
@@ -173,7 +173,7 @@ fn the_run_report_is_interactive() {
 
 #[test]
 fn a_batch_report_links_to_the_run_that_found_a_planted_bug() {
-    let workdir = Workplace::new();
+    let workdir = TestDirectory::new();
     let faults = "  between: [300ms, 500ms]\n  kinds:\n    - crash: {nodes: all, for: 500ms}";
     workdir.file("small.yaml", &small_campaign(faults, "{warmup: 1s, faults: 4s, healed: 1s, converge_within: 30s}"));
     let run = |line: &str| workdir.run(&line.split(' ').collect::<Vec<_>>());
@@ -206,7 +206,7 @@ fn a_batch_report_links_to_the_run_that_found_a_planted_bug() {
 
 #[test]
 fn runs_of_earlier_releases_and_crashed_ones_have_a_page() {
-    let workdir = Workplace::new();
+    let workdir = TestDirectory::new();
     let released = Path::new(env!("CARGO_MANIFEST_DIR")).join("released/run");
     workdir.run(&["report", &released.display().to_string(), "--out", "released.html"]).expect_code(0);
     let page = fs::read_to_string(workdir.path().join("released.html")).expect("it was written");
@@ -215,16 +215,16 @@ fn runs_of_earlier_releases_and_crashed_ones_have_a_page() {
     let crashed = workdir.path().join("crashed");
     fs::create_dir(&crashed).expect("a folder can be made");
     fs::copy(released.join("history.jsonl"), crashed.join("history.jsonl")).expect("it is copied");
-    workdir.run(&["report", "crashed"]).expect_code(0).expect_words("crashed/report.html");
+    workdir.run(&["report", "crashed"]).expect_code(0).expect_output("crashed/report.html");
     let page = fs::read_to_string(crashed.join("report.html")).expect("it was written");
     assert!(page.contains("the run did not finish") && page.contains("id=\"lanes\""), "{page}");
 
-    workdir.run(&["report", "."]).expect_code(64).expect_words("history");
+    workdir.run(&["report", "."]).expect_code(64).expect_output("history");
 }
 
 #[test]
 fn the_history_of_another_system_has_a_page() {
-    let workdir = Workplace::new();
+    let workdir = TestDirectory::new();
     let history = "{:type :invoke, :f :write, :value 1, :process 0}\n{:type :ok, :f :write, :value 1, :process 0}\n\
                    {:type :invoke, :f :read, :value nil, :process 1}\n{:type :ok, :f :read, :value 2, :process 1}\n";
     workdir.file("history.edn", history);
@@ -236,12 +236,12 @@ fn the_history_of_another_system_has_a_page() {
         "{page}"
     );
     let run = Path::new(env!("CARGO_MANIFEST_DIR")).join("released/run").display().to_string();
-    workdir.run(&["check", &run, "--html", "page.html"]).expect_code(64).expect_words("hearsay report");
+    workdir.run(&["check", &run, "--html", "page.html"]).expect_code(64).expect_output("hearsay report");
 }
 
 #[test]
 fn an_unwritable_page_does_not_affect_the_verdict() {
-    let workdir = Workplace::new();
+    let workdir = TestDirectory::new();
     workdir.run(&["run", "stale-reads", "--sim", "--seed", "4"]).expect_code(0);
     // A directory at the report's path makes the write fail, as a full disk would.
     fs::create_dir_all(workdir.path().join("small/report.html")).expect("a folder can be made");

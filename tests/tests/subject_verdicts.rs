@@ -4,7 +4,7 @@ use std::fs;
 use std::io::{BufRead, BufReader};
 use std::process::Stdio;
 
-use hearsay_tests::{Ended, Workplace};
+use hearsay_tests::{ProcessOutput, TestDirectory};
 use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;
 
@@ -31,8 +31,8 @@ for line in sys.stdin:
 const AT_LEADER: &str =
     "faults: {between: 200ms, target: leader, kinds: [crash: {nodes: one, for: 200ms, at_least: 4}]}";
 
-fn workplace(mode: &str, subject_keys: &str, phases: &str, faults: &str) -> Workplace {
-    let place = Workplace::new();
+fn workplace(mode: &str, subject_keys: &str, phases: &str, faults: &str) -> TestDirectory {
+    let place = TestDirectory::new();
     place.file("client.py", CLIENT);
     let client = format!("client: {{program: [python3, client.py, {mode}]}}");
     place.file("subject.yaml", &format!("subject: sets\nstart: [sleep, 600]\n{client}\n{subject_keys}\n"));
@@ -42,11 +42,11 @@ fn workplace(mode: &str, subject_keys: &str, phases: &str, faults: &str) -> Work
     place
 }
 
-fn run(place: &Workplace) -> Ended {
+fn run(place: &TestDirectory) -> ProcessOutput {
     place.run(&["run", "campaign.yaml", "--seed", "1"])
 }
 
-fn report(place: &Workplace) -> serde_json::Value {
+fn report(place: &TestDirectory) -> serde_json::Value {
     serde_json::from_slice(&fs::read(place.latest().join("verdict.json")).expect("the run has a verdict")).unwrap()
 }
 
@@ -57,13 +57,15 @@ fn final_reads_wait_for_writes_that_are_applied_late() {
 
 #[test]
 fn writes_that_are_missing_at_the_deadline_are_lost() {
-    run(&workplace("loses", "", "warmup: 2s, converge_within: 1s", "")).expect_code(1).expect_words("Permanently lost");
+    run(&workplace("loses", "", "warmup: 2s, converge_within: 1s", ""))
+        .expect_code(1)
+        .expect_output("Permanently lost");
 }
 
 #[test]
 fn an_operation_that_never_succeeds_is_reported() {
     let ended = run(&workplace("refuses-adds", "", "warmup: 2s", ""));
-    ended.expect_code(2).expect_words("no `add` operation succeeded").expect_words("read-only");
+    ended.expect_code(2).expect_output("no `add` operation succeeded").expect_output("read-only");
 }
 
 #[test]
@@ -83,7 +85,7 @@ fn target_leader_is_never_ignored() {
     let refused = run(&workplace("correct", "", "faults: 3s", AT_LEADER));
     assert!(refused.expect_code(64).stderr.contains("add a `leader` key"), "{}", refused.stderr);
     let leaderless = run(&workplace("leaderless", "leader: client", "faults: 3s, healed: 1s", AT_LEADER));
-    leaderless.expect_code(2).expect_words("never named a leader");
+    leaderless.expect_code(2).expect_output("never named a leader");
 }
 
 #[test]

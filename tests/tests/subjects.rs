@@ -4,11 +4,11 @@
 use std::fs;
 use std::path::Path;
 
-use hearsay_tests::{Ended, Workplace};
+use hearsay_tests::{ProcessOutput, TestDirectory};
 
 /// Returns a temporary directory with the example files and a campaign for the server that syncs.
-pub(crate) fn examples() -> Workplace {
-    let workdir = Workplace::new();
+pub(crate) fn examples() -> TestDirectory {
+    let workdir = TestDirectory::new();
     let examples = Path::new(env!("CARGO_MANIFEST_DIR")).join("../harness/subjects/examples");
     let files = fs::read_dir(&examples).expect("the examples can be read").flatten();
     for file in files.filter(|file| file.path().is_file()) {
@@ -29,7 +29,7 @@ fn a_server_that_syncs_passes() {
     let workdir = examples();
     let run = workdir.run(&["run", "synced.yaml", "--seed", "3"]);
     assert_eq!(run.code, Some(0), "{}{}", run.stdout, run.stderr);
-    run.expect_words("unsynced bytes lost");
+    run.expect_output("unsynced bytes lost");
 }
 
 #[test]
@@ -61,12 +61,12 @@ fn a_crashed_client_is_reported_with_its_error_output() {
     let workdir = examples();
     workdir.file("client.py", "import no_such_driver");
     let checked = workdir.run(&["subject", "check", "python.yaml", "--wait", "8s"]);
-    checked.expect_code(1).expect_words("python.yaml:9: `client`").expect_words("No module named 'no_such_driver'");
+    checked.expect_code(1).expect_output("python.yaml:9: `client`").expect_output("No module named 'no_such_driver'");
 }
 
 /// Replaces `old` with `new` in the subject file of the server that syncs, and runs a short
 /// campaign with one kind of fault.
-fn run_changed(workdir: &Workplace, (old, new): (&str, &str), fault: &str) -> Ended {
+fn run_changed(workdir: &TestDirectory, (old, new): (&str, &str), fault: &str) -> ProcessOutput {
     let system = fs::read_to_string(workdir.path().join("python.yaml")).expect("it was written");
     assert!(system.contains(old), "{old}");
     workdir.file("changed.yaml", &system.replace(old, new));
@@ -79,7 +79,7 @@ fn run_changed(workdir: &Workplace, (old, new): (&str, &str), fault: &str) -> En
     workdir.run(&["run", "campaign.yaml", "--seed", "3"])
 }
 
-fn log(workdir: &Workplace, name: &str) -> String {
+fn log(workdir: &TestDirectory, name: &str) -> String {
     fs::read_to_string(workdir.latest().join("logs").join(name)).unwrap_or_else(|error| panic!("{name}: {error}"))
 }
 
@@ -225,7 +225,7 @@ fn the_watch_workload_is_checked() {
 
 #[test]
 fn a_lagging_replica_is_awaited_and_reported_if_it_never_catches_up() {
-    let workdir = Workplace::new();
+    let workdir = TestDirectory::new();
     let client = r#"
 import json, sys, time
 added = []
@@ -253,6 +253,6 @@ for line in sys.stdin:
         workdir.file("campaign.yaml", &campaign);
         workdir.run(&["run", "campaign.yaml", "--seed", "3"])
     };
-    run(3, "60s").expect_code(0).expect_words("The final reads at 2 nodes contain every expected element");
-    run(1000, "1s").expect_code(3).expect_words("but missing at n1");
+    run(3, "60s").expect_code(0).expect_output("The final reads at 2 nodes contain every expected element");
+    run(1000, "1s").expect_code(3).expect_output("but missing at n1");
 }

@@ -424,7 +424,7 @@ impl Primitives for Machine {
         if self.operator.is_some() {
             let clocks = clocks.to_vec();
             return self
-                .run_blocking(evidence, move |machine, evidence| machine.put_clocks_off(evidence, &clocks))
+                .run_blocking(evidence, move |machine, evidence| machine.skew_process_clocks(evidence, &clocks))
                 .await;
         }
         let reference_ns = nanoseconds_now();

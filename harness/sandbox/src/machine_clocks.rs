@@ -15,7 +15,7 @@ const STOP_WITHIN: Duration = Duration::from_millis(500);
 
 impl MachineTools<'_> {
     /// Skews the clocks of the running nodes by patching their vDSO.
-    pub(super) fn put_clocks_off(&mut self, evidence: &mut Evidence, clocks: &[ClockSkew]) -> Done<()> {
+    pub(super) fn skew_process_clocks(&mut self, evidence: &mut Evidence, clocks: &[ClockSkew]) -> Done<()> {
         for &ClockSkew { node, offset_ns, .. } in clocks {
             self.while_stopped(node, |pid| process_clock::skew(pid, offset_ns))?;
             evidence.say(format!("The wall clock of {node} was skewed by {offset_ns} ns by patching its vDSO."));

@@ -114,7 +114,7 @@ impl Cluster {
         disks: DiskKind,
     ) -> anyhow::Result<(Cluster, mpsc::Receiver<NodeDied>)> {
         let subject = plan.subject.as_ref().context("the plan does not specify a subject")?;
-        let subject = subject.with_password_filled_in().map_err(anyhow::Error::msg)?;
+        let subject = subject.with_password_filled_in()?;
         let members = &plan.cluster.members;
         let network = Arc::new(Network::create(sandbox, members).context("could not create the network")?);
         let endpoints = Endpoints::new(Arc::clone(&network), members);

@@ -27,7 +27,7 @@ pub use keys::SUBJECT_KEYS;
 pub use leader::LeaderQuery;
 pub use load::{SubjectError, load};
 pub use maelstrom::{LatencyDistribution, MaelstromNetwork, Topology};
-pub use password::Password;
+pub use password::{Password, PasswordError};
 pub use place::{PLACEHOLDERS, Place};
 pub use ready::Ready;
 pub(crate) use standard::{is_subject, standard_campaign};

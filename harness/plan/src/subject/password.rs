@@ -19,6 +19,34 @@ const REDACTED: &str = "[redacted]";
 /// The variable that supplies the password of a plan whose subject file is not available.
 const FALLBACK_VARIABLE: &str = "HEARSAY_PASSWORD";
 
+/// The reason why a subject's password cannot be used.
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+#[non_exhaustive]
+pub enum PasswordError {
+    /// The variable that `password_env` names is not set.
+    #[error("the environment variable {0} is not set\nhelp: set it to the client's password")]
+    UnsetVariable(String),
+    /// The subject file that holds the password is missing or has changed.
+    #[error(
+        "cannot read `client.password` from {}\n\
+         help: restore that file, or set the environment variable {FALLBACK_VARIABLE}",
+        .0.display()
+    )]
+    UnreadableFile(PathBuf),
+    /// The password is empty.
+    #[error("the client's password is empty\nhelp: set a password, or remove the key")]
+    Empty,
+    /// The password contains text such as `{node}`, which commands would expand.
+    #[error("the client's password contains a placeholder\nhelp: use a password without braces")]
+    ContainsPlaceholder,
+    /// A command or file uses `{password}`, but the client has no password.
+    #[error(
+        "the subject uses `{{password}}`, but its client has no password\n\
+         help: set `client.password` or `client.password_env`"
+    )]
+    Missing,
+}
+
 /// A password. Its `Debug` output is redacted, and it cannot be displayed or serialized.
 #[derive(Clone, PartialEq, Eq, Deserialize)]
 #[serde(transparent)]
@@ -76,30 +104,24 @@ impl Subject {
     ///
     /// # Errors
     /// Returns an error if the password cannot be found or cannot be used.
-    pub fn password(&self) -> Result<Option<Password>, String> {
+    pub fn password(&self) -> Result<Option<Password>, PasswordError> {
         let Client::Configured(client) = &self.client else { return Ok(None) };
         let variable = |name: &str| std::env::var(name).ok().map(Password);
         let password = match &client.password {
             None => return Ok(None),
             Some(PasswordSource::Literal(password)) => password.clone(),
-            Some(PasswordSource::Variable(name)) => variable(name).ok_or_else(|| {
-                format!("the environment variable {name} is not set\nhelp: set it to the client's password")
-            })?,
-            Some(PasswordSource::SubjectFile(path)) => {
-                password_in(&self.folder.join(path)).or_else(|| variable(FALLBACK_VARIABLE)).ok_or_else(|| {
-                    format!(
-                        "cannot read `client.password` from {}\n\
-                         help: restore that file, or set the environment variable {FALLBACK_VARIABLE}",
-                        path.display()
-                    )
-                })?
+            Some(PasswordSource::Variable(name)) => {
+                variable(name).ok_or_else(|| PasswordError::UnsetVariable(name.clone()))?
             }
+            Some(PasswordSource::SubjectFile(path)) => password_in(&self.folder.join(path))
+                .or_else(|| variable(FALLBACK_VARIABLE))
+                .ok_or_else(|| PasswordError::UnreadableFile(path.clone()))?,
         };
         if password.0.is_empty() {
-            return Err("the client's password is empty\nhelp: set a password, or remove the key".to_owned());
+            return Err(PasswordError::Empty);
         }
         if PLACEHOLDERS.iter().any(|(name, _)| password.0.contains(&format!("{{{name}}}"))) {
-            return Err("the client's password contains a placeholder\nhelp: use a password without braces".to_owned());
+            return Err(PasswordError::ContainsPlaceholder);
         }
         Ok(Some(password))
     }
@@ -110,16 +132,14 @@ impl Subject {
     /// # Errors
     /// Returns an error if the password cannot be found, or if a command uses `{password}` although
     /// the client has no password.
-    pub fn with_password_filled_in(&self) -> Result<Subject, String> {
+    pub fn with_password_filled_in(&self) -> Result<Subject, PasswordError> {
         let mut subject = self.clone();
         match self.password()? {
             Some(password) => {
                 subject.edit_texts(|text| replace_outside_variables(text, PLACEHOLDER, password.expose()));
             }
             None if self.texts().any(|(_, text)| replace_outside_variables(text, PLACEHOLDER, "") != *text) => {
-                return Err("the subject uses `{password}`, but its client has no password\n\
-                            help: set `client.password` or `client.password_env`"
-                    .to_owned());
+                return Err(PasswordError::Missing);
             }
             None => {}
         }
@@ -239,7 +259,7 @@ mod tests {
         assert_eq!(filled.files["conf"], "auth s3cret s3cret");
 
         std::fs::remove_file(&subject_file).unwrap();
-        assert!(subject.password().unwrap_err().contains("HEARSAY_PASSWORD"));
+        assert!(subject.password().unwrap_err().to_string().contains("HEARSAY_PASSWORD"));
     }
 
     #[test]

@@ -82,7 +82,7 @@ pub(crate) fn of(subject: &Subject, place: &Place<'_>, endpoints: Endpoints, log
             Ok(Box::new(move || open(endpoints.clone())))
         }
         Client::Configured(options) => {
-            let (open, password) = (built_in(&options.name)?, subject.password()?);
+            let (open, password) = (built_in(&options.name)?, subject.password().map_err(|error| error.to_string())?);
             let endpoints = endpoints.with_options(options, password.clone());
             Ok(Box::new(move || match password.clone() {
                 Some(password) => Box::new(RedactedSession { session: open(endpoints.clone()), password }),
@@ -98,13 +98,13 @@ pub(crate) fn of(subject: &Subject, place: &Place<'_>, endpoints: Endpoints, log
 /// Returns the first problem, with a `help:` line.
 pub(crate) fn validate(subject: &Subject) -> Result<(), String> {
     subject.client.built_in().map(built_in).transpose()?;
-    subject.with_password_filled_in()?;
+    subject.with_password_filled_in().map_err(|error| error.to_string())?;
     let Client::Configured(options) = &subject.client else { return Ok(()) };
     let name = options.name.as_str();
     if options.database.is_some() && name != "postgres" {
         return Err(format!("the {name} client does not use `database`\nhelp: remove `client.database`"));
     }
-    match (name, &options.user, subject.password()?) {
+    match (name, &options.user, subject.password().map_err(|error| error.to_string())?) {
         ("postgres", ..) | (_, Some(_), Some(_)) | (_, None, None) | ("redis" | "redis-sentinel", None, _) => Ok(()),
         (_, Some(_), None) => Err(format!(
             "the {name} client cannot use `user` without a password\n\

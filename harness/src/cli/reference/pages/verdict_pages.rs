@@ -114,7 +114,8 @@ fn meaning(outcome: Outcome) -> &'static str {
         }
         Outcome::Unknown => {
             "There is too little evidence for a verdict, a fault did not take effect, \
-             or recovery could not be verified."
+             recovery could not be verified, one kind of operation never succeeded, a sidecar failed, or a \
+             Maelstrom node broke the protocol."
         }
         Outcome::NotConverged => "The replicas did not converge within `phases.converge_within`.",
         Outcome::NothingRan => "No operation succeeded, so there was nothing to check.",
