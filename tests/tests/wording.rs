@@ -1,4 +1,5 @@
-//! Checks that the manual, the shipped YAML files and the program's messages use standard terms.
+//! Checks that the manual, the shipped YAML files, the program's messages and its comments use
+//! standard terms.
 //!
 //! Only phrases that are never right in this project are listed. Identifiers, Markdown code spans and YAML keys are
 //! exempt, because some released names contain these words.
@@ -125,6 +126,22 @@ fn rust_source_passages(source: &str) -> Vec<Passage> {
     rust_passages(source.parse().expect("the file consists of Rust tokens"))
 }
 
+/// Returns the comments that occupy entire lines. Consecutive lines form one passage.
+fn comment_passages(source: &str) -> Vec<Passage> {
+    let mut passages: Vec<Passage> = Vec::new();
+    let mut continues = false;
+    for (number, line) in (1..).zip(source.lines()) {
+        let comment = line.trim_start().strip_prefix("//").map(|text| text.trim_start_matches(['/', '!']));
+        match (comment, passages.last_mut()) {
+            (Some(text), Some((_, passage))) if continues => passage.push_str(text),
+            (Some(text), _) => passages.push((number, text.to_owned())),
+            (None, _) => {}
+        }
+        continues = comment.is_some();
+    }
+    passages
+}
+
 /// Fails with every nonstandard phrase in the files that have this ending.
 fn assert_standard_terms(ending: &str, passages: fn(&str) -> Vec<Passage>) {
     let (mut found, mut checked) = (Vec::new(), 0);
@@ -159,6 +176,11 @@ fn shipped_yaml_files_use_standard_terms() {
 #[test]
 fn string_literals_use_standard_terms() {
     assert_standard_terms(".rs", rust_source_passages);
+}
+
+#[test]
+fn comments_use_standard_terms() {
+    assert_standard_terms(".rs", comment_passages);
 }
 
 #[test]
