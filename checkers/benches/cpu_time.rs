@@ -43,9 +43,9 @@ enum Input {
     /// operations.
     Jsonl(u64, u64, u64, u64),
     /// A history with stale reads: operations, keys, clients, and the percentage of stale reads.
-    Old(u64, u64, u64, u64),
+    StaleReads(u64, u64, u64, u64),
     /// A history of lagging replicas: operations, keys, clients, and the lag in writes.
-    Late(u64, u64, u64, u64),
+    LaggingReplicas(u64, u64, u64, u64),
     Edn(Shape),
     Plume(Shape),
 }
@@ -56,11 +56,11 @@ impl Input {
             Input::Jsonl(operations, keys, clients, info) => {
                 return histories::write_jsonl(operations, keys, clients, info, 0, out);
             }
-            Input::Old(operations, keys, clients, old) => {
-                return histories::write_jsonl(operations, keys, clients, 0, old, out);
+            Input::StaleReads(operations, keys, clients, stale_percent) => {
+                return histories::write_jsonl(operations, keys, clients, 0, stale_percent, out);
             }
-            Input::Late(operations, keys, clients, late) => {
-                return histories::write_late_copies_jsonl(operations, keys, clients, late, out);
+            Input::LaggingReplicas(operations, keys, clients, lag) => {
+                return histories::write_lagging_replicas_jsonl(operations, keys, clients, lag, out);
             }
             Input::Edn(shape) => edn(&simulate(shape)),
             Input::Plume(shape) => plume(&simulate(shape)),
@@ -71,7 +71,7 @@ impl Input {
 
 /// The part of the work that is measured.
 #[derive(Clone, Copy, PartialEq)]
-enum How {
+enum Measured {
     /// Checking a history that is already in memory.
     Check,
     /// Reading the history, and checking it if the row has a model.
@@ -86,53 +86,77 @@ struct Row {
     input: Input,
     /// The model, or `None` if the row only reads.
     model: Option<&'static str>,
-    how: How,
+    measured: Measured,
     goal_s: f64,
 }
 
-const fn row(name: &'static str, input: Input, model: Option<&'static str>, how: How, goal_s: f64) -> Row {
-    Row { name, input, model, how, goal_s }
+const fn row(name: &'static str, input: Input, model: Option<&'static str>, measured: Measured, goal_s: f64) -> Row {
+    Row { name, input, model, measured, goal_s }
 }
 
 const ONE_KEY: Input = Input::Jsonl(100_000, 1, 5, 0);
 const TEN_MILLION: Input = Input::Jsonl(10_000_000, 1, 5, 0);
 const MILLION: Input = Input::Jsonl(1_000_000, 100, 10, 0);
 
-const LATE: Input = Input::Late(100_000, 100, 10, 20);
-const LATE_MILLION: Input = Input::Late(1_000_000, 100, 10, 20);
+const LAGGING: Input = Input::LaggingReplicas(100_000, 100, 10, 20);
+const LAGGING_MILLION: Input = Input::LaggingReplicas(1_000_000, 100, 10, 20);
 
 const REGISTERS_100K: Input = Input::Plume(REGISTERS);
 
 const ROWS: &[Row] = &[
-    row("one-key-100k linearizable, parsing included", ONE_KEY, Some("linearizable"), How::Read, 0.05),
-    row("one-key-10M linearizable, parsing included", TEN_MILLION, Some("linearizable"), How::Read, 5.0),
-    row("one-key-100k linearizable, streamed", ONE_KEY, Some("linearizable"), How::Stream, 0.05),
-    row("one-key-10M linearizable, streamed", TEN_MILLION, Some("linearizable"), How::Stream, 5.0),
-    row("sessions-1M causal, streamed", MILLION, Some("causal"), How::Stream, 2.0),
-    row("sessions-1M monotonic-reads", MILLION, Some("monotonic-reads"), How::Check, 2.0),
-    row("sessions-1M read-your-writes", MILLION, Some("read-your-writes"), How::Check, 2.0),
-    row("sessions-1M monotonic-writes", MILLION, Some("monotonic-writes"), How::Check, 2.0),
-    row("sessions-1M writes-follow-reads", MILLION, Some("writes-follow-reads"), How::Check, 2.0),
-    row("sessions-1M pram", MILLION, Some("pram"), How::Check, 2.0),
-    row("sessions-1M causal", MILLION, Some("causal"), How::Check, 2.0),
-    row("sessions-1M causal-convergence", MILLION, Some("causal-convergence"), How::Check, 2.0),
-    row("sessions-100k causal-memory", Input::Jsonl(100_000, 100, 10, 0), Some("causal-memory"), How::Check, 5.0),
-    row("late-copies-100k pram", LATE, Some("pram"), How::Check, 2.0),
-    row("late-copies-100k causal", LATE, Some("causal"), How::Check, 2.0),
-    row("late-copies-100k causal-memory", LATE, Some("causal-memory"), How::Check, 5.0),
-    row("late-copies-1M causal-memory", LATE_MILLION, Some("causal-memory"), How::Check, 50.0),
-    row("late-copies-1M pram", LATE_MILLION, Some("pram"), How::Check, 20.0),
-    row("old-reads-100k two-atomic, 5 clients", Input::Old(100_000, 1, 5, 10), Some("two-atomic"), How::Check, 0.05),
-    row("old-reads-100k two-atomic, 20 clients", Input::Old(100_000, 1, 20, 10), Some("two-atomic"), How::Check, 0.05),
-    row("old-reads-1M two-atomic, 100 keys", Input::Old(1_000_000, 100, 20, 10), Some("two-atomic"), How::Check, 0.5),
-    row("registers-100k x 8 parsing", REGISTERS_100K, None, How::Read, 0.15),
-    row("registers-100k x 8 read-committed", REGISTERS_100K, Some("read-committed"), How::Check, 0.14),
-    row("registers-100k x 8 session-read-committed", REGISTERS_100K, Some("session-read-committed"), How::Check, 0.14),
-    row("registers-100k x 8 read-atomic", REGISTERS_100K, Some("read-atomic"), How::Check, 0.24),
-    row("registers-100k x 8 session-read-atomic", REGISTERS_100K, Some("session-read-atomic"), How::Check, 0.24),
-    row("registers-100k x 8 causal", REGISTERS_100K, Some("transactional-causal"), How::Check, 0.91),
-    row("lists-100k parsing", Input::Edn(LISTS), None, How::Read, 0.7),
-    row("lists-100k strict-serializable", Input::Edn(LISTS), Some("strict-serializable"), How::Check, 1.0),
+    row("one-key-100k linearizable, parsing included", ONE_KEY, Some("linearizable"), Measured::Read, 0.05),
+    row("one-key-10M linearizable, parsing included", TEN_MILLION, Some("linearizable"), Measured::Read, 5.0),
+    row("one-key-100k linearizable, streamed", ONE_KEY, Some("linearizable"), Measured::Stream, 0.05),
+    row("one-key-10M linearizable, streamed", TEN_MILLION, Some("linearizable"), Measured::Stream, 5.0),
+    row("sessions-1M causal, streamed", MILLION, Some("causal"), Measured::Stream, 2.0),
+    row("sessions-1M monotonic-reads", MILLION, Some("monotonic-reads"), Measured::Check, 2.0),
+    row("sessions-1M read-your-writes", MILLION, Some("read-your-writes"), Measured::Check, 2.0),
+    row("sessions-1M monotonic-writes", MILLION, Some("monotonic-writes"), Measured::Check, 2.0),
+    row("sessions-1M writes-follow-reads", MILLION, Some("writes-follow-reads"), Measured::Check, 2.0),
+    row("sessions-1M pram", MILLION, Some("pram"), Measured::Check, 2.0),
+    row("sessions-1M causal", MILLION, Some("causal"), Measured::Check, 2.0),
+    row("sessions-1M causal-convergence", MILLION, Some("causal-convergence"), Measured::Check, 2.0),
+    row("sessions-100k causal-memory", Input::Jsonl(100_000, 100, 10, 0), Some("causal-memory"), Measured::Check, 5.0),
+    row("late-copies-100k pram", LAGGING, Some("pram"), Measured::Check, 2.0),
+    row("late-copies-100k causal", LAGGING, Some("causal"), Measured::Check, 2.0),
+    row("late-copies-100k causal-memory", LAGGING, Some("causal-memory"), Measured::Check, 5.0),
+    row("late-copies-1M causal-memory", LAGGING_MILLION, Some("causal-memory"), Measured::Check, 50.0),
+    row("late-copies-1M pram", LAGGING_MILLION, Some("pram"), Measured::Check, 20.0),
+    row(
+        "old-reads-100k two-atomic, 5 clients",
+        Input::StaleReads(100_000, 1, 5, 10),
+        Some("two-atomic"),
+        Measured::Check,
+        0.05,
+    ),
+    row(
+        "old-reads-100k two-atomic, 20 clients",
+        Input::StaleReads(100_000, 1, 20, 10),
+        Some("two-atomic"),
+        Measured::Check,
+        0.05,
+    ),
+    row(
+        "old-reads-1M two-atomic, 100 keys",
+        Input::StaleReads(1_000_000, 100, 20, 10),
+        Some("two-atomic"),
+        Measured::Check,
+        0.5,
+    ),
+    row("registers-100k x 8 parsing", REGISTERS_100K, None, Measured::Read, 0.15),
+    row("registers-100k x 8 read-committed", REGISTERS_100K, Some("read-committed"), Measured::Check, 0.14),
+    row(
+        "registers-100k x 8 session-read-committed",
+        REGISTERS_100K,
+        Some("session-read-committed"),
+        Measured::Check,
+        0.14,
+    ),
+    row("registers-100k x 8 read-atomic", REGISTERS_100K, Some("read-atomic"), Measured::Check, 0.24),
+    row("registers-100k x 8 session-read-atomic", REGISTERS_100K, Some("session-read-atomic"), Measured::Check, 0.24),
+    row("registers-100k x 8 causal", REGISTERS_100K, Some("transactional-causal"), Measured::Check, 0.91),
+    row("lists-100k parsing", Input::Edn(LISTS), None, Measured::Read, 0.7),
+    row("lists-100k strict-serializable", Input::Edn(LISTS), Some("strict-serializable"), Measured::Check, 1.0),
 ];
 
 fn main() {
@@ -176,10 +200,10 @@ fn measure(row: &Row, path: &Path) {
         }
     };
     let begun = cpu_seconds();
-    let spent = if let (How::Stream, Some(model)) = (row.how, row.model) {
+    let spent = if let (Measured::Stream, Some(model)) = (row.measured, row.model) {
         let open = || File::open(path).map(|file| BufReader::with_capacity(1 << 18, file));
-        let judged = judge_jsonl(open, &[model], &CheckOptions::default()).expect("a history");
-        judged.verdicts.iter().for_each(holds);
+        let checked = judge_jsonl(open, &[model], &CheckOptions::default()).expect("a history");
+        checked.verdicts.iter().for_each(holds);
         cpu_seconds() - begun
     } else {
         let case = read(row, path);
@@ -188,7 +212,7 @@ fn measure(row: &Row, path: &Path) {
             holds(&(find(model).expect("a model").check)(&case, &CheckOptions::default()));
         }
         let all_s = cpu_seconds() - begun;
-        if row.how == How::Read { all_s } else { all_s - read_s }
+        if row.measured == Measured::Read { all_s } else { all_s - read_s }
     };
     println!(
         "{:<48} {spent:>9.3} {:>9.1} {before_mb:>9.0} {:>9.0}  {}",
@@ -202,7 +226,7 @@ fn measure(row: &Row, path: &Path) {
 fn read(row: &Row, path: &Path) -> Case {
     let file = File::open(path).expect("the row's file is there");
     match row.input {
-        Input::Jsonl(..) | Input::Old(..) | Input::Late(..) => {
+        Input::Jsonl(..) | Input::StaleReads(..) | Input::LaggingReplicas(..) => {
             let reader = BufReader::with_capacity(1 << 18, file);
             Case { registers: Some(registers_from_jsonl(reader).expect("a history")), ..Case::default() }
         }
@@ -230,7 +254,8 @@ fn count_lines(path: &Path) -> usize {
     }
 }
 
-/// Returns the CPU seconds of this process, including threads that have exited.
+/// Returns the CPU seconds of this process's live threads. Threads that have exited are not
+/// counted.
 fn cpu_seconds() -> f64 {
     let mut sum = 0;
     for task in fs::read_dir("/proc/self/task").expect("this is Linux").flatten() {

@@ -17,7 +17,7 @@ mod histories;
 
 use histories::{compare_and_set, jsonl};
 
-fn holds(model: &str, case: &Case) {
+fn assert_holds(model: &str, case: &Case) {
     let verdict = (find(model).expect("a model").check)(case, &CheckOptions::default());
     assert_eq!(verdict.judgement, Judgement::Holds, "{:?}", verdict.explanation);
     black_box(verdict);
@@ -33,8 +33,8 @@ fn one_key(c: &mut Criterion) {
     group.sample_size(20).warm_up_time(Duration::from_millis(500)).measurement_time(Duration::from_secs(3));
     group.bench_function("parse", |b| b.iter(|| black_box(registers_from_jsonl(text.as_slice()).unwrap())));
     let case = compact(&text);
-    group.bench_function("linearizable", |b| b.iter(|| holds("linearizable", &case)));
-    group.bench_function("parse-and-linearizable", |b| b.iter(|| holds("linearizable", &compact(&text))));
+    group.bench_function("linearizable", |b| b.iter(|| assert_holds("linearizable", &case)));
+    group.bench_function("parse-and-linearizable", |b| b.iter(|| assert_holds("linearizable", &compact(&text))));
     group.finish();
 }
 
@@ -43,12 +43,12 @@ fn hundred_keys(c: &mut Criterion) {
     group.sample_size(20).warm_up_time(Duration::from_millis(500)).measurement_time(Duration::from_secs(3));
     for (name, info) in [("parse-and-linearizable", 0), ("parse-and-linearizable-5-percent-info", 5)] {
         let text = jsonl(100_000, 100, 20, info);
-        group.bench_function(name, |b| b.iter(|| holds("linearizable", &compact(&text))));
+        group.bench_function(name, |b| b.iter(|| assert_holds("linearizable", &compact(&text))));
     }
     group.finish();
 }
 
-fn swaps(c: &mut Criterion) {
+fn compare_and_set_search(c: &mut Criterion) {
     let mut group = c.benchmark_group("compare-and-set-20-clients");
     group.sample_size(10).warm_up_time(Duration::from_millis(300)).measurement_time(Duration::from_secs(3));
     for operations in [200, 1_000, 2_000, 10_000] {
@@ -77,13 +77,13 @@ fn sessions(c: &mut Criterion) {
         "causal-convergence",
     ];
     for model in models {
-        group.bench_function(model, |b| b.iter(|| holds(model, &case)));
+        group.bench_function(model, |b| b.iter(|| assert_holds(model, &case)));
     }
     group.finish();
     let mut group = c.benchmark_group("sessions-100k-10-clients");
     group.sample_size(10).warm_up_time(Duration::from_millis(1)).measurement_time(Duration::from_secs(1));
     let case = compact(&jsonl(100_000, 100, 10, 0));
-    group.bench_function("causal-memory", |b| b.iter(|| holds("causal-memory", &case)));
+    group.bench_function("causal-memory", |b| b.iter(|| assert_holds("causal-memory", &case)));
     group.finish();
 }
 
@@ -96,7 +96,7 @@ fn ten_million(c: &mut Criterion) {
         if text.is_empty() {
             text = jsonl(10_000_000, 1, 5, 0);
         }
-        b.iter(|| holds("linearizable", &compact(&text)));
+        b.iter(|| assert_holds("linearizable", &compact(&text)));
     });
     group.finish();
 }
@@ -112,5 +112,5 @@ fn with_names(c: &mut Criterion) {
     group.finish();
 }
 
-criterion_group!(benches, one_key, with_names, hundred_keys, swaps, sessions, ten_million);
+criterion_group!(benches, one_key, with_names, hundred_keys, compare_and_set_search, sessions, ten_million);
 criterion_main!(benches);

@@ -8,9 +8,10 @@ use std::io::Write;
 use hearsay_checkers::search::{Called, RegisterCall};
 use hearsay_checkers::{Event, EventType, Function, ProcessId};
 
-struct Spread(u64);
+/// A linear congruential generator with a fixed seed, so that every run measures the same history.
+struct Random(u64);
 
-impl Spread {
+impl Random {
     fn below(&mut self, bound: u64) -> u64 {
         self.0 = self.0.wrapping_mul(6_364_136_223_846_793_005).wrapping_add(1_442_695_040_888_963_407);
         (self.0 >> 33) % bound
@@ -24,9 +25,16 @@ pub(crate) fn jsonl(operations: u64, keys: u64, clients: u64, info: u64) -> Vec<
     text
 }
 
-/// Like [`jsonl`], but writes to `out`, and `old` percent of reads return the previous version.
-pub(crate) fn write_jsonl(operations: u64, keys: u64, clients: u64, info: u64, old: u64, out: &mut impl Write) {
-    let mut spread = Spread(7);
+/// Like [`jsonl`], but writes to `out`, and `stale_percent` percent of reads return the previous version.
+pub(crate) fn write_jsonl(
+    operations: u64,
+    keys: u64,
+    clients: u64,
+    info: u64,
+    stale_percent: u64,
+    out: &mut impl Write,
+) {
+    let mut random = Random(7);
     let mut registers = vec![None; keys as usize];
     let mut before = registers.clone();
     let mut processes: Vec<u64> = (0..clients).collect();
@@ -35,22 +43,22 @@ pub(crate) fn write_jsonl(operations: u64, keys: u64, clients: u64, info: u64, o
     let (mut begun, mut time, mut index) = (0, 0, 0);
     let mut line = Vec::with_capacity(200);
     while begun < operations || open.iter().any(Option::is_some) {
-        time += 1 + spread.below(20_000);
-        let client = spread.below(clients) as usize;
+        time += 1 + random.below(20_000);
+        let client = random.below(clients) as usize;
         let (kind, f, key, value) = match open[client].take() {
             None if begun == operations => continue,
             None => {
                 begun += 1;
-                let f = if spread.below(2) == 0 { Function::Write } else { Function::Read };
+                let f = if random.below(2) == 0 { Function::Write } else { Function::Read };
                 let value = (f == Function::Write).then_some(begun);
-                let key = spread.below(keys);
+                let key = random.below(keys);
                 open[client] = Some((key, f, value));
                 (EventType::Invoke, f, key, value)
             }
             Some((key, f, value)) => {
-                let lost = spread.below(100) < info;
+                let lost = random.below(100) < info;
                 let result = match f {
-                    Function::Read if old > 0 && spread.below(100) < old => before[key as usize],
+                    Function::Read if stale_percent > 0 && random.below(100) < stale_percent => before[key as usize],
                     Function::Read => registers[key as usize],
                     _ => {
                         before[key as usize] = registers[key as usize];
@@ -86,28 +94,28 @@ pub(crate) fn write_jsonl(operations: u64, keys: u64, clients: u64, info: u64, o
 
 /// Writes a `history.jsonl` of sequential operations that satisfies causal memory but is not
 /// linearizable. Each client has a replica that applies its own writes at once, and all other
-/// writes in order with an average lag of `late` writes. A read returns the last applied write.
-pub(crate) fn write_late_copies_jsonl(operations: u64, keys: u64, clients: u64, late: u64, out: &mut impl Write) {
-    let mut spread = Spread(13);
+/// writes in order with an average lag of `lag` writes. A read returns the last applied write.
+pub(crate) fn write_lagging_replicas_jsonl(operations: u64, keys: u64, clients: u64, lag: u64, out: &mut impl Write) {
+    let mut random = Random(13);
     // The key, value and writer of every write, each client's progress through that log, and its
     // newest position for each key.
     let mut log: Vec<(u64, u64, u64)> = Vec::new();
-    let mut came = vec![0_usize; clients as usize];
+    let mut applied = vec![0_usize; clients as usize];
     let mut newest = vec![vec![None::<usize>; keys as usize]; clients as usize];
     let mut line = Vec::with_capacity(200);
     for operation in 0..operations {
-        let (client, key) = (spread.below(clients), spread.below(keys));
+        let (client, key) = (random.below(clients), random.below(keys));
         let copy = &mut newest[client as usize];
-        let upto = log.len().saturating_sub(spread.below(2 * late + 1) as usize);
-        for at in came[client as usize]..upto {
+        let upto = log.len().saturating_sub(random.below(2 * lag + 1) as usize);
+        for at in applied[client as usize]..upto {
             // The client has already applied its own writes.
             if log[at].2 == client {
                 continue;
             }
             copy[log[at].0 as usize] = Some(at);
         }
-        came[client as usize] = came[client as usize].max(upto);
-        let is_write = spread.below(2) == 0;
+        applied[client as usize] = applied[client as usize].max(upto);
+        let is_write = random.below(2) == 0;
         let value = if is_write {
             copy[key as usize] = Some(log.len());
             log.push((key, operation + 1, client));
@@ -138,19 +146,19 @@ pub(crate) fn write_late_copies_jsonl(operations: u64, keys: u64, clients: u64, 
 
 /// Generates linearizable compare-and-set calls on the values 0 to 4, `clients` at a time.
 pub(crate) fn compare_and_set(operations: u64, clients: u64) -> Vec<Called<RegisterCall>> {
-    let mut spread = Spread(11);
+    let mut random = Random(11);
     let mut state = 0;
     let mut open: Vec<Option<usize>> = vec![None; clients as usize];
     let mut calls: Vec<Called<RegisterCall>> = Vec::new();
     let mut time = 0;
     while (calls.len() as u64) < operations || open.iter().any(Option::is_some) {
         time += 1;
-        let client = spread.below(clients) as usize;
+        let client = random.below(clients) as usize;
         match open[client].take() {
             None if calls.len() as u64 == operations => {}
             None => {
-                let (a, b) = (spread.below(5) as u32, spread.below(5) as u32);
-                let call = match spread.below(3) {
+                let (a, b) = (random.below(5) as u32, random.below(5) as u32);
+                let call = match random.below(3) {
                     0 => RegisterCall::Read(a),
                     1 => RegisterCall::Write(a),
                     _ => RegisterCall::CompareAndSet(a, b),

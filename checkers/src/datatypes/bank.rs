@@ -46,8 +46,8 @@ const SIGNATURES: &[Signature] = &[
     Signature {
         matches: |op| op.f() == "transfer",
         argument: Shape::Any,
-        result: Shape::Custom("an acknowledgment or a description of the transfer", |value, it| {
-            is_acknowledgement(value, it) || (value.get("amount").is_some() && parties(value).is_some())
+        result: Shape::Custom("an acknowledgment or a description of the transfer", |value, operation| {
+            is_acknowledgement(value, operation) || (value.get("amount").is_some() && parties(value).is_some())
         }),
     },
 ];
@@ -66,7 +66,10 @@ fn conflicts(operations: &[RecordedOperation<'_>]) -> Vec<Conflict> {
         return Vec::new();
     }
     let mut accounts: BTreeMap<Option<&Datum>, &Datum> = BTreeMap::new();
-    let reads = operations.iter().enumerate().filter(|(_, it)| is_read(it.f()) && it.is_ok() && has_invocation(it));
+    let reads = operations
+        .iter()
+        .enumerate()
+        .filter(|(_, operation)| is_read(operation.f()) && operation.is_ok() && has_invocation(operation));
     let mut found = Vec::new();
     for (at, read) in reads {
         if *accounts.entry(read.key()).or_insert(read.argument()) != read.argument() {
@@ -165,7 +168,9 @@ fn check_one(operations: &[RecordedOperation<'_>], mut verdict: Verdict, options
             );
             return verdict.unknown(Reason::Malformed, reason);
         };
-        if let Some((account, balance)) = balances.iter().find(|(_, it)| !it.is_nil() && number(it).is_none()) {
+        if let Some((account, balance)) =
+            balances.iter().find(|(_, balance)| !balance.is_nil() && number(balance).is_none())
+        {
             let who = capitalized(&per_key::operation_label(read));
             let reason = format!("{who} read {balance} for account {account}, which is not an integer.");
             return verdict.unknown(Reason::Malformed, reason);
@@ -185,11 +190,13 @@ fn check_one(operations: &[RecordedOperation<'_>], mut verdict: Verdict, options
         );
         verdict.assumptions.push(assumption);
     }
-    let transfers = || operations.iter().filter(|it| it.f() == "transfer" && it.outcome != Outcome::Fail);
-    let named = transfers().flat_map(|it| [it.argument(), it.value()]).filter_map(parties).flatten();
+    let transfers =
+        || operations.iter().filter(|transfer| transfer.f() == "transfer" && transfer.outcome != Outcome::Fail);
+    let named = transfers().flat_map(|transfer| [transfer.argument(), transfer.value()]).filter_map(parties).flatten();
     let named: BTreeSet<String> = named.collect::<BTreeSet<_>>().into_iter().map(account_name).collect();
     // If a transfer does not name its accounts, it may have opened any account.
-    let names_all = transfers().all(|it| parties(it.argument()).or_else(|| parties(it.value())).is_some());
+    let names_all =
+        transfers().all(|transfer| parties(transfer.argument()).or_else(|| parties(transfer.value())).is_some());
     let mut counts = [0_u64; 4];
     let mut first_violation: Option<(usize, String)> = None;
     for (read, entries) in &reads {

@@ -25,12 +25,12 @@ fn check(case: &Case, _options: &CheckOptions) -> Verdict {
 }
 
 fn check_one(operations: &[RecordedOperation<'_>], mut verdict: Verdict) -> Verdict {
-    let answered: Vec<_> = operations.iter().filter(|it| it.f() == "echo" && it.is_ok()).collect();
-    let wrong: Vec<_> = answered.iter().filter(|echo| echo.value() != echo.argument()).collect();
+    let answered: Vec<_> = operations.iter().filter(|operation| operation.f() == "echo" && operation.is_ok()).collect();
+    let mismatched: Vec<_> = answered.iter().filter(|echo| echo.value() != echo.argument()).collect();
     verdict.count("acknowledged", answered.len() as u64);
-    verdict.violations = wrong.len() as u64;
-    if let Some(first) = wrong.first() {
-        verdict.found("other-answer", wrong.len() as u64);
+    verdict.violations = mismatched.len() as u64;
+    if let Some(first) = mismatched.first() {
+        verdict.found("other-answer", mismatched.len() as u64);
         verdict.involve(first.index());
         let who = capitalized(&per_key::operation_label(first));
         return verdict

@@ -49,7 +49,7 @@ pub fn case(text: &str) -> Result<Case, String> {
     for (at, line) in text.lines().enumerate() {
         // Preserve line numbers for error messages.
         recorded.push('\n');
-        if let Some(of_line) = recorded_as(line) {
+        if let Some(of_line) = recording_format(line) {
             if *format.get_or_insert(of_line) != of_line {
                 return Err(format!("line {}: EDN maps and log lines cannot be mixed in one history", at + 1));
             }
@@ -59,16 +59,16 @@ pub fn case(text: &str) -> Result<Case, String> {
             continue;
         }
         let code = line.split('#').next().unwrap_or_default().trim();
-        let words: Vec<&str> = code.split_ascii_whitespace().collect();
-        let surroundings = match words.as_slice() {
-            ["phase", name, times] => between(times).map(|(from, to)| {
+        let tokens: Vec<&str> = code.split_ascii_whitespace().collect();
+        let parsed = match tokens.as_slice() {
+            ["phase", name, times] => parse_interval(times).map(|(from, to)| {
                 case.phases.push(Phase { name: (*name).to_owned(), from, to: to.unwrap_or(u64::MAX) });
             }),
-            ["fault", id, times] => between(times).map(|(from, to)| {
+            ["fault", id, times] => parse_interval(times).map(|(from, to)| {
                 let to = to.unwrap_or(u64::MAX);
                 case.faults.push(FaultWindow { id: (*id).to_owned(), name: (*id).to_owned(), from, to });
             }),
-            ["final", words @ ..] => final_line(case.final_state.get_or_insert_default(), words),
+            ["final", tokens @ ..] => final_line(case.final_state.get_or_insert_default(), tokens),
             ["ended", ..] => serde_json::from_str::<FinalNode>(line.trim_start_matches("ended"))
                 .map(|node| case.final_state.get_or_insert_default().nodes.push(node))
                 .map_err(|error| error.to_string()),
@@ -85,7 +85,7 @@ pub fn case(text: &str) -> Result<Case, String> {
                 Ok(())
             }
         };
-        surroundings.map_err(|problem| format!("line {}: {problem}", at + 1))?;
+        parsed.map_err(|problem| format!("line {}: {problem}", at + 1))?;
         // Preserve line numbers for error messages.
         operations.push('\n');
         transactions.push('\n');
@@ -104,18 +104,18 @@ pub fn case(text: &str) -> Result<Case, String> {
 }
 
 /// Returns the format of a line if it belongs to a recording.
-fn recorded_as(line: &str) -> Option<Format> {
-    let mut words = line.split_ascii_whitespace();
-    let first = words.next()?;
+fn recording_format(line: &str) -> Option<Format> {
+    let mut tokens = line.split_ascii_whitespace();
+    let first = tokens.next()?;
     if first.starts_with('{') {
         return Some(Format::Edn);
     }
     let process = first.starts_with(':') || first.bytes().all(|byte| byte.is_ascii_digit());
-    (process && words.next().is_some_and(|word| word.starts_with(':'))).then_some(Format::Log)
+    (process && tokens.next().is_some_and(|word| word.starts_with(':'))).then_some(Format::Log)
 }
 
-fn final_line(state: &mut FinalState, words: &[&str]) -> Result<(), String> {
-    if let [node, entry] = words
+fn final_line(state: &mut FinalState, tokens: &[&str]) -> Result<(), String> {
+    if let [node, entry] = tokens
         && !node.contains('=')
     {
         let (key, value) = entry.split_once('=').ok_or("expected key=value, such as x=7 or x=null")?;
@@ -129,7 +129,7 @@ fn final_line(state: &mut FinalState, words: &[&str]) -> Result<(), String> {
         });
         return Ok(());
     }
-    for word in words {
+    for word in tokens {
         match word.split_once('=') {
             Some(("replication", count)) => state.replication = number(count)?,
             Some(("converged", "never")) => state.converged_after = None,
@@ -146,7 +146,7 @@ fn number(text: &str) -> Result<u64, String> {
 }
 
 /// Parses `[0..10]` or `[5..]` in milliseconds, and returns nanoseconds.
-fn between(text: &str) -> Result<(u64, Option<u64>), String> {
+fn parse_interval(text: &str) -> Result<(u64, Option<u64>), String> {
     let inner = text.strip_prefix('[').and_then(|text| text.strip_suffix(']'));
     let (from, to) = inner.and_then(|inner| inner.split_once("..")).ok_or("expected times such as [0..10] or [5..]")?;
     let to = if to.is_empty() { None } else { Some(number(to)? * MILLISECOND) };
@@ -175,8 +175,8 @@ pub fn history(text: &str) -> Result<History, String> {
 }
 
 fn operation(line: &str) -> Result<(Event, Option<Event>), String> {
-    let mut words = line.split_ascii_whitespace();
-    let mut next = |what: &str| words.next().ok_or_else(|| format!("expected {what} at the end of the line"));
+    let mut tokens = line.split_ascii_whitespace();
+    let mut next = |expected: &str| tokens.next().ok_or_else(|| format!("expected {expected} at the end of the line"));
     let process = next("a process such as p0")?;
     let process = process.strip_prefix('p').and_then(|number| number.parse().ok());
     let process = ProcessId(process.ok_or("expected a process such as p0 at the start of the line")?);
@@ -194,9 +194,9 @@ fn operation(line: &str) -> Result<(Event, Option<Event>), String> {
             Some(number.parse::<u64>().map_err(|_| format!("invalid value `{number}`: expected a number or null"))?)
         }
     };
-    let (begin, end) = between(next("times such as [0..10]")?)?;
+    let (begin, end) = parse_interval(next("times such as [0..10]")?)?;
     let (mut kind, mut node) = (EventType::Ok, None);
-    for word in words {
+    for word in tokens {
         match (word, word.strip_prefix('@')) {
             (_, Some(name)) => node = Some(name.to_owned()),
             ("ok", _) => kind = EventType::Ok,

@@ -32,7 +32,7 @@ struct Changes<'h> {
     /// completion among that value's changes so far, and the index of that change.
     by_value: Vec<(Option<u64>, u64, u64, u32)>,
     /// The value, invocation time and index of each change, sorted.
-    touching: Vec<(Option<u64>, u64, u32)>,
+    by_value_and_start: Vec<(Option<u64>, u64, u32)>,
 }
 
 impl<'h> Changes<'h> {
@@ -53,13 +53,13 @@ impl<'h> Changes<'h> {
         let mut by_value: Vec<(Option<u64>, u64, u64, u32)> =
             changes.iter().map(|at| (op(*at).value(), op(*at).invoked, op(*at).completed, *at)).collect();
         by_value.sort_unstable();
-        let touching = by_value.iter().map(|(value, begin, _, at)| (*value, *begin, *at)).collect();
+        let by_value_and_start = by_value.iter().map(|(value, begin, _, at)| (*value, *begin, *at)).collect();
         for at in 1..by_value.len() {
             if by_value[at - 1].0 == by_value[at].0 && by_value[at - 1].2 > by_value[at].2 {
                 (by_value[at].2, by_value[at].3) = (by_value[at - 1].2, by_value[at - 1].3);
             }
         }
-        Changes { ops, by_end, latest, by_begin, by_value, touching }
+        Changes { ops, by_end, latest, by_begin, by_value, by_value_and_start }
     }
 
     /// Returns the write that started last among those that completed before the read started.
@@ -84,12 +84,13 @@ impl<'h> Changes<'h> {
         let earlier = self.by_value[..before].last().filter(|(written_value, ..)| *written_value == value);
         // A write that starts as the read completes is concurrent with it, unless it is a later
         // operation of the same session.
-        let touching = self.touching[self.touching.partition_point(|place| *place < (value, read.completed, 0))..]
+        let tied = self.by_value_and_start
+            [self.by_value_and_start.partition_point(|place| *place < (value, read.completed, 0))..]
             .iter()
             .take_while(|(written_value, begin, _)| (*written_value, *begin) == (value, read.completed))
             .map(|(_, _, at)| &self.ops[*at as usize])
             .filter(|write| write.session != read.session || write.index < read.index);
-        earlier.map(|last| &self.ops[last.3 as usize]).into_iter().chain(touching).max_by_key(|write| write.completed)
+        earlier.map(|last| &self.ops[last.3 as usize]).into_iter().chain(tied).max_by_key(|write| write.completed)
     }
 
     /// Checks one read. The error contains the write that the read returned and the write that it

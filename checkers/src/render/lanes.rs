@@ -9,7 +9,7 @@ use hearsay_support::svg::{FAINT, INK, LETTER, MARGIN, Panel, SOFT, WRONG, px, s
 use maud::html;
 
 use super::faults::Bands;
-use super::operations::{DrawnOperations, Moment, OperationText, Span};
+use super::operations::{Moment, OperationText, RenderedOperations, Span};
 use crate::checker::case::Case;
 use crate::history::event::{OpIndex, Outcome, ProcessId};
 use crate::selection::relabel::Relabeler;
@@ -136,7 +136,7 @@ impl Axis {
 pub(super) fn lanes(
     case: &Case,
     checker: &str,
-    operations: &DrawnOperations<'_>,
+    operations: &RenderedOperations<'_>,
     shown: &[usize],
     marks: &Marks,
 ) -> Panel {

@@ -31,7 +31,7 @@ pub(super) struct Moment {
 }
 
 /// All operations of a case, in invocation order.
-pub(super) struct DrawnOperations<'c> {
+pub(super) struct RenderedOperations<'c> {
     pub(super) spans: Vec<Span>,
     label: Box<dyn Fn(usize) -> OperationText + 'c>,
 }
@@ -43,24 +43,24 @@ pub(super) struct OperationText {
     pub(super) error: Option<String>,
 }
 
-impl<'c> DrawnOperations<'c> {
+impl<'c> RenderedOperations<'c> {
     /// Returns `None` if the case has no operations or its records cannot be paired.
-    pub(super) fn of(case: &'c Case) -> Option<DrawnOperations<'c>> {
-        let drawn = match &case.recording {
-            Some(recording) => DrawnOperations::recorded(case, recording.operations().ok()?.all),
+    pub(super) fn of(case: &'c Case) -> Option<RenderedOperations<'c>> {
+        let rendered = match &case.recording {
+            Some(recording) => RenderedOperations::recorded(case, recording.operations().ok()?.all),
             None => match transactions(case) {
-                Ok(history) => DrawnOperations::transactions(history.into_owned()),
-                Err(_) => DrawnOperations::registers(case)?,
+                Ok(history) => RenderedOperations::transactions(history.into_owned()),
+                Err(_) => RenderedOperations::registers(case)?,
             },
         };
-        Some(drawn).filter(|drawn| !drawn.spans.is_empty())
+        Some(rendered).filter(|rendered| !rendered.spans.is_empty())
     }
 
     pub(super) fn label(&self, at: usize) -> OperationText {
         (self.label)(at)
     }
 
-    fn recorded(case: &'c Case, operations: Vec<RecordedOperation<'c>>) -> DrawnOperations<'c> {
+    fn recorded(case: &'c Case, operations: Vec<RecordedOperation<'c>>) -> RenderedOperations<'c> {
         let start = time_origin(case, &case.history);
         let moment = |position: u32, time: Option<u64>| Moment {
             order: u64::from(position),
@@ -88,10 +88,10 @@ impl<'c> DrawnOperations<'c> {
             let error = operation.completion.and_then(|record| record.error.as_ref()).map(|error| error.to_string());
             OperationText { text, error }
         };
-        DrawnOperations { spans, label: Box::new(label) }
+        RenderedOperations { spans, label: Box::new(label) }
     }
 
-    fn transactions(history: TransactionHistory) -> DrawnOperations<'c> {
+    fn transactions(history: TransactionHistory) -> RenderedOperations<'c> {
         let span = |(id, transaction): (TransactionId, &Transaction)| {
             // Without a real-time order, give each transaction its own instant.
             let is_timed = history.is_timed();
@@ -106,10 +106,10 @@ impl<'c> DrawnOperations<'c> {
         };
         let spans = history.iter().map(span).collect();
         let text = move |at| transaction_text(&history, TransactionId(at as u32));
-        DrawnOperations { spans, label: Box::new(move |at| OperationText { text: text(at), error: None }) }
+        RenderedOperations { spans, label: Box::new(move |at| OperationText { text: text(at), error: None }) }
     }
 
-    fn registers(case: &'c Case) -> Option<DrawnOperations<'c>> {
+    fn registers(case: &'c Case) -> Option<RenderedOperations<'c>> {
         let history = case
             .named_history()
             .ok()
@@ -128,7 +128,7 @@ impl<'c> DrawnOperations<'c> {
             let operation = &history.operations[at];
             OperationText { text: register_text(operation), error: operation.error.clone() }
         };
-        Some(DrawnOperations { spans, label: Box::new(label) })
+        Some(RenderedOperations { spans, label: Box::new(label) })
     }
 }
 

@@ -7,7 +7,7 @@ use hearsay_support::svg::{FAINT, MARGIN, Panel, SOFT, WRONG, px};
 use maud::html;
 
 use super::faults::Bands;
-use super::operations::{DrawnOperations, Span};
+use super::operations::{RenderedOperations, Span};
 use crate::checker::case::FaultWindow;
 use crate::history::event::Outcome;
 
@@ -19,7 +19,7 @@ const UNSUCCESSFUL: &str = "#c2560c";
 /// Renders the overview, or returns `None` if the history has no times. `shown` has the indices of
 /// the operations in the detail view, and `is_named` selects those to highlight.
 pub(super) fn overview(
-    operations: &DrawnOperations<'_>,
+    operations: &RenderedOperations<'_>,
     faults: &[FaultWindow],
     shown: &[usize],
     is_named: impl Fn(&Span) -> bool,

@@ -10,7 +10,7 @@ use hearsay_support::svg::{Panel, heading, picture};
 
 use super::anomaly::broken_panel;
 use super::lanes::{Marks, lanes};
-use super::operations::{DrawnOperations, Span};
+use super::operations::{RenderedOperations, Span};
 use super::overview::overview;
 use crate::checker::case::Case;
 use crate::history::event::OpIndex;
@@ -43,21 +43,23 @@ pub fn violation_svg(case: &Case, verdict: &Verdict, options: &CheckOptions) -> 
     };
     let (anomaly, cycle) = broken_panel(case, level, options)?;
     let mut panels = vec![heading(&title(verdict), &[anomaly]), cycle];
-    panels.extend(DrawnOperations::of(case).and_then(|drawn| timeline(case, &drawn, verdict)).into_iter().flatten());
+    panels.extend(
+        RenderedOperations::of(case).and_then(|rendered| timeline(case, &rendered, verdict)).into_iter().flatten(),
+    );
     Some(picture(&title(verdict), &panels))
 }
 
 /// Renders a timeline that highlights the operations that a verdict names, each with the previous
 /// and next operation of its process. Returns `None` if the verdict names none.
 pub fn timeline_svg(case: &Case, verdict: &Verdict) -> Option<String> {
-    let drawn = DrawnOperations::of(case)?;
-    let mut panels = timeline(case, &drawn, verdict)?;
+    let rendered = RenderedOperations::of(case)?;
+    let mut panels = timeline(case, &rendered, verdict)?;
     let mut sentences = verdict.explanation.clone();
-    let named = named_indices(&drawn, &verdict.operations).len();
+    let named = named_indices(&rendered, &verdict.operations).len();
     if named > SHOWN_MAX {
         sentences.push(format!("The verdict involves {named} operations; the first {SHOWN_MAX} are shown."));
     }
-    sentences.extend(untimed(&drawn));
+    sentences.extend(untimed(&rendered));
     panels.insert(0, heading(&title(verdict), &sentences));
     Some(picture(&title(verdict), &panels))
 }
@@ -66,43 +68,43 @@ fn title(verdict: &Verdict) -> String {
     format!("{}: {}", verdict.checker, verdict.judgement)
 }
 
-fn timeline(case: &Case, drawn: &DrawnOperations<'_>, verdict: &Verdict) -> Option<Vec<Panel>> {
-    let mut shown: BTreeSet<usize> = named_indices(drawn, &verdict.operations).into_iter().take(SHOWN_MAX).collect();
+fn timeline(case: &Case, rendered: &RenderedOperations<'_>, verdict: &Verdict) -> Option<Vec<Panel>> {
+    let mut shown: BTreeSet<usize> = named_indices(rendered, &verdict.operations).into_iter().take(SHOWN_MAX).collect();
     for at in shown.clone() {
-        let same_process = |other: &usize| drawn.spans[*other].process == drawn.spans[at].process;
+        let same_process = |other: &usize| rendered.spans[*other].process == rendered.spans[at].process;
         let before = (0..at).rev().take(NEIGHBOR_DISTANCE_MAX).find(same_process);
-        let after = (at + 1..drawn.spans.len()).take(NEIGHBOR_DISTANCE_MAX).find(same_process);
+        let after = (at + 1..rendered.spans.len()).take(NEIGHBOR_DISTANCE_MAX).find(same_process);
         if shown.len() < SHOWN_MAX {
             shown.extend(before.into_iter().chain(after));
         }
     }
     let marks = Marks { named: verdict.operations.clone(), order: BTreeMap::new() };
-    (!shown.is_empty()).then(|| panels(case, &verdict.checker, drawn, &Vec::from_iter(shown), &marks))
+    (!shown.is_empty()).then(|| panels(case, &verdict.checker, rendered, &Vec::from_iter(shown), &marks))
 }
 
-fn named_indices(drawn: &DrawnOperations<'_>, named: &[OpIndex]) -> Vec<usize> {
+fn named_indices(rendered: &RenderedOperations<'_>, named: &[OpIndex]) -> Vec<usize> {
     let named: BTreeSet<OpIndex> = named.iter().copied().collect();
-    (0..drawn.spans.len()).filter(|at| named.contains(&drawn.spans[*at].index)).collect()
+    (0..rendered.spans.len()).filter(|at| named.contains(&rendered.spans[*at].index)).collect()
 }
 
 /// Returns the caption for a history without timestamps.
-fn untimed(drawn: &DrawnOperations<'_>) -> Option<String> {
-    let is_timed = drawn.spans.iter().any(|span| span.began.time.is_some());
+fn untimed(rendered: &RenderedOperations<'_>) -> Option<String> {
+    let is_timed = rendered.spans.iter().any(|span| span.began.time.is_some());
     (!is_timed)
         .then(|| "The history has no timestamps, so the horizontal axis shows only the order of events.".to_owned())
 }
 
 /// Renders the swimlanes, below an overview if the history is long or has faults.
-fn panels(case: &Case, checker: &str, drawn: &DrawnOperations<'_>, shown: &[usize], marks: &Marks) -> Vec<Panel> {
+fn panels(case: &Case, checker: &str, rendered: &RenderedOperations<'_>, shown: &[usize], marks: &Marks) -> Vec<Panel> {
     let is_named = |span: &Span| marks.named.contains(&span.index);
-    let is_large = drawn.spans.len() > SHOWN_MAX || !case.faults.is_empty();
-    let above = if is_large { overview(drawn, &case.faults, shown, is_named) } else { None };
-    above.into_iter().chain([lanes(case, checker, drawn, shown, marks)]).collect()
+    let is_large = rendered.spans.len() > SHOWN_MAX || !case.faults.is_empty();
+    let above = if is_large { overview(rendered, &case.faults, shown, is_named) } else { None };
+    above.into_iter().chain([lanes(case, checker, rendered, shown, marks)]).collect()
 }
 
 /// Renders the beginning of a history, the operations that its verdicts name, and a witness order.
 fn history_svg(case: &Case, verdicts: &[Verdict], options: &CheckOptions) -> Option<String> {
-    let drawn = DrawnOperations::of(case)?;
+    let rendered = RenderedOperations::of(case)?;
     let with = |judgement| verdicts.iter().filter(move |verdict| verdict.judgement == judgement);
     let explained = with(Judgement::Holds).find_map(|verdict| {
         let orders = linearizations(case, &verdict.checker, options);
@@ -110,12 +112,12 @@ fn history_svg(case: &Case, verdicts: &[Verdict], options: &CheckOptions) -> Opt
     });
     let orders = explained.as_ref().map_or(&[][..], |(_, orders)| orders);
     // Limit a long history to one key, so that the shown operations explain each other.
-    let of_key = orders.iter().max_by_key(|key| key.order.len()).filter(|_| drawn.spans.len() > FIRST_MAX);
+    let of_key = orders.iter().max_by_key(|key| key.order.len()).filter(|_| rendered.spans.len() > FIRST_MAX);
     let of_key = of_key.map(|key| (&key.key, BTreeSet::from_iter(&key.order)));
-    let is_wanted = |at: &usize| of_key.as_ref().is_none_or(|(_, key)| key.contains(&drawn.spans[*at].index));
+    let is_wanted = |at: &usize| of_key.as_ref().is_none_or(|(_, key)| key.contains(&rendered.spans[*at].index));
     let named: Vec<OpIndex> = verdicts.iter().flat_map(|verdict| verdict.operations.iter().copied()).collect();
-    let mut shown: BTreeSet<usize> = named_indices(&drawn, &named).into_iter().take(SHOWN_MAX - FIRST_MAX).collect();
-    shown.extend((0..drawn.spans.len()).filter(is_wanted).take(FIRST_MAX));
+    let mut shown: BTreeSet<usize> = named_indices(&rendered, &named).into_iter().take(SHOWN_MAX - FIRST_MAX).collect();
+    shown.extend((0..rendered.spans.len()).filter(is_wanted).take(FIRST_MAX));
     let shown: Vec<usize> = shown.into_iter().collect();
 
     let first =
@@ -131,27 +133,27 @@ fn history_svg(case: &Case, verdicts: &[Verdict], options: &CheckOptions) -> Opt
         let sentence = "The green numbers show an order in which every result follows from the preceding operations";
         sentences.push(format!("{sentence}, as {} requires.", verdict.checker));
     }
-    if shown.len() < drawn.spans.len() {
+    if shown.len() < rendered.spans.len() {
         let of_key = of_key
             .and_then(|(key, _)| key.as_ref())
             .map_or_else(String::new, |key| format!(", starting with the first on key {key}"));
-        sentences.push(format!("The diagram shows {} of {} operations{of_key}.", shown.len(), drawn.spans.len()));
+        sentences.push(format!("The diagram shows {} of {} operations{of_key}.", shown.len(), rendered.spans.len()));
     }
-    sentences.extend(untimed(&drawn));
+    sentences.extend(untimed(&rendered));
     let title = match verdicts {
         [only] => title(only),
-        _ => format!("{} operations: {} models hold", drawn.spans.len(), with(Judgement::Holds).count()),
+        _ => format!("{} operations: {} models hold", rendered.spans.len(), with(Judgement::Holds).count()),
     };
-    let marks = Marks { named, order: order(&drawn, &shown, orders) };
+    let marks = Marks { named, order: order(&rendered, &shown, orders) };
     let mut all = vec![heading(&title, &sentences)];
-    all.extend(panels(case, first.map_or("", |first| &first.checker), &drawn, &shown, &marks));
+    all.extend(panels(case, first.map_or("", |first| &first.checker), &rendered, &shown, &marks));
     Some(picture(&title, &all))
 }
 
 /// Merges the per-key orders, and returns the rank of each shown operation.
-fn order(drawn: &DrawnOperations<'_>, shown: &[usize], orders: &[Linearization]) -> BTreeMap<OpIndex, usize> {
-    let began: BTreeMap<OpIndex, u64> = drawn.spans.iter().map(|span| (span.index, span.began.order)).collect();
-    let is_shown: BTreeSet<OpIndex> = shown.iter().map(|at| drawn.spans[*at].index).collect();
+fn order(rendered: &RenderedOperations<'_>, shown: &[usize], orders: &[Linearization]) -> BTreeMap<OpIndex, usize> {
+    let began: BTreeMap<OpIndex, u64> = rendered.spans.iter().map(|span| (span.index, span.began.order)).collect();
+    let is_shown: BTreeSet<OpIndex> = shown.iter().map(|at| rendered.spans[*at].index).collect();
     // An operation can take effect once it and all its predecessors on its key have begun. Sorting
     // by that time merges the orders, and preserves real time if each of them does.
     let mut moments: Vec<(u64, usize, usize, OpIndex)> = Vec::new();

@@ -13,7 +13,7 @@ use super::explanation::{explain_core, named};
 use super::frontier::{Called, Effect, Ended, Limits, SequentialModel};
 use super::objects::{Calls, Elements, Object, objects, objects_of_history};
 use super::shortcuts::known_order::Decided;
-use super::shortcuts::two_atomic::{Access, Fit, fit_last_two};
+use super::shortcuts::two_atomic::{Access, TimingResult, check_last_two};
 use super::shortcuts::versioned::{self, Register};
 use super::shortcuts::{appends, duplicate_writes};
 use super::specs::append::{AppendCall, AppendModel};
@@ -56,13 +56,13 @@ pub(crate) fn check_object<M: SequentialModel>(
     initial: &[M::State],
     all_states: Option<&[M::State]>,
     calls: &[Called<M::Call>],
-    touching: Option<&TiedCalls>,
+    tied_calls: Option<&TiedCalls>,
     budget: &Budget,
 ) -> ObjectResult
 where
     M::Call: Clone,
 {
-    match linearize_with_ties(model, initial, calls, touching, Limits { budget }) {
+    match linearize_with_ties(model, initial, calls, tied_calls, Limits { budget }) {
         TiedResult::Ended(Ended::Linearizable) => ObjectResult::Holds,
         TiedResult::Ended(Ended::Impossible(failed)) => {
             ObjectResult::Violated { failed, core: core(model, initial, all_states, calls, failed, budget) }
@@ -126,8 +126,8 @@ pub(crate) fn confirm_by_search(history: &History, options: &CheckOptions, verdi
 /// Returns true if the search finds a linearization of a single-key history.
 pub(crate) fn is_linearizable(key_history: &History, budget: &Budget) -> bool {
     objects_of_history(key_history).iter().all(|object| match &object.calls {
-        Calls::Register { calls, touching, .. } => {
-            let found = linearize_with_ties(&CasRegister, &[0], calls, touching.as_ref(), Limits { budget });
+        Calls::Register { calls, tied_calls, .. } => {
+            let found = linearize_with_ties(&CasRegister, &[0], calls, tied_calls.as_ref(), Limits { budget });
             matches!(found, TiedResult::Ended(Ended::Linearizable))
         }
         Calls::Text { .. } => false,
@@ -155,8 +155,8 @@ pub(crate) fn check_two_atomic(
     let mut verdict = Verdict::new(checker);
     verdict.assume_one_clock(options);
     check_objects(&objects, verdict, options, "not-2-atomic", before, |object| match &object.calls {
-        Calls::Register { calls, touching, .. } => {
-            let outcome = check_register_two_atomic(calls, touching.as_ref(), &options.budget);
+        Calls::Register { calls, tied_calls, .. } => {
+            let outcome = check_register_two_atomic(calls, tied_calls.as_ref(), &options.budget);
             (outcome, count_observations(&CasRegister, calls), None)
         }
         Calls::Text { .. } => {
@@ -168,12 +168,13 @@ pub(crate) fn check_two_atomic(
 /// Checks one register for 2-atomicity with the zone algorithm, and falls back to the search.
 fn check_register_two_atomic(
     calls: &[Called<RegisterCall>],
-    touching: Option<&TiedCalls>,
+    tied_calls: Option<&TiedCalls>,
     budget: &Budget,
 ) -> ObjectResult {
     let two = LastVersions { versions: 2 };
-    let by_search =
-        |calls: &[Called<RegisterCall>], budget: &Budget| check_object(&two, &[vec![0]], None, calls, touching, budget);
+    let by_search = |calls: &[Called<RegisterCall>], budget: &Budget| {
+        check_object(&two, &[vec![0]], None, calls, tied_calls, budget)
+    };
     if calls.len() as u64 > budget.steps_max {
         return ObjectResult::Unknown(step_limit_reached(budget));
     }
@@ -181,14 +182,16 @@ fn check_register_two_atomic(
         return ObjectResult::Unknown(time_limit_reached());
     }
     let accesses: Vec<Access> = calls.iter().map(access).collect();
-    match fit_last_two(&accesses) {
-        Fit::Fits => match touching {
+    match check_last_two(&accesses) {
+        TimingResult::Valid => match tied_calls {
             None => ObjectResult::Holds,
             // Separating tied calls can over-constrain the order, so only a positive result counts.
-            Some(touching) if fit_last_two(&touching.separate_accesses(&accesses)) == Fit::Fits => ObjectResult::Holds,
+            Some(tied_calls) if check_last_two(&tied_calls.separate_accesses(&accesses)) == TimingResult::Valid => {
+                ObjectResult::Holds
+            }
             Some(_) => by_search(calls, budget),
         },
-        Fit::Breaks(chosen) => {
+        TimingResult::Violated(chosen) => {
             // The search gives the best explanation, but it can be slow, so it gets a small budget.
             let short = Budget { steps_max: budget.steps_max.min(EXPLAINED_STEPS_MAX), ..budget.clone() };
             if calls.len() <= EXPLAINED_CALLS_MAX
@@ -207,10 +210,10 @@ fn check_register_two_atomic(
             let core = Core { needed: chosen, ..Core::default() };
             ObjectResult::Violated { failed: failed.expect("what has no order is not nothing"), core }
         }
-        Fit::Unsure => {
+        TimingResult::Ambiguous => {
             // A linearizable register is also 2-atomic.
-            let one = linearize_with_ties(&CasRegister, &[0], calls, touching, Limits { budget });
-            if matches!(one, TiedResult::Ended(Ended::Linearizable)) {
+            let linearized = linearize_with_ties(&CasRegister, &[0], calls, tied_calls, Limits { budget });
+            if matches!(linearized, TiedResult::Ended(Ended::Linearizable)) {
                 return ObjectResult::Holds;
             }
             by_search(calls, budget)
@@ -408,8 +411,8 @@ fn conclude<C>(
 /// A register starts as nil. Many systems start at 0 instead, so 0 is tried next if it is one of
 /// the register's values and no read of any key returned nil (`any_nil`).
 fn check_register(register: &Calls, any_nil: bool, budget: &Budget) -> (ObjectReport, Method) {
-    let Calls::Register { calls, values, touching, versions } = register else { unreachable!("it is a register") };
-    let touching = touching.as_ref();
+    let Calls::Register { calls, values, tied_calls, versions } = register else { unreachable!("it is a register") };
+    let tied_calls = tied_calls.as_ref();
     let evidence = count_observations(&CasRegister, calls) + count_observing_cas(calls);
     let zero = values.iter().position(|value| *value == Datum::Int(0)).filter(|_| !any_nil).map(|zero| zero as u32);
     let assumed = |initial: u32| (initial > 0).then_some(INITIAL_ZERO_ASSUMPTION);
@@ -423,13 +426,13 @@ fn check_register(register: &Calls, any_nil: bool, budget: &Budget) -> (ObjectRe
             Decided::Open => {}
         }
     }
-    let by_time = |initial: u32| by_time(calls, touching, initial);
+    let by_time = |initial: u32| by_time(calls, tied_calls, initial);
     let mut broken = None;
     for initial in initial_values {
         match by_time(initial) {
-            Fit::Fits => return ((ObjectResult::Holds, evidence, assumed(initial)), Method::Time),
-            Fit::Breaks(found) => broken = Some((initial, found)),
-            Fit::Unsure => {
+            TimingResult::Valid => return ((ObjectResult::Holds, evidence, assumed(initial)), Method::Time),
+            TimingResult::Violated(found) => broken = Some((initial, found)),
+            TimingResult::Ambiguous => {
                 broken = None;
                 break;
             }
@@ -446,7 +449,7 @@ fn check_register(register: &Calls, any_nil: bool, budget: &Budget) -> (ObjectRe
             Method::Time,
         );
     }
-    let result = match linearize_with_ties(&CasRegister, &[0], calls, touching, Limits { budget }) {
+    let result = match linearize_with_ties(&CasRegister, &[0], calls, tied_calls, Limits { budget }) {
         TiedResult::Ended(Ended::Linearizable) => (ObjectResult::Holds, evidence, None),
         TiedResult::Ended(Ended::Unknown(why)) => (ObjectResult::Unknown(why), evidence, None),
         TiedResult::Impossible { failed, core } if zero.is_none() => {
@@ -458,7 +461,7 @@ fn check_register(register: &Calls, any_nil: bool, budget: &Budget) -> (ObjectRe
         }
         TiedResult::Ended(Ended::Impossible(_)) | TiedResult::Impossible { .. } => {
             let initial = zero.unwrap_or(0);
-            let outcome = check_object(&CasRegister, &[initial], all_states.as_deref(), calls, touching, budget);
+            let outcome = check_object(&CasRegister, &[initial], all_states.as_deref(), calls, tied_calls, budget);
             (outcome, evidence, assumed(initial))
         }
     };
@@ -466,22 +469,22 @@ fn check_register(register: &Calls, any_nil: bool, budget: &Budget) -> (ObjectRe
 }
 
 /// Decides a register from the timing of its calls alone, if possible.
-fn by_time(calls: &[Called<RegisterCall>], touching: Option<&TiedCalls>, initial: u32) -> Fit {
+fn by_time(calls: &[Called<RegisterCall>], tied_calls: Option<&TiedCalls>, initial: u32) -> TimingResult {
     let is_plain =
         |call: &Called<RegisterCall>| !matches!(call.call, RegisterCall::CompareAndSet(..)) && !call.optional;
     if !calls.iter().all(is_plain) {
-        return Fit::Unsure;
+        return TimingResult::Ambiguous;
     }
     let accesses: Vec<Access> = calls.iter().map(access).collect();
     let initial = Some(u64::from(initial)).filter(|value| *value > 0);
-    match (duplicate_writes::fit(&accesses, initial), touching) {
+    match (duplicate_writes::decide(&accesses, initial), tied_calls) {
         // Separating tied calls can over-constrain the order, so only a positive result counts.
-        (Fit::Fits, Some(touching))
-            if duplicate_writes::fit(&touching.separate_accesses(&accesses), initial) != Fit::Fits =>
+        (TimingResult::Valid, Some(tied_calls))
+            if duplicate_writes::decide(&tied_calls.separate_accesses(&accesses), initial) != TimingResult::Valid =>
         {
-            Fit::Unsure
+            TimingResult::Ambiguous
         }
-        (fit, _) => fit,
+        (timing, _) => timing,
     }
 }
 

@@ -139,7 +139,7 @@ pub(crate) struct Explored {
     /// The call indices in linearization order, if an order was requested and found.
     pub(crate) order: Vec<u32>,
     /// The indices of the calls that were skipped.
-    pub(crate) left_out: Vec<u32>,
+    pub(crate) omitted: Vec<u32>,
     pub(crate) steps: u64,
 }
 
@@ -358,7 +358,7 @@ pub(crate) fn explore<M: SequentialModel>(
         ended,
         narrowed: search.narrowed,
         order: order.unwrap_or_default(),
-        left_out: search.skipped,
+        omitted: search.skipped,
         steps: search.steps,
     }
 }

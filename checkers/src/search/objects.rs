@@ -42,7 +42,7 @@ pub(crate) enum Calls {
         values: Vec<Datum>,
         /// The calls of a session that have tied times. Recordings use positions as times, so they
         /// have no ties.
-        touching: Option<TiedCalls>,
+        tied_calls: Option<TiedCalls>,
         /// The version that the system reported for each call, or empty if it reported none.
         versions: Vec<Option<u64>>,
     },
@@ -225,8 +225,8 @@ pub(crate) fn objects_of_history(history: &History) -> Vec<Object> {
         }
         let values =
             values.into_iter().map(|value| value.map_or(Datum::Nil, |value| Datum::Exact(value.to_string().into())));
-        let touching = TiedCalls::new(&sessions);
-        let calls = Calls::Register { calls, values: values.collect(), touching, versions: Vec::new() };
+        let tied_calls = TiedCalls::new(&sessions);
+        let calls = Calls::Register { calls, values: values.collect(), tied_calls, versions: Vec::new() };
         Object { key: Some(key.to_owned()), calls, labels }
     };
     by_key.into_iter().map(object).collect()
@@ -330,7 +330,7 @@ fn object(key: Option<&Datum>, operations: &[&RecordedOperation<'_>], versioned:
         let elements = list.map_or(Elements::Letters, |list| Elements::Of(list.elements));
         Calls::Text { calls: text, elements }
     } else {
-        Calls::Register { calls: register, values, touching: None, versions }
+        Calls::Register { calls: register, values, tied_calls: None, versions }
     };
     Ok(Object { key: key.map(ToString::to_string), calls, labels })
 }

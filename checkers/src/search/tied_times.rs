@@ -31,7 +31,7 @@ pub(crate) struct TiedCalls {
     /// For each call, the previous call of its session if that call ended when this one began.
     before: Vec<Option<u32>>,
     /// For each call, an adjusted interval in which tied calls do not overlap.
-    apart: Vec<(u64, Option<u64>)>,
+    separated: Vec<(u64, Option<u64>)>,
 }
 
 impl TiedCalls {
@@ -63,28 +63,28 @@ impl TiedCalls {
         all.sort_unstable();
         all.dedup();
         let place = |moment: (u64, u64)| all.binary_search(&moment).expect("every moment is in") as u64;
-        let apart = moments.iter().map(|(began, ended)| (place(*began), ended.map(place))).collect();
-        Some(TiedCalls { before, apart })
+        let separated = moments.iter().map(|(began, ended)| (place(*began), ended.map(place))).collect();
+        Some(TiedCalls { before, separated })
     }
 
     /// Returns the calls with adjusted times that separate tied pairs.
-    pub(crate) fn calls_apart<C: Clone>(&self, calls: &[Called<C>]) -> Vec<Called<C>> {
-        let apart = |(call, (began, ended)): (&Called<C>, &(u64, Option<u64>))| Called {
+    pub(crate) fn separated_calls<C: Clone>(&self, calls: &[Called<C>]) -> Vec<Called<C>> {
+        let separated = |(call, (began, ended)): (&Called<C>, &(u64, Option<u64>))| Called {
             began: *began,
             ended: *ended,
             ..call.clone()
         };
-        calls.iter().zip(&self.apart).map(apart).collect()
+        calls.iter().zip(&self.separated).map(separated).collect()
     }
 
     /// Returns the accesses with adjusted times that separate tied pairs.
     pub(crate) fn separate_accesses(&self, accesses: &[Access]) -> Vec<Access> {
-        let apart = |(access, (began, ended)): (&Access, &(u64, Option<u64>))| Access {
+        let separated = |(access, (began, ended)): (&Access, &(u64, Option<u64>))| Access {
             began: *began,
             ended: *ended,
             ..*access
         };
-        accesses.iter().zip(&self.apart).map(apart).collect()
+        accesses.iter().zip(&self.separated).map(separated).collect()
     }
 }
 
@@ -101,7 +101,7 @@ pub(crate) fn linearize_with_ties<M: SequentialModel>(
     model: &M,
     initial: &[M::State],
     calls: &[Called<M::Call>],
-    touching: Option<&TiedCalls>,
+    tied_calls: Option<&TiedCalls>,
     limits: Limits<'_>,
 ) -> TiedResult
 where
@@ -109,12 +109,12 @@ where
 {
     let linearize = |calls: &[Called<M::Call>]| explore(model, initial, calls, limits, SearchHints::default()).ended;
     let ended = linearize(calls);
-    let Some(touching) = touching.filter(|_| ended == Ended::Linearizable) else { return TiedResult::Ended(ended) };
-    match linearize(&touching.calls_apart(calls)) {
+    let Some(tied_calls) = tied_calls.filter(|_| ended == Ended::Linearizable) else { return TiedResult::Ended(ended) };
+    match linearize(&tied_calls.separated_calls(calls)) {
         Ended::Impossible(_) => {}
         ended => return TiedResult::Ended(ended),
     }
-    let orders = ExhaustiveSearch { model, initial, calls, before: &touching.before, budget: limits.budget };
+    let orders = ExhaustiveSearch { model, initial, calls, before: &tied_calls.before, budget: limits.budget };
     let everything = vec![true; calls.len()];
     match orders.exist(&everything) {
         Some(true) => TiedResult::Ended(Ended::Linearizable),

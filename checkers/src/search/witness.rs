@@ -13,14 +13,14 @@ const TRIED_CALLS_MAX: usize = 500_000;
 /// A linearization and the calls that it omits, as call indices.
 pub(crate) struct Order {
     pub(crate) order: Vec<u32>,
-    pub(crate) left_out: Vec<u32>,
+    pub(crate) omitted: Vec<u32>,
 }
 
 impl Order {
     pub(crate) fn of<C>(mut self, object: &Object<C>) -> Linearization {
-        self.left_out.sort_unstable();
+        self.omitted.sort_unstable();
         let index = |calls: Vec<u32>| calls.into_iter().map(|at| object.labels[at as usize].index).collect();
-        Linearization { key: object.key.clone(), order: index(self.order), left_out: index(self.left_out) }
+        Linearization { key: object.key.clone(), order: index(self.order), left_out: index(self.omitted) }
     }
 
     /// Validates the order by replaying it on the model.
@@ -41,7 +41,7 @@ impl Order {
                 "the order found has each operation once"
             );
         }
-        self.left_out.iter().for_each(|at| is_included[*at as usize] = true);
+        self.omitted.iter().for_each(|at| is_included[*at as usize] = true);
         let is_missing =
             |(call, is_included): (&Called<M::Call>, &bool)| !is_included && call.ended.is_some() && !call.optional;
         assert!(!calls.iter().zip(&is_included).any(is_missing), "the order found lacks a completed operation");
@@ -67,17 +67,17 @@ where
         let hints = SearchHints { width: WIDTH, records_order: true, skips_misfits: true, ..SearchHints::default() };
         let found = explore(model, std::slice::from_ref(initial), &chosen, Limits { budget }, hints);
         let original_index = |at: &u32| positions[*at as usize];
-        let left_out = found.left_out.iter().map(original_index).chain(excluded.iter().copied()).collect();
+        let omitted = found.omitted.iter().map(original_index).chain(excluded.iter().copied()).collect();
         (found.ended == Ended::Linearizable)
-            .then(|| Order { order: found.order.iter().map(original_index).collect(), left_out })
+            .then(|| Order { order: found.order.iter().map(original_index).collect(), omitted })
     };
     let mut excluded: Vec<u32> = Vec::new();
     let mut best = without(&excluded)?;
     let mut tried_calls = 0;
     // Focus on the first impossible call, because the later ones may have the same cause.
-    while best.left_out.len() > excluded.len() + 1
+    while best.omitted.len() > excluded.len() + 1
         && let Some(first) =
-            best.left_out.iter().copied().filter(|at| !excluded.contains(at)).min_by_key(|at| calls[*at as usize].ended)
+            best.omitted.iter().copied().filter(|at| !excluded.contains(at)).min_by_key(|at| calls[*at as usize].ended)
     {
         let end = calls[first as usize].ended;
         let is_change = |at: &u32| {
@@ -96,8 +96,8 @@ where
                 break;
             }
             let tried: Vec<u32> = excluded.iter().copied().chain([change]).collect();
-            let fewest = better.as_ref().map_or(best.left_out.len(), |(_, order): &(_, Order)| order.left_out.len());
-            if let Some(order) = without(&tried).filter(|order| order.left_out.len() < fewest) {
+            let fewest = better.as_ref().map_or(best.omitted.len(), |(_, order): &(_, Order)| order.omitted.len());
+            if let Some(order) = without(&tried).filter(|order| order.omitted.len() < fewest) {
                 better = Some((tried, order));
             }
         }
@@ -119,7 +119,7 @@ impl Orders {
         object: &Object<Vec<Called<M::Call>>>,
         found: &Explored,
     ) {
-        let order = Order { order: found.order.clone(), left_out: found.left_out.clone() };
+        let order = Order { order: found.order.clone(), omitted: found.omitted.clone() };
         order.confirm(model, initial, &object.calls);
         self.push(order.of(object));
     }

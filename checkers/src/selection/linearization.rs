@@ -93,11 +93,11 @@ fn registers(case: &Case, options: &CheckOptions) -> Vec<Linearization> {
     let found = parallel::map(&objects, options.threads, |object| {
         let order = match &object.calls {
             Calls::Text { calls, .. } => text(calls, budget)?,
-            Calls::Register { calls, values, touching, .. } => {
-                let apart = touching.as_ref().map(|touching| touching.calls_apart(calls));
+            Calls::Register { calls, values, tied_calls, .. } => {
+                let separated = tied_calls.as_ref().map(|tied_calls| tied_calls.separated_calls(calls));
                 // If no read returned nil, the register may have started at 0.
                 let zero = values.iter().position(|value| *value == Datum::Int(0)).filter(|_| !any_nil);
-                register(apart.as_ref().unwrap_or(calls), zero.map(|zero| zero as u32), budget)?
+                register(separated.as_ref().unwrap_or(calls), zero.map(|zero| zero as u32), budget)?
             }
         };
         Some(order.of(object))
@@ -113,12 +113,12 @@ fn text(calls: &[Called<AppendCall>], budget: &Budget) -> Option<Order> {
 
 fn register(calls: &[Called<RegisterCall>], zero: Option<u32>, budget: &Budget) -> Option<Order> {
     let (mut initial, mut order) = match witness::order(calls) {
-        Some(order) => (0, Order { order, left_out: Vec::new() }),
+        Some(order) => (0, Order { order, omitted: Vec::new() }),
         None => (0, any_order(&CasRegister, &0, calls, budget)?),
     };
-    if let Some(zero) = zero.filter(|_| !order.left_out.is_empty())
+    if let Some(zero) = zero.filter(|_| !order.omitted.is_empty())
         && let Some(other) = any_order(&CasRegister, &zero, calls, budget)
-        && other.left_out.len() < order.left_out.len()
+        && other.omitted.len() < order.omitted.len()
     {
         (initial, order) = (zero, other);
     }
@@ -140,7 +140,7 @@ where
     let hints = SearchHints { records_order: true, ..SearchHints::default() };
     let found = explore(model, std::slice::from_ref(initial), calls, Limits { budget }, hints);
     match found.ended {
-        Ended::Linearizable => Some(Order { order: found.order, left_out: Vec::new() }),
+        Ended::Linearizable => Some(Order { order: found.order, omitted: Vec::new() }),
         Ended::Impossible(_) => longest(model, initial, calls, budget),
         Ended::Unknown(_) => None,
     }

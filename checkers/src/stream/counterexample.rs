@@ -7,7 +7,7 @@
 
 use std::collections::BTreeMap;
 
-use super::single_pass::Passed;
+use super::single_pass::PassSummary;
 use crate::checker::case::Case;
 use crate::history::event::{EventType, Function, Outcome};
 use crate::history::registers::events::{Events, PendingOperation, RegisterEvent};
@@ -52,7 +52,7 @@ pub(crate) fn build<E: Events>(
     events: &mut E,
     key: &str,
     values: &[Option<u64>],
-    passed: &Passed,
+    summary: &PassSummary,
     options: &CheckOptions,
 ) -> Result<Option<Verdict>, E::Error> {
     let mut processes = events.processes();
@@ -92,8 +92,10 @@ pub(crate) fn build<E: Events>(
         }
         Ok(())
     })?;
-    let mut ops: Vec<RegisterOp> =
-        found.into_values().flat_map(|of| of.writes.into_iter().chain(of.reads.into_iter().flatten())).collect();
+    let mut ops: Vec<RegisterOp> = found
+        .into_values()
+        .flat_map(|operations| operations.writes.into_iter().chain(operations.reads.into_iter().flatten()))
+        .collect();
     // Imported indices may be arbitrary, so sort by position, which imported events use as time.
     let place = |op: &RegisterOp| match events.clock() {
         Clock::Nanoseconds => op.index.0,
@@ -104,7 +106,7 @@ pub(crate) fn build<E: Events>(
     let registers = Registers {
         ops,
         keys: vec![key.into()],
-        sessions: passed.sessions,
+        sessions: summary.sessions,
         values: events.values(),
         clock: events.clock(),
         notes: Vec::new(),
@@ -115,9 +117,9 @@ pub(crate) fn build<E: Events>(
         return Ok(None);
     }
     verdict.evidence.clear();
-    verdict.count("keys_judged", passed.keys.len() as u64);
-    verdict.count("operations_judged", passed.reads + passed.changes);
-    verdict.count("reads_judged", passed.reads);
+    verdict.count("keys_judged", summary.keys.len() as u64);
+    verdict.count("operations_judged", summary.reads + summary.changes);
+    verdict.count("reads_judged", summary.reads);
     verdict.explanation.push(
         "This is the first violation in the history. Others were not counted, because its key does not fit into the memory limit."
             .to_owned(),

@@ -39,14 +39,14 @@ const NO_KEY: &str = "register";
 
 /// The reason why a file cannot be streamed: it needs to be in memory, or it is invalid.
 #[derive(Debug)]
-pub(crate) enum NoStream {
-    Unfit(String),
+pub(crate) enum StreamError {
+    NeedsMemory(String),
     Invalid(JudgeFileError),
 }
 
-impl From<JudgeFileError> for NoStream {
-    fn from(error: JudgeFileError) -> NoStream {
-        NoStream::Invalid(error)
+impl From<JudgeFileError> for StreamError {
+    fn from(error: JudgeFileError) -> StreamError {
+        StreamError::Invalid(error)
     }
 }
 
@@ -353,12 +353,12 @@ fn number(value: &Datum, plain: bool, texts: &mut Interner, bytes_left: &mut u64
 }
 
 impl<R: Read, F: FnMut() -> io::Result<R>> Events for ImportedEvents<F> {
-    type Error = NoStream;
+    type Error = StreamError;
 
     fn read(
         &mut self,
         mut sink: impl FnMut(&RegisterEvent<'_>) -> Result<(), String>,
-    ) -> Result<Vec<String>, NoStream> {
+    ) -> Result<Vec<String>, StreamError> {
         let ImportedEvents { open, settings, survey, texts, text_bytes, text_bytes_max } = self;
         let mut pairing = Pairing::new(survey.keyed);
         let mut unfit = None;
@@ -402,7 +402,7 @@ impl<R: Read, F: FnMut() -> io::Result<R>> Events for ImportedEvents<F> {
         });
         *text_bytes = *text_bytes_max - bytes_left;
         match unfit {
-            Some(reason) => Err(NoStream::Unfit(reason)),
+            Some(reason) => Err(StreamError::NeedsMemory(reason)),
             None => {
                 let mut notes = streamed.map_err(JudgeFileError::Import)?.0.notes;
                 notes.extend(reused_note(pairing.reused));

@@ -54,8 +54,8 @@ use crate::util::text::counted;
 use crate::verdict::options::CheckOptions;
 use crate::verdict::reason::Reason;
 use crate::verdict::{Judgement, Verdict};
-use imported::{ImportedEvents, NoStream, survey};
-use single_pass::{Fit, Pace, Passed, pass};
+use imported::{ImportedEvents, StreamError, survey};
+use single_pass::{Linearizability, PassSettings, PassSummary, pass};
 
 /// The bytes needed to check one operation in memory, including the data structures of the most
 /// demanding per-key model. Measured with `cargo bench -p hearsay-checkers --bench cpu_time`.
@@ -270,8 +270,8 @@ pub fn check_stream<'r>(
     let mut file = ImportedEvents::new(open, settings.clone(), survey, memory_max / 4);
     let mut judged = match check_events(&mut file, &models, options) {
         Ok(judged) => judged,
-        Err(NoStream::Unfit(why)) => return Ok(unknown(models, &why, records, notes)),
-        Err(NoStream::Invalid(error)) => return Err(error),
+        Err(StreamError::NeedsMemory(why)) => return Ok(unknown(models, &why, records, notes)),
+        Err(StreamError::Invalid(error)) => return Err(error),
     };
     if let Some(meaning) = file.survey.nil_reads {
         judged.passes += note_nil_read_dependence(&mut judged.verdicts, meaning, file, options)?;
@@ -315,8 +315,8 @@ fn note_nil_read_dependence<R: Read>(
     let models: Vec<String> = verdicts.iter().map(|verdict| verdict.checker.clone()).collect();
     let others = match check_events(&mut file, &models, options) {
         Ok(others) => others,
-        Err(NoStream::Unfit(_)) => return Ok(0),
-        Err(NoStream::Invalid(error)) => return Err(error),
+        Err(StreamError::NeedsMemory(_)) => return Ok(0),
+        Err(StreamError::Invalid(error)) => return Err(error),
     };
     for (verdict, other) in verdicts.iter_mut().zip(&others.verdicts) {
         let (looser, stricter) = if meaning == NilReads::Absent { (other, &**verdict) } else { (&**verdict, other) };
@@ -347,26 +347,27 @@ fn check_events<E: Events, S: AsRef<str>>(
     };
     let with_sessions = names().any(by_session);
     let memory_max = options.budget.memory_bytes_max;
-    let passed = pass(events, with_sessions, Pace { bytes_max: memory_max, ..Pace::default() })?;
+    let summary = pass(events, with_sessions, PassSettings { bytes_max: memory_max, ..PassSettings::default() })?;
     let mut passes = 1;
     // A history that is valid with equal clocks is also valid with a clock error.
-    let proven = |model| proven(model, &passed, options).map(|verdict| clock_error::note_clock_error(verdict, options));
+    let proven =
+        |model| proven(model, &summary, options).map(|verdict| clock_error::note_clock_error(verdict, options));
     let mut verdicts: Vec<Option<Verdict>> = names().map(proven).collect();
     let undecided = |verdicts: &[Option<Verdict>], wanted: &dyn Fn(&str) -> bool| -> Vec<usize> {
         let at = |at: &usize| verdicts[*at].is_none() && wanted(models[*at].as_ref());
         (0..models.len()).filter(at).collect()
     };
-    let operations = passed.operations.iter().sum::<u64>();
+    let operations = summary.operations.iter().sum::<u64>();
     let fits_in_memory = operations * OPERATION_BYTES <= memory_max;
     let is_local = is_by_key;
     let mut verdicts_by_part: Vec<Vec<Verdict>> = models.iter().map(|_| Vec::new()).collect();
-    let groups = if fits_in_memory { Some(vec![0; passed.keys.len()]) } else { groups(&passed, memory_max) };
+    let groups = if fits_in_memory { Some(vec![0; summary.keys.len()]) } else { groups(&summary, memory_max) };
     let wanted = if fits_in_memory { undecided(&verdicts, &can_judge) } else { undecided(&verdicts, &is_local) };
     if let Some(groups) = groups.filter(|_| !wanted.is_empty()) {
         for group in 0..groups.iter().max().map_or(1, |last| last + 1) {
             let in_group = |key: usize| groups[key] == group;
-            let size = |key: usize| if in_group(key) { passed.operations[key] } else { 0 };
-            let expected = (0..passed.keys.len()).map(size).sum::<u64>() as usize;
+            let size = |key: usize| if in_group(key) { summary.operations[key] } else { 0 };
+            let expected = (0..summary.keys.len()).map(size).sum::<u64>() as usize;
             let mut key = 0;
             let registers = registers_of_keys(events, expected, |_| {
                 key += 1;
@@ -385,37 +386,39 @@ fn check_events<E: Events, S: AsRef<str>>(
     }
     for at in undecided(&verdicts, &|_| true) {
         let model = models[at].as_ref();
-        let explained = match &passed.fit {
-            Fit::Misfit { key, values } if model == "linearizable" => {
+        let explained = match &summary.linearizability {
+            Linearizability::Conflict { key, values } if model == "linearizable" => {
                 passes += 1;
-                let name = &passed.keys[*key as usize];
-                counterexample::build(events, name, values, &passed, options)?
+                let name = &summary.keys[*key as usize];
+                counterexample::build(events, name, values, &summary, options)?
             }
             _ => None,
         };
-        verdicts[at] = Some(explained.unwrap_or_else(|| too_large(model, &passed, memory_max)));
+        verdicts[at] = Some(explained.unwrap_or_else(|| too_large(model, &summary, memory_max)));
     }
     let verdicts = verdicts.into_iter().map(|verdict| verdict.expect("each was judged")).collect();
-    Ok(JudgedFile { verdicts, notes: passed.notes, operations, passes, versions_max: passed.versions_max })
+    Ok(JudgedFile { verdicts, notes: summary.notes, operations, passes, versions_max: summary.versions_max })
 }
 
 /// Returns the verdict `holds` if the single pass proves it and found evidence.
-fn proven(model: &str, passed: &Passed, options: &CheckOptions) -> Option<Verdict> {
-    if passed.fit != Fit::Linearizable || (model == "linearizable" && !options.real_time_writes) {
+fn proven(model: &str, summary: &PassSummary, options: &CheckOptions) -> Option<Verdict> {
+    if summary.linearizability != Linearizability::Linearizable
+        || (model == "linearizable" && !options.real_time_writes)
+    {
         return None;
     }
     let properties = find_register_model(model)?;
-    let count = properties.one_pass?(&passed.evidence);
+    let count = properties.one_pass?(&summary.evidence);
     if count == 0 {
         return None;
     }
-    let keys = passed.keys.len() as u64;
+    let keys = summary.keys.len() as u64;
     let Some(guarantee) = properties.guarantee else {
         let counts = Counts {
             keys,
-            sessions: u64::from(passed.sessions),
-            operations: passed.reads + passed.changes,
-            reads: passed.reads,
+            sessions: u64::from(summary.sessions),
+            operations: summary.reads + summary.changes,
+            reads: summary.reads,
             unknown_reads: 0,
             evidence: count,
         };
@@ -427,17 +430,17 @@ fn proven(model: &str, passed: &Passed, options: &CheckOptions) -> Option<Verdic
         guarantee,
         &CheckOptions { real_time_writes, ..options.clone() },
     );
-    let counts = fast_path::Counts { keys, reads: passed.reads, changes: passed.changes, possibly_stale: count };
+    let counts = fast_path::Counts { keys, reads: summary.reads, changes: summary.changes, possibly_stale: count };
     Some(fast_path::holding_verdict(verdict, &counts))
 }
 
 /// Assigns each key to a group so that every group fits in memory. Returns `None` if a single key
 /// does not fit.
-fn groups(passed: &Passed, memory_max: u64) -> Option<Vec<usize>> {
+fn groups(summary: &PassSummary, memory_max: u64) -> Option<Vec<usize>> {
     let capacity = memory_max / OPERATION_BYTES;
     let (mut group, mut used) = (0, 0);
-    let mut groups = Vec::with_capacity(passed.operations.len());
-    for operations in &passed.operations {
+    let mut groups = Vec::with_capacity(summary.operations.len());
+    for operations in &summary.operations {
         if *operations > capacity {
             return None;
         }
@@ -451,22 +454,22 @@ fn groups(passed: &Passed, memory_max: u64) -> Option<Vec<usize>> {
 }
 
 /// Returns an `unknown` verdict that states how much memory the check needs.
-fn too_large(model: &str, passed: &Passed, memory_max: u64) -> Verdict {
+fn too_large(model: &str, summary: &PassSummary, memory_max: u64) -> Verdict {
     let mut verdict = Verdict::new(model);
     let is_local = is_by_key(model);
-    let all: u64 = passed.operations.iter().sum();
-    let needed = if is_local { passed.operations.iter().copied().max().unwrap_or(0) } else { all };
+    let all: u64 = summary.operations.iter().sum();
+    let needed = if is_local { summary.operations.iter().copied().max().unwrap_or(0) } else { all };
     verdict.count("operations", all);
     if !can_judge(model) {
         let why = "This model needs the complete history in memory.";
         return verdict.unknown(Reason::Memory, format!("{why} Raise --memory above {}.", size(memory_max)));
     }
-    let why = match &passed.fit {
-        Fit::Linearizable => "One pass over the history cannot decide this model.".to_owned(),
-        Fit::Misfit { .. } => {
+    let why = match &summary.linearizability {
+        Linearizability::Linearizable => "One pass over the history cannot decide this model.".to_owned(),
+        Linearizability::Conflict { .. } => {
             "Not every register is linearizable, so one pass over the history cannot decide this model.".to_owned()
         }
-        Fit::Unknown(why) => format!("{why} So one pass over the history cannot decide this model."),
+        Linearizability::Unknown(why) => format!("{why} So one pass over the history cannot decide this model."),
     };
     let scope = if is_local { "the largest key" } else { "the complete history" };
     verdict.explanation.push(why);

@@ -5,7 +5,7 @@
 //! ([`crate::stream::versions`]). If session evidence is requested, it also stores flags for each
 //! pair of a session and a key. None of these grows with the number of operations.
 
-use super::versions::{Horizon, Misfit, Versions};
+use super::versions::{Conflict, Horizon, Versions};
 use crate::checker::guarantee::Evidence;
 use crate::history::event::{EventType, Function};
 use crate::history::registers::events::{Events, PendingOperation, Processes, RegisterEvent};
@@ -13,7 +13,7 @@ use crate::util::hash::{Interner, Table, hash_pair};
 
 /// The tuning parameters and memory limit of a pass.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct Pace {
+pub(crate) struct PassSettings {
     /// The number of events by which a recording may deviate from time order. Beyond that, versions
     /// cannot be closed safely.
     pub(crate) late_events: u64,
@@ -29,9 +29,9 @@ const KEY_BYTES: u64 = 300;
 const VERSION_BYTES: u64 = 64;
 const PAIR_BYTES: u64 = 24;
 
-impl Default for Pace {
-    fn default() -> Pace {
-        Pace { late_events: 1024, versions_min: 64, bytes_max: u64::MAX }
+impl Default for PassSettings {
+    fn default() -> PassSettings {
+        PassSettings { late_events: 1024, versions_min: 64, bytes_max: u64::MAX }
     }
 }
 
@@ -42,12 +42,12 @@ const NEVER: u64 = u64::MAX;
 
 /// The conclusion of the pass about all registers.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) enum Fit {
+pub(crate) enum Linearizability {
     /// Every register is linearizable, even if an end and a start at the same time count as
     /// ordered.
     Linearizable,
     /// These values of a key may conflict. `None` is the initial version.
-    Misfit {
+    Conflict {
         /// Number of the key.
         key: u32,
         /// One or two values.
@@ -59,8 +59,8 @@ pub(crate) enum Fit {
 
 /// The result of a pass.
 #[derive(Debug)]
-pub(crate) struct Passed {
-    pub(crate) fit: Fit,
+pub(crate) struct PassSummary {
+    pub(crate) linearizability: Linearizability,
     pub(crate) keys: Vec<Box<str>>,
     /// The number of operations on each key, including failed ones.
     pub(crate) operations: Vec<u64>,
@@ -101,8 +101,8 @@ struct Pairs {
 }
 
 struct Pass {
-    pace: Pace,
-    fit: Fit,
+    settings: PassSettings,
+    linearizability: Linearizability,
     keys: Vec<(Key, Versions)>,
     operations: Vec<u64>,
     /// The session flags, or `None` if no model needs them.
@@ -124,12 +124,16 @@ struct Pass {
 ///
 /// # Errors
 /// See [`Events::read`].
-pub(crate) fn pass<E: Events>(events: &mut E, with_sessions: bool, pace: Pace) -> Result<Passed, E::Error> {
+pub(crate) fn pass<E: Events>(
+    events: &mut E,
+    with_sessions: bool,
+    settings: PassSettings,
+) -> Result<PassSummary, E::Error> {
     let mut processes = events.processes();
     let mut names = Interner::default();
     let mut pass = Pass {
-        pace,
-        fit: Fit::Linearizable,
+        settings,
+        linearizability: Linearizability::Linearizable,
         keys: Vec::new(),
         operations: Vec::new(),
         sessions: with_sessions.then(Default::default),
@@ -147,7 +151,7 @@ pub(crate) fn pass<E: Events>(events: &mut E, with_sessions: bool, pace: Pace) -
         let key = names.number(event.key);
         if key as usize == pass.keys.len() {
             let new = Key { acknowledged: NEVER, shown: NEVER, shown_by_read: NEVER };
-            pass.keys.push((new, Versions::new(pace.versions_min)));
+            pass.keys.push((new, Versions::new(settings.versions_min)));
             pass.operations.push(0);
         }
         pass.time(event, &processes);
@@ -171,8 +175,8 @@ pub(crate) fn pass<E: Events>(events: &mut E, with_sessions: bool, pace: Pace) -
     for key in 0..pass.keys.len() as u32 {
         pass.prune(key);
     }
-    Ok(Passed {
-        fit: pass.fit,
+    Ok(PassSummary {
+        linearizability: pass.linearizability,
         keys: names.into_texts(),
         operations: pass.operations,
         sessions: processes.sessions(),
@@ -185,29 +189,29 @@ pub(crate) fn pass<E: Events>(events: &mut E, with_sessions: bool, pace: Pace) -
 }
 
 impl Pass {
-    fn misfit(&mut self, key: u32, misfit: Misfit) {
-        if self.fit == Fit::Linearizable {
-            self.fit = Fit::Misfit { key, values: misfit.0 };
+    fn conflict(&mut self, key: u32, conflict: Conflict) {
+        if self.linearizability == Linearizability::Linearizable {
+            self.linearizability = Linearizability::Conflict { key, values: conflict.0 };
         }
     }
 
     fn unknown(&mut self, why: impl FnOnce() -> String) {
-        if self.fit == Fit::Linearizable {
-            self.fit = Fit::Unknown(why());
+        if self.linearizability == Linearizability::Linearizable {
+            self.linearizability = Linearizability::Unknown(why());
         }
     }
 
     /// Advances the clock, and moves the horizon after each block of events.
     fn time(&mut self, event: &RegisterEvent<'_>, processes: &Processes) {
         if event.time < self.horizon.events {
-            let late = self.pace.late_events;
+            let late = self.settings.late_events;
             self.unknown(|| format!("Event {} is recorded more than {late} events after later ones.", event.index));
         } else if event.time > TIME_MAX {
             self.unknown(|| format!("Event {} has a time beyond {TIME_MAX} ns.", event.index));
         }
         self.latest = self.latest.max(event.time);
         self.events += 1;
-        if self.events.is_multiple_of(self.pace.late_events) {
+        if self.events.is_multiple_of(self.settings.late_events) {
             let reads = processes.open().filter(|open| open.f == Function::Read).map(|open| open.invoked).min();
             let events = self.latest_before;
             self.horizon = Horizon { events, reads: reads.unwrap_or(events).min(events) };
@@ -220,7 +224,7 @@ impl Pass {
     fn enforce_memory_limit(&mut self) {
         let pairs = self.sessions.as_ref().map_or(0, |pairs| pairs.flags.len()) as u64;
         let bytes = self.keys.len() as u64 * KEY_BYTES + self.versions * VERSION_BYTES + pairs * PAIR_BYTES;
-        if self.fit == Fit::Linearizable && bytes > self.pace.bytes_max {
+        if self.linearizability == Linearizability::Linearizable && bytes > self.settings.bytes_max {
             let (keys, versions) = (self.keys.len(), self.versions);
             self.unknown(|| {
                 format!("The {versions} versions of {keys} keys that are in flight together do not fit into memory.")
@@ -231,7 +235,7 @@ impl Pass {
     }
 
     fn prune(&mut self, key: u32) {
-        if self.fit != Fit::Linearizable {
+        if self.linearizability != Linearizability::Linearizable {
             return;
         }
         let versions = &mut self.keys[key as usize].1;
@@ -239,13 +243,13 @@ impl Pass {
         self.versions_max = self.versions_max.max(before);
         let cleared = versions.prune(self.horizon);
         self.versions -= (before - versions.len().min(before)) as u64;
-        if let Err(misfit) = cleared {
-            self.misfit(key, misfit);
+        if let Err(conflict) = cleared {
+            self.conflict(key, conflict);
         }
     }
 
     fn begin(&mut self, begun: &PendingOperation) {
-        if self.fit != Fit::Linearizable {
+        if self.linearizability != Linearizability::Linearizable {
             return;
         }
         match (begun.f, begun.value) {
@@ -257,10 +261,10 @@ impl Pass {
                 let before = versions.len();
                 let began = versions.begin_write(value, begun.invoked);
                 self.versions += (versions.len() - before) as u64;
-                let are_many = versions.are_many();
-                if let Err(misfit) = began {
-                    self.misfit(begun.key, misfit);
-                } else if are_many {
+                let should_prune = versions.should_prune();
+                if let Err(conflict) = began {
+                    self.conflict(begun.key, conflict);
+                } else if should_prune {
                     self.prune(begun.key);
                 }
             }
@@ -275,14 +279,14 @@ impl Pass {
         } else {
             self.changes += u64::from(event.kind != EventType::Fail);
         }
-        if self.fit != Fit::Linearizable {
+        if self.linearizability != Linearizability::Linearizable {
             return;
         }
         let (key, versions) = &mut self.keys[begun.key as usize];
         match (begun.f, begun.value) {
             (Function::Write, Some(value)) if event.kind == EventType::Fail => {
-                if let Err(misfit) = versions.fail_write(value) {
-                    self.misfit(begun.key, misfit);
+                if let Err(conflict) = versions.fail_write(value) {
+                    self.conflict(begun.key, conflict);
                 }
             }
             (Function::Write, Some(value)) => {
@@ -298,7 +302,7 @@ impl Pass {
             }
             (Function::Read, _) if is_ok => match versions.read(event.value, begun.invoked, event.time) {
                 Ok(written) => self.count_read(session, begun, event, written),
-                Err(misfit) => self.misfit(begun.key, misfit),
+                Err(conflict) => self.conflict(begun.key, conflict),
             },
             _ => {}
         }
@@ -351,7 +355,7 @@ impl Pass {
 mod tests {
     use proptest::prelude::*;
 
-    use super::{Fit, Pace, pass};
+    use super::{Linearizability, PassSettings, pass};
     use crate::history::event::{Event, EventType, Function, ProcessId};
     use crate::history::registers::events::Lines;
     use crate::history::registers::jsonl::registers_from_jsonl;
@@ -468,10 +472,10 @@ mod tests {
         #![proptest_config(ProptestConfig { cases: crate::soak::cases(20_000), failure_persistence: None, ..ProptestConfig::default() })]
 
         #[test]
-        fn single_pass_agrees_with_the_in_memory_check(steps in steps(60), late in 1..4_u64, least in 1..4_usize) {
+        fn single_pass_agrees_with_the_in_memory_check(steps in steps(60), late in 1..4_u64, versions_min in 1..4_usize) {
             let text = text(history(&steps));
-            let passed = pass(&mut Lines(text.as_slice()), true, Pace { late_events: late, versions_min: least, ..Pace::default() }).unwrap();
-            prop_assert_eq!(passed.fit == Fit::Linearizable, is_linearizable(&text), "{:?}\n{}", passed.fit, String::from_utf8_lossy(&text));
+            let summary = pass(&mut Lines(text.as_slice()), true, PassSettings { late_events: late, versions_min, ..PassSettings::default() }).unwrap();
+            prop_assert_eq!(summary.linearizability == Linearizability::Linearizable, is_linearizable(&text), "{:?}\n{}", summary.linearizability, String::from_utf8_lossy(&text));
         }
 
         #[test]
@@ -483,10 +487,10 @@ mod tests {
                 }
             }
             let text = text(events);
-            let passed = pass(&mut Lines(text.as_slice()), true, Pace { late_events: 3, versions_min: 1, ..Pace::default() }).unwrap();
-            match passed.fit {
-                Fit::Unknown(_) => {}
-                fit => prop_assert_eq!(fit == Fit::Linearizable, is_linearizable(&text), "{:?}\n{}", fit, String::from_utf8_lossy(&text)),
+            let summary = pass(&mut Lines(text.as_slice()), true, PassSettings { late_events: 3, versions_min: 1, ..PassSettings::default() }).unwrap();
+            match summary.linearizability {
+                Linearizability::Unknown(_) => {}
+                linearizability => prop_assert_eq!(linearizability == Linearizability::Linearizable, is_linearizable(&text), "{:?}\n{}", linearizability, String::from_utf8_lossy(&text)),
             }
         }
     }
@@ -494,9 +498,9 @@ mod tests {
     #[test]
     fn memory_does_not_grow_with_the_history() {
         let peak = |operations| {
-            let passed = pass(&mut Lines(text(atomic(operations)).as_slice()), true, Pace::default()).unwrap();
-            assert_eq!(passed.fit, Fit::Linearizable);
-            passed.versions_max
+            let summary = pass(&mut Lines(text(atomic(operations)).as_slice()), true, PassSettings::default()).unwrap();
+            assert_eq!(summary.linearizability, Linearizability::Linearizable);
+            summary.versions_max
         };
         let (short, long) = (peak(10_000), peak(100_000));
         assert!(long <= short && long < 3_000, "{short} versions at once, then {long}");
@@ -507,19 +511,19 @@ mod tests {
         let mut events = atomic(100);
         // The process has been idle since before this time, so the history stays valid.
         events[100].time = events[93].time;
-        let fit = |late_events| {
+        let linearizability = |late_events| {
             pass(
                 &mut Lines(text(events.clone()).as_slice()),
                 false,
-                Pace { late_events, versions_min: 1, ..Pace::default() },
+                PassSettings { late_events, versions_min: 1, ..PassSettings::default() },
             )
             .unwrap()
-            .fit
+            .linearizability
         };
         assert!(
-            matches!(fit(2), Fit::Unknown(why) if why == "Event 100 is recorded more than 2 events after later ones.")
+            matches!(linearizability(2), Linearizability::Unknown(why) if why == "Event 100 is recorded more than 2 events after later ones.")
         );
-        assert_eq!(fit(16), Fit::Linearizable);
+        assert_eq!(linearizability(16), Linearizability::Linearizable);
     }
 
     #[test]
@@ -528,7 +532,8 @@ mod tests {
         let read = events.len() - 1;
         assert_eq!((events[read].f, events[read].kind), (Function::Read, EventType::Ok));
         events[read].value = Some(2);
-        let fit = pass(&mut Lines(text(events).as_slice()), false, Pace::default()).unwrap().fit;
-        assert_eq!(fit, Fit::Misfit { key: 0, values: vec![Some(2)] });
+        let linearizability =
+            pass(&mut Lines(text(events).as_slice()), false, PassSettings::default()).unwrap().linearizability;
+        assert_eq!(linearizability, Linearizability::Conflict { key: 0, values: vec![Some(2)] });
     }
 }

@@ -58,7 +58,7 @@ impl Version {
 /// The values that conflict, where `None` is the initial version. A single value had an impossible
 /// read or was written twice.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) struct Misfit(pub(crate) Vec<Option<u64>>);
+pub(crate) struct Conflict(pub(crate) Vec<Option<u64>>);
 
 /// Lower bounds on the times in the rest of the history, in nanoseconds.
 #[derive(Clone, Copy, Debug)]
@@ -78,8 +78,8 @@ pub(crate) struct Versions {
     closed: Vec<Version>,
     /// The latest start of a read of the initial version, or 0 if there is none.
     initial_read: u64,
-    /// First end of any version.
-    settled: u64,
+    /// The earliest end of an operation on any version.
+    earliest_end: u64,
     limit: usize,
     limit_min: usize,
 }
@@ -92,7 +92,7 @@ impl Versions {
             table: Table::default(),
             closed: Vec::new(),
             initial_read: 0,
-            settled: NEVER,
+            earliest_end: NEVER,
             limit: limit_min,
             limit_min,
         }
@@ -112,10 +112,10 @@ impl Versions {
     }
 
     /// Records the start of a write.
-    pub(crate) fn begin_write(&mut self, value: u64, invoked: u64) -> Result<(), Misfit> {
+    pub(crate) fn begin_write(&mut self, value: u64, invoked: u64) -> Result<(), Conflict> {
         let version = self.version(value);
         if version.written != NEVER || version.first_end < beginning(invoked) {
-            return Err(Misfit(vec![Some(value)]));
+            return Err(Conflict(vec![Some(value)]));
         }
         version.written = invoked;
         version.last_begin = version.last_begin.max(beginning(invoked));
@@ -129,36 +129,36 @@ impl Versions {
         version.open = false;
         if let Some(completed) = completed {
             version.first_end = version.first_end.min(end(completed));
-            self.settled = self.settled.min(end(completed));
+            self.earliest_end = self.earliest_end.min(end(completed));
         }
     }
 
     /// Records that a write failed.
-    pub(crate) fn fail_write(&mut self, value: u64) -> Result<(), Misfit> {
+    pub(crate) fn fail_write(&mut self, value: u64) -> Result<(), Conflict> {
         let version = self.version(value);
         (version.open, version.failed) = (false, true);
-        if version.exists() { Err(Misfit(vec![Some(value)])) } else { Ok(()) }
+        if version.exists() { Err(Conflict(vec![Some(value)])) } else { Ok(()) }
     }
 
     /// Records a successful read. Returns the start of the matching write in nanoseconds, if known.
-    pub(crate) fn read(&mut self, value: Option<u64>, invoked: u64, completed: u64) -> Result<Option<u64>, Misfit> {
+    pub(crate) fn read(&mut self, value: Option<u64>, invoked: u64, completed: u64) -> Result<Option<u64>, Conflict> {
         let Some(value) = value else {
             self.initial_read = self.initial_read.max(beginning(invoked));
             return Ok(None);
         };
-        self.settled = self.settled.min(end(completed));
+        self.earliest_end = self.earliest_end.min(end(completed));
         let version = self.version(value);
         version.last_begin = version.last_begin.max(beginning(invoked));
         version.first_end = version.first_end.min(end(completed));
         let is_known = version.written != NEVER;
         if version.failed || (is_known && end(completed) < beginning(version.written)) {
-            return Err(Misfit(vec![Some(value)]));
+            return Err(Conflict(vec![Some(value)]));
         }
         Ok(is_known.then_some(version.written))
     }
 
     /// Whether there are enough versions to prune.
-    pub(crate) fn are_many(&self) -> bool {
+    pub(crate) fn should_prune(&self) -> bool {
         self.live.len() >= self.limit
     }
 
@@ -168,19 +168,19 @@ impl Versions {
     }
 
     /// Checks the stored versions for conflicts, and drops the closed ones.
-    pub(crate) fn prune(&mut self, horizon: Horizon) -> Result<(), Misfit> {
+    pub(crate) fn prune(&mut self, horizon: Horizon) -> Result<(), Conflict> {
         let unwritten = |version: &&Version| version.written == NEVER && version.first_end < end(horizon.events);
         if let Some(version) = self.live.iter().find(unwritten) {
-            return Err(Misfit(vec![Some(version.value)]));
+            return Err(Conflict(vec![Some(version.value)]));
         }
-        if self.settled < self.initial_read {
+        if self.earliest_end < self.initial_read {
             let first = self.live.iter().chain(&self.closed).min_by_key(|version| version.first_end);
-            return Err(Misfit([None].into_iter().chain(first.map(|first| Some(first.value))).collect()));
+            return Err(Conflict([None].into_iter().chain(first.map(|first| Some(first.value))).collect()));
         }
         let mut existing: Vec<Version> = self.live.iter().filter(|version| version.exists()).copied().collect();
         existing.extend_from_slice(&self.closed);
-        if let Some((one, other)) = crossing(&mut existing) {
-            return Err(Misfit(vec![Some(one), Some(other)]));
+        if let Some((one, other)) = find_mutual_precedence(&mut existing) {
+            return Err(Conflict(vec![Some(one), Some(other)]));
         }
         // Among the versions that ended before all future reads, the two that began last determine
         // which others are closed.
@@ -225,7 +225,7 @@ fn keep_latest(latest: &mut Vec<Version>, version: Version) {
 }
 
 /// Returns the values of two versions that precede each other, if there are any.
-fn crossing(versions: &mut [Version]) -> Option<(u64, u64)> {
+fn find_mutual_precedence(versions: &mut [Version]) -> Option<(u64, u64)> {
     versions.sort_unstable_by_key(|version| version.first_end);
     let mut by_begin: Vec<(u64, u32)> =
         (0..versions.len() as u32).map(|at| (versions[at as usize].last_begin, at)).collect();
@@ -257,7 +257,7 @@ fn crossing(versions: &mut [Version]) -> Option<(u64, u64)> {
 
 #[cfg(test)]
 mod tests {
-    use super::{Horizon, Misfit, Versions};
+    use super::{Conflict, Horizon, Versions};
 
     /// Version 1 stays in flight and is read early. Version 3 closes version 2 and conflicts with
     /// neither.
@@ -274,7 +274,7 @@ mod tests {
         versions.prune(Horizon { events: 70, reads: 70 }).unwrap();
         assert_eq!((versions.live.len(), versions.closed.len()), (2, 1));
         versions.read(Some(1), 80, 90).unwrap();
-        let Misfit(mut values) = versions.prune(Horizon { events: 100, reads: 100 }).unwrap_err();
+        let Conflict(mut values) = versions.prune(Horizon { events: 100, reads: 100 }).unwrap_err();
         values.sort_unstable();
         assert_eq!(values, [Some(1), Some(2)]);
     }

@@ -31,11 +31,11 @@ fn recording(plans: Vec<Vec<Planned>>, schedule: &[prop::sample::Index]) -> Reco
         let process = ready[pick.index(ready.len())];
         let (at, open) = &mut next[process];
         let plan = &plans[process][*at];
-        let who = Process::Client(process as u64);
+        let client = Process::Client(process as u64);
         let mut record = match (*open, plan.kind) {
-            (false, _) => Record::new(EventType::Invoke, who, plan.f, plan.argument.clone()),
-            (true, Some(EventType::Ok)) => Record::new(EventType::Ok, who, plan.f, plan.result.clone()),
-            (true, kind) => Record::new(kind.unwrap_or(EventType::Info), who, plan.f, plan.argument.clone()),
+            (false, _) => Record::new(EventType::Invoke, client, plan.f, plan.argument.clone()),
+            (true, Some(EventType::Ok)) => Record::new(EventType::Ok, client, plan.f, plan.result.clone()),
+            (true, kind) => Record::new(kind.unwrap_or(EventType::Info), client, plan.f, plan.argument.clone()),
         };
         *at += usize::from(*open);
         *open = !*open;
@@ -74,7 +74,7 @@ fn verdict(recording: &Recording, model: &str, options: &CheckOptions) -> Verdic
     verdict
 }
 
-fn judgement_of(recording: &Recording, model: &str) -> Judgement {
+fn result_of(recording: &Recording, model: &str) -> Judgement {
     verdict(recording, model, &CheckOptions::default()).judgement
 }
 
@@ -90,7 +90,7 @@ fn judgement(broken: bool, unknown: bool) -> Judgement {
     }
 }
 
-fn of<'o, 'r>(
+fn with_function<'o, 'r>(
     operations: &'o [RecordedOperation<'r>],
     f: &'static str,
 ) -> impl Iterator<Item = &'o RecordedOperation<'r>> {
@@ -106,29 +106,29 @@ fn set_operation() -> impl Strategy<Value = Planned> {
 }
 
 fn may_be_added(operations: &[RecordedOperation<'_>], element: &Datum) -> bool {
-    of(operations, "add").any(|add| add.argument() == element && add.outcome != Outcome::Fail)
+    with_function(operations, "add").any(|add| add.argument() == element && add.outcome != Outcome::Fail)
 }
 
 fn naive_set(recording: &Recording) -> Judgement {
     let operations = all(recording);
-    let last = of(&operations, "read").filter(|read| read.is_ok()).max_by_key(|read| read.ended);
+    let last = with_function(&operations, "read").filter(|read| read.is_ok()).max_by_key(|read| read.ended);
     let Some(last) = last else { return Judgement::Unknown };
     let found: BTreeSet<&Datum> = last.value().items().unwrap().iter().collect();
     let before = |add: &&RecordedOperation<'_>| add.is_ok() && add.ended.unwrap() < last.began;
-    let lost = of(&operations, "add").filter(before).any(|add| !found.contains(add.argument()));
+    let lost = with_function(&operations, "add").filter(before).any(|add| !found.contains(add.argument()));
     let unexpected = found.iter().any(|element| !may_be_added(&operations, element));
-    judgement(lost || unexpected, of(&operations, "add").filter(before).count() == 0)
+    judgement(lost || unexpected, with_function(&operations, "add").filter(before).count() == 0)
 }
 
 /// Classifies each element by examining every pair of a read and an element.
 fn naive_set_full(recording: &Recording, linearizable: bool) -> Judgement {
     let operations = all(recording);
-    let reads: Vec<_> = of(&operations, "read").filter(|read| read.is_ok()).collect();
+    let reads: Vec<_> = with_function(&operations, "read").filter(|read| read.is_ok()).collect();
     let holds = |read: &RecordedOperation<'_>, element: &Datum| read.value().items().unwrap().contains(element);
-    let elements: BTreeSet<&Datum> = of(&operations, "add").map(|add| add.argument()).collect();
+    let elements: BTreeSet<&Datum> = with_function(&operations, "add").map(|add| add.argument()).collect();
     let (mut broken, mut stable) = (false, 0);
     for element in &elements {
-        let adds = of(&operations, "add").filter(|add| add.argument() == *element && add.is_ok());
+        let adds = with_function(&operations, "add").filter(|add| add.argument() == *element && add.is_ok());
         let seen = reads.iter().copied().filter(|read| holds(read, element));
         let known = adds.chain(seen).filter_map(|operation| operation.ended).min();
         let present = reads.iter().filter(|read| holds(read, element)).map(|read| read.began).max();
@@ -161,16 +161,16 @@ fn counter_operation() -> impl Strategy<Value = Planned> {
 fn naive_counter(recording: &Recording) -> Judgement {
     let operations = all(recording);
     let mut broken = false;
-    for read in of(&operations, "read").filter(|read| read.is_ok()) {
+    for read in with_function(&operations, "read").filter(|read| read.is_ok()) {
         let sum = |counts: &dyn Fn(&RecordedOperation<'_>, i64) -> bool| -> i64 {
-            let adds = of(&operations, "add").filter(|add| add.outcome != Outcome::Fail);
+            let adds = with_function(&operations, "add").filter(|add| add.outcome != Outcome::Fail);
             let amounts = adds.map(|add| (add, add.argument().as_int().unwrap()));
             amounts.filter(|(add, amount)| counts(add, *amount)).map(|(_, amount)| amount).sum()
         };
-        let sure = |add: &RecordedOperation<'_>| add.is_ok() && add.ended < Some(read.began);
-        let perhaps = |add: &RecordedOperation<'_>| Some(add.began) < read.ended;
-        let lower = sum(&|add, amount| if amount > 0 { sure(add) } else { perhaps(add) });
-        let upper = sum(&|add, amount| if amount > 0 { perhaps(add) } else { sure(add) });
+        let precedes = |add: &RecordedOperation<'_>| add.is_ok() && add.ended < Some(read.began);
+        let may_precede = |add: &RecordedOperation<'_>| Some(add.began) < read.ended;
+        let lower = sum(&|add, amount| if amount > 0 { precedes(add) } else { may_precede(add) });
+        let upper = sum(&|add, amount| if amount > 0 { may_precede(add) } else { precedes(add) });
         broken |= !(lower..=upper).contains(&read.value().as_int().unwrap());
     }
     judgement(broken, !operations.iter().any(RecordedOperation::is_ok))
@@ -207,7 +207,7 @@ fn naive_queue(recording: &Recording) -> Judgement {
     let taken = taken(&operations);
     let broken = taken.iter().any(|(at, element)| {
         let out = taken.iter().filter(|(when, other)| when <= at && other == element).count();
-        let enqueues = of(&operations, "enqueue").filter(|enqueue| enqueue.outcome != Outcome::Fail);
+        let enqueues = with_function(&operations, "enqueue").filter(|enqueue| enqueue.outcome != Outcome::Fail);
         out > enqueues.filter(|enqueue| enqueue.began < *at && enqueue.argument() == element).count()
     });
     judgement(broken, taken.is_empty())
@@ -217,16 +217,16 @@ fn naive_total_queue(recording: &Recording) -> Judgement {
     let operations = all(recording);
     let taken: Vec<Datum> = taken(&operations).into_iter().map(|(_, element)| element).collect();
     let mut left = taken.clone();
-    let found_empty = |it: &&RecordedOperation<'_>| match it.f() {
-        "drain" => it.is_ok(),
-        "dequeue" => it.outcome != Outcome::Info && it.completion.unwrap().value.is_nil(),
+    let found_empty = |operation: &&RecordedOperation<'_>| match operation.f() {
+        "drain" => operation.is_ok(),
+        "dequeue" => operation.outcome != Outcome::Info && operation.completion.unwrap().value.is_nil(),
         _ => false,
     };
     let emptied = operations.iter().filter(found_empty).map(|operation| operation.began).max();
-    let mut enqueues: Vec<_> = of(&operations, "enqueue").filter(|enqueue| enqueue.is_ok()).collect();
+    let mut enqueues: Vec<_> = with_function(&operations, "enqueue").filter(|enqueue| enqueue.is_ok()).collect();
     enqueues.sort_by_key(|enqueue| enqueue.ended);
     // An element that was enqueued after a drain may still be in the queue.
-    let has_drain = of(&operations, "drain").any(RecordedOperation::is_ok);
+    let has_drain = with_function(&operations, "drain").any(RecordedOperation::is_ok);
     let (mut lost, mut remaining) = (0, 0);
     for enqueue in enqueues {
         match left.iter().position(|element| element == enqueue.argument()) {
@@ -235,10 +235,11 @@ fn naive_total_queue(recording: &Recording) -> Judgement {
             None => lost += 1,
         }
     }
-    let unexpected = taken.iter().any(|element| of(&operations, "enqueue").all(|other| other.argument() != element));
-    let open = |f| of(&operations, f).filter(|operation| operation.outcome == Outcome::Info).count();
+    let unexpected =
+        taken.iter().any(|element| with_function(&operations, "enqueue").all(|other| other.argument() != element));
+    let open = |f| with_function(&operations, f).filter(|operation| operation.outcome == Outcome::Info).count();
     let surely_lost = lost > open("dequeue") && open("drain") == 0;
-    let acknowledged = of(&operations, "enqueue").any(RecordedOperation::is_ok);
+    let acknowledged = with_function(&operations, "enqueue").any(RecordedOperation::is_ok);
     judgement(surely_lost || unexpected, lost + remaining > 0 || !acknowledged || taken.is_empty())
 }
 
@@ -303,11 +304,12 @@ fn bank_operation() -> impl Strategy<Value = Planned> {
 
 fn naive_bank(recording: &Recording) -> Judgement {
     let operations = all(recording);
-    let reads: Vec<&[(Datum, Datum)]> = of(&operations, "read").filter_map(|read| read.result()?.entries()).collect();
+    let reads: Vec<&[(Datum, Datum)]> =
+        with_function(&operations, "read").filter_map(|read| read.result()?.entries()).collect();
     let Some(first) = reads.first() else { return Judgement::Unknown };
     let total = |read: &[(Datum, Datum)]| read.iter().filter_map(|(_, balance)| balance.as_int()).sum::<i64>();
     // These transfers name no accounts, so they may have opened any account.
-    let may_open = of(&operations, "transfer").any(|transfer| transfer.outcome != Outcome::Fail);
+    let may_open = with_function(&operations, "transfer").any(|transfer| transfer.outcome != Outcome::Fail);
     let broken = |read: &&[(Datum, Datum)]| {
         read.iter().any(|(account, balance)| {
             !(may_open || first.iter().any(|(known, _)| known == account))
@@ -319,8 +321,8 @@ fn naive_bank(recording: &Recording) -> Judgement {
 
 /// Generates publishes and deliveries on three nodes, and sometimes a crash.
 fn broadcasts() -> impl Strategy<Value = Recording> {
-    let event = (0_usize..6, 0_i64..3, 1_u8..4).prop_map(|(what, message, node)| {
-        let (f, kind) = match what {
+    let event = (0_usize..6, 0_i64..3, 1_u8..4).prop_map(|(choice, message, node)| {
+        let (f, kind) = match choice {
             0 => ("publish", EventType::Invoke),
             1 => ("publish", EventType::Ok),
             _ => ("deliver", EventType::Ok),
@@ -442,55 +444,55 @@ proptest! {
 
     #[test]
     fn set_matches_its_definition(recording in recordings(set_operation())) {
-        prop_assert_eq!(judgement_of(&recording, "set"), naive_set(&recording));
+        prop_assert_eq!(result_of(&recording, "set"), naive_set(&recording));
     }
 
     #[test]
     fn set_full_matches_its_definition(recording in recordings(set_operation()), linearizable: bool) {
         let mut options = CheckOptions::default();
         options.data.set_linearizable = linearizable;
-        let judgement_of = verdict(&recording, "set-full", &options).judgement;
-        prop_assert_eq!(judgement_of, naive_set_full(&recording, linearizable));
+        let result_of = verdict(&recording, "set-full", &options).judgement;
+        prop_assert_eq!(result_of, naive_set_full(&recording, linearizable));
     }
 
     #[test]
     fn counter_matches_its_definition(recording in recordings(counter_operation())) {
-        prop_assert_eq!(judgement_of(&recording, "counter"), naive_counter(&recording));
+        prop_assert_eq!(result_of(&recording, "counter"), naive_counter(&recording));
     }
 
     #[test]
     fn queue_matches_its_definition(recording in recordings(queue_operation())) {
-        prop_assert_eq!(judgement_of(&recording, "queue"), naive_queue(&recording));
+        prop_assert_eq!(result_of(&recording, "queue"), naive_queue(&recording));
     }
 
     #[test]
     fn total_queue_matches_its_definition(recording in recordings(queue_operation())) {
-        prop_assert_eq!(judgement_of(&recording, "total-queue"), naive_total_queue(&recording));
+        prop_assert_eq!(result_of(&recording, "total-queue"), naive_total_queue(&recording));
     }
 
     #[test]
     fn unique_ids_matches_its_definition(recording in recordings(id_operation())) {
-        prop_assert_eq!(judgement_of(&recording, "unique-ids"), naive_unique_ids(&recording));
+        prop_assert_eq!(result_of(&recording, "unique-ids"), naive_unique_ids(&recording));
     }
 
     #[test]
     fn long_fork_matches_its_definition(recording in recordings(fork_operation())) {
-        prop_assert_eq!(judgement_of(&recording, "long-fork"), naive_long_fork(&recording));
+        prop_assert_eq!(result_of(&recording, "long-fork"), naive_long_fork(&recording));
     }
 
     #[test]
     fn bank_matches_its_definition(recording in recordings(bank_operation())) {
-        prop_assert_eq!(judgement_of(&recording, "bank"), naive_bank(&recording));
+        prop_assert_eq!(result_of(&recording, "bank"), naive_bank(&recording));
     }
 
     #[test]
     fn broadcast_matches_its_definition(recording in broadcasts()) {
-        prop_assert_eq!(judgement_of(&recording, "broadcast"), naive_broadcast(&recording));
+        prop_assert_eq!(result_of(&recording, "broadcast"), naive_broadcast(&recording));
     }
 
     #[test]
     fn views_matches_its_definition(recording in views()) {
-        prop_assert_eq!(judgement_of(&recording, "views"), naive_views(&recording));
+        prop_assert_eq!(result_of(&recording, "views"), naive_views(&recording));
     }
 }
 
@@ -513,17 +515,17 @@ fn idle_key_does_not_change_the_verdict() {
     let add = |key, element, kind| (key, "add", Datum::Int(element), Datum::Int(element), kind);
     let remove = |key, element| (key, "remove", Datum::numbers([element]), Datum::numbers([element]), Ok);
     let read = |key, elements: &[i64]| (key, "read", Datum::Nil, Datum::numbers(elements.iter().copied()), Ok);
-    let judged = |model, calls: &[_]| {
+    let check = |model, calls: &[_]| {
         let verdict = verdict(&keyed(calls), model, &CheckOptions::default());
         (verdict.judgement, verdict.evidence.get("idle_keys").copied())
     };
-    let set = |of_second| judged("set", &[add(1, 7, Ok), add(2, 8, of_second), read(1, &[7]), read(2, &[])]);
+    let set = |of_second| check("set", &[add(1, 7, Ok), add(2, 8, of_second), read(1, &[7]), read(2, &[])]);
     assert_eq!(set(Info), (Judgement::Holds, Some(1.0)));
     assert_eq!(set(Ok), (Judgement::Violated, None), "an acknowledged one is missed");
-    assert_eq!(judged("set", &[add(1, 7, Fail), add(2, 8, Fail), read(1, &[]), read(2, &[])]).0, Judgement::Unknown);
+    assert_eq!(check("set", &[add(1, 7, Fail), add(2, 8, Fail), read(1, &[]), read(2, &[])]).0, Judgement::Unknown);
 
     let count = |read: Datum| {
-        judged(
+        check(
             "counter",
             &[add(1, 7, Ok), (1, "read", Datum::Nil, Datum::Int(7), Ok), (2, "read", Datum::Nil, read, Ok)],
         )
@@ -531,7 +533,7 @@ fn idle_key_does_not_change_the_verdict() {
     assert_eq!(count(Datum::text("garbage")), (Judgement::Unknown, None), "what can't be read is not nothing");
 
     let removed = [add(1, 7, Ok), remove(1, 7), read(1, &[])];
-    let beside = |calls: &[_]| judged("removals", &[&removed, calls].concat());
-    assert_eq!(beside(&[add(2, 8, Ok), read(2, &[8])]), (Judgement::Holds, Some(1.0)));
-    assert_eq!(beside(&[add(2, 8, Ok), remove(2, 8)]), (Judgement::Unknown, None), "nobody looked");
+    let check_with_removal = |calls: &[_]| check("removals", &[&removed, calls].concat());
+    assert_eq!(check_with_removal(&[add(2, 8, Ok), read(2, &[8])]), (Judgement::Holds, Some(1.0)));
+    assert_eq!(check_with_removal(&[add(2, 8, Ok), remove(2, 8)]), (Judgement::Unknown, None), "nobody looked");
 }

@@ -39,17 +39,19 @@ fn verdict(case: &Case, model: &str) -> Verdict {
 }
 
 /// The overall verdict of the selected models, or `None` if no model fits.
-fn by_default(case: &Case) -> Option<Judgement> {
+fn default_result(case: &Case) -> Option<Judgement> {
     let verdicts = judge(case, &models_of(case), &CheckOptions::default()).unwrap();
-    let any = |judgement| verdicts.iter().any(|it| it.judgement == judgement && !has_nothing_to_judge(it));
-    (!verdicts.is_empty()).then(|| [Violated, Unknown, Holds].into_iter().find(|it| any(*it)).unwrap_or(Unknown))
+    let any =
+        |judgement| verdicts.iter().any(|verdict| verdict.judgement == judgement && !has_nothing_to_judge(verdict));
+    (!verdicts.is_empty())
+        .then(|| [Violated, Unknown, Holds].into_iter().find(|result| any(*result)).unwrap_or(Unknown))
 }
 
 fn assert_verdicts(table: &[(&str, Judgement)]) {
     for (operations, expected) in table {
         let case = case(operations);
         let details = || judge(&case, &models_of(&case), &CheckOptions::default()).unwrap();
-        assert_eq!(by_default(&case), Some(*expected), "{operations}: {:#?}", details());
+        assert_eq!(default_result(&case), Some(*expected), "{operations}: {:#?}", details());
         assert_eq!(closest_model(case.recording.as_ref().unwrap()), None, "{operations}");
     }
 }
@@ -94,19 +96,23 @@ fn other_workloads_are_refused_with_the_closest_model_and_the_line() {
         ("txn [[:w 1 1]]; truncate; txn [[:r 1 nil]]", "strict-serializable", 3),
     ] {
         let case = case(operations);
-        assert_eq!(by_default(&case), None, "{operations}: {:?}", models_of(&case));
+        assert_eq!(default_result(&case), None, "{operations}: {:?}", models_of(&case));
         let misfit = closest_model(case.recording.as_ref().unwrap()).unwrap();
         assert_eq!((misfit.model, misfit.line), (model, line), "{operations}: {misfit}");
         let named = verdict(&case, model);
         assert_eq!(named.judgement, Unknown, "{operations}: {named:#?}");
         assert!(named.explanation[0].starts_with(&format!("Line {line} does not fit")), "{named:#?}");
         let lattice = strongest(&case, &CheckOptions::default());
-        assert!(lattice.standings.iter().all(|it| it.judgement == Unknown), "{operations}: {}", lattice.to_text());
+        assert!(
+            lattice.standings.iter().all(|standing| standing.judgement == Unknown),
+            "{operations}: {}",
+            lattice.to_text()
+        );
     }
 }
 
 #[test]
-fn acknowledgments_and_placeholders_fit() {
+fn acknowledgments_and_placeholders_are_accepted() {
     assert_verdicts(&[
         ("write 1 -> \"OK\"; write 2 -> true; write 3 -> nil; read -> 3", Holds),
         ("write 1 -> 200; write 2 -> 200; read -> 1", Violated),
@@ -130,7 +136,7 @@ fn an_unknown_function_prevents_every_verdict_that_it_could_change() {
         ("txn [[:append 1 1]]; txn [[:r 1 nil]] -> [[:r 1 [1]]]; foo", "serializable", Unknown, Holds),
     ] {
         let case = case(operations);
-        assert_eq!(by_default(&case), None, "{operations}");
+        assert_eq!(default_result(&case), None, "{operations}");
         assert_eq!(verdict(&case, model).judgement, named, "{operations}");
         assert!(models_for(&case, &ignoring).contains(&model), "{operations}");
         assert_eq!(judge(&case, &[model], &ignoring).unwrap()[0].judgement, ignored, "{operations}");
@@ -228,7 +234,7 @@ fn at_most_one_insert_of_a_key_commits() {
 fn register_transactions_are_not_mistaken_for_long_forks() {
     let read = "read [[:r 0 nil] [:r 1 nil]]";
     let long_fork = case(&format!("write [[:w 0 1]]; {read}; {read} -> [[:r 0 1] [:r 1 nil]]"));
-    assert_eq!((models_of(&long_fork), by_default(&long_fork)), (vec!["long-fork"], Some(Holds)));
+    assert_eq!((models_of(&long_fork), default_result(&long_fork)), (vec!["long-fork"], Some(Holds)));
     assert_verdicts(&[
         (&format!("write [[:w 0 1]]; write [[:w 0 2]]; {read} -> [[:r 0 2] [:r 1 nil]]"), Holds),
         (&format!("write [[:w 0 1]]; write [[:w 0 2]]; {read} -> [[:r 0 1] [:r 1 nil]]"), Violated),
@@ -286,7 +292,7 @@ fn the_names_of_elle_and_knossos_are_accepted() {
 }
 
 #[test]
-fn a_search_that_exceeds_its_budget_says_what_helps() {
+fn a_search_that_exceeds_its_budget_suggests_a_fix() {
     let registers = "p1 w x=5 [0..100]\np2 w x=5 [0..100]\np3 w x=6 [0..100]\np4 r x=5 [10..11]\np4 r x=6 [20..21]\n\
                      p4 r x=5 [30..31]";
     let transactions = "p0 txn w(x,1) [0..9]\np1 txn w(x,1) [0..9]\np2 txn r(x)=1 [0..9]";

@@ -3,7 +3,7 @@
 
 use std::collections::BTreeMap;
 
-use crate::support::brute_force::{System, has_order, lines, run, spoil, verdict};
+use crate::support::brute_force::{System, corrupt, has_order, lines, run, verdict};
 use hearsay_checkers::import::{ImportOptions, read_recording};
 use hearsay_checkers::record::{Datum, RecordedOperation, Recording};
 use hearsay_checkers::{Case, CheckOptions, DataOptions, Judgement, applicable, judge};
@@ -56,7 +56,7 @@ fn owner_of(operation: &RecordedOperation<'_>) -> String {
 }
 
 /// Searches for a valid order, tracking what each owner holds after each operation.
-fn fits(recording: &Recording, is_exclusive: bool, is_reentrant: bool, permits: i64) -> bool {
+fn has_valid_order(recording: &Recording, is_exclusive: bool, is_reentrant: bool, permits: i64) -> bool {
     let operations = recording.operations().unwrap().all;
     has_order(&operations, BTreeMap::new(), &|held: &BTreeMap<String, i64>, operation| {
         let owner = owner_of(operation);
@@ -73,8 +73,8 @@ fn fits(recording: &Recording, is_exclusive: bool, is_reentrant: bool, permits: 
     })
 }
 
-/// Like `fits`, but any process may release any permit.
-fn fits_together(recording: &Recording, permits: i64) -> bool {
+/// Like `has_valid_order`, but any process may release any permit.
+fn has_valid_order_without_owners(recording: &Recording, permits: i64) -> bool {
     has_order(&recording.operations().unwrap().all, 0, &|held: &i64, operation| {
         let after = if operation.f() == "acquire" { held + 1 } else { held - 1 };
         if (0..=permits).contains(&after) { vec![after] } else { Vec::new() }
@@ -91,11 +91,11 @@ fn changes() -> impl Strategy<Value = Vec<(usize, u8)>> {
 
 /// Compares a verdict with the definition. It may be unknown only for lack of evidence, or if a
 /// release may come from a client that continued under a new process.
-fn compare(recording: &Recording, model: &str, options: &CheckOptions, fits: bool) {
+fn compare(recording: &Recording, model: &str, options: &CheckOptions, is_valid: bool) {
     let verdict = verdict(recording, model, options);
     let is_of_processes = verdict.explanation.iter().any(|reason| reason.contains("name the owner"));
     let acquires = verdict.evidence.get("acquires").copied().unwrap_or(0.0);
-    let expected = match fits {
+    let expected = match is_valid {
         false if is_of_processes => Judgement::Unknown,
         false => Judgement::Violated,
         true if acquires < 2.0 => Judgement::Unknown,
@@ -115,14 +115,14 @@ proptest! {
         let (is_reentrant, permits) = (kind == 1, if kind == 2 { 2 } else { 1 });
         let lock = Lock { held: BTreeMap::new(), is_reentrant, permits, naming };
         let mut recording = run(lock, clients, &choices, renumbers);
-        spoil(&mut recording, &changes, &|_| Datum::Nil);
+        corrupt(&mut recording, &changes, &|_| Datum::Nil);
         let data = DataOptions { semaphore_permits: Some(2), ..DataOptions::default() };
         let options = CheckOptions { data, ..CheckOptions::default() };
-        compare(&recording, "mutex", &options, fits(&recording, true, false, 1));
-        compare(&recording, "reentrant-mutex", &options, fits(&recording, true, true, 1));
+        compare(&recording, "mutex", &options, has_valid_order(&recording, true, false, 1));
+        compare(&recording, "reentrant-mutex", &options, has_valid_order(&recording, true, true, 1));
         // Without names, permits have no owner.
-        let fits = if naming < 2 { fits(&recording, false, true, 2) } else { fits_together(&recording, 2) };
-        compare(&recording, "semaphore", &options, fits);
+        let is_valid = if naming < 2 { has_valid_order(&recording, false, true, 2) } else { has_valid_order_without_owners(&recording, 2) };
+        compare(&recording, "semaphore", &options, is_valid);
     }
 }
 
@@ -354,7 +354,7 @@ fn each_history_selects_the_right_model() {
 
 /// Generates acquires and releases by ten clients in turn. Every hundredth release is
 /// indeterminate.
-fn many(operations: usize, names: bool) -> Recording {
+fn large_recording(operations: usize, names: bool) -> Recording {
     let mut text = String::new();
     for turn in 0..operations / 2 {
         let client = turn % 10;
@@ -375,7 +375,7 @@ fn a_hundred_thousand_operations_need_no_search() {
     let budget = hearsay_checkers::Budget { steps_max: 1, ..Default::default() };
     let options = CheckOptions { budget, ..CheckOptions::default() };
     for names in [false, true] {
-        let verdict = verdict(&many(100_000, names), "mutex", &options);
+        let verdict = verdict(&large_recording(100_000, names), "mutex", &options);
         assert_eq!(verdict.judgement, Judgement::Holds, "{:?}", verdict.explanation);
     }
 }
@@ -384,7 +384,7 @@ fn a_hundred_thousand_operations_need_no_search() {
 fn tokens_rise(recording: &Recording) -> bool {
     let operations = recording.operations().unwrap().all;
     let acquires: Vec<RecordedOperation<'_>> =
-        operations.into_iter().filter(|it| it.f() == "acquire" && it.is_ok()).collect();
+        operations.into_iter().filter(|operation| operation.f() == "acquire" && operation.is_ok()).collect();
     has_order(&acquires, i64::MIN, &|highest: &i64, operation| {
         let token = operation.value().as_int().unwrap();
         if token > *highest { vec![token] } else { Vec::new() }
@@ -415,7 +415,7 @@ proptest! {
     #[test]
     fn fencing_tokens_match_their_definition(choices in choices(), changes in changes()) {
         let mut recording = run(Tokens(10), 3, &choices, true);
-        spoil(&mut recording, &changes, &|number| Datum::Int(i64::from(number) % 8 + 11));
+        corrupt(&mut recording, &changes, &|number| Datum::Int(i64::from(number) % 8 + 11));
         let acquired = recording.operations().unwrap().all.iter().filter(|operation| operation.is_ok()).count();
         let expected = match tokens_rise(&recording) {
             false => Judgement::Violated,
@@ -427,7 +427,7 @@ proptest! {
         let verdict = verdict(&recording, "fenced-lock", &CheckOptions::default());
         let entered_again = expected == Judgement::Violated && verdict.judgement != expected && {
             let all = recording.operations().unwrap().all;
-            let got: Vec<_> = all.iter().filter_map(|it| Some((it.process().clone(), it.result()?.clone()))).collect();
+            let got: Vec<_> = all.iter().filter_map(|operation| Some((operation.process().clone(), operation.result()?.clone()))).collect();
             (1..got.len()).any(|at| got[..at].contains(&got[at]))
         };
         prop_assert!(verdict.judgement == expected || entered_again, "{:?}\n{}", verdict, lines(&recording));
@@ -440,10 +440,10 @@ proptest! {
             let leader = leader.map_or_else(|| "nil".to_owned(), |leader| format!("\"n{leader}\""));
             text += &ok(*process, "elect", "nil", &format!("{{:term {term}, :leader {leader}}}"));
         }
-        let leaders = |term: i64| (0..2).filter(|leader| reports.iter().any(|it| (it.1, it.2) == (term, Some(*leader)))).count();
+        let leaders = |term: i64| (0..2).filter(|leader| reports.iter().any(|report| (report.1, report.2) == (term, Some(*leader)))).count();
         let expected = match (1..5).any(|term| leaders(term) > 1) {
             true => Judgement::Violated,
-            false if reports.iter().filter(|it| it.2.is_some()).count() < 2 => Judgement::Unknown,
+            false if reports.iter().filter(|report| report.2.is_some()).count() < 2 => Judgement::Unknown,
             false => Judgement::Holds,
         };
         prop_assert_eq!(verdict(&read(&text), "leader-election", &CheckOptions::default()).judgement, expected, "{}", text);
@@ -453,7 +453,7 @@ proptest! {
 #[test]
 fn owners_tokens_and_terms_may_be_separate_fields() {
     let read = |text: &str| read_recording(text.as_bytes(), &ImportOptions::default()).unwrap();
-    let judged = |text: &str| {
+    let check = |text: &str| {
         let recording = read(text);
         let models = applicable(&recording);
         let case = Case { recording: Some(recording), ..Case::default() };
@@ -466,16 +466,16 @@ fn owners_tokens_and_terms_may_be_separate_fields() {
              {{\"process\":{process},\"type\":\"ok\",\"f\":\"acquire\",\"owner\":\"c{process}\",\"token\":{token}}}\n"
         )
     };
-    assert_eq!(judged(&(leased(0, 7) + &leased(1, 8))), (vec!["fenced-lock"], Judgement::Holds));
-    assert_eq!(judged(&(leased(0, 7) + &leased(1, 7))), (vec!["fenced-lock"], Judgement::Violated));
+    assert_eq!(check(&(leased(0, 7) + &leased(1, 8))), (vec!["fenced-lock"], Judgement::Holds));
+    assert_eq!(check(&(leased(0, 7) + &leased(1, 7))), (vec!["fenced-lock"], Judgement::Violated));
     let elected = |process: u64, leader: &str| {
         format!(
             "{{:process {process}, :type :invoke, :f :elect}}\n\
              {{:process {process}, :type :ok, :f :elect, :term 3, :leader \"{leader}\"}}\n"
         )
     };
-    assert_eq!(judged(&(elected(0, "n1") + &elected(1, "n1"))), (vec!["leader-election"], Judgement::Holds));
-    assert_eq!(judged(&(elected(0, "n1") + &elected(1, "n2"))), (vec!["leader-election"], Judgement::Violated));
+    assert_eq!(check(&(elected(0, "n1") + &elected(1, "n1"))), (vec!["leader-election"], Judgement::Holds));
+    assert_eq!(check(&(elected(0, "n1") + &elected(1, "n2"))), (vec!["leader-election"], Judgement::Violated));
     // For other functions these fields are ignored, and the value stays unchanged.
     let text = "{:process 0, :type :ok, :f :read, :value 1}\n{:process 0, :type :ok, :f :read, :term 3, :value nil}\n";
     assert!(read(text).records[1].value.is_nil());

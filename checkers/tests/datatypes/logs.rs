@@ -82,8 +82,8 @@ fn comments(dice: &[u32]) -> (Recording, Vec<Comment>) {
 fn later_without_earlier(all: &[Comment]) -> (u64, u64) {
     let writes_of = |value: i64| all.iter().filter(move |comment| comment.wrote == Some(value));
     // Whether the first element was acknowledged before the second could have been written.
-    let before = |one: i64, other: i64| {
-        writes_of(one).filter(|write| write.kind == EventType::Ok).any(|write| {
+    let before = |first: i64, other: i64| {
+        writes_of(first).filter(|write| write.kind == EventType::Ok).any(|write| {
             let may_have: Vec<&Comment> = writes_of(other).filter(|write| write.kind != EventType::Fail).collect();
             let may_have = if may_have.is_empty() { writes_of(other).collect() } else { may_have };
             may_have.iter().all(|later| write.ended < later.began)
@@ -92,16 +92,17 @@ fn later_without_earlier(all: &[Comment]) -> (u64, u64) {
     let values: BTreeSet<i64> = all.iter().filter_map(|comment| comment.wrote).collect();
     let reads = || all.iter().filter(|comment| comment.wrote.is_none() && comment.kind == EventType::Ok);
     let count = |lacks: &dyn Fn(&Comment, i64) -> bool| {
-        let is_so = |read: &&Comment| {
-            values.iter().any(|one| lacks(read, *one) && read.read.iter().any(|other| before(*one, *other)))
+        let predicate = |read: &&Comment| {
+            values.iter().any(|first| lacks(read, *first) && read.read.iter().any(|other| before(*first, *other)))
         };
-        reads().filter(is_so).count() as u64
+        reads().filter(predicate).count() as u64
     };
-    (count(&|read, one| !read.read.contains(&one)), count(&|_, _| true))
+    (count(&|read, first| !read.read.contains(&first)), count(&|_, _| true))
 }
 
+/// One occurrence of a message in a send or a poll.
 #[derive(Clone, Copy, Debug, PartialEq)]
-struct Moved {
+struct Occurrence {
     is_send: bool,
     key: i64,
     offset: Option<i64>,
@@ -114,28 +115,28 @@ struct Operation {
     process: usize,
     /// The keys that this operation assigns to its process.
     assigns: Option<Vec<i64>>,
-    moved: Vec<Moved>,
+    occurrences: Vec<Occurrence>,
     kind: EventType,
     began: u32,
     ended: u32,
 }
 
-fn micro_operations(moved: &[Moved], returned: bool) -> Datum {
-    let one = |moved: &Moved| {
-        let pair = |value| Datum::List(vec![moved.offset.map_or(Datum::Nil, Datum::Int), value]);
-        let (key, value) = (Datum::Int(moved.key), Datum::Int(moved.value));
-        Datum::List(match (moved.is_send, returned) {
+fn micro_operations(occurrences: &[Occurrence], returned: bool) -> Datum {
+    let micro_operation = |occurrence: &Occurrence| {
+        let pair = |value| Datum::List(vec![occurrence.offset.map_or(Datum::Nil, Datum::Int), value]);
+        let (key, value) = (Datum::Int(occurrence.key), Datum::Int(occurrence.value));
+        Datum::List(match (occurrence.is_send, returned) {
             (true, true) => vec![Datum::keyword("send"), key, pair(value)],
             (true, false) => vec![Datum::keyword("send"), key, value],
             (false, true) => vec![Datum::keyword("poll"), Datum::Map(vec![(key, Datum::List(vec![pair(value)]))])],
             (false, false) => vec![Datum::keyword("poll")],
         })
     };
-    Datum::List(moved.iter().map(one).collect())
+    Datum::List(occurrences.iter().map(micro_operation).collect())
 }
 
 /// Generates three clients of two logs that follow the rules except for occasional faults.
-fn log(dice: &[u32], accidents: u32) -> (Recording, Vec<Operation>) {
+fn log(dice: &[u32], fault_rarity: u32) -> (Recording, Vec<Operation>) {
     let mut dice = Dice(dice.iter());
     let (mut records, mut all, mut next) = (Vec::new(), Vec::new(), 0);
     let mut logs: [Vec<(i64, i64)>; 2] = [Vec::new(), Vec::new()];
@@ -147,7 +148,7 @@ fn log(dice: &[u32], accidents: u32) -> (Recording, Vec<Operation>) {
             let mut operation = Operation {
                 process,
                 assigns: None,
-                moved: Vec::new(),
+                occurrences: Vec::new(),
                 kind: EventType::Info,
                 began: 0,
                 ended: u32::MAX,
@@ -160,11 +161,11 @@ fn log(dice: &[u32], accidents: u32) -> (Recording, Vec<Operation>) {
             } else {
                 for _ in 0..=dice.below(3) {
                     let (is_send, key) = (dice.below(2) == 0, i64::from(dice.below(2)));
-                    let value = if dice.below(accidents * 4) == 1 { 0 } else { next };
+                    let value = if dice.below(fault_rarity * 4) == 1 { 0 } else { next };
                     next += i64::from(is_send);
-                    operation.moved.push(Moved { is_send, key, offset: None, value });
+                    operation.occurrences.push(Occurrence { is_send, key, offset: None, value });
                 }
-                let value = micro_operations(&operation.moved, false);
+                let value = micro_operations(&operation.occurrences, false);
                 operation.began = add(&mut records, EventType::Invoke, process, "txn", value);
             }
             open[process] = Some(operation);
@@ -181,32 +182,32 @@ fn log(dice: &[u32], accidents: u32) -> (Recording, Vec<Operation>) {
             let before = cursors[process];
             // The operation's own messages are not committed yet.
             let there = [logs[0].len(), logs[1].len()];
-            let mut moved = Vec::new();
-            for one in &operation.moved {
-                let (log, cursor) = (&mut logs[one.key as usize], &mut cursors[process][one.key as usize]);
-                if one.is_send {
+            let mut occurrences = Vec::new();
+            for request in &operation.occurrences {
+                let (log, cursor) = (&mut logs[request.key as usize], &mut cursors[process][request.key as usize]);
+                if request.is_send {
                     let offset = log.last().map_or(0, |(offset, _)| offset + 1 + i64::from(dice.below(4) == 0));
-                    let offset = if dice.below(accidents) == 1 { offset - 1 } else { offset };
-                    if operation.kind != EventType::Fail || dice.below(accidents) == 1 {
-                        log.push((offset, one.value));
+                    let offset = if dice.below(fault_rarity) == 1 { offset - 1 } else { offset };
+                    if operation.kind != EventType::Fail || dice.below(fault_rarity) == 1 {
+                        log.push((offset, request.value));
                     }
-                    moved.push(Moved { offset: (dice.below(5) > 0).then_some(offset), ..*one });
+                    occurrences.push(Occurrence { offset: (dice.below(5) > 0).then_some(offset), ..*request });
                 } else {
-                    *cursor += usize::from(dice.below(accidents) == 1);
-                    let visible = if dice.below(accidents) == 1 { log.len() } else { there[one.key as usize] };
+                    *cursor += usize::from(dice.below(fault_rarity) == 1);
+                    let visible = if dice.below(fault_rarity) == 1 { log.len() } else { there[request.key as usize] };
                     if let Some((offset, value)) = log[..visible].get(*cursor) {
                         // Occasionally return a value that has not been sent yet.
-                        let value = if dice.below(accidents) == 1 { next } else { *value };
-                        moved.push(Moved { offset: Some(*offset), value, ..*one });
-                        *cursor += usize::from(dice.below(accidents) != 1);
+                        let value = if dice.below(fault_rarity) == 1 { next } else { *value };
+                        occurrences.push(Occurrence { offset: Some(*offset), value, ..*request });
+                        *cursor += usize::from(dice.below(fault_rarity) != 1);
                     }
                 }
             }
             if operation.kind != EventType::Ok {
                 cursors[process] = before;
             }
-            operation.moved = moved;
-            let value = micro_operations(&operation.moved, true);
+            operation.occurrences = occurrences;
+            let value = micro_operations(&operation.occurrences, true);
             operation.ended = add(&mut records, operation.kind, process, "txn", value);
         }
         if operation.kind == EventType::Info {
@@ -215,7 +216,7 @@ fn log(dice: &[u32], accidents: u32) -> (Recording, Vec<Operation>) {
         all.push(operation);
     }
     for mut operation in open.into_iter().flatten() {
-        operation.moved.retain(|moved| moved.is_send);
+        operation.occurrences.retain(|occurrence| occurrence.is_send);
         all.push(operation);
     }
     all.sort_by_key(|operation| operation.began);
@@ -234,33 +235,39 @@ impl<'a> Rules<'a> {
         let mut rules = Rules { all, logs: BTreeMap::new() };
         for operation in all {
             let committed = rules.is_committed(operation);
-            for moved in operation.moved.iter().filter(|moved| !moved.is_send || committed) {
-                if let Some(offset) = moved.offset {
-                    rules.logs.entry(moved.key).or_default().entry(offset).or_default().insert(moved.value);
+            for occurrence in operation.occurrences.iter().filter(|occurrence| !occurrence.is_send || committed) {
+                if let Some(offset) = occurrence.offset {
+                    rules.logs.entry(occurrence.key).or_default().entry(offset).or_default().insert(occurrence.value);
                 }
             }
         }
         rules
     }
 
-    fn is_there(&self, is_send: bool, (key, value): (i64, i64), kinds: &[EventType]) -> bool {
-        let is_it = |moved: &Moved| (moved.is_send, moved.key, moved.value) == (is_send, key, value);
-        self.all.iter().any(|operation| kinds.contains(&operation.kind) && operation.moved.iter().any(is_it))
+    fn occurs(&self, is_send: bool, (key, value): (i64, i64), kinds: &[EventType]) -> bool {
+        let is_match =
+            |occurrence: &Occurrence| (occurrence.is_send, occurrence.key, occurrence.value) == (is_send, key, value);
+        self.all.iter().any(|operation| kinds.contains(&operation.kind) && operation.occurrences.iter().any(is_match))
     }
 
     /// Counts the sends of a message among these operations that did not fail.
     fn sends(&self, message: (i64, i64), among: &[Operation]) -> usize {
-        let moved = among.iter().filter(|operation| operation.kind != EventType::Fail).flat_map(|it| &it.moved);
-        moved.filter(|moved| moved.is_send && (moved.key, moved.value) == message).count()
+        let occurrences = among
+            .iter()
+            .filter(|operation| operation.kind != EventType::Fail)
+            .flat_map(|operation| &operation.occurrences);
+        occurrences.filter(|occurrence| occurrence.is_send && (occurrence.key, occurrence.value) == message).count()
     }
 
     fn is_polled(&self, message: (i64, i64)) -> bool {
-        self.is_there(false, message, &[EventType::Ok])
+        self.occurs(false, message, &[EventType::Ok])
     }
 
     fn is_committed(&self, operation: &Operation) -> bool {
-        let is_seen = |moved: &Moved| moved.is_send && self.is_polled((moved.key, moved.value));
-        operation.kind == EventType::Ok || (operation.kind == EventType::Info && operation.moved.iter().any(is_seen))
+        let is_seen =
+            |occurrence: &Occurrence| occurrence.is_send && self.is_polled((occurrence.key, occurrence.value));
+        operation.kind == EventType::Ok
+            || (operation.kind == EventType::Info && operation.occurrences.iter().any(is_seen))
     }
 
     fn offsets(&self, (key, value): (i64, i64)) -> Vec<i64> {
@@ -268,22 +275,26 @@ impl<'a> Rules<'a> {
         log.filter(|(_, values)| values.contains(&value)).map(|(offset, _)| *offset).collect()
     }
 
-    fn place(&self, moved: &Moved) -> Option<i64> {
-        let offsets = self.offsets((moved.key, moved.value));
-        let offset = match (moved.offset, offsets.as_slice()) {
+    fn place(&self, occurrence: &Occurrence) -> Option<i64> {
+        let offsets = self.offsets((occurrence.key, occurrence.value));
+        let offset = match (occurrence.offset, offsets.as_slice()) {
             (Some(offset), known) => known.contains(&offset).then_some(offset)?,
             (None, [only]) => *only,
             _ => return None,
         };
-        Some(self.logs[&moved.key].range(..offset).count() as i64)
+        Some(self.logs[&occurrence.key].range(..offset).count() as i64)
     }
 
     fn messages(&self) -> BTreeSet<(i64, i64)> {
-        self.all.iter().flat_map(|operation| &operation.moved).map(|moved| (moved.key, moved.value)).collect()
+        self.all
+            .iter()
+            .flat_map(|operation| &operation.occurrences)
+            .map(|occurrence| (occurrence.key, occurrence.value))
+            .collect()
     }
 
-    fn count(&self, is_so: impl Fn((i64, i64)) -> bool) -> u64 {
-        self.messages().into_iter().filter(|message| is_so(*message)).count() as u64
+    fn count(&self, predicate: impl Fn((i64, i64)) -> bool) -> u64 {
+        self.messages().into_iter().filter(|message| predicate(*message)).count() as u64
     }
 
     /// Returns the place differences of consecutive messages, within operations and between them.
@@ -291,12 +302,12 @@ impl<'a> Rules<'a> {
         let (mut within, mut between) = (Vec::new(), Vec::new());
         for (at, operation) in self.all.iter().enumerate() {
             for key in 0..2 {
-                let of = |operation: &Operation| -> Vec<Moved> {
-                    let moved = operation.moved.iter().copied();
-                    moved.filter(|moved| (moved.is_send, moved.key) == (is_send, key)).collect()
+                let occurrences_in = |operation: &Operation| -> Vec<Occurrence> {
+                    let occurrences = operation.occurrences.iter().copied();
+                    occurrences.filter(|occurrence| (occurrence.is_send, occurrence.key) == (is_send, key)).collect()
                 };
-                let delta = |one: &Moved, next: &Moved| Some(self.place(next)? - self.place(one)?);
-                let own = of(operation);
+                let delta = |previous: &Occurrence, next: &Occurrence| Some(self.place(next)? - self.place(previous)?);
+                let own = occurrences_in(operation);
                 within.extend(own.windows(2).filter_map(|pair| delta(&pair[0], &pair[1])));
                 let Some(first) = own.first().filter(|_| !is_send || operation.kind != EventType::Fail) else {
                     continue;
@@ -308,7 +319,7 @@ impl<'a> Rules<'a> {
                         Some(keys) => before.kind != EventType::Fail && !keys.contains(&key),
                         None => !is_send && before.kind == EventType::Info,
                     };
-                    let last = of(before).last().copied().filter(|_| before.kind == EventType::Ok);
+                    let last = occurrences_in(before).last().copied().filter(|_| before.kind == EventType::Ok);
                     if loses || last.is_some() {
                         between.extend(last.filter(|_| !loses).and_then(|last| delta(&last, first)));
                         break;
@@ -321,17 +332,17 @@ impl<'a> Rules<'a> {
 
     /// Whether the sender-to-poller edges and the real-time edges form a cycle.
     fn has_cycle(&self) -> bool {
-        let senders = |moved: &Moved| -> Vec<usize> {
-            let sent = Moved { is_send: true, ..*moved };
-            let is_it = |other: &Moved| (other.is_send, other.key, other.value) == (true, sent.key, sent.value);
+        let senders = |occurrence: &Occurrence| -> Vec<usize> {
+            let sent = Occurrence { is_send: true, ..*occurrence };
+            let is_match = |other: &Occurrence| (other.is_send, other.key, other.value) == (true, sent.key, sent.value);
             let all = self.all.iter().enumerate().filter(|(_, operation)| operation.kind != EventType::Fail);
-            all.filter(|(_, operation)| operation.moved.iter().any(is_it)).map(|(at, _)| at).collect()
+            all.filter(|(_, operation)| operation.occurrences.iter().any(is_match)).map(|(at, _)| at).collect()
         };
         let count = self.all.len();
         let mut before = vec![vec![false; count]; count];
         for (to, operation) in self.all.iter().enumerate() {
-            for moved in operation.moved.iter().filter(|moved| !moved.is_send) {
-                if let [from] = senders(moved)[..] {
+            for occurrence in operation.occurrences.iter().filter(|occurrence| !occurrence.is_send) {
+                if let [from] = senders(occurrence)[..] {
                     before[from][to] |= from != to;
                 }
             }
@@ -352,12 +363,14 @@ impl<'a> Rules<'a> {
     fn found(&self) -> BTreeMap<&'static str, u64> {
         let any = [EventType::Ok, EventType::Info, EventType::Fail];
         let may_be = [EventType::Ok, EventType::Info];
-        let is_sent = |message| self.is_there(true, message, &any);
+        let is_sent = |message| self.occurs(true, message, &any);
         let is_lost = |(key, value): (i64, i64)| {
-            let sent = Moved { is_send: true, key, offset: None, value };
-            let is_it = |moved: &Moved| Moved { offset: None, ..*moved } == sent;
-            let committed =
-                self.all.iter().any(|operation| self.is_committed(operation) && operation.moved.iter().any(is_it));
+            let sent = Occurrence { is_send: true, key, offset: None, value };
+            let is_match = |occurrence: &Occurrence| Occurrence { offset: None, ..*occurrence } == sent;
+            let committed = self
+                .all
+                .iter()
+                .any(|operation| self.is_committed(operation) && operation.occurrences.iter().any(is_match));
             let polled = self.messages().into_iter().filter(|message| message.0 == key && self.is_polled(*message));
             let farthest = polled.filter_map(|message| self.offsets(message).first().copied()).max();
             let last = self.offsets((key, value)).last().copied();
@@ -370,13 +383,14 @@ impl<'a> Rules<'a> {
             self.is_polled(message) && !is_sent(message) && begin.is_some() && last >= begin
         };
         let own = |operation: &&Operation| {
-            let is_own = |moved: &Moved| {
-                let message = (moved.key, moved.value);
-                let is_sent = operation.moved.iter().any(|it| it.is_send && (it.key, it.value) == message);
+            let is_own = |occurrence: &Occurrence| {
+                let message = (occurrence.key, occurrence.value);
+                let is_sent =
+                    operation.occurrences.iter().any(|sent| sent.is_send && (sent.key, sent.value) == message);
                 let own = std::slice::from_ref(*operation);
-                !moved.is_send && is_sent && self.sends(message, own) == self.sends(message, self.all)
+                !occurrence.is_send && is_sent && self.sends(message, own) == self.sends(message, self.all)
             };
-            operation.moved.iter().any(is_own)
+            operation.occurrences.iter().any(is_own)
         };
         let ((polls_within, polls), (sends_within, sends)) = (self.deltas(false), self.deltas(true));
         let back = |deltas: &[i64]| deltas.iter().filter(|delta| **delta < 1).count() as u64;
@@ -385,8 +399,13 @@ impl<'a> Rules<'a> {
         BTreeMap::from([
             ("inconsistent_offsets", several.count() as u64),
             ("lost_write", self.count(is_lost)),
-            ("duplicate", self.count(|it| self.offsets(it).len() > self.sends(it, self.all).max(1))),
-            ("g1a", self.count(|it| self.is_polled(it) && is_sent(it) && !self.is_there(true, it, &may_be))),
+            ("duplicate", self.count(|message| self.offsets(message).len() > self.sends(message, self.all).max(1))),
+            (
+                "g1a",
+                self.count(|message| {
+                    self.is_polled(message) && is_sent(message) && !self.occurs(true, message, &may_be)
+                }),
+            ),
             ("unexpected", self.count(is_unexpected)),
             ("precommitted_read", self.all.iter().filter(own).count() as u64),
             ("int_nonmonotonic_poll", back(&polls_within)),
@@ -396,7 +415,7 @@ impl<'a> Rules<'a> {
             ("int_nonmonotonic_send", back(&sends_within)),
             ("nonmonotonic_send", back(&sends)),
             ("int_send_skip", skip(&sends_within)),
-            ("unseen", self.count(|it| self.is_there(true, it, &[EventType::Ok]) && !self.is_polled(it))),
+            ("unseen", self.count(|message| self.occurs(true, message, &[EventType::Ok]) && !self.is_polled(message))),
         ])
     }
 }
@@ -443,18 +462,18 @@ proptest! {
     #[test]
     fn logs_match_their_rules(
         dice in proptest::collection::vec(any::<u32>(), 0..400),
-        accidents in prop_oneof![Just(4_u32), Just(30), Just(1_000_000)],
+        fault_rarity in prop_oneof![Just(4_u32), Just(30), Just(1_000_000)],
     ) {
-        let (recording, all) = log(&dice, accidents);
+        let (recording, all) = log(&dice, fault_rarity);
         let verdict = verdict_of("log", recording);
         let rules = Rules::new(&all);
         let expected = rules.found();
         for (kind, count) in &expected {
             prop_assert_eq!(verdict.evidence[*kind], *count as f64, "{}\n{:#?}\n{:?}", kind, all, verdict);
         }
-        let circle = rules.has_cycle();
-        prop_assert_eq!(verdict.evidence["g1c"] > 0.0, circle, "{:#?}\n{:?}", all, verdict);
-        let broken = circle || expected.iter().any(|(kind, count)| *count > 0 && !["unseen", "int_send_skip"].contains(kind));
+        let has_cycle = rules.has_cycle();
+        prop_assert_eq!(verdict.evidence["g1c"] > 0.0, has_cycle, "{:#?}\n{:?}", all, verdict);
+        let broken = has_cycle || expected.iter().any(|(kind, count)| *count > 0 && !["unseen", "int_send_skip"].contains(kind));
         prop_assert_eq!(verdict.judgement == Judgement::Violated, broken, "{:#?}\n{:?}", all, verdict);
     }
 }
@@ -564,13 +583,13 @@ fn other_workloads_do_not_select_the_log_model() {
 }
 
 #[test]
-fn an_operation_that_is_not_understood_is_named_with_its_line() {
+fn an_unrecognized_operation_is_reported_with_its_line() {
     let text = "0 :invoke :send [[:send :x 1]]\n0 :ok :send [[:send :x [0 1]]]\n\
                 1 :invoke :poll [[:poll]]\n1 :ok :poll [[:poll {:x [[:first 1]]}]]\n";
     let verdict = verdict_of("log", read(text));
     assert_eq!(verdict.judgement, Judgement::Unknown);
-    let said = &verdict.explanation[0];
-    assert!(said.contains("line 4") && said.contains("invalid offset :first"), "{said}");
+    let explanation = &verdict.explanation[0];
+    assert!(explanation.contains("line 4") && explanation.contains("invalid offset :first"), "{explanation}");
 }
 
 #[test]

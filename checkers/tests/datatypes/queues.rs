@@ -1,7 +1,7 @@
 //! Compares the stack and priority queue models with a brute-force search on small histories. Also
 //! tests model selection, and that large histories need no search.
 
-use crate::support::brute_force::{System, has_order, lines, run, spoil, verdict};
+use crate::support::brute_force::{System, corrupt, has_order, lines, run, verdict};
 use hearsay_checkers::import::{ImportOptions, read_recording};
 use hearsay_checkers::record::{Datum, Recording};
 use hearsay_checkers::{Budget, CheckOptions, Judgement, applicable};
@@ -11,20 +11,22 @@ use crate::soak;
 
 /// A correct stack or priority queue.
 struct Container {
-    inside: Vec<i64>,
+    elements: Vec<i64>,
     is_stack: bool,
-    /// Whether elements repeat, and whether clients peek.
+    /// Whether elements repeat.
     repeats: bool,
-    looks: bool,
-    asked: std::cell::Cell<i64>,
+    /// Whether clients peek.
+    peeks: bool,
+    /// The number of pushes that were requested.
+    pushes: std::cell::Cell<i64>,
 }
 
 impl Container {
     fn next(&self) -> Option<usize> {
         if self.is_stack {
-            self.inside.len().checked_sub(1)
+            self.elements.len().checked_sub(1)
         } else {
-            (0..self.inside.len()).min_by_key(|at| self.inside[*at])
+            (0..self.elements.len()).min_by_key(|at| self.elements[*at])
         }
     }
 }
@@ -33,13 +35,13 @@ impl System for Container {
     fn ask(&self, _: u64, choice: u8) -> (&'static str, Datum) {
         match choice % 8 {
             0..4 => {
-                let number = self.asked.get();
-                self.asked.set(number + 1);
+                let number = self.pushes.get();
+                self.pushes.set(number + 1);
                 // Scramble the order of the elements.
                 let number = if self.repeats { number % 2 } else { number * 5 % 11 };
                 ("push", Datum::Int(number))
             }
-            4 if self.looks => ("peek", Datum::Nil),
+            4 if self.peeks => ("peek", Datum::Nil),
             _ => ("pop", Datum::Nil),
         }
     }
@@ -48,21 +50,21 @@ impl System for Container {
         let next = self.next();
         match (f, next) {
             ("push", _) => {
-                self.inside.push(argument.as_int()?);
+                self.elements.push(argument.as_int()?);
                 Some(argument.clone())
             }
             (_, None) => Some(Datum::Nil),
-            ("peek", Some(at)) => Some(Datum::Int(self.inside[at])),
-            (_, Some(at)) => Some(Datum::Int(self.inside.remove(at))),
+            ("peek", Some(at)) => Some(Datum::Int(self.elements[at])),
+            (_, Some(at)) => Some(Datum::Int(self.elements.remove(at))),
         }
     }
 }
 
 /// Searches for an order in which each operation returns the container's next element.
-fn fits(recording: &Recording, is_stack: bool) -> bool {
+fn has_valid_order(recording: &Recording, is_stack: bool) -> bool {
     let operations = recording.operations().unwrap().all;
-    has_order(&operations, Vec::new(), &|inside: &Vec<i64>, operation| {
-        let mut after = inside.clone();
+    has_order(&operations, Vec::new(), &|elements: &Vec<i64>, operation| {
+        let mut after = elements.clone();
         if operation.f() == "push" {
             after.push(operation.argument().as_int().unwrap());
             if !is_stack {
@@ -83,20 +85,20 @@ proptest! {
     fn containers_match_their_definition(
         choices in proptest::collection::vec(any::<u8>(), 0..42),
         changes in prop_oneof![Just(Vec::new()), proptest::collection::vec((0_usize..64, any::<u8>()), 1..4)],
-        clients in 2_u64..5, is_stack: bool, repeats in 0_u8..4, looks in 0_u8..4,
+        clients in 2_u64..5, is_stack: bool, repeats in 0_u8..4, peeks in 0_u8..4,
     ) {
         let container = Container {
-            inside: Vec::new(), is_stack, repeats: repeats == 0, looks: looks == 0, asked: std::cell::Cell::new(0),
+            elements: Vec::new(), is_stack, repeats: repeats == 0, peeks: peeks == 0, pushes: std::cell::Cell::new(0),
         };
         let mut recording = run(container, clients, &choices, true);
-        spoil(&mut recording, &changes, &|number| Datum::Int(i64::from(number) % 11));
+        corrupt(&mut recording, &changes, &|number| Datum::Int(i64::from(number) % 11));
         let verdict = verdict(&recording, if is_stack { "stack" } else { "priority-queue" }, &CheckOptions::default());
-        let came_out = recording.operations().unwrap().all.iter().any(|it| it.f() != "push" && it.is_ok());
+        let has_result = recording.operations().unwrap().all.iter().any(|operation| operation.f() != "push" && operation.is_ok());
         // The search reports a history without evidence as unknown.
-        let is_thin = verdict.explanation[0].starts_with("No operation could have returned anything else");
-        let expected = match fits(&recording, is_stack) {
+        let lacks_evidence = verdict.explanation[0].starts_with("No operation could have returned anything else");
+        let expected = match has_valid_order(&recording, is_stack) {
             false => Judgement::Violated,
-            true if !came_out || is_thin => Judgement::Unknown,
+            true if !has_result || lacks_evidence => Judgement::Unknown,
             true => Judgement::Holds,
         };
         prop_assert_eq!(verdict.judgement, expected, "{:?}\n{}", verdict.explanation, lines(&recording));
@@ -129,16 +131,16 @@ fn each_history_selects_the_right_model() {
 }
 
 /// Generates alternating insertions and removals, with more insertions at first.
-fn many(operations: usize, is_stack: bool) -> Recording {
-    let (mut text, mut inside) = (String::new(), std::collections::BTreeMap::new());
+fn large_recording(operations: usize, is_stack: bool) -> Recording {
+    let (mut text, mut elements) = (String::new(), std::collections::BTreeMap::new());
     for turn in 0..operations {
         // Generate scattered, unique priorities.
         let element = turn * 48_271 % 2_147_483_647;
-        if turn < operations / 2 && turn % 3 < 2 || inside.is_empty() {
-            inside.insert(if is_stack { turn } else { element }, element);
+        if turn < operations / 2 && turn % 3 < 2 || elements.is_empty() {
+            elements.insert(if is_stack { turn } else { element }, element);
             text += &ok(turn % 10, "push", &element.to_string(), "nil");
         } else {
-            let next = if is_stack { inside.pop_last() } else { inside.pop_first() };
+            let next = if is_stack { elements.pop_last() } else { elements.pop_first() };
             text += &ok(turn % 10, "pop", "nil", &next.unwrap().1.to_string());
         }
     }
@@ -150,10 +152,10 @@ fn a_hundred_thousand_operations_need_no_search() {
     // Any search would exhaust this budget.
     let options = CheckOptions { budget: Budget { steps_max: 1, ..Budget::default() }, ..CheckOptions::default() };
     for (is_stack, model, other) in [(true, "stack", "priority-queue"), (false, "priority-queue", "stack")] {
-        let recording = many(100_000, is_stack);
+        let recording = large_recording(100_000, is_stack);
         assert_eq!(verdict(&recording, model, &options).judgement, Judgement::Holds, "{model}");
-        let wrong = verdict(&recording, other, &options);
-        assert_eq!(wrong.judgement, Judgement::Violated, "{other}");
-        assert!(wrong.explanation.len() <= 6, "{:?}", wrong.explanation);
+        let other_verdict = verdict(&recording, other, &options);
+        assert_eq!(other_verdict.judgement, Judgement::Violated, "{other}");
+        assert!(other_verdict.explanation.len() <= 6, "{:?}", other_verdict.explanation);
     }
 }

@@ -84,9 +84,11 @@ fn generated(steps: &[(u8, u8)]) -> Generated {
 
 /// Whether some order of the writes explains every watch.
 fn has_order(generated: &Generated) -> bool {
-    let seen_at = |write: usize| generated.watches.iter().filter(|it| it.log.contains(&write)).map(|it| it.ended).min();
-    let over = |write: usize| generated.writes[write].ended.into_iter().chain(seen_at(write)).min();
-    let there: Vec<usize> = (0..generated.writes.len()).filter(|write| over(*write).is_some()).collect();
+    let seen_at = |write: usize| {
+        generated.watches.iter().filter(|watch| watch.log.contains(&write)).map(|watch| watch.ended).min()
+    };
+    let applied_by = |write: usize| generated.writes[write].ended.into_iter().chain(seen_at(write)).min();
+    let applied: Vec<usize> = (0..generated.writes.len()).filter(|write| applied_by(*write).is_some()).collect();
     let mut logs: BTreeMap<u8, Vec<usize>> = BTreeMap::new();
     let mut ends: Vec<(usize, usize)> = Vec::new();
     for watch in &generated.watches {
@@ -95,16 +97,17 @@ fn has_order(generated: &Generated) -> bool {
         ends.extend(log.last().filter(|_| watch.is_final).map(|last| (*last, watch.began)));
     }
     let fits = |order: &[usize]| {
-        let in_time =
-            |at: usize| order[at + 1..].iter().all(|later| over(*later).unwrap() >= generated.writes[order[at]].began);
+        let in_time = |at: usize| {
+            order[at + 1..].iter().all(|later| applied_by(*later).unwrap() >= generated.writes[order[at]].began)
+        };
         let is_run = |log: &Vec<usize>| log.is_empty() || order.windows(log.len()).any(|run| run == log);
         let is_end = |(last, began): &(usize, usize)| {
             let place = order.iter().position(|write| write == last).unwrap();
-            order[place + 1..].iter().all(|later| over(*later).unwrap() >= *began)
+            order[place + 1..].iter().all(|later| applied_by(*later).unwrap() >= *began)
         };
         (0..order.len()).all(in_time) && logs.values().all(is_run) && ends.iter().all(is_end)
     };
-    any_order(&mut there.clone(), 0, &fits)
+    any_order(&mut applied.clone(), 0, &fits)
 }
 
 fn any_order(order: &mut Vec<usize>, from: usize, fits: &dyn Fn(&[usize]) -> bool) -> bool {
@@ -171,13 +174,13 @@ fn checks_edn_and_json_files() {
 {"type":"invoke","f":"final-watch","value":null,"process":5}
 {"type":"ok","f":"final-watch","value":[0,1],"process":5}
 "#;
-    for (whole, cut) in [(edn, edn.replace("(0 1)", "(0)")), (json, json.replace("[0,1]", "[0]"))] {
+    for (complete, truncated) in [(edn, edn.replace("(0 1)", "(0)")), (json, json.replace("[0,1]", "[0]"))] {
         let judgement = |file: &str| {
             let recording = read_recording(file.as_bytes(), &ImportOptions::default()).unwrap();
             let case = Case { recording: Some(recording), ..Case::default() };
             judge(&case, &["watch"], &CheckOptions::default()).unwrap()[0].judgement
         };
-        assert_eq!((judgement(whole), judgement(&cut)), (Judgement::Holds, Judgement::Violated), "{whole}");
+        assert_eq!((judgement(complete), judgement(&truncated)), (Judgement::Holds, Judgement::Violated), "{complete}");
     }
 }
 

@@ -27,10 +27,10 @@ fn events(steps: &[Step], deletes: bool) -> Vec<Event> {
     let mut processes = [0, 1, 2];
     let mut versions: [Vec<Option<u64>>; 2] = [vec![None], vec![None]];
     let (mut written, mut events) = (0, Vec::new());
-    for (client, key, what, back, end) in steps.iter().copied() {
+    for (client, key, function_choice, back, end) in steps.iter().copied() {
         let (kind, (f, key, value)) = match open[client].take() {
             None => {
-                let f = match what {
+                let f = match function_choice {
                     0 if deletes => Function::Delete,
                     0..5 => Function::Write,
                     _ => Function::Read,
@@ -86,18 +86,18 @@ fn events(steps: &[Step], deletes: bool) -> Vec<Event> {
 fn verdicts_do_not_depend_on_the_form() {
     let models = models();
     let step = (0..3_usize, 0..2_usize, 0..10_u8, 0..8_usize, 0..24_u8);
-    let drawn = (proptest::collection::vec(step, 4..80), any::<bool>(), 0..60_000_u64);
-    let said = std::cell::RefCell::new(vec![[0_u32; 3]; models.len()]);
+    let strategy = (proptest::collection::vec(step, 4..80), any::<bool>(), 0..60_000_u64);
+    let counts = std::cell::RefCell::new(vec![[0_u32; 3]; models.len()]);
     let mut runner =
         TestRunner::new(Config { cases: soak::cases(500), failure_persistence: None, ..Config::default() });
-    let outcome = runner.run(&drawn, |(steps, deletes, little)| {
+    let outcome = runner.run(&strategy, |(steps, deletes, small_limit)| {
         let events = events(&steps, deletes);
         let mut lines = Vec::new();
         events.iter().for_each(|event| event.write_json_line(&mut lines));
-        let named = Case { history: History::from_events(events).unwrap(), ..Case::default() };
-        let expected = judge(&named, &models, &CheckOptions::default()).unwrap();
-        for (verdict, said) in expected.iter().zip(&mut *said.borrow_mut()) {
-            said[verdict.judgement as usize] += 1;
+        let native = Case { history: History::from_events(events).unwrap(), ..Case::default() };
+        let expected = judge(&native, &models, &CheckOptions::default()).unwrap();
+        for (verdict, counts) in expected.iter().zip(&mut *counts.borrow_mut()) {
+            counts[verdict.judgement as usize] += 1;
         }
         let json = ImportOptions { format: Some(Format::Json), keyed: None };
         let own = read_recording(lines.as_slice(), &json).unwrap();
@@ -112,28 +112,28 @@ fn verdicts_do_not_depend_on_the_form() {
             // The text format can express keys only as key-value pairs.
             let keyed = (form == ExportFormat::Text).then_some(true);
             let read = read_recording(text.as_slice(), &ImportOptions { format: Some(format), keyed }).unwrap();
-            let foreign = Case { recording: Some(read), ..Case::default() };
-            let whole = judge(&foreign, &models, &CheckOptions::default()).unwrap();
+            let imported = Case { recording: Some(read), ..Case::default() };
+            let in_memory = judge(&imported, &models, &CheckOptions::default()).unwrap();
             // Stream the file with ample memory and with almost none.
-            for memory_bytes_max in [2 << 30, little] {
+            for memory_bytes_max in [2 << 30, small_limit] {
                 let budget = Budget { memory_bytes_max, ..Budget::default() };
                 let options = CheckOptions { budget, ..CheckOptions::default() };
                 let import = ImportOptions { format: None, keyed };
                 let file = ForeignFile { open: || Ok(text.as_slice()), import, bytes: text.len() as u64 };
                 let streamed = judge_records(file, &models, &options).unwrap();
                 prop_assert_eq!(streamed.format, format);
-                for (streamed, whole) in streamed.judged.verdicts.iter().zip(&whole) {
-                    let both = [streamed.judgement, whole.judgement];
-                    let may_be_unknown = memory_bytes_max == little || whole.checker == "linearizable";
+                for (streamed, in_memory) in streamed.judged.verdicts.iter().zip(&in_memory) {
+                    let both = [streamed.judgement, in_memory.judgement];
+                    let may_be_unknown = memory_bytes_max == small_limit || in_memory.checker == "linearizable";
                     let is_same = both[0] == both[1] || (may_be_unknown && both[0] == Judgement::Unknown);
                     let text = String::from_utf8_lossy(&text);
-                    prop_assert!(is_same, "{form:?} of {memory_bytes_max}: {streamed:#?}\n{whole:#?}\n{text}");
+                    prop_assert!(is_same, "{form:?} of {memory_bytes_max}: {streamed:#?}\n{in_memory:#?}\n{text}");
                     if both[0] == Judgement::Holds {
-                        prop_assert_eq!(&streamed.evidence, &whole.evidence, "{}", text);
+                        prop_assert_eq!(&streamed.evidence, &in_memory.evidence, "{}", text);
                     }
                 }
             }
-            for (found, expected) in whole.iter().zip(&expected) {
+            for (found, expected) in in_memory.iter().zip(&expected) {
                 // The evidence may differ if values are ordered differently.
                 let both = [found.judgement, expected.judgement];
                 let is_same =
@@ -147,10 +147,10 @@ fn verdicts_do_not_depend_on_the_form() {
     if let Err(error) = outcome {
         panic!("{error}");
     }
-    for (model, said) in models.iter().zip(said.take()) {
-        println!("{model}: holds, violated, unknown: {said:?}");
-        let [holds, violated, _] = said;
-        assert!(soak::is_quick() || holds > 25 && violated > 25, "{model} says hardly ever one of both: {said:?}");
+    for (model, counts) in models.iter().zip(counts.take()) {
+        println!("{model}: holds, violated, unknown: {counts:?}");
+        let [holds, violated, _] = counts;
+        assert!(soak::is_quick() || holds > 25 && violated > 25, "{model} says hardly ever one of both: {counts:?}");
     }
 }
 

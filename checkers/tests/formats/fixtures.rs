@@ -29,8 +29,8 @@ fn imported_histories_get_their_expected_verdicts() {
     for (name, models) in FILES {
         let bytes = std::fs::read(directory.join(name)).unwrap();
         let recording = read_recording(bytes.as_slice(), &ImportOptions::default()).unwrap();
-        let about = applicable(&recording);
-        assert!(models.iter().all(|model| about.contains(model)), "{name}: {about:?}");
+        let selected = applicable(&recording);
+        assert!(models.iter().all(|model| selected.contains(model)), "{name}: {selected:?}");
         let case = Case { recording: Some(recording), ..Case::default() };
         let verdicts = judge(&case, models, &CheckOptions::default()).unwrap();
         let expected = if name.starts_with("good") { Judgement::Holds } else { Judgement::Violated };
@@ -48,8 +48,8 @@ fn partly_keyed_history_depends_on_the_keyed_option() {
     let bytes = std::fs::read(path).unwrap();
     for (keyed, expected) in [(None, Judgement::Violated), (Some(true), Judgement::Holds)] {
         let recording = read_recording(bytes.as_slice(), &ImportOptions { keyed, format: None }).unwrap();
-        let is_told = recording.notes.iter().any(|note| note.starts_with("1 completion is not a pair"));
-        assert_eq!(is_told, keyed.is_some(), "{:?}", recording.notes);
+        let has_note = recording.notes.iter().any(|note| note.starts_with("1 completion is not a pair"));
+        assert_eq!(has_note, keyed.is_some(), "{:?}", recording.notes);
         let case = Case { recording: Some(recording), ..Case::default() };
         let verdicts = judge(&case, &["set", "set-full"], &CheckOptions::default()).unwrap();
         assert!(verdicts.iter().all(|verdict| verdict.judgement == expected), "{keyed:?}: {verdicts:?}");

@@ -16,9 +16,9 @@ fn read(text: &str) -> Recording {
 }
 
 /// A reader that returns one byte at a time, so that every form extends past the window.
-struct Trickle<'a>(&'a [u8]);
+struct OneByteReader<'a>(&'a [u8]);
 
-impl Read for Trickle<'_> {
+impl Read for OneByteReader<'_> {
     fn read(&mut self, buffer: &mut [u8]) -> std::io::Result<usize> {
         let count = usize::from(!self.0.is_empty() && !buffer.is_empty());
         buffer[..count].copy_from_slice(&self.0[..count]);
@@ -75,8 +75,8 @@ fn edn_comes_in_lines_lists_and_vectors() {
     ] {
         let other = read(&text);
         assert_eq!((values(&other), other.notes.len()), (values(&lines), 0), "{text}");
-        let trickled = read_recording(Trickle(text.as_bytes()), &ImportOptions::default()).unwrap();
-        assert_eq!(trickled.records, other.records, "{text}");
+        let bytewise = read_recording(OneByteReader(text.as_bytes()), &ImportOptions::default()).unwrap();
+        assert_eq!(bytewise.records, other.records, "{text}");
     }
 }
 
@@ -152,8 +152,8 @@ fn json_comes_in_lines_and_arrays() {
     assert_eq!(lines.records[2].f.as_ref(), "start");
     let array = format!("[{}]", text.trim_end().replace('\n', ",\n"));
     assert_eq!(values(&read(&array)), expected);
-    let trickled = read_recording(Trickle(array.as_bytes()), &ImportOptions::default()).unwrap();
-    assert_eq!(values(&trickled), expected);
+    let bytewise = read_recording(OneByteReader(array.as_bytes()), &ImportOptions::default()).unwrap();
+    assert_eq!(values(&bytewise), expected);
 }
 
 #[test]
@@ -205,12 +205,13 @@ fn transaction_formats_become_micro_operations() {
         ["ok 0 [[:w 0 1]]", "ok 0 [[:w 0 2]]", "ok 1 [[:r 0 2] [:w 1 1]]", "ok 2 [[:r 0 1] [:r 1 1]]"]
     );
 
-    let of = |write: &str, success: bool| format!(r#"{{"write":{write},"variable":1,"value":5,"success":{success}}}"#);
+    let event =
+        |write: &str, success: bool| format!(r#"{{"write":{write},"variable":1,"value":5,"success":{success}}}"#);
     let dbcop = format!(
         r#"{{"params":{{"id":0}},"info":"x","data":[[{{"events":[{},{}],"success":true}}],[{{"events":[{}],"success":false}}]]}}"#,
-        of("true", true),
-        of("false", true),
-        of("true", true)
+        event("true", true),
+        event("false", true),
+        event("true", true)
     );
     let recording = read(&dbcop);
     assert_eq!(recording.format, Some(Format::Dbcop));
@@ -221,22 +222,23 @@ fn transaction_formats_become_micro_operations() {
 }
 
 /// Returns a description of the mismatch if importing `text` does not give the expected error.
-fn refused(text: &str, format: Option<Format>, expected: &str) -> Option<String> {
+fn error_mismatch(text: &str, format: Option<Format>, expected: &str) -> Option<String> {
     let error = |bytes: &mut dyn Read, format| {
         let read = read_recording(bytes, &ImportOptions { format, keyed: None });
         read.map_or_else(|error| error.to_string(), |_| "nothing".to_owned())
     };
     let complete = error(&mut text.as_bytes(), format);
-    let trickled = error(&mut Trickle(text.as_bytes()), format.or(Format::guess(text.as_bytes())));
-    let same = trickled == complete || format.or(Format::guess(text.as_bytes())).is_none();
+    let bytewise = error(&mut OneByteReader(text.as_bytes()), format.or(Format::guess(text.as_bytes())));
+    let same = bytewise == complete || format.or(Format::guess(text.as_bytes())).is_none();
     (!complete.starts_with(expected) || !same)
-        .then(|| format!("\nexpected: {expected}\nsaid:     {complete}\nor:       {trickled}"))
+        .then(|| format!("\nexpected: {expected}\nsaid:     {complete}\nor:       {bytewise}"))
 }
 
 #[test]
 fn errors_have_line_and_column() {
-    let mut wrong = Vec::new();
-    let mut check = |text: &str, format: Option<Format>, expected: &str| wrong.extend(refused(text, format, expected));
+    let mut mismatches = Vec::new();
+    let mut check =
+        |text: &str, format: Option<Format>, expected: &str| mismatches.extend(error_mismatch(text, format, expected));
     let edn = Some(Format::Edn);
     check(&MAPS.replace(":ok", ":okay"), None, "line 2, column 21: :okay is not an event type\nhelp: write invoke, ok");
     check(&MAPS.replace(":type :ok", ""), None, "line 2, column 1: this record has no event type");
@@ -281,7 +283,7 @@ fn errors_have_line_and_column() {
     check("w(1,2,3,4)\nx(1,2,3,4)\n", None, "line 2, column 1: expected w(");
     check("w 1 2\nr 1\n", None, "line 2, column 1: expected `w key value`");
     check("a story\nabout something else\n", None, "the format of the file was not recognized");
-    assert!(wrong.is_empty(), "{}", wrong.join("\n"));
+    assert!(mismatches.is_empty(), "{}", mismatches.join("\n"));
 }
 
 /// If a crash truncates a file at any point, its complete records are still read.
@@ -336,8 +338,8 @@ fn keys_are_taken_from_pairs() {
 
 #[test]
 fn operations_are_paired_as_jepsen_does() {
-    let one = |text: &str| read(text);
-    let reused = one("0 :invoke :write 1\n0 :info :write :timed-out\n0 :invoke :write 2\n0 :ok :write 2\n");
+    let parse = |text: &str| read(text);
+    let reused = parse("0 :invoke :write 1\n0 :info :write :timed-out\n0 :invoke :write 2\n0 :ok :write 2\n");
     let operations = reused.operations().unwrap();
     let [open, done] = operations.all.as_slice() else { panic!("{operations:?}") };
     assert_eq!((open.outcome, open.ended, open.value().to_string().as_str()), (Outcome::Info, None, "1"));
@@ -349,14 +351,16 @@ fn operations_are_paired_as_jepsen_does() {
         ]
     );
 
-    let bare = one("{:type :ok :process 0 :f :txn :value 1}\n{:type :ok :process 1 :f :txn :value 2}\n\
-                    {:type :ok :process 0 :f :txn :value 3}\n");
+    let bare = parse(
+        "{:type :ok :process 0 :f :txn :value 1}\n{:type :ok :process 1 :f :txn :value 2}\n\
+                    {:type :ok :process 0 :f :txn :value 3}\n",
+    );
     let operations = bare.operations().unwrap();
     let spans: Vec<_> = operations.all.iter().map(|operation| (operation.began, operation.ended)).collect();
     assert_eq!(spans, [(0, Some(0)), (0, Some(1)), (0, Some(2))]);
     assert!(operations.notes[0].starts_with("3 completions have no invocation"));
 
-    let nameless = one(
+    let nameless = parse(
         "{:type :invoke :f :read}\n{:type :invoke :f :write :value 1}\n{:type :invoke :f :write :value 2}\n\
                         {:type :ok :f :write :value 1}\n{:type :ok :f :read :value 2}\n{:type :ok :f :write :value 2}\n",
     );
@@ -377,7 +381,7 @@ fn operations_are_paired_as_jepsen_does() {
             "line 3: this record could complete any of 2 write operations in flight",
         ),
     ] {
-        let error = one(text).operations().expect_err("a mistake").to_string();
+        let error = parse(text).operations().expect_err("a mistake").to_string();
         assert!(error.starts_with(problem), "{error}");
     }
 }
@@ -479,8 +483,8 @@ fn round_trip(mut records: Vec<hearsay_checkers::record::Record>, to: ExportForm
     let again = read_recording(bytes.as_slice(), &options)
         .unwrap_or_else(|error| panic!("{error}\n{}", String::from_utf8_lossy(&bytes)));
     assert_eq!(again.records, recording.records, "{}", String::from_utf8_lossy(&bytes));
-    let trickled = read_recording(Trickle(&bytes), &options).unwrap();
-    assert_eq!(trickled.records, recording.records);
+    let bytewise = read_recording(OneByteReader(&bytes), &options).unwrap();
+    assert_eq!(bytewise.records, recording.records);
     if let Some(guessed) = Format::guess(&bytes) {
         assert_eq!(guessed, format, "{}", String::from_utf8_lossy(&bytes));
     }
@@ -541,9 +545,9 @@ proptest! {
         bytes.truncate(end.index(bytes.len() + 1));
         for format in Format::ALL.map(Some).into_iter().chain([None]) {
             let complete = stream_records(bytes.as_slice(), format, |record| drop(record.value.to_string())).map_err(|error| error.to_string());
-            let trickled = stream_records(Trickle(&bytes), complete.as_ref().ok().map(|streamed| streamed.format).or(format), |_| {}).map_err(|error| error.to_string());
+            let bytewise = stream_records(OneByteReader(&bytes), complete.as_ref().ok().map(|streamed| streamed.format).or(format), |_| {}).map_err(|error| error.to_string());
             if complete.is_ok() || format.is_some() {
-                prop_assert_eq!(complete, trickled);
+                prop_assert_eq!(complete, bytewise);
             }
             if let Ok(recording) = read_recording(bytes.as_slice(), &ImportOptions { format, keyed: None }) {
                 let _ = recording.operations();
@@ -565,8 +569,8 @@ fn direct_transaction_import_matches_the_records() {
         assert_eq!(read.map(|(format, history)| (Some(format), Some(history))), Some((format, expected)), "{name}");
     }
     assert!(read_transactions("{:f :read}".as_bytes(), None).unwrap().is_none());
-    let wrong = read_transactions("w(1,2,0,0)\nw(1,2,0)\n".as_bytes(), None).unwrap_err().to_string();
-    assert!(wrong.starts_with("line 2, column "), "{wrong}");
+    let error = read_transactions("w(1,2,0,0)\nw(1,2,0)\n".as_bytes(), None).unwrap_err().to_string();
+    assert!(error.starts_with("line 2, column "), "{error}");
 }
 
 /// The same history is read identically from CSV, EDN and JSON.
@@ -621,8 +625,8 @@ fn tables_are_read_as_edn_and_json_are() {
         };
         assert_eq!((read.format, &read.notes), (Some(Format::Csv), &Vec::new()), "{form}");
         assert_eq!(strip(&read), strip(&edn), "{form}");
-        let trickled = read_recording(Trickle(text.as_bytes()), &ImportOptions::default()).unwrap();
-        assert_eq!(trickled.records, read.records, "{form}");
+        let bytewise = read_recording(OneByteReader(text.as_bytes()), &ImportOptions::default()).unwrap();
+        assert_eq!(bytewise.records, read.records, "{form}");
     }
 }
 
@@ -646,7 +650,10 @@ fn the_last_row_may_be_cut_off() {
 #[test]
 fn a_row_may_be_a_complete_operation() {
     let recording = read("op;client;value;start;end\nwrite;a;1;10;30\nread;b;1;20;25\nwrite;b;2;40;\n");
-    let shown = recording.records.iter().map(|it| format!("{} {} {} {:?}", it.kind.as_str(), it.f, it.value, it.time));
+    let shown = recording
+        .records
+        .iter()
+        .map(|record| format!("{} {} {} {:?}", record.kind.as_str(), record.f, record.value, record.time));
     assert_eq!(
         shown.collect::<Vec<_>>(),
         [
@@ -659,16 +666,16 @@ fn a_row_may_be_a_complete_operation() {
         ]
     );
     assert_eq!(
-        recording.records.iter().map(|it| (it.index, it.line)).collect::<Vec<_>>(),
+        recording.records.iter().map(|record| (record.index, record.line)).collect::<Vec<_>>(),
         [(0, 2), (1, 3), (2, 3), (3, 2), (4, 4), (5, 4)]
     );
 }
 
 #[test]
 fn tables_that_would_be_misread_are_refused() {
-    let mut wrong = Vec::new();
+    let mut mismatches = Vec::new();
     let mut check = |rows: &str, expected: &str| {
-        wrong.extend(refused(&format!("process,type,f,value,time\n{rows}"), None, expected));
+        mismatches.extend(error_mismatch(&format!("process,type,f,value,time\n{rows}"), None, expected));
     };
     check("0,ok,read,1,5\n0,yes,read,1,5\n", "line 3, column 3: \"yes\" is not an event type");
     check("0,ok,read,[1,2],5\n", "line 2, column 17: this row has 6 cells, but the header has 5\nhelp: put quotes");
@@ -677,9 +684,13 @@ fn tables_that_would_be_misread_are_refused() {
     check("0,ok,read,1,soon\n", "line 2, column 13: \"soon\" is not a time");
     check("0,ok,read,[1 2,5\n", "line 2, column 11: this cell is not valid JSON or EDN: the value is incomplete");
     check("0,ok,read,\"1,5\n0,ok,read,1,6\n", "line 2, column 11: this quote is never closed");
-    wrong.extend(refused("process,f,value\n0,read,1\n", None, "line 1, column 1: no field gives the start and end"));
-    wrong.extend(refused("0,ok,read,1\n", Some(Format::Csv), "line 1, column 1: the table has no header"));
-    assert!(wrong.is_empty(), "{}", wrong.join("\n"));
+    mismatches.extend(error_mismatch(
+        "process,f,value\n0,read,1\n",
+        None,
+        "line 1, column 1: no field gives the start and end",
+    ));
+    mismatches.extend(error_mismatch("0,ok,read,1\n", Some(Format::Csv), "line 1, column 1: the table has no header"));
+    assert!(mismatches.is_empty(), "{}", mismatches.join("\n"));
 }
 
 /// Known names match in any letter case. Unknown names keep their spelling.
@@ -702,10 +713,10 @@ fn names_come_in_any_letter_case() {
     }
     let operations = read("{:process 3 :type :ok :f :TXN :value [[:R 1 nil] [:Append 2 \"W\"]]}\n");
     assert_eq!(values(&operations), ["[[:r 1 nil] [:append 2 \"W\"]]"]);
-    let kept = read("{:process 3 :type :ok :f :myOp :value 5 :op :other}\n");
-    assert_eq!((kept.records[0].f.as_ref(), kept.notes.len()), ("myOp", 1));
-    let odd = read("{\"type\":\"ok\",\"f\":\"read\",\"value\":[NaN,-Infinity,123456789012345678901]}\n");
-    assert_eq!(values(&odd), ["[##NaN ##-Inf 123456789012345678901]"]);
+    let unknown_name = read("{:process 3 :type :ok :f :myOp :value 5 :op :other}\n");
+    assert_eq!((unknown_name.records[0].f.as_ref(), unknown_name.notes.len()), ("myOp", 1));
+    let special_numbers = read("{\"type\":\"ok\",\"f\":\"read\",\"value\":[NaN,-Infinity,123456789012345678901]}\n");
+    assert_eq!(values(&special_numbers), ["[##NaN ##-Inf 123456789012345678901]"]);
 }
 
 /// Concatenated files from Windows have a byte order mark at the start of each part.

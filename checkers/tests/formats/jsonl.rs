@@ -36,7 +36,7 @@ fn keys_in_any_order_and_empty_lines_are_fine() {
 
 /// A file that is truncated at any point still gives a correct history.
 #[test]
-fn a_run_that_ended_anywhere_is_readable() {
+fn a_file_truncated_anywhere_is_readable() {
     let complete = read_jsonl(GOOD.as_bytes()).unwrap();
     for end in 0..GOOD.len() {
         let text = &GOOD[..end];
@@ -54,7 +54,7 @@ fn a_run_that_ended_anywhere_is_readable() {
 }
 
 #[track_caller]
-fn refused(text: &str, problem: &str) {
+fn assert_refused(text: &str, problem: &str) {
     let error = read_jsonl(text.as_bytes()).expect_err("a mistake").to_string();
     assert_eq!(error, problem);
 }
@@ -63,11 +63,11 @@ fn refused(text: &str, problem: &str) {
 fn malformed_lines_have_line_and_column() {
     let expected = "; expected an event such as {\"index\":0,\"time\":12,\"type\":\"invoke\",\"process\":3,\
                     \"f\":\"write\",\"key\":\"k1\",\"value\":7}";
-    refused(
+    assert_refused(
         &GOOD.replace("\"time\":1500", "\"time\":-5"),
         &format!("line 2, column 20: invalid value: integer `-5`, expected u64{expected}"),
     );
-    refused(
+    assert_refused(
         &GOOD.replace(
             "\"type\":\"invoke\",\"process\":4,\"f\":\"delete\"",
             "\"type\":\"begin\",\"process\":4,\"f\":\"delete\"",
@@ -76,10 +76,10 @@ fn malformed_lines_have_line_and_column() {
             "line 5, column 37: unknown variant `begin`, expected one of `invoke`, `ok`, `fail`, `info`{expected}"
         ),
     );
-    refused("not json\n", &format!("line 1, column 2: expected ident{expected}"));
-    refused("{\"index\":0}\n", &format!("line 1, column 11: missing field `time`{expected}"));
+    assert_refused("not json\n", &format!("line 1, column 2: expected ident{expected}"));
+    assert_refused("{\"index\":0}\n", &format!("line 1, column 11: missing field `time`{expected}"));
     let endless = "x".repeat(3 << 20);
-    refused(&endless, "line 1, column 1048576: the line is longer than 1048576 bytes");
+    assert_refused(&endless, "line 1, column 1048576: the line is longer than 1048576 bytes");
     let mut bytes = GOOD.as_bytes().to_vec();
     bytes[70] = 0xff;
     assert!(read_jsonl(bytes.as_slice()).unwrap_err().to_string().starts_with("line 1, column "));
@@ -137,7 +137,7 @@ fn impossible_sequences_name_the_event() {
     ];
     for (good, bad, problem) in cases {
         assert!(GOOD.contains(good), "{good}");
-        refused(&GOOD.replacen(good, bad, 1), problem);
+        assert_refused(&GOOD.replacen(good, bad, 1), problem);
     }
 }
 
@@ -206,9 +206,9 @@ fn every_model_file_is_registered_once() {
 }
 
 #[test]
-fn an_unknown_checker_is_named_with_the_known_ones() {
+fn an_unknown_model_error_suggests_known_models() {
     let case = dsl::case("p1 w x=5 [0..10]").unwrap();
-    let told = |name| judge(&case, &["monotonic-reads", name], &Default::default()).unwrap_err().to_string();
-    assert_eq!(told("monotone-reads"), "unknown model `monotone-reads`\nhelp: did you mean `monotonic-reads`?");
-    assert!(told("atomic").starts_with("unknown model `atomic`\nhelp: the models are read-your-writes, "));
+    let error_for = |name| judge(&case, &["monotonic-reads", name], &Default::default()).unwrap_err().to_string();
+    assert_eq!(error_for("monotone-reads"), "unknown model `monotone-reads`\nhelp: did you mean `monotonic-reads`?");
+    assert!(error_for("atomic").starts_with("unknown model `atomic`\nhelp: the models are read-your-writes, "));
 }

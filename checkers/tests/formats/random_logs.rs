@@ -229,7 +229,10 @@ fn check(recording: Recording) -> Judgement {
     if verdicts.iter().any(|verdict| verdict.judgement == Judgement::Violated) {
         return Judgement::Violated;
     }
-    verdicts.iter().find(|verdict| verdict.checker == "linearizable").map_or(Judgement::Unknown, |it| it.judgement)
+    verdicts
+        .iter()
+        .find(|verdict| verdict.checker == "linearizable")
+        .map_or(Judgement::Unknown, |verdict| verdict.judgement)
 }
 
 #[test]

@@ -11,25 +11,25 @@ fn recording(text: &str) -> Recording {
     read_recording(text.as_bytes(), &ImportOptions::default()).unwrap_or_else(|error| panic!("{error}\n{text}"))
 }
 
-fn judged_with(recording: &Recording, model: &str, options: &CheckOptions) -> Verdict {
+fn check_with(recording: &Recording, model: &str, options: &CheckOptions) -> Verdict {
     let case = Case { recording: Some(recording.clone()), ..Case::default() };
     judge(&case, &[model], options).unwrap().remove(0)
 }
 
-fn judged(text: &str, model: &str) -> Verdict {
-    judged_with(&recording(text), model, &CheckOptions::default())
+fn check(text: &str, model: &str) -> Verdict {
+    check_with(&recording(text), model, &CheckOptions::default())
 }
 
-fn told(verdict: &Verdict) -> String {
+fn explanation_of(verdict: &Verdict) -> String {
     verdict.explanation.join(" ")
 }
 
 /// Converts lines of `process type f value`, with optional extra fields, to EDN.
 fn edn(lines: &str) -> String {
     let line = |line: &str| {
-        let (words, more) = line.split_once('|').unwrap_or((line, ""));
-        let words: Vec<&str> = words.split_whitespace().collect();
-        let [process, kind, f, value @ ..] = words.as_slice() else { panic!("{line}") };
+        let (tokens, more) = line.split_once('|').unwrap_or((line, ""));
+        let tokens: Vec<&str> = tokens.split_whitespace().collect();
+        let [process, kind, f, value @ ..] = tokens.as_slice() else { panic!("{line}") };
         let process = if *process == "-" { String::new() } else { format!(":process {process}, ") };
         format!("{{{process}:type :{kind}, :f :{f}, :value {}{more}}}\n", value.join(" "))
     };
@@ -56,11 +56,11 @@ fn logs_of_clients_put_together_are_ordered_by_time() {
         ([STALE_READER, WRITER], Judgement::Violated),
     ] {
         let text = edn(&parts.concat());
-        let verdict = judged(&text, "linearizable");
+        let verdict = check(&text, "linearizable");
         assert_eq!(verdict.judgement, judgement, "{text}{verdict:#?}");
         let notes = recording(&text).notes.join(" ");
-        let moved = parts != [WRITER, STALE_READER];
-        assert_eq!(notes.contains("sorted by their time"), moved, "{notes}");
+        let is_reordered = parts != [WRITER, STALE_READER];
+        assert_eq!(notes.contains("sorted by their time"), is_reordered, "{notes}");
     }
 }
 
@@ -70,12 +70,12 @@ fn an_index_that_restarts_does_not_order_records() {
         (0..).zip(part.lines()).map(|(index, line)| format!("{line}, :index {index}\n")).collect()
     };
     let text = edn(&(numbered(GOOD_READER) + &numbered(WRITER)));
-    assert_eq!(judged(&text, "linearizable").judgement, Judgement::Holds);
+    assert_eq!(check(&text, "linearizable").judgement, Judgement::Holds);
     let records = recording(&text).records;
     assert!((0..).zip(&records).all(|(at, record)| record.index == at), "{records:?}");
     // Without times, the order between processes is unknown.
     let untimed = text.replace(", :time", ", :at");
-    let verdict = judged(&untimed, "linearizable");
+    let verdict = check(&untimed, "linearizable");
     assert_eq!(verdict.judgement, Judgement::Unknown, "{verdict:#?}");
     assert!(
         recording(&untimed).notes.join(" ").contains("Line 5: the index restarts"),
@@ -92,7 +92,7 @@ fn an_index_per_operation_preserves_overlap() {
         1 ok read nil |, :index 1
         1 invoke read nil |, :index 2
         1 ok read 1 |, :index 2");
-    assert_eq!(judged(&text, "linearizable").judgement, Judgement::Holds);
+    assert_eq!(check(&text, "linearizable").judgement, Judgement::Holds);
 }
 
 #[test]
@@ -116,11 +116,11 @@ fn an_invocation_stays_before_its_completion_when_times_are_equal() {
         0 ok write 1 |, :time 3
         0 invoke write 2 |, :time 5
         0 ok write 2 |, :time 5");
-    let verdict = judged(&text, "linearizable");
+    let verdict = check(&text, "linearizable");
     assert_eq!(verdict.judgement, Judgement::Holds, "{verdict:#?}");
     // Some log viewers save the newest record first.
     let lines: Vec<&str> = text.lines().rev().collect();
-    assert_eq!(judged(&lines.join("\n"), "linearizable").judgement, Judgement::Holds);
+    assert_eq!(check(&lines.join("\n"), "linearizable").judgement, Judgement::Holds);
 }
 
 #[test]
@@ -131,14 +131,14 @@ fn a_backward_clock_is_noted_and_causes_no_violation() {
         0 ok write 2 |, :time 6
         0 invoke read nil |, :time 7
         0 ok read 2 |, :time 8\n";
-    assert_eq!(judged(&edn(alone), "linearizable").judgement, Judgement::Holds);
+    assert_eq!(check(&edn(alone), "linearizable").judgement, Judgement::Holds);
     let notes = recording(&edn(alone)).notes.join(" ");
     assert!(notes.contains("Line 3: the clock went back") && notes.contains("checked in file order"), "{notes}");
     let with_another = format!("{alone}1 invoke read nil |, :time 1\n1 ok read nil |, :time 2\n");
-    let verdict = judged(&edn(&with_another), "linearizable");
+    let verdict = check(&edn(&with_another), "linearizable");
     assert_eq!(verdict.judgement, Judgement::Unknown, "{verdict:#?}");
     let stale = with_another.replace("0 ok read 2", "0 ok read 1");
-    assert_eq!(judged(&edn(&stale), "sequential").judgement, Judgement::Violated, "sessions have their order");
+    assert_eq!(check(&edn(&stale), "sequential").judgement, Judgement::Violated, "sessions have their order");
 }
 
 #[test]
@@ -155,12 +155,12 @@ fn times_may_be_seconds_or_dates() {
     {
         let text = edn(&parts.concat());
         for text in [dates(&text), seconds(&text)] {
-            assert_eq!(judged(&text, "linearizable").judgement, judgement, "{text}");
+            assert_eq!(check(&text, "linearizable").judgement, judgement, "{text}");
         }
     }
     let text = dates(&edn(&(STALE_READER.to_owned() + WRITER)));
-    let told = told(&judged(&text, "linearizable"));
-    assert!(told.contains("acknowledged at 0.006 s") || told.contains("by 0.006 s"), "{told}");
+    let explanation = explanation_of(&check(&text, "linearizable"));
+    assert!(explanation.contains("acknowledged at 0.006 s") || explanation.contains("by 0.006 s"), "{explanation}");
     assert!(recording(&text).notes.join(" ").contains("relative to 2024-05-06T05:08:09Z"));
 }
 
@@ -169,10 +169,14 @@ fn a_process_may_have_a_name() {
     let text = edn(&(WRITER.to_owned() + STALE_READER)).replace(":process 0", ":process :writer");
     let text = text.replace(":process 1", ":process \"client-a\"") + &edn(":nemesis info kill nil");
     for model in ["linearizable", "regular", "monotonic-quorum-reads"] {
-        let verdict = judged(&text, model);
+        let verdict = check(&text, model);
         if model != "monotonic-quorum-reads" {
             assert_eq!(verdict.judgement, Judgement::Violated, "{verdict:#?}");
-            assert!(told(&verdict).contains("client-a") && !told(&verdict).contains("rocess"), "{}", told(&verdict));
+            assert!(
+                explanation_of(&verdict).contains("client-a") && !explanation_of(&verdict).contains("rocess"),
+                "{}",
+                explanation_of(&verdict)
+            );
             let case = Case { recording: Some(recording(&text)), ..Case::default() };
             let svg = timeline_svg(&case, &verdict).unwrap();
             assert!(svg.contains(">client-a<") && !svg.contains("process 2"), "{svg}");
@@ -181,27 +185,35 @@ fn a_process_may_have_a_name() {
     let own =
         edn(":a invoke write 1\n:a ok write 1\n:a invoke write 2\n:a info write 2\n:a invoke write 3\n:a ok write 3
         :a invoke read nil\n:a ok read 1\n");
-    let verdict = judged(&own, "linearizable");
+    let verdict = check(&own, "linearizable");
     assert_eq!(verdict.judgement, Judgement::Violated);
-    assert!(told(&verdict).contains("a wrote 3") && told(&verdict).contains("line 6"), "{}", told(&verdict));
+    assert!(
+        explanation_of(&verdict).contains("a wrote 3") && explanation_of(&verdict).contains("line 6"),
+        "{}",
+        explanation_of(&verdict)
+    );
 }
 
 #[test]
 fn completions_without_a_process_find_their_invocations() {
     let good = edn("- invoke write 1\n- invoke write 2\n- ok write 2\n- ok write 1\n- invoke read nil\n- ok read 1");
-    assert_eq!(judged(&good, "linearizable").judgement, Judgement::Holds, "{:?}", judged(&good, "linearizable"));
+    assert_eq!(check(&good, "linearizable").judgement, Judgement::Holds, "{:?}", check(&good, "linearizable"));
     for model in ["read-your-writes", "causal", "sequential", "pram"] {
-        let verdict = judged(&good, model);
+        let verdict = check(&good, model);
         assert_eq!(verdict.judgement, Judgement::Unknown);
-        assert!(told(&verdict).contains("no operation has a `process`"), "{verdict:?}");
+        assert!(explanation_of(&verdict).contains("no operation has a `process`"), "{verdict:?}");
     }
     let stale = edn("- invoke write 1\n- ok write 1\n- invoke write 2\n- ok write 2\n- invoke read nil\n- ok read 1");
-    let verdict = judged(&stale, "linearizable");
+    let verdict = check(&stale, "linearizable");
     assert_eq!(verdict.judgement, Judgement::Violated);
-    assert!(told(&verdict).contains("a client wrote 2") && !told(&verdict).contains("rocess"), "{}", told(&verdict));
+    assert!(
+        explanation_of(&verdict).contains("a client wrote 2") && !explanation_of(&verdict).contains("rocess"),
+        "{}",
+        explanation_of(&verdict)
+    );
     let transactions = edn("- invoke txn [[:append :x 1]]\n- invoke txn [[:r :x nil]]\n- invoke txn [[:r :y nil]]
         - ok txn [[:append :x 1]]\n- ok txn [[:r :y []]]\n- ok txn [[:r :x []]]");
-    assert_eq!(judged(&transactions, "strict-serializable").judgement, Judgement::Holds);
+    assert_eq!(check(&transactions, "strict-serializable").judgement, Judgement::Holds);
 }
 
 #[test]
@@ -220,11 +232,11 @@ fn an_ambiguous_completion_is_refused_if_it_matters() {
             - ok read {first}\n- ok read {second}"
         ))
     };
-    assert_eq!(judged(&reads(1, 2), "linearizable").judgement, Judgement::Holds);
-    let unsure = judged(&reads(2, 1), "linearizable");
+    assert_eq!(check(&reads(1, 2), "linearizable").judgement, Judgement::Holds);
+    let unsure = check(&reads(2, 1), "linearizable");
     assert_eq!(unsure.judgement, Judgement::Unknown, "{unsure:#?}");
-    assert!(told(&unsure).contains("Line 7 could be the completion of any of several"), "{unsure:#?}");
-    assert_eq!(judged(&reads(2, 7), "linearizable").judgement, Judgement::Violated);
+    assert!(explanation_of(&unsure).contains("Line 7 could be the completion of any of several"), "{unsure:#?}");
+    assert_eq!(check(&reads(2, 7), "linearizable").judgement, Judgement::Violated);
 }
 
 #[test]
@@ -239,8 +251,8 @@ fn clock_error_allows_only_reads_within_the_error() {
     };
     let options = CheckOptions { clock_error: 5_000_000, ..CheckOptions::default() };
     for (gap, judgement) in [(5_000_001, Judgement::Violated), (5_000_000, Judgement::Holds), (1, Judgement::Holds)] {
-        assert_eq!(judged(&late(gap), "linearizable").judgement, Judgement::Violated);
-        let verdict = judged_with(&recording(&late(gap)), "linearizable", &options);
+        assert_eq!(check(&late(gap), "linearizable").judgement, Judgement::Violated);
+        let verdict = check_with(&recording(&late(gap)), "linearizable", &options);
         assert_eq!(verdict.judgement, judgement, "{gap} {verdict:#?}");
         assert!(verdict.assumptions.contains(&"Client clocks differ by at most 5 ms.".to_owned()), "{verdict:?}");
     }
@@ -249,9 +261,12 @@ fn clock_error_allows_only_reads_within_the_error() {
         "0 invoke write 1 |, :time 1\n0 ok write 1 |, :time 2\n0 invoke write 2 |, :time 3\n0 ok write 2 |, :time 4
         0 invoke read nil |, :time 5\n0 ok read 1 |, :time 6",
     );
-    assert_eq!(judged_with(&recording(&own), "linearizable", &options).judgement, Judgement::Violated);
-    let untimed = judged_with(&recording(&own.replace(":time", ":at")), "regular", &options);
-    assert!(untimed.judgement == Judgement::Unknown && told(&untimed).contains("without timestamps"), "{untimed:?}");
+    assert_eq!(check_with(&recording(&own), "linearizable", &options).judgement, Judgement::Violated);
+    let untimed = check_with(&recording(&own.replace(":time", ":at")), "regular", &options);
+    assert!(
+        untimed.judgement == Judgement::Unknown && explanation_of(&untimed).contains("without timestamps"),
+        "{untimed:?}"
+    );
 }
 
 #[test]
@@ -259,13 +274,17 @@ fn clock_error_applies_to_native_histories() {
     let history = |begin: u64| format!("p0 w x=1 [0..10]\np0 w x=2 [20..30]\np1 r x=1 [{begin}..90]");
     let options = CheckOptions { clock_error: 5_000_000, ..CheckOptions::default() };
     for model in ["linearizable", "regular", "two-atomic"] {
-        let judged = |begin: u64| judge(&dsl::case(&history(begin)).unwrap(), &[model], &options).unwrap().remove(0);
+        let check = |begin: u64| judge(&dsl::case(&history(begin)).unwrap(), &[model], &options).unwrap().remove(0);
         let expected = if model == "two-atomic" { Judgement::Holds } else { Judgement::Violated };
-        assert_eq!(judged(36).judgement, expected, "{model} {:#?}", judged(36));
-        assert_ne!(judged(35).judgement, Judgement::Violated, "{model}");
+        assert_eq!(check(36).judgement, expected, "{model} {:#?}", check(36));
+        assert_ne!(check(35).judgement, Judgement::Violated, "{model}");
     }
     let verdict = judge(&dsl::case(&history(40)).unwrap(), &["linearizable"], &options).unwrap().remove(0);
-    assert!(told(&verdict).contains("at 0.030 s") && !told(&verdict).contains("process 2"), "{}", told(&verdict));
+    assert!(
+        explanation_of(&verdict).contains("at 0.030 s") && !explanation_of(&verdict).contains("process 2"),
+        "{}",
+        explanation_of(&verdict)
+    );
 }
 
 #[test]
@@ -277,7 +296,7 @@ fn known_outcomes_decide_the_verdict() {
         let mut recording = recording(&text);
         recording.know(&Known::parse(known).unwrap()).map(|()| recording)
     };
-    let judgement = |text: &str| judged_with(&known(text).unwrap(), "linearizable", &CheckOptions::default()).judgement;
+    let judgement = |text: &str| check_with(&known(text).unwrap(), "linearizable", &CheckOptions::default()).judgement;
     assert_eq!(judgement(""), Judgement::Holds);
     assert_eq!(judgement("op 2 took effect"), Judgement::Holds, "it may have done so after the reads");
     assert_eq!(judgement("op 2 did not take effect\nop 10 took effect"), Judgement::Holds);
@@ -299,7 +318,7 @@ fn known_outcomes_decide_the_verdict() {
     let read_of_two = text.replace("1 ok read 1", "").replacen(":ok, :f :read, :value 1", ":ok, :f :read, :value 2", 1);
     let mut recording = recording(&read_of_two);
     recording.know(&Known::parse("op 2 did not take effect").unwrap()).unwrap();
-    assert_eq!(judged_with(&recording, "linearizable", &CheckOptions::default()).judgement, Judgement::Violated);
+    assert_eq!(check_with(&recording, "linearizable", &CheckOptions::default()).judgement, Judgement::Violated);
 }
 
 #[test]
@@ -309,8 +328,8 @@ fn streaming_an_unordered_file_is_unknown() {
     for (text, why) in [(&stale, "Line 3: the records are out of order"), (&named, "Line 1: the process is the name")] {
         let file =
             ForeignFile { open: || Ok(text.as_bytes()), import: ImportOptions::default(), bytes: text.len() as u64 };
-        let judged = judge_records(file, &["linearizable"], &CheckOptions::default()).unwrap();
-        assert!(judged.needs_whole && told(&judged.judged.verdicts[0]).contains(why), "{judged:#?}");
+        let checked = judge_records(file, &["linearizable"], &CheckOptions::default()).unwrap();
+        assert!(checked.needs_whole && explanation_of(&checked.judged.verdicts[0]).contains(why), "{checked:#?}");
     }
 }
 
@@ -326,7 +345,7 @@ fn an_unordered_native_history_is_detected_and_can_be_imported() {
         line(2, "invoke", 1, "null") + &line(3, "ok", 1, "1") + &line(0, "invoke", 0, "1") + &line(1, "ok", 0, "1");
     assert!(read_jsonl(text.as_bytes()).unwrap_err().is_out_of_order());
     assert!(!read_jsonl(text.replace("read", "stare").as_bytes()).unwrap_err().is_out_of_order());
-    assert_eq!(judged(&text, "linearizable").judgement, Judgement::Holds);
+    assert_eq!(check(&text, "linearizable").judgement, Judgement::Holds);
 }
 
 /// A step of one of three clients: the client, a choice of function or outcome, and a read's
@@ -402,8 +421,8 @@ proptest! {
                 let import = ImportOptions { format: Some(if format == ExportFormat::Edn { Format::Edn } else { Format::Json }), keyed: Some(false) };
                 let again = read_recording(text.as_bytes(), &import).unwrap();
                 for model in ["linearizable", "regular", "monotonic-reads", "read-your-writes", "causal"] {
-                    let expected = judged_with(&complete, model, &CheckOptions::default());
-                    let found = judged_with(&again, model, &CheckOptions::default());
+                    let expected = check_with(&complete, model, &CheckOptions::default());
+                    let found = check_with(&again, model, &CheckOptions::default());
                     prop_assert_eq!(found.judgement, expected.judgement, "{}\n{:#?}\n{:#?}", text, found, expected);
                     prop_assert_eq!(&found.operations, &expected.operations, "{}", text);
                 }
@@ -417,7 +436,7 @@ proptest! {
         let complete = Recording { records: history(&steps), ..Recording::default() };
         for model in ["linearizable", "regular", "monotonic-quorum-reads"] {
             let judgement = |clock_error: u64| {
-                judged_with(&complete, model, &CheckOptions { clock_error, ..CheckOptions::default() }).judgement
+                check_with(&complete, model, &CheckOptions { clock_error, ..CheckOptions::default() }).judgement
             };
             let (none, some, more) = (judgement(0), judgement(error * 700), judgement(error * 1_400));
             if some == Judgement::Violated {

@@ -63,8 +63,8 @@ fn value(value: u64, is_known: bool) -> String {
 }
 
 fn transaction(steps: &[Step], is_ok: bool) -> String {
-    let micro = |(writes, key, it): &Step| {
-        format!("[:{} {key} {}]", if *writes { "w" } else { "r" }, value(*it, *writes || is_ok))
+    let micro = |(writes, key, operand): &Step| {
+        format!("[:{} {key} {}]", if *writes { "w" } else { "r" }, value(*operand, *writes || is_ok))
     };
     format!(":f :txn, :value [{}]", steps.iter().map(micro).collect::<String>())
 }
@@ -97,14 +97,14 @@ fn the_summary_never_contradicts_a_single_model() {
             case(&operations(&mut random, unique_steps(3)), transaction)
         } else {
             case(&operations(&mut random, unique_steps(1)), |steps, is_ok| {
-                let (writes, key, it) = steps[0];
+                let (writes, key, operand) = steps[0];
                 // Every other history has registers that start at 0 and are also set to 0.
-                let it = if seed % 2 == 0 && (writes || is_ok) {
-                    it.saturating_sub(1).to_string()
+                let operand = if seed % 2 == 0 && (writes || is_ok) {
+                    operand.saturating_sub(1).to_string()
                 } else {
-                    value(it, writes || is_ok)
+                    value(operand, writes || is_ok)
                 };
-                format!(":f :{}, :value [{key} {it}]", if writes { "write" } else { "read" })
+                format!(":f :{}, :value [{key} {operand}]", if writes { "write" } else { "read" })
             })
         };
         for standing in strongest(&case, &options).standings {
@@ -129,7 +129,7 @@ fn has_order(
         let (mut rest, mut state) = (waiting.to_vec(), state);
         let next = rest.remove(at);
         !rest.iter().any(|other| other.is_ok && precedes(other, next))
-            && next.steps.iter().all(|it| step(&mut state, *it) || !next.is_ok)
+            && next.steps.iter().all(|access| step(&mut state, *access) || !next.is_ok)
             && has_order(&rest, state, precedes, step)
     };
     !waiting.iter().any(|operation| operation.is_ok) || (0..waiting.len()).any(can_start)

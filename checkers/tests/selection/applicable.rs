@@ -46,13 +46,14 @@ fn verdicts(recording: &Recording, models: &[&str], options: &CheckOptions) -> V
 fn streamed(operations: &str, timed: bool, models: &[&str], options: &CheckOptions) -> Vec<Verdict> {
     let text = file(operations, timed);
     let import = ImportOptions::default();
-    let foreign = ForeignFile { open: || Ok(text.as_bytes()), import, bytes: text.len() as u64 };
-    judge_records(foreign, models, options).unwrap().judged.verdicts
+    let input = ForeignFile { open: || Ok(text.as_bytes()), import, bytes: text.len() as u64 };
+    judge_records(input, models, options).unwrap().judged.verdicts
 }
 
 /// Returns the overall result. Vacuous verdicts do not weaken the others.
 fn all(verdicts: &[Verdict]) -> Judgement {
-    let any = |judgement| verdicts.iter().any(|it| it.judgement == judgement && !has_nothing_to_judge(it));
+    let any =
+        |judgement| verdicts.iter().any(|verdict| verdict.judgement == judgement && !has_nothing_to_judge(verdict));
     match (any(Judgement::Violated), any(Judgement::Unknown), any(Judgement::Holds)) {
         (true, ..) => Judgement::Violated,
         (_, true, _) | (_, _, false) => Judgement::Unknown,
@@ -122,12 +123,15 @@ fn models_are_selected_by_workload() {
     ] {
         for timed in [false, true] {
             let recording = read(operations, timed, None);
-            let about = applicable(&recording);
+            let selected = applicable(&recording);
             let named: Vec<&str> = models.split(' ').collect();
-            let fits =
-                if named == ["linearizable"] { about.contains(&"linearizable") } else { about.starts_with(&named) };
-            assert!(fits, "{operations}: {about:?}, not {models}");
-            let verdicts = verdicts(&recording, &about, &CheckOptions::default());
+            let fits = if named == ["linearizable"] {
+                selected.contains(&"linearizable")
+            } else {
+                selected.starts_with(&named)
+            };
+            assert!(fits, "{operations}: {selected:?}, not {models}");
+            let verdicts = verdicts(&recording, &selected, &CheckOptions::default());
             assert_eq!(all(&verdicts), expected, "{operations}: {verdicts:#?}");
         }
     }
@@ -186,7 +190,7 @@ fn key_value_pairs_are_detected() {
 #[test]
 fn the_format_determines_the_meaning_of_nil_reads() {
     let stale = "write 1; write 2; read -> nil; read -> 2";
-    for (operations, timed, nil_reads, expected, is_told) in [
+    for (operations, timed, nil_reads, expected, expects_assumption) in [
         (stale, false, None, HOLDS, true),
         (stale, true, None, VIOLATED, true),
         (stale, false, Some(NilReads::Absent), VIOLATED, true),
@@ -206,14 +210,14 @@ fn the_format_determines_the_meaning_of_nil_reads() {
         let options = CheckOptions { nil_reads, ..CheckOptions::default() };
         let verdict = verdicts(&read(operations, timed, None), &["linearizable"], &options).remove(0);
         assert_eq!(verdict.judgement, expected, "{operations}, {timed}, {nil_reads:?}: {verdict:#?}");
-        let told = verdict.assumptions.iter().any(|assumption| assumption.contains("--nil-reads"));
-        assert_eq!(told, is_told, "{operations}, {timed}, {nil_reads:?}: {verdict:#?}");
+        let has_assumption = verdict.assumptions.iter().any(|assumption| assumption.contains("--nil-reads"));
+        assert_eq!(has_assumption, expects_assumption, "{operations}, {timed}, {nil_reads:?}: {verdict:#?}");
         if !operations.contains("cas") {
             let stream = streamed(operations, timed, &["linearizable"], &options).remove(0);
-            let told = stream.assumptions.iter().any(|assumption| assumption.contains("--nil-reads"));
+            let has_assumption = stream.assumptions.iter().any(|assumption| assumption.contains("--nil-reads"));
             assert_eq!(
-                (stream.judgement, told),
-                (expected, is_told),
+                (stream.judgement, has_assumption),
+                (expected, expects_assumption),
                 "{operations}, {timed}, {nil_reads:?}: {stream:#?}"
             );
         }
@@ -223,15 +227,15 @@ fn the_format_determines_the_meaning_of_nil_reads() {
 #[test]
 fn the_format_determines_whether_unexpected_elements_are_allowed() {
     let recording = read("add 1; read -> [1 9]; read -> [1]", true, None);
-    let judged = |set_full_unexpected| {
+    let check = |set_full_unexpected| {
         let mut options = CheckOptions::default();
         options.data.set_full_unexpected = set_full_unexpected;
         let verdict = verdicts(&recording, &["set-full"], &options).remove(0);
-        (verdict.judgement, verdict.assumptions.iter().any(|it| it.contains("set_full_unexpected")))
+        (verdict.judgement, verdict.assumptions.iter().any(|assumption| assumption.contains("set_full_unexpected")))
     };
-    assert_eq!(judged(None), (HOLDS, true));
-    assert_eq!(judged(Some(false)), (HOLDS, true));
-    assert_eq!(judged(Some(true)), (VIOLATED, false));
+    assert_eq!(check(None), (HOLDS, true));
+    assert_eq!(check(Some(false)), (HOLDS, true));
+    assert_eq!(check(Some(true)), (VIOLATED, false));
 }
 
 #[test]

@@ -60,7 +60,7 @@ fn transaction_histories_use_the_isolation_lattice() {
                 {:process 1, :type :ok, :f :txn, :value [[:append y 1] [:r x []]]}\n\
                 {:process 2, :type :invoke, :f :txn, :value [[:r x nil] [:r y nil]]}\n\
                 {:process 2, :type :ok, :f :txn, :value [[:r x [1]] [:r y [1]]]}\n";
-    let of = |text: &str| {
+    let lattice_of = |text: &str| {
         let recording = read_recording(text.as_bytes(), &ImportOptions::default()).unwrap();
         let transactions = TransactionHistory::from_recording(&recording).unwrap();
         let converted = strongest(&Case { transactions, ..Case::default() }, &CheckOptions::default());
@@ -69,7 +69,7 @@ fn transaction_histories_use_the_isolation_lattice() {
         assert_eq!(strongest(&recorded, &CheckOptions::default()), converted);
         converted
     };
-    let lattice = of(skew);
+    let lattice = lattice_of(skew);
     assert_eq!(lattice.strongest(), ["strong-snapshot-isolation"], "{}", lattice.to_text());
     assert_eq!(lattice.weakest_broken(), ["serializable"]);
     let (text, svg) = (lattice.to_text(), lattice.to_svg());
@@ -79,13 +79,13 @@ fn transaction_histories_use_the_isolation_lattice() {
     // Save the diagram for inspection.
     std::fs::write(concat!(env!("CARGO_TARGET_TMPDIR"), "/levels.svg"), svg).unwrap();
     // If one transaction saw the other, the history is serializable in that order.
-    let lattice = of(&skew.replacen("[:r x []]", "[:r x [1]]", 1));
+    let lattice = lattice_of(&skew.replacen("[:r x []]", "[:r x [1]]", 1));
     assert_eq!((lattice.strongest(), lattice.weakest_broken()), (vec!["strict-serializable"], vec![]));
     assert!(lattice.to_text().contains("strict-serializable holds and implies this model"));
 }
 
 #[test]
-fn a_timeline_shows_the_named_operations_and_their_neighbours_and_nothing_else() {
+fn a_timeline_shows_only_the_cited_operations_and_their_neighbors() {
     let mut text = String::from("p1 w x=1 [0..10]\np1 w x=2 [20..30]\np2 r x=2 [40..50]\np2 r x=1 [60..70]\n");
     for other in 0..50 {
         text += &format!("p{} r y=null [{}..{}]\n", 10 + other, other, other + 100);

@@ -18,28 +18,29 @@ pub fn has_order<S: Clone + Ord>(
     initial: S,
     step: &dyn Fn(&S, &RecordedOperation<'_>) -> Vec<S>,
 ) -> bool {
-    fn go_on<S: Clone + Ord>(
+    fn search<S: Clone + Ord>(
         all: &[&RecordedOperation<'_>],
         done: u32,
         state: &S,
         step: &dyn Fn(&S, &RecordedOperation<'_>) -> Vec<S>,
-        vain: &mut BTreeSet<(u32, S)>,
+        visited: &mut BTreeSet<(u32, S)>,
     ) -> bool {
         let left: Vec<usize> = (0..all.len()).filter(|at| done & (1 << at) == 0).collect();
         if left.iter().all(|at| all[*at].outcome == Outcome::Info) {
             return true;
         }
-        if !vain.insert((done, state.clone())) {
+        if !visited.insert((done, state.clone())) {
             return false;
         }
         let first_end = left.iter().filter_map(|at| all[*at].ended).min().unwrap_or(u32::MAX);
         let next = left.iter().filter(|at| all[**at].began <= first_end);
-        next.copied().any(|at| step(state, all[at]).iter().any(|after| go_on(all, done | (1 << at), after, step, vain)))
+        next.copied()
+            .any(|at| step(state, all[at]).iter().any(|after| search(all, done | (1 << at), after, step, visited)))
     }
     let happened: Vec<&RecordedOperation<'_>> =
         operations.iter().filter(|operation| operation.outcome != Outcome::Fail).collect();
     assert!(happened.len() < 32, "too many to try");
-    go_on(&happened, 0, &initial, step, &mut BTreeSet::new())
+    search(&happened, 0, &initial, step, &mut BTreeSet::new())
 }
 
 /// A system that executes operations sequentially.
@@ -50,9 +51,9 @@ pub trait System {
     fn act(&mut self, client: u64, f: &str, argument: &Datum) -> Option<Datum>;
 }
 
-enum Doing {
-    Nothing,
-    Asked(&'static str, Datum),
+enum ClientState {
+    Idle,
+    Invoked(&'static str, Datum),
     Done(&'static str, Datum, Option<Datum>),
 }
 
@@ -60,7 +61,7 @@ enum Doing {
 /// operation a client continues, as a new process if `renumbers` is set. That operation may still
 /// take effect.
 pub fn run(mut system: impl System, clients: u64, choices: &[u8], renumbers: bool) -> Recording {
-    let mut doing: Vec<Doing> = (0..clients).map(|_| Doing::Nothing).collect();
+    let mut states: Vec<ClientState> = (0..clients).map(|_| ClientState::Idle).collect();
     let mut process: Vec<u64> = (0..clients).collect();
     let mut late: Vec<(u64, &'static str, Datum)> = Vec::new();
     let mut records = Vec::new();
@@ -73,39 +74,39 @@ pub fn run(mut system: impl System, clients: u64, choices: &[u8], renumbers: boo
             continue;
         }
         let at = client as usize;
-        let mut tell = |kind, f: &str, value: Datum| {
+        let mut emit = |kind, f: &str, value: Datum| {
             let mut record = Record::new(kind, Process::Client(process[at]), f, value);
             record.index = records.len() as u64;
             records.push(record);
         };
         let mut is_open = false;
-        doing[at] = match std::mem::replace(&mut doing[at], Doing::Nothing) {
-            Doing::Nothing => {
+        states[at] = match std::mem::replace(&mut states[at], ClientState::Idle) {
+            ClientState::Idle => {
                 let (f, argument) = system.ask(client, choice);
-                tell(EventType::Invoke, f, argument.clone());
-                Doing::Asked(f, argument)
+                emit(EventType::Invoke, f, argument.clone());
+                ClientState::Invoked(f, argument)
             }
-            Doing::Asked(f, argument) if choice % 8 == 5 => {
-                tell(EventType::Info, f, argument.clone());
+            ClientState::Invoked(f, argument) if choice % 8 == 5 => {
+                emit(EventType::Info, f, argument.clone());
                 late.push((client, f, argument));
                 is_open = true;
-                Doing::Nothing
+                ClientState::Idle
             }
-            Doing::Asked(f, argument) => {
+            ClientState::Invoked(f, argument) => {
                 let result = system.act(client, f, &argument);
-                Doing::Done(f, argument, result)
+                ClientState::Done(f, argument, result)
             }
-            Doing::Done(f, argument, _) if choice % 8 == 5 => {
-                tell(EventType::Info, f, argument);
+            ClientState::Done(f, argument, _) if choice % 8 == 5 => {
+                emit(EventType::Info, f, argument);
                 is_open = true;
-                Doing::Nothing
+                ClientState::Idle
             }
-            Doing::Done(f, argument, result) => {
+            ClientState::Done(f, argument, result) => {
                 match result {
-                    Some(result) => tell(EventType::Ok, f, result),
-                    None => tell(EventType::Fail, f, argument),
+                    Some(result) => emit(EventType::Ok, f, result),
+                    None => emit(EventType::Fail, f, argument),
                 }
-                Doing::Nothing
+                ClientState::Idle
             }
         };
         if is_open && renumbers {
@@ -116,8 +117,8 @@ pub fn run(mut system: impl System, clients: u64, choices: &[u8], renumbers: boo
 }
 
 /// Corrupts a recording. Each pair selects a record and a kind of change.
-pub fn spoil(recording: &mut Recording, changes: &[(usize, u8)], fresh: &dyn Fn(u8) -> Datum) {
-    for (at, how) in changes {
+pub fn corrupt(recording: &mut Recording, changes: &[(usize, u8)], fresh: &dyn Fn(u8) -> Datum) {
+    for (at, change) in changes {
         let count = recording.records.len();
         if count < 2 {
             return;
@@ -125,12 +126,12 @@ pub fn spoil(recording: &mut Recording, changes: &[(usize, u8)], fresh: &dyn Fn(
         let at = at % count;
         let record = &recording.records[at];
         let is_end = record.kind != EventType::Invoke;
-        match how % 4 {
+        match change % 4 {
             0 if record.kind == EventType::Fail => {
                 recording.records[at].kind = EventType::Ok;
-                recording.records[at].value = fresh(*how / 4);
+                recording.records[at].value = fresh(*change / 4);
             }
-            1 if record.kind == EventType::Ok => recording.records[at].value = fresh(*how / 4),
+            1 if record.kind == EventType::Ok => recording.records[at].value = fresh(*change / 4),
             // Keep `info` records, which explain why a client continues as a new process.
             2 if is_end && record.kind != EventType::Info => {
                 // Find the operation's invocation.

@@ -203,8 +203,8 @@ pub(crate) fn edn(txns: &[Txn]) -> String {
             match op {
                 Op::Write(key, value) => write!(out, "[:append {key} {value}] ").unwrap(),
                 Op::Read(key, read) if kind == "ok" => {
-                    let words: Vec<String> = read.iter().map(ToString::to_string).collect();
-                    write!(out, "[:r {key} [{}]] ", words.join(" ")).unwrap();
+                    let elements: Vec<String> = read.iter().map(ToString::to_string).collect();
+                    write!(out, "[:r {key} [{}]] ", elements.join(" ")).unwrap();
                 }
                 Op::Read(key, _) => write!(out, "[:r {key} nil] ").unwrap(),
             }

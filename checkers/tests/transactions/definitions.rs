@@ -63,9 +63,9 @@ fn raws() -> impl Strategy<Value = ([bool; KEYS], Vec<Raw>, bool)> {
 }
 
 /// Builds a history in which most reads match a serial execution. A read whose selector exceeds
-/// `honest` returns an arbitrary value. With `touching`, many transactions start at the instant at
+/// `honest` returns an arbitrary value. With `has_tied_times`, many transactions start at the instant at
 /// which another ends, even within a session.
-fn build_history(lists: [bool; KEYS], raws: &[Raw], honest: u8, touching: bool) -> SmallHistory {
+fn build_history(lists: [bool; KEYS], raws: &[Raw], honest: u8, has_tied_times: bool) -> SmallHistory {
     let mut value = 0;
     let mut txns: Vec<Txn> = Vec::new();
     let (mut ends, mut now) = ([0; 3], 0);
@@ -75,7 +75,7 @@ fn build_history(lists: [bool; KEYS], raws: &[Raw], honest: u8, touching: bool) 
         now += raw.delay;
         let invoked = now.max(ends[raw.process as usize]);
         let completed = invoked + raw.length;
-        ends[raw.process as usize] = if touching { completed } else { completed + 1 };
+        ends[raw.process as usize] = if has_tied_times { completed } else { completed + 1 };
         let outcome = match raw.outcome {
             0 => Outcome::Fail,
             1 => Outcome::Info,
@@ -93,8 +93,8 @@ fn build_history(lists: [bool; KEYS], raws: &[Raw], honest: u8, touching: bool) 
         }
         txns.push(Txn {
             process: raw.process,
-            invoked: if touching { invoked } else { invoked * 64 + at },
-            completed: if touching { completed } else { completed * 64 + 32 + at },
+            invoked: if has_tied_times { invoked } else { invoked * 64 + at },
+            completed: if has_tied_times { completed } else { completed * 64 + 32 + at },
             outcome,
             ops,
             version: None,
@@ -626,8 +626,8 @@ fn check(cases: u32, honest: u8, change: Change) {
         cases: soak::cases(cases),
         ..ProptestConfig::default()
     });
-    let result = runner.run(&raws(), |(lists, raws, touching)| {
-        let counts = compare(&changed(build_history(lists, &raws, honest, touching), change, &raws))?;
+    let result = runner.run(&raws(), |(lists, raws, has_tied_times)| {
+        let counts = compare(&changed(build_history(lists, &raws, honest, has_tied_times), change, &raws))?;
         let mut all = totals.get();
         all.iter_mut().zip(counts).for_each(|(all, count)| *all += count);
         totals.set(all);

@@ -74,15 +74,19 @@ fn every_checker_matches_its_golden_file() {
         for judgement in ["=> holds", "=> violated", "=> unknown"] {
             assert!(expected.contains(judgement), "{}: no case for `{judgement}`", path.display());
         }
-        let said = actual_output(checker.name, expected.trim_end());
+        let actual = actual_output(checker.name, expected.trim_end());
         if std::env::var_os("UPDATE_GOLDEN").is_some() {
-            std::fs::write(&path, &said).unwrap_or_else(|error| panic!("{}: {error}", path.display()));
+            std::fs::write(&path, &actual).unwrap_or_else(|error| panic!("{}: {error}", path.display()));
             continue;
         }
-        let difference = expected.lines().zip(said.lines()).zip(1..).find(|((expected, said), _)| expected != said);
-        if let Some(((expected, now), line)) = difference {
-            panic!("{}:{line}\nexpected: {expected}\nsaid:     {now}\n\nall it says:\n{said}", path.display());
+        let difference =
+            expected.lines().zip(actual.lines()).zip(1..).find(|((expected, actual), _)| expected != actual);
+        if let Some(((expected, actual_line), line)) = difference {
+            panic!(
+                "{}:{line}\nexpected: {expected}\nsaid:     {actual_line}\n\nall it says:\n{actual}",
+                path.display()
+            );
         }
-        assert_eq!(expected, said, "{}", path.display());
+        assert_eq!(expected, actual, "{}", path.display());
     }
 }

@@ -9,9 +9,9 @@ use hearsay_checkers::{
 use crate::soak;
 
 /// A minimal random number generator. The tests only need an even spread.
-struct Spread(u64);
+struct Random(u64);
 
-impl Spread {
+impl Random {
     fn below(&mut self, bound: u64) -> u64 {
         self.0 = self.0.wrapping_mul(6_364_136_223_846_793_005).wrapping_add(1_442_695_040_888_963_407);
         (self.0 >> 33) % bound
@@ -21,14 +21,14 @@ impl Spread {
 /// Generates overlapping operations on atomic registers. With `deletes`, 10% of changes are
 /// deletes.
 fn events(operations: u64, keys: u64, clients: u64, deletes: bool) -> (Vec<Event>, Vec<Option<u64>>) {
-    let mut spread = Spread(7);
+    let mut random = Random(7);
     let mut registers = vec![None; keys as usize];
     let mut open: Vec<Option<(u64, Function, Option<u64>)>> = vec![None; clients as usize];
     let mut events: Vec<Event> = Vec::new();
     let (mut begun, mut time) = (0, 0);
     while begun < operations || open.iter().any(Option::is_some) {
-        time += 1 + spread.below(20_000);
-        let client = spread.below(clients);
+        time += 1 + random.below(20_000);
+        let client = random.below(clients);
         let event = |kind, f, key: u64, value| Event {
             index: events.len() as u64,
             time,
@@ -45,8 +45,8 @@ fn events(operations: u64, keys: u64, clients: u64, deletes: bool) -> (Vec<Event
             None if begun == operations => continue,
             None => {
                 begun += 1;
-                let key = spread.below(keys);
-                let f = match spread.below(20) {
+                let key = random.below(keys);
+                let f = match random.below(20) {
                     0 if deletes => Function::Delete,
                     0..10 => Function::Write,
                     _ => Function::Read,
@@ -159,7 +159,7 @@ fn a_hundred_keys() {
 /// Simulates a minute of a cluster under faults: 5% of operations time out and end their session,
 /// and 5% of changes are deletes. The read number `stale` returns the previous version.
 fn under_faults(operations: u64, stale: Option<u64>) -> Case {
-    let mut spread = Spread(5);
+    let mut random = Random(5);
     let (keys, clients) = (420, 40);
     let mut versions: Vec<Vec<Option<u64>>> = vec![Vec::new(); keys];
     let mut processes: Vec<u64> = (0..clients).collect();
@@ -167,22 +167,22 @@ fn under_faults(operations: u64, stale: Option<u64>) -> Case {
     let mut events: Vec<Event> = Vec::new();
     let (mut begun, mut reads) = (0, 0);
     while begun < operations || open.iter().any(Option::is_some) {
-        let client = spread.below(clients) as usize;
+        let client = random.below(clients) as usize;
         let (kind, (f, key, value)) = match open[client].take() {
             None if begun == operations => continue,
             None => {
                 begun += 1;
-                let f = match spread.below(40) {
+                let f = match random.below(40) {
                     0 => Function::Delete,
                     1..18 => Function::Write,
                     _ => Function::Read,
                 };
-                let key = spread.below(keys as u64) as usize;
+                let key = random.below(keys as u64) as usize;
                 open[client] = Some((f, key, (f == Function::Write).then_some(begun)));
                 (EventType::Invoke, open[client].unwrap())
             }
-            Some((f, key, value)) if spread.below(100) < 5 => {
-                if f != Function::Read && spread.below(2) == 0 {
+            Some((f, key, value)) if random.below(100) < 5 => {
+                if f != Function::Read && random.below(2) == 0 {
                     versions[key].push(value);
                 }
                 (EventType::Info, (f, key, value))
@@ -238,13 +238,17 @@ fn verdicts_are_the_same_with_one_thread_and_with_many() {
         for (case, model) in
             [(&case, "linearizable"), (&equal, "linearizable"), (&case, "monotonic-reads"), (&case, "sequential")]
         {
-            let of = |threads| {
+            let verdict_with = |threads| {
                 let options = CheckOptions { threads, ..CheckOptions::default() };
                 (hearsay_checkers::find(model).unwrap().check)(case, &options)
             };
-            let one = of(1);
+            let single_threaded = verdict_with(1);
             for threads in [2, 5, 64] {
-                assert_eq!(format!("{one:?}"), format!("{:?}", of(threads)), "{model} with {threads} threads");
+                assert_eq!(
+                    format!("{single_threaded:?}"),
+                    format!("{:?}", verdict_with(threads)),
+                    "{model} with {threads} threads"
+                );
             }
         }
     }

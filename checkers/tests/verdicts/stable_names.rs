@@ -37,8 +37,8 @@ fn final_state_violations_have_stable_kinds() {
     assert_eq!(kinds("convergence", &lost), ["lost-write 1"]);
     let back = format!("p1 w x=5 [0..10]\np2 d x [20..30]\n{}", end(["5", "5"], in_time));
     assert_eq!(kinds("acknowledged-writes", &back), ["resurrection 1"]);
-    let nobody = format!("{written}{}", end(["9", "9"], in_time));
-    assert_eq!(kinds("convergence", &nobody), ["unwritten-value 1"]);
+    let unwritten = format!("{written}{}", end(["9", "9"], in_time));
+    assert_eq!(kinds("convergence", &unwritten), ["unwritten-value 1"]);
     let unequal = format!("{written}{}", end(["5", "7"], ""));
     assert_eq!(kinds("convergence", &unequal), ["not-equal 1"]);
     let no_longer = format!("{written}{}", end(["5", "7"], in_time));
@@ -72,8 +72,8 @@ fn unknown_verdicts_have_stable_reasons() {
     assert_eq!(reason("linearizable", equal, &few), Some(Reason::Steps));
     // The last read is stale if the clocks agree, but may not be if they differ.
     let stale = "p1 w x=5 [0..10]\np1 w x=7 [22..30]\np1 r x=7 [31..34]\np2 r x=5 [35..40]";
-    let apart = CheckOptions { clock_error: 10_000_000, ..CheckOptions::default() };
-    assert_eq!(reason("regular", stale, &apart), Some(Reason::Order));
+    let with_clock_error = CheckOptions { clock_error: 10_000_000, ..CheckOptions::default() };
+    assert_eq!(reason("regular", stale, &with_clock_error), Some(Reason::Order));
 }
 
 #[test]
@@ -81,10 +81,11 @@ fn the_reason_does_not_depend_on_the_explanation() {
     let case = dsl::case("p1 w x=5 [0..10]\np2 r x=5 [20..30]").unwrap();
     let models = ["monotonic-reads", "convergence"];
     let verdicts = judge(&case, &models, &CheckOptions::default()).unwrap();
-    let told = |verdict: &Verdict, words: &[String]| Verdict { explanation: words.to_vec(), ..verdict.clone() };
+    let with_explanation =
+        |verdict: &Verdict, lines: &[String]| Verdict { explanation: lines.to_vec(), ..verdict.clone() };
     let [nothing, not_observed] = &verdicts[..] else { unreachable!("two were asked for") };
-    assert!(has_nothing_to_judge(&told(nothing, &not_observed.explanation)));
-    assert!(!has_nothing_to_judge(&told(not_observed, &nothing.explanation)));
+    assert!(has_nothing_to_judge(&with_explanation(nothing, &not_observed.explanation)));
+    assert!(!has_nothing_to_judge(&with_explanation(not_observed, &nothing.explanation)));
     let stored = serde_json::to_string(nothing).unwrap();
     assert_eq!(serde_json::from_str::<Verdict>(&stored).unwrap().reason(), Some(Reason::NothingToJudge));
 }

@@ -33,7 +33,9 @@ pub(crate) const CHECKER: Checker = Checker {
 /// The operations that the model understands.
 pub(crate) static OPERATIONS: Vocabulary = Vocabulary::of(&[Signature {
     matches: |op| op.f() == "insert",
-    argument: Shape::Custom("[key [id nil]] or [key [nil id]]", |value, it| key_of(it.key(), value).is_some()),
+    argument: Shape::Custom("[key [id nil]] or [key [nil id]]", |value, operation| {
+        key_of(operation.key(), value).is_some()
+    }),
     result: Shape::Acknowledgement,
 }]);
 

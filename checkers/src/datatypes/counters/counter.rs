@@ -43,8 +43,8 @@ pub(crate) static OPERATIONS: Vocabulary = Vocabulary::of(&[
     Signature {
         matches: |op| sign(op.f()).is_some(),
         argument: INTEGER,
-        result: Shape::Custom("an acknowledgment or the value of the counter", |value, it| {
-            value.as_int().is_some() || is_acknowledgement(value, it)
+        result: Shape::Custom("an acknowledgment or the value of the counter", |value, operation| {
+            value.as_int().is_some() || is_acknowledgement(value, operation)
         }),
     },
 ]);

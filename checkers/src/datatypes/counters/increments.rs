@@ -42,7 +42,9 @@ const CREATES: Convention = Convention {
 /// Returns the results of the increments, or nothing if they only repeat their arguments.
 pub(crate) fn results(operations: &[RecordedOperation<'_>]) -> Vec<i64> {
     let changes = || operations.iter().filter(|operation| change(operation.f(), operation.argument()).is_some());
-    let is_informative = |it: &RecordedOperation<'_>| it.value().as_int().is_some() && it.value() != it.argument();
+    let is_informative = |operation: &RecordedOperation<'_>| {
+        operation.value().as_int().is_some() && operation.value() != operation.argument()
+    };
     if !changes().any(is_informative) {
         return Vec::new();
     }
@@ -151,7 +153,8 @@ fn check_by_position(operations: &[RecordedOperation<'_>], mut verdict: Verdict,
         Some(Observation { count, is_read, operation })
     });
     let observations: Vec<Observation<'_, '_>> = observations.collect();
-    let indeterminate = operations.iter().filter(|it| is_increment(it) && it.outcome == Outcome::Info);
+    let indeterminate =
+        operations.iter().filter(|operation| is_increment(operation) && operation.outcome == Outcome::Info);
     let mut indeterminate: Vec<u32> = indeterminate.map(|operation| operation.began).collect();
     indeterminate.sort_unstable();
     let mut increments: BTreeMap<i128, Observation<'_, '_>> = BTreeMap::new();

@@ -2,7 +2,7 @@
 //! this code.
 
 use super::holders::{Flaw, Found, Holder, Rules, analyze};
-use super::operations::{LockOperations, Named, by_lock, lock_operations};
+use super::operations::{LockOperations, ValueRole, by_lock, lock_operations};
 use super::search::search;
 use crate::checker::case::Case;
 use crate::checker::per_key;
@@ -54,13 +54,13 @@ pub(super) fn each_lock(
         return Verdict::new(name)
             .unknown(Reason::NoRealTime, "The history has no real-time order, which this model requires.");
     }
-    let named = Named::of(recording);
+    let value_role = ValueRole::of(recording);
     let check_case = |case: &Case| {
         per_key::check_each_key(name, case, |operations, verdict| {
-            check(operations, &lock_operations(operations, named), verdict)
+            check(operations, &lock_operations(operations, value_role), verdict)
         })
     };
-    match by_lock(recording, named) {
+    match by_lock(recording, value_role) {
         std::borrow::Cow::Borrowed(_) => check_case(case),
         std::borrow::Cow::Owned(recording) => check_case(&Case { recording: Some(recording), ..Case::default() }),
     }
@@ -87,13 +87,13 @@ fn check_lock(
                 verdict.violations = 1;
                 verdict.found("no-order", 1);
                 verdict.involve(failed.operation.index());
-                let what = match (failed.acquires, rules.is_exclusive) {
+                let action = match (failed.acquires, rules.is_exclusive) {
                     (true, _) => "acquired a lock or permit that was not available",
                     (false, true) => "released a lock that it did not hold",
                     (false, false) => "released a permit that no owner held",
                 };
                 let who = capitalized(&per_key::operation_label(failed.operation));
-                let reason = format!("{who} {what}, in every possible order of the preceding operations.");
+                let reason = format!("{who} {action}, in every possible order of the preceding operations.");
                 return verdict.because(Judgement::Violated, reason);
             }
             Ended::Unknown(why) => return verdict.inconclusive(why),
@@ -199,7 +199,7 @@ fn explain(
             let acquire = operation(*by);
             verdict.involve(acquire.index());
             let who = capitalized(&name(lock_ops, *by));
-            let what = match (rules.is_exclusive, lock_ops.all[*by].permits) {
+            let resource = match (rules.is_exclusive, lock_ops.all[*by].permits) {
                 (true, _) => "the lock".to_owned(),
                 (false, permits) => format!("{permits} more"),
             };
@@ -216,7 +216,8 @@ fn explain(
             } else {
                 format!(", although the semaphore has only {}", rules.permits)
             };
-            verdict.because(Judgement::Violated, format!("{who} nevertheless acquired {what} {when}{later}{there}."))
+            verdict
+                .because(Judgement::Violated, format!("{who} nevertheless acquired {resource} {when}{later}{there}."))
         }
         Flaw::Twice { since, again } => {
             verdict.found("acquired-twice", violations);
@@ -241,16 +242,16 @@ fn explain(
             let when = moment("at", by.invoked_at(), by).replace("at op", "in op");
             let mut before =
                 lock_ops.all[..*release].iter().rev().filter(|op| op.owner == lock_ops.all[*release].owner);
-            let what = if rules.is_exclusive { "the lock" } else { "permits" };
+            let resource = if rules.is_exclusive { "the lock" } else { "permits" };
             let last = match before.find(|op| op.ended().is_some()) {
                 Some(last) if !last.acquires => {
                     verdict.involve(last.operation.index());
                     let when = moment("at", last.operation.ended_at(), last.operation).replace("at op", "in op");
-                    format!("That owner had already released {what} {when} and had not acquired {what} again.")
+                    format!("That owner had already released {resource} {when} and had not acquired {resource} again.")
                 }
-                _ => format!("That owner had not acquired {what}, or released more than it had acquired."),
+                _ => format!("That owner had not acquired {resource}, or released more than it had acquired."),
             };
-            verdict.explanation.push(format!("{who} successfully released {what} {when}."));
+            verdict.explanation.push(format!("{who} successfully released {resource} {when}."));
             verdict.because(Judgement::Violated, last)
         }
     }
@@ -263,10 +264,10 @@ fn held(lock_ops: &LockOperations<'_, '_>, holder: &Holder, rules: Rules) -> Str
     let who = capitalized(&name(lock_ops, holder.since));
     let operation = |op: usize| lock_ops.all[op].operation;
     let since = operation(holder.since);
-    let what = if rules.is_exclusive { "the lock".to_owned() } else { counted(holder.held, "permit") };
+    let resource = if rules.is_exclusive { "the lock".to_owned() } else { counted(holder.held, "permit") };
     let Some(until) = holder.until.map(operation) else {
-        return format!("{who} held {what} {} onward, with no release.", moment("from", since.ended_at(), since));
+        return format!("{who} held {resource} {} onward, with no release.", moment("from", since.ended_at(), since));
     };
     let times = [moment("from", since.ended_at(), since), moment("to", until.invoked_at(), until)];
-    format!("{who} held {what} {}.", listed(&times).replace(" and to", " to"))
+    format!("{who} held {resource} {}.", listed(&times).replace(" and to", " to"))
 }

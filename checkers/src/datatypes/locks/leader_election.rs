@@ -12,7 +12,7 @@
 
 use std::collections::BTreeMap;
 
-use super::operations::{self, entry, is_called};
+use super::operations::{self, entry, matches_name};
 use crate::checker::case::Case;
 use crate::checker::workload::Workload;
 use crate::checker::{Checker, Domain, TimeOrder, per_key};
@@ -68,14 +68,14 @@ fn check(case: &Case, _options: &CheckOptions) -> Verdict {
 }
 
 fn becomes(f: &str) -> bool {
-    BECOMES.iter().any(|name| is_called(f, name))
+    BECOMES.iter().any(|name| matches_name(f, name))
 }
 
 /// Whether a recording has only leader functions, and reports a leader with its term.
 fn reports_terms(recording: &Recording) -> bool {
     let is_known = |f: &str| {
-        let ends = is_called(f, "stepdown") || is_called(f, "resign");
-        ends || becomes(f) || QUERIES.iter().any(|name| is_called(f, name))
+        let ends = matches_name(f, "stepdown") || matches_name(f, "resign");
+        ends || becomes(f) || QUERIES.iter().any(|name| matches_name(f, name))
     };
     // Most other histories fail this test within a few records.
     if !recording.client_records().all(|record| is_known(&record.f)) {
@@ -85,25 +85,25 @@ fn reports_terms(recording: &Recording) -> bool {
     let is_report = |value: &Datum, f: &str| {
         in_map(value)
             || (becomes(f) && (value.as_int().is_some() || entry(value, &TERM).is_some()))
-            || (!is_called(f, "read") && pair(value).is_some())
+            || (!matches_name(f, "read") && pair(value).is_some())
     };
     recording.client_records().any(|record| record.kind != EventType::Fail && is_report(&record.value, &record.f))
 }
 
 /// Whether a map has a leader field, even a nil one.
 fn names_a_leader(value: &Datum) -> bool {
-    let is_leader = |key: &Datum| key.as_name().is_some_and(|key| LEADER.iter().any(|name| is_called(key, name)));
+    let is_leader = |key: &Datum| key.as_name().is_some_and(|key| LEADER.iter().any(|name| matches_name(key, name)));
     value.entries().is_some_and(|entries| entries.iter().any(|(key, _)| is_leader(key)))
 }
 
 /// Whether a function's name refers to leaders.
 pub(super) fn is_leader_function(f: &str) -> bool {
-    is_called(f, "elect") || f.to_ascii_lowercase().contains("leader")
+    matches_name(f, "elect") || f.to_ascii_lowercase().contains("leader")
 }
 
 /// Whether a field names a leader, its term or its role.
 pub(super) fn is_field(name: &str) -> bool {
-    LEADER.iter().chain(&TERM).chain(&["role"]).any(|known| is_called(name, known))
+    LEADER.iter().chain(&TERM).chain(&["role"]).any(|known| matches_name(name, known))
 }
 
 /// Whether the names of all functions in a recording refer to leaders.
@@ -115,7 +115,7 @@ fn has_only_leader_functions(recording: &Recording) -> bool {
 /// Whether a map declares that its node is the leader.
 fn leads(value: &Datum) -> bool {
     let role = entry(value, &["role", "state"]).and_then(Datum::as_name);
-    role.is_some_and(|role| is_called(role, "leader") || is_called(role, "stateleader"))
+    role.is_some_and(|role| matches_name(role, "leader") || matches_name(role, "stateleader"))
 }
 
 /// Parses `[leader term]` or `[term leader]`.

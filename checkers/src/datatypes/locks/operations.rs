@@ -3,7 +3,7 @@
 //! Functions have names such as `acquire`, `release`, `lock`, `try-lock` and `unlock`. A value is
 //! nil, a name, a number of permits, or a map such as `{:client "c1", :fence 5, :uid ".."}`
 //! (Jepsen's Hazelcast tests) or `{:owner "A", :token 1}`. The owner comes from a map, else from a
-//! plain value, else from the process. The meaning of plain values ([`Named`]) is inferred from
+//! plain value, else from the process. The meaning of plain values ([`ValueRole`]) is inferred from
 //! their use:
 //!
 //! - They are owners if each process has its own name, or if there is only one process. A client
@@ -67,13 +67,13 @@ const REFUSALS: [&str; 5] = ["busy", "denied", "refused", "notacquired", "timeou
 
 /// Whether a function or field has this name, ignoring case and separators: `tryLock`, `try-lock`,
 /// `TRY_LOCK`.
-pub(super) fn is_called(f: &str, name: &str) -> bool {
+pub(super) fn matches_name(f: &str, name: &str) -> bool {
     let letters = f.bytes().filter(u8::is_ascii_alphanumeric).map(|byte| byte.to_ascii_lowercase());
     letters.eq(name.bytes())
 }
 
 fn is_one_of(f: &str, names: &[&str]) -> bool {
-    names.iter().any(|name| is_called(f, name))
+    names.iter().any(|name| matches_name(f, name))
 }
 
 /// Whether a field holds an owner, a lock, a token or a number of permits.
@@ -109,7 +109,7 @@ pub(super) fn entry<'d>(value: &'d Datum, names: &[&str]) -> Option<&'d Datum> {
 
 /// The meaning of the plain values in a history.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Named {
+pub(super) enum ValueRole {
     /// The values are irrelevant.
     Nothing,
     /// The values identify owners.
@@ -125,9 +125,9 @@ fn plain(value: &Datum) -> Option<&Datum> {
     (value.as_int().is_some() || value.as_name().is_some()).then_some(value)
 }
 
-impl Named {
+impl ValueRole {
     /// Infers the meaning of a recording's plain values.
-    pub(super) fn of(recording: &Recording) -> Named {
+    pub(super) fn of(recording: &Recording) -> ValueRole {
         let mut uses: BTreeMap<&Datum, Uses<'_>> = BTreeMap::new();
         let mut names_of: BTreeMap<&Process, &Datum> = BTreeMap::new();
         let mut retired: BTreeSet<&Process> = BTreeSet::new();
@@ -145,7 +145,7 @@ impl Named {
             }
             let Some(value) = plain(&record.value) else { continue };
             all_numbers &= value.as_int().is_some();
-            calls_lock |= is_called(&record.f, "lock") || is_called(&record.f, "unlock");
+            calls_lock |= matches_name(&record.f, "lock") || matches_name(&record.f, "unlock");
             several |= *names_of.entry(&record.process).or_insert(value) != value;
             let usage = uses.entry(value).or_insert(Uses { last: &record.process, acquires: false, releases: false });
             shared |= usage.last != &record.process && !retired.contains(usage.last);
@@ -155,24 +155,24 @@ impl Named {
             usage.releases |= !acquires;
         }
         if !uses.values().any(|usage| usage.acquires) {
-            return Named::Nothing;
+            return ValueRole::Nothing;
         }
         let released = uses.values().any(|usage| usage.releases);
         let are_request_ids = released && !uses.values().any(|usage| usage.acquires && usage.releases);
-        let named = match (shared, several) {
-            (false, false) => Named::Owners,
-            _ if all_numbers && shared && !calls_lock => Named::Permits,
-            _ if are_request_ids => Named::Nothing,
-            (false, true) if names_of.len() == 1 => Named::Owners,
-            (false, true) if !again => Named::Nothing,
-            _ => Named::Locks,
+        let value_role = match (shared, several) {
+            (false, false) => ValueRole::Owners,
+            _ if all_numbers && shared && !calls_lock => ValueRole::Permits,
+            _ if are_request_ids => ValueRole::Nothing,
+            (false, true) if names_of.len() == 1 => ValueRole::Owners,
+            (false, true) if !again => ValueRole::Nothing,
+            _ => ValueRole::Locks,
         };
-        match named {
+        match value_role {
             // If results name the owners, an argument is a lock, unless it is known to be a request
             // ID.
-            Named::Nothing | Named::Owners if has_owners && !are_request_ids && !has_ids => Named::Locks,
-            Named::Owners | Named::Locks if has_owners && has_ids => Named::Nothing,
-            named => named,
+            ValueRole::Nothing | ValueRole::Owners if has_owners && !are_request_ids && !has_ids => ValueRole::Locks,
+            ValueRole::Owners | ValueRole::Locks if has_owners && has_ids => ValueRole::Nothing,
+            value_role => value_role,
         }
     }
 }
@@ -185,14 +185,14 @@ struct Uses<'r> {
 }
 
 /// Returns the recording with lock names as keys, if its values name locks.
-pub(super) fn by_lock(recording: &Recording, named: Named) -> Cow<'_, Recording> {
+pub(super) fn by_lock(recording: &Recording, value_role: ValueRole) -> Cow<'_, Recording> {
     // Take the lock from the argument. A result may name something else, such as the key that etcd
     // creates for the holder.
     let has_invocations = recording.client_records().any(|record| record.kind == EventType::Invoke);
     let lock = |record: &Record| {
         let asks = record.kind == EventType::Invoke || !has_invocations;
         let in_map = entry(&record.value, &LOCK);
-        in_map.or_else(|| plain(&record.value).filter(|_| named == Named::Locks)).filter(|_| asks).cloned()
+        in_map.or_else(|| plain(&record.value).filter(|_| value_role == ValueRole::Locks)).filter(|_| asks).cloned()
     };
     let asks = |record: &&Record| record.key.is_none() && acquires(&record.f).is_some();
     if !recording.client_records().filter(asks).any(|record| lock(record).is_some()) {
@@ -252,15 +252,15 @@ fn is_refused(operation: &RecordedOperation<'_>) -> bool {
     })
 }
 
-fn owner<'r>(operation: &RecordedOperation<'r>, named: Named) -> Option<&'r Datum> {
+fn owner<'r>(operation: &RecordedOperation<'r>, value_role: ValueRole) -> Option<&'r Datum> {
     let in_map = operation.completion.and_then(|record| entry(&record.value, &OWNER));
     let in_map = in_map.or_else(|| entry(operation.argument(), &OWNER));
-    in_map.or_else(|| plain(operation.argument()).filter(|_| named == Named::Owners))
+    in_map.or_else(|| plain(operation.argument()).filter(|_| value_role == ValueRole::Owners))
 }
 
-fn permits(operation: &RecordedOperation<'_>, named: Named) -> u64 {
+fn permits(operation: &RecordedOperation<'_>, value_role: ValueRole) -> u64 {
     let in_map = entry(operation.argument(), &PERMITS).or_else(|| entry(operation.result()?, &PERMITS));
-    let permits = in_map.or_else(|| plain(operation.argument()).filter(|_| named == Named::Permits));
+    let permits = in_map.or_else(|| plain(operation.argument()).filter(|_| value_role == ValueRole::Permits));
     permits.and_then(Datum::as_int).and_then(|permits| u64::try_from(permits).ok()).unwrap_or(1)
 }
 
@@ -300,11 +300,14 @@ pub(super) fn has_tokens(recording: &Recording) -> bool {
 const IDS_MIN: usize = 12;
 
 /// Extracts the acquires and releases from the operations on one lock.
-pub(super) fn lock_operations<'o, 'r>(operations: &'o [RecordedOperation<'r>], named: Named) -> LockOperations<'o, 'r> {
+pub(super) fn lock_operations<'o, 'r>(
+    operations: &'o [RecordedOperation<'r>],
+    value_role: ValueRole,
+) -> LockOperations<'o, 'r> {
     // An operation that names no owner inherits its process's previous owner, or else its next one.
     let mut next_owner: BTreeMap<&Process, &Datum> = BTreeMap::new();
     for operation in operations.iter().rev() {
-        if let Some(owner) = owner(operation, named) {
+        if let Some(owner) = owner(operation, value_role) {
             next_owner.insert(operation.process(), owner);
         }
     }
@@ -314,7 +317,7 @@ pub(super) fn lock_operations<'o, 'r>(operations: &'o [RecordedOperation<'r>], n
     let mut lock_ops = LockOperations { are_named, ..LockOperations::default() };
     let mut numbers: BTreeMap<(Option<&Datum>, Option<&Process>), u32> = BTreeMap::new();
     for operation in operations {
-        if are_named && let Some(owner) = owner(operation, named) {
+        if are_named && let Some(owner) = owner(operation, value_role) {
             next_owner.insert(operation.process(), owner);
         }
         let Some(acquires) = acquires(operation.f()) else { continue };
@@ -328,7 +331,7 @@ pub(super) fn lock_operations<'o, 'r>(operations: &'o [RecordedOperation<'r>], n
             owners.push(owner.map_or_else(|| operation.process().to_string(), ToString::to_string));
             owners.len() as u32 - 1
         });
-        let permits = permits(operation, named);
+        let permits = permits(operation, value_role);
         let token = if acquires { token(operation, are_booleans) } else { None };
         lock_ops.all.push(LockOperation { operation, acquires, owner: number, permits, token });
     }

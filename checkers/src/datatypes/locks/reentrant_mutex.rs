@@ -4,7 +4,7 @@
 
 use super::check::check_locks;
 use super::holders::Rules;
-use super::operations::{self, Named, by_lock, lock_operations};
+use super::operations::{self, ValueRole, by_lock, lock_operations};
 use crate::checker::case::Case;
 use crate::checker::workload::Workload;
 use crate::checker::{Checker, Domain, TimeOrder};
@@ -33,7 +33,7 @@ fn check(case: &Case, options: &CheckOptions) -> Verdict {
 
 /// Whether an owner acquired a lock again before it began to release it.
 fn has_reentry(recording: &Recording) -> bool {
-    let named = Named::of(recording);
+    let named = ValueRole::of(recording);
     let recording = by_lock(recording, named);
     let Ok(operations) = recording.operations() else { return false };
     let mut operations_by_lock = std::collections::BTreeMap::new();

@@ -10,7 +10,7 @@
 
 use super::check::check_locks;
 use super::holders::{Rules, analyze};
-use super::operations::{self, LockOperations, Named, acquires, entry, is_called};
+use super::operations::{self, LockOperations, ValueRole, acquires, entry, matches_name};
 use crate::checker::case::Case;
 use crate::checker::workload::Workload;
 use crate::checker::{Checker, Domain, TimeOrder};
@@ -60,8 +60,9 @@ fn check(case: &Case, options: &CheckOptions) -> Verdict {
 
 /// Returns the number of permits that an `init` or `create` operation declares.
 fn declared_permits(recording: &Recording) -> Option<u64> {
-    let mut records =
-        recording.client_records().filter(|record| is_called(&record.f, "init") || is_called(&record.f, "create"));
+    let mut records = recording
+        .client_records()
+        .filter(|record| matches_name(&record.f, "init") || matches_name(&record.f, "create"));
     let declared = |value: &Datum| entry(value, &["permits", "count"]).unwrap_or(value).as_int();
     records.find_map(|record| declared(&record.value)).and_then(|permits| u64::try_from(permits).ok())
 }
@@ -71,6 +72,6 @@ fn has_permits(recording: &Recording) -> bool {
     let counts = |value: &Datum| entry(value, &["permits"]).is_some();
     let named = |f: &str| acquires(f).is_some() && f.to_ascii_lowercase().contains("permit");
     declared_permits(recording).is_some()
-        || Named::of(recording) == Named::Permits
+        || ValueRole::of(recording) == ValueRole::Permits
         || recording.client_records().any(|record| named(&record.f) || counts(&record.value))
 }

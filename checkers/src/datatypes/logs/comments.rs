@@ -52,7 +52,8 @@ fn applies(workload: &Workload<'_>) -> bool {
         return false;
     }
     let ok_reads = |record: &&Record| record.kind == EventType::Ok && !writes(&record.f);
-    let reads = || recording.client_records().filter(ok_reads).map(|record| &record.value).filter(|it| !it.is_nil());
+    let reads =
+        || recording.client_records().filter(ok_reads).map(|record| &record.value).filter(|value| !value.is_nil());
     // For most register histories, the first read decides this.
     if reads().next().is_none() || reads().any(|read| read.items().is_none()) {
         return false;

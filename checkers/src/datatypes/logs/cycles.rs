@@ -84,17 +84,17 @@ fn edges(messages: &Messages<'_, '_>, order: &Order) -> Vec<Edge> {
     const SEVERAL: usize = usize::MAX - 1;
     let mut senders = vec![NO_SENDER; order.statuses.len()];
     for (at, step) in messages.steps.iter().enumerate().filter(|(_, step)| step.operation.outcome != Outcome::Fail) {
-        for moved in messages.moved_by(step).iter().filter(|moved| moved.is_send) {
-            let sender = &mut senders[moved.message as usize];
+        for occurrence in messages.occurrences_of(step).iter().filter(|occurrence| occurrence.is_send) {
+            let sender = &mut senders[occurrence.message as usize];
             *sender = if *sender == NO_SENDER || *sender == at { at } else { SEVERAL };
         }
     }
     let mut edges = Vec::new();
     for (to, step) in messages.steps.iter().enumerate() {
-        for moved in messages.moved_by(step).iter().filter(|moved| !moved.is_send) {
-            let from = senders[moved.message as usize];
+        for occurrence in messages.occurrences_of(step).iter().filter(|occurrence| !occurrence.is_send) {
+            let from = senders[occurrence.message as usize];
             if from < SEVERAL && from != to {
-                edges.push(Edge { from, to, message: moved.message });
+                edges.push(Edge { from, to, message: occurrence.message });
             }
         }
     }

@@ -32,7 +32,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::cycles::{self, PollCycle};
-use super::messages::{self, Action, Messages, Moved, Start, Step};
+use super::messages::{self, Action, Messages, Occurrence, Start, Step};
 use super::offsets::{Order, Slot, Status};
 use super::sessions::{Found, Jump, Sessions};
 use crate::checker::case::Case;
@@ -68,15 +68,18 @@ fn applies(workload: &Workload<'_>) -> bool {
         }
     }
     if any(|f| matches!(f, "poll" | "consume" | "fetch")) {
-        let mut polled = recording.client_records().filter(|it| it.kind == EventType::Ok && messages::polls(&it.f));
+        let mut polled =
+            recording.client_records().filter(|record| record.kind == EventType::Ok && messages::polls(&record.f));
         return any(messages::sends) && polled.any(|record| messages::shows_offsets(&record.value));
     }
     if !any(messages::sends) || !workload.has_only(|f| messages::sends(f) || f == "read") {
         return false;
     }
     let Ok(operations) = recording.operations() else { return false };
-    let mut appended = operations.all.iter().filter(|it| messages::sends(it.f()) && it.is_ok()).peekable();
-    let shows = || recording.client_records().any(|it| &*it.f == "read" && messages::shows_offsets(&it.value));
+    let mut appended =
+        operations.all.iter().filter(|operation| messages::sends(operation.f()) && operation.is_ok()).peekable();
+    let shows =
+        || recording.client_records().any(|record| &*record.f == "read" && messages::shows_offsets(&record.value));
     let is_number =
         |append: &RecordedOperation<'_>| matches!(append.value(), Datum::Int(_)) && append.value() != append.argument();
     appended.peek().is_some()
@@ -196,12 +199,12 @@ impl Log<'_, '_, '_> {
         let mut first = vec![usize::MAX; self.messages.all.len()];
         let mut twice = BTreeSet::new();
         for (at, step) in self.messages.steps.iter().enumerate() {
-            for moved in self.messages.moved_by(step) {
-                let first = &mut first[moved.message as usize];
+            for occurrence in self.messages.occurrences_of(step) {
+                let first = &mut first[occurrence.message as usize];
                 if *first == usize::MAX {
                     *first = at;
                 } else if *first != at {
-                    twice.insert(moved.message);
+                    twice.insert(occurrence.message);
                 }
             }
         }
@@ -216,11 +219,11 @@ impl Log<'_, '_, '_> {
     }
 
     /// Returns the index of the first step that sent or polled a message matching the predicate.
-    fn witness(&self, is_match: impl Fn(&Step<'_, '_>, &Moved) -> bool) -> Option<usize> {
+    fn witness(&self, is_match: impl Fn(&Step<'_, '_>, &Occurrence) -> bool) -> Option<usize> {
         let steps = self.messages.steps.iter();
         steps
             .enumerate()
-            .find(|(_, step)| self.messages.moved_by(step).iter().any(|moved| is_match(step, moved)))
+            .find(|(_, step)| self.messages.occurrences_of(step).iter().any(|occurrence| is_match(step, occurrence)))
             .map(|(at, _)| at)
     }
 
@@ -236,10 +239,12 @@ impl Log<'_, '_, '_> {
     /// Returns a clause such as `process 0 (op 3) sent 641 at offset 537`, and the step that sent
     /// or polled the message at that slot.
     fn describe_slot(&self, slot: &Slot) -> (String, Option<usize>) {
-        let is_match = |moved: &Moved| moved.message == slot.message && moved.offset == Some(slot.offset);
-        let sent =
-            self.witness(|step, moved| moved.is_send && step.operation.outcome != Outcome::Fail && is_match(moved));
-        let step = sent.or_else(|| self.witness(|_, moved| is_match(moved)));
+        let is_match =
+            |occurrence: &Occurrence| occurrence.message == slot.message && occurrence.offset == Some(slot.offset);
+        let sent = self.witness(|step, occurrence| {
+            occurrence.is_send && step.operation.outcome != Outcome::Fail && is_match(occurrence)
+        });
+        let step = sent.or_else(|| self.witness(|_, occurrence| is_match(occurrence)));
         let action = if sent.is_some() { "sent" } else { "polled" };
         let label = step.map_or_else(String::new, |step| self.label(step));
         (format!("{label} {action} {}", self.at(slot)), step)
@@ -286,8 +291,8 @@ impl Log<'_, '_, '_> {
         }
         for step in &self.messages.steps {
             if matches!(step.action, Action::Move(Start::Asked(_) | Start::Chosen)) {
-                for moved in self.messages.moved_by(step) {
-                    farthest[self.messages.key_of(moved.message) as usize] = None;
+                for occurrence in self.messages.occurrences_of(step) {
+                    farthest[self.messages.key_of(occurrence.message) as usize] = None;
                 }
             }
         }
@@ -308,11 +313,11 @@ impl Log<'_, '_, '_> {
             |message| {
                 let (_, last, _) = self.order.slots_of(message).expect("it has a place");
                 let beyond = passed(message).expect("a consumer polled a later message");
-                let sent = |step: &Step<'_, '_>, moved: &Moved| {
-                    moved.is_send && moved.message == message && step.operation.outcome != Outcome::Fail
+                let sent = |step: &Step<'_, '_>, occurrence: &Occurrence| {
+                    occurrence.is_send && occurrence.message == message && step.operation.outcome != Outcome::Fail
                 };
-                let polled = |step: &Step<'_, '_>, moved: &Moved| {
-                    !moved.is_send && moved.message == beyond.message && step.operation.is_ok()
+                let polled = |step: &Step<'_, '_>, occurrence: &Occurrence| {
+                    !occurrence.is_send && occurrence.message == beyond.message && step.operation.is_ok()
                 };
                 let sender = self.witness(sent).expect("a committed message was sent");
                 let reader = self.witness(polled).expect("it was polled");
@@ -332,8 +337,9 @@ impl Log<'_, '_, '_> {
     /// Returns a clause such as `Process 1 (op 3) polled 2 on key x`, and the step, for the first
     /// successful poll of a message.
     fn reader(&self, message: u32) -> (String, usize) {
-        let polled =
-            |step: &Step<'_, '_>, moved: &Moved| !moved.is_send && moved.message == message && step.operation.is_ok();
+        let polled = |step: &Step<'_, '_>, occurrence: &Occurrence| {
+            !occurrence.is_send && occurrence.message == message && step.operation.is_ok()
+        };
         let step = self.witness(polled).expect("it was polled");
         let key = self.messages.of_key(self.messages.key_of(message));
         (format!("{} polled {}{key}", capitalized(&self.label(step)), self.messages.value(message)), step)
@@ -346,7 +352,9 @@ impl Log<'_, '_, '_> {
         };
         self.matching(is_aborted, |message| {
             let (polled, reader) = self.reader(message);
-            let sender = self.witness(|_, moved| moved.is_send && moved.message == message).expect("its send failed");
+            let sender = self
+                .witness(|_, occurrence| occurrence.is_send && occurrence.message == message)
+                .expect("its send failed");
             let sentence = format!("{polled}, but the send of that message by {} had failed.", self.label(sender));
             Example { sentence, steps: vec![sender, reader] }
         })
@@ -377,16 +385,17 @@ impl Log<'_, '_, '_> {
     fn precommitted_reads(&self) -> Findings {
         let mut found = Findings::default();
         for (at, step) in self.messages.steps.iter().enumerate() {
-            let moved = self.messages.moved_by(step);
+            let occurrences = self.messages.occurrences_of(step);
             let mut sent: BTreeMap<u32, u32> = BTreeMap::new();
-            for own in moved.iter().filter(|moved| moved.is_send) {
+            for own in occurrences.iter().filter(|occurrence| occurrence.is_send) {
                 *sent.entry(own.message).or_default() += u32::from(step.operation.outcome != Outcome::Fail);
             }
             // If another operation also sent the message, the poll may have returned that copy.
-            let is_own = |moved: &&Moved| {
-                !moved.is_send && sent.get(&moved.message) == Some(&self.order.statuses[moved.message as usize].sends)
+            let is_own = |occurrence: &&Occurrence| {
+                !occurrence.is_send
+                    && sent.get(&occurrence.message) == Some(&self.order.statuses[occurrence.message as usize].sends)
             };
-            if let Some(own) = moved.iter().find(is_own) {
+            if let Some(own) = occurrences.iter().find(is_own) {
                 found.count += 1;
                 found.example.get_or_insert_with(|| {
                     let (value, key) =
@@ -413,8 +422,8 @@ impl Log<'_, '_, '_> {
         // The first acknowledged sender of each message.
         let mut senders: Vec<Option<usize>> = vec![None; self.messages.all.len()];
         for (at, step) in self.messages.steps.iter().enumerate().filter(|(_, step)| step.operation.is_ok()) {
-            for moved in self.messages.moved_by(step).iter().filter(|moved| moved.is_send) {
-                senders[moved.message as usize].get_or_insert(at);
+            for occurrence in self.messages.occurrences_of(step).iter().filter(|occurrence| occurrence.is_send) {
+                senders[occurrence.message as usize].get_or_insert(at);
             }
         }
         let missed_by = |message: u32| {
@@ -458,8 +467,8 @@ impl Log<'_, '_, '_> {
                 }
                 Action::Move(_) => {
                     if let Some((_, polled, empty_polls)) = began.get_mut(step.operation.process()) {
-                        *empty_polls = if step.moved.is_empty() { *empty_polls + 1 } else { 0 };
-                        *polled |= !step.moved.is_empty();
+                        *empty_polls = if step.occurrences.is_empty() { *empty_polls + 1 } else { 0 };
+                        *polled |= !step.occurrences.is_empty();
                     }
                 }
             }

@@ -25,7 +25,7 @@ use crate::util::text::capitalized;
 
 /// One occurrence of a message in a send or a poll.
 #[derive(Clone, Copy, Debug)]
-pub(super) struct Moved {
+pub(super) struct Occurrence {
     pub(super) is_send: bool,
     /// Number of the message.
     pub(super) message: u32,
@@ -68,7 +68,7 @@ pub(super) struct Step<'o, 'r> {
     pub(super) operation: &'o RecordedOperation<'r>,
     pub(super) action: Action,
     /// The operation's range in [`Messages::moved`], in program order.
-    pub(super) moved: Range<usize>,
+    pub(super) occurrences: Range<usize>,
     /// The keys that were assigned or revoked during the operation.
     pub(super) rebalanced: Vec<u32>,
 }
@@ -77,7 +77,7 @@ pub(super) struct Step<'o, 'r> {
 #[derive(Default)]
 pub(super) struct Messages<'o, 'r> {
     pub(super) steps: Vec<Step<'o, 'r>>,
-    pub(super) moved: Vec<Moved>,
+    pub(super) occurrences: Vec<Occurrence>,
     /// Key and value of each message.
     pub(super) all: Vec<(u32, u32)>,
     table: Table,
@@ -126,7 +126,7 @@ impl<'o, 'r> Messages<'o, 'r> {
         let mut messages = Messages::default();
         let pairs = are_pairs(operations);
         for operation in operations {
-            let from = messages.moved.len();
+            let from = messages.occurrences.len();
             let Some(action) = messages.operation(operation, pairs).map_err(|problem| {
                 let line = operation.completion.unwrap_or(operation.invocation).line;
                 let line = if line == 0 { String::new() } else { format!(", line {line}") };
@@ -136,16 +136,16 @@ impl<'o, 'r> Messages<'o, 'r> {
                 continue;
             };
             let rebalanced = messages.rebalanced(operation);
-            let moved = from..messages.moved.len();
-            messages.steps.push(Step { operation, action, moved, rebalanced });
+            let occurrences = from..messages.occurrences.len();
+            messages.steps.push(Step { operation, action, occurrences, rebalanced });
         }
         messages.settle_starts();
         Ok(messages)
     }
 
     /// Returns the messages that a step sent or polled.
-    pub(super) fn moved_by(&self, step: &Step<'_, '_>) -> &[Moved] {
-        &self.moved[step.moved.clone()]
+    pub(super) fn occurrences_of(&self, step: &Step<'_, '_>) -> &[Occurrence] {
+        &self.occurrences[step.occurrences.clone()]
     }
 
     /// The key of a message, by number.
@@ -190,7 +190,7 @@ impl<'o, 'r> Messages<'o, 'r> {
         if number == new {
             self.all.push(message);
         }
-        self.moved.push(Moved { is_send, message: number, offset });
+        self.occurrences.push(Occurrence { is_send, message: number, offset });
     }
 
     fn operation(&mut self, operation: &RecordedOperation<'r>, pairs: bool) -> Result<Option<Action>, String> {
@@ -344,7 +344,7 @@ impl<'o, 'r> Messages<'o, 'r> {
     fn settle_starts(&mut self) {
         let mut firsts: BTreeMap<(i64, u32), Option<i64>> = BTreeMap::new();
         let are_starts = self.steps.iter().all(|step| match step.action {
-            Action::Move(Start::Asked(start)) => self.moved_by(step).first().is_none_or(|first| {
+            Action::Move(Start::Asked(start)) => self.occurrences_of(step).first().is_none_or(|first| {
                 let of_start = firsts.entry((start, self.key_of(first.message))).or_insert(first.offset);
                 first.offset >= Some(start) && *of_start == first.offset
             }),

@@ -5,7 +5,7 @@
 //! messages if it succeeded, or if it is indeterminate and a successful poll returned one of them,
 //! which shows that it committed. A poll places its results regardless of its outcome.
 
-use super::messages::{Messages, Moved, Step};
+use super::messages::{Messages, Occurrence, Step};
 use crate::history::event::Outcome;
 
 /// The known facts about one message.
@@ -50,10 +50,10 @@ impl Order {
         let mut statuses = vec![Status::default(); messages.all.len()];
         for step in &messages.steps {
             let outcome = step.operation.outcome;
-            for moved in messages.moved_by(step) {
-                let status = &mut statuses[moved.message as usize];
-                status.sends += u32::from(moved.is_send && outcome != Outcome::Fail);
-                match (moved.is_send, outcome) {
+            for occurrence in messages.occurrences_of(step) {
+                let status = &mut statuses[occurrence.message as usize];
+                status.sends += u32::from(occurrence.is_send && outcome != Outcome::Fail);
+                match (occurrence.is_send, outcome) {
                     (true, Outcome::Ok) => status.sent = true,
                     (true, Outcome::Info) => status.maybe_sent = true,
                     (true, Outcome::Fail) => status.failed = true,
@@ -63,12 +63,17 @@ impl Order {
         }
         let mut slots = Vec::new();
         for step in &messages.steps {
-            let moved = messages.moved_by(step);
-            let committed = is_committed(step, moved, &statuses);
-            for moved in moved.iter().filter(|moved| committed || !moved.is_send) {
-                statuses[moved.message as usize].committed |= moved.is_send;
-                let key = messages.key_of(moved.message);
-                slots.extend(moved.offset.map(|offset| Slot { key, offset, message: moved.message, place: 0 }));
+            let occurrences = messages.occurrences_of(step);
+            let committed = is_committed(step, occurrences, &statuses);
+            for occurrence in occurrences.iter().filter(|occurrence| committed || !occurrence.is_send) {
+                statuses[occurrence.message as usize].committed |= occurrence.is_send;
+                let key = messages.key_of(occurrence.message);
+                slots.extend(occurrence.offset.map(|offset| Slot {
+                    key,
+                    offset,
+                    message: occurrence.message,
+                    place: 0,
+                }));
             }
         }
         slots.sort_unstable();
@@ -92,11 +97,11 @@ impl Order {
 
     /// Returns the slot at which an operation sent or polled a message. Without an offset, returns
     /// the message's slot if it has exactly one.
-    pub(super) fn place_of(&self, messages: &Messages<'_, '_>, moved: &Moved) -> Option<&Slot> {
-        let (first, _, count) = self.slots_of(moved.message)?;
-        let Some(offset) = moved.offset else { return (count == 1).then_some(first) };
-        let key = messages.key_of(moved.message);
-        let sought = (key, offset, moved.message);
+    pub(super) fn place_of(&self, messages: &Messages<'_, '_>, occurrence: &Occurrence) -> Option<&Slot> {
+        let (first, _, count) = self.slots_of(occurrence.message)?;
+        let Some(offset) = occurrence.offset else { return (count == 1).then_some(first) };
+        let key = messages.key_of(occurrence.message);
+        let sought = (key, offset, occurrence.message);
         let at = self.slots.binary_search_by_key(&sought, |slot| (slot.key, slot.offset, slot.message));
         at.ok().map(|at| &self.slots[at])
     }
@@ -109,10 +114,12 @@ impl Order {
 }
 
 /// Whether an operation's sends definitely took effect.
-fn is_committed(step: &Step<'_, '_>, moved: &[Moved], statuses: &[Status]) -> bool {
+fn is_committed(step: &Step<'_, '_>, occurrences: &[Occurrence], statuses: &[Status]) -> bool {
     match step.operation.outcome {
         Outcome::Ok => true,
-        Outcome::Info => moved.iter().any(|moved| moved.is_send && statuses[moved.message as usize].polled),
+        Outcome::Info => {
+            occurrences.iter().any(|occurrence| occurrence.is_send && statuses[occurrence.message as usize].polled)
+        }
         Outcome::Fail => false,
     }
 }

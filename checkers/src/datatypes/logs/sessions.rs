@@ -9,7 +9,7 @@
 
 use std::collections::BTreeMap;
 
-use super::messages::{Action, Messages, Moved, Start, Step, is_session};
+use super::messages::{Action, Messages, Occurrence, Start, Step, is_session};
 use super::offsets::{Order, Slot};
 use crate::history::event::Outcome;
 use crate::history::recording::Process;
@@ -116,10 +116,10 @@ impl Sessions {
     ) -> BTreeMap<u32, (Option<Slot>, Option<Slot>)> {
         let jumps = if is_send { &mut self.sends_within } else { &mut self.polls_within };
         let mut ends: BTreeMap<u32, (Option<Slot>, Option<Slot>)> = BTreeMap::new();
-        let of_kind = |moved: &&Moved| moved.is_send == is_send;
-        for moved in messages.moved_by(step).iter().filter(of_kind) {
-            let key = messages.key_of(moved.message);
-            let slot = order.place_of(messages, moved).copied();
+        let of_kind = |occurrence: &&Occurrence| occurrence.is_send == is_send;
+        for occurrence in messages.occurrences_of(step).iter().filter(of_kind) {
+            let key = messages.key_of(occurrence.message);
+            let slot = order.place_of(messages, occurrence).copied();
             let Some((_, last)) = ends.get_mut(&key) else {
                 ends.insert(key, (slot, slot));
                 continue;

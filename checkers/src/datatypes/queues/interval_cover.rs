@@ -44,8 +44,8 @@ pub(super) fn chain(spans: &[(u64, u64)], after: u64, before: u64) -> Vec<usize>
     let mut chosen = Vec::new();
     let mut reached = after;
     while reached < before {
-        let touching = spans.iter().enumerate().filter(|(_, (from, to))| *from <= reached && *to > reached);
-        let Some((at, (_, to))) = touching.max_by_key(|(_, (_, to))| *to) else { return Vec::new() };
+        let overlapping = spans.iter().enumerate().filter(|(_, (from, to))| *from <= reached && *to > reached);
+        let Some((at, (_, to))) = overlapping.max_by_key(|(_, (_, to))| *to) else { return Vec::new() };
         chosen.push(at);
         reached = *to;
     }

@@ -114,15 +114,20 @@ fn check_set<'o, 'r: 'o>(
     // An element must exist if it was acknowledged, or seen before the first final read began.
     let first = last.values().map(|read| read.began).min().unwrap_or(0);
     let seen = reads.filter(|read| read.ended.is_some_and(|ended| ended < first));
-    let seen = seen.flat_map(|read| read.value().items().unwrap_or_default()).filter(|it| by_element.contains_key(it));
+    let seen = seen
+        .flat_map(|read| read.value().items().unwrap_or_default())
+        .filter(|element| by_element.contains_key(element));
     let acknowledged = adds.iter().filter(|add| add.is_ok()).map(|add| add.argument());
     let known: BTreeSet<&Datum> = acknowledged.chain(seen).collect();
 
     let lacks = |element: &Datum| held.iter().filter(move |(_, _, held)| !held.contains(element)).count();
     let (lost, missing): (Vec<&Datum>, Vec<&Datum>) =
         known.iter().copied().filter(|element| lacks(element) > 0).partition(|element| lacks(element) == held.len());
-    let unexpected: BTreeSet<&Datum> =
-        held.iter().flat_map(|(_, _, held)| held.iter().copied()).filter(|it| !by_element.contains_key(it)).collect();
+    let unexpected: BTreeSet<&Datum> = held
+        .iter()
+        .flat_map(|(_, _, held)| held.iter().copied())
+        .filter(|element| !by_element.contains_key(element))
+        .collect();
     let again = |read: &RecordedOperation<'r>| {
         let mut seen = BTreeSet::new();
         read.value().items().unwrap_or_default().iter().filter(move |element| !seen.insert(*element))
@@ -218,20 +223,20 @@ fn check_counter(adds: &[&RecordedOperation<'_>], last: &Last<'_, '_>, mut verdi
     let is_possible =
         |sum: i128| if sums.len() > SUMS_MAX { (least..=greatest).contains(&sum) } else { sums.contains(&sum) };
     let read = |read: &RecordedOperation<'_>| i128::from(read.value().as_int().unwrap_or_default());
-    let wrong: Vec<_> = last.iter().filter(|(_, it)| !is_possible(read(it))).collect();
+    let impossible_reads: Vec<_> = last.iter().filter(|(_, operation)| !is_possible(read(operation))).collect();
     let expected =
         if least == greatest { acknowledged_sum.to_string() } else { format!("between {least} and {greatest}") };
-    verdict.violations = wrong.len() as u64;
-    let Some((node, first)) = wrong.first() else {
+    verdict.violations = impossible_reads.len() as u64;
+    let Some((node, first)) = impossible_reads.first() else {
         let (nodes, adds) = (counted(last.len() as u64, "node"), counted(adds.len() as u64, "add"));
         return verdict.because(
             Judgement::Holds,
             format!("The final reads at {nodes} match the total of {adds}, which is {expected}."),
         );
     };
-    verdict.found("wrong-sum", wrong.len() as u64);
+    verdict.found("wrong-sum", impossible_reads.len() as u64);
     verdict.involve(first.index());
-    let numbers: BTreeSet<i128> = last.values().map(|it| read(it)).collect();
+    let numbers: BTreeSet<i128> = last.values().map(|operation| read(operation)).collect();
     verdict.liveness = numbers.len() > 1;
     verdict.explanation.push(format!("The expected total of the adds is {expected}."));
     let why = |alone| if adds.iter().any(|add| amount(add) < Some(0)) { "lost or counted twice" } else { alone };
@@ -240,7 +245,7 @@ fn check_counter(adds: &[&RecordedOperation<'_>], last: &Last<'_, '_>, mut verdi
         sum if sum > greatest => format!("which is {} too high: adds were {}", sum - greatest, why("counted twice")),
         _ => "which no combination of the adds can produce".to_owned(),
     };
-    let others = match wrong.len() {
+    let others = match impossible_reads.len() {
         1 => String::new(),
         all => format!(" The total is wrong at {} of {} nodes.", all, last.len()),
     };

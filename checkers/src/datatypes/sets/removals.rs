@@ -167,13 +167,15 @@ fn explain(
 ) {
     let add = state.and_then(|state| state.add);
     if let Some(add) = add {
-        let how = match add.outcome {
+        let add_outcome = match add.outcome {
             Outcome::Ok => ", and the add was acknowledged",
             Outcome::Fail => ", but the add failed",
             Outcome::Info => "",
         };
         verdict.involve(add.index());
-        verdict.explanation.push(format!("{} added {element}{how}.", capitalized(&per_key::operation_label(add))));
+        verdict
+            .explanation
+            .push(format!("{} added {element}{add_outcome}.", capitalized(&per_key::operation_label(add))));
     }
     if let Some(removal) = state.and_then(|state| state.removed).filter(|_| violation == Violation::Resurrected) {
         verdict.involve(removal.index());

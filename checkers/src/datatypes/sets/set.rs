@@ -67,7 +67,8 @@ pub(crate) fn conflicts<'r>(operations: &[RecordedOperation<'r>]) -> Vec<Conflic
     // A pair without a separate key is one element for Jepsen's checker, even if the reads do not
     // return pairs.
     let is_batch = |add: &RecordedOperation<'_>| {
-        is_composite(add.argument()) && (add.key().is_some() || add.argument().items().is_none_or(|it| it.len() != 2))
+        is_composite(add.argument())
+            && (add.key().is_some() || add.argument().items().is_none_or(|items| items.len() != 2))
     };
     // In the dirty-reads workloads, a write updates every row of a table, and a read returns one
     // value per row.
@@ -76,19 +77,20 @@ pub(crate) fn conflicts<'r>(operations: &[RecordedOperation<'r>]) -> Vec<Conflic
             && rows.iter().all(|row| *row == rows[0])
             && adds().filter(|add| *add.argument() == rows[0]).count() < rows.len()
     };
-    let clause =
-        if adds().all(|add| !is_composite(add.argument())) && reads().all(|(_, it)| it.iter().any(is_composite)) {
-            "clients add single values, not rows"
-        } else if adds().all(is_batch) && reads().all(|(_, items)| !items.iter().any(is_composite)) {
-            "clients add collections, not single values"
-        } else if adds().all(|add| is_write(add.f()) && add.f() != "append")
-            && reads().all(|(_, rows)| rows.len() == first.len())
-            && reads().any(is_table)
-        {
-            "that looks like the rows of a table that each write updates together, not like a set"
-        } else {
-            return Vec::new();
-        };
+    let clause = if adds().all(|add| !is_composite(add.argument()))
+        && reads().all(|(_, items)| items.iter().any(is_composite))
+    {
+        "clients add single values, not rows"
+    } else if adds().all(is_batch) && reads().all(|(_, items)| !items.iter().any(is_composite)) {
+        "clients add collections, not single values"
+    } else if adds().all(|add| is_write(add.f()) && add.f() != "append")
+        && reads().all(|(_, rows)| rows.len() == first.len())
+        && reads().any(is_table)
+    {
+        "that looks like the rows of a table that each write updates together, not like a set"
+    } else {
+        return Vec::new();
+    };
     reads().map(|(at, _)| (at, clause)).collect()
 }
 

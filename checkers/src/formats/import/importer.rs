@@ -25,7 +25,7 @@ use crate::history::recording::{Record, Recording};
 use crate::selection::applicable;
 use crate::util::text::{capitalized, counted};
 
-/// The memory that checking needs for each byte that the records take.
+/// The bytes of memory that checking needs per byte of records.
 const CHECKING_FACTOR: u64 = 2;
 /// The number of ignored fields that a note names.
 const IGNORED_MAX: usize = 16;
@@ -80,9 +80,9 @@ fn describe(scan: &Scan, settings: &Settings) -> Description {
     let is_used = |field: usize| decoder.used[field] || !decoder.used.contains(&true);
     let name = |field: usize| rows.fields.all[field].name.to_string();
     for role in Role::all() {
-        description
-            .roles
-            .extend(decoder.mapping.fields(role).filter(|it| is_used(*it)).map(|it| (role.name(), name(it))));
+        description.roles.extend(
+            decoder.mapping.fields(role).filter(|field| is_used(*field)).map(|field| (role.name(), name(field))),
+        );
     }
     let is_ignored = |field: &usize| match decoder.mapping.uses[*field] {
         Use::Leftover => !decoder.used[*field],
@@ -159,7 +159,8 @@ fn heap_bytes(value: &Datum) -> usize {
             entries.capacity() * size_of::<(Datum, Datum)>() + nested
         }
         Datum::Tagged(_, value) => size_of::<Datum>() + heap_bytes(value),
-        // Texts that are shared have more owners than this record and the table of names.
+        // A text with more owners than this record and the name table is shared, so it is not
+        // counted.
         Datum::Str(text) | Datum::Exact(text) | Datum::Keyword(text) | Datum::Symbol(text)
             if std::sync::Arc::strong_count(text) <= 3 =>
         {

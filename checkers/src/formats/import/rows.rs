@@ -166,7 +166,7 @@ pub(crate) struct Found {
 
 fn located(row: &Row, stop: Stop) -> ImportError {
     let (at, problem) = match stop {
-        Stop::Wrong { at, problem } => (at, problem),
+        Stop::Invalid { at, problem } => (at, problem),
         Stop::More => unreachable!("a row is complete before it is decoded"),
     };
     let (line, column) = row.place(at);
@@ -208,7 +208,7 @@ impl Rows {
             },
             audit: Audit::default(),
             is_textual,
-            habits: Conventions::of(&sample, &mapping),
+            conventions: Conventions::of(&sample, &mapping),
             used: vec![false; fields.all.len()],
             hints: None,
             has_operation_codes: false,
@@ -243,7 +243,7 @@ impl Rows {
     pub(crate) fn check_end(&self, settings: &Settings, has_several_files: bool) -> Result<(), LoadError> {
         let (fields, mapping, map) = (&self.fields, &self.decoder.mapping, &settings.map);
         audit::check_map(fields, mapping, map).map_err(LoadError::Mapping)?;
-        let reports_success = self.decoder.habits.confirms_any();
+        let reports_success = self.decoder.conventions.confirms_any();
         let context = Context { fields, mapping, map, is_edn: self.is_edn, reports_success, has_several_files };
         self.decoder.audit.finish(context).map_err(LoadError::Mapping)
     }
@@ -300,6 +300,6 @@ impl Rows {
 /// Whether an error can be the consequence of a file that ends in the middle of the row's last
 /// cell.
 fn is_in_last_cell(row: &Row, stop: &Stop) -> bool {
-    let Stop::Wrong { at, .. } = stop else { return false };
+    let Stop::Invalid { at, .. } = stop else { return false };
     row.unterminated.is_some() && (*at == 0 || row.cells.last().is_some_and(|cell| cell.at == *at))
 }

@@ -248,7 +248,7 @@ pub(crate) fn detect_format(source: &mut Source<'_>, settings: &Settings) -> Res
     match settings.options.format.or_else(|| detect::guess(source.window(), &settings.map)) {
         Some(format) => Ok(format),
         None if source.window().trim_ascii().is_empty() => Ok(Format::Json),
-        None => Err(match detect::behind_text(source.window()) {
+        None => Err(match detect::find_prefixed_operation(source.window()) {
             Some(at) => {
                 let problem = "other text precedes this operation, as log shippers write it\nhelp: remove that text with \
                                `sed 's/^[^{]*//' FILE`";

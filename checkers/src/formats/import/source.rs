@@ -25,7 +25,7 @@ pub(crate) enum Stop {
     /// The form extends past the window.
     More,
     /// The input is invalid.
-    Wrong {
+    Invalid {
         /// The byte offset from the start of the window.
         at: usize,
         /// The problem and what was expected, as a sentence without a final period.
@@ -38,7 +38,7 @@ pub(crate) type Parsed<T> = Result<T, Stop>;
 
 /// Returns a syntax error at an offset in the window.
 pub(crate) fn syntax_error<T>(at: usize, problem: impl Into<String>) -> Parsed<T> {
-    Err(Stop::Wrong { at, problem: problem.into() })
+    Err(Stop::Invalid { at, problem: problem.into() })
 }
 
 /// The result of reading the next form.
@@ -126,15 +126,15 @@ impl<'r> Source<'r> {
                     self.consume(used);
                     return Ok(Next::Form(form));
                 }
-                Err(Stop::Wrong { at, problem }) => return Err(self.error(at, problem)),
+                Err(Stop::Invalid { at, problem }) => return Err(self.error(at, problem)),
                 Err(Stop::More) if self.ended => return Ok(Next::CutOff),
                 Err(Stop::More) => self.fill()?,
             }
         }
     }
 
-    /// Parses the next line, or returns `None` at the end of the file. The second part of the
-    /// result reports a last line without a newline.
+    /// Parses the next line, or returns `None` at the end of the file. The parser gets the line and
+    /// whether a newline terminates it.
     pub(crate) fn next_line<T>(
         &mut self,
         mut parse: impl FnMut(&[u8], bool) -> Parsed<T>,
@@ -156,7 +156,7 @@ impl<'r> Source<'r> {
                     (self.line, self.column) = (self.line + 1, 0);
                     Ok(Some(parsed))
                 }
-                Err(Stop::Wrong { at, problem }) => Err(self.error(at, problem)),
+                Err(Stop::Invalid { at, problem }) => Err(self.error(at, problem)),
                 Err(Stop::More) => Err(self.error(line.len(), "the line ends too early".to_owned())),
             };
         }

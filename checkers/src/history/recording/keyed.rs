@@ -138,7 +138,7 @@ fn is_tuple(tag: &str) -> bool {
 }
 
 /// Splits a key-value pair. Returns any other value unchanged as the error.
-pub(super) fn take_apart(value: Datum) -> Result<(Datum, Datum), Datum> {
+pub(super) fn split_pair(value: Datum) -> Result<(Datum, Datum), Datum> {
     match value {
         Datum::List(mut items) if items.len() == 2 => {
             let value = items.pop().unwrap_or(Datum::Nil);

@@ -114,7 +114,7 @@ impl Record {
 
     /// Splits a `[key value]` pair into the two fields. Returns whether the value was a pair.
     pub(crate) fn split_key(&mut self) -> bool {
-        match keyed::take_apart(std::mem::replace(&mut self.value, Datum::Nil)) {
+        match keyed::split_pair(std::mem::replace(&mut self.value, Datum::Nil)) {
             Ok((key, value)) => {
                 (self.key, self.value) = (Some(key), value);
                 true
@@ -164,11 +164,11 @@ impl Recording {
         self.records.iter().filter(move |record| clients.has(&record.process))
     }
 
-    /// Returns a copy with only the records that `is_kept` accepts.
-    pub(crate) fn only(&self, is_kept: impl Fn(&Record) -> bool) -> Recording {
+    /// Returns a copy with only the records that `predicate` accepts.
+    pub(crate) fn only(&self, predicate: impl Fn(&Record) -> bool) -> Recording {
         let (mut records, mut reading) = (Vec::new(), self.reading.clone());
         reading.known.clear();
-        for (record, position) in self.records.iter().zip(0_u32..).filter(|(record, _)| is_kept(record)) {
+        for (record, position) in self.records.iter().zip(0_u32..).filter(|(record, _)| predicate(record)) {
             if let Some(known) = self.reading.known.get(&position) {
                 reading.known.insert(records.len() as u32, *known);
             }

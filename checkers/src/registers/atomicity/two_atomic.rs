@@ -18,7 +18,7 @@ use crate::checker::{Checker, Domain, RegisterProperties, TimeOrder};
 use crate::history::event::{Function, History, Outcome};
 use crate::history::registers::{Clock, OPEN, RegisterOp, Registers};
 use crate::search::check::{PriorCounts, check_two_atomic};
-use crate::search::shortcuts::two_atomic::{Access, Fit, fit_last_two};
+use crate::search::shortcuts::two_atomic::{Access, TimingResult, check_last_two};
 use crate::verdict::Verdict;
 use crate::verdict::options::CheckOptions;
 
@@ -73,7 +73,7 @@ fn keys_that_hold(registers: &Registers, options: &CheckOptions) -> (BTreeSet<St
         let ops = ops_by_key[*key].iter().map(|at| &registers.ops[*at as usize]);
         let accesses: Vec<Access> = ops.map(access).collect();
         let is_over = accesses.len() as u64 > options.budget.steps_max || options.budget.is_over();
-        (!is_over && fit_last_two(&accesses) == Fit::Fits).then(|| count(&accesses))
+        (!is_over && check_last_two(&accesses) == TimingResult::Valid).then(|| count(&accesses))
     });
     let mut held = (BTreeSet::new(), PriorCounts::default());
     for (key, counted) in keys.into_iter().zip(results) {

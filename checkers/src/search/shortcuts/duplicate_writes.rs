@@ -17,7 +17,7 @@
 
 use std::collections::BTreeMap;
 
-use super::two_atomic::{Access, Fit};
+use super::two_atomic::{Access, TimingResult};
 
 /// The maximum number of candidate writes to examine for one read.
 const CANDIDATES_MAX: usize = 32;
@@ -56,7 +56,7 @@ struct ValueWrites {
 }
 
 /// Decides whether the accesses are linearizable, starting from the value `initial`.
-pub(crate) fn fit(accesses: &[Access], initial: Option<u64>) -> Fit {
+pub(crate) fn decide(accesses: &[Access], initial: Option<u64>) -> TimingResult {
     // Shift times by one, so that 0 precedes every operation.
     let begin = |access: &Access| access.began.saturating_add(1);
     let end = |access: &Access| access.ended.map_or(u64::MAX, |ended| ended.saturating_add(1));
@@ -106,7 +106,7 @@ pub(crate) fn fit(accesses: &[Access], initial: Option<u64>) -> Fit {
                 Some(Candidates::One(version)) => (version, true),
                 Some(Candidates::OneOf(version)) => (version, false),
                 // No write explains this read. The search later finds the operations that show why.
-                None | Some(Candidates::Nothing) => return Fit::Breaks(vec![at]),
+                None | Some(Candidates::Nothing) => return TimingResult::Violated(vec![at]),
             };
         all_certain &= is_certain;
         let see = |version: &mut Version| {
@@ -123,9 +123,9 @@ pub(crate) fn fit(accesses: &[Access], initial: Option<u64>) -> Fit {
         }
     }
     match (contradiction(&versions), all_certain) {
-        (None, _) => Fit::Fits,
-        (Some(found), true) => Fit::Breaks(found),
-        (Some(_), false) => contradiction(&certain).map_or(Fit::Unsure, Fit::Breaks),
+        (None, _) => TimingResult::Valid,
+        (Some(found), true) => TimingResult::Violated(found),
+        (Some(_), false) => contradiction(&certain).map_or(TimingResult::Ambiguous, TimingResult::Violated),
     }
 }
 

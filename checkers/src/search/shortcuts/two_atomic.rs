@@ -69,23 +69,23 @@ impl Zone {
 
 /// The result of a timing-based check.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) enum Fit {
+pub(crate) enum TimingResult {
     /// A valid order exists.
-    Fits,
+    Valid,
     /// The accesses at these ascending indices have no valid order.
-    Breaks(Vec<usize>),
+    Violated(Vec<usize>),
     /// The write that some read observed is ambiguous.
-    Unsure,
+    Ambiguous,
 }
 
 /// Decides whether some real-time order makes every read return one of the last two versions.
-pub(crate) fn fit_last_two(accesses: &[Access]) -> Fit {
+pub(crate) fn check_last_two(accesses: &[Access]) -> TimingResult {
     match Versions::new(accesses) {
-        None => Fit::Unsure,
-        Some(Err(unwritten)) => Fit::Breaks(vec![unwritten]),
+        None => TimingResult::Ambiguous,
+        Some(Err(unwritten)) => TimingResult::Violated(vec![unwritten]),
         Some(Ok(versions)) => match order(&versions.zones) {
-            Ok(()) => Fit::Fits,
-            Err(zones) => Fit::Breaks(versions.bounds(accesses, &minimize(&versions.zones, zones))),
+            Ok(()) => TimingResult::Valid,
+            Err(zones) => TimingResult::Violated(versions.bounds(accesses, &minimize(&versions.zones, zones))),
         },
     }
 }

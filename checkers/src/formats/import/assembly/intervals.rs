@@ -5,7 +5,7 @@
 
 use std::collections::BTreeMap;
 
-use super::sort::{put, sort_by_time};
+use super::sort::{permute, sort_by_time};
 use crate::history::event::EventType;
 use crate::history::recording::{Process, Record};
 
@@ -15,7 +15,7 @@ use crate::history::recording::{Process, Record};
 pub(crate) fn order(records: &mut [Record]) -> bool {
     let mut pairs: Vec<u32> = (0..records.len() as u32).step_by(2).collect();
     pairs.sort_by_cached_key(|pair| (records[*pair as usize].time, records[*pair as usize + 1].time));
-    put(records, pairs.into_iter().flat_map(|pair| [pair, pair + 1]).collect());
+    permute(records, pairs.into_iter().flat_map(|pair| [pair, pair + 1]).collect());
 
     // A client may give up on an operation and log that only after it has started the next one.
     let mut next_starts: BTreeMap<Process, Option<u64>> = BTreeMap::new();

@@ -40,16 +40,16 @@ impl Numbered {
 
     /// Forgets the records at these positions. Later records move up.
     pub(crate) fn remove(&mut self, removed: Range<u64>) {
-        let moved = |position: u64| position - (position.clamp(removed.start, removed.end) - removed.start);
+        let shifted = |position: u64| position - (position.clamp(removed.start, removed.end) - removed.start);
         let mut ranges: Vec<Range<u64>> = Vec::new();
-        for range in self.ranges.iter().map(|range| moved(range.start)..moved(range.end)) {
+        for range in self.ranges.iter().map(|range| shifted(range.start)..shifted(range.end)) {
             match ranges.last_mut() {
                 Some(last) if last.end == range.start => last.end = range.end,
                 _ if range.is_empty() => {}
                 _ => ranges.push(range),
             }
         }
-        (self.ranges, self.records) = (ranges, moved(self.records));
+        (self.ranges, self.records) = (ranges, shifted(self.records));
     }
 
     /// Whether no record has an explicit index.
@@ -70,9 +70,9 @@ pub(crate) struct OrderTracker {
     timed: u64,
     index: Option<u64>,
     time: u64,
-    /// The line of the first record whose index does not increase. `time_falls` is the line of the
-    /// first whose time decreases.
+    /// The line of the first record whose index does not increase.
     index_falls: Option<u32>,
+    /// The line of the first record whose time decreases.
     time_falls: Option<u32>,
 }
 
@@ -187,11 +187,11 @@ pub(crate) fn arrange(recording: &mut Recording, numbered: &Numbered) {
         if order.index_falls.is_some() {
             let mut keys = keys(records, |record| clients.has(&record.process).then_some(record.index));
             keys.sort_unstable();
-            put(records, keys.into_iter().map(|(_, at)| at).collect());
+            permute(records, keys.into_iter().map(|(_, at)| at).collect());
             recording.notes.push("The records were sorted by their index.".to_owned());
         }
         if order.time_falls.is_some() || order.index_falls.is_some() {
-            recording.notes.extend(disagreement(&recording.records, clients));
+            recording.notes.extend(find_index_time_conflict(&recording.records, clients));
         }
         return;
     }
@@ -215,17 +215,17 @@ pub(crate) fn arrange(recording: &mut Recording, numbered: &Numbered) {
             }
         }
         None if order.timed == 0 && numbered.is_empty() => {
-            let mut apart = ClientGrouping::default();
+            let mut grouping = ClientGrouping::default();
             let of_clients = recording.records.iter().filter(|record| clients.has(&record.process));
-            of_clients.for_each(|record| apart.see(&record.process));
-            recording.notes.extend(apart.note());
+            of_clients.for_each(|record| grouping.see(&record.process));
+            recording.notes.extend(grouping.note());
         }
         None => {}
     }
     // Explanations refer to operations by index, so indices must not be shared.
-    let moved = order.time_falls.is_some() && is_timed;
+    let was_sorted = order.time_falls.is_some() && is_timed;
     let is_renumbered = match indices {
-        _ if numbered.is_empty() => moved,
+        _ if numbered.is_empty() => was_sorted,
         Indices::Unusable => order.index_falls.is_some(),
         _ => !indices_increase(&recording.records, clients),
     };
@@ -250,14 +250,16 @@ pub(crate) struct ClientGrouping {
     /// The number of records of each client so far.
     seen: BTreeMap<Process, u64>,
     last: Option<(Process, u64)>,
-    busy: u64,
-    mixed: bool,
+    /// The number of clients with at least two operations.
+    busy_clients: u64,
+    /// Whether the clients' records are interleaved, or there are too many clients to track.
+    is_interleaved: bool,
 }
 
 impl ClientGrouping {
     /// Examines the next client record.
     pub(crate) fn see(&mut self, process: &Process) {
-        if self.mixed {
+        if self.is_interleaved {
             return;
         }
         match &mut self.last {
@@ -266,16 +268,16 @@ impl ClientGrouping {
                 if let Some((last, count)) = last.replace((process.clone(), 1)) {
                     self.seen.insert(last, count);
                 }
-                self.mixed = self.seen.contains_key(process) || self.seen.len() >= GROUPED_CLIENTS_MAX;
+                self.is_interleaved = self.seen.contains_key(process) || self.seen.len() >= GROUPED_CLIENTS_MAX;
             }
         }
         // Four records are two operations.
-        self.busy += u64::from(self.last.as_ref().is_some_and(|(_, count)| *count == 4));
+        self.busy_clients += u64::from(self.last.as_ref().is_some_and(|(_, count)| *count == 4));
     }
 
     /// Returns a note if the records are grouped and several clients have more than one operation.
     pub(crate) fn note(&self) -> Option<String> {
-        (!self.mixed && self.busy > 1).then(|| GROUPED_NOTE.to_owned())
+        (!self.is_interleaved && self.busy_clients > 1).then(|| GROUPED_NOTE.to_owned())
     }
 }
 
@@ -300,7 +302,7 @@ fn keys(records: &[Record], key: impl Fn(&Record) -> Option<u64>) -> Vec<(u64, u
 }
 
 /// Permutes the records in place into the given order of positions.
-pub(crate) fn put(records: &mut [Record], mut order: Vec<u32>) {
+pub(crate) fn permute(records: &mut [Record], mut order: Vec<u32>) {
     for start in 0..order.len() {
         // Follow each cycle of the permutation, swapping one record into place at a time.
         let mut at = start;
@@ -321,7 +323,7 @@ fn by_time(recording: &mut Recording, clients: &Clients) {
     if is_newest_first(records, clients) {
         records.reverse();
     }
-    if let Some((line, before)) = steps_back(records, clients)
+    if let Some((line, before)) = find_backward_step(records, clients)
         && alternate(records, clients)
     {
         let back = format!(
@@ -349,7 +351,7 @@ pub(crate) fn sort_by_time(records: &mut [Record]) -> bool {
     for same in order.chunk_by_mut(|one, other| one.0 == other.0).filter(|same| same.len() > 1) {
         tied |= invocations_first(records, same);
     }
-    put(records, order.into_iter().map(|(_, at)| at).collect());
+    permute(records, order.into_iter().map(|(_, at)| at).collect());
     tied
 }
 
@@ -390,7 +392,7 @@ fn invocations_first(records: &[Record], same: &mut [(u64, u32)]) -> bool {
 }
 
 /// Returns the lines of the first two consecutive records of a process whose time decreases.
-fn steps_back(records: &[Record], clients: &Clients) -> Option<(u32, u32)> {
+fn find_backward_step(records: &[Record], clients: &Clients) -> Option<(u32, u32)> {
     let mut last: ByProcess<'_, (u64, u32)> = ByProcess::default();
     records.iter().filter(|record| clients.has(&record.process)).find_map(|record| {
         let time = record.time?;
@@ -445,12 +447,12 @@ fn is_one_log(records: &[Record], clients: &Clients) -> bool {
 
 /// The state of a process while its records are visited in index order.
 #[derive(Clone, Copy, Default)]
-struct Told {
+struct ProcessTimes {
     /// The time and line of its last record.
     last: (u64, u32),
-    /// The latest start, with its line, among the operations that completed before this process's
-    /// began.
-    over: (u64, u32),
+    /// The latest start time, with its line, among the operations that completed before this
+    /// process's current operation began.
+    latest_completed: (u64, u32),
     began: u64,
 }
 
@@ -458,21 +460,21 @@ struct Told {
 /// operations that the times and the indices order in opposite ways. Small inversions between
 /// processes are allowed, because each client takes its timestamp before the event reaches the
 /// recorder.
-fn disagreement(records: &[Record], clients: &Clients) -> Option<String> {
-    let mut processes: ByProcess<'_, Told> = ByProcess::default();
-    let mut over = (0, 0);
+fn find_index_time_conflict(records: &[Record], clients: &Clients) -> Option<String> {
+    let mut processes: ByProcess<'_, ProcessTimes> = ByProcess::default();
+    let mut latest_completed = (0, 0);
     for record in records.iter().filter(|record| clients.has(&record.process)) {
         let (Some(time), Some(process)) = (record.time, processes.of(&record.process)) else { continue };
         let before = if time < process.last.0 {
             process.last
-        } else if record.kind != EventType::Invoke && time < process.over.0 {
-            process.over
+        } else if record.kind != EventType::Invoke && time < process.latest_completed.0 {
+            process.latest_completed
         } else {
             process.last = (time, record.line);
             if record.kind == EventType::Invoke {
-                (process.over, process.began) = (over, time);
-            } else if process.began > over.0 {
-                over = (process.began, record.line);
+                (process.latest_completed, process.began) = (latest_completed, time);
+            } else if process.began > latest_completed.0 {
+                latest_completed = (process.began, record.line);
             }
             continue;
         };

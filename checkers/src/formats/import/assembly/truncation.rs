@@ -14,6 +14,7 @@ use crate::history::event::EventType;
 use crate::history::recording::Record;
 use crate::history::recording::datum::Datum;
 
+/// The conclusion about a last line without a line end.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Finding {
     Complete,
@@ -59,9 +60,10 @@ impl LastLine {
                 let same_key = others().filter(|other| other.key == last.key && !other.value.is_nil());
                 by_prefix(&text(&last.value), same_key.map(|other| text(&other.value)))
             }
-            Role::Key => {
-                by_prefix(&last.key.as_ref().map(text).unwrap_or_default(), others().flat_map(|it| &it.key).map(text))
-            }
+            Role::Key => by_prefix(
+                &last.key.as_ref().map(text).unwrap_or_default(),
+                others().flat_map(|other| &other.key).map(text),
+            ),
             Role::Function => by_prefix(&last.f, others().map(|other| other.f.to_string())),
             _ if !self.is_short => Finding::Complete,
             Role::Time => match before {
@@ -87,7 +89,8 @@ impl LastLine {
     }
 }
 
-/// A text that was cut off is the start of a text that the rest of the history has.
+/// Classifies `text` by comparing it with `others`. A text that is a proper prefix of another text
+/// may be cut off.
 fn by_prefix(text: &str, others: impl Iterator<Item = String>) -> Finding {
     let (mut occurs, mut is_prefix) = (text.is_empty(), false);
     for other in others {

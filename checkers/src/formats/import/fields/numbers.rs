@@ -134,8 +134,8 @@ pub(crate) fn settle(records: &mut [Record], has_result_field: bool) -> Vec<Stri
     } else if calculates {
         records.iter_mut().for_each(|record| for_scalars(&mut record.value, &mut to_integer));
     } else {
-        let is_apart = |record: &Record| has_result_field && is_result(record);
-        let column = |results: bool| records.iter().filter(move |record| is_apart(record) == results);
+        let is_in_result_field = |record: &Record| has_result_field && is_result(record);
+        let column = |results: bool| records.iter().filter(move |record| is_in_result_field(record) == results);
         if [false, true].into_iter().all(|results| is_uniform(column(results).map(|record| &record.value))) {
             records.iter_mut().for_each(|record| to_integer(&mut record.value));
         }
@@ -158,7 +158,8 @@ fn is_uniform<'r>(column: impl Iterator<Item = &'r Datum>) -> bool {
 
 /// A warning about the first number that the history spells in two ways.
 fn two_spellings(records: &[Record], role: &str, get: fn(&Record) -> Option<&Datum>) -> Option<String> {
-    let numbers = || records.iter().filter_map(|record| Some((record.line, get(record).filter(|it| is_number(it))?)));
+    let numbers =
+        || records.iter().filter_map(|record| Some((record.line, get(record).filter(|value| is_number(value))?)));
     let mut unusual: BTreeMap<Decimal, (u32, &Datum)> = BTreeMap::new();
     for (line, value) in numbers().filter(|(_, value)| !matches!(value, Datum::Int(_))) {
         if let Some(number) = decimal(&value.to_string()) {

@@ -19,7 +19,7 @@ pub(crate) enum Signal {
     /// The operation reported an error and may or may not have taken effect.
     Error,
     /// The status is `failed`, which programs also write for errors that leave the outcome open.
-    SaysFailed,
+    AmbiguousFailure,
     /// The operation certainly had no effect.
     Failed,
     /// The key did not exist. For a read, that is a result.
@@ -37,8 +37,8 @@ impl Signal {
     /// Combines the signal of the outcome fields with that of the error fields.
     pub(crate) fn combine(status: Option<Signal>, error: Option<Signal>) -> Option<Signal> {
         match (status, error) {
-            (Some(Signal::SaysFailed), Some(Signal::Remark | Signal::Error)) => Some(Signal::Error),
-            (Some(Signal::SaysFailed), Some(Signal::Failed)) => error,
+            (Some(Signal::AmbiguousFailure), Some(Signal::Remark | Signal::Error)) => Some(Signal::Error),
+            (Some(Signal::AmbiguousFailure), Some(Signal::Failed)) => error,
             // An error field alone never proves that the operation had no effect.
             (_, Some(Signal::Failed)) => status.max(Some(Signal::Error)),
             _ => status.max(error),
@@ -74,7 +74,7 @@ pub(crate) fn of_word(word: &str) -> Option<Signal> {
         | "done" => Signal::Returned,
         "ok" | "success" | "succeeded" | "successful" | "ack" | "acked" | "acknowledged" | "committed" | "stored"
         | "applied" | "found" | "hit" => Signal::Ok,
-        "failed" | "failure" => Signal::SaysFailed,
+        "failed" | "failure" => Signal::AmbiguousFailure,
         "fail" | "aborted" | "rejected" | "refused" | "rolledback" | "conflict" => Signal::Failed,
         "notfound" | "keynotfound" | "errnotfound" | "errkeynotfound" | "nosuchkey" | "errnokey" | "nonode"
         | "redisnil" | "miss" => Signal::NotFound,
@@ -156,7 +156,8 @@ pub(crate) fn of_status(value: &Datum) -> Option<Signal> {
             // The text may start with a code, as in `200 OK`.
             let code = text.split_once(' ').and_then(|(code, _)| code.parse().ok()).and_then(of_http_status);
             // A message that is not a status word does not prove that the operation had no effect.
-            let message = || of_message(text).map(|it| if it == Signal::Failed { Signal::Error } else { it });
+            let message =
+                || of_message(text).map(|signal| if signal == Signal::Failed { Signal::Error } else { signal });
             of_word(text).or(code).or_else(message)
         }),
     }

@@ -98,21 +98,21 @@ const NAME_BYTES_MAX: usize = 64;
 pub(crate) fn normalize(name: &str) -> String {
     let name = name.trim().trim_start_matches([':', '@', '\u{feff}']);
     let name = name.rsplit_once('/').map_or(name, |(_, name)| name);
-    let mut words = String::with_capacity(name.len());
+    let mut normalized = String::with_capacity(name.len());
     let mut after_lowercase = false;
     for letter in name.chars().take(NAME_BYTES_MAX) {
         let is_separator = matches!(letter, '_' | '-' | ' ' | '(' | '[' | '.' | ')' | ']');
         let starts_word = is_separator || (after_lowercase && letter.is_ascii_uppercase());
-        if starts_word && !words.is_empty() && !words.ends_with('-') {
-            words.push('-');
+        if starts_word && !normalized.is_empty() && !normalized.ends_with('-') {
+            normalized.push('-');
         }
         if !is_separator {
-            words.push(letter.to_ascii_lowercase());
+            normalized.push(letter.to_ascii_lowercase());
         }
         after_lowercase = letter.is_ascii_lowercase();
     }
-    words.truncate(words.trim_end_matches('-').len());
-    words
+    normalized.truncate(normalized.trim_end_matches('-').len());
+    normalized
 }
 
 /// Splits a time unit off a normalized name, as in `start-ms`.
@@ -272,7 +272,7 @@ mod tests {
     }
 
     #[test]
-    fn a_wrong_map_is_refused() {
+    fn an_invalid_map_is_refused() {
         for (text, expected) in [
             ("client", "expected ROLE=FIELD"),
             ("who=client", "`who` is not a role"),

@@ -109,7 +109,7 @@ pub(crate) struct Context<'a> {
 }
 
 impl Audit {
-    /// Takes the event of a client's row, or the completion if the row is a complete operation.
+    /// Counts the event of a client's row, or the completion if the row is a complete operation.
     pub(crate) fn add_record(&mut self, record: &Record) {
         let has_value = u64::from(!record.value.is_nil());
         self.rows += 1;
@@ -126,7 +126,7 @@ impl Audit {
         }
     }
 
-    /// Takes a leftover cell of that row.
+    /// Counts a leftover cell of the row that produced `record`.
     pub(crate) fn add_leftover(&mut self, field: usize, value: &Datum, record: &Record) {
         if self.usages.len() <= field {
             self.usages.resize_with(field + 1, Usage::default);
@@ -164,13 +164,13 @@ impl Audit {
             .map(|((field, _), _)| &*field.name)
             .collect()
         };
-        let is_open = |role: Role| !mapping.has(role) && !map.has(role);
+        let is_unassigned = |role: Role| !mapping.has(role) && !map.has(role);
         let mut gaps: Vec<(Role, Vec<&str>)> = Vec::new();
 
         if self.writes > 0 && self.writes_with_value == 0 && !map.has(Role::Value) {
             let found = candidates(&|field, usage| usage.in_writes > 0 && !is_metadata(field));
             if found.is_empty() && self.register_writes > 0 && !is_edn {
-                return Err(missing(&[(Role::Value, found)], map, "no write has a value"));
+                return Err(missing_role_error(&[(Role::Value, found)], map, "no write has a value"));
             }
             gaps.push((Role::Value, found));
         } else if self.reads > 0 && self.reads_with_value == 0 && !map.has(Role::Result) {
@@ -179,7 +179,7 @@ impl Audit {
             gaps.push((Role::Result, candidates(&fits)));
         }
 
-        // A field that only ever says "returned" or "ok" leaves room for another field to report
+        // If the outcome field only has values such as "returned" or "ok", another field may report
         // the errors.
         let reports_errors = mapping.has(Role::Outcome) && (self.unsuccessful > 0 || is_edn);
         if !reports_errors && !map.has(Role::Outcome) && !map.has(Role::Error) {
@@ -203,10 +203,10 @@ impl Audit {
             }
         }
 
-        if is_open(Role::Error) && !is_edn && reports_errors {
+        if is_unassigned(Role::Error) && !is_edn && reports_errors {
             gaps.push((Role::Error, candidates(&|_, usage| usage.in_failures > 0)));
         }
-        if is_open(Role::Result) && !is_edn && gaps.iter().all(|(_, found)| found.is_empty()) {
+        if is_unassigned(Role::Result) && !is_edn && gaps.iter().all(|(_, found)| found.is_empty()) {
             gaps.push((Role::Result, candidates(&|field, usage| usage.in_swaps > 0 && !is_metadata(field))));
         }
 
@@ -220,7 +220,7 @@ impl Audit {
                     found.extend(mapping.fields(Role::Time).map(|field| &*fields.all[field].name));
                 }
                 gaps.extend([(Role::Start, found.clone()), (Role::End, found)]);
-            } else if is_open(Role::Time) && is_open(Role::Index) && is_open(Role::Start) {
+            } else if is_unassigned(Role::Time) && is_unassigned(Role::Index) && is_unassigned(Role::Start) {
                 // Times that rise agree with the order of the file, which is used in their absence.
                 let fits = |field: &Field, usage: &Usage| is_time(field, &usage.profile) && usage.profile.time_falls;
                 gaps.push((Role::Time, candidates(&fits)));
@@ -234,16 +234,16 @@ impl Audit {
             let may_repeat = *repeats || self.completions < OPERATIONS_FOR_REPEATS || profile.values < self.rows;
             is_everywhere && profile.varies && may_repeat && !is_metadata(field)
         };
-        if is_open(Role::Key) && self.transactions == 0 {
+        if is_unassigned(Role::Key) && self.transactions == 0 {
             let is_named = |field: &Field| !is_edn || KEY_WORDS.contains(&field.word.as_str());
             gaps.push((Role::Key, candidates(&|field, usage| identifies(field, usage) && is_named(field))));
         }
-        if is_open(Role::Process) && !has_several_files {
+        if is_unassigned(Role::Process) && !has_several_files {
             gaps.push((Role::Process, candidates(&identifies)));
         }
 
         gaps.retain(|(_, candidates)| !candidates.is_empty());
-        if gaps.is_empty() { Ok(()) } else { Err(ambiguous(&gaps, map)) }
+        if gaps.is_empty() { Ok(()) } else { Err(ambiguous_role_error(&gaps, map)) }
     }
 }
 
@@ -292,14 +292,16 @@ pub(crate) fn check_mapping(fields: &Fields, mapping: &Mapping, sample: &Sample,
         return Ok(());
     }
     // Log shippers wrap each line that a program prints in an object of their own.
-    let is_wrapped = |field: &usize| sample.values(*field).any(|it| it.as_name().is_some_and(|it| it.contains("{\"")));
+    let is_wrapped =
+        |field: &usize| sample.values(*field).any(|value| value.as_name().is_some_and(|value| value.contains("{\"")));
     if let Some(field) = (0..fields.all.len()).find(is_wrapped).map(|field| &fields.all[field].name) {
         return Err(format!(
             "the records are not operations, but their field `{field}` contains JSON\nhelp: extract it with `jq -r \
              .{field} FILE`"
         ));
     }
-    let is_list = |field: &usize| sample.rows.len() == 1 && sample.values(*field).any(|it| it.as_list().is_some());
+    let is_list =
+        |field: &usize| sample.rows.len() == 1 && sample.values(*field).any(|value| value.as_list().is_some());
     if let Some(field) = (0..fields.all.len()).find(is_list).map(|field| &fields.all[field].name) {
         return Err(format!(
             "the file is a single record, and its field `{field}` is a list\nhelp: if that list holds the operations, \
@@ -312,7 +314,7 @@ pub(crate) fn check_mapping(fields: &Fields, mapping: &Mapping, sample: &Sample,
         text::listed(&roles),
         quoted(&leftover(&|_| true))
     );
-    let mut message = missing(&gaps, map, &problem);
+    let mut message = missing_role_error(&gaps, map, &problem);
     if mapping.has(Role::Duration) && !mapping.has(Role::Start) {
         message.push_str("\nhelp: if that time is the end of the operation, give it the role `end` instead");
     } else if gaps.iter().any(|(role, _)| role.is_time()) {
@@ -373,11 +375,11 @@ fn suggestion(gaps: &[(Role, Vec<&str>)], map: &FieldMap) -> String {
         };
         map.entries.push((*role, name.to_owned()));
     }
-    option(&map)
+    map_option(&map)
 }
 
-/// The option as a shell command needs it.
-fn option(map: &FieldMap) -> String {
+/// Formats the `--map` option, quoted for a shell if necessary.
+fn map_option(map: &FieldMap) -> String {
     let text = map.to_string();
     if text.chars().all(|letter| letter.is_alphanumeric() || "=,._-/@".contains(letter)) {
         format!("--map {text}")
@@ -386,11 +388,11 @@ fn option(map: &FieldMap) -> String {
     }
 }
 
-fn missing(gaps: &[(Role, Vec<&str>)], map: &FieldMap, problem: &str) -> String {
+fn missing_role_error(gaps: &[(Role, Vec<&str>)], map: &FieldMap, problem: &str) -> String {
     format!("{problem}\nhelp: assign the fields with `{}`", suggestion(gaps, map))
 }
 
-fn ambiguous(gaps: &[(Role, Vec<&str>)], map: &FieldMap) -> String {
+fn ambiguous_role_error(gaps: &[(Role, Vec<&str>)], map: &FieldMap) -> String {
     let describe = |(role, candidates): &(Role, Vec<&str>)| {
         format!("no field has the role `{}`, but {} could have it", role.name(), quoted(candidates))
     };
@@ -400,6 +402,6 @@ fn ambiguous(gaps: &[(Role, Vec<&str>)], map: &FieldMap) -> String {
         "{}\nhelp: if so, add `{}`\nhelp: if not, leave the role empty with `{}`",
         gaps.iter().map(describe).collect::<Vec<_>>().join("; "),
         suggestion(gaps, map),
-        option(&without)
+        map_option(&without)
     )
 }

@@ -10,7 +10,7 @@ use crate::formats::import::source::{Parsed, syntax_error};
 use crate::formats::import::syntax::cell;
 use crate::history::recording::datum::Datum;
 
-/// The times of one history.
+/// Converts the times of one history to nanoseconds, using the same scale for all rows.
 #[derive(Debug)]
 pub(crate) struct Clock {
     /// `None` until the first time is seen.
@@ -20,7 +20,7 @@ pub(crate) struct Clock {
 }
 
 /// The time unit in the name of a cell's field.
-fn named_unit(cell: &Cell, mapping: &Mapping) -> Option<TimeUnit> {
+fn unit_in_field_name(cell: &Cell, mapping: &Mapping) -> Option<TimeUnit> {
     if let Use::Bound(binding) = mapping.uses[cell.field] { binding.unit } else { None }
 }
 
@@ -37,7 +37,8 @@ fn is_never(value: &Datum) -> bool {
 impl Clock {
     /// The time that a role gives, in nanoseconds.
     pub(crate) fn time(&mut self, slots: &Slots<'_>, role: Role, mapping: &Mapping) -> Parsed<Option<u64>> {
-        let Some(cell) = slots.cell(role).filter(|it| !it.value.is_nil() && it.value.as_name() != Some("")) else {
+        let Some(cell) = slots.cell(role).filter(|cell| !cell.value.is_nil() && cell.value.as_name() != Some(""))
+        else {
             return Ok(None);
         };
         if let Some(problem) = cell::rounded(&cell.value).filter(|_| slots.row.is_text) {
@@ -50,7 +51,10 @@ impl Clock {
         }
         self.has_times = true;
         let scale = self.scale.unwrap_or(Scale::Numbers(TimeUnit::Nanoseconds, Basis::Assumed));
-        scale.nanoseconds(value, named_unit(cell, mapping)).map(Some).or_else(|problem| syntax_error(cell.at, problem))
+        scale
+            .nanoseconds(value, unit_in_field_name(cell, mapping))
+            .map(Some)
+            .or_else(|problem| syntax_error(cell.at, problem))
     }
 
     /// The start and the end of an operation. The end is `None` if the operation never ended.
@@ -64,7 +68,9 @@ impl Clock {
                 end_cell.map_or(0, |cell| cell.at),
                 "this operation ends before it starts\nhelp: check the fields with `hearsay inspect`",
             ),
-            (Some(start), end, duration) => Ok((start, end.or(duration.map(|it| start.saturating_add(it))))),
+            (Some(start), end, duration) => {
+                Ok((start, end.or(duration.map(|duration| start.saturating_add(duration)))))
+            }
             (None, Some(end), Some(duration)) => Ok((end.saturating_sub(duration), Some(end))),
             (None, ..) => syntax_error(0, "this operation has no start time\nhelp: add the time, or remove the record"),
         }
@@ -78,7 +84,7 @@ impl Clock {
         {
             return Ok(u64::try_from(duration.as_nanos()).ok());
         }
-        let unit = match (named_unit(cell, mapping).or(self.user_unit), self.scale) {
+        let unit = match (unit_in_field_name(cell, mapping).or(self.user_unit), self.scale) {
             (Some(_), Some(Scale::Numbers(_, Basis::Assumed | Basis::Decimals))) => {
                 return syntax_error(
                     cell.at,

@@ -15,7 +15,7 @@ pub(crate) struct Conventions {
     /// The functions for which some row says explicitly that the operation succeeded.
     confirmed: BTreeSet<String>,
     /// Whether some write stores text such as `timeout`. The same text in a result is then data.
-    pub(crate) stores_error_words: bool,
+    pub(crate) stores_error_text: bool,
     /// A placeholder such as `ErrNone` that the error field has when there is no error.
     pub(crate) no_error: Option<Datum>,
 }
@@ -23,30 +23,34 @@ pub(crate) struct Conventions {
 impl Conventions {
     pub(crate) fn of(sample: &Sample, mapping: &Mapping) -> Conventions {
         let values = |row: &'_ Row, roles: &[Role]| -> Vec<Datum> {
-            let cells =
-                row.cells.iter().filter(|cell| mapping.uses[cell.field].role().is_some_and(|it| roles.contains(&it)));
+            let cells = row
+                .cells
+                .iter()
+                .filter(|cell| mapping.uses[cell.field].role().is_some_and(|role| roles.contains(&role)));
             cells.filter(|cell| !cell.value.is_nil()).map(|cell| cell.value.clone()).collect()
         };
-        let mut habits = Conventions::default();
+        let mut conventions = Conventions::default();
         // For each value of an error field: its number of rows, and whether one of these rows
         // returned a value.
         let mut errors: BTreeMap<Datum, (usize, bool)> = BTreeMap::new();
         for row in &sample.rows {
             let f = mapping.function(row);
             let confirms = row.cells.iter().any(|cell| match mapping.uses[cell.field] {
-                Use::Bound(it)
-                    if it.role == Role::Outcome && !matches!(it.style, Style::NegatedFlag | Style::Existence) =>
+                Use::Bound(binding)
+                    if binding.role == Role::Outcome
+                        && !matches!(binding.style, Style::NegatedFlag | Style::Existence) =>
                 {
                     outcome::flag(&cell.value) == Some(true) || outcome::of_status(&cell.value) == Some(Signal::Ok)
                 }
                 _ => false,
             });
-            if confirms && !habits.confirmed.contains(f) {
-                habits.confirmed.insert(f.to_owned());
+            if confirms && !conventions.confirmed.contains(f) {
+                conventions.confirmed.insert(f.to_owned());
             }
             if functions::needs_value(f) {
                 let arguments = values(row, &[Role::Value, Role::Input]);
-                habits.stores_error_words |= arguments.iter().any(|it| outcome::of_error_result(it).is_some());
+                conventions.stores_error_text |=
+                    arguments.iter().any(|argument| outcome::of_error_result(argument).is_some());
             }
             for error in values(row, &[Role::Error]) {
                 let (rows, has_result) = errors.entry(error).or_default();
@@ -57,12 +61,12 @@ impl Conventions {
         let is_placeholder = |(error, (rows, has_result)): &(Datum, (usize, bool))| {
             *has_result && rows * 2 > sample.rows.len() && outcome::of_error(error) <= Some(Signal::Remark)
         };
-        habits.no_error = errors.into_iter().find(is_placeholder).map(|(error, _)| error);
-        habits
+        conventions.no_error = errors.into_iter().find(is_placeholder).map(|(error, _)| error);
+        conventions
     }
 
-    /// Whether the log says so when an operation of this function succeeds. Its silence then means
-    /// something.
+    /// Whether the log explicitly reports successes of this function. If so, an operation without a
+    /// reported outcome is indeterminate.
     pub(crate) fn confirms(&self, f: &str) -> bool {
         self.confirmed.contains(f)
     }

@@ -1,4 +1,4 @@
-//! Turns a row into records, as the mapping says. This is the one code path for CSV, JSON and EDN.
+//! Decodes a row into records according to the mapping. CSV, JSON and EDN share this code.
 
 use super::audit::Audit;
 use super::clock::Clock;
@@ -35,7 +35,7 @@ pub(crate) struct Decoder {
     /// Whether keys and values are text, as in application logs, instead of typed data, as in
     /// Jepsen's histories.
     pub(crate) is_textual: bool,
-    pub(crate) habits: Conventions,
+    pub(crate) conventions: Conventions,
     /// For each field, whether it filled a role in some row.
     pub(crate) used: Vec<bool>,
     pub(crate) hints: Option<Datum>,
@@ -53,7 +53,7 @@ impl Decoder {
         }
         if slots.is_declined && functions::is_cas(&f) {
             slots.signal = slots.signal.max(Some(Signal::Failed));
-        } else if slots.is_declined && self.habits.confirms(&f) {
+        } else if slots.is_declined && self.conventions.confirms(&f) {
             // If the flag is never true for this function, false is only its default value.
             slots.signal = slots.signal.max(Some(Signal::Error));
         }
@@ -92,7 +92,8 @@ impl Decoder {
                 _ => None,
             }),
             error: error.filter(|error| !error.is_nil()).map(Box::new),
-            // Other things are called a version, too. Only a natural number is an order of writes.
+            // Applications also call other things a version. Only a non-negative integer can order
+            // writes.
             version: version.and_then(|version| u64::try_from(version.as_int()?).ok()),
             details: None,
         };
@@ -140,7 +141,7 @@ impl Decoder {
             if binding.role.is_shared() {
                 self.used[cell.field] = true;
                 let reported = match (binding.role, binding.style) {
-                    (Role::Error, _) if self.habits.no_error.as_ref() == Some(&cell.value) => None,
+                    (Role::Error, _) if self.conventions.no_error.as_ref() == Some(&cell.value) => None,
                     (Role::Error, _) => outcome::of_error(&cell.value),
                     (_, Style::Existence) => {
                         is_missing |= outcome::flag(&cell.value) == Some(false);
@@ -154,10 +155,10 @@ impl Decoder {
                         event_type = Some(kind);
                         Some([Signal::Invoked, Signal::Ok, Signal::Failed, Signal::NoAnswer][kind as usize])
                     }
-                    // Jepsen's `type` has the last word, so other fields need not be understood.
+                    // Jepsen's `type` takes precedence, so other outcome fields need not be valid.
                     _ if event_type.is_some() && !self.is_textual => None,
                     _ => status(&cell.value, binding, &fields.all[cell.field].name)
-                        .or_else(|it| syntax_error(cell.at, it))?,
+                        .or_else(|problem| syntax_error(cell.at, problem))?,
                 };
                 let strongest = if binding.role == Role::Error { &mut error } else { &mut signal };
                 *strongest = reported.max(*strongest);
@@ -292,15 +293,15 @@ impl Decoder {
         }
         // A log that reports successes and is silent about this operation has not seen it succeed.
         let has_value = returns_value && !(result.is_nil() && record.value.is_nil());
-        if slots.signal.is_none() && !has_value && self.habits.confirms(&record.f) {
+        if slots.signal.is_none() && !has_value && self.conventions.confirms(&record.f) {
             slots.signal = Some(Signal::NoAnswer);
         }
         let argument = if input.is_nil() && !returns_value { record.value.clone() } else { input.clone() };
         let has_result = !result.is_nil();
         self.complete(&mut record, input, result, slots)?;
         if end.is_none() && record.kind == EventType::Ok {
-            let what = if claims_success { "succeeded" } else { "returned a value" };
-            return syntax_error(0, format!("this operation {what}, but it has no end time\nhelp: add the time"));
+            let evidence = if claims_success { "succeeded" } else { "returned a value" };
+            return syntax_error(0, format!("this operation {evidence}, but it has no end time\nhelp: add the time"));
         }
         // Without this, an increment by 1 that returned 1 would look as if it only repeated its
         // argument.
@@ -330,7 +331,7 @@ impl Decoder {
                 record.value = result;
             }
             if self.is_textual
-                && !self.habits.stores_error_words
+                && !self.conventions.stores_error_text
                 && slots.signal != Some(Signal::Ok)
                 && let Some(error) = outcome::of_error_result(&record.value)
             {
@@ -343,7 +344,7 @@ impl Decoder {
                 functions::is_write(f) || functions::is_cas(f) || matches!(f, "delete" | "d" | "append");
             let reported = match &result {
                 _ if result == argument => None,
-                _ if argument.is_nil() && self.habits.stores_error_words && functions::needs_value(f) => None,
+                _ if argument.is_nil() && self.conventions.stores_error_text && functions::needs_value(f) => None,
                 // The answer of a conditional operation whose condition was false.
                 Datum::Bool(false) | Datum::Int(0) if functions::is_cas(f) => Some(Signal::Failed),
                 Datum::Bool(false) if locks::has_compound_value(f) => Some(Signal::Failed),
@@ -383,7 +384,7 @@ impl Decoder {
                 (record.value, record.error) = (Datum::Nil, None);
                 EventType::Ok
             }
-            Signal::SaysFailed | Signal::Failed => EventType::Fail,
+            Signal::AmbiguousFailure | Signal::Failed => EventType::Fail,
             Signal::NotFound | Signal::Remark | Signal::Error | Signal::NoAnswer | Signal::Invoked => EventType::Info,
         };
         Ok(())

@@ -30,7 +30,7 @@ pub(crate) enum Style {
     /// Words or HTTP status codes.
     #[default]
     Status,
-    /// Jepsen's `type`, whose four words mean exactly what they say.
+    /// Jepsen's `type`: `invoke`, `ok`, `fail` or `info`, with their exact Jepsen meanings.
     EventType,
     /// True means success.
     Flag,
@@ -80,9 +80,9 @@ impl Mapping {
     pub(crate) fn infer(fields: &Fields, sample: &Sample, map: &FieldMap) -> Mapping {
         let uses = (0..fields.all.len()).map(|field| use_of(field, fields, sample, map)).collect();
         let mut mapping = Mapping { uses, layout: Layout::Events };
-        mapping.settle_type(fields, sample, map);
-        mapping.settle_return(fields, map);
-        mapping.settle_results(fields, sample, map);
+        mapping.resolve_type_fields(fields, sample, map);
+        mapping.resolve_return_fields(fields, map);
+        mapping.resolve_result_fields(fields, sample, map);
         mapping.drop_unrelated_results(fields, sample, map);
         let is_invoked = |field: usize| sample.profile(field).invocations * 4 > sample.rows.len() as u64;
         let has_invocations = mapping.fields(Role::Outcome).any(is_invoked);
@@ -123,7 +123,7 @@ impl Mapping {
     }
 
     /// `type`, `kind` and `event` hold the function in some logs and the outcome in others.
-    fn settle_type(&mut self, fields: &Fields, sample: &Sample, map: &FieldMap) {
+    fn resolve_type_fields(&mut self, fields: &Fields, sample: &Sample, map: &FieldMap) {
         for field in self.fields(Role::Outcome).collect::<Vec<_>>() {
             let (profile, word) = (sample.profile(field), fields.all[field].word.as_str());
             let is_vague = matches!(word, "type" | "kind" | "event" | "event-type" | "phase");
@@ -139,18 +139,19 @@ impl Mapping {
         }
     }
 
-    /// `return` is an end time next to a start time, and a result otherwise. `returned` is the
-    /// other way round.
-    fn settle_return(&mut self, fields: &Fields, map: &FieldMap) {
-        let named =
+    /// Resolves two ambiguous names. `return` is the end time if there is a start time and no other
+    /// end time, and otherwise the result. `returned` is the result unless the start time has
+    /// neither an end time nor a duration.
+    fn resolve_return_fields(&mut self, fields: &Fields, map: &FieldMap) {
+        let find_field =
             |word: &str| fields.all.iter().position(|field| field.word == word && map.role_of(&field.name).is_none());
-        if let Some(field) = named("return")
+        if let Some(field) = find_field("return")
             && (!self.has(Role::Start) || self.fields(Role::End).count() > 1)
             && !map.has(Role::Result)
         {
             self.set_role(field, Role::Result);
         }
-        if let Some(field) = named("returned")
+        if let Some(field) = find_field("returned")
             && self.has(Role::Start)
             && !self.has(Role::End)
             && !self.has(Role::Duration)
@@ -161,7 +162,7 @@ impl Mapping {
 
     /// A field named `result` holds the outcome if it has only statuses, while reads have their
     /// values elsewhere.
-    fn settle_results(&mut self, fields: &Fields, sample: &Sample, map: &FieldMap) {
+    fn resolve_result_fields(&mut self, fields: &Fields, sample: &Sample, map: &FieldMap) {
         for field in self.fields(Role::Result).collect::<Vec<_>>() {
             let profile = sample.profile(field);
             let is_status = |value: &Datum| {
@@ -183,7 +184,8 @@ impl Mapping {
                 if functions::returns_value(f) && row.get(field).is_some_and(is_success) {
                     let mut others = self.fields(Role::Value).chain(self.fields(Role::Result));
                     reads = true;
-                    elsewhere |= others.any(|other| other != field && row.get(other).is_some_and(|it| !it.is_nil()));
+                    elsewhere |=
+                        others.any(|other| other != field && row.get(other).is_some_and(|cell| !cell.is_nil()));
                 }
             }
             // Otherwise the statuses are data, which writes must have stored.
@@ -202,14 +204,16 @@ impl Mapping {
     /// value field.
     fn drop_unrelated_results(&mut self, fields: &Fields, sample: &Sample, map: &FieldMap) {
         for field in self.fields(Role::Result).collect::<Vec<_>>() {
-            let value =
-                |row: &'_ Row| self.fields(Role::Value).find_map(|it| row.get(it).filter(|it| !it.is_nil()).cloned());
+            let value = |row: &'_ Row| {
+                self.fields(Role::Value).find_map(|cell| row.get(cell).filter(|cell| !cell.is_nil()).cloned())
+            };
             let (reads, writes): (Vec<&Row>, Vec<&Row>) =
                 sample.rows.iter().partition(|row| functions::is_read(self.function(row)));
             let written: BTreeSet<Datum> = writes.into_iter().filter_map(value).collect();
             let differs = |row: &&Row| {
                 let result = row.get(field).filter(|result| !result.is_nil());
-                value(row).is_some_and(|value| written.contains(&value) && result.is_some_and(|it| *it != value))
+                value(row)
+                    .is_some_and(|value| written.contains(&value) && result.is_some_and(|result| *result != value))
             };
             if map.role_of(&fields.all[field].name).is_none() && reads.iter().any(differs) {
                 self.uses[field] = Use::Leftover;

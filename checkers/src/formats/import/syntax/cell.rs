@@ -66,7 +66,7 @@ fn structured(text: &str, names: &mut Names) -> Result<Datum, String> {
     match jepsen_edn::value(text.as_bytes(), names) {
         Ok((value, end)) if text.as_bytes()[end..].trim_ascii().is_empty() => Ok(value),
         Ok(_) => Err("more text follows the value".to_owned()),
-        Err(Stop::Wrong { problem, .. }) => Err(problem),
+        Err(Stop::Invalid { problem, .. }) => Err(problem),
         Err(Stop::More) => Err("the value is incomplete".to_owned()),
     }
 }

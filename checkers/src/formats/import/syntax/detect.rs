@@ -12,8 +12,8 @@ const LINES_MAX: usize = 100;
 pub(crate) fn guess(window: &[u8], map: &FieldMap) -> Option<Format> {
     let start = beginning(window);
     match start {
-        [b'{', ..] => Some(of_map(start)),
-        [b'[' | b'(', rest @ ..] if beginning(rest).first() == Some(&b'{') => Some(of_map(beginning(rest))),
+        [b'{', ..] => Some(format_of_map(start)),
+        [b'[' | b'(', rest @ ..] if beginning(rest).first() == Some(&b'{') => Some(format_of_map(beginning(rest))),
         // A title above the header can start with anything.
         _ if Header::by_names(window, map).is_some() => Some(Format::Csv),
         // A bare array of DBCop sessions.
@@ -29,9 +29,9 @@ pub(crate) fn guess(window: &[u8], map: &FieldMap) -> Option<Format> {
     }
 }
 
-/// Returns the offset in its line of an operation that follows a prefix, such as the timestamp that
-/// a log shipper adds.
-pub(crate) fn behind_text(window: &[u8]) -> Option<usize> {
+/// Returns the offset in the window of an operation that follows a prefix on its line, such as the
+/// timestamp that a log shipper adds.
+pub(crate) fn find_prefixed_operation(window: &[u8]) -> Option<usize> {
     let mut start = 0;
     for line in window.split(|byte| *byte == b'\n').take(LINES_MAX) {
         if let Some(at) = line.iter().position(|byte| *byte == b'{')
@@ -47,7 +47,7 @@ pub(crate) fn behind_text(window: &[u8]) -> Option<usize> {
 
 /// Determines the format of a file that starts with a map. Quoted keys imply JSON, because EDN
 /// operations use keywords.
-fn of_map(window: &[u8]) -> Format {
+fn format_of_map(window: &[u8]) -> Format {
     let first = beginning(&window[1..]);
     if first.first() != Some(&b'"') {
         return Format::Edn;

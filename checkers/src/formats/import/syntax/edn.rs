@@ -122,7 +122,7 @@ impl<'a> Cursor<'a> {
                 self.datum(names, depth + 1)
             }
             b'@' | b'`' | b'~' | 0..=0x20 | 0x7f => {
-                syntax_error(start, format!("a value cannot start with {}", shown(self.bytes, start)))
+                syntax_error(start, format!("a value cannot start with {}", describe_byte(self.bytes, start)))
             }
             _ => self.symbol(names),
         }
@@ -132,8 +132,8 @@ impl<'a> Cursor<'a> {
     /// It allocates once. For any other input, it consumes nothing and returns `None`.
     fn digits(&mut self) -> Option<Vec<Datum>> {
         let rest = &self.bytes[self.at + 1..];
-        let is_of_it = |byte: &u8| byte.is_ascii_digit() || *byte == b' ';
-        let end = rest.iter().position(|byte| !is_of_it(byte)).filter(|end| *end > 0 && rest[*end] == b']')?;
+        let is_digit_or_space = |byte: &u8| byte.is_ascii_digit() || *byte == b' ';
+        let end = rest.iter().position(|byte| !is_digit_or_space(byte)).filter(|end| *end > 0 && rest[*end] == b']')?;
         let count = rest[..end].iter().filter(|byte| **byte == b' ').count() + 1;
         let mut numbers = Vec::with_capacity(count);
         for token in rest[..end].split(|byte| *byte == b' ') {
@@ -166,7 +166,7 @@ impl<'a> Cursor<'a> {
     }
 
     pub(crate) fn unclosed(&self, start: usize, found: u8) -> String {
-        let (open, found) = (shown(self.bytes, start), char::from(found));
+        let (open, found) = (describe_byte(self.bytes, start), char::from(found));
         format!("found `{found}`, but the preceding {open} is still open")
     }
 
@@ -294,7 +294,7 @@ impl<'a> Cursor<'a> {
         let is_octal =
             digits.len() > 1 && digits.starts_with('0') && digits.trim_end_matches('N').bytes().all(is_digit);
         if is_octal || digits.contains(['x', 'X', 'r', 'R']) {
-            return based(text, digits).map_or_else(
+            return parse_radix_number(text, digits).map_or_else(
                 || syntax_error(start, format!("`{text}` is not a number\nhelp: in EDN, 017 is octal, 0x1f is hexadecimal and 2r101 is binary")),
                 Ok,
             );
@@ -348,7 +348,7 @@ impl<'a> Cursor<'a> {
                 let token = self.token()?;
                 let space = self.text(start + 2, &token[2..])?.to_owned();
                 match self.datum(names, depth + 1)? {
-                    Datum::Map(entries) => Ok(within(&space, entries, names)),
+                    Datum::Map(entries) => Ok(qualify_keys(&space, entries, names)),
                     _ => syntax_error(start, "expected a map after the namespace"),
                 }
             }
@@ -405,7 +405,7 @@ impl<'a> Cursor<'a> {
 }
 
 /// Adds the map's namespace to each key that has none.
-fn within(space: &str, entries: Vec<(Datum, Datum)>, names: &mut Names) -> Datum {
+fn qualify_keys(space: &str, entries: Vec<(Datum, Datum)>, names: &mut Names) -> Datum {
     let mut qualify = |name: &Text| names.get(&format!("{space}/{name}"));
     let mut entries: Vec<(Datum, Datum)> = entries
         .into_iter()
@@ -426,7 +426,7 @@ pub(crate) fn is_delimiter(byte: u8) -> bool {
 }
 
 /// Formats the character at an offset for an error message.
-pub(crate) fn shown(bytes: &[u8], at: usize) -> String {
+pub(crate) fn describe_byte(bytes: &[u8], at: usize) -> String {
     match bytes.get(at) {
         None => "the end".to_owned(),
         Some(byte @ 0x21..=0x7e) => format!("`{}`", char::from(*byte)),
@@ -440,7 +440,7 @@ fn is_digit(byte: u8) -> bool {
 
 /// Parses a hexadecimal, octal or radix number (`0x1F`, `017`, `2r101`). Returns `None` for other
 /// text and on overflow.
-fn based(text: &str, digits: &str) -> Option<Datum> {
+fn parse_radix_number(text: &str, digits: &str) -> Option<Datum> {
     let digits = digits.strip_suffix('N').unwrap_or(digits);
     let (radix, digits) = match digits.split_once(['r', 'R']) {
         Some((radix, digits)) => (radix.parse().ok().filter(|radix| (2..=36).contains(radix))?, digits),

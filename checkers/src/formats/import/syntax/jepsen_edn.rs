@@ -2,7 +2,7 @@
 //! Maps may be tagged (`#jepsen.history.Op{..}`), may have their keys in any order, and may have a
 //! separate `:key`.
 
-use super::edn::{Cursor, shown};
+use super::edn::{Cursor, describe_byte};
 use crate::formats::import::fields::row::{Cell, Fields, Row};
 use crate::formats::import::source::{Parsed, Stop, syntax_error};
 use crate::history::recording::datum::Datum;
@@ -59,7 +59,7 @@ pub(crate) fn piece(
                 start,
                 format!(
                     "expected an operation, but found {}\nhelp: write one map per operation, such as {{:type :invoke, :process 0, :f :read, :value nil}}",
-                    shown(window, start)
+                    describe_byte(window, start)
                 ),
             );
         }
@@ -104,14 +104,14 @@ fn cells(cursor: &mut Cursor<'_>, fields: &mut Fields, row: &mut Row) -> Parsed<
         };
         cursor.blank(&mut fields.names, 1)?;
         let value_at = cursor.at;
-        let shown = || String::from_utf8_lossy(cursor.bytes[key_at..value_at].trim_ascii()).into_owned();
+        let key_text = || String::from_utf8_lossy(cursor.bytes[key_at..value_at].trim_ascii()).into_owned();
         if cursor.peek()? == b'}' {
-            return syntax_error(key_at, format!("{} has no value", shown()));
+            return syntax_error(key_at, format!("{} has no value", key_text()));
         }
         let Some(name) = name else {
             return syntax_error(
                 key_at,
-                format!("{} is not a field name\nhelp: write a keyword such as :type", shown()),
+                format!("{} is not a field name\nhelp: write a keyword such as :type", key_text()),
             );
         };
         let field = fields.number(name, row.cells.len(), key_at)?;
@@ -127,8 +127,8 @@ pub(crate) fn more_records(rest: &[u8]) -> bool {
     rest.split(|byte| *byte == b'\n').skip(1).any(begins)
 }
 
-/// Parses a standalone value, such as that of a log line. The rest of the text must be blank.
-/// Returns the value and its end offset.
+/// Parses the value at the start of `text`, such as the value of a log line. Returns the value and
+/// its end offset.
 pub(crate) fn value(text: &[u8], names: &mut Names) -> Parsed<(Datum, usize)> {
     let mut cursor = Cursor::new(text, true);
     match cursor.datum(names, 0) {

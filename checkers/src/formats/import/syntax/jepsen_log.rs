@@ -85,7 +85,7 @@ pub(crate) fn line(line: &[u8], names: &mut Names, hints: &mut Option<Datum>) ->
     let (value, end) = match jepsen_edn::value(&line[value_at..], names) {
         Ok((value, end)) => (value, value_at + end),
         Err(_) if allows_text => (text(&line[value_at..]), line.len()),
-        Err(Stop::Wrong { at, problem }) => return syntax_error(value_at + at, problem),
+        Err(Stop::Invalid { at, problem }) => return syntax_error(value_at + at, problem),
         Err(Stop::More) => unreachable!("a line is whole"),
     };
     let error_at = skip(line, end);
@@ -108,7 +108,7 @@ fn split_extras<'l>(line: &'l [u8], names: &mut Names) -> Parsed<(&'l [u8], Opti
     };
     match jepsen_edn::value(&line[tab..], names) {
         Ok((extras, _)) => Ok((&line[..tab], Some(extras))),
-        Err(Stop::Wrong { at, problem }) => syntax_error(tab + at, problem),
+        Err(Stop::Invalid { at, problem }) => syntax_error(tab + at, problem),
         Err(more) => Err(more),
     }
 }

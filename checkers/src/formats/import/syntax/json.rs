@@ -5,7 +5,7 @@
 //! does not keep the spelling of numbers. The rows `json-parsers/any fields` of `benches/import.rs`
 //! compare the speed of the two.
 
-use super::edn::{Cursor, DEPTH_MAX, escape, is_delimiter, shown, too_deep};
+use super::edn::{Cursor, DEPTH_MAX, describe_byte, escape, is_delimiter, too_deep};
 use super::jepsen_edn::Piece;
 use crate::formats::import::fields::numbers::{self, parse_integer};
 use crate::formats::import::fields::row::{Cell, Fields, Row};
@@ -60,7 +60,7 @@ pub(crate) fn piece(
             format!(
                 "expected an operation, but found {}\nhelp: write one object per operation, such as \
                  {{\"index\":0,\"time\":12,\"type\":\"invoke\",\"process\":3,\"f\":\"write\",\"key\":\"k1\",\"value\":7}}",
-                shown(window, start)
+                describe_byte(window, start)
             ),
         ),
         None if ended && !inside => Ok((start, Piece::End)),
@@ -109,7 +109,7 @@ fn colon(cursor: &mut Cursor<'_>) -> Parsed<()> {
     if cursor.peek()? != b':' {
         return syntax_error(
             cursor.at,
-            format!("expected `:` after the name, but found {}", shown(cursor.bytes, cursor.at)),
+            format!("expected `:` after the name, but found {}", describe_byte(cursor.bytes, cursor.at)),
         );
     }
     cursor.at += 1;
@@ -132,7 +132,7 @@ fn object<'a>(cursor: &mut Cursor<'a>, mut entry: impl FnMut(&mut Cursor<'a>) ->
             _ => {
                 return syntax_error(
                     cursor.at,
-                    format!("expected `,` or `}}`, but found {}", shown(cursor.bytes, cursor.at)),
+                    format!("expected `,` or `}}`, but found {}", describe_byte(cursor.bytes, cursor.at)),
                 );
             }
         }
@@ -140,7 +140,7 @@ fn object<'a>(cursor: &mut Cursor<'a>, mut entry: impl FnMut(&mut Cursor<'a>) ->
         if cursor.peek()? != b'"' {
             return syntax_error(
                 cursor.at,
-                format!("expected a name in quotes, but found {}", shown(cursor.bytes, cursor.at)),
+                format!("expected a name in quotes, but found {}", describe_byte(cursor.bytes, cursor.at)),
             );
         }
         entry(cursor)?;
@@ -181,7 +181,7 @@ pub(crate) fn datum(cursor: &mut Cursor<'_>, names: &mut Names, depth: usize) ->
                     _ => {
                         return syntax_error(
                             cursor.at,
-                            format!("expected `,` or `]`, but found {}", shown(cursor.bytes, cursor.at)),
+                            format!("expected `,` or `]`, but found {}", describe_byte(cursor.bytes, cursor.at)),
                         );
                     }
                 }
@@ -215,7 +215,7 @@ pub(crate) fn datum(cursor: &mut Cursor<'_>, names: &mut Names, depth: usize) ->
             b"false" => Ok(Datum::Bool(false)),
             _ => syntax_error(start, "expected a value: null, true, false, a number, a string, an array or an object"),
         },
-        _ => syntax_error(start, format!("expected a value, but found {}", shown(cursor.bytes, start))),
+        _ => syntax_error(start, format!("expected a value, but found {}", describe_byte(cursor.bytes, start))),
     }
 }
 

@@ -28,11 +28,11 @@ use crate::transactions::from_recording::Converter;
 /// Accumulates transactions while a file is parsed.
 #[derive(Debug)]
 pub(crate) struct Transactions {
-    begun: Vec<Begun>,
+    begun: Vec<TransactionHeader>,
     /// The reads and writes, in file order.
-    did: Vec<Access>,
+    accesses: Vec<Access>,
     /// The number of each transaction by session and ID (`plume`). The last lookup is cached.
-    known: BTreeMap<(i64, i64), u32>,
+    numbers_by_id: BTreeMap<(i64, i64), u32>,
     last: Option<((i64, i64), u32)>,
     /// The session and transaction of the next line (`awdit`), and whether it has a line yet.
     session: u64,
@@ -42,9 +42,9 @@ pub(crate) struct Transactions {
     txn: Text,
 }
 
-/// A transaction.
+/// The outcome, session and first line of a transaction.
 #[derive(Clone, Copy, Debug)]
-struct Begun {
+struct TransactionHeader {
     kind: EventType,
     process: u64,
     line: u64,
@@ -53,7 +53,7 @@ struct Begun {
 /// A read or write.
 #[derive(Debug)]
 struct Access {
-    /// Number of the transaction.
+    /// The number of the transaction that made the access.
     by: u32,
     write: bool,
     key: Datum,
@@ -64,8 +64,8 @@ impl Transactions {
     pub(crate) fn new(names: &mut Names) -> Transactions {
         Transactions {
             begun: Vec::new(),
-            did: Vec::new(),
-            known: BTreeMap::new(),
+            accesses: Vec::new(),
+            numbers_by_id: BTreeMap::new(),
             last: None,
             session: 0,
             open: false,
@@ -79,27 +79,28 @@ impl Transactions {
     /// read of nil.
     fn arrange(&mut self, zero_is_initial: bool) {
         if zero_is_initial {
-            let zero = |did: &&Access| did.write && did.value == Datum::Int(0);
-            let written_zero: BTreeSet<Datum> = self.did.iter().filter(zero).map(|did| did.key.clone()).collect();
-            for did in &mut self.did {
-                if !did.write && did.value == Datum::Int(0) && !written_zero.contains(&did.key) {
-                    did.value = Datum::Nil;
+            let zero = |access: &&Access| access.write && access.value == Datum::Int(0);
+            let written_zero: BTreeSet<Datum> =
+                self.accesses.iter().filter(zero).map(|access| access.key.clone()).collect();
+            for access in &mut self.accesses {
+                if !access.write && access.value == Datum::Int(0) && !written_zero.contains(&access.key) {
+                    access.value = Datum::Nil;
                 }
             }
         }
-        if !self.did.is_sorted_by_key(|did| did.by) {
-            self.did.sort_by_cached_key(|did| did.by);
+        if !self.accesses.is_sorted_by_key(|access| access.by) {
+            self.accesses.sort_by_cached_key(|access| access.by);
         }
     }
 
     /// Converts the transactions to records.
     pub(crate) fn finish(mut self, zero_is_initial: bool) -> Vec<Record> {
         self.arrange(zero_is_initial);
-        let mut did = self.did.into_iter().peekable();
+        let mut accesses = self.accesses.into_iter().peekable();
         let mut records = Vec::with_capacity(self.begun.len());
         for (number, begun) in (0..).zip(&self.begun) {
             let mut operations = Vec::new();
-            while let Some(Access { write, key, value, .. }) = did.next_if(|did| did.by == number) {
+            while let Some(Access { write, key, value, .. }) = accesses.next_if(|access| access.by == number) {
                 let f = Datum::Keyword(Text::clone(if write { &self.write } else { &self.read }));
                 operations.push(Datum::List(vec![f, key, value]));
             }
@@ -120,12 +121,12 @@ impl Transactions {
     ) -> Result<TransactionHistory, HistoryTooLarge> {
         self.arrange(zero_is_initial);
         let mut converter = Converter::default();
-        let mut did = self.did.into_iter().peekable();
+        let mut accesses = self.accesses.into_iter().peekable();
         let end = self.begun.len() as u64;
         for (number, begun) in (0..).zip(&self.begun) {
             converter.builder.begin(OpIndex(u64::from(number)), ProcessId(begun.process), 0);
             let is_ok = begun.kind == EventType::Ok;
-            while let Some(Access { write, key, value, .. }) = did.next_if(|did: &Access| did.by == number) {
+            while let Some(Access { write, key, value, .. }) = accesses.next_if(|access: &Access| access.by == number) {
                 converter.register(write, &key, &value, is_ok);
             }
             converter.builder.end(if is_ok { Outcome::Ok } else { Outcome::Fail }, Some(end));
@@ -136,12 +137,12 @@ impl Transactions {
     }
 
     fn begin(&mut self, kind: EventType, process: u64, line: u64) -> u32 {
-        self.begun.push(Begun { kind, process, line });
+        self.begun.push(TransactionHeader { kind, process, line });
         self.begun.len() as u32 - 1
     }
 
     fn add(&mut self, by: u32, write: bool, key: Datum, value: Datum) {
-        self.did.push(Access { by, write, key, value });
+        self.accesses.push(Access { by, write, key, value });
     }
 
     /// Parses a line such as `w(key,value,session,transaction)`.
@@ -180,12 +181,12 @@ impl Transactions {
             return Ok(());
         }
         let place = (session, transaction);
-        let last = self.last.filter(|(last, _)| *last == place).map(|(_, known)| known);
-        let known = last.or_else(|| self.known.get(&place).copied()).filter(|_| transaction >= 0);
-        let record = known.unwrap_or_else(|| {
+        let last = self.last.filter(|(last, _)| *last == place).map(|(_, number)| number);
+        let existing = last.or_else(|| self.numbers_by_id.get(&place).copied()).filter(|_| transaction >= 0);
+        let record = existing.unwrap_or_else(|| {
             let kind = if transaction < 0 { EventType::Fail } else { EventType::Ok };
             let new = self.begin(kind, process, number);
-            self.known.insert(place, new);
+            self.numbers_by_id.insert(place, new);
             new
         });
         self.last = Some((place, record));
@@ -206,8 +207,8 @@ impl Transactions {
         }
         let start = line.len() - line.trim_ascii_start().len();
         let expected = "expected `w key value` or `r key value` with integers, `---` or `===`";
-        let words: Vec<&[u8]> = text.split(u8::is_ascii_whitespace).filter(|word| !word.is_empty()).collect();
-        let (f, key, value) = match words.as_slice() {
+        let tokens: Vec<&[u8]> = text.split(u8::is_ascii_whitespace).filter(|word| !word.is_empty()).collect();
+        let (f, key, value) = match tokens.as_slice() {
             [f @ (b"w" | b"r"), key, value] => (f[0], parse_integer(key), parse_integer(value)),
             _ => return syntax_error(start, expected),
         };
@@ -226,11 +227,11 @@ impl Transactions {
             return Err(Stop::More);
         }
         let mut cursor = Cursor::new(window, true);
-        let whole_file = match json::datum(&mut cursor, names, 0) {
+        let document = match json::datum(&mut cursor, names, 0) {
             Err(Stop::More) => return syntax_error(window.len(), "the file is incomplete"),
             other => other?,
         };
-        let Some(sessions) = whole_file.get("data").unwrap_or(&whole_file).as_list() else {
+        let Some(sessions) = document.get("data").unwrap_or(&document).as_list() else {
             return syntax_error(0, DBCOP);
         };
         for (session, transactions) in sessions.iter().enumerate() {
