@@ -505,10 +505,9 @@ fn explain_timing_violation(
     }
     let why = Why {
         kind: "not-linearizable",
-        sentence:
-            "These are of two writes, each of which had taken effect before the last of them on the other began: \
-                   neither can be the older one."
-                .to_owned(),
+        sentence: "These operations involve two writes. Each write took effect before the last operation on the other \
+             write started, so neither write can be the older one."
+            .to_owned(),
     };
     ObjectResult::Violated { failed, core: Core { needed: found.to_vec(), why: Some(why), ..Core::default() } }
 }

@@ -126,8 +126,8 @@ where
         None if limits.budget.is_over() => TiedResult::Ended(Ended::Unknown(time_limit_reached())),
         None => TiedResult::Ended(Ended::Unknown(Inconclusive::new(
             Reason::Undecided,
-            "Operations of one session begin at the same moment as others end, and whether their order in the session \
-             fits takes too long to find out.",
+            "Some operations start at the same moment as the previous operation of their session completes. \
+             The search for an order that respects these sessions exceeded its limits.",
         ))),
     }
 }

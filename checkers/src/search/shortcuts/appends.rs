@@ -258,8 +258,8 @@ impl Appended<'_, '_> {
                 Decided::violated(
                     if is_lost { "lost-append" } else { "append-order" },
                     vec![late.call, early.call, *shows],
-                    "The first append was over before the second began, and the read has the second without the first \
-                     before it.",
+                    "The first append completed before the second started, but the read contains the second value \
+                     without the first value before it.",
                 )
             }
         }
