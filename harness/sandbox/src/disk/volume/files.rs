@@ -114,6 +114,11 @@ impl Volume {
         let zeroes = !matches!(mode, Allocation::Reserve { .. });
         if zeroes {
             changes.push((ino, Change::PunchHole(range.clone())));
+            // The discarded dirty pages may be the only record that the file has grown. ext4 also
+            // journals the length here (`ext4_update_disksize_before_punch`).
+            if range.start < file.length() && file.length() <= range.end {
+                changes.push((ino, Change::Data { pages: Vec::new(), length: file.length() }));
+            }
         }
         if let Allocation::Reserve { keep_size } | Allocation::ZeroRange { keep_size } = mode {
             let free = if self.is_forced_full { 0 } else { self.space().free };

@@ -244,6 +244,20 @@ fn a_torn_append_can_have_holes_but_never_overtakes_a_rename_on_ext4() {
 }
 
 #[test]
+fn a_sync_saves_the_length_of_a_file_whose_unsynced_end_was_zeroed() {
+    for semantics in [Semantics::Ext4, Semantics::Posix] {
+        for mode in [Allocation::PunchHole, Allocation::ZeroRange { keep_size: false }] {
+            let mut volume = volume(semantics);
+            let ino = volume.durable_file("file", b"");
+            volume.write(ino, 0, &[1; PAGE]).unwrap();
+            volume.allocate(ino, 0, PAGE_BYTES, mode).unwrap();
+            volume.fsync(ino, true);
+            assert_eq!(volume.after_cut("file"), Some(vec![0; PAGE]), "{semantics:?}, {mode:?}");
+        }
+    }
+}
+
+#[test]
 fn reserved_space_stays_writable_on_a_full_disk() {
     let mut volume = Volume::new(DiskOptions { size: 8 * PAGE_BYTES, ..DiskOptions::default() }, (0, 0));
     let (reserved, other) = (volume.new_file("reserved", b""), volume.new_file("other", b""));
