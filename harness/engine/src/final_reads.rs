@@ -6,7 +6,7 @@
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
-use hearsay_checkers::{Case, Judgement, Reason, Verdict, judge};
+use hearsay_checkers::{Case, Judgement, KindCount, Reason, Verdict, judge};
 use hearsay_core::NodeId;
 use hearsay_plan::{Plan, PlannedOperation};
 use hearsay_workloads::Action;
@@ -21,6 +21,9 @@ const ATTEMPTS_MAX: usize = 3;
 
 /// The models whose verdict depends on the state of the system at the end of the run.
 const FINAL_STATE_MODELS: [&str; 5] = ["set", "set-full", "eventual", "total-queue", "log"];
+
+/// The models that consider only the last read of a set, whichever node served it.
+const LAST_READ_MODELS: [&str; 2] = ["set", "set-full"];
 
 /// The kinds of violation that disappear if the system applies a write later.
 const MISSING_DATA: [&str; 4] = ["lost", "missing", "wrong-sum", "unseen"];
@@ -56,10 +59,58 @@ pub fn checks_final_state(plan: &Plan) -> bool {
 pub fn is_data_missing(plan: &Plan, case: &Case) -> bool {
     let options = hearsay_checkers::CheckOptions { data: plan.workload.data_options(), ..Default::default() };
     let mut verdicts = final_state_models(plan).flat_map(|model| judge(case, &[model], &options).unwrap_or_default());
-    verdicts.any(|verdict| verdict.kinds.iter().any(|found| MISSING_DATA.contains(&found.kind.as_str())))
+    verdicts.any(|verdict| {
+        // `total-queue` is unknown if indeterminate dequeues may explain the elements that it lacks.
+        let has_ambiguous_loss =
+            verdict.judgement == Judgement::Unknown && verdict.evidence.get("lost").is_some_and(|lost| *lost > 0.0);
+        let verdict = require_every_node(case, verdict);
+        has_ambiguous_loss || verdict.kinds.iter().any(|found| MISSING_DATA.contains(&found.kind.as_str()))
+    })
 }
 
-/// Makes a verdict `unknown` if it rests on final reads that the run does not have.
+/// Makes a set model that holds a liveness violation if the last read at any node lacks an element
+/// that was acknowledged before that read began.
+///
+/// The nodes are read concurrently, so the verdict would otherwise depend on which node responded
+/// last. Repeating the reads would then hide a node that never catches up.
+fn require_every_node(case: &Case, mut verdict: Verdict) -> Verdict {
+    if verdict.judgement != Judgement::Holds || !LAST_READ_MODELS.contains(&verdict.checker.as_str()) {
+        return verdict;
+    }
+    let Some(operations) = case.recording.as_ref().and_then(|recording| recording.operations().ok()) else {
+        return verdict;
+    };
+    let mut adds: BTreeMap<_, Vec<_>> = BTreeMap::new();
+    let mut last_reads = BTreeMap::new();
+    for operation in &operations.all {
+        match (operation.f(), &operation.invocation.node) {
+            ("add" | "broadcast", _) if operation.is_ok() => adds.entry(operation.key()).or_default().push(operation),
+            ("read", Some(node)) => {
+                last_reads.insert((operation.key(), node.to_string()), operation);
+            }
+            _ => {}
+        }
+    }
+    for ((key, node), read) in last_reads {
+        let Some(elements) = read.value().items().filter(|_| read.is_ok()) else { continue };
+        let elements: BTreeSet<_> = elements.iter().collect();
+        let earlier_adds = adds.get(&key).into_iter().flatten().filter(|add| add.ended < Some(read.began));
+        let missing: Vec<_> = earlier_adds.filter(|add| !elements.contains(add.argument())).collect();
+        let Some(first) = missing.first() else { continue };
+        let (set, count) = (key.and_then(|key| key.as_name()).unwrap_or("the set"), missing.len() as u64);
+        verdict.explanation = vec![
+            format!("The nodes did not converge: the final read of {set} at {node} lacks acknowledged elements."),
+            format!("The first missing element is {} ({count} in total).", first.argument()),
+        ];
+        verdict.operations = vec![first.index(), read.index()];
+        verdict.kinds = vec![KindCount { kind: "missing".to_owned(), count }];
+        return Verdict { judgement: Judgement::Violated, liveness: true, violations: count, ..verdict };
+    }
+    verdict
+}
+
+/// Makes a verdict `unknown` if it rests on final reads that the run does not have. A set model must
+/// also hold at every node.
 pub(crate) fn require_final_reads(case: &Case, mut verdict: Verdict) -> Verdict {
     // A history without phases is not a run, and Hearsay's own nodes report their final state.
     if !FINAL_STATE_MODELS.contains(&verdict.checker.as_str()) || case.phases.is_empty() || case.final_state.is_some() {
@@ -74,7 +125,7 @@ pub(crate) fn require_final_reads(case: &Case, mut verdict: Verdict) -> Verdict 
         (Judgement::Violated, Some(_)) => return verdict,
         (Judgement::Holds, Some(keys)) => match keys.iter().find(|(_, succeeded)| !**succeeded) {
             Some((key, _)) => format!("No final read of {key} succeeded"),
-            None => return verdict,
+            None => return require_every_node(case, verdict),
         },
     };
     let mut explanation = vec![format!("{reason}, so it is unknown which writes survived.")];
@@ -146,6 +197,29 @@ mod tests {
         assert_eq!(unread.reason(), Some(Reason::NotObserved));
         assert!(unread.explanation[0].starts_with("No final read of b succeeded"), "{unread:?}");
         assert_eq!(check(&load, None).judgement, Judgement::Unknown);
+    }
+
+    #[test]
+    fn a_set_must_be_complete_at_every_node_whichever_responds_last() {
+        let check_nodes = |reads: &[(&str, &str)]| {
+            let event = |time: u64, kind: &str, f: &str, node: &str, value: &str| {
+                let fields = format!(r#""type":"{kind}","f":"{f}","node":"{node}","value":{value}"#);
+                format!(r#"{{"time":{time},"process":0,"key":"a",{fields}}}"#)
+            };
+            let mut lines = vec![event(0, "invoke", "add", "n1", "1"), event(5, "ok", "add", "n1", "1")];
+            for (number, &(node, value)) in (1_u64..).zip(reads) {
+                lines.push(event(10 * number, "invoke", "read", node, "null"));
+                lines.push(event(10 * number + 5, "ok", "read", node, value));
+            }
+            let recording = recording_of((lines.join("\n") + "\n").as_bytes()).unwrap();
+            let phases = vec![Phase { name: PHASE.to_owned(), from: 10, to: 1_000 }];
+            let case = Case { recording: Some(recording), phases, ..Case::default() };
+            require_final_reads(&case, judge(&case, &["set"], &Default::default()).unwrap().remove(0))
+        };
+        let lagging = check_nodes(&[("n2", "[]"), ("n1", "[1]")]);
+        assert_eq!((lagging.judgement, lagging.liveness), (Judgement::Violated, true));
+        assert!(lagging.explanation[0].contains("of a at n2"), "{lagging:?}");
+        assert_eq!(check_nodes(&[("n2", "[]"), ("n1", "[1]"), ("n2", "[1]")]).judgement, Judgement::Holds);
     }
 
     #[test]
