@@ -31,6 +31,11 @@ pub(crate) fn unexercised_operations(case: &Case) -> Vec<Problem> {
     for operation in recording.and_then(|recording| recording.operations().ok()).iter().flat_map(|paired| &paired.all) {
         let error = || operation.completion?.error.as_ref().map(ToString::to_string);
         note(operation.f(), operation.outcome, &error);
+        // Successful read-only transactions must not hide that every transaction that writes failed.
+        let steps = operation.argument().items().filter(|_| operation.f() == "txn").unwrap_or_default();
+        if let Some(write) = steps.iter().filter_map(|step| step.items()?.first()?.as_name()).find(|f| *f != "r") {
+            note(write, operation.outcome, &error);
+        }
     }
     for operation in &case.history.operations {
         note(operation.f.as_str(), operation.outcome, &|| operation.error.clone());
@@ -42,4 +47,23 @@ pub(crate) fn unexercised_operations(case: &Case) -> Vec<Problem> {
         Problem { kind: ProblemKind::OperationNeverSucceeded, message }
     };
     kinds.into_iter().filter(|(_, attempts)| !attempts.has_succeeded).map(problem).collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::store::recording_of;
+
+    #[test]
+    fn read_only_transactions_do_not_count_as_successful_writes() {
+        let history = r#"{"time":0,"type":"invoke","process":0,"f":"txn","value":[["r","a",null]]}
+{"time":1,"type":"ok","process":0,"f":"txn","value":[["r","a",[]]]}
+{"time":2,"type":"invoke","process":0,"f":"txn","value":[["r","a",null],["append","a",1]]}
+{"time":3,"type":"fail","process":0,"f":"txn","value":[["r","a",null],["append","a",1]]}
+"#;
+        let case = Case { recording: Some(recording_of(history.as_bytes()).unwrap()), ..Case::default() };
+        let problems = unexercised_operations(&case);
+        assert_eq!(problems.len(), 1);
+        assert!(problems[0].message.starts_with("no `append` operation succeeded (1 attempted)"));
+    }
 }
