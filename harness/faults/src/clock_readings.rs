@@ -3,6 +3,8 @@
 //!
 //! This module does no I/O and serves real and simulated runs. The caller supplies each node's
 //! reported time and the timing of the request.
+//!
+//! `Evidence::bit` records whether a fault took effect.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -91,10 +93,10 @@ fn record_readings(evidence: &mut Evidence, clocks: &[ClockSkew], elapsed_ns: u6
                 evidence.say(format!(
                     "The clock of {node} had an offset of {} before the fault and has {}; {} was the planned skew; \
                      the measurement error is {}.",
-                    milliseconds(before.ahead_ns),
-                    milliseconds(now.ahead_ns),
-                    milliseconds(clock.off_ns(elapsed_ns)),
-                    milliseconds(i64::try_from(uncertainty_ns).unwrap_or(i64::MAX)),
+                    format_milliseconds(before.ahead_ns),
+                    format_milliseconds(now.ahead_ns),
+                    format_milliseconds(clock.off_ns(elapsed_ns)),
+                    format_milliseconds(i64::try_from(uncertainty_ns).unwrap_or(i64::MAX)),
                 ));
             }
             (Some(Err(reason)), _) | (_, Some(Err(reason))) => {
@@ -111,15 +113,15 @@ pub fn still_off(readings: &Readings) -> Vec<String> {
         Ok(reading) if reading.ahead_ns.unsigned_abs().saturating_add(reading.uncertainty_ns) < TOLERANCE_NS => None,
         Ok(reading) => Some(format!(
             "the clock of {node} is off by {}, with a measurement error of {}",
-            milliseconds(reading.ahead_ns),
-            milliseconds(i64::try_from(reading.uncertainty_ns).unwrap_or(i64::MAX)),
+            format_milliseconds(reading.ahead_ns),
+            format_milliseconds(i64::try_from(reading.uncertainty_ns).unwrap_or(i64::MAX)),
         )),
         Err(reason) => Some(format!("{node} did not report its clock ({reason})")),
     };
     readings.iter().filter_map(message).collect()
 }
 
-fn milliseconds(nanoseconds: i64) -> String {
+fn format_milliseconds(nanoseconds: i64) -> String {
     format!("{:.1} ms", nanoseconds as f64 / 1e6)
 }
 

@@ -1,5 +1,7 @@
 //! The measurements taken when a fault is injected and healed. They go into `faults.jsonl` and the
 //! report.
+//!
+//! `Evidence::bit` records whether a fault took effect.
 
 use std::collections::BTreeMap;
 use std::time::Duration;

@@ -1,5 +1,9 @@
 //! The [`Kind`] trait, which defines a kind of fault: its campaign keys, random generation,
 //! injection, healing and report text. Also contains keys and helpers that kinds share.
+//!
+//! `Evidence::bit` records whether a fault took effect. `Mistake` is a diagnostic for the user, and
+//! its method `mend` attaches a suggested fix. `RingChange::comes` returns the node that joins, and
+//! `goes` returns the node that leaves.
 
 use std::fmt::Debug;
 

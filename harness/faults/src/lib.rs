@@ -16,6 +16,7 @@ mod active;
 mod aim;
 pub mod clock_readings;
 mod clock_skew;
+mod compat;
 mod evidence;
 mod injector;
 pub mod kind;

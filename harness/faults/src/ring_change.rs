@@ -1,4 +1,7 @@
 //! Changes to the ring's membership, and their progress as the nodes report it.
+//!
+//! A *spare* is a node that is not a member initially and can join later. `RingChange::comes`
+//! returns the node that joins, and `goes` returns the node that leaves.
 
 use std::collections::BTreeMap;
 

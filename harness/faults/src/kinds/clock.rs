@@ -39,8 +39,10 @@ type Range = (i64, i64);
 /// The clock measurements before the fault, and the time of the injection.
 #[derive(Debug)]
 pub struct Before {
+    /// The offset of each node's clock before the fault.
     readings: Readings,
-    since: u64,
+    /// The time of the injection, in nanoseconds since the workload started.
+    injected_at: u64,
 }
 
 const OFFSET_SHAPE: Shape =
@@ -48,6 +50,7 @@ const OFFSET_SHAPE: Shape =
 const DRIFT_SHAPE: Shape =
     Shape::Pattern { label: "drift, -100000ppm to 100000ppm", regex: "^[+-]?[0-9]+pp[bm]$", example: "500ppm" };
 
+/// The keys that a campaign file (a test specification) may set for this fault.
 const PARAMETERS: &[KeySpec] = &[
     NODES,
     key!(
@@ -76,6 +79,7 @@ impl Kind for Clock {
     type Variant = (Size, Range, Range);
     type State = Before;
 
+    /// Parses the fault's variants from its keys in a campaign file.
     fn read(fields: &Fields<'_>, nodes: Option<u16>, reader: &mut Reader) -> Option<Vec<Self::Variant>> {
         let offset = fields.need("offset", reader);
         let offset_ns = offset.and_then(|node| read_range(node, "offset", &OFFSET, reader));
@@ -95,67 +99,82 @@ impl Kind for Clock {
         Some(sizes.into_iter().map(|size| (size, offset_ns, drift_ppb)).collect())
     }
 
+    /// Returns a stable number that selects the random streams for planning this variant.
     fn code(&(size, ..): &Self::Variant) -> u64 {
         10_000_000 + size_code(size)
     }
 
+    /// Generates a fault with random targets in a cluster of `nodes` nodes.
     fn draw(&(size, offset_ns, drift_ppb): &Self::Variant, nodes: u16, random: &mut impl Rng) -> Clock {
         let nodes = draw_nodes(size, nodes, random);
-        Clock { clocks: nodes.into_iter().map(|node| draw_clock(node, offset_ns, drift_ppb, random)).collect() }
+        Clock { clocks: nodes.into_iter().map(|node| sample_skew(node, offset_ns, drift_ppb, random)).collect() }
     }
 
+    /// Returns the validation errors of the planned fault.
     fn problems(&self, duration_ms: u64) -> Vec<String> {
         self.clocks.iter().flat_map(|clock| clock.problems(duration_ms)).collect()
     }
 
+    /// Adds this fault's targets to the combined effects of all active faults.
     fn take_effect(&self, nodes: &[NodeId], active: &mut ActiveFaults) {
         active.skewed.extend(nodes);
     }
 
+    /// Adds the conditions under which the cluster counts as recovered from this fault.
     fn require(&self, nodes: &[NodeId], required: &mut Requirements) {
         required.clocks.extend(nodes);
     }
 
+    /// Injects the fault. `evidence.bit` records whether the fault took effect.
     async fn make(&self, context: &FaultContext<'_>, evidence: &mut Evidence) -> Done<Before> {
         let readings = self.read_clocks(context).await;
-        let since = context.primitives.now();
+        let injected_at = context.primitives.now();
         context.primitives.skew_clocks(evidence, &self.clocks).await?;
         loop {
-            let now = self.read_clocks(context).await;
-            let elapsed = context.primitives.now() - since;
-            if show_the_skew(&self.clocks, elapsed, &readings, &now) || elapsed > FOLLOWED_WITHIN.as_nanos() as u64 {
-                note_made(evidence, &self.clocks, elapsed, &readings, &now);
-                return Ok(Before { readings, since });
+            let current_readings = self.read_clocks(context).await;
+            let elapsed = context.primitives.now() - injected_at;
+            // Poll until the clocks show the planned skew or the timeout `FOLLOWED_WITHIN` expires.
+            if show_the_skew(&self.clocks, elapsed, &readings, &current_readings)
+                || elapsed > FOLLOWED_WITHIN.as_nanos() as u64
+            {
+                // Record the measured skew in the evidence.
+                note_made(evidence, &self.clocks, elapsed, &readings, &current_readings);
+                return Ok(Before { readings, injected_at });
             }
             context.primitives.sleep(POLL_INTERVAL).await;
         }
     }
 
+    /// Heals the fault, and records in `evidence` whether it took effect and was undone.
     async fn heal(&self, before: Before, context: &FaultContext<'_>, evidence: &mut Evidence) -> Done<()> {
         let end = self.read_clocks(context).await;
-        let elapsed = context.primitives.now() - before.since;
-        let held = context.primitives.set_clocks_right(evidence, &self.clocks.nodes()).await?;
+        let elapsed = context.primitives.now() - before.injected_at;
+        let was_still_skewed = context.primitives.set_clocks_right(evidence, &self.clocks.nodes()).await?;
+        // Record the skew that was measured just before the clocks were restored.
         note_end(evidence, &self.clocks, elapsed, &before.readings, &end);
-        evidence.bit = evidence.bit.map(|bit| bit && held);
+        evidence.bit = evidence.bit.map(|took_effect| took_effect && was_still_skewed);
         evidence.healed = Some(true);
         Ok(())
     }
 
+    /// Describes the evidence that the fault took effect, for the report.
     fn bit_words(&self, injected: &Evidence, healed: Option<&Evidence>) -> String {
         let evidence = healed.unwrap_or(injected);
-        let off = self.clocks.iter().filter_map(|clock| evidence.get(&format!("{}_off_us", clock.node)));
-        match off.max() {
+        let skews_us = self.clocks.iter().filter_map(|clock| evidence.get(&format!("{}_off_us", clock.node)));
+        match skews_us.max() {
             Some(max_us) => format!("nodes reported a skew of up to {}", milliseconds(max_us)),
             None => "skewed by an unknown amount".to_owned(),
         }
     }
 
+    /// Describes how the fault was healed, for the report.
     fn healed_words(&self, _healed: &Evidence) -> String {
         "clocks restored".to_owned()
     }
 }
 
 impl Clock {
+    /// Reads the wall clocks of all affected nodes concurrently.
     async fn read_clocks(&self, context: &FaultContext<'_>) -> Readings {
         let read = |clock: &ClockSkew| {
             let node = clock.node;
@@ -167,20 +186,22 @@ impl Clock {
 
 /// Generates a measurable skew. If the random offset is too small, the end of the range that is
 /// farther from zero is used instead.
-fn draw_clock(node: NodeId, offset_ns: Range, drift_ppb: Range, random: &mut impl Rng) -> ClockSkew {
-    let drawn_ns = random.random_range(offset_ns.0..=offset_ns.1);
+fn sample_skew(node: NodeId, offset_ns: Range, drift_ppb: Range, random: &mut impl Rng) -> ClockSkew {
+    let sampled_ns = random.random_range(offset_ns.0..=offset_ns.1);
     let farther_ns = if offset_ns.0.abs() > offset_ns.1 { offset_ns.0 } else { offset_ns.1 };
-    let offset_ns = if drawn_ns.abs() < CLOCK_SKEW_MIN_NS { farther_ns } else { drawn_ns };
+    let offset_ns = if sampled_ns.abs() < CLOCK_SKEW_MIN_NS { farther_ns } else { sampled_ns };
     ClockSkew { node, offset_ns, drift_ppb: random.random_range(drift_ppb.0..=drift_ppb.1) }
 }
 
 /// The syntax and limits of a signed number with a unit.
 struct Quantity {
+    /// The description of the accepted syntax, for error messages.
     allowed: &'static str,
     /// The name and factor of each unit.
     units: &'static [(&'static str, i64)],
     /// The maximum absolute value.
     max: i64,
+    /// The description of the accepted range, for error messages.
     range: &'static str,
 }
 
@@ -216,12 +237,14 @@ fn read_range(node: &Node, name: &str, quantity: &Quantity, reader: &mut Reader)
     Some((min, max))
 }
 
+/// Parses the value of the key `name` and checks its limit. Returns `None` after reporting an
+/// error.
 fn read_quantity(node: &Node, name: &str, quantity: &Quantity, reader: &mut Reader) -> Option<i64> {
     let Value::Text(text) = &node.value else {
         reader.wrong_type(node, name, quantity.allowed);
         return None;
     };
-    let Some(value) = parse(text, quantity.units) else {
+    let Some(value) = parse_with_unit(text, quantity.units) else {
         let error = Mistake::new(node.place, format!("`{name}` cannot be {}", node.describe()));
         reader.note(error.allowed(quantity.allowed));
         return None;
@@ -235,7 +258,7 @@ fn read_quantity(node: &Node, name: &str, quantity: &Quantity, reader: &mut Read
 }
 
 /// Parses a signed number with a unit, such as `-1500ms`, `2s` or `300ppm`.
-fn parse(text: &str, units: &[(&str, i64)]) -> Option<i64> {
+fn parse_with_unit(text: &str, units: &[(&str, i64)]) -> Option<i64> {
     let (sign, text) = match text.strip_prefix('-') {
         Some(rest) => (-1, rest),
         None => (1, text.strip_prefix('+').unwrap_or(text)),
@@ -253,11 +276,11 @@ mod tests {
     #[test]
     fn signed_numbers_with_units() {
         for (text, value) in [("-2s", -2_000_000_000), ("+5us", 5_000), ("0ms", 0), ("1m", 60_000_000_000)] {
-            assert_eq!(parse(text, OFFSET.units), Some(value), "{text}");
+            assert_eq!(parse_with_unit(text, OFFSET.units), Some(value), "{text}");
         }
-        assert_eq!(parse("-500ppm", DRIFT.units), Some(-500_000));
+        assert_eq!(parse_with_unit("-500ppm", DRIFT.units), Some(-500_000));
         for bad in ["", "-", "2", "s", "--2s", "2 s", "1.5s", "2h", "99999999999999999999s", "9223372036854775807s"] {
-            assert_eq!(parse(bad, OFFSET.units), None, "{bad}");
+            assert_eq!(parse_with_unit(bad, OFFSET.units), None, "{bad}");
         }
     }
 }

@@ -28,38 +28,47 @@ impl Kind for Crash {
     const ABOUT: &'static str = "kills nodes with SIGKILL at the same moment and restarts them with their data";
     const KEYS: &'static [KeyDoc] = key_docs!(NODES_PARAMETERS);
     const PARAMETERS: &'static [KeySpec] = NODES_PARAMETERS;
+    /// The targets count as down while the fault is active.
     const TAKES_DOWN: bool = true;
+    /// The number of nodes that the fault affects, as configured in a campaign.
     type Variant = Size;
     /// Whether the fault took effect.
     type State = bool;
 
+    /// Parses the fault's variants from its keys in a campaign file.
     fn read(fields: &Fields<'_>, nodes: Option<u16>, reader: &mut Reader) -> Option<Vec<Size>> {
         read_sizes(fields, nodes, reader)
     }
 
+    /// Returns a stable number that selects the random streams for planning this variant.
     fn code(size: &Size) -> u64 {
         2_000_000 + size_code(*size)
     }
 
+    /// Generates a fault with random targets in a cluster of `nodes` nodes.
     fn draw(size: &Size, nodes: u16, random: &mut impl Rng) -> Crash {
         Crash { nodes: draw_nodes(*size, nodes, random) }
     }
 
+    /// Adds the conditions under which the cluster counts as recovered from this fault.
     fn require(&self, nodes: &[NodeId], required: &mut Requirements) {
         required.linked.extend(nodes);
     }
 
+    /// Injects the fault. `evidence.bit` records whether the fault took effect.
     async fn make(&self, context: &FaultContext<'_>, evidence: &mut Evidence) -> Done<bool> {
-        let bit = context.primitives.kill(evidence, &self.nodes, KillTime::Acknowledged).await?;
-        evidence.bit = Some(bit);
-        Ok(bit)
+        let took_effect = context.primitives.kill(evidence, &self.nodes, KillTime::Acknowledged).await?;
+        evidence.bit = Some(took_effect);
+        Ok(took_effect)
     }
 
-    async fn heal(&self, bit: bool, context: &FaultContext<'_>, evidence: &mut Evidence) -> Done<()> {
-        evidence.bit = Some(bit);
+    /// Heals the fault, and records in `evidence` whether it took effect and was undone.
+    async fn heal(&self, took_effect: bool, context: &FaultContext<'_>, evidence: &mut Evidence) -> Done<()> {
+        evidence.bit = Some(took_effect);
         context.start_again(evidence, &self.nodes).await
     }
 
+    /// Describes the evidence that the fault took effect, for the report.
     fn bit_words(&self, injected: &Evidence, _healed: Option<&Evidence>) -> String {
         match injected.sum("_batches_lost") {
             Some(lost) => format!("killed, {lost} unsynced batches lost"),

@@ -1,4 +1,4 @@
-//! Makes the syncs of some nodes fail with `EIO`.
+//! The `failing-disk` fault makes the syncs (`fsync` calls) of some nodes fail with `EIO`.
 //!
 //! The fault took effect if a sync failed. A failed sync leaves data in the page cache that is not
 //! on the disk, so a node is always restarted after a reboot of its machine, never on the old cache.
@@ -25,6 +25,7 @@ const POLL_INTERVAL: Duration = Duration::from_millis(20);
 
 const MODE_NAMES: &[&str] = &["permanent", "transient", "transient-reboot"];
 
+/// The keys that a campaign file (a test specification) may set for this fault.
 const PARAMETERS: &[KeySpec] = &[
     NODES,
     key!("mode", Shape::Word(MODE_NAMES), unset "`transient-reboot` for a subject, otherwise `permanent`",
@@ -79,12 +80,16 @@ impl Kind for FailingDisk {
         "makes syncs on some nodes fail with EIO, which should stop them, and then restarts them";
     const KEYS: &'static [KeyDoc] = key_docs!(PARAMETERS);
     const PARAMETERS: &'static [KeySpec] = PARAMETERS;
+    /// The fault requires emulated disks and has no effect on plain directories.
     const NEEDS_DISKS: bool = true;
+    /// The targets count as down while the fault is active.
     const TAKES_DOWN: bool = true;
+    /// The number of nodes that the fault affects, as configured in a campaign.
     type Variant = Size;
     /// Whether the fault was injected, which is impossible on plain directories.
     type State = bool;
 
+    /// Parses the fault's variants from its keys in a campaign file.
     fn read(fields: &Fields<'_>, nodes: Option<u16>, reader: &mut Reader) -> Option<Vec<Size>> {
         let sizes = read_sizes(fields, nodes, reader);
         // The mode is only validated here. The plan stores it once for the entire run.
@@ -94,16 +99,20 @@ impl Kind for FailingDisk {
         sizes
     }
 
+    /// Returns a stable number that selects the random streams for planning this variant.
     fn code(size: &Size) -> u64 {
         6_000_000 + size_code(*size)
     }
 
+    /// Generates a fault with random targets in a cluster of `nodes` nodes.
     fn draw(size: &Size, nodes: u16, random: &mut impl Rng) -> FailingDisk {
         FailingDisk { nodes: draw_nodes(*size, nodes, random) }
     }
 
+    /// Injects the fault. `evidence.bit` records whether the fault took effect.
     async fn make(&self, context: &FaultContext<'_>, evidence: &mut Evidence) -> Done<bool> {
         for &node in &self.nodes {
+            // A node may react to a failed sync by exiting.
             context.primitives.may_end(node, true)?;
         }
         let injected = context.primitives.set_disks(&self.nodes, DiskMode::Refusing).await?.is_some();
@@ -118,6 +127,7 @@ impl Kind for FailingDisk {
         Ok(injected)
     }
 
+    /// Heals the fault, and records in `evidence` whether it took effect and was undone.
     async fn heal(&self, injected: bool, context: &FaultContext<'_>, evidence: &mut Evidence) -> Done<()> {
         if !injected {
             evidence.bit = Some(false);
@@ -141,12 +151,14 @@ impl Kind for FailingDisk {
         context.start_again(evidence, &self.nodes).await
     }
 
-    fn bit_words(&self, _made: &Evidence, healed: Option<&Evidence>) -> String {
+    /// Describes the evidence that the fault took effect, for the report.
+    fn bit_words(&self, _injected: &Evidence, healed: Option<&Evidence>) -> String {
         let Some(healed) = healed else { return "syncs fail with EIO".to_owned() };
-        let (refused, ended) = (healed.shown("syncs_refused"), healed.shown("ended_by_themselves"));
-        format!("{refused} syncs failed with EIO, {ended} of {} nodes exited", self.nodes.len())
+        let (refused, exited) = (healed.shown("syncs_refused"), healed.shown("ended_by_themselves"));
+        format!("{refused} syncs failed with EIO, {exited} of {} nodes exited", self.nodes.len())
     }
 
+    /// Describes how the fault was healed, for the report.
     fn healed_words(&self, healed: &Evidence) -> String {
         match healed.get("kept_running") {
             Some(count @ 1..) => format!("disk repaired, {count} of {} nodes kept running", self.nodes.len()),
@@ -183,6 +195,7 @@ impl FailingDisk {
     }
 }
 
+/// Records the counts in the evidence. The fault took effect if at least one sync failed.
 fn record_effect(evidence: &mut Evidence, syncs_refused: u64, nodes_exited: usize) {
     evidence.number("syncs_refused", syncs_refused);
     evidence.number("ended_by_themselves", nodes_exited as u64);

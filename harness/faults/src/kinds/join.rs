@@ -1,7 +1,10 @@
-//! The `join` fault changes the ring: a spare node starts and becomes a member.
+//! The `join` fault changes the ring, the consistent hash ring that assigns keys to the cluster's
+//! members. A spare node, which is not a member yet, starts and becomes a member.
 //!
 //! The fault took effect if the node started and the change became known before verification timed
 //! out. It is complete when every node reports it as finished, and is never undone.
+//!
+//! `RingChange::comes` returns the node that joins, and `goes` returns the node that leaves.
 
 use hearsay_core::NodeId;
 use rand::Rng;
@@ -40,14 +43,17 @@ impl Kind for Join {
     const ABOUT: &'static str = "changes the ring: a spare node becomes a member";
     const KEYS: &'static [KeyDoc] = key_docs!(RING_PARAMETERS);
     const PARAMETERS: &'static [KeySpec] = RING_PARAMETERS;
+    /// A variant is one configuration of a fault in a campaign. This fault has only one.
     type Variant = ();
     /// Whether the change was started.
     type State = bool;
 
+    /// Returns the only variant, because this fault has no campaign keys of its own to parse.
     fn read(_fields: &Fields<'_>, _nodes: Option<u16>, _reader: &mut Reader) -> Option<Vec<()>> {
         Some(vec![()])
     }
 
+    /// Returns a stable number that selects the random streams for planning this variant.
     fn code(_variant: &()) -> u64 {
         13_000_000
     }
@@ -57,22 +63,26 @@ impl Kind for Join {
         Join { node: NodeId(0) }
     }
 
+    /// Returns the fault's change to the ring membership.
     fn ring_change(&self) -> Option<RingChange> {
         Some(RingChange::Join(self.node))
     }
 
+    /// Stores the nodes that the planner chose for the ring change.
     fn take_ring_change(&mut self, change: RingChange) {
         self.node = change.comes().unwrap_or(self.node);
     }
 
+    /// Injects the fault. `evidence.bit` records whether the fault took effect.
     async fn make(&self, context: &FaultContext<'_>, evidence: &mut Evidence) -> Done<bool> {
-        let bit = start_spare(context, evidence, self.node).await?;
-        evidence.bit = Some(bit);
-        Ok(bit)
+        let took_effect = start_spare(context, evidence, self.node).await?;
+        evidence.bit = Some(took_effect);
+        Ok(took_effect)
     }
 
-    async fn heal(&self, bit: bool, _context: &FaultContext<'_>, evidence: &mut Evidence) -> Done<()> {
-        settle(bit, evidence);
+    /// Records the planned end of the fault. A ring change is never undone.
+    async fn heal(&self, took_effect: bool, _context: &FaultContext<'_>, evidence: &mut Evidence) -> Done<()> {
+        record_planned_end(took_effect, evidence);
         Ok(())
     }
 }
@@ -85,8 +95,8 @@ pub(super) async fn start_spare(context: &FaultContext<'_>, evidence: &mut Evide
 }
 
 /// Records the evidence at the planned end of a ring change, where there is nothing to undo.
-pub(super) fn settle(bit: bool, evidence: &mut Evidence) {
-    evidence.bit = Some(bit);
+pub(super) fn record_planned_end(took_effect: bool, evidence: &mut Evidence) {
+    evidence.bit = Some(took_effect);
     evidence.healed = Some(true);
     evidence.say("A ring change is not undone.");
 }

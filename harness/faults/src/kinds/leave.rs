@@ -2,11 +2,15 @@
 //! an empty disk.
 //!
 //! The nodes finish their accepted requests, close their connections and exit. They keep their
-//! tokens, so the ring does not change. If a subject has `leave` commands and its node is to rejoin
-//! empty, those commands first remove the node from its cluster.
+//! positions on the hash ring, so the membership does not change. If a subject (a third-party
+//! system under test) has `leave` commands and its node is to rejoin with an empty disk, those
+//! commands first remove the node from its cluster.
 //!
 //! The fault took effect if all nodes answered their requests and exited in time, and if any disks
 //! were emptied as in `wipe`. It is healed once new processes are running.
+//!
+//! `Mistake` is a diagnostic for the user, and its method `mend` attaches a suggested fix.
+//! `may_end` sets whether a node's process is allowed to exit on its own.
 
 use hearsay_core::NodeId;
 use rand::Rng;
@@ -34,17 +38,18 @@ pub struct Leave {
 }
 
 impl Leave {
-    fn emptied(&self) -> &[NodeId] {
+    /// Returns the nodes whose disks this fault empties.
+    fn nodes_to_empty(&self) -> &[NodeId] {
         if self.empties() { &self.nodes } else { &[] }
     }
 
     /// Shuts the nodes down. Returns whether the shutdown was graceful.
     async fn shut_down(&self, primitives: &dyn Primitives, evidence: &mut Evidence) -> Done<bool> {
-        let leaving = self.emptied().first().and_then(|&node| Some((node, primitives.decommission(node)?)));
-        let Some((node, leaving)) = leaving else { return primitives.terminate(evidence, &self.nodes).await };
+        let decommission = self.nodes_to_empty().first().and_then(|&node| Some((node, primitives.decommission(node)?)));
+        let Some((node, decommission)) = decommission else { return primitives.terminate(evidence, &self.nodes).await };
         // Some systems exit as soon as they learn that they were removed.
         primitives.may_end(node, true)?;
-        let removal = leaving.await;
+        let removal = decommission.await;
         evidence.number("decommissioned", removal.is_ok().into());
         evidence.say(match &removal {
             Ok(()) => format!("{node} was removed from the cluster."),
@@ -58,6 +63,7 @@ impl Leave {
     }
 }
 
+/// The keys that a campaign file (a test specification) may set for this fault.
 const PARAMETERS: &[KeySpec] = &[
     NODES,
     key!("join", Shape::OneOrMore(&Shape::Word(&["kept", "empty"])), default "kept",
@@ -75,6 +81,7 @@ impl Kind for Leave {
         "shuts nodes down gracefully and restarts them with their data or an empty disk; the ring does not change";
     const KEYS: &'static [KeyDoc] = key_docs!(PARAMETERS);
     const PARAMETERS: &'static [KeySpec] = PARAMETERS;
+    /// The targets count as down while the fault is active.
     const TAKES_DOWN: bool = true;
     type Variant = (Size, Disk);
     /// Whether the fault took effect.
@@ -106,10 +113,12 @@ impl Kind for Leave {
         Some(variants)
     }
 
+    /// Returns the default time before and after this fault in which no other fault is active.
     fn quiet_ms(variants: &[(Size, Disk)]) -> u64 {
         if variants.iter().any(|(_, disk)| *disk == Disk::Empty) { EMPTY_QUIET_MS } else { 0 }
     }
 
+    /// Returns a stable number that selects the random streams for planning this variant.
     fn code((size, disk): &(Size, Disk)) -> u64 {
         match disk {
             Disk::Kept => 11_000_000 + size_code(*size),
@@ -117,10 +126,12 @@ impl Kind for Leave {
         }
     }
 
+    /// Generates a fault with random targets in a cluster of `nodes` nodes.
     fn draw((size, join): &(Size, Disk), nodes: u16, random: &mut impl Rng) -> Leave {
         Leave { nodes: draw_nodes(*size, nodes, random), join: *join }
     }
 
+    /// Returns the fault's name and main parameter, for reports.
     fn title(&self) -> String {
         match self.join {
             Disk::Kept => "leave".to_owned(),
@@ -128,29 +139,34 @@ impl Kind for Leave {
         }
     }
 
+    /// Returns whether the fault may leave a node with an empty disk.
     fn empties(&self) -> bool {
         self.join == Disk::Empty
     }
 
+    /// Adds the conditions under which the cluster counts as recovered from this fault.
     fn require(&self, nodes: &[NodeId], required: &mut Requirements) {
         required.linked.extend(nodes);
-        required.ready.extend(self.emptied());
+        required.ready.extend(self.nodes_to_empty());
     }
 
+    /// Injects the fault. `evidence.bit` records whether the fault took effect.
     async fn make(&self, context: &FaultContext<'_>, evidence: &mut Evidence) -> Done<bool> {
-        let mut bit = self.shut_down(context.primitives, evidence).await?;
-        for &node in self.emptied() {
-            bit &= context.primitives.empty_disk(evidence, node).await?;
+        let mut took_effect = self.shut_down(context.primitives, evidence).await?;
+        for &node in self.nodes_to_empty() {
+            took_effect &= context.primitives.empty_disk(evidence, node).await?;
         }
-        evidence.bit = Some(bit);
-        Ok(bit)
+        evidence.bit = Some(took_effect);
+        Ok(took_effect)
     }
 
-    async fn heal(&self, bit: bool, context: &FaultContext<'_>, evidence: &mut Evidence) -> Done<()> {
-        evidence.bit = Some(bit);
+    /// Heals the fault, and records in `evidence` whether it took effect and was undone.
+    async fn heal(&self, took_effect: bool, context: &FaultContext<'_>, evidence: &mut Evidence) -> Done<()> {
+        evidence.bit = Some(took_effect);
         context.start_empty(evidence, &self.nodes, self.join).await
     }
 
+    /// Describes the evidence that the fault took effect, for the report.
     fn bit_words(&self, injected: &Evidence, _healed: Option<&Evidence>) -> String {
         match injected.get("decommissioned") {
             Some(0) => "shut down, but not removed from the cluster".to_owned(),
@@ -159,6 +175,7 @@ impl Kind for Leave {
         }
     }
 
+    /// Describes how the fault was healed, for the report.
     fn healed_words(&self, _healed: &Evidence) -> String {
         match self.join {
             Disk::Kept => "rejoined".to_owned(),

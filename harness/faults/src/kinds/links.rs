@@ -3,6 +3,8 @@
 //!
 //! The fault took effect if the measured packets show the planned conditions. It is healed once all
 //! of its links are restored.
+//!
+//! `Mistake` is a diagnostic for the user, and its method `mend` attaches a suggested fix.
 
 use hearsay_core::NodeId;
 use rand::{Rng, RngExt};
@@ -52,6 +54,7 @@ const SHARE: Shape =
 const BANDWIDTH: Shape =
     Shape::Pattern { label: "bandwidth, 64kbit/s to 10Gbit/s", regex: "^[0-9]+[kMG]bit/s$", example: "10Mbit/s" };
 
+/// The keys that a campaign file (a test specification) may set for this fault.
 const PARAMETERS: &[KeySpec] = &[
     key!("between", Shape::OneOrMore(&Shape::Word(&["nodes", "clients", "all", "one-node", "random-pairs"])),
         default "nodes",
@@ -86,11 +89,14 @@ impl Kind for Links {
     const KEYS: &'static [KeyDoc] = key_docs!(PARAMETERS);
     const PARAMETERS: &'static [KeySpec] = PARAMETERS;
     const IS_BACKGROUND: bool = true;
+    /// The wording of validation errors: the verb for the fault's effect on a pair, and the reason
+    /// why two such faults must not affect the same pair at once.
     const OF_PAIRS: Option<Pairs<'static>> =
         Some(Pairs { does: "impair", alone: "a measured delay could not be attributed to either fault", pairs: &[] });
     type Variant = (LinkScope, LinkRanges);
     type State = ();
 
+    /// Parses the fault's variants from its keys in a campaign file.
     fn read(fields: &Fields<'_>, nodes: Option<u16>, reader: &mut Reader) -> Option<Vec<Self::Variant>> {
         let scopes = read_scopes(fields, nodes, reader);
         let ranges = read_ranges(fields, reader);
@@ -98,11 +104,13 @@ impl Kind for Links {
         Some(scopes.into_iter().map(|scope| (scope, ranges)).collect())
     }
 
+    /// Returns a stable number that selects the random streams for planning this variant.
     fn code((scope, _): &Self::Variant) -> u64 {
         let position = LinkScope::ALL.iter().position(|candidate| candidate == scope);
         7_000_000 + u64::try_from(position.expect("ALL has every scope")).expect("few scopes")
     }
 
+    /// Generates a fault with random targets in a cluster of `nodes` nodes.
     fn draw((scope, ranges): &Self::Variant, nodes: u16, random: &mut impl Rng) -> Links {
         let impaired = scope.draw_pairs(nodes, random);
         let [latency_ms, jitter_ms] =
@@ -110,39 +118,49 @@ impl Kind for Links {
         Links { scope: *scope, impaired, conditions: LinkConditions { latency_ms, jitter_ms, ..ranges.conditions } }
     }
 
+    /// Returns the fault's name and main parameter, for reports.
     fn title(&self) -> String {
         format!("links {}", self.scope)
     }
 
+    /// Returns the validation errors of the planned fault.
     fn problems(&self, _duration_ms: u64) -> Vec<String> {
         self.conditions.problems()
     }
 
+    /// Adds the conditions under which the cluster counts as recovered from this fault.
     fn require(&self, _nodes: &[NodeId], required: &mut Requirements) {
         required.connect(&self.impaired);
     }
 
+    /// Injects the fault. `evidence.bit` records whether the fault took effect.
     async fn make(&self, context: &FaultContext<'_>, evidence: &mut Evidence) -> Done<()> {
         let blocked = &context.others.blocked;
         if let Err(reason) = context.primitives.impair(evidence, &self.impaired, self.conditions, blocked).await? {
+            // `left_out` holds the reason why the fault was skipped.
             evidence.left_out = Some(reason);
         }
         Ok(())
     }
 
+    /// Heals the fault, and records in `evidence` whether it took effect and was undone.
     async fn heal(&self, (): (), context: &FaultContext<'_>, evidence: &mut Evidence) -> Done<()> {
         context.primitives.restore_links(evidence, &context.others.blocked).await
     }
 
+    /// Describes the evidence that the fault took effect, for the report.
     fn bit_words(&self, injected: &Evidence, healed: Option<&Evidence>) -> String {
         text(healed.unwrap_or(injected), self.impaired.len())
     }
 
+    /// Describes how the fault was healed, for the report.
     fn healed_words(&self, healed: &Evidence) -> String {
         healed_text(healed)
     }
 }
 
+/// Parses the link conditions and rejects combinations that would have no effect. Returns `None`
+/// after reporting an error.
 fn read_ranges(fields: &Fields<'_>, reader: &mut Reader) -> Option<LinkRanges> {
     let span = |key: &'static str, reader: &mut Reader| match fields.get(key) {
         Some(node) => reader.span(node, key, 0..=LINK_DELAY_MAX_MS),
@@ -214,6 +232,7 @@ fn read_ranges(fields: &Fields<'_>, reader: &mut Reader) -> Option<LinkRanges> {
     Some(ranges)
 }
 
+/// Parses the key `between`, which selects the links to degrade.
 fn read_scopes(fields: &Fields<'_>, nodes: Option<u16>, reader: &mut Reader) -> Option<Vec<LinkScope>> {
     let names: Vec<String> = LinkScope::ALL.iter().map(ToString::to_string).collect();
     let allowed = join(names.iter().map(String::as_str));
@@ -231,6 +250,7 @@ fn read_scopes(fields: &Fields<'_>, nodes: Option<u16>, reader: &mut Reader) -> 
     })
 }
 
+/// Parses the value of the key `name` with `parse`. An error message lists the `allowed` values.
 fn read_number<T>(
     node: &Node,
     name: &str,

@@ -1,7 +1,9 @@
 //! The `partition` fault drops packets between nodes, or between clients and nodes.
 //!
-//! The fault took effect if packets were dropped on its pairs. It is healed once only the pairs of
-//! other partitions remain blocked.
+//! A pair is a directed (source, destination) link. The fault took effect if packets were dropped
+//! on its pairs. It is healed once only the pairs of other partitions remain blocked.
+//!
+//! `Mistake` is a diagnostic for the user, and its method `mend` attaches a suggested fix.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -37,11 +39,13 @@ pub struct Partition {
 pub struct Before {
     /// The packets that earlier partitions dropped on these pairs, which do not count for this one.
     dropped: BTreeMap<Pair, u64>,
+    /// Whether the firewall confirmed that the pairs are blocked.
     is_blocked: bool,
 }
 
 const SHAPES: &[&str] = &["halves", "random-halves", "isolate-one", "majorities-ring", "bridge", "one-way", "clients"];
 
+/// The keys that a campaign file (a test specification) may set for this fault.
 const PARAMETERS: &[KeySpec] = &[
     key!(
         "shapes",
@@ -61,11 +65,14 @@ impl Kind for Partition {
     const ABOUT: &'static str = "drops all packets between groups of nodes, or between clients and nodes";
     const KEYS: &'static [KeyDoc] = key_docs!(PARAMETERS);
     const PARAMETERS: &'static [KeySpec] = PARAMETERS;
+    /// The wording of validation errors: the verb for the fault's effect on a pair, and the reason
+    /// why two such faults must not affect the same pair at once.
     const OF_PAIRS: Option<Pairs<'static>> =
         Some(Pairs { does: "block", alone: "the healing of either fault could not be verified", pairs: &[] });
     type Variant = PartitionShape;
     type State = Before;
 
+    /// Parses the fault's variants from its keys in a campaign file.
     fn read(fields: &Fields<'_>, nodes: Option<u16>, reader: &mut Reader) -> Option<Vec<PartitionShape>> {
         let names: Vec<String> = PartitionShape::ALL.iter().map(ToString::to_string).collect();
         let allowed = join(names.iter().map(String::as_str));
@@ -75,8 +82,8 @@ impl Kind for Partition {
             let shape: PartitionShape = reader.word(item, "shapes", &allowed, |word| word.parse().ok())?;
             match nodes.map_or(Ok(()), |nodes| validate_shape(shape, nodes)) {
                 Ok(()) => Some(shape),
-                Err((message, mend, possible)) => {
-                    let mut error = Mistake::new(item.place, message).mend(mend);
+                Err((message, help, possible)) => {
+                    let mut error = Mistake::new(item.place, message).mend(help);
                     if !possible.is_empty() {
                         error = error.allowed(join(possible.iter().map(String::as_str)));
                     }
@@ -87,27 +94,33 @@ impl Kind for Partition {
         })
     }
 
+    /// Returns a stable number that selects the random streams for planning this variant.
     fn code(shape: &PartitionShape) -> u64 {
         let position = PartitionShape::ALL.iter().position(|candidate| candidate == shape);
         1_000_000 + u64::try_from(position.expect("ALL has every shape")).expect("few shapes")
     }
 
+    /// Generates a fault with random targets in a cluster of `nodes` nodes.
     fn draw(shape: &PartitionShape, nodes: u16, random: &mut impl Rng) -> Partition {
         Partition { shape: *shape, blocked: draw_blocked(*shape, nodes, random) }
     }
 
+    /// Returns the fault's name and main parameter, for reports.
     fn title(&self) -> String {
         format!("partition {}", self.shape)
     }
 
+    /// Adds this fault's targets to the combined effects of all active faults.
     fn take_effect(&self, _nodes: &[NodeId], active: &mut ActiveFaults) {
         active.blocked.extend(&self.blocked);
     }
 
+    /// Adds the conditions under which the cluster counts as recovered from this fault.
     fn require(&self, _nodes: &[NodeId], required: &mut Requirements) {
         required.connect(&self.blocked);
     }
 
+    /// Injects the fault. `evidence.bit` records whether the fault took effect.
     async fn make(&self, context: &FaultContext<'_>, evidence: &mut Evidence) -> Done<Before> {
         let pairs: BTreeSet<Pair> = self.blocked.iter().copied().collect();
         let mut dropped = context.primitives.dropped().await?;
@@ -123,24 +136,26 @@ impl Kind for Partition {
         Ok(Before { dropped, is_blocked })
     }
 
+    /// Heals the fault, and records in `evidence` whether it took effect and was undone.
     async fn heal(&self, before: Before, context: &FaultContext<'_>, evidence: &mut Evidence) -> Done<()> {
         let is_healed = context.primitives.block(evidence, &context.others.blocked).await?;
         let dropped = context.primitives.dropped().await?;
         let count = |counts: &BTreeMap<Pair, u64>, pair: &Pair| counts.get(pair).copied().unwrap_or(0);
-        let lost = |pair: &Pair| count(&dropped, pair).saturating_sub(count(&before.dropped, pair));
-        let total: u64 = self.blocked.iter().map(lost).sum();
-        let silent: Vec<&Pair> = self.blocked.iter().filter(|pair| lost(pair) == 0).collect();
+        let dropped_during_fault = |pair: &Pair| count(&dropped, pair).saturating_sub(count(&before.dropped, pair));
+        let total: u64 = self.blocked.iter().map(dropped_during_fault).sum();
+        let pairs_without_drops: Vec<&Pair> =
+            self.blocked.iter().filter(|pair| dropped_during_fault(pair) == 0).collect();
         let sources: BTreeSet<_> = self.blocked.iter().map(|pair| pair.0).collect();
         let sources_with_drops: BTreeSet<_> =
-            self.blocked.iter().filter(|pair| lost(pair) > 0).map(|pair| pair.0).collect();
+            self.blocked.iter().filter(|pair| dropped_during_fault(pair) > 0).map(|pair| pair.0).collect();
         evidence.number("packets_dropped", total);
-        evidence.number("pairs_without_drops", silent.len() as u64);
+        evidence.number("pairs_without_drops", pairs_without_drops.len() as u64);
         evidence.number("sources_without_drops", sources.difference(&sources_with_drops).count() as u64);
-        let pairs_with_drops = self.blocked.len() - silent.len();
+        let pairs_with_drops = self.blocked.len() - pairs_without_drops.len();
         evidence
             .say(format!("{total} packets dropped, on {pairs_with_drops} of {} blocked pairs.", self.blocked.len()));
-        if !silent.is_empty() {
-            evidence.say(format!("No packet was lost from {}.", format_pairs(&silent)));
+        if !pairs_without_drops.is_empty() {
+            evidence.say(format!("No packet was lost from {}.", format_pairs(&pairs_without_drops)));
         }
         evidence.say(match context.others.blocked.len() {
             0 => "No pair should remain blocked.".to_owned(),
@@ -151,15 +166,19 @@ impl Kind for Partition {
         Ok(())
     }
 
+    /// Describes the evidence that the fault took effect, for the report.
     fn bit_words(&self, injected: &Evidence, healed: Option<&Evidence>) -> String {
         let Some(healed) = healed else { return format!("{} pairs blocked", injected.shown("blocked_pairs")) };
         let (dropped, pairs) = (healed.shown("packets_dropped"), self.blocked.len() as u64);
         match healed.get("pairs_without_drops") {
             Some(0) | None => format!("{dropped} packets dropped on {pairs} pairs"),
-            Some(silent) => format!("{dropped} packets dropped on {} of {pairs} pairs", pairs.saturating_sub(silent)),
+            Some(pairs_without_drops) => {
+                format!("{dropped} packets dropped on {} of {pairs} pairs", pairs.saturating_sub(pairs_without_drops))
+            }
         }
     }
 
+    /// Describes how the fault was healed, for the report.
     fn healed_words(&self, _healed: &Evidence) -> String {
         "unblocked".to_owned()
     }
@@ -187,6 +206,7 @@ fn validate_shape(shape: PartitionShape, nodes: u16) -> Result<(), (String, Stri
     Ok(())
 }
 
+/// Lists pairs as `n1 to n2, ...`, and abbreviates the list after `NAMED_MAX` pairs.
 fn format_pairs(pairs: &[&Pair]) -> String {
     let names: Vec<String> = pairs.iter().take(NAMED_MAX).map(|(from, to)| format!("{from} to {to}")).collect();
     match pairs.len().saturating_sub(NAMED_MAX) {

@@ -29,30 +29,37 @@ impl Kind for Pause {
     const ABOUT: &'static str = "freezes nodes with SIGSTOP and then resumes them";
     const KEYS: &'static [KeyDoc] = key_docs!(NODES_PARAMETERS);
     const PARAMETERS: &'static [KeySpec] = NODES_PARAMETERS;
+    /// The number of nodes that the fault affects, as configured in a campaign.
     type Variant = Size;
     /// The state of each process when it was paused, or `None` if the node was not running.
     type State = BTreeMap<NodeId, Option<PausedProcess>>;
 
+    /// Parses the fault's variants from its keys in a campaign file.
     fn read(fields: &Fields<'_>, nodes: Option<u16>, reader: &mut Reader) -> Option<Vec<Size>> {
         read_sizes(fields, nodes, reader)
     }
 
+    /// Returns a stable number that selects the random streams for planning this variant.
     fn code(size: &Size) -> u64 {
         3_000_000 + size_code(*size)
     }
 
+    /// Generates a fault with random targets in a cluster of `nodes` nodes.
     fn draw(size: &Size, nodes: u16, random: &mut impl Rng) -> Pause {
         Pause { nodes: draw_nodes(*size, nodes, random) }
     }
 
+    /// Adds this fault's targets to the combined effects of all active faults.
     fn take_effect(&self, nodes: &[NodeId], active: &mut ActiveFaults) {
         active.pause(nodes);
     }
 
+    /// Adds the conditions under which the cluster counts as recovered from this fault.
     fn require(&self, nodes: &[NodeId], required: &mut Requirements) {
         required.linked.extend(nodes);
     }
 
+    /// Injects the fault. `evidence.bit` records whether the fault took effect.
     async fn make(&self, context: &FaultContext<'_>, evidence: &mut Evidence) -> Done<Self::State> {
         let mut paused = BTreeMap::new();
         for &node in &self.nodes {
@@ -66,11 +73,12 @@ impl Kind for Pause {
         Ok(paused)
     }
 
+    /// Heals the fault, and records in `evidence` whether it took effect and was undone.
     async fn heal(&self, paused: Self::State, context: &FaultContext<'_>, evidence: &mut Evidence) -> Done<()> {
-        let (mut bit, mut healed) = (!paused.is_empty(), true);
+        let (mut took_effect, mut healed) = (!paused.is_empty(), true);
         for (node, process) in paused {
             let Some(process) = process else {
-                bit = false;
+                took_effect = false;
                 evidence.say(format!("{node} was never paused."));
                 continue;
             };
@@ -78,7 +86,7 @@ impl Kind for Pause {
                 evidence.say(format!("{node}: another fault killed it while it was paused."));
                 continue;
             };
-            bit &= stood_still;
+            took_effect &= stood_still;
             if context.others.paused.contains(&node) {
                 evidence.say(format!("{node} stays paused because another fault is active on it."));
                 continue;
@@ -91,11 +99,12 @@ impl Kind for Pause {
                 format!("{node} could not be resumed.")
             });
         }
-        evidence.bit = Some(bit);
+        evidence.bit = Some(took_effect);
         evidence.healed = Some(healed);
         Ok(())
     }
 
+    /// Describes the evidence that the fault took effect, for the report.
     fn bit_words(&self, injected: &Evidence, healed: Option<&Evidence>) -> String {
         match healed.and_then(|healed| healed.sum("_cpu_while_paused_ns")) {
             Some(used) => {
@@ -109,6 +118,7 @@ impl Kind for Pause {
         }
     }
 
+    /// Describes how the fault was healed, for the report.
     fn healed_words(&self, _healed: &Evidence) -> String {
         "resumed".to_owned()
     }

@@ -1,5 +1,6 @@
-//! Cuts the power of some nodes. Their disks block all syncs for a short time, then the nodes are
-//! killed together, and their unsynced data is lost or torn.
+//! The `power-cut` fault cuts the power of some nodes. Their disks block all syncs for a short
+//! time, then the nodes are killed together, and their unsynced data is lost or torn (partly
+//! written).
 //!
 //! A correct node acknowledges no write while its syncs are blocked, so any write that is
 //! acknowledged in that time is lost. The fault took effect if every process was killed and there
@@ -24,8 +25,8 @@ use crate::{key, key_docs};
 const HOLD_MS: RangeInclusive<u64> = 60..=120;
 /// The maximum wait for unsynced data while syncs are blocked.
 const UNSYNCED_TIMEOUT: Duration = Duration::from_millis(800);
-/// The maximum wait for a subject, which may write nothing deadline it has elected a leader after the
-/// previous fault.
+/// The maximum wait for unsynced data from a third-party system, which may write nothing until it
+/// has elected a leader after the previous fault.
 const SUBJECT_UNSYNCED_TIMEOUT: Duration = Duration::from_secs(4);
 /// The interval between checks for unsynced data.
 const POLL_INTERVAL: Duration = Duration::from_millis(1);
@@ -49,6 +50,7 @@ pub struct PowerCut {
     pub seed: u64,
 }
 
+/// The keys that a campaign file (a test specification) may set for this fault.
 const PARAMETERS: &[KeySpec] = &[NODES, FOR, TORN, QUIET, AT_LEAST, WEIGHT];
 
 impl Kind for PowerCut {
@@ -57,12 +59,14 @@ impl Kind for PowerCut {
         "delays the syncs of some nodes and then kills them; unsynced data is lost or partly written";
     const KEYS: &'static [KeyDoc] = key_docs!(PARAMETERS);
     const PARAMETERS: &'static [KeySpec] = PARAMETERS;
+    /// The targets count as down while the fault is active.
     const TAKES_DOWN: bool = true;
     /// The number of nodes, and whether the cut may be torn.
     type Variant = (Size, bool);
     /// Whether the fault took effect.
     type State = bool;
 
+    /// Parses the fault's variants from its keys in a campaign file.
     fn read(fields: &Fields<'_>, nodes: Option<u16>, reader: &mut Reader) -> Option<Vec<(Size, bool)>> {
         let may_tear = match fields.get("torn") {
             Some(node) => reader.flag(node, "torn")?,
@@ -71,10 +75,12 @@ impl Kind for PowerCut {
         Some(read_sizes(fields, nodes, reader)?.into_iter().map(|size| (size, may_tear)).collect())
     }
 
+    /// Returns a stable number that selects the random streams for planning this variant.
     fn code((size, _): &(Size, bool)) -> u64 {
         4_000_000 + size_code(*size)
     }
 
+    /// Generates a fault with random targets in a cluster of `nodes` nodes.
     fn draw((size, may_tear): &(Size, bool), nodes: u16, random: &mut impl Rng) -> PowerCut {
         PowerCut {
             nodes: draw_nodes(*size, nodes, random),
@@ -84,19 +90,23 @@ impl Kind for PowerCut {
         }
     }
 
+    /// Returns the fault's name and main parameter, for reports.
     fn title(&self) -> String {
         if self.torn { "power-cut torn".to_owned() } else { "power-cut".to_owned() }
     }
 
+    /// Returns the validation errors of the planned fault.
     fn problems(&self, _duration_ms: u64) -> Vec<String> {
         let hold_ms = self.hold_ms;
-        let long = || format!("has hold_ms {hold_ms}, but the maximum is {DISK_WAIT_MAX_MS}");
-        (hold_ms > DISK_WAIT_MAX_MS).then(long).into_iter().collect()
+        let too_long_message = || format!("has hold_ms {hold_ms}, but the maximum is {DISK_WAIT_MAX_MS}");
+        (hold_ms > DISK_WAIT_MAX_MS).then(too_long_message).into_iter().collect()
     }
 
+    /// Injects the fault. `evidence.bit` records whether the fault took effect.
     async fn make(&self, context: &FaultContext<'_>, evidence: &mut Evidence) -> Done<bool> {
         let took_effect = match context.primitives.set_disks(&self.nodes, DiskMode::Holding).await? {
             Some(_) => {
+                // `nodes_tell` is true for Hearsay's own node and false for a third-party system.
                 let timeout = if context.primitives.nodes_tell() { UNSYNCED_TIMEOUT } else { SUBJECT_UNSYNCED_TIMEOUT };
                 let deadline = context.primitives.now().saturating_add(timeout.as_nanos() as u64);
                 while !context.primitives.has_unsynced(&self.nodes) && context.primitives.now() < deadline {
@@ -115,19 +125,21 @@ impl Kind for PowerCut {
         Ok(took_effect)
     }
 
+    /// Heals the fault, and records in `evidence` whether it took effect and was undone.
     async fn heal(&self, took_effect: bool, context: &FaultContext<'_>, evidence: &mut Evidence) -> Done<()> {
         evidence.bit = Some(took_effect);
         context.start_again(evidence, &self.nodes).await
     }
 
-    fn bit_words(&self, made: &Evidence, _healed: Option<&Evidence>) -> String {
-        if made.get("plain_disks").is_some() {
+    /// Describes the evidence that the fault took effect, for the report.
+    fn bit_words(&self, injected: &Evidence, _healed: Option<&Evidence>) -> String {
+        if injected.get("plain_disks").is_some() {
             return "killed only: the disks are plain directories, so no unsynced data was lost".to_owned();
         }
-        let held_ms = made.get("held_us").map_or(self.hold_ms, |held_us| held_us / 1000);
-        let (lost, kept, unit) = match made.get("batches_lost") {
-            Some(_) => (made.shown("batches_lost"), made.shown("batches_kept"), "unsynced batches"),
-            None => (made.shown("bytes_lost"), made.shown("bytes_kept"), "unsynced bytes"),
+        let held_ms = injected.get("held_us").map_or(self.hold_ms, |held_us| held_us / 1000);
+        let (lost, kept, unit) = match injected.get("batches_lost") {
+            Some(_) => (injected.shown("batches_lost"), injected.shown("batches_kept"), "unsynced batches"),
+            None => (injected.shown("bytes_lost"), injected.shown("bytes_kept"), "unsynced bytes"),
         };
         let kept = if self.torn { format!(" and {kept} kept") } else { String::new() };
         format!("syncs delayed for {held_ms} ms, killed, {lost} {unit} lost{kept}")

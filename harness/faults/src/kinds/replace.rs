@@ -1,8 +1,10 @@
-//! The `replace` fault changes the ring: a member is killed and loses its disk, and a spare node
-//! takes its place.
+//! The `replace` fault changes the ring, the consistent hash ring that assigns keys to the
+//! cluster's members. A member is killed and loses its disk, and a spare node takes its place.
 //!
 //! The fault took effect if these steps succeeded and the change became known before verification
 //! timed out. It is complete when every node reports it as finished, and is never undone.
+//!
+//! `RingChange::comes` returns the node that joins, and `goes` returns the node that leaves.
 
 use hearsay_core::NodeId;
 use rand::Rng;
@@ -11,7 +13,7 @@ use serde::{Deserialize, Serialize};
 use super::super::kind::{FaultContext, Kind};
 use super::super::nodes::node_name;
 use super::super::{Done, Evidence, KillTime, RingChange};
-use super::join::{RING_PARAMETERS, settle, start_spare};
+use super::join::{RING_PARAMETERS, record_planned_end, start_spare};
 use crate::key_docs;
 use crate::reading::{Fields, KeyDoc, KeySpec, Reader};
 
@@ -33,14 +35,17 @@ impl Kind for Replace {
         "changes the ring: a member is killed and loses its disk, and a spare node takes its place";
     const KEYS: &'static [KeyDoc] = key_docs!(RING_PARAMETERS);
     const PARAMETERS: &'static [KeySpec] = RING_PARAMETERS;
+    /// A variant is one configuration of a fault in a campaign. This fault has only one.
     type Variant = ();
     /// Whether the change was started.
     type State = bool;
 
+    /// Returns the only variant, because this fault has no campaign keys of its own to parse.
     fn read(_fields: &Fields<'_>, _nodes: Option<u16>, _reader: &mut Reader) -> Option<Vec<()>> {
         Some(vec![()])
     }
 
+    /// Returns a stable number that selects the random streams for planning this variant.
     fn code(_variant: &()) -> u64 {
         15_000_000
     }
@@ -50,25 +55,29 @@ impl Kind for Replace {
         Replace { node: NodeId(0), by: NodeId(0) }
     }
 
+    /// Returns the fault's change to the ring membership.
     fn ring_change(&self) -> Option<RingChange> {
         Some(RingChange::Replace { node: self.node, by: self.by })
     }
 
+    /// Stores the nodes that the planner chose for the ring change.
     fn take_ring_change(&mut self, change: RingChange) {
         self.node = change.goes().unwrap_or(self.node);
         self.by = change.comes().unwrap_or(self.by);
     }
 
+    /// Injects the fault. `evidence.bit` records whether the fault took effect.
     async fn make(&self, context: &FaultContext<'_>, evidence: &mut Evidence) -> Done<bool> {
         let killed = context.primitives.kill(evidence, &[self.node], KillTime::Now).await?;
         let emptied = context.primitives.empty_disk(evidence, self.node).await?;
-        let bit = start_spare(context, evidence, self.by).await? && killed && emptied;
-        evidence.bit = Some(bit);
-        Ok(bit)
+        let took_effect = start_spare(context, evidence, self.by).await? && killed && emptied;
+        evidence.bit = Some(took_effect);
+        Ok(took_effect)
     }
 
-    async fn heal(&self, bit: bool, _context: &FaultContext<'_>, evidence: &mut Evidence) -> Done<()> {
-        settle(bit, evidence);
+    /// Records the planned end of the fault. A ring change is never undone.
+    async fn heal(&self, took_effect: bool, _context: &FaultContext<'_>, evidence: &mut Evidence) -> Done<()> {
+        record_planned_end(took_effect, evidence);
         Ok(())
     }
 }

@@ -1,8 +1,11 @@
-//! The `retire` fault changes the ring: a member hands off its data, leaves permanently and exits.
+//! The `retire` fault changes the ring, the consistent hash ring that assigns keys to the cluster's
+//! members. A member hands off its data, leaves permanently and exits.
 //!
 //! The fault took effect if the member accepted the request and the change became known before
 //! verification timed out. It is complete when every node reports it as finished, and is never
 //! undone.
+//!
+//! `RingChange::comes` returns the node that joins, and `goes` returns the node that leaves.
 
 use hearsay_core::{ClientRequest, ClientResponse, NodeId};
 use rand::Rng;
@@ -11,7 +14,7 @@ use serde::{Deserialize, Serialize};
 use super::super::kind::{FaultContext, Kind};
 use super::super::nodes::node_name;
 use super::super::{Done, Evidence, RingChange};
-use super::join::{RING_PARAMETERS, settle};
+use super::join::{RING_PARAMETERS, record_planned_end};
 use crate::key_docs;
 use crate::reading::{Fields, KeyDoc, KeySpec, Reader};
 
@@ -32,14 +35,17 @@ impl Kind for Retire {
     const ABOUT: &'static str = "changes the ring: a member hands off its data and leaves permanently";
     const KEYS: &'static [KeyDoc] = key_docs!(RING_PARAMETERS);
     const PARAMETERS: &'static [KeySpec] = RING_PARAMETERS;
+    /// A variant is one configuration of a fault in a campaign. This fault has only one.
     type Variant = ();
     /// Whether the change was started.
     type State = bool;
 
+    /// Returns the only variant, because this fault has no campaign keys of its own to parse.
     fn read(_fields: &Fields<'_>, _nodes: Option<u16>, _reader: &mut Reader) -> Option<Vec<()>> {
         Some(vec![()])
     }
 
+    /// Returns a stable number that selects the random streams for planning this variant.
     fn code(_variant: &()) -> u64 {
         14_000_000
     }
@@ -49,16 +55,20 @@ impl Kind for Retire {
         Retire { node: NodeId(0) }
     }
 
+    /// Returns the fault's change to the ring membership.
     fn ring_change(&self) -> Option<RingChange> {
         Some(RingChange::Retire(self.node))
     }
 
+    /// Stores the nodes that the planner chose for the ring change.
     fn take_ring_change(&mut self, change: RingChange) {
         self.node = change.goes().unwrap_or(self.node);
     }
 
+    /// Injects the fault. `evidence.bit` records whether the fault took effect.
     async fn make(&self, context: &FaultContext<'_>, evidence: &mut Evidence) -> Done<bool> {
         let node = self.node;
+        // The node exits after it has left, so allow the process to exit.
         context.primitives.may_end(node, true)?;
         let mut response = context.primitives.ask(node, ClientRequest::Leave).await;
         for _ in 1..ATTEMPTS_MAX {
@@ -67,19 +77,20 @@ impl Kind for Retire {
             }
             response = context.primitives.ask(node, ClientRequest::Leave).await;
         }
-        let bit = matches!(response, Ok(ClientResponse::Ring(_)));
+        let took_effect = matches!(response, Ok(ClientResponse::Ring(_)));
         evidence.say(match response {
             Ok(ClientResponse::Ring(_)) => format!("{node} was asked to leave permanently."),
             Ok(ClientResponse::Failed(error)) => format!("{node} did not start to leave: {}.", error.message),
             Ok(_) => format!("{node} answered with the wrong type of response."),
             Err(reason) => format!("{node} did not start to leave: {reason}."),
         });
-        evidence.bit = Some(bit);
-        Ok(bit)
+        evidence.bit = Some(took_effect);
+        Ok(took_effect)
     }
 
-    async fn heal(&self, bit: bool, _context: &FaultContext<'_>, evidence: &mut Evidence) -> Done<()> {
-        settle(bit, evidence);
+    /// Records the planned end of the fault. A ring change is never undone.
+    async fn heal(&self, took_effect: bool, _context: &FaultContext<'_>, evidence: &mut Evidence) -> Done<()> {
+        record_planned_end(took_effect, evidence);
         Ok(())
     }
 }

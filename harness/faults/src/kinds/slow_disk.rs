@@ -35,6 +35,7 @@ pub struct SlowDisk {
     pub sync_ms: u64,
 }
 
+/// The keys that a campaign file (a test specification) may set for this fault.
 const PARAMETERS: &[KeySpec] = &[
     NODES,
     key!("sync", Shape::Range(&Shape::Duration(1, DISK_WAIT_MAX_MS)), default "[5ms, 50ms]",
@@ -50,10 +51,12 @@ impl Kind for SlowDisk {
     const ABOUT: &'static str = "delays every sync on some nodes";
     const KEYS: &'static [KeyDoc] = key_docs!(PARAMETERS);
     const PARAMETERS: &'static [KeySpec] = PARAMETERS;
+    /// The fault requires emulated disks and has no effect on plain directories.
     const NEEDS_DISKS: bool = true;
     type Variant = (Size, Span);
     type State = ();
 
+    /// Parses the fault's variants from its keys in a campaign file.
     fn read(fields: &Fields<'_>, nodes: Option<u16>, reader: &mut Reader) -> Option<Vec<(Size, Span)>> {
         let sync = match fields.get("sync") {
             Some(node) => reader.span(node, "sync", 1..=DISK_WAIT_MAX_MS),
@@ -64,24 +67,29 @@ impl Kind for SlowDisk {
         Some(sizes?.into_iter().map(|size| (size, sync)).collect())
     }
 
+    /// Returns a stable number that selects the random streams for planning this variant.
     fn code((size, _): &(Size, Span)) -> u64 {
         5_000_000 + size_code(*size)
     }
 
+    /// Generates a fault with random targets in a cluster of `nodes` nodes.
     fn draw((size, sync): &(Size, Span), nodes: u16, random: &mut impl Rng) -> SlowDisk {
         SlowDisk { nodes: draw_nodes(*size, nodes, random), sync_ms: random.random_range(sync.min_ms..=sync.max_ms) }
     }
 
+    /// Returns the validation errors of the planned fault.
     fn problems(&self, _duration_ms: u64) -> Vec<String> {
         let sync_ms = self.sync_ms;
         let problem = || format!("has sync_ms {sync_ms}, but it must be from 1 to {DISK_WAIT_MAX_MS}");
         (sync_ms == 0 || sync_ms > DISK_WAIT_MAX_MS).then(problem).into_iter().collect()
     }
 
+    /// Adds the conditions under which the cluster counts as recovered from this fault.
     fn require(&self, nodes: &[NodeId], required: &mut Requirements) {
         required.reached.extend(nodes);
     }
 
+    /// Injects the fault. `evidence.bit` records whether the fault took effect.
     async fn make(&self, context: &FaultContext<'_>, evidence: &mut Evidence) -> Done<()> {
         let slow = DiskMode::Slow(Duration::from_millis(self.sync_ms));
         match context.primitives.set_disks(&self.nodes, slow).await? {
@@ -97,6 +105,7 @@ impl Kind for SlowDisk {
         Ok(())
     }
 
+    /// Heals the fault, and records in `evidence` whether it took effect and was undone.
     async fn heal(&self, (): (), context: &FaultContext<'_>, evidence: &mut Evidence) -> Done<()> {
         let during = context.primitives.set_disks(&self.nodes, DiskMode::Well).await?;
         record_syncs(evidence, during.unwrap_or_default(), "during the fault");
@@ -106,6 +115,7 @@ impl Kind for SlowDisk {
         Ok(())
     }
 
+    /// Describes the evidence that the fault took effect, for the report.
     fn bit_words(&self, made: &Evidence, healed: Option<&Evidence>) -> String {
         let Some(healed) = healed else { return "syncs are slow".to_owned() };
         let time = |evidence: &Evidence| match evidence.get("sync_mean_us") {
@@ -116,6 +126,7 @@ impl Kind for SlowDisk {
         format!("{} syncs took {} on average, compared with {} before", healed.shown("syncs"), time(healed), time(made))
     }
 
+    /// Describes how the fault was healed, for the report.
     fn healed_words(&self, _healed: &Evidence) -> String {
         "sync delay removed".to_owned()
     }

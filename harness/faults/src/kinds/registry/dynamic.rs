@@ -1,4 +1,8 @@
 //! A form of [`Kind`] that can be used without knowing the type of the kind.
+//!
+//! Each method forwards to the [`Kind`] method that documents it. `make` injects a fault and `heal`
+//! undoes it. `bit_words` describes the evidence that the fault took effect, and `healed_words`
+//! describes how it was healed.
 
 use std::any::Any;
 

@@ -211,12 +211,6 @@ impl Fault {
         self.ring_change().is_some()
     }
 
-    /// The former name of `is_background`.
-    #[deprecated(note = "use `is_background`")]
-    pub fn is_beside(&self) -> bool {
-        self.is_background()
-    }
-
     /// Whether both faults are of the same kind.
     pub fn same_kind(&self, other: &Fault) -> bool {
         self.kind() == other.kind()

@@ -168,12 +168,6 @@ impl FaultKind {
     pub fn is_background(&self) -> bool {
         self.variants.iter().any(Variant::is_background)
     }
-
-    /// The former name of `is_background`.
-    #[deprecated(note = "use `is_background`")]
-    pub fn is_beside(&self) -> bool {
-        self.is_background()
-    }
 }
 
 /// Reads the variants of kind `K` and the scheduling parameters that all kinds share.
