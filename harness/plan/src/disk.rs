@@ -2,6 +2,9 @@
 //!
 //! Every setting is optional. A campaign's value overrides the subject's, and the plan stores the
 //! result.
+//!
+//! A *subject* is a third-party system under test. `Mistake` is a diagnostic for the user, and its
+//! method `mend` attaches a suggested fix.
 
 use std::time::Duration;
 

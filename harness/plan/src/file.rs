@@ -93,7 +93,7 @@ impl Plan {
         let plan = serde_yaml::from_str_with_options::<Plan>(text, yaml_options()).map_err(|error| {
             // A plan in another format may fail to parse in any way, so report the format as the
             // cause.
-            match other_format(text) {
+            match detect_other_format(text) {
                 Some(found) => PlanError::Format { path: path.to_owned(), found },
                 None => PlanError::Malformed { path: path.to_owned(), message: cut_lines(&error.to_string()) },
             }
@@ -122,7 +122,7 @@ impl Plan {
 }
 
 /// Returns the format version of a plan if it differs from [`FORMAT`].
-fn other_format(text: &str) -> Option<u64> {
+fn detect_other_format(text: &str) -> Option<u64> {
     #[derive(Deserialize)]
     struct Head {
         format: u64,

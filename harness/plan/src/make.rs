@@ -1,4 +1,6 @@
 //! Generates a plan from a campaign and a seed, deterministically.
+//!
+//! A *spare* is a node that is not a member initially and can join later.
 
 use hearsay_core::NodeId;
 

@@ -1,5 +1,7 @@
 //! Generates campaigns that test the guarantees of a configuration. The runs are short and have
 //! many faults and few keys, so that reads overlap with writes in flight.
+//!
+//! `dcc` (dotted causal containers) is the conflict mode that keeps concurrent values.
 
 use std::fmt::Write;
 

@@ -1,6 +1,9 @@
 //! Tracks ring membership over a plan. Assigns nodes to ring changes, and restricts faults and
 //! operations to current members.
 //!
+//! The *ring* is the consistent hash ring that assigns keys to members. A *founder* is an initial
+//! member, and a *spare* is a node that can join later.
+//!
 //! Faults are sampled independently of each other. If a plan changes the ring, all of its faults
 //! are therefore revisited in order of start time, while the membership is tracked:
 //!
@@ -40,7 +43,9 @@ const FAULT_COOLDOWN_MS: u64 = 500;
 /// The planned ring membership at one point in time.
 #[derive(Clone, Debug)]
 pub(super) struct Members {
+    /// The current members, including nodes that are still joining.
     present: BTreeSet<NodeId>,
+    /// The spare nodes that have not joined yet.
     spares: BTreeSet<NodeId>,
     /// The retiring nodes, each with the end time of its change.
     leaving: BTreeMap<NodeId, u64>,
@@ -49,6 +54,7 @@ pub(super) struct Members {
 }
 
 impl Members {
+    /// Returns the initial membership. The spares are numbered after the members.
     pub(super) fn at_start(members: u16, spares: u16) -> Members {
         Members {
             present: (1..=members).map(NodeId).collect(),
@@ -95,7 +101,8 @@ impl Members {
         self.present.len()
     }
 
-    fn forget_before(&mut self, at_ms: u64) {
+    /// Forgets the ring changes that have ended by `at_ms`.
+    fn forget_finished_changes(&mut self, at_ms: u64) {
         self.leaving.retain(|_, until_ms| at_ms < *until_ms);
         self.changing.retain(|_, (_, until_ms)| at_ms < *until_ms);
     }
@@ -108,8 +115,9 @@ pub(super) fn assign_members(faults: &mut Vec<PlannedFault>, founders: u16, spar
     let mut assigned: Vec<PlannedFault> = Vec::with_capacity(faults.len());
     for (index, mut planned) in (0..).zip(std::mem::take(faults)) {
         let mut rng = stream(seed, "fault-member", index);
-        members.forget_before(planned.at_ms);
+        members.forget_finished_changes(planned.at_ms);
         let at_ms = planned.at_ms;
+        // The nodes that another fault affects now, or did within the last `margin_ms`.
         let busy_nodes = |margin_ms: u64| -> BTreeSet<NodeId> {
             let active = assigned.iter().filter(|other| other.until_ms() + margin_ms > at_ms);
             active.flat_map(|other| other.fault.processes()).collect()
@@ -124,13 +132,14 @@ pub(super) fn assign_members(faults: &mut Vec<PlannedFault>, founders: u16, spar
         };
         // A node that has just restarted cannot be asked to leave yet.
         let free = Some(free(UPTIME_BEFORE_LEAVE_MS)).filter(|free| !free.is_empty()).unwrap_or_else(|| free(0));
+        // `goes` returns the node that leaves the ring, and `comes` returns the node that joins it.
         if let Some(change) = planned.fault.ring_change() {
             // Other faults occupy all nodes that could leave.
             if change.goes().is_some() && free.is_empty() {
                 continue;
             }
             let goes = change.goes().and_then(|_| free.choose(&mut rng).copied());
-            let comes = change.comes().map(|_| first(&members.spares));
+            let comes = change.comes().map(|_| first_spare(&members.spares));
             planned.fault.take_ring_change(match change {
                 RingChange::Join(node) => RingChange::Join(comes.unwrap_or(node)),
                 RingChange::Retire(node) => RingChange::Retire(goes.unwrap_or(node)),
@@ -145,9 +154,9 @@ pub(super) fn assign_members(faults: &mut Vec<PlannedFault>, founders: u16, spar
         match &mut planned.fault {
             Fault::Partition { shape, blocked } => {
                 let mut available: Vec<NodeId> = members.present.iter().copied().collect();
-                let cuts_one =
+                let isolates_one_node =
                     matches!(shape, PartitionShape::IsolateOne | PartitionShape::OneWay | PartitionShape::Clients);
-                if !cuts_one {
+                if !isolates_one_node {
                     available.extend(members.leaving.keys());
                 }
                 let count = u16::try_from(available.len()).expect("few nodes");
@@ -167,8 +176,8 @@ pub(super) fn assign_members(faults: &mut Vec<PlannedFault>, founders: u16, spar
                     members.present.iter().filter(|node| !busy.contains(node)).copied().collect();
                 let wanted = fault.processes();
                 if available.len() < wanted.len() {
-                    let now = busy_nodes(0);
-                    available = members.present.iter().filter(|node| !now.contains(node)).copied().collect();
+                    let currently_busy = busy_nodes(0);
+                    available = members.present.iter().filter(|node| !currently_busy.contains(node)).copied().collect();
                 }
                 let changing_node = members
                     .changing
@@ -202,7 +211,7 @@ pub(super) fn assign_members(faults: &mut Vec<PlannedFault>, founders: u16, spar
     *faults = assigned;
 }
 
-fn first(spares: &BTreeSet<NodeId>) -> NodeId {
+fn first_spare(spares: &BTreeSet<NodeId>) -> NodeId {
     *spares.first().expect("the campaign was checked: there are enough spare nodes")
 }
 
@@ -212,6 +221,7 @@ pub(super) fn redirect_operations_to_members(plan: &mut Plan) {
     if plan.spares == 0 && !plan.faults.iter().any(|planned| planned.fault.changes_ring()) {
         return;
     }
+    // Each event is (time in milliseconds, node, whether the node starts or stops taking requests).
     let mut events: Vec<(u64, NodeId, bool)> = Vec::new();
     for planned in &plan.faults {
         let at_ms = planned.at_ms;
@@ -228,8 +238,8 @@ pub(super) fn redirect_operations_to_members(plan: &mut Plan) {
     let founders: Vec<NodeId> = plan.cluster.members.clone();
     for operation in &mut plan.operations {
         let mut available: BTreeSet<NodeId> = founders.iter().copied().collect();
-        for &(_, node, comes) in events.iter().take_while(|event| event.0 <= operation.at_ms) {
-            if comes {
+        for &(_, node, becomes_available) in events.iter().take_while(|event| event.0 <= operation.at_ms) {
+            if becomes_available {
                 available.insert(node)
             } else {
                 available.remove(&node)

@@ -190,7 +190,7 @@ impl Timeline {
         let start_of_last = self.placed.last().map_or(self.from_ms, |last| last.from_ms);
         let mut from_ms = start_of_last + sampled.gap_ms;
         // Each iteration waits for at least one more fault to heal, so the loop terminates.
-        while let Some(later_ms) = self.wait_for(sampled, from_ms) {
+        while let Some(later_ms) = self.earliest_retry_time(sampled, from_ms) {
             assert!(later_ms > from_ms, "waiting moves a fault back");
             from_ms = later_ms;
         }
@@ -204,7 +204,7 @@ impl Timeline {
     }
 
     /// Returns the earliest time worth trying next, or `None` if the fault may start at `from_ms`.
-    fn wait_for(&self, sampled: &SampledFault, from_ms: u64) -> Option<u64> {
+    fn earliest_retry_time(&self, sampled: &SampledFault, from_ms: u64) -> Option<u64> {
         let clear_ms = |placed: &Placed| placed.until_ms + sampled.gap_ms.max(placed.quiet_ms).max(sampled.quiet_ms);
         let near: Vec<&Placed> = self.placed.iter().filter(|placed| clear_ms(placed) > from_ms).collect();
         let excluded = near.iter().filter(|placed| exclude_each_other(&placed.fault, &sampled.fault));

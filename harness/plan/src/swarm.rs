@@ -174,7 +174,7 @@ fn random_subset<T: Clone>(all: &[T], seed: u64, purpose: &str, first: u64) -> V
 fn describe_settings(plan: &Plan) -> Vec<String> {
     let register = plan.workload.load();
     let cluster = &plan.cluster;
-    let kinds: BTreeSet<String> = plan.faults.iter().map(|planned| kind_of(&planned.fault.name())).collect();
+    let kinds: BTreeSet<String> = plan.faults.iter().map(|planned| name_without_nodes(&planned.fault.name())).collect();
     let kinds: Vec<String> = kinds.into_iter().collect();
     let repair = match cluster.read_repair {
         ReadRepair::Blocking => "blocking",
@@ -213,7 +213,7 @@ fn describe_bounds(plan: &Plan) -> String {
 }
 
 /// Returns a fault's name without its nodes.
-fn kind_of(name: &str) -> String {
+fn name_without_nodes(name: &str) -> String {
     let is_node = |word: &&str| word.strip_prefix('n').is_some_and(|number| number.parse::<u16>().is_ok());
     name.split(' ').filter(|word| !is_node(word)).collect::<Vec<_>>().join(" ")
 }

@@ -1,4 +1,7 @@
 //! The types of a plan.
+//!
+//! A *subject* is a third-party system under test. A *planted* bug is one that is enabled on
+//! purpose, to test that the checkers find it.
 
 use std::collections::BTreeMap;
 use std::fmt;

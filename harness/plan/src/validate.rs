@@ -33,6 +33,7 @@ impl Plan {
         self.planted.as_deref().and_then(Planted::named).unwrap_or_default()
     }
 
+    /// Checks that this build contains the plan's planted bug, a bug that is enabled on purpose.
     fn validate_planted(&self, problems: &mut Problems) {
         if let Some(name) = self.planted.as_deref().filter(|name| Planted::named(name).is_none()) {
             problems.add(format!(
@@ -51,6 +52,7 @@ impl Plan {
         (1..=self.nodes()).contains(&usize::from(node.0))
     }
 
+    /// Checks the campaign name, the members, the cluster settings and the consistency levels.
     fn validate_cluster(&self, problems: &mut Problems) {
         if !is_campaign_name(&self.campaign) {
             problems
@@ -74,6 +76,7 @@ impl Plan {
         }
     }
 
+    /// Checks that no phase exceeds the maximum length.
     fn validate_phases(&self, problems: &mut Problems) {
         let phases = &self.phases;
         let lengths = [
@@ -89,6 +92,7 @@ impl Plan {
         }
     }
 
+    /// Checks that every expected verdict names a checker of the workload.
     fn validate_expectations(&self, problems: &mut Problems) {
         let known = [self.workload.checkers(), &self.workload.checkers_on_demand(), &[RESTARTS]].concat();
         for checker in self.expect.keys().filter(|checker| !known.contains(&checker.as_str())) {
@@ -100,6 +104,7 @@ impl Plan {
         }
     }
 
+    /// Checks each fault, the order of the faults, and that overlapping faults are compatible.
     fn validate_faults(&self, problems: &mut Problems) {
         if self.faults.len() > FAULTS_MAX {
             problems.add(format!("the plan has {} faults, but the maximum is {FAULTS_MAX}", self.faults.len()));
@@ -127,7 +132,7 @@ impl Plan {
         for fault in &self.faults {
             active.retain(|other| other.until_ms() > fault.at_ms);
             for other in &active {
-                if let Some(problem) = conflict(other, fault) {
+                if let Some(problem) = describe_conflict(other, fault) {
                     problems.add(problem);
                 }
             }
@@ -135,6 +140,7 @@ impl Plan {
         }
     }
 
+    /// Checks one fault's ID, timing, targets and parameters.
     fn validate_fault(&self, fault: &PlannedFault, problems: &mut Problems) {
         let id = &fault.id;
         let is_allowed = |c: char| c.is_ascii_alphanumeric() || c == '-';
@@ -169,6 +175,8 @@ impl Plan {
         }
     }
 
+    /// Checks the directed links that a fault affects. `does` is the verb for its effect, such as
+    /// `block`.
     fn validate_pairs(&self, id: &str, Pairs { does, pairs, .. }: &Pairs<'_>, problems: &mut Problems) {
         if pairs.is_empty() {
             problems.add(format!("{id} {does}s no pair, so it would have no effect"));
@@ -191,6 +199,8 @@ impl Plan {
         }
     }
 
+    /// Checks the number and order of the operations, their clients, nodes and times, and that
+    /// written values are unique.
     fn validate_operations(&self, problems: &mut Problems) {
         let count = u64::try_from(self.operations.len()).unwrap_or(u64::MAX);
         // The gaps between operations are jittered, so a plan can slightly exceed its rate.
@@ -231,6 +241,7 @@ impl Plan {
     }
 }
 
+/// Checks that a fault names at least one node and no node twice.
 fn validate_nodes(id: &str, nodes: &[NodeId], problems: &mut Problems) {
     if nodes.is_empty() {
         problems.add(format!("{id} names no nodes"));
@@ -242,24 +253,25 @@ fn validate_nodes(id: &str, nodes: &[NodeId], problems: &mut Problems) {
 }
 
 /// Returns an error message if two overlapping faults must not be active together.
-fn conflict(earlier: &PlannedFault, later: &PlannedFault) -> Option<String> {
+fn describe_conflict(earlier: &PlannedFault, later: &PlannedFault) -> Option<String> {
     let (one, other) = (&earlier.fault, &later.fault);
     let shared = one.processes().into_iter().find(|node| other.processes().contains(node));
-    let together = format!("{} ({}) and {} ({}) overlap", earlier.id, one.name(), later.id, other.name());
+    let overlap_message = format!("{} ({}) and {} ({}) overlap", earlier.id, one.name(), later.id, other.name());
     if let (true, Some(first), Some(second)) = (one.same_kind(other), one.pairs(), other.pairs()) {
         let known: BTreeSet<_> = first.pairs.iter().collect();
         let (from, to) = second.pairs.iter().find(|pair| known.contains(pair))?;
-        return Some(format!("{together} and both {} {from} -> {to}: {}", first.does, first.alone));
+        return Some(format!("{overlap_message} and both {} {from} -> {to}: {}", first.does, first.alone));
     }
     match shared {
-        Some(node) => Some(format!("{together} and both affect {node}")),
-        _ if exclude_each_other(one, other) && !(one.empties().is_empty() && other.empties().is_empty()) => {
-            Some(format!("{together}, but no other fault may be active while a node with an empty disk catches up"))
-        }
+        Some(node) => Some(format!("{overlap_message} and both affect {node}")),
+        _ if exclude_each_other(one, other) && !(one.empties().is_empty() && other.empties().is_empty()) => Some(
+            format!("{overlap_message}, but no other fault may be active while a node with an empty disk catches up"),
+        ),
         _ => None,
     }
 }
 
+/// Collects up to `PROBLEMS_MAX` messages and counts the rest.
 #[derive(Default)]
 struct Problems {
     messages: Vec<String>,

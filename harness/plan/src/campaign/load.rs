@@ -1,4 +1,6 @@
 //! Finds a campaign by name or path.
+//!
+//! A *subject* is a third-party system under test.
 
 use std::path::{Path, PathBuf};
 

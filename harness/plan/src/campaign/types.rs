@@ -1,4 +1,6 @@
 //! The types of a validated campaign. A plan can be generated from any parsed campaign.
+//!
+//! A *subject* is a third-party system under test.
 
 use std::collections::BTreeMap;
 

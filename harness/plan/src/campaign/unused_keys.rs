@@ -2,6 +2,9 @@
 //!
 //! Such a key is an error. It is only a warning if released campaigns use it, or if the campaign
 //! runs on Hearsay's own node, so that those campaigns keep working.
+//!
+//! A *subject* is a third-party system under test. `Mistake` is a diagnostic for the user, and its
+//! method `mend` attaches a suggested fix.
 
 use hearsay_faults::reading::{Mistake, Node, Place, Reader, Value};
 use hearsay_workloads::{DataSpec, DataType, Level, MaelstromWorkload, WorkloadSpec, stream};
@@ -48,7 +51,7 @@ pub(super) fn refuse_node_keys(root: &Node, reader: &mut Reader) {
     let workload = ["value_bytes", "read_primaries", "write_primaries"].map(|key| vec!["workload", "*", key]);
     let swarm = NODE_SWARM_KEYS.map(|key| vec!["swarm", key]);
     for path in workload.iter().chain(&swarm) {
-        if let Some((place, _)) = find(root, path) {
+        if let Some((place, _)) = find_key(root, path) {
             let key = path[path.len() - 1];
             let message = format!("`{key}` has no effect on a subject; it applies only to Hearsay's own node");
             reader.note(Mistake::new(place, message).mend(format!("remove `{key}`")));
@@ -60,24 +63,25 @@ pub(super) fn refuse_node_keys(root: &Node, reader: &mut Reader) {
 /// warnings are returned.
 pub(super) fn audit(root: &Node, campaign: &Campaign, reader: &mut Reader) -> Vec<Mistake> {
     let mut audit = Audit { root, campaign, errors: Vec::new(), warnings: Vec::new() };
-    audit.any_system();
+    audit.check_common_keys();
     if let Some(subject) = &campaign.subject {
-        audit.workload(subject);
-        audit.levels(subject);
-        audit.faults(subject);
-        audit.maelstrom_subject(subject);
+        audit.check_workload_keys(subject);
+        audit.check_level_keys(subject);
+        audit.check_fault_keys(subject);
+        audit.check_maelstrom_subject(subject);
     }
     audit.errors.into_iter().for_each(|error| reader.note(error));
     audit.warnings
 }
 
 /// Returns the position and the value of a nested key. `*` matches any key.
-fn find<'a>(node: &'a Node, path: &[&str]) -> Option<(Place, &'a Node)> {
+fn find_key<'a>(node: &'a Node, path: &[&str]) -> Option<(Place, &'a Node)> {
     let (Value::Map(entries), [name, rest @ ..]) = (&node.value, path) else { return None };
     let (key, value) = entries.iter().find(|(key, _)| *name == "*" || key.name == *name)?;
-    if rest.is_empty() { Some((key.place, value)) } else { find(value, rest) }
+    if rest.is_empty() { Some((key.place, value)) } else { find_key(value, rest) }
 }
 
+/// Returns the name of the subject's client if it is built into Hearsay.
 fn built_in_client(subject: &Subject) -> Option<&str> {
     match &subject.client {
         Client::BuiltIn(name) => Some(name),
@@ -86,7 +90,9 @@ fn built_in_client(subject: &Subject) -> Option<&str> {
     }
 }
 
+/// Collects the diagnostics about one campaign.
 struct Audit<'a> {
+    /// The campaign's YAML tree, which supplies the positions for diagnostics.
     root: &'a Node,
     campaign: &'a Campaign,
     errors: Vec<Mistake>,
@@ -94,8 +100,9 @@ struct Audit<'a> {
 }
 
 impl Audit<'_> {
+    /// Returns a diagnostic at the key `path`, or `None` if the file does not have that key.
     fn diagnostic(&self, path: &[&str], message: &str, help: &str) -> Option<Mistake> {
-        find(self.root, path).map(|(place, _)| Mistake::new(place, message).mend(help))
+        find_key(self.root, path).map(|(place, _)| Mistake::new(place, message).mend(help))
     }
 
     /// Records an error if the file has the key at `path`.
@@ -109,7 +116,8 @@ impl Audit<'_> {
         self.warnings.extend(self.diagnostic(&["workload", "*", key], &message, &help));
     }
 
-    fn any_system(&mut self) {
+    /// Checks the workload keys whose effect does not depend on the system under test.
+    fn check_common_keys(&mut self) {
         let load = self.campaign.workload.load();
         if load.hot.is_some() {
             self.warn("key_choice", "`hot` determines the distribution of the keys");
@@ -119,7 +127,8 @@ impl Audit<'_> {
         }
     }
 
-    fn workload(&mut self, subject: &Subject) {
+    /// Checks that the subject's client supports the workload and its settings.
+    fn check_workload_keys(&mut self, subject: &Subject) {
         let workload = &self.campaign.workload;
         let supported = BUILT_IN_WORKLOADS.iter().find(|(client, _)| built_in_client(subject) == Some(client));
         if let Some((client, supported)) = supported.filter(|(_, supported)| !supported.contains(&workload.name())) {
@@ -129,7 +138,7 @@ impl Audit<'_> {
         }
         for operation in ["update", "remove"] {
             let path = ["workload", "*", "mix", operation];
-            if find(self.root, &path).is_some_and(|(_, weight)| !matches!(weight.value, Value::Integer(0))) {
+            if find_key(self.root, &path).is_some_and(|(_, weight)| !matches!(weight.value, Value::Integer(0))) {
                 let message = format!("the clients of a subject have no `{operation}` operation");
                 self.refuse(&path, &message, "use only `read` and `add` in `mix`");
             }
@@ -145,7 +154,8 @@ impl Audit<'_> {
         }
     }
 
-    fn levels(&mut self, subject: &Subject) {
+    /// Warns about consistency levels that the subject's client ignores.
+    fn check_level_keys(&mut self, subject: &Subject) {
         let workload = &self.campaign.workload;
         for (key, level) in [("read_level", workload.read_level()), ("write_level", workload.write_level())] {
             let has_local_reads = key == "read_level" && matches!(workload.name(), "register" | "cas" | "revision");
@@ -162,7 +172,8 @@ impl Audit<'_> {
         }
     }
 
-    fn faults(&mut self, subject: &Subject) {
+    /// Checks the keys `spares` and `target` under `faults`.
+    fn check_fault_keys(&mut self, subject: &Subject) {
         let Some(schedule) = &self.campaign.faults else { return };
         if schedule.spares > 0 {
             self.refuse(&["faults", "spares"], "a subject cannot have spare nodes", "remove `spares`");
@@ -186,7 +197,7 @@ impl Audit<'_> {
     }
 
     /// Refuses the keys of a subject file that the runner of Maelstrom nodes does not use.
-    fn maelstrom_subject(&mut self, subject: &Subject) {
+    fn check_maelstrom_subject(&mut self, subject: &Subject) {
         let keys = [
             ("sidecars", !subject.beside.is_empty()),
             ("prepare", !subject.prepare.is_empty()),

@@ -1,5 +1,12 @@
 //! The settings that determine a cluster's guarantees, and the quorum properties that follow from
 //! them.
+//!
+//! Each key has N *primary* replicas. A *fallback replica* is another node that replaces an
+//! unreachable primary. A *level* is the number of replicas that a read (R) or write (W) waits for.
+//! A *hint* is a write that a node stores for an unreachable replica. Conflicts are resolved by
+//! last-write-wins (`Lww`) or with dotted causal containers (`Dcc`), which keep concurrent values.
+//!
+//! `dcc` (dotted causal containers) is the conflict mode that keeps concurrent values.
 
 use hearsay_core::{ClusterConfig, Conflict, Hints, ReadRepair};
 use hearsay_workloads::{Level, RegisterSpec};
@@ -48,7 +55,7 @@ impl Configuration {
     /// Returns the configuration for these levels in this cluster. It assumes that no disk is lost
     /// and that no outage exceeds the tombstone grace period.
     pub fn new(cluster: &ClusterConfig, read: Level, write: Level) -> Configuration {
-        let schedule_ms = match cluster.conflict {
+        let anti_entropy_interval_ms = match cluster.conflict {
             Conflict::Lww => cluster.merkle_interval_ms,
             Conflict::Dcc => cluster.merkle_interval_ms.max(cluster.exchange_interval_ms),
         };
@@ -63,7 +70,7 @@ impl Configuration {
             conflict: cluster.conflict,
             sloppy: cluster.sloppy,
             hints: cluster.hints,
-            compares: schedule_ms > 0,
+            compares: anti_entropy_interval_ms > 0,
             sticky: false,
             lost_disks: false,
             outage_ms: 0,
@@ -108,11 +115,12 @@ impl Configuration {
     /// Returns the number of primary replicas that are certain to take part in a request at this
     /// level.
     fn primary_count(&self, level: Level, primaries: Option<Level>) -> u8 {
-        let may_be_others = self.has_fallback_replicas() || self.may_be_hint(level);
-        let primary_count = if may_be_others { 0 } else { level.needed(self.replication) };
+        let may_use_non_primaries = self.has_fallback_replicas() || self.may_be_hint(level);
+        let primary_count = if may_use_non_primaries { 0 } else { level.needed(self.replication) };
         primary_count.max(primaries.map_or(0, |level| level.needed(self.replication)))
     }
 
+    /// Returns whether a write at this level may be acknowledged while it exists only as a hint.
     fn may_be_hint(&self, level: Level) -> bool {
         level == Level::Any && self.hints != Hints::None
     }
@@ -165,9 +173,9 @@ impl Configuration {
     /// Returns the reason if clients read the same copy that they write. This requires sticky
     /// clients and that every node stores every key.
     pub(super) fn own_copy(&self) -> Option<String> {
-        let has_all =
+        let stores_every_key =
             self.nodes == u16::from(self.replication) && !self.lost_disks && self.tombstones_outlast_outages().is_ok();
-        (self.sticky && has_all)
+        (self.sticky && stores_every_key)
             .then(|| "each client always uses the same node, and every node stores every key".to_owned())
     }
 
@@ -187,6 +195,7 @@ impl Configuration {
         }
     }
 
+    /// Checks that a value on `copies` disks survives the disk losses that may occur.
     fn survives_disk_loss(&self, copies: u8) -> Result<(), String> {
         if copies > 1 || !self.lost_disks {
             return Ok(());
@@ -194,6 +203,7 @@ impl Configuration {
         Err("a value may be on only one disk, and that disk may be lost".to_owned())
     }
 
+    /// Checks that deletion markers (tombstones) are kept until every replica has seen them.
     fn tombstones_outlast_outages(&self) -> Result<(), String> {
         if self.conflict == Conflict::Dcc || self.outage_ms < self.tombstone_grace_ms {
             return Ok(());

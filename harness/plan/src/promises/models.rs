@@ -1,4 +1,6 @@
 //! The consistency models that a configuration can guarantee, and the requirements of each model.
+//!
+//! `dcc` (dotted causal containers) is the conflict mode that keeps concurrent values.
 
 use std::fmt;
 

@@ -46,7 +46,7 @@ pub struct Subject {
     #[serde(default, skip_serializing_if = "String::is_empty")]
     pub about: String,
     /// The number of nodes, unless the campaign overrides it.
-    #[serde(default = "three")]
+    #[serde(default = "default_three")]
     pub nodes: u16,
     /// The names that Maelstrom nodes have in messages. If the list is empty, they are `n1` to
     /// `nN`.
@@ -140,7 +140,7 @@ fn is_empty(path: &Path) -> bool {
     path.as_os_str().is_empty()
 }
 
-fn three() -> u16 {
+fn default_three() -> u16 {
     3
 }
 

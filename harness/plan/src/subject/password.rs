@@ -113,7 +113,7 @@ impl Subject {
             Some(PasswordSource::Variable(name)) => {
                 variable(name).ok_or_else(|| PasswordError::UnsetVariable(name.clone()))?
             }
-            Some(PasswordSource::SubjectFile(path)) => password_in(&self.folder.join(path))
+            Some(PasswordSource::SubjectFile(path)) => read_password_from(&self.folder.join(path))
                 .or_else(|| variable(FALLBACK_VARIABLE))
                 .ok_or_else(|| PasswordError::UnreadableFile(path.clone()))?,
         };
@@ -196,7 +196,7 @@ fn replace_outside_variables(text: &str, from: &str, to: &str) -> String {
 }
 
 /// Reads `client.password` from a subject file.
-fn password_in(file: &Path) -> Option<Password> {
+fn read_password_from(file: &Path) -> Option<Password> {
     #[derive(Deserialize)]
     struct SubjectFile {
         client: ClientKeys,

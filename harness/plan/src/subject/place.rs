@@ -38,7 +38,7 @@ impl Place<'_> {
         while let Some(at) = rest.find('{') {
             filled.push_str(&rest[..at]);
             rest = &rest[at..];
-            let found = name_at(rest).and_then(|name| Some((name, self.value(name)?)));
+            let found = placeholder_name_at(rest).and_then(|name| Some((name, self.value(name)?)));
             let consumed = match found {
                 Some((name, value)) => {
                     filled.push_str(&value);
@@ -87,7 +87,7 @@ impl Place<'_> {
 }
 
 /// Returns the placeholder name at the start of `text`, which must begin with `{`.
-fn name_at(text: &str) -> Option<&str> {
+fn placeholder_name_at(text: &str) -> Option<&str> {
     let inside = &text[1..text.find('}')?];
     let is_allowed = |c: char| c.is_ascii_lowercase() || c.is_ascii_digit();
     (!inside.is_empty() && inside.chars().all(is_allowed)).then_some(inside)
@@ -103,7 +103,7 @@ pub(super) fn unknown_placeholders(text: &str) -> Vec<&str> {
     let names = text
         .match_indices('{')
         .filter(|(at, _)| !text[..*at].ends_with('$'))
-        .filter_map(|(at, _)| name_at(&text[at..]));
+        .filter_map(|(at, _)| placeholder_name_at(&text[at..]));
     names.filter(|name| !PLACEHOLDERS.iter().any(|(known, _)| known == name) && node_named(name).is_none()).collect()
 }
 

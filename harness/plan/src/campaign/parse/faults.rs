@@ -1,4 +1,7 @@
 //! Parses the `faults` section of a campaign.
+//!
+//! A *spare* is a node that is not a member initially and can join later. `Mistake` is a diagnostic
+//! for the user, and its method `mend` attaches a suggested fix.
 
 use super::ring::check_spares;
 use crate::bounds::FAULTS_MAX;

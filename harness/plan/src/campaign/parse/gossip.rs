@@ -1,5 +1,7 @@
 //! Parses the gossip settings of a campaign: `cluster.dissemination`, and the `broadcast` and
 //! `options` workloads.
+//!
+//! `Mistake` is a diagnostic for the user, and its method `mend` attaches a suggested fix.
 
 use hearsay_checkers::GossipBounds;
 use hearsay_core::ClusterConfig;

@@ -2,6 +2,10 @@
 //!
 //! This module reads the top-level keys and the `cluster`, `phases`, `limits` and `expect`
 //! sections. Its submodules read the other sections.
+//!
+//! A *subject* is a third-party system under test. `dcc` (dotted causal containers) is the conflict
+//! mode that keeps concurrent values. `Mistake` is a diagnostic for the user, and its method `mend`
+//! attaches a suggested fix.
 
 mod faults;
 mod gossip;

@@ -1,5 +1,7 @@
 //! Validates the ring changes of a campaign: there must be enough spare nodes, and enough members
 //! must remain.
+//!
+//! `Mistake` is a diagnostic for the user, and its method `mend` attaches a suggested fix.
 
 use hearsay_core::ClusterConfig;
 

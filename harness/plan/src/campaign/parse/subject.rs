@@ -1,5 +1,7 @@
 //! Parses and validates the parts of a campaign that are specific to a subject (a third-party
 //! system).
+//!
+//! `Mistake` is a diagnostic for the user, and its method `mend` attaches a suggested fix.
 
 use std::collections::BTreeMap;
 use std::path::Path;

@@ -1,5 +1,7 @@
 //! Parses the `swarm` section of a campaign. Every cluster and workload within its bounds must be
 //! valid and must guarantee the models that the campaign expects to hold.
+//!
+//! `Mistake` is a diagnostic for the user, and its method `mend` attaches a suggested fix.
 
 use std::collections::BTreeMap;
 
@@ -43,38 +45,38 @@ pub(super) fn read_swarm(
     let errors_before = reader.mistakes.len();
     let fields = reader.section(node, "swarm", SWARM_KEYS)?;
     let swarm = Swarm {
-        nodes: range(&fields, "nodes", NODES_MAX.into(), reader),
-        replication: range(&fields, "replication", ClusterConfig::REPLICATION_MAX.into(), reader),
-        vnodes: range(&fields, "vnodes", ClusterConfig::VNODES_MAX.into(), reader),
+        nodes: read_range(&fields, "nodes", NODES_MAX.into(), reader),
+        replication: read_range(&fields, "replication", ClusterConfig::REPLICATION_MAX.into(), reader),
+        vnodes: read_range(&fields, "vnodes", ClusterConfig::VNODES_MAX.into(), reader),
         read_repair: fields.get("read_repair").and_then(|node| read_repairs(node, context, reader)).unwrap_or_default(),
         merkle_interval: fields
             .get("merkle_interval")
             .and_then(|node| reader.span(node, "merkle_interval", 10..=DURATION_MAX_MS)),
-        keys: range(&fields, "keys", 1_000_000, reader),
-        clients: range(&fields, "clients", 10_000, reader),
-        rate_per_s: range(&fields, "rate", 1_000_000, reader),
+        keys: read_range(&fields, "keys", 1_000_000, reader),
+        clients: read_range(&fields, "clients", 10_000, reader),
+        rate_per_s: read_range(&fields, "rate", 1_000_000, reader),
         key_life: fields.get("key_life").and_then(|node| reader.span(node, "key_life", 100..=DURATION_MAX_MS)),
         keeps_mix: read_is_fixed(&fields, "mix", reader).unwrap_or_default(),
         keeps_faults: read_is_fixed(&fields, "faults", reader).unwrap_or_default(),
-        read_levels: levels(&fields, "read_level", reader),
-        write_levels: levels(&fields, "write_level", reader),
-        hints: list(&fields, "hints", "none, coordinator", reader, |node, reader| {
+        read_levels: read_levels(&fields, "read_level", reader),
+        write_levels: read_levels(&fields, "write_level", reader),
+        hints: read_list(&fields, "hints", "none, coordinator", reader, |node, reader| {
             reader.word(node, "hints", "none, coordinator", |word| match word {
                 "none" => Some(Hints::None),
                 "coordinator" => Some(Hints::Coordinator),
                 _ => None,
             })
         }),
-        sloppy: list(&fields, "sloppy", "true, false", reader, |node, reader| reader.flag(node, "sloppy")),
-        value_bytes: range(&fields, "value_bytes", Value::LENGTH_MAX as u64, reader),
+        sloppy: read_list(&fields, "sloppy", "true, false", reader, |node, reader| reader.flag(node, "sloppy")),
+        value_bytes: read_range(&fields, "value_bytes", Value::LENGTH_MAX as u64, reader),
         tombstone_grace: fields
             .get("tombstone_grace")
             .and_then(|node| reader.span(node, "tombstone_grace", context.cluster.request_timeout_ms..=YEAR_MS)),
         merkle_depth: fields
             .get("merkle_depth")
             .and_then(|node| reader.range(node, "merkle_depth", 0..=ClusterConfig::MERKLE_DEPTH_MAX.into())),
-        requests_max: range(&fields, "requests_max", 1_000_000, reader),
-        hints_bytes: range(&fields, "hints_bytes", ClusterConfig::HINTS_BYTES_MAX, reader),
+        requests_max: read_range(&fields, "requests_max", 1_000_000, reader),
+        hints_bytes: read_range(&fields, "hints_bytes", ClusterConfig::HINTS_BYTES_MAX, reader),
     };
     for node in KEYS_AFFECTING_GUARANTEES.iter().filter_map(|key| fields.get(key)).filter(|_| !context.by_promise) {
         let mistake =
@@ -112,7 +114,7 @@ pub(super) fn read_swarm(
 }
 
 /// Reads a list without duplicates. Returns an empty list if the key is omitted.
-fn list<T: PartialEq>(
+fn read_list<T: PartialEq>(
     fields: &Fields<'_>,
     key: &'static str,
     allowed: &str,
@@ -124,11 +126,11 @@ fn list<T: PartialEq>(
     read_variants(items, reader, read).unwrap_or_default()
 }
 
-fn levels(fields: &Fields<'_>, key: &'static str, reader: &mut Reader) -> Vec<Level> {
+fn read_levels(fields: &Fields<'_>, key: &'static str, reader: &mut Reader) -> Vec<Level> {
     let is_write = key == "write_level";
     let allowed = if is_write { WRITE_LEVELS_ALLOWED } else { LEVELS_ALLOWED };
     let fits = |level: &Level| is_write || *level != Level::Any;
-    list(fields, key, allowed, reader, |node, reader| {
+    read_list(fields, key, allowed, reader, |node, reader| {
         reader.word(node, key, allowed, |word| word.parse().ok().filter(fits))
     })
 }
@@ -141,7 +143,7 @@ fn read_is_fixed(fields: &Fields<'_>, key: &str, reader: &mut Reader) -> Option<
     })
 }
 
-fn range<T>(fields: &Fields<'_>, key: &'static str, upper: u64, reader: &mut Reader) -> Option<(T, T)>
+fn read_range<T>(fields: &Fields<'_>, key: &'static str, upper: u64, reader: &mut Reader) -> Option<(T, T)>
 where
     T: TryFrom<u64> + Copy + PartialOrd,
 {

@@ -1,4 +1,6 @@
 //! Parses the `workload` section of a campaign, which specifies the clients' operations and keys.
+//!
+//! `Mistake` is a diagnostic for the user, and its method `mend` attaches a suggested fix.
 
 use hearsay_core::{ClusterConfig, Value};
 use hearsay_workloads::{
@@ -46,7 +48,7 @@ pub(super) fn read_workload(
     let spec = match name {
         "register" => WorkloadSpec::Register(load),
         "set" => WorkloadSpec::Set(read_set(load, mix, parameters, reader)?),
-        "counter" => WorkloadSpec::Counter(CounterSpec { load, updates_percent: share(mix.update, mix.add) }),
+        "counter" => WorkloadSpec::Counter(CounterSpec { load, updates_percent: percentage_of(mix.update, mix.add) }),
         _ => WorkloadSpec::Scan(read_scan(load, mix, &fields, reader)?),
     };
     Some(ParsedWorkload { spec, rate_place })
@@ -76,7 +78,7 @@ fn read_set(load: RegisterSpec, mix: Weights, parameters: &Node, reader: &mut Re
         reader.note(error.mend("use only one of them in `mix`"));
         return None;
     }
-    Some(SetSpec { load, updates_percent: share(mix.update, mix.add) })
+    Some(SetSpec { load, updates_percent: percentage_of(mix.update, mix.add) })
 }
 
 fn read_maelstrom(fields: &Fields<'_>, reader: &mut Reader) -> Option<MaelstromSpec> {
@@ -100,11 +102,11 @@ fn read_scan(load: RegisterSpec, mix: Weights, fields: &Fields<'_>, reader: &mut
         Some(node) => reader.number(node, "limit", 1..=SCAN_ROWS_MAX),
         None => Some(SCAN_LIMIT_DEFAULT),
     };
-    Some(ScanSpec { load, scans_percent: share(mix.scan, mix.read), groups: groups?, limit_max: limit_max? })
+    Some(ScanSpec { load, scans_percent: percentage_of(mix.scan, mix.read), groups: groups?, limit_max: limit_max? })
 }
 
 /// Returns `part` as a percentage of `part + others`, or 0 if both are 0.
-fn share(part: u32, others: u32) -> u32 {
+fn percentage_of(part: u32, others: u32) -> u32 {
     (part * 100).checked_div(part + others).unwrap_or(0)
 }
 
