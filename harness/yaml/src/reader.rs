@@ -79,7 +79,7 @@ impl<'a> Fields<'a> {
     pub fn need(&self, key: &'static str, reader: &mut Reader) -> Option<&'a Node> {
         let found = self.get(key);
         if found.is_none() {
-            let mistake = Mistake::new(self.place, format!("missing key `{key}` in {}", quoted(self.name)));
+            let mistake = Mistake::new(self.place, format!("missing key `{key}` in {}", quote_key_name(self.name)));
             reader.note(mistake.mend(format!("add `{key}`. {}", self.known(key).description)));
         }
         found
@@ -94,12 +94,12 @@ impl Reader {
 
     /// Records an error and suggests the candidate that is closest to `word`.
     pub fn note_nearest(&mut self, mistake: Mistake, word: &str, candidates: &[&str]) {
-        self.note(with_nearest(mistake, word, candidates.iter().copied()));
+        self.note(suggest_nearest(mistake, word, candidates.iter().copied()));
     }
 
     /// Records that the node has the wrong type.
     pub fn wrong_type(&mut self, node: &Node, name: &str, allowed: impl Into<String>) {
-        let message = format!("{} cannot be {}", quoted(name), node.describe());
+        let message = format!("{} cannot be {}", quote_key_name(name), node.describe());
         self.note(Mistake::new(node.place, message).allowed(allowed));
     }
 
@@ -125,8 +125,9 @@ impl Reader {
         for (position, (key, _)) in entries.iter().enumerate() {
             match keys.iter().find(|known| known.matches(key)) {
                 None => {
-                    let mistake = Mistake::new(key.place, format!("unknown key `{}` in {}", key.name, quoted(name)));
-                    self.note(with_nearest(mistake.allowed(join(names())), &key.name, names()));
+                    let mistake =
+                        Mistake::new(key.place, format!("unknown key `{}` in {}", key.name, quote_key_name(name)));
+                    self.note(suggest_nearest(mistake.allowed(join(names())), &key.name, names()));
                 }
                 Some(known @ KnownKey { alias: Some(alias), .. })
                     if entries[..position].iter().any(|(earlier, _)| known.matches(earlier)) =>
@@ -160,7 +161,7 @@ impl Reader {
         for (key, value) in entries {
             if !choices.iter().any(|(choice, _)| *choice == key.name) {
                 let mistake = Mistake::new(key.place, format!("unknown {name} `{}`", key.name)).allowed(allowed());
-                self.note(with_nearest(mistake, &key.name, choices.iter().map(|(key, _)| *key)));
+                self.note(suggest_nearest(mistake, &key.name, choices.iter().map(|(key, _)| *key)));
             } else if known.is_some() {
                 let mistake = Mistake::new(key.place, format!("`{}` is a second {name} in the same map", key.name));
                 self.note(
@@ -218,7 +219,7 @@ impl Reader {
         T: TryFrom<u64>,
     {
         let allowed = format!("an integer from {} to {}", range.start(), range.end());
-        let Some(number) = integer(node) else {
+        let Some(number) = integer_value(node) else {
             self.wrong_type(node, name, allowed);
             return None;
         };
@@ -277,7 +278,7 @@ impl Reader {
         let parsed = parse(&word);
         if parsed.is_none() {
             let mistake = Mistake::new(node.place, format!("`{name}` cannot be `{word}`")).allowed(allowed);
-            self.note(with_nearest(mistake, &word, allowed.split(", ")));
+            self.note(suggest_nearest(mistake, &word, allowed.split(", ")));
         }
         parsed
     }
@@ -295,9 +296,9 @@ impl Reader {
 
     /// A duration in milliseconds.
     pub fn duration_ms(&mut self, node: &Node, name: &str, range_ms: RangeInclusive<u64>) -> Option<u64> {
-        let (Value::Text(text), None) = (&node.value, integer(node)) else {
+        let (Value::Text(text), None) = (&node.value, integer_value(node)) else {
             self.wrong_type(node, name, DURATIONS_ALLOWED);
-            if let (Some(number), Some(mistake)) = (integer(node), self.mistakes.last_mut()) {
+            if let (Some(number), Some(mistake)) = (integer_value(node), self.mistakes.last_mut()) {
                 mistake.mend = Some(format!("add a unit: {number}s or {number}ms"));
             }
             return None;
@@ -345,7 +346,7 @@ impl Reader {
 }
 
 /// The value of an integer, whether or not it is quoted.
-fn integer(node: &Node) -> Option<i128> {
+fn integer_value(node: &Node) -> Option<i128> {
     match &node.value {
         Value::Integer(number) => Some(*number),
         Value::Text(text) => text.parse().ok(),
@@ -354,7 +355,7 @@ fn integer(node: &Node) -> Option<i128> {
 }
 
 /// Puts the name of a key in backticks. A phrase such as "the campaign" stays as it is.
-fn quoted(name: &str) -> String {
+fn quote_key_name(name: &str) -> String {
     if name.contains(' ') { name.to_owned() } else { format!("`{name}`") }
 }
 
@@ -382,7 +383,7 @@ pub fn show_ms(duration_ms: u64) -> String {
     }
 }
 
-fn with_nearest<'a>(mistake: Mistake, word: &str, candidates: impl Iterator<Item = &'a str>) -> Mistake {
+fn suggest_nearest<'a>(mistake: Mistake, word: &str, candidates: impl Iterator<Item = &'a str>) -> Mistake {
     match nearest(word, candidates) {
         Some(candidate) => mistake.mend(format!("did you mean `{candidate}`?")),
         None => mistake,
