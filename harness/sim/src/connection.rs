@@ -12,6 +12,8 @@
 //!
 //! The behavior is in [`crate::world::wire`] (packets and streams) and [`crate::world::links`]
 //! (handshakes).
+//!
+//! The *dialer* opens a connection, and the *acceptor* receives it.
 
 use std::collections::VecDeque;
 

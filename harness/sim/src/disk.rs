@@ -9,6 +9,8 @@
 //! ```
 //!
 //! As in the real store, batches are atomic, and a batch never survives without all earlier ones.
+//!
+//! A *ticket* is the sequence number of a batch of disk writes.
 
 use std::collections::BTreeMap;
 

@@ -112,10 +112,10 @@ impl Events {
 pub(crate) fn input(input: &Input, number: u64) -> String {
     match input {
         Input::Peer { from, message: peer_message } => {
-            format!("receives message {number} from {from}: {}", message(peer_message))
+            format!("receives message {number} from {from}: {}", describe_message(peer_message))
         }
         Input::Client { request_id, request: client_request } => {
-            format!("receives request {}: {}", request_id.0, request(client_request))
+            format!("receives request {}: {}", request_id.0, describe_request(client_request))
         }
         Input::Deadline => "handles a timer".to_owned(),
         Input::Link { peer, state: Link::Up } => format!("learns that its link to {peer} is up"),
@@ -123,40 +123,43 @@ pub(crate) fn input(input: &Input, number: u64) -> String {
     }
 }
 
+/// Describes an outgoing peer message.
 pub(crate) fn send(to: NodeId, lane: Lane, number: u64, peer_message: &PeerMessage) -> String {
     let lane = format!("{lane:?}").to_lowercase();
-    format!("sends message {number} to {to} on the {lane} lane: {}", message(peer_message))
+    format!("sends message {number} to {to} on the {lane} lane: {}", describe_message(peer_message))
 }
 
+/// Describes a batch of writes to the disk.
 pub(crate) fn durable(batch: &WriteBatch) -> String {
     let puts = batch.puts.iter().map(|(key, value)| match stored_version(key, value) {
-        Some((key, stored)) => version(&key, &stored),
+        Some((key, stored)) => format_version(&key, &stored),
         None => format!("\"{}\"", key.escape_ascii()),
     });
     let deletes = batch.deletes.iter().map(|key| match stored_key(key) {
-        Some(key) => format!("a deletion of {}", text(&key)),
+        Some(key) => format!("a deletion of {}", format_key(&key)),
         None => format!("a deletion of \"{}\"", key.escape_ascii()),
     });
     format!("stores {}", puts.chain(deletes).collect::<Vec<_>>().join(", "))
 }
 
+/// Describes the response to a client request.
 pub(crate) fn reply(request: u64, response: &ClientResponse) -> String {
     let summary = match response {
         ClientResponse::Written { stamp } => format!("written, stamp {}", stamp.0),
         ClientResponse::Read { value: read, stamp } => {
-            let read = read.as_ref().map_or("nothing".to_owned(), value);
+            let read = read.as_ref().map_or("nothing".to_owned(), format_value);
             format!("{read}, stamp {}", stamp.map_or("none".to_owned(), |stamp| stamp.0.to_string()))
         }
         ClientResponse::Failed(error) => format!("failed: {}", error.message),
         ClientResponse::Siblings { values, .. } => {
-            format!("{} siblings {}", values.len(), values.iter().map(value).collect::<Vec<_>>().join(", "))
+            format!("{} siblings {}", values.len(), values.iter().map(format_value).collect::<Vec<_>>().join(", "))
         }
         ClientResponse::Status(status) => format!("status: {status:?}"),
         ClientResponse::Entries { entries, more } => format!("{} entries, more: {more}", entries.len()),
         ClientResponse::Repaired { done, left_out } => format!("repaired {done:?}, skipped {left_out:?}"),
         ClientResponse::Ring(report) => format!("{report:?}"),
-        ClientResponse::Rows { rows, next } => listed(rows.len(), next.is_some()),
-        ClientResponse::SiblingRows { rows, next } => listed(rows.len(), next.is_some()),
+        ClientResponse::Rows { rows, next } => describe_page(rows.len(), next.is_some()),
+        ClientResponse::SiblingRows { rows, next } => describe_page(rows.len(), next.is_some()),
         ClientResponse::Published { id } => format!("published as message {} from {}", id.sequence, id.origin),
         ClientResponse::Deliveries { deliveries, missed, .. } => {
             format!("{} deliveries, {missed} missed", deliveries.len())
@@ -170,6 +173,7 @@ pub(crate) fn reply(request: u64, response: &ClientResponse) -> String {
     format!("answers request {request}: {summary}")
 }
 
+/// Describes a log event of a node.
 pub(crate) fn event(event: &NodeEvent) -> String {
     match event {
         NodeEvent::PeerUp(peer) => format!("marks {peer} as up"),
@@ -181,113 +185,115 @@ pub(crate) fn event(event: &NodeEvent) -> String {
     }
 }
 
-fn range(keys: &KeyRange) -> String {
+fn format_range(keys: &KeyRange) -> String {
     let to = keys.to.as_ref().map_or("the end".to_owned(), |to| to.0.escape_ascii().to_string());
     format!("from {} to {to}", keys.from.0.escape_ascii())
 }
 
-fn listed(rows: usize, more: bool) -> String {
+fn describe_page(rows: usize, more: bool) -> String {
     format!("{rows} rows, {}", if more { "more follow" } else { "last page" })
 }
 
-fn text(key: &Key) -> String {
+fn format_key(key: &Key) -> String {
     key.0.escape_ascii().to_string()
 }
 
-fn value(value: &Value) -> String {
+fn format_value(value: &Value) -> String {
     value.0.escape_ascii().to_string()
 }
 
-fn version(key: &Key, version: &Version) -> String {
-    let stored = version.value.as_ref().map_or("deleted".to_owned(), value);
-    format!("{}={stored} (stamp {})", text(key), version.stamp.0)
+fn format_version(key: &Key, version: &Version) -> String {
+    let stored = version.value.as_ref().map_or("deleted".to_owned(), format_value);
+    format!("{}={stored} (stamp {})", format_key(key), version.stamp.0)
 }
 
-fn versions(entries: &[(Key, Version)]) -> String {
-    entries.iter().map(|(key, stored)| version(key, stored)).collect::<Vec<_>>().join(", ")
+fn format_versions(entries: &[(Key, Version)]) -> String {
+    entries.iter().map(|(key, stored)| format_version(key, stored)).collect::<Vec<_>>().join(", ")
 }
 
-fn request(request: &ClientRequest) -> String {
+fn describe_request(request: &ClientRequest) -> String {
     match request {
-        ClientRequest::Put { key, value: written, level } => format!("put {}={} at {level}", text(key), value(written)),
-        ClientRequest::Get { key, level } => format!("get {} at {level}", text(key)),
-        ClientRequest::Delete { key, level } => format!("delete {} at {level}", text(key)),
+        ClientRequest::Put { key, value: written, level } => {
+            format!("put {}={} at {level}", format_key(key), format_value(written))
+        }
+        ClientRequest::Get { key, level } => format!("get {} at {level}", format_key(key)),
+        ClientRequest::Delete { key, level } => format!("delete {} at {level}", format_key(key)),
         ClientRequest::Status => "status".to_owned(),
         ClientRequest::Repair => "repair".to_owned(),
         ClientRequest::LocalScan { after, limit } => {
-            format!("scan after {}, at most {limit}", after.as_ref().map_or("the start".to_owned(), text))
+            format!("scan after {}, at most {limit}", after.as_ref().map_or("the start".to_owned(), format_key))
         }
         ClientRequest::PutWith { key, value: written, options } => {
-            let written = written.as_ref().map_or("deleted".to_owned(), value);
-            format!("put {}={written} with {options:?}", text(key))
+            let written = written.as_ref().map_or("deleted".to_owned(), format_value);
+            format!("put {}={written} with {options:?}", format_key(key))
         }
-        ClientRequest::GetWith { key, options } => format!("get {} with {options:?}", text(key)),
+        ClientRequest::GetWith { key, options } => format!("get {} with {options:?}", format_key(key)),
         ClientRequest::Scan { range: keys, limit, level } => {
-            format!("scan {}, at most {limit} at {level}", range(keys))
+            format!("scan {}, at most {limit} at {level}", format_range(keys))
         }
-        ClientRequest::Publish { payload } => format!("publish {}", value(payload)),
+        ClientRequest::Publish { payload } => format!("publish {}", format_value(payload)),
         ClientRequest::Deliveries { after, limit } => format!("deliveries after {after}, at most {limit}"),
         ClientRequest::Members { after, limit } => format!("members after {after:?}, at most {limit}"),
         ClientRequest::Options { after, limit } => format!("options after {after:?}, at most {limit}"),
         ClientRequest::SetOption { name, value } => format!("set option {name} to {value}"),
         ClientRequest::Overlay => "overlay".to_owned(),
-        ClientRequest::Locate { key } => format!("locate {}", text(key)),
+        ClientRequest::Locate { key } => format!("locate {}", format_key(key)),
         ClientRequest::Ring => "ring".to_owned(),
         ClientRequest::Leave => "leave".to_owned(),
         ClientRequest::Remove { node } => format!("remove {node}"),
         ClientRequest::Write { key, value: written, level, context } => {
-            let written = written.as_ref().map_or("nothing".to_owned(), value);
-            format!("write {}={written} at {level}, context {}", text(key), hexadecimal(context))
+            let written = written.as_ref().map_or("nothing".to_owned(), format_value);
+            format!("write {}={written} at {level}, context {}", format_key(key), format_hexadecimal(context))
         }
     }
 }
 
-fn message(peer_message: &PeerMessage) -> String {
+fn describe_message(peer_message: &PeerMessage) -> String {
     match peer_message {
         PeerMessage::Heartbeat => "heartbeat".to_owned(),
         PeerMessage::Write { operation, key, version: written } => {
-            format!("write {} for operation {:x}", version(key, written), operation.0)
+            format!("write {} for operation {:x}", format_version(key, written), operation.0)
         }
         PeerMessage::WriteAck { operation } => format!("acknowledgment of operation {:x}", operation.0),
         PeerMessage::Read { operation, key, digest_only } => {
             let prefix = if *digest_only { "the digest of " } else { "" };
-            format!("read {prefix}{} for operation {:x}", text(key), operation.0)
+            format!("read {prefix}{} for operation {:x}", format_key(key), operation.0)
         }
         PeerMessage::ReadReply { operation, answer } => {
             let answer = match answer {
                 ReadAnswer::Full(None) => "nothing".to_owned(),
                 ReadAnswer::Full(Some(Version { stamp, value: stored })) => {
-                    let stored = stored.as_ref().map_or("deleted".to_owned(), value);
+                    let stored = stored.as_ref().map_or("deleted".to_owned(), format_value);
                     format!("{stored} (stamp {})", stamp.0)
                 }
-                ReadAnswer::Digest(digest) => hexadecimal(digest),
+                ReadAnswer::Digest(digest) => format_hexadecimal(digest),
                 ReadAnswer::CatchingUp => "catching up".to_owned(),
             };
             format!("answer to operation {:x}: {answer}", operation.0)
         }
         PeerMessage::Dissemination(message) => format!("dissemination: {message:?}"),
         PeerMessage::Metadata(message) => format!("metadata: {message:?}"),
-        PeerMessage::InView { view, message: inner } => format!("{} (in view {:x})", message(inner), view.0),
+        PeerMessage::InView { view, message: inner } => format!("{} (in view {:x})", describe_message(inner), view.0),
         PeerMessage::Ring(message) => format!("ring: {message:?}"),
-        PeerMessage::Sync(message) => sync(message),
+        PeerMessage::Sync(message) => describe_sync_message(message),
         PeerMessage::Causal(message) => format!("{message:?}"),
         PeerMessage::StandInWrite { operation, owner, key, version: written } => {
-            format!("write {} as fallback for {owner}, for operation {:x}", version(key, written), operation.0)
+            format!("write {} as fallback for {owner}, for operation {:x}", format_version(key, written), operation.0)
         }
         PeerMessage::StandInRead { operation, owner, key, digest_only } => {
             let prefix = if *digest_only { "the digest of " } else { "" };
-            format!("read {prefix}{} as fallback for {owner}, for operation {:x}", text(key), operation.0)
+            format!("read {prefix}{} as fallback for {owner}, for operation {:x}", format_key(key), operation.0)
         }
-        PeerMessage::Merge { operation, entries } => format!("merge {:x}: {}", operation.0, versions(entries)),
+        PeerMessage::Merge { operation, entries } => format!("merge {:x}: {}", operation.0, format_versions(entries)),
         PeerMessage::MergeAck { operation, foreign } => {
             format!("merged {:x}, except {foreign:?}", operation.0)
         }
         PeerMessage::Scan { operation, range: keys, limit } => {
-            format!("scan {}, at most {limit} for operation {:x}", range(keys), operation.0)
+            format!("scan {}, at most {limit} for operation {:x}", format_range(keys), operation.0)
         }
         PeerMessage::ScanReply { operation, from, answer } => {
             let answer = match answer {
-                ScanAnswer::Page { entries, more } => format!("{}, more: {more}", versions(entries)),
+                ScanAnswer::Page { entries, more } => format!("{}, more: {more}", format_versions(entries)),
                 ScanAnswer::CatchingUp => "catching up".to_owned(),
             };
             format!("page from {} for operation {:x}: {answer}", from.0.escape_ascii(), operation.0)
@@ -295,25 +301,26 @@ fn message(peer_message: &PeerMessage) -> String {
     }
 }
 
-fn sync(message: &SyncMessage) -> String {
+fn describe_sync_message(message: &SyncMessage) -> String {
     match message {
         SyncMessage::Nodes { question, nodes } => format!("sync {question:x}: hashes of {} tree nodes", nodes.len()),
         SyncMessage::NodesDiffer { question, differ } => format!("sync {question:x}: {differ:?} differ"),
         SyncMessage::Leaves { question, pages } => {
-            let keys: Vec<String> = pages.iter().flat_map(|page| &page.entries).map(|entry| text(&entry.key)).collect();
+            let keys: Vec<String> =
+                pages.iter().flat_map(|page| &page.entries).map(|entry| format_key(&entry.key)).collect();
             format!("sync {question:x}: {} leaves with {}", pages.len(), keys.join(" "))
         }
         SyncMessage::LeavesReply { question, push, want, resume } => {
-            let want: Vec<String> = want.iter().map(text).collect();
+            let want: Vec<String> = want.iter().map(format_key).collect();
             let cut = if resume.is_some() { ", truncated" } else { "" };
-            format!("sync {question:x}: sends {}; requests {}{cut}", versions(push), want.join(" "))
+            format!("sync {question:x}: sends {}; requests {}{cut}", format_versions(push), want.join(" "))
         }
-        SyncMessage::Values { question, entries } => format!("sync {question:x}: sends {}", versions(entries)),
+        SyncMessage::Values { question, entries } => format!("sync {question:x}: sends {}", format_versions(entries)),
         SyncMessage::ValuesAck { question } => format!("sync {question:x}: acknowledged"),
     }
 }
 
-fn hexadecimal(bytes: &[u8]) -> String {
+fn format_hexadecimal(bytes: &[u8]) -> String {
     bytes.iter().fold(String::new(), |mut text, byte| {
         write!(text, "{byte:02x}").expect("a String takes all that is written");
         text

@@ -3,6 +3,9 @@
 //!
 //! A message's content is hashed when it is sent, together with its number. On arrival, only the
 //! number is hashed.
+//!
+//! A *lane* is one of the prioritized streams of a connection. A *ticket* is the sequence number of
+//! a batch of disk writes.
 
 use hearsay_core::message::PeerMessage;
 use hearsay_core::{ClientRequest, ClientResponse, Event, Input, Lane, Link, NodeId, RequestId, WriteBatch};

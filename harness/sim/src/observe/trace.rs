@@ -5,6 +5,8 @@
 //! versions are stored, synced or lost. For context, it also records all starts, crashes, pauses,
 //! link changes and log events. `hearsay trace` later assigns the notes to operations.
 //!
+//! A *ticket* is the sequence number of a batch of disk writes.
+//!
 //! Invariants: notes are in chronological order. At most [`NOTES_MAX`] are stored, and the rest are
 //! only counted.
 
@@ -199,8 +201,10 @@ pub enum What {
 /// The input that a node is currently handling.
 #[derive(Clone, Copy, Debug)]
 struct Step {
+    /// The virtual time in nanoseconds.
     time: u64,
     node: NodeId,
+    /// The sequence number of the step, which links an input to the outputs that it causes.
     number: u64,
     /// Whether the input is a timer that has not yet affected a traced key.
     silent_deadline: bool,
@@ -211,12 +215,14 @@ struct Step {
 pub struct Trace {
     keys: BTreeSet<Key>,
     notes: Vec<Note>,
+    /// The number of notes that were omitted because the trace was full.
     left_out: u64,
     /// The virtual time at which the workload started.
     start: u64,
     step: Step,
     /// The coordinator operations on traced keys.
     operations: BTreeSet<(NodeId, OperationId)>,
+    /// The client requests on traced keys.
     requests: BTreeSet<(NodeId, RequestId)>,
     /// The unsynced batches that contain a traced key.
     unsynced: BTreeSet<(NodeId, Ticket)>,
@@ -260,10 +266,12 @@ impl Trace {
         Trace { notes, ..Trace::of([]) }
     }
 
+    /// Records the virtual time at which the workload starts.
     pub(crate) fn load_starts(&mut self, time: u64) {
         self.start = time;
     }
 
+    /// Appends a note, or only counts it if the trace is full.
     pub(crate) fn note(&mut self, time: u64, what: What) {
         if self.notes.len() < NOTES_MAX {
             self.notes.push(Note { time, what });
@@ -274,6 +282,7 @@ impl Trace {
 
     // Hooks that the run hash calls for inputs and outputs.
 
+    /// Begins a new step, and records its input if that concerns a traced key or a link.
     pub(crate) fn input(&mut self, time: u64, node: NodeId, input: &Input, message: u64) {
         let number = self.step.number + 1;
         self.step = Step { time, node, number, silent_deadline: matches!(input, Input::Deadline) };
@@ -316,11 +325,13 @@ impl Trace {
         }
     }
 
+    /// Records that a node boots. `empty` is true if its disk is empty.
     pub(crate) fn boots(&mut self, time: u64, node: NodeId, empty: bool) {
         self.step = Step { time, node, number: self.step.number + 1, silent_deadline: false };
         self.note(time, What::Boots { node, empty });
     }
 
+    /// Records the traced keys that a write batch stores or deletes.
     pub(crate) fn durable(&mut self, batch: &WriteBatch, ticket: Ticket) {
         let puts = batch.puts.iter().filter_map(|(key, value)| stored_version(key, value));
         let puts: Vec<_> = puts.map(|(key, version)| (key, Some(version))).collect();
@@ -334,6 +345,7 @@ impl Trace {
         }
     }
 
+    /// Records an outgoing peer message if it concerns a traced key.
     pub(crate) fn send(&mut self, to: NodeId, number: u64, message: &PeerMessage) {
         let from = self.step.node;
         let says = self.traced_parts(from, to, message);
@@ -345,6 +357,7 @@ impl Trace {
         }
     }
 
+    /// Records the response to a traced client request.
     pub(crate) fn reply(&mut self, request: RequestId, response: &ClientResponse) {
         let Step { time, node, number: step, .. } = self.step;
         if self.requests.contains(&(node, request)) {
@@ -353,6 +366,7 @@ impl Trace {
         }
     }
 
+    /// Records a log event of the current node.
     pub(crate) fn event(&mut self, event: &NodeEvent) {
         let Step { time, node, .. } = self.step;
         self.note(time, What::Says(node, event.clone()));
@@ -419,8 +433,9 @@ impl Trace {
         }
     }
 
+    /// Returns the parts of an anti-entropy message that concern traced keys.
     fn traced_sync_parts(&self, message: &SyncMessage) -> Vec<Say> {
-        let hands = |entries: &[(Key, Version)]| -> Vec<Say> {
+        let transferred_versions = |entries: &[(Key, Version)]| -> Vec<Say> {
             let traced = entries.iter().filter(|(key, _)| self.keys.contains(key));
             traced.map(|(key, version)| Say::Hands(key.clone(), version.clone())).collect()
         };
@@ -432,14 +447,15 @@ impl Trace {
             }
             SyncMessage::LeavesReply { push, want, .. } => {
                 let wants = want.iter().filter(|key| self.keys.contains(*key)).map(|key| Say::Wants(key.clone()));
-                hands(push).into_iter().chain(wants).collect()
+                transferred_versions(push).into_iter().chain(wants).collect()
             }
-            SyncMessage::Values { entries, .. } => hands(entries),
+            SyncMessage::Values { entries, .. } => transferred_versions(entries),
         }
     }
 
     // Hooks that the world and the clients call directly.
 
+    /// Records a history event if its key is traced.
     pub(crate) fn history(&mut self, time: u64, event: &HistoryEvent) {
         if self.keys.contains(&Key(event.key.clone().into_bytes())) {
             self.note(time, What::History(event.clone()));
@@ -457,24 +473,28 @@ impl Trace {
         }
     }
 
+    /// Records that a node accepted a traced client call as `request`.
     pub(crate) fn taken(&mut self, time: u64, node: NodeId, call: u64, request: RequestId) {
         if self.followed.contains(&MessageRef::Request(call)) {
             self.note(time, What::Taken { node, call, request });
         }
     }
 
+    /// Records that the client received the response to a traced call.
     pub(crate) fn answered(&mut self, time: u64, call: u64) {
         if self.followed.contains(&MessageRef::Response(call)) {
             self.note(time, What::Answered(call));
         }
     }
 
+    /// Records that a traced message leaves its sender.
     pub(crate) fn leaves(&mut self, time: u64, message_ref: MessageRef) {
         if self.followed.contains(&message_ref) {
             self.note(time, What::Leaves(message_ref));
         }
     }
 
+    /// Records that a traced message was dropped, and why.
     pub(crate) fn dropped(&mut self, time: u64, frame: &Frame, reason: DropReason) {
         let message_ref = match frame {
             Frame::Hello | Frame::Probe => return,
@@ -487,16 +507,19 @@ impl Trace {
         }
     }
 
+    /// Records a disk sync up to the batch `durable`, if it covers a traced key.
     pub(crate) fn synced(&mut self, time: u64, node: NodeId, durable: Ticket) {
-        let done: Vec<_> = self.unsynced.range((node, 0)..=(node, durable)).copied().collect();
-        if !done.is_empty() {
-            done.iter().for_each(|batch| {
+        let synced_batches: Vec<_> = self.unsynced.range((node, 0)..=(node, durable)).copied().collect();
+        if !synced_batches.is_empty() {
+            synced_batches.iter().for_each(|batch| {
                 self.unsynced.remove(batch);
             });
             self.note(time, What::Synced(node, durable));
         }
     }
 
+    /// Records that a process was killed. `last` is its last batch, and `loss` counts the unsynced
+    /// batches.
     pub(crate) fn killed(&mut self, time: u64, node: NodeId, last: Ticket, loss: CrashLoss) {
         self.unsynced.retain(|(owner, _)| *owner != node);
         self.note(time, What::Killed { node, kept: last - loss.lost });

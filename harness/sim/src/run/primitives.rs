@@ -8,6 +8,8 @@
 //! | pause | the process was running and handled no input until it was resumed |
 //! | block | the number of dropped packets for each pair |
 //! | impair | the numbers of delayed, lost and duplicated packets, and their delays |
+//!
+//! `Evidence::bit` records whether a fault took effect.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;

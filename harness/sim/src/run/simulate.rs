@@ -1,4 +1,6 @@
 //! Runs a plan in virtual time, using the same engine as real runs ([`hearsay_engine::run`]).
+//!
+//! `RingChange::comes` returns the node that joins, and `goes` returns the node that leaves.
 
 use std::collections::BTreeMap;
 use std::fmt::Write as _;
@@ -97,7 +99,7 @@ pub fn simulate_with(plan: &Plan, settings: Settings, watch: Watch) -> Simulated
             };
         }
     };
-    world.joining = joining(plan);
+    world.joining = join_configurations(plan);
     for &node in &plan.cluster.members {
         let started = world.start(node);
         assert!(started, "nothing runs in a new world");
@@ -112,7 +114,7 @@ pub fn simulate_with(plan: &Plan, settings: Settings, watch: Watch) -> Simulated
 }
 
 /// Returns the join configuration of each node that is not an initial member.
-fn joining(plan: &Plan) -> BTreeMap<NodeId, Joining> {
+fn join_configurations(plan: &Plan) -> BTreeMap<NodeId, Joining> {
     let changes = plan.faults.iter().filter_map(|planned| planned.fault.ring_change());
     let comes = |change: RingChange| Some((change.comes()?, Joining { replaces: change.goes(), address: Vec::new() }));
     changes.filter_map(comes).collect()
@@ -126,7 +128,7 @@ fn collect_results(state: State, mut ran: RunOutcome) -> Simulated {
     }
     let observed = ran.observed(recording.time(world.now()));
     let (events, virtual_ns) = (world.events(), world.now());
-    let logs = logs(&world.log, world.log_lines_omitted);
+    let logs = format_logs(&world.log, world.log_lines_omitted);
     ran.marks = by_name(&world.marks());
     let tape = world.hash.take_trace();
     let run_hash = world.hash.finish();
@@ -151,7 +153,7 @@ fn collect_results(state: State, mut ran: RunOutcome) -> Simulated {
 }
 
 /// Formats each node's log in the wording of the real node.
-fn logs(lines: &[LogLine], omitted: u64) -> BTreeMap<NodeId, String> {
+fn format_logs(lines: &[LogLine], omitted: u64) -> BTreeMap<NodeId, String> {
     let mut logs: BTreeMap<NodeId, String> = BTreeMap::new();
     for LogLine { time, node, event } in lines {
         let log = logs.entry(*node).or_default();

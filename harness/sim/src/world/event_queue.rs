@@ -82,7 +82,7 @@ impl<E> EventQueue<E> {
             self.events.len() as u32 - 1
         });
         self.events[index as usize] = Some(event);
-        self.heap.push(Reverse(key([time, order | u64::from(index)])));
+        self.heap.push(Reverse(pack_key([time, order | u64::from(index)])));
     }
 
     /// Sorts the next non-empty slot, unless the heap has an earlier event.
@@ -93,7 +93,7 @@ impl<E> EventQueue<E> {
             && let Some(mut slot) = self.wheel.pop_front()
         {
             self.first_slot += 1;
-            slot.sort_unstable_by_key(|(at, _)| Reverse(key(*at)));
+            slot.sort_unstable_by_key(|(at, _)| Reverse(pack_key(*at)));
             let emptied = std::mem::replace(&mut self.sorted, slot);
             // If large allocations were reused, every slot would eventually hold one.
             if (1..=REUSED_EVENTS_MAX).contains(&emptied.capacity()) {
@@ -104,7 +104,10 @@ impl<E> EventQueue<E> {
 
     /// Returns the earliest keys of the sorted slot and of the heap, or `u128::MAX` where empty.
     fn earliest_keys(&self) -> [u128; 2] {
-        [self.sorted.last().map_or(u128::MAX, |(at, _)| key(*at)), self.heap.peek().map_or(u128::MAX, |first| first.0)]
+        [
+            self.sorted.last().map_or(u128::MAX, |(at, _)| pack_key(*at)),
+            self.heap.peek().map_or(u128::MAX, |first| first.0),
+        ]
     }
 
     /// Returns the time of the next event.
@@ -116,7 +119,7 @@ impl<E> EventQueue<E> {
     /// Returns the next event and three candidates for the event after it, for prefetching.
     pub(crate) fn upcoming(&self) -> [Option<&E>; 4] {
         let sorted = |offset| self.sorted.iter().nth_back(offset).map(|(_, event)| event);
-        let heap = |at| self.events[index_of(self.heap.as_slice().get::<usize>(at)?.0) as usize].as_ref();
+        let heap = |at| self.events[unpack_index(self.heap.as_slice().get::<usize>(at)?.0) as usize].as_ref();
         match self.earliest_keys() {
             [first, heap_first] if first < heap_first => [sorted(0), sorted(1), sorted(2), heap(0)],
             _ => [heap(0), heap(1), heap(2), sorted(0)],
@@ -130,7 +133,7 @@ impl<E> EventQueue<E> {
         let event = if sorted < heap {
             self.sorted.pop()?.1
         } else {
-            let index = index_of(self.heap.pop()?.0);
+            let index = unpack_index(self.heap.pop()?.0);
             self.free.push(index);
             self.events[index as usize].take().expect("a place in the heap holds an event")
         };
@@ -148,11 +151,11 @@ impl<E> EventQueue<E> {
     }
 }
 
-fn key([time, order]: [u64; 2]) -> u128 {
+fn pack_key([time, order]: [u64; 2]) -> u128 {
     u128::from(time) << 64 | u128::from(order)
 }
 
-fn index_of(entry: u128) -> u32 {
+fn unpack_index(entry: u128) -> u32 {
     entry as u32 & ((1 << INDEX_BITS) - 1)
 }
 

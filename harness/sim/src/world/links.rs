@@ -2,6 +2,9 @@
 //!
 //! Like the real node, this module executes the decisions of the link state machine in
 //! [`hearsay_core::links`].
+//!
+//! A *lane* is one of the prioritized streams of a connection. The *dialer* opens a connection, and
+//! the *acceptor* receives it.
 
 use std::collections::BTreeSet;
 use std::net::SocketAddr;

@@ -3,6 +3,10 @@
 //! [`World::step`] processes one event at a time, in order of time and scheduling. This file routes
 //! events and passes inputs and outputs between the replicas and the world. The submodules add the
 //! behavior of processes, disks and links.
+//!
+//! A *lane* is one of the prioritized streams of a connection. A *ticket* is the sequence number of
+//! a batch of disk writes. A *spare* is a node that is not a member initially and can join later. A
+//! *planted* bug is one that is enabled on purpose, to test that the checkers find it.
 
 mod degraded_links;
 mod event;
@@ -206,11 +210,11 @@ impl World {
     /// Handles a connection event, or queues it if the process is paused or blocked on its disk.
     pub(crate) fn handle_connection_event(&mut self, event: ConnectionEvent) {
         let (id, side) = event.target();
-        let Some(connection) = self.connections.get_mut(id) else { return self.undelivered(&event) };
+        let Some(connection) = self.connections.get_mut(id) else { return self.trace_undelivered(&event) };
         if let Party::Node(node) = connection.party(side) {
             let node = &mut self.nodes[node_index(node)];
             if !node.exists() {
-                return self.undelivered(&event);
+                return self.trace_undelivered(&event);
             }
             if node.process == Process::Paused || node.unreleased.len() >= UNRELEASED_MAX {
                 let is_frame = |packet: &Packet| matches!(packet, Packet::Frame(..));
@@ -241,7 +245,7 @@ impl World {
     }
 
     /// Traces a frame whose connection or recipient no longer exists.
-    fn undelivered(&mut self, event: &ConnectionEvent) {
+    fn trace_undelivered(&mut self, event: &ConnectionEvent) {
         let now = self.now();
         if let ConnectionEvent::Packet { packet: Packet::Frame(_, frame, _), .. } = event {
             self.hash.trace(|trace| trace.dropped(now, frame, DropReason::ConnectionLost));

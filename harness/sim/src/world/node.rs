@@ -3,6 +3,8 @@
 //! States: `Down` -> `Starting` -> `Running` <-> `Paused`. A crash leads from any state to `Down`,
 //! and a graceful shutdown ([`crate::world::shutdown`]) leads from `Running` to `Down`.
 //!
+//! A *ticket* is the sequence number of a batch of disk writes.
+//!
 //! Invariants:
 //! - Outputs are released in order, each after its batch and all earlier batches are synced.
 //! - A paused process does nothing. Events for it are queued.

@@ -1,4 +1,6 @@
 //! The lifecycle of a simulated process: start, crash, power cut, pause and resume.
+//!
+//! A *planted* bug is one that is enabled on purpose, to test that the checkers find it.
 
 use hearsay_core::{NodeId, Replica};
 use rand::Rng;

@@ -11,6 +11,8 @@
 //! - A lost stream packet arrives late instead, and delays later frames in its lane.
 //! - Partitions also apply on arrival, so a slow packet cannot cross a partition that started while
 //!   it was in flight. Such a frame is requeued ahead of all unsent frames.
+//!
+//! A *lane* is one of the prioritized streams of a connection.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -107,13 +109,13 @@ impl Wire {
     }
 
     /// Samples the latency of a packet that is retransmitted if it is lost.
-    fn latency(&self, random: &mut impl Rng) -> u64 {
+    fn sample_reliable_latency(&self, random: &mut impl Rng) -> u64 {
         let (duration, lost) = self.sample_latency(random);
         duration + if lost { PROBE_TIMEOUT } else { 0 }
     }
 
     /// Returns the time that it takes to transmit `bytes` bytes.
-    fn transmission(&self, bytes: u32) -> u64 {
+    fn transmission_time(&self, bytes: u32) -> u64 {
         u64::from(bytes) * SECOND / self.link.bandwidth
     }
 
@@ -149,7 +151,7 @@ impl World {
         let Some(connection) = self.connections.get_mut(id) else { return };
         match self.wire.route(&self.nodes, connection, from) {
             Route::Open => {
-                let at = now + self.wire.latency(connection.direction(from).packet_noise.at(now));
+                let at = now + self.wire.sample_reliable_latency(connection.direction(from).packet_noise.at(now));
                 let held = self.wire.degraded.packet(&directed_pair(connection, from), now, PACKET_BYTES);
                 let (delay, duplicate_delay) = held.map_or((Some(0), None), |held| (held.delay, held.duplicate_delay));
                 for late in [delay, duplicate_delay].into_iter().flatten() {
@@ -187,8 +189,8 @@ impl World {
         }
         let direction = connection.direction(from);
         // Streams are split into packets, so a datagram waits for at most one of them.
-        let wait_time = direction.busy_until.saturating_sub(now).min(self.wire.transmission(STREAM_PACKET_BYTES));
-        let duration = self.wire.transmission(bytes);
+        let wait_time = direction.busy_until.saturating_sub(now).min(self.wire.transmission_time(STREAM_PACKET_BYTES));
+        let duration = self.wire.transmission_time(bytes);
         direction.busy_until = direction.busy_until.max(now) + duration;
         let departed = now + wait_time + duration;
         let (latency, lost) = self.wire.sample_latency(direction.packet_noise.at(now));
@@ -275,8 +277,8 @@ impl World {
         if route == Route::Open {
             let lane = queued.lane;
             let part = queued.remaining.min(PART_BYTES);
-            direction.busy_until = now + self.wire.transmission(part);
-            let mut arrives = direction.busy_until + self.wire.latency(direction.noise.at(now));
+            direction.busy_until = now + self.wire.transmission_time(part);
+            let mut arrives = direction.busy_until + self.wire.sample_reliable_latency(direction.noise.at(now));
             if let Some(held) = self.wire.degraded.frame(&pair, now, part, self.wire.healthy_round_trip()) {
                 // Later frames wait in their lanes, so the control lane keeps its priority.
                 direction.busy_until = direction.busy_until.max(held.busy_until);
@@ -298,7 +300,7 @@ impl World {
         let reason = if route == Route::Silent { DropReason::NobodyThere } else { DropReason::Blocked };
         self.hash.trace(|trace| trace.dropped(now, &queued.frame, reason));
         direction.queues.put_back(queued);
-        self.stall(id, from);
+        self.stall_stream(id, from);
         if let Route::Blocked(pair) = route {
             self.wire.drop_packet(pair);
         }
@@ -306,7 +308,7 @@ impl World {
     }
 
     /// Marks a stream as stalled and schedules a retry.
-    fn stall(&mut self, id: ConnectionId, from: Side) {
+    fn stall_stream(&mut self, id: ConnectionId, from: Side) {
         let now = self.now();
         let Some(connection) = self.connections.get_mut(id) else { return };
         let direction = connection.direction(from);
@@ -335,7 +337,7 @@ impl World {
                 let Packet::Frame(lane, frame, bytes) = packet else { unreachable!("just seen") };
                 direction.queues.requeue(lane, frame, bytes);
                 if !direction.stalled {
-                    self.stall(id, from);
+                    self.stall_stream(id, from);
                 }
                 if blocked {
                     self.wire.drop_packet(pair);
