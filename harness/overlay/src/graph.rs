@@ -27,7 +27,7 @@ pub struct Shape {
 }
 
 /// Returns the active view of each node by node index, or `None` if the node is not running.
-fn views(world: &World) -> Vec<Option<&[NodeId]>> {
+fn active_views(world: &World) -> Vec<Option<&[NodeId]>> {
     world
         .members()
         .iter()
@@ -49,7 +49,7 @@ fn node_index(node: NodeId) -> usize {
 /// Components are numbered from 0, largest first. A link counts if both nodes are running and at
 /// least one of them knows it.
 pub fn components(world: &World) -> Vec<Option<usize>> {
-    components_of(&views(world))
+    components_of(&active_views(world))
 }
 
 /// Computes [`components`] from the views of nodes 1, 2, and so on, using union-find.
@@ -83,7 +83,7 @@ pub fn components_of(views: &[Option<&[NodeId]>]) -> Vec<Option<usize>> {
 
 /// Returns the current graph metrics of the overlay.
 pub fn shape(world: &World) -> Shape {
-    let views = views(world);
+    let views = active_views(world);
     let numbers = components(world);
     let mut components = vec![0; numbers.iter().flatten().max().map_or(0, |last| last + 1)];
     numbers.iter().flatten().for_each(|number| components[*number] += 1);

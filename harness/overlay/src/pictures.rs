@@ -1,4 +1,13 @@
-//! SVG rendering of line plots, and of diagrams that show an overlay over time.
+//! Renders two kinds of SVG documents: line plots, and diagrams of an overlay.
+//!
+//! An *overlay* is the graph of the links between gossip nodes. The *broadcast tree* is the subset
+//! of those links on which Plumtree sends complete messages, which it calls *eager* links. A
+//! *component* is a set of nodes that are connected to each other.
+//!
+//! - [`plots`] renders line plots.
+//! - [`moment`] takes a snapshot of an overlay, which is a [`Moment`].
+//! - [`places`] computes the position of each node in a diagram.
+//! - [`strip`] renders several snapshots in a row, to show how the overlay changes over time.
 
 use std::collections::BTreeMap;
 use std::f64::consts::TAU;
@@ -37,7 +46,9 @@ pub struct Plot {
     pub lines: Vec<Line>,
 }
 
+/// The width and height of one plot with its labels, in pixels.
 const PANEL: (f64, f64) = (480.0, 360.0);
+/// The left edge, top edge, width and height of the data area within a panel, in pixels.
 const PLOT_AREA: (f64, f64, f64, f64) = (64.0, 44.0, 380.0, 250.0);
 
 /// Renders plots side by side as one SVG document.
@@ -51,21 +62,24 @@ pub fn plots(plots: &[Plot]) -> String {
     svg_document(&titles.join("; "), PANEL.0 * plots.len() as f64, PANEL.1, &panels)
 }
 
+/// Wraps `body` in an SVG document of the given size in pixels.
 fn svg_document(title: &str, width: f64, height: f64, body: &Markup) -> String {
     svg::picture(title, &[Panel { width, height, body: html! { g font-size="12" { (body) } } }])
 }
 
-fn text(x: f64, y: f64, anchor: &str, label: &str) -> Markup {
+/// Renders a text label. `anchor` is its SVG `text-anchor`.
+fn render_label(x: f64, y: f64, anchor: &str, label: &str) -> Markup {
     html! { text x=(px(x)) y=(px(y)) text-anchor=(anchor) { (label) } }
 }
 
 /// Returns a round tick interval that divides `range` into about five steps.
-fn step(range: f64) -> f64 {
+fn tick_interval(range: f64) -> f64 {
     let rough = (range / 5.0).max(1e-9);
-    let ten = 10_f64.powf(rough.log10().floor());
-    [1.0, 2.0, 5.0, 10.0].into_iter().map(|factor| factor * ten).find(|step| *step >= rough).unwrap_or(rough)
+    let power_of_ten = 10_f64.powf(rough.log10().floor());
+    [1.0, 2.0, 5.0, 10.0].into_iter().map(|factor| factor * power_of_ten).find(|step| *step >= rough).unwrap_or(rough)
 }
 
+/// Renders the axes, grid, lines and legend of one plot.
 fn render_plot(plot: &Plot) -> Markup {
     let (left, top, width, height) = PLOT_AREA;
     let scale = |x: f64| if plot.log_x { x.max(1e-9).log10() } else { x };
@@ -73,7 +87,7 @@ fn render_plot(plot: &Plot) -> Markup {
     let min_x = all().map(|(x, _)| scale(*x)).fold(f64::INFINITY, f64::min);
     let max_x = all().map(|(x, _)| scale(*x)).fold(f64::NEG_INFINITY, f64::max);
     let max_y = all().map(|(_, y)| *y).fold(0.0, f64::max).max(1e-9);
-    let y_step = step(max_y);
+    let y_step = tick_interval(max_y);
     let y_steps = (max_y / y_step - 1e-9).ceil() as u32;
     let max_y = f64::from(y_steps) * y_step;
     let to_x = |x: f64| px(left + (scale(x) - min_x) / (max_x - min_x).max(1e-9) * width);
@@ -82,7 +96,7 @@ fn render_plot(plot: &Plot) -> Markup {
         let (first, last) = (min_x.ceil() as i32, max_x.floor() as i32);
         (first..=last).map(|power| 10_f64.powi(power)).collect()
     } else {
-        let x_step = step(max_x - min_x);
+        let x_step = tick_interval(max_x - min_x);
         (0..=20).map(|number| f64::from(number) * x_step).filter(|x| *x >= min_x && *x <= max_x).collect()
     };
     let path = |line: &Line| {
@@ -96,23 +110,23 @@ fn render_plot(plot: &Plot) -> Markup {
         false => (left + width - 110.0, top + height - 14.0 - 17.0 * (plot.lines.len() - 1 - number) as f64),
     };
     html! {
-        (text(left + width / 2.0, 24.0, "middle", &plot.title))
-        (text(left + width / 2.0, top + height + 40.0, "middle", &plot.x))
+        (render_label(left + width / 2.0, 24.0, "middle", &plot.title))
+        (render_label(left + width / 2.0, top + height + 40.0, "middle", &plot.x))
         text transform={ "translate(16 " (top + height / 2.0) ") rotate(-90)" } text-anchor="middle" { (plot.y) }
         @for tick in (0..=y_steps).map(|number| f64::from(number) * y_step) {
             path d={ "M" (left) " " (to_y(tick)) "h" (width) } stroke="#ddd" {}
-            (text(left - 6.0, to_y(tick) + 4.0, "end", &((tick * 1e6).round() / 1e6).to_string()))
+            (render_label(left - 6.0, to_y(tick) + 4.0, "end", &((tick * 1e6).round() / 1e6).to_string()))
         }
         @for x in ticks {
             path d={ "M" (to_x(x)) " " (top + height) "v5" } stroke="#222" {}
-            (text(to_x(x), top + height + 19.0, "middle", &x.to_string()))
+            (render_label(to_x(x), top + height + 19.0, "middle", &x.to_string()))
         }
         path d={ "M" (left) " " (top) "v" (height) "h" (width) } stroke="#222" fill="none" {}
         @for (number, line) in plot.lines.iter().enumerate() {
             @let (color, (x, y)) = (COLORS[number % COLORS.len()], legend_position(number));
             path d=(path(line)) stroke=(color) stroke-width="2" fill="none" {}
             path d={ "M" (x) " " (y - 4.0) "h22" } stroke=(color) stroke-width="3" {}
-            (text(x + 28.0, y, "start", &line.name))
+            (render_label(x + 28.0, y, "start", &line.name))
         }
     }
 }
@@ -129,8 +143,21 @@ pub struct Moment {
     pub note: String,
     /// The component number of each running node.
     component: BTreeMap<NodeId, usize>,
-    /// The links, as (smaller ID, larger ID, is in the broadcast tree, both nodes are running).
-    links: Vec<(NodeId, NodeId, bool, bool)>,
+    /// The links, in ascending order of their node IDs.
+    links: Vec<Link>,
+}
+
+/// An undirected link in a snapshot.
+#[derive(Clone, Debug)]
+struct Link {
+    /// The node with the smaller ID.
+    low: NodeId,
+    /// The node with the larger ID.
+    high: NodeId,
+    /// Whether the link is in the broadcast tree.
+    eager: bool,
+    /// Whether both nodes are running.
+    alive: bool,
 }
 
 /// Takes a snapshot of the overlay of `world`.
@@ -153,30 +180,32 @@ pub fn moment_of(views: &Views, title: &str) -> Moment {
     for (node, view) in views {
         peers[usize::from(node.0) - 1] = Some(view.iter().map(|(peer, _)| *peer).collect::<Vec<NodeId>>());
     }
-    let numbers = components_of(&peers.iter().map(Option::as_deref).collect::<Vec<_>>());
+    let component_numbers = components_of(&peers.iter().map(Option::as_deref).collect::<Vec<_>>());
     let component: BTreeMap<NodeId, usize> =
-        views.keys().filter_map(|node| Some((*node, numbers[usize::from(node.0) - 1]?))).collect();
-    let mut links: BTreeMap<(NodeId, NodeId), (bool, bool)> = BTreeMap::new();
+        views.keys().filter_map(|node| Some((*node, component_numbers[usize::from(node.0) - 1]?))).collect();
+    let mut links: BTreeMap<(NodeId, NodeId), Link> = BTreeMap::new();
     for (&node, view) in views {
         for &(peer, eager) in view {
-            let link = links.entry((node.min(peer), node.max(peer))).or_default();
-            link.0 |= eager;
-            link.1 = views.contains_key(&peer);
+            let (low, high) = (node.min(peer), node.max(peer));
+            let link = links.entry((low, high)).or_insert(Link { low, high, eager: false, alive: false });
+            link.eager |= eager;
+            link.alive = views.contains_key(&peer);
         }
     }
-    let links: Vec<_> = links.into_iter().map(|((a, b), (eager, alive))| (a, b, eager, alive)).collect();
-    let parts = numbers.iter().flatten().max().map_or(0, |last| last + 1);
-    let dead = links.iter().filter(|link| !link.3).count();
+    let links: Vec<Link> = links.into_values().collect();
+    let component_count = component_numbers.iter().flatten().max().map_or(0, |last| last + 1);
+    let dead = links.iter().filter(|link| !link.alive).count();
     let note = format!(
-        "{} nodes, {} links, {dead} dead, {parts} component{}",
+        "{} nodes, {} links, {dead} dead, {component_count} component{}",
         component.len(),
         links.len() - dead,
-        if parts == 1 { "" } else { "s" }
+        if component_count == 1 { "" } else { "s" }
     );
     Moment { title: title.to_owned(), note, component, links }
 }
 
-/// Computes node positions from the tree along which broadcast `id` spread.
+/// Computes node positions from the tree along which broadcast `id` spread. Each position
+/// is an (x, y) pair within the unit circle.
 ///
 /// A node's distance from the center is its hop count, and each subtree has its own sector. Nodes
 /// that the broadcast did not reach are placed on the outside.
@@ -192,7 +221,7 @@ pub fn places(world: &World, id: MessageId) -> BTreeMap<NodeId, (f64, f64)> {
 /// often be collinear and their links would overlap.
 pub fn places_of(parents: &BTreeMap<NodeId, Option<Option<NodeId>>>, origin: NodeId) -> BTreeMap<NodeId, (f64, f64)> {
     if parents.len() <= LABELED_NODES_MAX {
-        return on_a_circle(parents, origin);
+        return place_on_circle(parents, origin);
     }
     let mut children: BTreeMap<NodeId, Vec<NodeId>> = BTreeMap::new();
     let mut outside = Vec::new();
@@ -203,7 +232,8 @@ pub fn places_of(parents: &BTreeMap<NodeId, Option<Option<NodeId>>>, origin: Nod
             None => outside.push(*node),
         }
     }
-    let mut leaves: BTreeMap<NodeId, usize> = BTreeMap::new();
+    // Count the leaves below each node, visiting the tree in reverse breadth-first order.
+    let mut leaf_counts: BTreeMap<NodeId, usize> = BTreeMap::new();
     let mut order = vec![origin];
     let mut next = 0;
     while let Some(node) = order.get(next).copied() {
@@ -211,43 +241,45 @@ pub fn places_of(parents: &BTreeMap<NodeId, Option<Option<NodeId>>>, origin: Nod
         next += 1;
     }
     for node in order.iter().rev() {
-        let own = children.get(node).map_or(1, |below| below.iter().map(|child| leaves[child]).sum());
-        leaves.insert(*node, own);
+        let leaf_count = children.get(node).map_or(1, |below| below.iter().map(|child| leaf_counts[child]).sum());
+        leaf_counts.insert(*node, leaf_count);
     }
-    let mut polar = BTreeMap::from([(origin, (0.0, 0.0, TAU))]);
+    // Give each node a sector, as (ring number, start angle, angular width). Children divide their
+    // parent's sector in proportion to their leaf counts.
+    let mut sectors = BTreeMap::from([(origin, (0.0, 0.0, TAU))]);
     for node in &order {
-        let (ring, mut angle, width) = polar[node];
+        let (ring, mut angle, width) = sectors[node];
         for child in children.get(node).into_iter().flatten() {
-            let share = width * leaves[child] as f64 / leaves[node] as f64;
-            polar.insert(*child, (ring + 1.0, angle, share));
+            let share = width * leaf_counts[child] as f64 / leaf_counts[node] as f64;
+            sectors.insert(*child, (ring + 1.0, angle, share));
             angle += share;
         }
     }
     // A node whose path to the origin is no longer known also goes on the outside.
-    outside.extend(parents.keys().filter(|node| !polar.contains_key(node) && parents[node].is_some()));
-    let rings = polar.values().map(|(ring, ..)| *ring).fold(1.0, f64::max);
+    outside.extend(parents.keys().filter(|node| !sectors.contains_key(node) && parents[node].is_some()));
+    let rings = sectors.values().map(|(ring, ..)| *ring).fold(1.0, f64::max);
     let count = outside.len().max(1) as f64;
-    let far = outside.into_iter().enumerate().map(|(number, node)| {
+    let outer_positions = outside.into_iter().enumerate().map(|(number, node)| {
         let angle = TAU * number as f64 / count;
         (node, (angle.cos(), angle.sin()))
     });
-    let near = polar.into_iter().map(|(node, (ring, angle, width))| {
+    let tree_positions = sectors.into_iter().map(|(node, (ring, angle, width))| {
         let (radius, angle) = (0.92 * ring / rings, angle + width / 2.0);
         (node, (radius * angle.cos(), radius * angle.sin()))
     });
-    near.chain(far).collect()
+    tree_positions.chain(outer_positions).collect()
 }
 
 /// Places the nodes on a circle in depth-first order of the broadcast tree.
-fn on_a_circle(parents: &BTreeMap<NodeId, Option<Option<NodeId>>>, origin: NodeId) -> BTreeMap<NodeId, (f64, f64)> {
+fn place_on_circle(parents: &BTreeMap<NodeId, Option<Option<NodeId>>>, origin: NodeId) -> BTreeMap<NodeId, (f64, f64)> {
     let mut order = Vec::new();
-    let mut open = vec![origin];
-    while let Some(node) = open.pop() {
+    let mut stack = vec![origin];
+    while let Some(node) = stack.pop() {
         if !parents.contains_key(&node) || order.contains(&node) {
             continue;
         }
         order.push(node);
-        open.extend(parents.iter().rev().filter(|(_, source)| **source == Some(Some(node))).map(|(child, _)| *child));
+        stack.extend(parents.iter().rev().filter(|(_, source)| **source == Some(Some(node))).map(|(child, _)| *child));
     }
     let rest: Vec<NodeId> = parents.keys().copied().filter(|node| !order.contains(node)).collect();
     order.extend(rest);
@@ -268,8 +300,8 @@ pub fn strip(moments: &[Moment], places: &BTreeMap<NodeId, (f64, f64)>) -> Strin
     let panels = html! {
         @for (number, moment) in moments.iter().enumerate() {
             g transform={ "translate(" (SIDE * (number as f64 + 0.5)) " 0)" } {
-                (text(0.0, 22.0, "middle", &moment.title))
-                (text(0.0, SIDE + 56.0, "middle", &moment.note))
+                (render_label(0.0, 22.0, "middle", &moment.title))
+                (render_label(0.0, SIDE + 56.0, "middle", &moment.note))
                 g transform={ "translate(0 " (34.0 + SIDE / 2.0) ")" } { (render_snapshot(moment, places, SIDE / 2.0 - 14.0)) }
             }
         }
@@ -277,16 +309,17 @@ pub fn strip(moments: &[Moment], places: &BTreeMap<NodeId, (f64, f64)>) -> Strin
     svg_document("The overlay over time", SIDE * moments.len() as f64, SIDE + 70.0, &panels)
 }
 
-/// Renders one snapshot, centered on the origin.
+/// Renders one snapshot, centered on (0, 0). `radius` scales the node positions to pixels.
 fn render_snapshot(moment: &Moment, places: &BTreeMap<NodeId, (f64, f64)>, radius: f64) -> Markup {
     let is_labeled = places.len() <= LABELED_NODES_MAX;
-    let at = |node: &NodeId| {
+    let position_of = |node: &NodeId| {
         let (x, y) = places.get(node).copied().unwrap_or((1.0, 1.0));
         (px(x * radius), px(y * radius))
     };
     // Draw the tree links last, so that they are on top.
     let mut links = moment.links.clone();
-    links.sort_by_key(|(a, b, eager, alive)| (*alive && *eager, !*alive, *a, *b));
+    links.sort_by_key(|link| (link.alive && link.eager, !link.alive, link.low, link.high));
+    // The color and stroke width of a link.
     let style = |eager, alive| match (alive, eager) {
         (false, _) => ("#d00000", "1"),
         (true, true) => ("#333", "1.6"),
@@ -294,15 +327,15 @@ fn render_snapshot(moment: &Moment, places: &BTreeMap<NodeId, (f64, f64)>, radiu
         (true, false) => ("#ccc", "0.6"),
     };
     html! {
-        @for (a, b, eager, alive) in &links {
-            @let ((x1, y1), (x2, y2), (color, width)) = (at(a), at(b), style(*eager, *alive));
+        @for Link { low, high, eager, alive } in &links {
+            @let ((x1, y1), (x2, y2), (color, width)) = (position_of(low), position_of(high), style(*eager, *alive));
             path d={ "M" (x1) " " (y1) "L" (x2) " " (y2) } stroke=(color) stroke-width=(width)
                 stroke-dasharray=[(!alive).then_some("3 3")] {}
         }
         @for node in places.keys() {
-            @let (x, y) = at(node);
+            @let (x, y) = position_of(node);
             // The label goes outside the circle, where there are no links.
-            @if is_labeled { (text(x * 1.06, y * 1.06 + 4.0, "middle", &node.to_string())) }
+            @if is_labeled { (render_label(x * 1.06, y * 1.06 + 4.0, "middle", &node.to_string())) }
             @if let Some(component) = moment.component.get(node) {
                 circle cx=(x) cy=(y) r="4" fill=(COLORS[component % COLORS.len()]) { title { (node) } }
             } @else {

@@ -175,7 +175,7 @@ impl RecoveryMonitor {
             self.passed_ms += 100;
             // A value of 1 is one component without dead links, which cannot improve.
             if self.damage.last().is_none_or(|(_, damage)| *damage > 1) {
-                self.damage.push((self.passed_ms, component_count(world) + dead_links(world)));
+                self.damage.push((self.passed_ms, component_count(world) + count_dead_links(world)));
             }
         }
     }
@@ -192,7 +192,7 @@ fn component_count(world: &World) -> usize {
 }
 
 /// Counts the links in active views that lead to dead nodes.
-fn dead_links(world: &World) -> usize {
+fn count_dead_links(world: &World) -> usize {
     let views = world.running().filter_map(|node| Some(world.layer(node)?.peers()));
     views.flat_map(|peers| peers.iter()).filter(|peer| world.layer(*peer).is_none()).count()
 }

@@ -1,9 +1,14 @@
 //! A virtual-time network of gossip layers, with latencies, crashes, restarts and partitions.
 //!
+//! A *gossip layer* is the part of a node that maintains neighbors and spreads broadcasts. A *start
+//! number* counts a node's starts, and so identifies one of its processes.
+//!
 //! A message to a reachable node arrives after the pair's latency. Links are not modeled in more
 //! detail. A crash or partition breaks links, and each side detects that within `noticed_ms`. A
-//! message to an unreachable node that is not a neighbor causes a dial, which fails after
-//! `dial_failed_ms`.
+//! message to an unreachable node that is not a neighbor causes a connection attempt (a *dial*),
+//! which fails after `dial_failed_ms`.
+//!
+//! A *planted* bug is one that is enabled on purpose, to test that the checkers find it.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -18,7 +23,8 @@ use rand_chacha::ChaCha8Rng;
 
 use crate::schedule::{STEP_NS, Schedule};
 
-const MS: u64 = 1_000_000;
+/// The number of nanoseconds in a millisecond.
+const NS_PER_MS: u64 = 1_000_000;
 /// The maximum number of pending events. It stops a broadcast storm from exhausting memory.
 const PENDING_EVENTS_MAX: usize = 4_000_000;
 
@@ -76,13 +82,13 @@ pub struct Spread {
     /// The number of duplicate deliveries to the same process.
     pub twice: u64,
     /// For each node, the start number of the last process that delivered the broadcast, or 0.
-    seen: Vec<u32>,
+    delivered_by_start: Vec<u32>,
 }
 
 impl Spread {
     /// Returns whether any process of `node` has delivered the broadcast.
     pub fn has_reached(&self, node: NodeId) -> bool {
-        self.seen[usize::from(node.0) - 1] > 0
+        self.delivered_by_start[usize::from(node.0) - 1] > 0
     }
 
     /// Returns the time from publication to the last delivery, in nanoseconds.
@@ -91,8 +97,10 @@ impl Spread {
     }
 }
 
+/// A scheduled event.
 #[derive(Debug)]
 enum Event {
+    /// A message reaches its recipient.
     Arrive {
         from: NodeId,
         to: NodeId,
@@ -100,30 +108,25 @@ enum Event {
         start: u32,
         message: DisseminationMessage,
     },
-    Deadline {
-        node: NodeId,
-    },
+    /// A timer of the node's gossip layer expires.
+    Deadline { node: NodeId },
     /// `node` detects a broken link, unless the same peer process has become reachable again.
-    Broken {
-        node: NodeId,
-        peer: NodeId,
-        start: u32,
-    },
-    DialFailed {
-        node: NodeId,
-        peer: NodeId,
-    },
+    Broken { node: NodeId, peer: NodeId, start: u32 },
+    /// A connection attempt from `node` to `peer` fails.
+    DialFailed { node: NodeId, peer: NodeId },
 }
 
+/// The state of a simulated node.
 #[derive(Debug)]
 struct Node {
+    /// The gossip layer, or `None` if the node is not running.
     layer: Option<Dissemination>,
     /// The number of times that the node was started.
     start: u32,
     /// The node's side of the current partition.
     side: u8,
     /// The time of the scheduled deadline event, or `u64::MAX` if there is none.
-    armed_ns: u64,
+    timer_due_ns: u64,
     /// The time until which the node is busy sending earlier messages.
     sending_until_ns: u64,
     /// The time at which the node's last process died.
@@ -140,6 +143,7 @@ pub struct World {
     broken: BTreeSet<(NodeId, NodeId)>,
     schedule: Schedule<Event>,
     rng: ChaCha8Rng,
+    /// The deliveries of each broadcast.
     spreads: BTreeMap<MessageId, Spread>,
     /// The counters of processes that have died.
     dead_counters: DisseminationCounters,
@@ -155,7 +159,7 @@ impl World {
     pub fn new(config: WorldConfig) -> World {
         let members: Arc<[NodeId]> = (1..=config.nodes).map(NodeId).collect();
         let nodes = (0..config.nodes)
-            .map(|_| Node { layer: None, start: 0, side: 0, armed_ns: u64::MAX, sending_until_ns: 0, died_ns: 0 })
+            .map(|_| Node { layer: None, start: 0, side: 0, timer_due_ns: u64::MAX, sending_until_ns: 0, died_ns: 0 })
             .collect();
         let rng = ChaCha8Rng::seed_from_u64(config.seed);
         World {
@@ -240,26 +244,27 @@ impl World {
             now,
         );
         state.layer = Some(layer);
-        state.armed_ns = u64::MAX;
+        state.timer_due_ns = u64::MAX;
         self.apply_effects(node, effects);
     }
 
     /// Kills a node. Its neighbors detect that after a delay.
     pub fn kill(&mut self, node: NodeId) {
-        self.end(node);
+        self.stop_process(node);
         self.break_links(|a, b| a == node || b == node);
     }
 
     /// Kills several nodes at once.
     pub fn kill_all(&mut self, nodes: &[NodeId]) {
         for node in nodes {
-            self.end(*node);
+            self.stop_process(*node);
         }
         let running: Vec<bool> = self.nodes.iter().map(|node| node.layer.is_some()).collect();
         self.break_links(|_, b| !running[node_index(b)]);
     }
 
-    fn end(&mut self, node: NodeId) {
+    /// Stops a node's process and saves its counters, without notifying its neighbors.
+    fn stop_process(&mut self, node: NodeId) {
         let now = self.now_ns();
         let state = &mut self.nodes[node_index(node)];
         if let Some(layer) = state.layer.take() {
@@ -287,29 +292,31 @@ impl World {
         self.break_links(|a, b| is_partitioned(&new, a, b) && !is_partitioned(&old, a, b));
     }
 
-    /// Schedules a failure notification for each running node's links for which `broken(node,
-    /// peer)`.
+    /// Schedules a failure notification for each link of a running node for which `broken(node,
+    /// peer)` returns true.
     fn break_links(&mut self, broken: impl Fn(NodeId, NodeId) -> bool) {
-        let mut noticed = Vec::new();
+        let mut broken_links = Vec::new();
         for node in self.running() {
             let layer = self.layer(node).expect("it runs");
             let Peers::View(view) = layer.peers() else { continue };
             let asked = layer.asked();
-            noticed.extend(view.iter().chain(&asked).filter(|peer| broken(node, **peer)).map(|peer| (node, *peer)));
+            broken_links
+                .extend(view.iter().chain(&asked).filter(|peer| broken(node, **peer)).map(|peer| (node, *peer)));
         }
-        for (node, peer) in noticed {
+        for (node, peer) in broken_links {
             self.schedule_link_failure(node, peer);
         }
     }
 
+    /// Schedules the time at which `node` detects that its link to `peer` is broken.
     fn schedule_link_failure(&mut self, node: NodeId, peer: NodeId) {
-        let max = self.config.noticed_ms * MS;
+        let max = self.config.noticed_ms * NS_PER_MS;
         let at = self.now_ns() + self.rng.random_range(max / 2..=max);
         let start = self.nodes[node_index(peer)].start;
         self.schedule.push(at, Event::Broken { node, peer, start });
     }
 
-    fn reaches(&self, from: NodeId, to: NodeId) -> bool {
+    fn can_reach(&self, from: NodeId, to: NodeId) -> bool {
         if !self.broken.is_empty() && self.broken.contains(&(from.min(to), from.max(to))) {
             return false;
         }
@@ -326,7 +333,7 @@ impl World {
             last_hop: 0,
             hops: 0,
             twice: 0,
-            seen: vec![0; self.nodes.len()],
+            delivered_by_start: vec![0; self.nodes.len()],
         };
         self.spreads.insert(id, spread);
         self.handle(node, DisseminationInput::Publish(Payload(Arc::from(vec![0; length]))));
@@ -335,7 +342,7 @@ impl World {
 
     /// Advances virtual time by `milliseconds`.
     pub fn run_ms(&mut self, milliseconds: u64) {
-        self.run_until_ns(self.now_ns() + milliseconds * MS);
+        self.run_until_ns(self.now_ns() + milliseconds * NS_PER_MS);
     }
 
     /// Advances virtual time to `until_ns`.
@@ -343,10 +350,10 @@ impl World {
         while let Some(event) = self.schedule.pop(until_ns) {
             self.events += 1;
             match event {
-                Event::Arrive { from, to, start, message } => self.arrive(from, to, start, message),
-                Event::Deadline { node } => self.deadline(node),
+                Event::Arrive { from, to, start, message } => self.deliver_message(from, to, start, message),
+                Event::Deadline { node } => self.fire_timer(node),
                 Event::Broken { node, peer, start } => {
-                    if !self.reaches(node, peer) || self.nodes[node_index(peer)].start != start {
+                    if !self.can_reach(node, peer) || self.nodes[node_index(peer)].start != start {
                         self.handle(node, DisseminationInput::Link { peer, state: Link::Down });
                     }
                 }
@@ -357,10 +364,12 @@ impl World {
         }
     }
 
-    fn arrive(&mut self, from: NodeId, to: NodeId, start: u32, message: DisseminationMessage) {
+    /// Delivers a message, unless the recipient is unreachable or the sender died before the
+    /// message had left.
+    fn deliver_message(&mut self, from: NodeId, to: NodeId, start: u32, message: DisseminationMessage) {
         let sender = &self.nodes[node_index(from)];
         let sender_died = sender.layer.is_none() || sender.start != start;
-        if !self.reaches(from, to)
+        if !self.can_reach(from, to)
             || (sender_died && self.now_ns() > sender.died_ns + self.latency_ns(from, to) + STEP_NS)
         {
             return;
@@ -379,16 +388,18 @@ impl World {
         })
     }
 
-    fn deadline(&mut self, node: NodeId) {
+    /// Fires a node's timer, unless the timer has been rescheduled.
+    fn fire_timer(&mut self, node: NodeId) {
         let now = self.now_ns();
         let state = &mut self.nodes[node_index(node)];
-        if state.armed_ns.div_ceil(STEP_NS) != now / STEP_NS {
+        if state.timer_due_ns.div_ceil(STEP_NS) != now / STEP_NS {
             return;
         }
-        state.armed_ns = u64::MAX;
+        state.timer_due_ns = u64::MAX;
         self.handle(node, DisseminationInput::Deadline);
     }
 
+    /// Passes an input to a running node's gossip layer and applies the resulting effects.
     fn handle(&mut self, node: NodeId, input: DisseminationInput) {
         let now = Time(self.now_ns());
         let Some(layer) = self.nodes[node_index(node)].layer.as_mut() else { return };
@@ -396,15 +407,16 @@ impl World {
         self.apply_effects(node, effects);
     }
 
+    /// Records a gossip layer's deliveries, sends its messages and schedules its next timer.
     fn apply_effects(&mut self, node: NodeId, effects: Effects) {
         let now = self.now_ns();
         for delivery in effects.delivered {
             let spread = self.spreads.get_mut(&delivery.message.id).expect("only what was published is delivered");
             let start = self.nodes[node_index(node)].start;
-            if spread.seen[node_index(node)] == start {
+            if spread.delivered_by_start[node_index(node)] == start {
                 spread.twice += 1;
             } else {
-                spread.seen[node_index(node)] = start;
+                spread.delivered_by_start[node_index(node)] = start;
                 spread.delivered.push((now, node));
                 spread.last_hop = spread.last_hop.max(delivery.round);
                 spread.hops += u64::from(delivery.round);
@@ -413,7 +425,7 @@ impl World {
         let waiting = self.schedule.waiting();
         assert!(waiting <= PENDING_EVENTS_MAX, "broadcast storm: {waiting} messages are in flight at once");
         for (to, message) in effects.send {
-            if self.reaches(node, to) {
+            if self.can_reach(node, to) {
                 let latency = self.latency_ns(node, to);
                 let sender = &mut self.nodes[node_index(node)];
                 let departure = sender.sending_until_ns.max(now) + self.config.sending_us * 1_000;
@@ -421,17 +433,17 @@ impl World {
                 let start = sender.start;
                 self.schedule.push(departure + latency, Event::Arrive { from: node, to, start, message });
             } else if !self.is_linked(node, to) {
-                let at = now + self.config.dial_failed_ms * MS;
+                let at = now + self.config.dial_failed_ms * NS_PER_MS;
                 self.schedule.push(at, Event::DialFailed { node, peer: to });
             }
         }
         let state = &mut self.nodes[node_index(node)];
         let next = state.layer.as_ref().and_then(Dissemination::next_deadline);
         if let Some(next) = next
-            && next.0 < state.armed_ns
+            && next.0 < state.timer_due_ns
         {
-            state.armed_ns = next.0.max(now);
-            self.schedule.push(state.armed_ns, Event::Deadline { node });
+            state.timer_due_ns = next.0.max(now);
+            self.schedule.push(state.timer_due_ns, Event::Deadline { node });
         }
     }
 
@@ -444,7 +456,7 @@ impl World {
         state = (state ^ (state >> 30)).wrapping_mul(0xbf58_476d_1ce4_e5b9);
         state = (state ^ (state >> 27)).wrapping_mul(0x94d0_49bb_1331_11eb);
         state ^= state >> 31;
-        let (min, max) = (self.config.latency_min_ms * MS, self.config.latency_max_ms * MS);
+        let (min, max) = (self.config.latency_min_ms * NS_PER_MS, self.config.latency_max_ms * NS_PER_MS);
         min + state % (max - min + 1)
     }
 }
