@@ -3,7 +3,7 @@
 use std::path::Path;
 use std::process::Command;
 
-fn git(arguments: &[&str]) -> Option<String> {
+fn run_git(arguments: &[&str]) -> Option<String> {
     let output = Command::new("git").args(arguments).output().ok()?;
     let text = String::from_utf8(output.stdout).ok()?;
     output.status.success().then(|| text.trim().to_owned())
@@ -19,14 +19,14 @@ fn packaged_commit() -> Option<String> {
 
 fn main() {
     // Without git, or outside a checkout, the commit is unknown.
-    let commit = packaged_commit().or_else(|| git(&["rev-parse", "--short=12", "HEAD"]));
+    let commit = packaged_commit().or_else(|| run_git(&["rev-parse", "--short=12", "HEAD"]));
     let commit = commit.unwrap_or_else(|| "unknown".to_owned());
     println!("cargo::rustc-env=HEARSAY_COMMIT={commit}");
     println!("cargo::rerun-if-changed=build.rs");
     // HEAD changes with the branch, and its log changes with every commit. Watching a path that
     // does not exist would cause a rebuild every time.
     for name in ["HEAD", "logs/HEAD"] {
-        if let Some(path) = git(&["rev-parse", "--git-path", name])
+        if let Some(path) = run_git(&["rev-parse", "--git-path", name])
             && Path::new(&path).exists()
         {
             println!("cargo::rerun-if-changed={path}");

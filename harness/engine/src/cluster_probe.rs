@@ -1,4 +1,6 @@
 //! Queries the nodes of a running cluster, and polls them to verify that the cluster has recovered.
+//!
+//! `nodes_tell` returns whether the nodes report their own status, as Hearsay's nodes do.
 
 use std::cell::RefCell;
 use std::collections::{BTreeMap, BTreeSet};
@@ -28,6 +30,7 @@ pub struct ClusterProbe<'a> {
     pub injector: Injector,
     /// The nodes that are currently not members of the cluster.
     pub(super) non_members: RefCell<NonMembers>,
+    /// The peers to which each node should be linked.
     neighbourhood: Neighbourhood,
     nodes: BTreeSet<NodeId>,
     poll_interval: Duration,
@@ -66,8 +69,7 @@ impl<'a> ClusterProbe<'a> {
         self.nodes.difference(self.non_members.borrow().nodes()).copied().collect()
     }
 
-    // Runs `ask` for all `nodes` concurrently.
-
+    /// Runs `ask` for all `nodes` concurrently.
     async fn query_each<T, F: Future<Output = T>>(
         nodes: impl IntoIterator<Item = NodeId>,
         ask: impl Fn(NodeId) -> F,
@@ -81,18 +83,20 @@ impl<'a> ClusterProbe<'a> {
 
     /// Requests the status of each node.
     pub async fn statuses(&self, nodes: impl IntoIterator<Item = NodeId>) -> Statuses {
-        Self::query_each(nodes, async |node| status_of(node, self.primitives.ask(node, ClientRequest::Status).await?))
-            .await
+        Self::query_each(nodes, async |node| {
+            extract_status(node, self.primitives.ask(node, ClientRequest::Status).await?)
+        })
+        .await
     }
 
     /// Requests the status of each node. Stored data and counters may be omitted.
     pub(super) async fn brief_statuses(&self, nodes: impl IntoIterator<Item = NodeId>) -> Statuses {
-        Self::query_each(nodes, async |node| status_of(node, self.primitives.brief_status(node).await?)).await
+        Self::query_each(nodes, async |node| extract_status(node, self.primitives.brief_status(node).await?)).await
     }
 
     /// Requests the status of each node. Merkle roots may be omitted.
     pub(super) async fn sampled_statuses(&self, nodes: impl IntoIterator<Item = NodeId>) -> Statuses {
-        Self::query_each(nodes, async |node| status_of(node, self.primitives.sampled_status(node).await?)).await
+        Self::query_each(nodes, async |node| extract_status(node, self.primitives.sampled_status(node).await?)).await
     }
 
     /// Requests each node's view of the ring.
@@ -112,6 +116,7 @@ impl<'a> ClusterProbe<'a> {
         .await
     }
 
+    /// Reads the broadcasts or options that a node has received.
     async fn scan_published(&self, node: NodeId, kind: DataKind) -> Result<Vec<LocalEntry>, String> {
         let mut all = Vec::new();
         for request in looks_at_node(kind) {
@@ -120,6 +125,7 @@ impl<'a> ClusterProbe<'a> {
         Ok(all)
     }
 
+    /// Reads all of a node's local entries, page by page, and checks that the keys ascend.
     async fn scan(&self, node: NodeId) -> Result<Vec<LocalEntry>, String> {
         let mut all: Vec<LocalEntry> = Vec::new();
         loop {
@@ -176,10 +182,12 @@ impl<'a> ClusterProbe<'a> {
         }
         let present = self.nodes.difference(&active.absent).copied();
         let mut missing = missing(required, &active, &self.neighbourhood, &self.brief_statuses(present).await);
+        // Check that ring changes are complete, and that the nodes that left have exited.
         let rings = self.rings(to_ask(required, &active, &self.nodes)).await;
         let mut running = to_have_ended(required);
         running.retain(|node| self.primitives.runs(*node));
         missing.extend(unsettled(required, &active, &rings, &running));
+        // Check that no wall clock is still skewed.
         let clocks = Self::query_each(required.clocks_to_read(&active), |node| self.primitives.read_clock(node)).await;
         missing.extend(still_off(&clocks));
         if missing.is_empty() {
@@ -218,7 +226,8 @@ impl<'a> ClusterProbe<'a> {
     }
 }
 
-fn status_of(node: NodeId, response: ClientResponse) -> Result<StatusReport, String> {
+/// Extracts the status from a response, and checks that it comes from `node`.
+fn extract_status(node: NodeId, response: ClientResponse) -> Result<StatusReport, String> {
     match response {
         ClientResponse::Status(report) if report.node == node => Ok(report),
         ClientResponse::Status(report) => Err(format!("{} answered in its place", report.node)),

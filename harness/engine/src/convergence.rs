@@ -80,7 +80,7 @@ pub fn final_entries(scans: &Scans, kind: DataKind) -> (Vec<FinalEntry>, Vec<Str
                 key: String::from_utf8_lossy(&entry.key.0).into_owned(),
                 value: entry.value.as_ref().map(|value| match kind {
                     DataKind::Register => decode_siblings(value),
-                    DataKind::Set | DataKind::Counter | DataKind::Broadcast | DataKind::Options => digest(value),
+                    DataKind::Set | DataKind::Counter | DataKind::Broadcast | DataKind::Options => hash_value(value),
                 }),
                 stamp: entry.stamp.0,
                 content: entry.value.as_ref().filter(|_| kind != DataKind::Register).map(format_siblings),
@@ -103,7 +103,7 @@ fn decode_siblings(value: &Value) -> u64 {
 }
 
 /// Returns the FNV-1a hash of a value, by which sets and counters are compared.
-fn digest(value: &Value) -> u64 {
+fn hash_value(value: &Value) -> u64 {
     value.0.iter().fold(0xcbf2_9ce4_8422_2325, |digest, byte| (digest ^ u64::from(*byte)).wrapping_mul(0x100_0000_01b3))
 }
 

@@ -3,6 +3,8 @@
 //!
 //! The run collects this data only if the campaign uses a checker that needs it. Like
 //! [`super::convergence`], this module does no I/O.
+//!
+//! `dcc` (dotted causal containers) is the conflict mode that keeps concurrent values.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -53,7 +55,7 @@ impl Pruning {
     /// Returns the time until the next poll. Returns `None` if the logs are empty, the last round
     /// did not shorten them, or no rounds are left.
     pub fn wait(&mut self, statuses: &Statuses) -> Option<Duration> {
-        let logged = statuses.values().flatten().map(|status| counter(status, "causal_dots_logged")).sum();
+        let logged = statuses.values().flatten().map(|status| read_counter(status, "causal_dots_logged")).sum();
         let keep_waiting = self.rounds_left > 0 && logged > 0 && logged < self.logged;
         self.rounds_left = self.rounds_left.saturating_sub(1);
         self.logged = logged;
@@ -83,40 +85,40 @@ pub fn second_exchange(answer: &ClientResponse) -> Option<SecondExchange> {
 pub fn final_nodes(plan: &Plan, statuses: &Statuses, second: &BTreeMap<NodeId, SecondExchange>) -> Vec<FinalNode> {
     let node = |node: &NodeId| {
         let status = statuses.get(node).and_then(|status| status.as_ref().ok());
-        let hints_stored = |status| counter(status, "hints_stored") + counter(status, "stand_in_writes");
+        let hints_stored = |status| read_counter(status, "hints_stored") + read_counter(status, "stand_in_writes");
         FinalNode {
             node: node.to_string(),
             hints_pending: status.and_then(|status| status.counters.get("hints_pending").copied()),
             hints_kept: status.map(hints_stored),
             dot_log: status.filter(|_| plan.cluster.conflict == Conflict::Dcc).map(|status| DotLog {
-                dots: counter(status, "causal_dots_logged"),
+                dots: read_counter(status, "causal_dots_logged"),
                 limit: plan.cluster.dot_log_max.into(),
-                seen: counter(status, "causal_dots_made") + counter(status, "causal_updates_applied"),
-                dropped: counter(status, "causal_dots_dropped"),
+                seen: read_counter(status, "causal_dots_made") + read_counter(status, "causal_updates_applied"),
+                dropped: read_counter(status, "causal_dots_dropped"),
             }),
             second_exchange: second.get(node).copied(),
-            gossip: status.filter(|_| plan.cluster.dissemination.is_some()).map(gossip),
+            gossip: status.filter(|_| plan.cluster.dissemination.is_some()).map(extract_gossip_counters),
         }
     };
     members_at_end(plan).iter().map(node).collect()
 }
 
 /// Extracts the broadcast counters from a node's status.
-fn gossip(status: &StatusReport) -> Gossip {
-    let count = |name| counter(status, &format!("dissemination_{name}"));
+fn extract_gossip_counters(status: &StatusReport) -> Gossip {
+    let count = |name| read_counter(status, &format!("dissemination_{name}"));
     Gossip {
         delivered: count("delivered"),
         duplicates: count("payloads_duplicate"),
         grafts: count("grafts_sent"),
         control: count("control_sent"),
         evictions: count("evictions"),
-        incarnations: counter(status, "metadata_incarnations_raised"),
+        incarnations: read_counter(status, "metadata_incarnations_raised"),
         left: count("entries"),
         flawed: count("flaws") > 0,
     }
 }
 
-fn counter(status: &StatusReport, name: &str) -> u64 {
+fn read_counter(status: &StatusReport, name: &str) -> u64 {
     status.counters.get(name).copied().unwrap_or(0)
 }
 

@@ -1,4 +1,6 @@
 //! Extracts the client settings, operations and final readers from a plan.
+//!
+//! `dcc` (dotted causal containers) is the conflict mode that keeps concurrent values.
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::time::Duration;

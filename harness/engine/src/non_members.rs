@@ -1,4 +1,7 @@
 //! Tracks which nodes are outside the cluster as the ring changes.
+//!
+//! A *spare* is a node that is not a member initially and can join later. `RingChange::comes`
+//! returns the node that joins, and `goes` returns the node that leaves.
 
 use std::collections::BTreeSet;
 

@@ -1,6 +1,5 @@
-//! Explains why a cluster did not converge: which keys differ on which nodes, which links are
-//! missing, and what the nodes' anti-entropy exchanges achieved.
-//!
+//! A cluster has *converged* when all replicas of each key store the same version. In an
+//! *anti-entropy exchange*, two replicas compare their Merkle trees and repair the differences.
 //! Like [`super::convergence`] and [`super::proof`], this module does no I/O.
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -34,40 +33,47 @@ pub struct LastLook<'a> {
 }
 
 /// A key whose replicas differ.
-struct Differing<'a> {
+struct DifferingKey<'a> {
     key: &'a Key,
     /// The replicas that hold an older version or no version.
     behind: Vec<NodeId>,
     /// The replicas that hold the newest version.
     ahead: Vec<NodeId>,
+    /// The newest version on any node.
     newest: &'a LocalEntry,
+    /// The version that each node stores.
     copies: BTreeMap<NodeId, &'a LocalEntry>,
 }
 
 /// Returns messages that describe the differences, followed by the obstacles to repairing them.
 pub fn pending(plan: &Plan, snapshot: &LastLook<'_>) -> Vec<String> {
     let topology = topology_at_end(plan);
-    pending_on(&plan.cluster, topology.natural(), snapshot)
+    explain_on_ring(&plan.cluster, topology.natural(), snapshot)
 }
 
-fn pending_on(cluster: &ClusterConfig, ring: &Ring, snapshot: &LastLook<'_>) -> Vec<String> {
+/// Implements [`pending`] for a given ring.
+fn explain_on_ring(cluster: &ClusterConfig, ring: &Ring, snapshot: &LastLook<'_>) -> Vec<String> {
     let mut messages = Vec::new();
     for (node, scan) in snapshot.scans {
         if let Err(reason) = scan {
             messages.push(format!("{node} could not be scanned: {reason}."));
         }
     }
-    let differing = differing_keys(ring, snapshot);
-    messages.extend(truncate_messages(behind(&differing), "groups of nodes"));
-    messages.extend(truncate_messages(misplaced_keys(ring, snapshot.scans), "nodes"));
+    let differing = find_differing_keys(ring, snapshot);
+    messages.extend(truncate_messages(describe_lagging_nodes(&differing), "groups of nodes"));
+    messages.extend(truncate_messages(describe_misplaced_keys(ring, snapshot.scans), "nodes"));
     let all: BTreeSet<NodeId> = ring.members().collect();
     let healthy = Requirements { ready: all.clone(), linked: all, ..Requirements::default() };
-    let broken = missing(&healthy, &ActiveFaults::default(), &Neighbourhood::on(ring), snapshot.statuses);
+    let unmet = missing(&healthy, &ActiveFaults::default(), &Neighbourhood::on(ring), snapshot.statuses);
     messages.extend(truncate_messages(
-        broken.into_iter().map(|broken| format!("{broken}.")).collect(),
+        unmet.into_iter().map(|unmet| format!("{unmet}.")).collect(),
         "connectivity or readiness problems",
     ));
-    messages.extend(truncate_messages(undetectable_differences(ring, &differing, snapshot.statuses), "pairs of nodes"));
+    messages.extend(truncate_messages(
+        describe_undetectable_differences(ring, &differing, snapshot.statuses),
+        "pairs of nodes",
+    ));
+    // If the cluster stores data for unreachable nodes, list the nodes that still store some.
     if keeps(cluster) {
         messages.extend(truncate_messages(kept(snapshot.statuses), "nodes"));
     }
@@ -80,6 +86,7 @@ fn pending_on(cluster: &ClusterConfig, ring: &Ring, snapshot: &LastLook<'_>) -> 
     messages
 }
 
+/// Limits the list to `MESSAGES_MAX` messages, and counts the rest in a final message.
 fn truncate_messages(mut messages: Vec<String>, noun: &str) -> Vec<String> {
     if messages.len() > MESSAGES_MAX {
         let more = messages.len() - MESSAGES_MAX;
@@ -89,7 +96,8 @@ fn truncate_messages(mut messages: Vec<String>, noun: &str) -> Vec<String> {
     messages
 }
 
-fn differing_keys<'a>(ring: &Ring, snapshot: &LastLook<'a>) -> Vec<Differing<'a>> {
+/// Returns the keys for which at least one scanned replica lacks the newest version.
+fn find_differing_keys<'a>(ring: &Ring, snapshot: &LastLook<'a>) -> Vec<DifferingKey<'a>> {
     let mut by_key: BTreeMap<&Key, BTreeMap<NodeId, &LocalEntry>> = BTreeMap::new();
     for (&node, scan) in snapshot.scans {
         for entry in scan.iter().flatten() {
@@ -106,42 +114,42 @@ fn differing_keys<'a>(ring: &Ring, snapshot: &LastLook<'a>) -> Vec<Differing<'a>
         let holds_newest = |node: &NodeId| {
             copies.get(node).is_some_and(|copy| (copy.stamp, &copy.value) == (newest.stamp, &newest.value))
         };
-        let owners = ring.replicas(key).iter().copied().filter(was_scanned);
-        let (mut ahead, mut behind): (Vec<NodeId>, Vec<NodeId>) = owners.partition(holds_newest);
+        let replicas = ring.replicas(key).iter().copied().filter(was_scanned);
+        let (mut ahead, mut behind): (Vec<NodeId>, Vec<NodeId>) = replicas.partition(holds_newest);
         ahead.sort_unstable();
         behind.sort_unstable();
-        (!behind.is_empty()).then_some(Differing { key, behind, ahead, newest, copies })
+        (!behind.is_empty()).then_some(DifferingKey { key, behind, ahead, newest, copies })
     });
     differing.collect()
 }
 
 /// Returns a message for each group of nodes that lags behind another group.
-fn behind(differing: &[Differing<'_>]) -> Vec<String> {
-    let mut groups: BTreeMap<(&[NodeId], &[NodeId]), Vec<&Differing<'_>>> = BTreeMap::new();
+fn describe_lagging_nodes(differing: &[DifferingKey<'_>]) -> Vec<String> {
+    let mut groups: BTreeMap<(&[NodeId], &[NodeId]), Vec<&DifferingKey<'_>>> = BTreeMap::new();
     for key in differing {
         groups.entry((&key.behind, &key.ahead)).or_default().push(key);
     }
     let mut groups: Vec<_> = groups.into_iter().collect();
     groups.sort_by_key(|(_, keys)| std::cmp::Reverse(keys.len()));
     let messages = groups.into_iter().map(|((behind, ahead), keys)| {
-        let named = keys.iter().take(KEYS_NAMED_MAX).map(|key| {
-            let held = key.behind.iter().map(|node| format!("{node} {}", held(key.copies.get(node).copied())));
+        let listed_keys = keys.iter().take(KEYS_NAMED_MAX).map(|key| {
+            let held = key.behind.iter().map(|node| format!("{node} {}", describe_copy(key.copies.get(node).copied())));
             let newest = describe_value(key.newest);
             format!("{} ({}; newest: {newest})", key.key.0.escape_ascii(), held.collect::<Vec<_>>().join(", "))
         });
-        let named = named.collect::<Vec<_>>().join(", ");
+        let listed_keys = listed_keys.collect::<Vec<_>>().join(", ");
         let more = keys.len().saturating_sub(KEYS_NAMED_MAX);
         let more = if more > 0 { format!(" and {more} more") } else { String::new() };
         let (are, behind) = (if behind.len() == 1 { "is" } else { "are" }, list(behind.iter()));
         let than = if ahead.is_empty() { "a node that is not a replica".to_owned() } else { list(ahead.iter()) };
         let count = keys.len();
         let keys = if count == 1 { "key" } else { "keys" };
-        format!("{behind} {are} behind {than} on {count} {keys}: {named}{more}.")
+        format!("{behind} {are} behind {than} on {count} {keys}: {listed_keys}{more}.")
     });
     messages.collect()
 }
 
-fn held(copy: Option<&LocalEntry>) -> String {
+fn describe_copy(copy: Option<&LocalEntry>) -> String {
     copy.map_or_else(|| "holds nothing".to_owned(), |copy| format!("holds {}", describe_value(copy)))
 }
 
@@ -156,7 +164,7 @@ fn describe_value(entry: &LocalEntry) -> String {
 }
 
 /// Returns a message for each node that stores keys for which it is not a replica.
-fn misplaced_keys(ring: &Ring, scans: &Scans) -> Vec<String> {
+fn describe_misplaced_keys(ring: &Ring, scans: &Scans) -> Vec<String> {
     let messages = scans.iter().filter_map(|(&node, scan)| {
         let misplaced = scan.iter().flatten().filter(|entry| !ring.is_replica(node, &entry.key)).count();
         (misplaced > 0)
@@ -167,8 +175,8 @@ fn misplaced_keys(ring: &Ring, scans: &Scans) -> Vec<String> {
 
 /// Returns a message for each pair of nodes whose data differs in a range with equal Merkle roots.
 /// An exchange cannot find such a difference.
-fn undetectable_differences(ring: &Ring, differing: &[Differing<'_>], statuses: &Statuses) -> Vec<String> {
-    let mut unseen: BTreeMap<(NodeId, NodeId), Vec<&Key>> = BTreeMap::new();
+fn describe_undetectable_differences(ring: &Ring, differing: &[DifferingKey<'_>], statuses: &Statuses) -> Vec<String> {
+    let mut undetectable: BTreeMap<(NodeId, NodeId), Vec<&Key>> = BTreeMap::new();
     for key in differing {
         let range = ring.range_at(ring.token(key.key)).id().0;
         let root = |node: NodeId| {
@@ -178,12 +186,12 @@ fn undetectable_differences(ring: &Ring, differing: &[Differing<'_>], statuses: 
         for &behind in &key.behind {
             for &ahead in &key.ahead {
                 if root(behind).is_some_and(|own| root(ahead) == Some(own)) {
-                    unseen.entry((behind, ahead)).or_default().push(key.key);
+                    undetectable.entry((behind, ahead)).or_default().push(key.key);
                 }
             }
         }
     }
-    let messages = unseen.into_iter().map(|((behind, ahead), keys)| {
+    let messages = undetectable.into_iter().map(|((behind, ahead), keys)| {
         let first = keys[0].0.escape_ascii();
         let others = match keys.len() {
             1 => String::new(),
@@ -286,7 +294,7 @@ mod tests {
         let snapshot =
             LastLook { scans, tombstones_collected: false, statuses, before: Some((&before, 15_000_000_000)) };
         let ring = Ring::new(&cluster().members, cluster().vnodes, cluster().replication);
-        pending_on(&cluster(), &ring, &snapshot)
+        explain_on_ring(&cluster(), &ring, &snapshot)
     }
 
     #[test]
@@ -310,9 +318,9 @@ mod tests {
         let new = entry("k1", 5, Some(7));
         let scans = scans([std::slice::from_ref(&new), std::slice::from_ref(&new), &[]]);
         let explanation = explanation(&scans, &statuses([1, 2, 1], 2));
-        let unseen = "The Merkle roots of n3 and n1 are equal although the nodes differ on k1. \
+        let undetectable = "The Merkle roots of n3 and n1 are equal although the nodes differ on k1. \
                       No exchange can detect this difference.";
-        assert!(explanation.iter().any(|message| message == unseen), "{explanation:#?}");
+        assert!(explanation.iter().any(|message| message == undetectable), "{explanation:#?}");
     }
 
     #[test]

@@ -2,6 +2,8 @@
 //!
 //! This module does no I/O. It compares requirements with statuses and returns a message for each
 //! unmet requirement. The caller polls until none is left or a deadline passes.
+//!
+//! `RingChange::comes` returns the node that joins, and `goes` returns the node that leaves.
 
 use std::collections::{BTreeMap, BTreeSet};
 

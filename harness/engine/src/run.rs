@@ -3,6 +3,8 @@
 //! A failure does not discard earlier results: a run that ends early heals its faults, and its
 //! partial history is checked. The environment starts and stops the nodes, and [`super::judge`]
 //! checks the results.
+//!
+//! `nodes_tell` returns whether the nodes report their own status, as Hearsay's nodes do.
 
 use std::cell::RefCell;
 use std::collections::BTreeMap;
@@ -30,7 +32,8 @@ use hearsay_plan::Plan;
 const RECOVERY_TIMEOUT: Duration = Duration::from_secs(30);
 /// The number of nodes sampled at once. Thousands of statuses would not fit in the CPU cache.
 const SAMPLED_AT_ONCE: usize = 256;
-const MILLISECOND: u64 = 1_000_000;
+/// The number of nanoseconds in a millisecond.
+const NS_PER_MS: u64 = 1_000_000;
 
 /// Executes a plan. Failures are reported in [`RunOutcome::problems`].
 pub fn run<'a>(plan: &'a Plan, environment: &'a dyn Environment) -> LocalBoxFuture<'a, RunOutcome> {
@@ -38,6 +41,7 @@ pub fn run<'a>(plan: &'a Plan, environment: &'a dyn Environment) -> LocalBoxFutu
     Box::pin(run_when_ready(plan, environment))
 }
 
+/// Waits until all nodes are ready to serve, and then executes the plan.
 async fn run_when_ready(plan: &Plan, environment: &dyn Environment) -> RunOutcome {
     let mut outcome = RunOutcome::default();
     let probe = ClusterProbe::new(plan, environment.primitives(), environment.look_interval());
@@ -59,6 +63,7 @@ async fn run_when_ready(plan: &Plan, environment: &dyn Environment) -> RunOutcom
     outcome
 }
 
+/// A run in progress.
 struct Run<'a> {
     plan: &'a Plan,
     environment: &'a dyn Environment,
@@ -68,23 +73,27 @@ struct Run<'a> {
 }
 
 impl Run<'_> {
+    /// Starts the workload and runs all phases, while sampling the nodes' counters.
     async fn execute(&self, outcome: &mut RunOutcome) -> Done<()> {
         self.environment.begin_load()?;
-        match select(pin!(self.phases(outcome)), pin!(self.sample())).await {
+        match select(pin!(self.run_phases(outcome)), pin!(self.sample_counters())).await {
             Either::Left((done, _)) => done,
             Either::Right((never, _)) => match never {},
         }
     }
 
-    async fn phases(&self, outcome: &mut RunOutcome) -> Done<()> {
+    /// Runs the faults and the clients concurrently, waits for convergence and performs the final
+    /// reads. The nemesis injects and heals the faults. The environment's `keep_*` methods store
+    /// results in the run's files.
+    async fn run_phases(&self, outcome: &mut RunOutcome) -> Done<()> {
         let mut nemesis = Nemesis::new(self.plan, self.environment, self.probe);
         let (faults, undone, ()) =
-            join3(self.faults(&mut nemesis), self.environment.clients(), self.time_phases()).await;
+            join3(self.execute_faults(&mut nemesis), self.environment.clients(), self.announce_phases()).await;
         let load_ended = self.now();
         nemesis.report_leader_misses(outcome);
         outcome.faults = nemesis.into_reports();
-        let healed = faults.as_ref().ok().and_then(|healed| healed.as_ref().ok().copied().flatten());
-        outcome.phases = phases_until(&self.plan.phases, healed, load_ended);
+        let recovered_at = faults.as_ref().ok().and_then(|recovered_at| recovered_at.as_ref().ok().copied().flatten());
+        outcome.phases = phases_until(&self.plan.phases, recovered_at, load_ended);
         outcome.note_faults();
         // Store the observations so far, in case a later step fails.
         self.environment.keep_observed(&outcome.observed(self.now()))?;
@@ -94,7 +103,7 @@ impl Run<'_> {
             outcome.problem(ProblemKind::HealNotProven, message);
         }
         if self.environment.primitives().nodes_tell() {
-            let Some((state, explanation)) = unless_ended(self.environment, self.converge()).await else {
+            let Some((state, explanation)) = unless_ended(self.environment, self.await_convergence()).await else {
                 return Ok(());
             };
             self.environment.keep_final_state(&state)?;
@@ -115,10 +124,10 @@ impl Run<'_> {
 
     /// Executes the faults and verifies that the cluster recovers. Returns the time of recovery,
     /// `None` if the run ended early, or the unmet requirements.
-    async fn faults(&self, nemesis: &mut Nemesis<'_>) -> Done<Result<Option<u64>, String>> {
+    async fn execute_faults(&self, nemesis: &mut Nemesis<'_>) -> Done<Result<Option<u64>, String>> {
         nemesis.run().await?;
         let recovery = async {
-            let faults_end = self.plan.phases.faults_until_ms() * MILLISECOND;
+            let faults_end = self.plan.phases.faults_until_ms() * NS_PER_MS;
             self.environment.primitives().sleep_until(faults_end).await;
             self.probe.prove_whole(RECOVERY_TIMEOUT).await
         };
@@ -129,7 +138,7 @@ impl Run<'_> {
     }
 
     /// Announces each phase and ends the workload after the last one.
-    async fn time_phases(&self) {
+    async fn announce_phases(&self) {
         let phases = self.plan.phases;
         let mut until_ms = 0;
         for (name, duration_ms) in
@@ -137,7 +146,7 @@ impl Run<'_> {
         {
             self.environment.phase(name, Some(Duration::from_millis(duration_ms)));
             until_ms += duration_ms;
-            let end = self.environment.primitives().sleep_until(until_ms * MILLISECOND);
+            let end = self.environment.primitives().sleep_until(until_ms * NS_PER_MS);
             if unless_ended(self.environment, end).await.is_none() {
                 break;
             }
@@ -147,7 +156,7 @@ impl Run<'_> {
 
     /// Periodically samples the counters of all available nodes. A failure stops only the sampling,
     /// and is reported when the run ends.
-    async fn sample(&self) -> std::convert::Infallible {
+    async fn sample_counters(&self) -> std::convert::Infallible {
         if !self.environment.primitives().nodes_tell() {
             return std::future::pending().await;
         }
@@ -169,9 +178,9 @@ impl Run<'_> {
 
     /// Scans all nodes until the replicas converge or the deadline passes. Returns the final state
     /// and, if they did not converge, an explanation.
-    async fn converge(&self) -> (FinalState, Vec<String>) {
+    async fn await_convergence(&self) -> (FinalState, Vec<String>) {
         let (cluster, kind) = (&self.plan.cluster, self.plan.workload.kind());
-        let deadline = self.plan.phases.converge_within_ms * MILLISECOND;
+        let deadline = self.plan.phases.converge_within_ms * NS_PER_MS;
         self.environment.phase("waiting for convergence", Some(Duration::from_nanos(deadline)));
         let members = self.probe.members();
         let statuses = || self.probe.statuses(members.iter().copied());
@@ -181,6 +190,7 @@ impl Run<'_> {
             let (now, waited) = (self.now(), self.now() - began);
             let collected = tombstones_collected(self.plan, now);
             let equal = differing(&scans, usize::from(cluster.replication), collected).is_empty();
+            // Data that nodes store for other nodes, such as hints, must also have been delivered.
             if equal && (!keeps(cluster) || kept(&statuses().await).is_empty()) {
                 break (scans, Some(waited));
             }
@@ -200,33 +210,37 @@ impl Run<'_> {
             explanation =
                 pending(self.plan, &LastLook { scans: &scans, tombstones_collected, statuses: &statuses, before });
         }
-        let nodes = self.end_state(converged_after.is_some()).await;
+        let nodes = self.collect_end_state(converged_after.is_some()).await;
         let (entries, unreachable) = final_entries(&scans, kind);
         let replication = u64::from(cluster.replication);
         (FinalState { replication, converged_after, deadline, entries, unreachable, nodes }, explanation)
     }
 
     /// Collects each node's end state if a checker needs it.
-    async fn end_state(&self, has_converged: bool) -> Vec<FinalNode> {
+    async fn collect_end_state(&self, has_converged: bool) -> Vec<FinalNode> {
         if !end_state::is_asked(self.plan) {
             return Vec::new();
         }
         let primitives = self.environment.primitives();
         let members = self.probe.members();
-        let mut second = BTreeMap::new();
+        // Run anti-entropy twice on each node. In a converged cluster, the second exchange should
+        // find nothing to repair.
+        let mut second_exchanges = BTreeMap::new();
         for &node in members.iter().filter(|_| has_converged && end_state::compares_twice(self.plan)) {
             if primitives.ask(node, ClientRequest::Repair).await.is_ok()
                 && let Ok(answer) = primitives.ask(node, ClientRequest::Repair).await
             {
-                second.extend(end_state::second_exchange(&answer).map(|second| (node, second)));
+                second_exchanges
+                    .extend(end_state::second_exchange(&answer).map(|second_exchanges| (node, second_exchanges)));
             }
         }
+        // Wait for the nodes to prune their logs before reading their final statuses.
         let mut pruning = Pruning::new(self.plan);
         let statuses = loop {
             let statuses = self.probe.statuses(members.iter().copied()).await;
             let Some(round) = pruning.wait(&statuses) else { break statuses };
             primitives.sleep(round).await;
         };
-        end_state::final_nodes(self.plan, &statuses, &second)
+        end_state::final_nodes(self.plan, &statuses, &second_exchanges)
     }
 }

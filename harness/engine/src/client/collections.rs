@@ -10,6 +10,9 @@
 //! Under `dcc`, a blind add writes only the element or the client's own total, as a sibling. Under
 //! `lww`, a write loses all data that it does not repeat, which such a run demonstrates.
 //!
+//! `dcc` (dotted causal containers) is the conflict mode that keeps concurrent values. `lww` is the
+//! conflict mode in which the last write wins. *Siblings* are the concurrent values of one key.
+//!
 //! Invariants:
 //! - A client's own total includes all of its adds except those that definitely failed.
 //! - At most one write uses each read.
@@ -64,17 +67,17 @@ impl Content {
         match &mut self {
             Content::Elements(elements) => {
                 for element in text.split(',') {
-                    elements.insert(number(element)?);
+                    elements.insert(parse_number(element)?);
                 }
             }
             Content::Parts(parts) => {
                 for part in text.split(',') {
                     let (slot, sum) = part.strip_prefix('c')?.split_once('=')?;
-                    let slot_total = parts.entry(number(slot)?).or_default();
-                    *slot_total = number(sum)?.max(*slot_total);
+                    let slot_total = parts.entry(parse_number(slot)?).or_default();
+                    *slot_total = parse_number(sum)?.max(*slot_total);
                 }
             }
-            Content::Sum(sum) => *sum = number(text)?,
+            Content::Sum(sum) => *sum = parse_number(text)?,
         }
         Some(self)
     }
@@ -187,7 +190,7 @@ impl Collections {
 }
 
 /// Parses a number in canonical form, without a sign or leading zeros.
-fn number(text: &str) -> Option<u64> {
+fn parse_number(text: &str) -> Option<u64> {
     text.parse::<u64>().ok().filter(|number| number.to_string() == text)
 }
 

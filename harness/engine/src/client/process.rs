@@ -6,6 +6,8 @@
 //! busy --complete(result)--> idle, with the completion to record
 //! ```
 //!
+//! *Siblings* are the concurrent values of one key.
+//!
 //! Invariants:
 //! - The client runs one operation at a time, when its [`Schedule`] makes the operation due.
 //! - An operation completes as `fail` only if it can never take effect: the request was not sent,

@@ -1,4 +1,6 @@
 //! The serializable types of a run's report.
+//!
+//! `Evidence::bit` records whether a fault took effect.
 
 use std::collections::BTreeMap;
 

@@ -91,7 +91,7 @@ impl RunDirectory {
     /// Returns an error if the store is not writable.
     pub fn create(store: &Path, campaign: &str, time: &str, seed: u64) -> Result<RunDirectory, StoreError> {
         let campaign = if campaign == LATEST { LATEST_CAMPAIGN } else { campaign };
-        free_latest(store)?;
+        free_latest_name(store)?;
         let parent = store.join(campaign);
         fs::create_dir_all(&parent).map_err(failed("can't create", &parent))?;
         let mut name = format!("{time}-{seed}");
@@ -110,7 +110,7 @@ impl RunDirectory {
         for path in [directory.logs(), directory.data()] {
             fs::create_dir(&path).map_err(failed("can't create", &path))?;
         }
-        point_latest(store, &Path::new(campaign).join(&name))?;
+        update_latest_link(store, &Path::new(campaign).join(&name))?;
         Ok(directory)
     }
 
@@ -219,7 +219,7 @@ pub fn write_json<T: Serialize>(path: &Path, value: &T) -> Result<(), StoreError
 
 /// Renames a directory that occupies the name of the link. Earlier releases created such a
 /// directory for a campaign named `latest`.
-fn free_latest(store: &Path) -> Result<(), StoreError> {
+fn free_latest_name(store: &Path) -> Result<(), StoreError> {
     let latest = store.join(LATEST);
     if !latest.symlink_metadata().is_ok_and(|metadata| metadata.is_dir()) {
         return Ok(());
@@ -227,7 +227,7 @@ fn free_latest(store: &Path) -> Result<(), StoreError> {
     fs::rename(&latest, store.join(LATEST_CAMPAIGN)).map_err(failed("can't rename", &latest))
 }
 
-fn point_latest(store: &Path, target: &Path) -> Result<(), StoreError> {
+fn update_latest_link(store: &Path, target: &Path) -> Result<(), StoreError> {
     let latest = store.join(LATEST);
     // Replace the link by renaming, so that `latest` always exists.
     let next = store.join(format!(".latest-{}", std::process::id()));
