@@ -1,14 +1,6 @@
-//! A minimal netlink client that sends many messages in one system call.
-//!
-//! The network (NETLINK_ROUTE) and the firewall (NETLINK_NETFILTER) both need batching, which the
-//! request-response interface of the usual crates lacks. The kernel processes an entire buffer
-//! inside `send`, so all responses are ready when it returns and this module never blocks.
-//!
-//! Invariants:
-//! - Only the last message of a batch requests an acknowledgment, because a few hundred would
-//!   overflow the receive buffer. The kernel still reports errors for every message.
-//! - A batch counts as accepted only if that acknowledgment arrives.
-//! - An attribute never exceeds 65,535 bytes, because its length field has 16 bits.
+//! A minimal client for netlink, the Linux kernel's socket interface for network configuration. It
+//! sends a *batch* of many messages in one system call. A *dump* is a request that lists kernel
+//! objects, and an *attribute* is a typed field of a message.
 
 use std::io;
 
@@ -95,23 +87,24 @@ impl NetlinkError {
 #[derive(Default)]
 pub(crate) struct Batch {
     bytes: Vec<u8>,
+    /// The offset of each message in `bytes`.
     starts: Vec<usize>,
 }
 
 impl Batch {
     /// Appends a message; `fill` writes what follows its header.
     pub(crate) fn message(&mut self, kind: u16, flags: u16, fill: impl FnOnce(&mut Writer<'_>)) {
-        let start = self.open(kind, flags);
+        let start = self.begin_message(kind, flags);
         fill(&mut Writer { bytes: &mut self.bytes });
-        self.close(start);
+        self.finish_message(start);
     }
 
     /// Appends a message whose body is `len` bytes, written by `emit`.
     pub(crate) fn raw(&mut self, kind: u16, flags: u16, len: usize, emit: impl FnOnce(&mut [u8])) {
-        let start = self.open(kind, flags);
+        let start = self.begin_message(kind, flags);
         self.bytes.resize(start + HEADER_BYTES + len, 0);
         emit(&mut self.bytes[start + HEADER_BYTES..]);
-        self.close(start);
+        self.finish_message(start);
     }
 
     /// Returns the number of messages.
@@ -124,7 +117,8 @@ impl Batch {
         self.bytes.len()
     }
 
-    fn open(&mut self, kind: u16, flags: u16) -> usize {
+    /// Appends a message header with a placeholder for the length, and returns its offset.
+    fn begin_message(&mut self, kind: u16, flags: u16) -> usize {
         let start = self.bytes.len();
         let sequence = self.starts.len() as u32;
         self.starts.push(start);
@@ -136,7 +130,8 @@ impl Batch {
         start
     }
 
-    fn close(&mut self, start: usize) {
+    /// Fills in the length of the message at offset `start`, and pads it to a multiple of 4 bytes.
+    fn finish_message(&mut self, start: usize) {
         let length = (self.bytes.len() - start) as u32;
         self.bytes[start..start + 4].copy_from_slice(&length.to_ne_bytes());
         while !self.bytes.len().is_multiple_of(4) {
@@ -144,12 +139,14 @@ impl Batch {
         }
     }
 
+    /// Returns the type of the message at `index`.
     fn kind(&self, index: usize) -> u16 {
         let start = self.starts[index];
         u16::from_ne_bytes([self.bytes[start + 4], self.bytes[start + 5]])
     }
 
-    fn ask_for_acknowledgement(&mut self, index: usize) {
+    /// Sets the `NLM_F_ACK` flag of the message at `index`.
+    fn request_acknowledgment(&mut self, index: usize) {
         let at = self.starts[index] + 6;
         let flags = u16::from_ne_bytes([self.bytes[at], self.bytes[at + 1]]) | ACK;
         self.bytes[at..at + 2].copy_from_slice(&flags.to_ne_bytes());
@@ -190,6 +187,8 @@ impl Writer<'_> {
         self.attribute(kind | NESTED, fill);
     }
 
+    /// Writes an attribute's header, lets `fill` write its value, and then sets its length and
+    /// padding.
     fn attribute(&mut self, kind: u16, fill: impl FnOnce(&mut Writer<'_>)) {
         let start = self.bytes.len();
         self.bytes.extend_from_slice(&0u16.to_ne_bytes());
@@ -223,7 +222,9 @@ pub(crate) fn attribute(bytes: &[u8], wanted: u16) -> Option<&[u8]> {
 /// A netlink socket in the network namespace of the thread that opens it.
 pub(crate) struct Netlink {
     socket: Socket,
+    /// The last datagram that was received.
     buffer: Vec<u8>,
+    /// The size last requested for the socket's send buffer.
     send_bytes_max: usize,
 }
 
@@ -247,15 +248,15 @@ impl Netlink {
     /// the last one, but older kernels do not acknowledge netfilter's end-of-batch message.
     pub(crate) fn execute(&mut self, mut batch: Batch, acknowledged: usize) -> Result<(), NetlinkError> {
         assert!(acknowledged < batch.len(), "the acknowledged message is one of the batch");
-        batch.ask_for_acknowledgement(acknowledged);
+        batch.request_acknowledgment(acknowledged);
         self.grow_send_buffer(batch.size_bytes());
-        self.discard();
+        self.discard_stale_responses();
         self.send(&batch)?;
         let mut done = false;
         let mut refused: Option<NetlinkError> = None;
         let mut refusals = 0;
         while self.receive()? {
-            for message in messages(&self.buffer) {
+            for message in split_messages(&self.buffer) {
                 if message.kind != TYPE_ERROR {
                     continue;
                 }
@@ -272,7 +273,7 @@ impl Netlink {
                         sent: batch.len(),
                         index,
                         kind: if (index as usize) < batch.len() { batch.kind(index as usize) } else { 0 },
-                        reason: reason(errno, message.body),
+                        reason: format_error(errno, message.body),
                         errno,
                     });
                 }
@@ -300,17 +301,17 @@ impl Netlink {
             let mut state = State::default();
             let mut batch = Batch::default();
             batch.message(kind, DUMP, &fill);
-            self.discard();
+            self.discard_stale_responses();
             self.send(&batch)?;
             let (mut done, mut interrupted) = (false, false);
             while !done && self.receive()? {
-                for message in messages(&self.buffer) {
+                for message in split_messages(&self.buffer) {
                     interrupted |= message.flags & DUMP_INTERRUPTED != 0;
                     match message.kind {
                         TYPE_DONE => done = true,
                         TYPE_ERROR => {
                             let errno = -read_i32(message.body, 0).unwrap_or(0);
-                            let reason = reason(errno, message.body);
+                            let reason = format_error(errno, message.body);
                             return Err(NetlinkError::Refused { refused: 1, sent: 1, index: 0, kind, reason, errno });
                         }
                         _ => each(&mut state, message.body),
@@ -358,35 +359,41 @@ impl Netlink {
 
     /// Discards responses left by an aborted exchange. This also clears an overrun, which is
     /// reported only once.
-    fn discard(&mut self) {
+    fn discard_stale_responses(&mut self) {
         while !matches!(self.receive(), Ok(false)) {}
     }
 }
 
-struct Received<'a> {
+/// A message from the kernel.
+struct ReceivedMessage<'a> {
     kind: u16,
     flags: u16,
     sequence: u32,
     body: &'a [u8],
 }
 
-fn messages(bytes: &[u8]) -> impl Iterator<Item = Received<'_>> {
+/// Iterates over the messages in a datagram, stopping at the first truncated one.
+fn split_messages(bytes: &[u8]) -> impl Iterator<Item = ReceivedMessage<'_>> {
     let mut rest = bytes;
     std::iter::from_fn(move || {
         let length = read_i32(rest, 0)? as u32 as usize;
         let body = rest.get(HEADER_BYTES..length)?;
-        let message =
-            Received { kind: read_u16(rest, 4)?, flags: read_u16(rest, 6)?, sequence: read_i32(rest, 8)? as u32, body };
+        let message = ReceivedMessage {
+            kind: read_u16(rest, 4)?,
+            flags: read_u16(rest, 6)?,
+            sequence: read_i32(rest, 8)? as u32,
+            body,
+        };
         rest = rest.get(length.next_multiple_of(4)..).unwrap_or(&[]);
         Some(message)
     })
 }
 
 /// Formats an error, with the kernel's explanation if one follows the echoed message header.
-fn reason(errno: i32, body: &[u8]) -> String {
+fn format_error(errno: i32, body: &[u8]) -> String {
     let message = io::Error::from_raw_os_error(errno).to_string();
-    let explained = body.get(4 + HEADER_BYTES..).and_then(|extended| attribute(extended, 1));
-    match explained {
+    let explanation = body.get(4 + HEADER_BYTES..).and_then(|extended| attribute(extended, 1));
+    match explanation {
         Some(text) => format!("{message} ({})", String::from_utf8_lossy(text).trim_end_matches('\0')),
         None => message,
     }
@@ -411,7 +418,7 @@ mod tests {
             m.text(1, "abc");
             m.nested(2, |m| m.be32(3, 0x0102_0304));
         });
-        let message = messages(&batch.bytes).next().expect("one message");
+        let message = split_messages(&batch.bytes).next().expect("one message");
         assert_eq!(message.kind, 7);
         assert_eq!(message.flags, REQUEST);
         assert_eq!(attribute(message.body, 1), Some(&b"abc\0"[..]));
@@ -424,7 +431,7 @@ mod tests {
     fn garbage_ends_the_iteration_and_never_panics() {
         for bytes in [&[][..], &[1], &[3, 0, 1, 0], &[255, 255, 1, 0, 5], &[0; 16], &[0xff; 40]] {
             assert!(attributes(bytes).take(100).count() < 100);
-            assert!(messages(bytes).take(100).count() < 100);
+            assert!(split_messages(bytes).take(100).count() < 100);
         }
     }
 }

@@ -71,7 +71,7 @@ impl Iptables {
             .spawn()
             .map_err(failed)?;
         let mut input = child.stdin.take().expect("standard input was asked for");
-        let sent = input.write_all(table(blocked).as_bytes());
+        let sent = input.write_all(render_table(blocked).as_bytes());
         drop(input);
         let output = child.wait_with_output().map_err(failed)?;
         check("iptables-restore rejected the table", output)?;
@@ -140,7 +140,7 @@ fn check(what: &'static str, output: Output) -> Result<Output, FirewallError> {
 }
 
 /// Returns the complete filter table in the format of `iptables-restore`.
-fn table(blocked: &BTreeSet<AddressPair>) -> String {
+fn render_table(blocked: &BTreeSet<AddressPair>) -> String {
     let sources: BTreeSet<Ipv4Addr> = blocked.iter().map(|&(source, _)| source).collect();
     let mut text = "*filter\n:INPUT ACCEPT\n:FORWARD ACCEPT\n:OUTPUT ACCEPT\n:hearsay -\n".to_string();
     let mut rules = "-A FORWARD -j hearsay\n-A OUTPUT -j hearsay\n".to_string();
@@ -182,8 +182,11 @@ mod tests {
     #[test]
     fn a_table_has_one_chain_for_each_source() {
         let address = |last| Ipv4Addr::new(10, 66, 0, last);
-        let table =
-            table(&BTreeSet::from([(address(1), address(2)), (address(1), address(3)), (address(2), address(1))]));
+        let table = render_table(&BTreeSet::from([
+            (address(1), address(2)),
+            (address(1), address(3)),
+            (address(2), address(1)),
+        ]));
         assert_eq!(table.matches("-A hearsay -s").count(), 2, "{table}");
         assert_eq!(table.matches("-j DROP").count(), 3, "{table}");
         assert!(table.starts_with("*filter\n") && table.ends_with("COMMIT\n"));

@@ -40,23 +40,26 @@ const DROPPED: &str = "dropped";
 const DROPPED_ID: u32 = 2;
 const CUT: &str = "cut";
 
+// Protocol numbers from the kernel's netfilter headers. Bare numbers in the functions below are
+// attribute types from `nf_tables.h`.
 const SUBSYSTEM: u16 = 10;
 const BATCH_BEGIN: u16 = 0x10;
 const BATCH_END: u16 = 0x11;
 const FAMILY_IPV4: u8 = 2;
 const FAMILY_BYTES: usize = 4;
 
-const fn kind(message: u16) -> u16 {
+/// Returns the netlink message type of an nftables message.
+const fn message_type(message: u16) -> u16 {
     SUBSYSTEM << 8 | message
 }
-const NEW_TABLE: u16 = kind(0);
-const DELETE_TABLE: u16 = kind(2);
-const NEW_CHAIN: u16 = kind(3);
-const NEW_RULE: u16 = kind(6);
-const NEW_SET: u16 = kind(9);
-const NEW_ELEMENTS: u16 = kind(12);
-const GET_ELEMENTS: u16 = kind(13);
-const DELETE_ELEMENTS: u16 = kind(14);
+const NEW_TABLE: u16 = message_type(0);
+const DELETE_TABLE: u16 = message_type(2);
+const NEW_CHAIN: u16 = message_type(3);
+const NEW_RULE: u16 = message_type(6);
+const NEW_SET: u16 = message_type(9);
+const NEW_ELEMENTS: u16 = message_type(12);
+const GET_ELEMENTS: u16 = message_type(13);
+const DELETE_ELEMENTS: u16 = message_type(14);
 
 /// Attributes of element lists.
 const LIST_TABLE: u16 = 1;
@@ -89,6 +92,7 @@ const HOOK_OUTPUT: u32 = 3;
 /// The nftables firewall of one network namespace.
 pub struct Nftables {
     netlink: Netlink,
+    /// The pairs that are currently blocked.
     active: BTreeSet<AddressPair>,
     pairs_max: usize,
 }
@@ -96,39 +100,45 @@ pub struct Nftables {
 impl Nftables {
     /// Creates the table with no blocked pairs, replacing any existing table of that name.
     pub fn open(pairs_max: usize) -> Result<Nftables, FirewallError> {
-        let mut netlink =
-            Netlink::open(NETLINK_NETFILTER).map_err(refused("cannot open a netlink connection to the kernel"))?;
+        let mut netlink = Netlink::open(NETLINK_NETFILTER)
+            .map_err(firewall_error("cannot open a netlink connection to the kernel"))?;
         let mut batch = Batch::default();
         // Creating the table first lets the deletion succeed whether or not it existed.
         for message in [NEW_TABLE, DELETE_TABLE, NEW_TABLE] {
-            object(&mut batch, message, CREATE, |m| m.text(1, TABLE));
+            append_object(&mut batch, message, CREATE, |writer| writer.text(1, TABLE));
         }
         // The capacity is doubled because a change may hold the old and the new pairs at once.
-        object(&mut batch, NEW_SET, CREATE, |m| define_set(m, (BLOCKED, BLOCKED_ID), 0, pairs_max * 2));
-        object(&mut batch, NEW_SET, CREATE, |m| define_set(m, (DROPPED, DROPPED_ID), SET_FLAG_DYNAMIC, COUNTERS_MAX));
-        object(&mut batch, NEW_CHAIN, CREATE, |m| define_chain(m, CUT, None));
-        object(&mut batch, NEW_RULE, CREATE | APPEND, |m| define_rule(m, CUT, &[&load_addresses, &count]));
-        object(&mut batch, NEW_RULE, CREATE | APPEND, |m| define_rule(m, CUT, &[&drop_packet]));
+        append_object(&mut batch, NEW_SET, CREATE, |writer| {
+            define_set(writer, (BLOCKED, BLOCKED_ID), 0, pairs_max * 2)
+        });
+        append_object(&mut batch, NEW_SET, CREATE, |writer| {
+            define_set(writer, (DROPPED, DROPPED_ID), SET_FLAG_DYNAMIC, COUNTERS_MAX)
+        });
+        append_object(&mut batch, NEW_CHAIN, CREATE, |writer| define_chain(writer, CUT, None));
+        append_object(&mut batch, NEW_RULE, CREATE | APPEND, |writer| {
+            define_rule(writer, CUT, &[&load_addresses, &count_packet])
+        });
+        append_object(&mut batch, NEW_RULE, CREATE | APPEND, |writer| define_rule(writer, CUT, &[&drop_packet]));
         for (chain, hook) in [("forward", HOOK_FORWARD), ("output", HOOK_OUTPUT)] {
-            object(&mut batch, NEW_CHAIN, CREATE, |m| define_chain(m, chain, Some(hook)));
-            let expressions: [Expression<'_>; 3] = [&load_addresses, &look_up, &jump_to_cut];
-            object(&mut batch, NEW_RULE, CREATE | APPEND, |m| define_rule(m, chain, &expressions));
+            append_object(&mut batch, NEW_CHAIN, CREATE, |writer| define_chain(writer, chain, Some(hook)));
+            let expressions: [Expression<'_>; 3] = [&load_addresses, &look_up_blocked, &jump_to_cut];
+            append_object(&mut batch, NEW_RULE, CREATE | APPEND, |writer| define_rule(writer, chain, &expressions));
         }
-        transact(&mut netlink, batch)
-            .map_err(refused("cannot create the table (try `modprobe nf_tables` or --firewall iptables)"))?;
+        commit_transaction(&mut netlink, batch)
+            .map_err(firewall_error("cannot create the table (try `modprobe nf_tables` or --firewall iptables)"))?;
         Ok(Nftables { netlink, active: BTreeSet::new(), pairs_max })
     }
 
     /// Unblocks pairs and blocks others in one transaction.
-    fn change(&mut self, removed: &[AddressPair], new: &[AddressPair]) -> Result<(), NetlinkError> {
+    fn update_blocked(&mut self, removed: &[AddressPair], new: &[AddressPair]) -> Result<(), NetlinkError> {
         let mut batch = Batch::default();
         for (message, flags, pairs) in [(DELETE_ELEMENTS, 0, removed), (NEW_ELEMENTS, CREATE, new)] {
             for pairs in pairs.chunks(ELEMENTS_PER_MESSAGE) {
-                object(&mut batch, message, flags, |m| list_elements(m, pairs));
+                append_object(&mut batch, message, flags, |writer| list_elements(writer, pairs));
             }
         }
         if batch.len() > 0 {
-            transact(&mut self.netlink, batch)?;
+            commit_transaction(&mut self.netlink, batch)?;
             for pair in removed {
                 self.active.remove(pair);
             }
@@ -137,11 +147,12 @@ impl Nftables {
         Ok(())
     }
 
-    fn elements(&mut self, set: &str) -> Result<BTreeMap<AddressPair, u64>, NetlinkError> {
-        let request = |m: &mut Writer<'_>| {
-            family(m, 0);
-            m.text(LIST_TABLE, TABLE);
-            m.text(LIST_SET, set);
+    /// Reads the pairs in the set named `set` from the kernel, each with its packet count.
+    fn read_set(&mut self, set: &str) -> Result<BTreeMap<AddressPair, u64>, NetlinkError> {
+        let request = |writer: &mut Writer<'_>| {
+            write_family_header(writer, 0);
+            writer.text(LIST_TABLE, TABLE);
+            writer.text(LIST_SET, set);
         };
         self.netlink.dump(GET_ELEMENTS, request, |found: &mut BTreeMap<AddressPair, u64>, body| {
             let list = body.get(FAMILY_BYTES..).and_then(|body| attribute(body, LIST_ELEMENTS)).unwrap_or(&[]);
@@ -161,162 +172,172 @@ impl Firewall for Nftables {
         }
         let removed: Vec<AddressPair> = self.active.difference(blocked).copied().collect();
         let new: Vec<AddressPair> = blocked.difference(&self.active).copied().collect();
-        let changed = match self.change(&removed, &new) {
+        let changed = match self.update_blocked(&removed, &new) {
             // Add the new pairs first, so that intermediate states block too much rather than too
             // little.
-            Err(error) if error.is_too_long() => new
-                .chunks(ELEMENTS_PER_PART)
-                .try_for_each(|new| self.change(&[], new))
-                .and_then(|()| removed.chunks(ELEMENTS_PER_PART).try_for_each(|removed| self.change(removed, &[]))),
+            Err(error) if error.is_too_long() => {
+                new.chunks(ELEMENTS_PER_PART).try_for_each(|new| self.update_blocked(&[], new)).and_then(|()| {
+                    removed.chunks(ELEMENTS_PER_PART).try_for_each(|removed| self.update_blocked(removed, &[]))
+                })
+            }
             changed => changed,
         };
-        changed.map_err(refused("cannot update the blocked address pairs"))
+        changed.map_err(firewall_error("cannot update the blocked address pairs"))
     }
 
     fn blocked(&mut self) -> Result<BTreeSet<AddressPair>, FirewallError> {
-        let elements = self.elements(BLOCKED).map_err(refused("cannot read the blocked address pairs"))?;
+        let elements = self.read_set(BLOCKED).map_err(firewall_error("cannot read the blocked address pairs"))?;
         Ok(elements.into_keys().collect())
     }
 
     fn drops(&mut self) -> Result<BTreeMap<AddressPair, u64>, FirewallError> {
-        self.elements(DROPPED).map_err(refused("cannot read the counters"))
+        self.read_set(DROPPED).map_err(firewall_error("cannot read the counters"))
     }
 }
 
-fn refused(what: &'static str) -> impl Fn(NetlinkError) -> FirewallError {
+/// Returns a function that wraps a netlink error with a description of the failed action.
+fn firewall_error(what: &'static str) -> impl Fn(NetlinkError) -> FirewallError {
     move |error| FirewallError::Nftables { what, reason: error.to_string() }
 }
 
 /// Appends a message about an object of the IPv4 family, opening the transaction before the first.
-fn object(batch: &mut Batch, kind: u16, flags: u16, fill: impl FnOnce(&mut Writer<'_>)) {
+fn append_object(batch: &mut Batch, kind: u16, flags: u16, fill: impl FnOnce(&mut Writer<'_>)) {
     if batch.len() == 0 {
-        batch.message(BATCH_BEGIN, 0, |m| family(m, SUBSYSTEM));
+        batch.message(BATCH_BEGIN, 0, |writer| write_family_header(writer, SUBSYSTEM));
     }
-    batch.message(kind, flags, |m| {
-        family(m, 0);
-        fill(m);
+    batch.message(kind, flags, |writer| {
+        write_family_header(writer, 0);
+        fill(writer);
     });
 }
 
 /// Closes the transaction and sends it.
-fn transact(netlink: &mut Netlink, mut batch: Batch) -> Result<(), NetlinkError> {
+fn commit_transaction(netlink: &mut Netlink, mut batch: Batch) -> Result<(), NetlinkError> {
     let last = batch.len() - 1;
-    batch.message(BATCH_END, 0, |m| family(m, SUBSYSTEM));
+    batch.message(BATCH_END, 0, |writer| write_family_header(writer, SUBSYSTEM));
     // Only newer kernels acknowledge the end of a batch. The acknowledgment of the last change also
     // arrives after the commit.
     netlink.execute(batch, last)
 }
 
-fn family(m: &mut Writer<'_>, resource: u16) {
+/// Writes the `nfgenmsg` header with which every netfilter message begins.
+fn write_family_header(writer: &mut Writer<'_>, resource: u16) {
     let [high, low] = resource.to_be_bytes();
-    m.fixed(&[if resource == 0 { FAMILY_IPV4 } else { 0 }, 0, high, low]);
+    writer.fixed(&[if resource == 0 { FAMILY_IPV4 } else { 0 }, 0, high, low]);
 }
 
-fn define_set(m: &mut Writer<'_>, (name, id): (&str, u32), flags: u32, elements_max: usize) {
+/// Defines a set of address pairs with a capacity of `elements_max`.
+fn define_set(writer: &mut Writer<'_>, (name, id): (&str, u32), flags: u32, elements_max: usize) {
     // nft numbers ipv4_addr as 7 and shifts concatenations by six bits. The type matters only when
     // a person lists the set.
     const PAIR_OF_ADDRESSES: u32 = 7 << 6 | 7;
-    m.text(1, TABLE);
-    m.text(2, name);
-    m.be32(3, flags);
-    m.be32(4, PAIR_OF_ADDRESSES);
-    m.be32(5, ADDRESSES_BYTES);
+    writer.text(1, TABLE);
+    writer.text(2, name);
+    writer.be32(3, flags);
+    writer.be32(4, PAIR_OF_ADDRESSES);
+    writer.be32(5, ADDRESSES_BYTES);
     // Declaring the size selects a fixed-size hash table, which never resizes.
-    m.nested(9, |m| m.be32(1, u32::try_from(elements_max.max(1)).unwrap_or(u32::MAX)));
-    m.be32(10, id);
+    writer.nested(9, |writer| writer.be32(1, u32::try_from(elements_max.max(1)).unwrap_or(u32::MAX)));
+    writer.be32(10, id);
 }
 
 /// Defines a chain that is attached to a netfilter hook or, without one, serves as a jump target.
-fn define_chain(m: &mut Writer<'_>, name: &str, hook: Option<u32>) {
-    m.text(1, TABLE);
-    m.text(3, name);
+fn define_chain(writer: &mut Writer<'_>, name: &str, hook: Option<u32>) {
+    writer.text(1, TABLE);
+    writer.text(3, name);
     if let Some(hook) = hook {
-        m.nested(4, |m| {
-            m.be32(1, hook);
-            m.be32(2, 0);
+        writer.nested(4, |writer| {
+            writer.be32(1, hook);
+            writer.be32(2, 0);
         });
-        m.text(7, "filter");
+        writer.text(7, "filter");
     }
 }
 
+/// A function that writes one expression of a rule.
 type Expression<'a> = &'a dyn Fn(&mut Writer<'_>);
 
-fn define_rule(m: &mut Writer<'_>, chain: &str, expressions: &[Expression<'_>]) {
-    m.text(1, TABLE);
-    m.text(2, chain);
-    m.nested(4, |m| expressions.iter().for_each(|expression| m.nested(1, expression)));
+/// Defines a rule in `chain` that evaluates `expressions` in order.
+fn define_rule(writer: &mut Writer<'_>, chain: &str, expressions: &[Expression<'_>]) {
+    writer.text(1, TABLE);
+    writer.text(2, chain);
+    writer.nested(4, |writer| expressions.iter().for_each(|expression| writer.nested(1, expression)));
 }
 
 /// Writes `ip saddr . ip daddr` as one load, because the addresses are adjacent in the header.
-fn load_addresses(m: &mut Writer<'_>) {
+fn load_addresses(writer: &mut Writer<'_>) {
     const NETWORK_HEADER: u32 = 1;
     const ADDRESSES_OFFSET: u32 = 12;
-    expression(m, "payload", |m| {
-        m.be32(1, REGISTER);
-        m.be32(2, NETWORK_HEADER);
-        m.be32(3, ADDRESSES_OFFSET);
-        m.be32(4, ADDRESSES_BYTES);
+    expression(writer, "payload", |writer| {
+        writer.be32(1, REGISTER);
+        writer.be32(2, NETWORK_HEADER);
+        writer.be32(3, ADDRESSES_OFFSET);
+        writer.be32(4, ADDRESSES_BYTES);
     });
 }
 
 /// Writes the lookup in `@blocked`.
-fn look_up(m: &mut Writer<'_>) {
-    expression(m, "lookup", |m| {
-        m.text(1, BLOCKED);
-        m.be32(2, REGISTER);
-        m.be32(4, BLOCKED_ID);
+fn look_up_blocked(writer: &mut Writer<'_>) {
+    expression(writer, "lookup", |writer| {
+        writer.text(1, BLOCKED);
+        writer.be32(2, REGISTER);
+        writer.be32(4, BLOCKED_ID);
     });
 }
 
 /// Writes `add @dropped { ... counter }`.
-fn count(m: &mut Writer<'_>) {
+fn count_packet(writer: &mut Writer<'_>) {
     // Adding an existing element also increments its counter. The update operation is only needed
     // for sets with a timeout.
     const ADD: u32 = 0;
-    expression(m, "dynset", |m| {
-        m.text(1, DROPPED);
-        m.be32(2, DROPPED_ID);
-        m.be32(3, ADD);
-        m.be32(4, REGISTER);
-        m.nested(7, |m| expression(m, "counter", |_| ()));
+    expression(writer, "dynset", |writer| {
+        writer.text(1, DROPPED);
+        writer.be32(2, DROPPED_ID);
+        writer.be32(3, ADD);
+        writer.be32(4, REGISTER);
+        writer.nested(7, |writer| expression(writer, "counter", |_| ()));
     });
 }
 
-fn jump_to_cut(m: &mut Writer<'_>) {
+/// Writes `jump cut`, which continues in the chain that counts and drops the packet.
+fn jump_to_cut(writer: &mut Writer<'_>) {
     const JUMP: i32 = -3;
-    verdict(m, |m| {
-        m.be32(1, JUMP as u32);
-        m.text(2, CUT);
+    write_verdict(writer, |writer| {
+        writer.be32(1, JUMP as u32);
+        writer.text(2, CUT);
     });
 }
 
-fn drop_packet(m: &mut Writer<'_>) {
+fn drop_packet(writer: &mut Writer<'_>) {
     const DROP: u32 = 0;
-    verdict(m, |m| m.be32(1, DROP));
+    write_verdict(writer, |writer| writer.be32(1, DROP));
 }
 
-fn verdict(m: &mut Writer<'_>, fill: impl FnOnce(&mut Writer<'_>)) {
+/// Writes a verdict, such as `drop` or `jump`, whose attributes `fill` supplies.
+fn write_verdict(writer: &mut Writer<'_>, fill: impl FnOnce(&mut Writer<'_>)) {
     const VERDICT_REGISTER: u32 = 0;
-    expression(m, "immediate", |m| {
-        m.be32(1, VERDICT_REGISTER);
-        m.nested(2, |m| m.nested(2, fill));
+    expression(writer, "immediate", |writer| {
+        writer.be32(1, VERDICT_REGISTER);
+        writer.nested(2, |writer| writer.nested(2, fill));
     });
 }
 
-fn expression(m: &mut Writer<'_>, name: &str, fill: impl FnOnce(&mut Writer<'_>)) {
-    m.text(EXPRESSION_NAME, name);
-    m.nested(EXPRESSION_DATA, fill);
+/// Writes the expression called `name`, whose attributes `fill` supplies.
+fn expression(writer: &mut Writer<'_>, name: &str, fill: impl FnOnce(&mut Writer<'_>)) {
+    writer.text(EXPRESSION_NAME, name);
+    writer.nested(EXPRESSION_DATA, fill);
 }
 
-fn list_elements(m: &mut Writer<'_>, pairs: &[AddressPair]) {
-    m.text(LIST_TABLE, TABLE);
-    m.text(LIST_SET, BLOCKED);
-    m.nested(LIST_ELEMENTS, |m| {
+/// Writes `pairs` as a list of elements of the set `blocked`.
+fn list_elements(writer: &mut Writer<'_>, pairs: &[AddressPair]) {
+    writer.text(LIST_TABLE, TABLE);
+    writer.text(LIST_SET, BLOCKED);
+    writer.nested(LIST_ELEMENTS, |writer| {
         for (source, destination) in pairs {
             let mut key = [0; 8];
             key[..4].copy_from_slice(&source.octets());
             key[4..].copy_from_slice(&destination.octets());
-            m.nested(ELEMENT, |m| m.nested(ELEMENT_KEY, |m| m.bytes(DATA_VALUE, &key)));
+            writer.nested(ELEMENT, |writer| writer.nested(ELEMENT_KEY, |writer| writer.bytes(DATA_VALUE, &key)));
         }
     });
 }
@@ -342,7 +363,7 @@ mod tests {
         // `list_elements` asserts the 65,535 bytes; this is the largest list that `apply` hands it.
         let pairs = vec![(Ipv4Addr::LOCALHOST, Ipv4Addr::BROADCAST); ELEMENTS_PER_MESSAGE];
         let mut batch = Batch::default();
-        object(&mut batch, NEW_ELEMENTS, CREATE, |m| list_elements(m, &pairs));
+        append_object(&mut batch, NEW_ELEMENTS, CREATE, |writer| list_elements(writer, &pairs));
         assert!(batch.size_bytes() > 60_000);
     }
 

@@ -1,7 +1,8 @@
 //! Emulates degraded links between real processes.
 //!
-//! Packets of degraded pairs are routed into a TUN device ([`super::tun`], [`super::routes`]). A
-//! thread delays, drops or duplicates them and writes them back.
+//! A *pair* is a directed (source, destination) link. Packets of degraded pairs are routed into a
+//! TUN device, a virtual network interface that this process reads ([`super::tun`],
+//! [`super::routes`]). A thread delays, drops or duplicates the packets and writes them back.
 //!
 //! ```text
 //! n1 -> router --degraded pair--> TUN -> the emulator's queue -> TUN -> router -> n2
@@ -58,6 +59,7 @@ const POLL_INTERVAL_MAX: Duration = Duration::from_millis(20);
 const POLL_INTERVAL_MIN: Duration = Duration::from_micros(100);
 /// The delivery time of packets that wait for a paused node.
 const UNTIL_RESUMED: u64 = u64::MAX;
+// The offsets of the addresses in an IPv4 header, and the header's minimum size, in bytes.
 const IPV4_SOURCE: usize = 12;
 const IPV4_DESTINATION: usize = 16;
 const IPV4_HEADER_BYTES: usize = 20;
@@ -82,24 +84,32 @@ pub struct Emulator {
     shutdown: Arc<AtomicBool>,
     thread: Option<JoinHandle<()>>,
     routes: Routes,
+    /// The degraded pairs of each active fault, by fault ID.
     faults: BTreeMap<String, Vec<(Endpoint, Endpoint)>>,
 }
 
 /// The state shared with the emulator's thread.
 struct State {
+    /// The origin of all times in nanoseconds.
     began: Instant,
+    /// The fault ID and the link model of each degraded pair.
     lines: BTreeMap<AddressPair, (Arc<str>, Line<ChaCha12Rng>)>,
+    /// The packet statistics of each active fault, by fault ID.
     tallies: BTreeMap<Arc<str>, Tally>,
+    /// The queued packets, with the earliest delivery time first.
     held: BinaryHeap<Reverse<QueuedPacket>>,
     packets_received: u64,
     /// The addresses of paused nodes.
     paused: BTreeSet<Ipv4Addr>,
-    failed: Option<String>,
+    /// The reason why the thread exited, or `None` while it runs.
+    exit_reason: Option<String>,
 }
 
 /// A queued packet, ordered by delivery time and then by arrival.
 struct QueuedPacket {
+    /// The time at which the packet is due for delivery.
     out_ns: u64,
+    /// The packet's position in the order of arrival.
     number: u64,
     arrived_ns: u64,
     /// The fault that delays the packet, or `None` if its link has been restored.
@@ -122,15 +132,15 @@ impl Emulator {
             held: BinaryHeap::new(),
             packets_received: 0,
             paused: BTreeSet::new(),
-            failed: None,
+            exit_reason: None,
         };
         let (state, shutdown) = (Arc::new(Mutex::new(state)), Arc::new(AtomicBool::new(false)));
         let thread = {
             let (state, shutdown) = (Arc::clone(&state), Arc::clone(&shutdown));
             let emulate = move || {
-                let ended = run(&tun, &state, &shutdown);
+                let ended = run_emulator(&tun, &state, &shutdown);
                 let reason = ended.err().map_or_else(|| "it was shut down".to_owned(), |error| error.to_string());
-                lock(&state).failed = Some(reason);
+                lock(&state).exit_reason = Some(reason);
             };
             std::thread::Builder::new()
                 .name("bad-links".to_owned())
@@ -151,9 +161,9 @@ impl Emulator {
         pairs: &[(Endpoint, Endpoint)],
         conditions: LinkConditions,
     ) -> Result<(), LinkError> {
-        self.check()?;
+        self.ensure_running()?;
         {
-            let seed = stream(seed, "bad-links", fault_number(fault)).next_u64();
+            let seed = stream(seed, "bad-links", hash_fault_id(fault)).next_u64();
             let mut state = lock(&self.state);
             let shared: Arc<str> = fault.into();
             state.tallies.insert(Arc::clone(&shared), Tally::default());
@@ -174,7 +184,7 @@ impl Emulator {
     /// # Errors
     /// Returns an error if the kernel rejects the routes or the emulator has stopped.
     pub fn restore(&mut self, fault: &str) -> Result<Tally, LinkError> {
-        self.check()?;
+        self.ensure_running()?;
         let pairs = self.faults.remove(fault).expect("it was impaired before");
         self.routes.restore(&pairs).map_err(|error| LinkError::Routes(error.to_string()))?;
         let mut state = lock(&self.state);
@@ -198,7 +208,7 @@ impl Emulator {
 
     /// Notes that a node has resumed or exited, and schedules the packets held for it.
     pub fn goes_on(&self, node: NodeId) {
-        lock(&self.state).goes_on(addresses::endpoint(Endpoint::Node(node)));
+        lock(&self.state).release_packets_for(addresses::endpoint(Endpoint::Node(node)));
     }
 
     /// Returns whether the kernel's routing rules match the degraded pairs.
@@ -231,8 +241,9 @@ impl Emulator {
         true
     }
 
-    fn check(&self) -> Result<(), LinkError> {
-        match &lock(&self.state).failed {
+    /// Returns an error if the emulator's thread has exited.
+    fn ensure_running(&self) -> Result<(), LinkError> {
+        match &lock(&self.state).exit_reason {
             Some(reason) => Err(LinkError::Ended(reason.clone())),
             None if self.thread.as_ref().is_none_or(JoinHandle::is_finished) => {
                 Err(LinkError::Ended("its thread has exited".to_owned()))
@@ -246,30 +257,32 @@ impl Drop for Emulator {
     fn drop(&mut self) {
         self.shutdown.store(true, Ordering::Relaxed);
         if let Some(thread) = self.thread.take() {
-            // The thread checks the flag regularly. Callers learn of a panic through `check`.
+            // The thread checks the flag regularly. Callers learn of a panic through
+            // `ensure_running`.
             let _ = thread.join();
         }
     }
 }
 
-fn fault_number(fault: &str) -> u64 {
+/// Hashes a fault ID into the number that selects its random stream.
+fn hash_fault_id(fault: &str) -> u64 {
     fault.bytes().fold(0, |number: u64, byte| number.wrapping_mul(257).wrapping_add(u64::from(byte)))
 }
 
 /// The emulator's thread, which queues incoming packets and sends the due ones.
-fn run(tun: &Tun, state: &Mutex<State>, shutdown: &AtomicBool) -> io::Result<()> {
+fn run_emulator(tun: &Tun, state: &Mutex<State>, shutdown: &AtomicBool) -> io::Result<()> {
     let mut buffer = [0; PACKET_BYTES_MAX];
     let mut due = Vec::new();
     while !shutdown.load(Ordering::Relaxed) {
-        let timeout = lock(state).until_next();
-        let mut wanted = [PollFd::new(tun.as_fd(), PollFlags::POLLIN)];
-        match ppoll(&mut wanted, Some(TimeSpec::from_duration(timeout)), None) {
+        let timeout = lock(state).time_until_next_packet();
+        let mut poll_fds = [PollFd::new(tun.as_fd(), PollFlags::POLLIN)];
+        match ppoll(&mut poll_fds, Some(TimeSpec::from_duration(timeout)), None) {
             Ok(_) | Err(nix::errno::Errno::EINTR) => {}
             Err(errno) => return Err(errno.into()),
         }
         for _ in 0..READS_MAX {
             let Some(packet) = tun.read(&mut buffer)? else { break };
-            lock(state).take(packet);
+            lock(state).receive(packet);
         }
         // Hold the lock, so that no caller sees a packet that is neither queued nor counted as
         // sent.
@@ -288,7 +301,8 @@ impl State {
         u64::try_from(self.began.elapsed().as_nanos()).unwrap_or(u64::MAX)
     }
 
-    fn until_next(&self) -> Duration {
+    /// Returns how long the thread may sleep before the next packet is due.
+    fn time_until_next_packet(&self) -> Duration {
         match self.held.peek() {
             Some(Reverse(next)) => Duration::from_nanos(next.out_ns.saturating_sub(self.now_ns()))
                 .clamp(POLL_INTERVAL_MIN, POLL_INTERVAL_MAX),
@@ -297,12 +311,12 @@ impl State {
     }
 
     /// Applies the link's conditions to an incoming packet.
-    fn take(&mut self, packet: &[u8]) {
-        let Some(pair) = pair_of(packet) else { return };
+    fn receive(&mut self, packet: &[u8]) {
+        let Some(pair) = parse_address_pair(packet) else { return };
         let now_ns = self.now_ns();
         let Some((fault, line)) = self.lines.get_mut(&pair) else {
             // The link has just been restored.
-            return self.hold(now_ns, now_ns, None, packet);
+            return self.enqueue(now_ns, now_ns, None, packet);
         };
         let tally = self.tallies.get_mut(fault).expect("every degraded link belongs to an active fault");
         if self.held.len() >= QUEUED_MAX {
@@ -314,11 +328,12 @@ impl State {
         let Some(passage) = line.take(tally, now_ns, bytes) else { return };
         let fault = Arc::clone(fault);
         for _ in 0..=u32::from(passage.duplicated) {
-            self.hold(now_ns, passage.out_ns, Some(Arc::clone(&fault)), packet);
+            self.enqueue(now_ns, passage.out_ns, Some(Arc::clone(&fault)), packet);
         }
     }
 
-    fn hold(&mut self, arrived_ns: u64, out_ns: u64, fault: Option<Arc<str>>, packet: &[u8]) {
+    /// Queues a copy of `packet` for delivery at `out_ns`.
+    fn enqueue(&mut self, arrived_ns: u64, out_ns: u64, fault: Option<Arc<str>>, packet: &[u8]) {
         self.packets_received += 1;
         self.held.push(Reverse(QueuedPacket {
             out_ns,
@@ -329,6 +344,7 @@ impl State {
         }));
     }
 
+    /// Moves the packets that are due into `due`. Packets that wait for a paused node stay queued.
     fn take_due(&mut self, due: &mut Vec<QueuedPacket>) {
         let now_ns = self.now_ns();
         while self.held.peek().is_some_and(|Reverse(next)| next.out_ns <= now_ns) {
@@ -342,12 +358,16 @@ impl State {
         }
     }
 
+    /// Returns whether the packet's destination is paused and its link holds packets until it
+    /// resumes.
     fn waits_for_paused(&self, packet: &[u8]) -> bool {
-        let Some(pair) = pair_of(packet).filter(|pair| self.paused.contains(&pair.1)) else { return false };
+        let Some(pair) = parse_address_pair(packet).filter(|pair| self.paused.contains(&pair.1)) else { return false };
         self.lines.get(&pair).is_some_and(|(_, line)| line.waits_for_paused())
     }
 
-    fn goes_on(&mut self, node: Ipv4Addr) {
+    /// Notes that a paused node has resumed or exited, and schedules the packets that waited for
+    /// it.
+    fn release_packets_for(&mut self, node: Ipv4Addr) {
         if !self.paused.remove(&node) {
             return;
         }
@@ -356,7 +376,7 @@ impl State {
         let release_times: BTreeMap<AddressPair, u64> =
             incoming.map(|(pair, (_, line))| (*pair, line.goes_on(now_ns))).collect();
         let held = std::mem::take(&mut self.held).into_iter().map(|Reverse(mut held)| {
-            if let Some(release_ns) = pair_of(&held.packet).and_then(|pair| release_times.get(&pair)) {
+            if let Some(release_ns) = parse_address_pair(&held.packet).and_then(|pair| release_times.get(&pair)) {
                 held.out_ns = if held.out_ns == UNTIL_RESUMED { *release_ns } else { held.out_ns.max(*release_ns) };
             }
             Reverse(held)
@@ -377,7 +397,7 @@ impl State {
 }
 
 /// Returns a packet's source and destination, or `None` if it is not an IPv4 packet.
-fn pair_of(packet: &[u8]) -> Option<AddressPair> {
+fn parse_address_pair(packet: &[u8]) -> Option<AddressPair> {
     if packet.len() < IPV4_HEADER_BYTES || packet[0] >> 4 != 4 {
         return None;
     }
@@ -417,10 +437,10 @@ mod tests {
     fn only_complete_ipv4_headers_have_a_pair() {
         let mut packet = vec![0x45; IPV4_HEADER_BYTES];
         packet[IPV4_SOURCE..].copy_from_slice(&[10, 66, 0, 1, 10, 65, 0, 1]);
-        assert_eq!(pair_of(&packet), Some((Ipv4Addr::new(10, 66, 0, 1), Ipv4Addr::new(10, 65, 0, 1))));
-        assert_eq!(pair_of(&packet[..19]), None);
+        assert_eq!(parse_address_pair(&packet), Some((Ipv4Addr::new(10, 66, 0, 1), Ipv4Addr::new(10, 65, 0, 1))));
+        assert_eq!(parse_address_pair(&packet[..19]), None);
         packet[0] = 0x60;
-        assert_eq!(pair_of(&packet), None);
-        assert_eq!(pair_of(&[]), None);
+        assert_eq!(parse_address_pair(&packet), None);
+        assert_eq!(parse_address_pair(&[]), None);
     }
 }

@@ -1,8 +1,11 @@
 //! Injects and heals the `links` fault on real processes, and collects its evidence.
 //!
-//! The fault took effect if the measured delays, losses and duplicates match the plan. It is healed
-//! once the kernel has none of its rules, no packets are queued, and probes are about as fast as
-//! before the fault.
+//! A *pair* is a directed (source, destination) link, and a *probe* is a UDP packet that measures
+//! its latency.
+//!
+//! The fault took effect (`evidence.bit`) if the measured delays, losses and duplicates match the
+//! plan. It is healed once the kernel has none of its routing rules, no packets are queued, and
+//! probes are about as fast as before the fault.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -25,13 +28,16 @@ pub struct BadLinks {
     emulator: Emulator,
     probes: Probes,
     seed: u64,
+    /// The active faults, by fault ID.
     active: BTreeMap<String, ActiveImpairment>,
 }
 
+/// An active `links` fault.
 struct ActiveImpairment {
     pairs: Vec<Pair>,
     conditions: LinkConditions,
-    before: Option<Duration>,
+    /// The one-way latency before the fault, or `None` if no probe arrived.
+    latency_before: Option<Duration>,
 }
 
 impl BadLinks {
@@ -55,7 +61,7 @@ impl BadLinks {
         conditions: LinkConditions,
         blocked: &BTreeSet<Pair>,
     ) -> Result<(), LinkError> {
-        let before = self.probe(pairs, blocked)?;
+        let latency_before = self.measure_latency(pairs, blocked)?;
         let began = Instant::now();
         self.emulator.impair(self.seed, &evidence.fault, pairs, conditions)?;
         evidence.took(began.elapsed());
@@ -69,11 +75,12 @@ impl BadLinks {
             self.emulator.pairs(),
             if routes_match { "match" } else { "do NOT match" },
         ));
-        record_probe(evidence, "before", before);
+        record_probe(evidence, "before", latency_before);
         if !routes_match {
             evidence.bit = Some(false);
         }
-        self.active.insert(evidence.fault.clone(), ActiveImpairment { pairs: pairs.to_vec(), conditions, before });
+        self.active
+            .insert(evidence.fault.clone(), ActiveImpairment { pairs: pairs.to_vec(), conditions, latency_before });
         Ok(())
     }
 
@@ -82,13 +89,14 @@ impl BadLinks {
     /// # Errors
     /// Returns an error if a probe or the emulator fails, or the emulator stopped during the fault.
     pub fn heal(&mut self, evidence: &mut Evidence, blocked: &BTreeSet<Pair>) -> Result<(), LinkError> {
-        let ActiveImpairment { pairs, conditions, before } =
+        let ActiveImpairment { pairs, conditions, latency_before } =
             self.active.remove(&evidence.fault).expect("only active faults are healed");
         let began = Instant::now();
         let tally = self.emulator.restore(&evidence.fault)?;
         evidence.took(began.elapsed());
         let drained = self.emulator.drained_within(DRAINED_WITHIN);
         let routes_match = self.emulator.is_as_wanted()?;
+        // Record the packet statistics in the evidence.
         tally.tell(evidence);
         evidence.say(match (routes_match, self.emulator.pairs()) {
             (true, 0) => "The kernel confirms that no link is routed through the emulator.".to_owned(),
@@ -100,12 +108,12 @@ impl BadLinks {
         if !drained {
             evidence.say(format!("The emulator still held packets after {} s.", DRAINED_WITHIN.as_secs()));
         }
-        let after = self.probe(&pairs, blocked)?;
-        record_probe(evidence, "after", after);
+        let latency_after = self.measure_latency(&pairs, blocked)?;
+        record_probe(evidence, "after", latency_after);
         // If partitions block every pair, the kernel's routes are the only evidence.
-        let is_fast = match (before, after) {
-            (_, None) => !pairs.iter().any(|pair| open(pair, blocked)),
-            (before, Some(after)) => after <= before.unwrap_or_default() + PROBE_SLACK,
+        let is_fast = match (latency_before, latency_after) {
+            (_, None) => !pairs.iter().any(|pair| is_unblocked(pair, blocked)),
+            (latency_before, Some(latency_after)) => latency_after <= latency_before.unwrap_or_default() + PROBE_SLACK,
         };
         if !is_fast {
             evidence.say("The links are still slower than before the fault.");
@@ -125,16 +133,19 @@ impl BadLinks {
         self.emulator.goes_on(node);
     }
 
-    fn probe(&mut self, pairs: &[Pair], blocked: &BTreeSet<Pair>) -> Result<Option<Duration>, LinkError> {
-        let open: Vec<_> = pairs.iter().copied().filter(|pair| open(pair, blocked)).collect();
+    /// Measures the one-way latency of the pairs that are not blocked. Returns `None` if no probe
+    /// arrives.
+    fn measure_latency(&mut self, pairs: &[Pair], blocked: &BTreeSet<Pair>) -> Result<Option<Duration>, LinkError> {
+        let open: Vec<_> = pairs.iter().copied().filter(|pair| is_unblocked(pair, blocked)).collect();
         self.probes.one_way(&open).map_err(|error| LinkError::Probe(error.to_string()))
     }
 }
 
-fn open(pair: &Pair, blocked: &BTreeSet<Pair>) -> bool {
+fn is_unblocked(pair: &Pair, blocked: &BTreeSet<Pair>) -> bool {
     !blocked.contains(pair)
 }
 
+/// Records a probe's latency in the evidence. `when` is `before` or `after`.
 fn record_probe(evidence: &mut Evidence, when: &str, took: Option<Duration>) {
     match took {
         Some(took) => {

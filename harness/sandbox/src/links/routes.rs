@@ -73,7 +73,7 @@ impl Routes {
         for &(from, to) in pairs {
             let destinations = self.destinations.entry(from).or_default();
             if destinations.is_empty() {
-                rule(&mut batch, NEW_RULE, CREATE | EXCL, from);
+                build_rule(&mut batch, NEW_RULE, CREATE | EXCL, from);
             }
             destinations.insert(to);
         }
@@ -88,7 +88,7 @@ impl Routes {
             destinations.remove(to);
             if destinations.is_empty() {
                 self.destinations.remove(from);
-                rule(&mut rules, DELETE_RULE, 0, *from);
+                build_rule(&mut rules, DELETE_RULE, 0, *from);
             }
         }
         self.execute(rules)?;
@@ -117,7 +117,7 @@ impl Routes {
                 }
             },
         )?;
-        Ok(seen == self.destinations.keys().map(|&from| table(from)).collect())
+        Ok(seen == self.destinations.keys().map(|&from| table_number(from)).collect())
     }
 
     fn route(&self, from: Endpoint, to: Endpoint) -> RouteMessage {
@@ -125,7 +125,7 @@ impl Routes {
             .destination_prefix(addresses::endpoint(to), 32)
             .output_interface(self.device)
             .scope(RouteScope::Link)
-            .table_id(table(from))
+            .table_id(table_number(from))
             .build()
     }
 
@@ -137,17 +137,17 @@ impl Routes {
     }
 }
 
-fn table(from: Endpoint) -> u32 {
+fn table_number(from: Endpoint) -> u32 {
     TABLE_BASE + addresses::interface_index(from)
 }
 
-fn rule(batch: &mut Batch, kind: u16, flags: u16, from: Endpoint) {
+fn build_rule(batch: &mut Batch, kind: u16, flags: u16, from: Endpoint) {
     batch.message(kind, flags, |m| {
         // The fields are: family, two address lengths, type of service, table (too large for this
         // field), two reserved bytes, action and flags.
         m.fixed(&[FAMILY_IPV4, 0, 0, 0, 0, 0, 0, ACTION_TO_TABLE, 0, 0, 0, 0]);
         m.text(RULE_INTERFACE, &addresses::interface(from));
         m.bytes(RULE_PRIORITY, &PRIORITY.to_ne_bytes());
-        m.bytes(RULE_TABLE, &table(from).to_ne_bytes());
+        m.bytes(RULE_TABLE, &table_number(from).to_ne_bytes());
     });
 }
