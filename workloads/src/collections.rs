@@ -7,6 +7,9 @@
 //! The add replaces the value that was read. Under `dcc` it carries the read's context and merges
 //! the siblings. Under `lww` it overwrites concurrent adds. A removal also follows a read.
 //!
+//! `dcc` (dotted causal containers) is the conflict mode that keeps concurrent values. `lww` is the
+//! conflict mode in which the last write wins.
+//!
 //! Invariants: each element is added only once per run, and a separate random stream decides which
 //! adds are updates.
 

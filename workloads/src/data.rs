@@ -125,7 +125,7 @@ impl DataType {
         };
         match (self, written) {
             (DataType::Maelstrom(maelstrom), _) => maelstrom.operation(action, keys),
-            (DataType::Bank, _) => bank(&key, keys, written),
+            (DataType::Bank, _) => bank_operation(&key, keys, written),
             (DataType::Queue, Some(value)) => keyed("enqueue", number(value)),
             (DataType::Queue, None) if matches!(action, Action::Delete { .. }) => keyed("dequeue", Datum::Nil),
             // A queue workload has no planned reads except the final ones.
@@ -177,7 +177,7 @@ impl DataSpec {
 
 /// Returns a read of all accounts, or a transfer from `key` to another account. The accounts that
 /// are in use together form one bank, which is named after the first of them.
-fn bank(key: &str, keys: u32, written: Option<u64>) -> DataOperation {
+fn bank_operation(key: &str, keys: u32, written: Option<u64>) -> DataOperation {
     let mut accounts: Vec<String> = neighbours(key, keys, u64::from(keys)).chain([key.to_owned()]).collect();
     let value = match written {
         Some(value) => {

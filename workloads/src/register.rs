@@ -134,7 +134,7 @@ impl RegisterSpec {
                 .then(|| u16::try_from((first_sticky_node + client) % u32::from(nodes)).expect("below a u16"));
             self.generate_client(client, sticky_node, nodes, load_ms, seed, &keys, &mut operations);
         }
-        number_the_writes(&mut operations);
+        assign_write_values(&mut operations);
         operations
     }
 
@@ -238,7 +238,7 @@ fn key_name(key: u64) -> String {
 }
 
 /// Numbers the written values from 1 in time order, over all clients and keys.
-fn number_the_writes(operations: &mut [GeneratedOperation]) {
+fn assign_write_values(operations: &mut [GeneratedOperation]) {
     let mut order: Vec<usize> = (0..operations.len()).collect();
     order.sort_by_key(|&position| (operations[position].at_ms, operations[position].client));
     let mut next = 1;
