@@ -39,7 +39,7 @@ pub fn targets(fault: &Fault) -> String {
     match (fault.ring_change(), fault.pairs()) {
         (Some(RingChange::Replace { node, by }), _) => format!("{node} by {by}"),
         (Some(RingChange::Join(node) | RingChange::Retire(node)), _) => node.to_string(),
-        (None, Some(pairs)) => groups(pairs.pairs),
+        (None, Some(pairs)) => format_groups(pairs.pairs),
         (None, None) => match fault.processes() {
             nodes if nodes.len() > NODES_NAMED_MAX => format!("{} nodes", nodes.len()),
             nodes => list(nodes.iter()),
@@ -47,7 +47,9 @@ pub fn targets(fault: &Fault) -> String {
     }
 }
 
-fn groups(pairs: &[Pair]) -> String {
+/// Formats directed pairs as groups of nodes. `|` separates groups that are affected in both
+/// directions, and `>` groups that are affected in one direction.
+fn format_groups(pairs: &[Pair]) -> String {
     // Group the sources that are cut off from the same destinations: `n1 n2 > n3 n4`.
     let mut destinations: BTreeMap<Endpoint, Vec<Endpoint>> = BTreeMap::new();
     for &(from, to) in pairs {

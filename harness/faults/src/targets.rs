@@ -20,10 +20,13 @@ pub(super) trait Targets {
     /// Replaces the targets with different or fewer nodes.
     fn take_nodes(&mut self, _nodes: &[NodeId]) {}
 
+    /// Returns the targets if they are directed (source, destination) pairs, and otherwise an empty
+    /// slice.
     fn pairs(&self) -> &[Pair] {
         &[]
     }
 
+    /// Returns the same pairs as `pairs`, for modification.
     fn pairs_mut(&mut self) -> &mut [Pair] {
         &mut []
     }

@@ -7,10 +7,14 @@ use std::collections::{BTreeMap, VecDeque};
 /// The length of a step in nanoseconds.
 pub(crate) const STEP_NS: u64 = 100_000;
 
+/// A queue of future events, which also holds the virtual clock.
 #[derive(Debug)]
 pub(crate) struct Schedule<E> {
+    /// The pending events, by step number.
     steps: BTreeMap<u64, VecDeque<E>>,
+    /// The number of the current step.
     now: u64,
+    /// The number of pending events.
     waiting: usize,
 }
 

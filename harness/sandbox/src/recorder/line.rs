@@ -1,4 +1,4 @@
-//! The events that the recorder writes.
+//! The client events that the recorder writes to a run's history file, one JSON object per line.
 
 use hearsay_checkers::record::Record;
 use hearsay_checkers::{Event, EventType, export};
@@ -54,6 +54,7 @@ impl Line {
         self.kind() == EventType::Ok && !is_read
     }
 
+    /// Sets the event's position in the history and its time in nanoseconds.
     pub(super) fn stamp(&mut self, index: u64, time: u64) {
         match self {
             Line::Event(event) => (event.index, event.time) = (index, time),
@@ -61,6 +62,7 @@ impl Line {
         }
     }
 
+    /// Appends the event to `lines` as one line of JSON.
     pub(super) fn write(&self, lines: &mut Vec<u8>) {
         match self {
             Line::Event(event) => event.write_json_line(lines),
@@ -69,6 +71,7 @@ impl Line {
     }
 }
 
+/// Returns the key of a transaction's first operation, which has the form `[function, key, value]`.
 fn first_key(record: &Record) -> Option<&str> {
     record.value.as_list()?.first()?.as_list()?.get(1)?.as_name()
 }

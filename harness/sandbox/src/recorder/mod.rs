@@ -91,23 +91,29 @@ pub struct RecorderWriter {
     thread: std::thread::JoinHandle<Result<Summary, RecorderError>>,
 }
 
+/// The state that the clients share with the writer thread.
 #[derive(Debug)]
 struct Shared {
     path: PathBuf,
     start: Instant,
     buffer: Mutex<Buffer>,
+    /// Wakes the writer thread before its flush interval has passed.
     wake: Condvar,
+    /// Announces the error that stopped the recorder.
     failed: tokio::sync::watch::Sender<Option<RecorderError>>,
+    /// The number of events of each type, indexed by `count_index`.
     counts: [AtomicU64; 4],
     acknowledged_writes: AtomicU64,
     /// The number of events that the writer has handed to the kernel.
     written: AtomicU64,
 }
 
+/// The events that have not been written yet, and the recorder's status.
 #[derive(Debug, Default)]
 struct Buffer {
     events: Vec<Line>,
     next_index: u64,
+    /// Whether the recording has ended, so that no more events arrive.
     finished: bool,
     failure: Option<RecorderError>,
 }
@@ -117,6 +123,7 @@ impl Shared {
         self.buffer.lock().expect("nobody panics while holding the recorder's buffer")
     }
 
+    /// Stops the recorder permanently. Only the first error is kept.
     fn stop(&self, buffer: &mut Buffer, error: RecorderError) {
         if buffer.failure.is_none() {
             buffer.failure = Some(error.clone());
@@ -188,7 +195,7 @@ impl Recorder {
         buffer.next_index += 1;
         buffer.events.push(event);
         drop(buffer);
-        shared.counts[slot(kind)].fetch_add(1, Ordering::Relaxed);
+        shared.counts[count_index(kind)].fetch_add(1, Ordering::Relaxed);
         if acknowledges {
             shared.acknowledged_writes.fetch_add(1, Ordering::Relaxed);
         }
@@ -210,7 +217,7 @@ impl Recorder {
     /// Returns the operation counts so far.
     pub fn counts(&self) -> Counts {
         let [invoked, ok, fail, info] = [EventType::Invoke, EventType::Ok, EventType::Fail, EventType::Info]
-            .map(|kind| self.shared.counts[slot(kind)].load(Ordering::Relaxed));
+            .map(|kind| self.shared.counts[count_index(kind)].load(Ordering::Relaxed));
         Counts { invoked, ok, fail, info }
     }
 
@@ -229,7 +236,8 @@ impl Recorder {
     }
 }
 
-fn slot(kind: EventType) -> usize {
+/// Returns the index of an event type in `Shared::counts`.
+fn count_index(kind: EventType) -> usize {
     match kind {
         EventType::Invoke => 0,
         EventType::Ok => 1,
