@@ -1,3 +1,9 @@
+//! Builds checker input from the nodes' status after convergence: pending hints, the size of the
+//! dot logs, gossip counters and the result of a second anti-entropy exchange.
+//!
+//! The run collects this data only if the campaign uses a checker that needs it. Like
+//! [`super::convergence`], this module does no I/O.
+//!
 //! A *hint* is a write that a node stores for an unreachable replica. `dcc` (dotted causal
 //! containers) is the conflict mode that keeps concurrent values. In that mode, a *dot* identifies
 //! one write, and a node's *dot log* lists the writes that its peers may still lack.

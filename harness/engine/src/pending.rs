@@ -1,3 +1,6 @@
+//! Explains why a cluster did not converge: which keys differ on which nodes, which links are
+//! missing, and what the nodes' anti-entropy exchanges achieved.
+//!
 //! A cluster has *converged* when all replicas of each key store the same version. In an
 //! *anti-entropy exchange*, two replicas compare their Merkle trees and repair the differences.
 //! Like [`super::convergence`] and [`super::proof`], this module does no I/O.

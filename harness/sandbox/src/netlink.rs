@@ -1,6 +1,16 @@
 //! A minimal client for netlink, the Linux kernel's socket interface for network configuration. It
 //! sends a *batch* of many messages in one system call. A *dump* is a request that lists kernel
 //! objects, and an *attribute* is a typed field of a message.
+//!
+//! The network (NETLINK_ROUTE) and the firewall (NETLINK_NETFILTER) both need batching, which the
+//! request-response interface of the usual crates lacks. The kernel processes an entire buffer
+//! inside `send`, so all responses are ready when it returns and this module never blocks.
+//!
+//! Invariants:
+//! - Only the last message of a batch requests an acknowledgment, because a few hundred would
+//!   overflow the receive buffer. The kernel still reports errors for every message.
+//! - A batch counts as accepted only if that acknowledgment arrives.
+//! - An attribute never exceeds 65,535 bytes, because its length field has 16 bits.
 
 use std::io;
 
