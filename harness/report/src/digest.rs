@@ -29,10 +29,10 @@ pub fn render_digest(
     lattice: Option<&Lattice>,
     exit_code: u8,
 ) -> String {
-    fitted_digest(Layout::terminal(), title, notes, verdicts, lattice, exit_code)
+    render_with_layout(Layout::terminal(), title, notes, verdicts, lattice, exit_code)
 }
 
-fn fitted_digest(
+fn render_with_layout(
     layout: Layout,
     title: &str,
     notes: &[String],
@@ -47,7 +47,7 @@ fn fitted_digest(
         writeln!(text)?;
         match lattice {
             Some(lattice) => write_lattice(&mut text, lattice),
-            None => write_each(&mut text, verdicts),
+            None => write_unordered(&mut text, verdicts),
         }
     })();
     written.expect("a String takes all that is written");
@@ -55,23 +55,26 @@ fn fitted_digest(
     format!("{}\nverdict: {} (exit code {exit_code}){more}\n", layout.wrap(&text), worst_of(verdicts))
 }
 
+/// Writes the verdicts of models that are ordered by strength: the strongest that hold, and the
+/// clearest violation.
 fn write_lattice(out: &mut String, lattice: &Lattice) -> std::fmt::Result {
     let verdicts = lattice.verdicts();
-    let of = |model: &str| verdicts.iter().find(|verdict| verdict.checker == model).expect("each has a verdict");
+    let verdict_of =
+        |model: &str| verdicts.iter().find(|verdict| verdict.checker == model).expect("each has a verdict");
     let holds = lattice.strongest();
     let broken = lattice.weakest_broken();
     if let Some(first) = lattice.clearest_broken() {
-        writeln!(out, "{}", strongest_holding(&holds))?;
+        writeln!(out, "{}", describe_strongest(&holds))?;
         let above = match lattice.broken_above(first) {
             0 => String::new(),
             1 => ", and so is 1 stronger model".to_owned(),
             count => format!(", and so are {count} stronger models"),
         };
         writeln!(out, "`{first}` is violated{above}:")?;
-        write_reasons(out, of(first))?;
+        write_explanation(out, verdict_of(first))?;
         let others: Vec<&str> = broken.into_iter().filter(|model| *model != first).collect();
         if !others.is_empty() {
-            writeln!(out, "Also violated: {}.", quoted(&others))?;
+            writeln!(out, "Also violated: {}.", quote_list(&others))?;
         }
     } else if let [top, ..] = lattice.standings.as_slice()
         && top.judgement == Judgement::Holds
@@ -82,22 +85,23 @@ fn write_lattice(out: &mut String, lattice: &Lattice) -> std::fmt::Result {
             weaker => format!(", and so do all {weaker} weaker models"),
         };
         writeln!(out, "`{}` holds{implied}:", top.model)?;
-        write_reasons(out, of(top.model))?;
+        write_explanation(out, verdict_of(top.model))?;
     } else if !holds.is_empty() {
-        writeln!(out, "{}", strongest_holding(&holds))?;
+        writeln!(out, "{}", describe_strongest(&holds))?;
     }
     write_unknown(out, &verdicts)
 }
 
-fn strongest_holding(models: &[&str]) -> String {
+fn describe_strongest(models: &[&str]) -> String {
     match models {
         [] => "No model is known to hold.".to_owned(),
         [model] => format!("The strongest model that holds is `{model}`."),
-        several => format!("The strongest models that hold are {}.", quoted(several)),
+        several => format!("The strongest models that hold are {}.", quote_list(several)),
     }
 }
 
-fn write_each(out: &mut String, verdicts: &[Verdict]) -> std::fmt::Result {
+/// Writes the verdicts of models that have no order: violations first, then the models that hold.
+fn write_unordered(out: &mut String, verdicts: &[Verdict]) -> std::fmt::Result {
     let mut reported: Vec<&Verdict> = Vec::new();
     for verdict in verdicts.iter().filter(|verdict| verdict.judgement == Judgement::Violated) {
         // Skip the explanation if the same operations violate a model that was already reported.
@@ -109,12 +113,12 @@ fn write_each(out: &mut String, verdicts: &[Verdict]) -> std::fmt::Result {
             continue;
         }
         writeln!(out, "`{}` is violated:", verdict.checker)?;
-        write_reasons(out, verdict)?;
+        write_explanation(out, verdict)?;
         reported.push(verdict);
     }
     for verdict in verdicts.iter().filter(|verdict| verdict.judgement == Judgement::Holds) {
         writeln!(out, "`{}` holds:", verdict.checker)?;
-        write_reasons(out, verdict)?;
+        write_explanation(out, verdict)?;
     }
     write_unknown(out, verdicts)
 }
@@ -131,12 +135,12 @@ fn write_unknown(out: &mut String, verdicts: &[Verdict]) -> std::fmt::Result {
         }
     }
     for (reason, models) in reasons {
-        writeln!(out, "{}: {reason}", quoted(&models))?;
+        writeln!(out, "{}: {reason}", quote_list(&models))?;
     }
     Ok(())
 }
 
-fn write_reasons(out: &mut String, verdict: &Verdict) -> std::fmt::Result {
+fn write_explanation(out: &mut String, verdict: &Verdict) -> std::fmt::Result {
     for sentence in &verdict.explanation {
         writeln!(out, "  {sentence}")?;
     }
@@ -147,7 +151,7 @@ fn write_reasons(out: &mut String, verdict: &Verdict) -> std::fmt::Result {
 }
 
 /// Formats names as `` `a`, `b` and `c` ``.
-fn quoted(names: &[&str]) -> String {
+fn quote_list(names: &[&str]) -> String {
     let names: Vec<String> = names.iter().map(|name| format!("`{name}`")).collect();
     match names.split_last() {
         Some((last, rest)) if !rest.is_empty() => format!("{} and {last}", rest.join(", ")),
@@ -163,7 +167,7 @@ mod tests {
 
     fn digest(history: &str) -> String {
         let lattice = strongest(&dsl::case(history).expect("a history"), &CheckOptions::default());
-        let text = fitted_digest(Layout::default(), "title", &[], &lattice.verdicts(), Some(&lattice), 0);
+        let text = render_with_layout(Layout::default(), "title", &[], &lattice.verdicts(), Some(&lattice), 0);
         text.trim_start_matches("title\n\n").to_owned()
     }
 
@@ -187,7 +191,7 @@ mod tests {
         let case = dsl::case("p1 w x=5 [0..10]\np1 w x=7 [20..30]\np3 r x=7 [40..50]\np3 r x=5 [60..70]").unwrap();
         let lattice = strongest(&case, &CheckOptions::default());
         let notes = ["a long note ".repeat(20)];
-        let text = fitted_digest(Layout::with_width(60), "title", &notes, &lattice.verdicts(), Some(&lattice), 1);
+        let text = render_with_layout(Layout::with_width(60), "title", &notes, &lattice.verdicts(), Some(&lattice), 1);
         assert!(text.lines().all(|line| line.chars().count() <= 60), "{text}");
     }
 
@@ -195,7 +199,7 @@ mod tests {
     fn unordered_models_share_an_explanation() {
         let set = "0 :invoke :add 1\n0 :ok :add 1\n0 :invoke :read nil\n0 :ok :read []";
         let verdicts = judge(&dsl::case(set).unwrap(), &["set", "set-full"], &CheckOptions::default()).unwrap();
-        let text = fitted_digest(Layout::default(), "title", &[], &verdicts, None, 1);
+        let text = render_with_layout(Layout::default(), "title", &[], &verdicts, None, 1);
         assert!(text.contains("`set-full` is violated by the same operations as `set`."), "{text}");
     }
 }

@@ -1,4 +1,6 @@
-//! The report as text: the run's description first and the verdict last.
+//! Renders the report of a run as text, with the run's description first and the verdict last. A
+//! `JudgedVerdict` is a checker's verdict together with the verdict that the campaign expects. The
+//! `marks` of a report are the hit counts of its coverage probes.
 
 mod table;
 
@@ -40,7 +42,7 @@ pub fn render_brief(report: &RunReport) -> String {
 
 /// Returns a single line with a run's verdict, directory and replay command, for `--quiet`.
 pub fn verdict_line(report: &RunReport) -> String {
-    format!("{}; evidence: {}; replay: {}\n", run_verdict(report), report.directory, report.replay)
+    format!("{}; evidence: {}; replay: {}\n", format_verdict(report), report.directory, report.replay)
 }
 
 /// Renders the result of checking a stored run again, at the terminal's width.
@@ -64,20 +66,20 @@ impl Layout {
     /// Renders a run's report without its heading, which the command line prints before the run.
     /// With `verbose`, the report lists the coverage probes that were not hit.
     pub fn run_details(self, report: &RunReport, verbose: bool) -> String {
-        let mut text = Text::new(self);
+        let mut text = ReportWriter::new(self);
         text.faults(&report.faults);
         text.operations(report);
-        text.judged_verdicts(&report.verdicts);
+        text.add_verdict_table(&report.verdicts);
         text.problems(&report.problems);
         if !report.pending.is_empty() {
-            text.section("Still pending at the convergence deadline");
+            text.add_section("Still pending at the convergence deadline");
             report.pending.iter().for_each(|sentence| text.item(sentence));
         }
         for note in &report.notes {
-            text.section(&format!("note: {note}"));
+            text.add_section(&format!("note: {note}"));
         }
         if report.interrupted {
-            text.section("note: the run was interrupted, so only the operations recorded until then were checked");
+            text.add_section("note: the run was interrupted, so only the operations recorded until then were checked");
         }
         text.line("");
         if let Some(line) = if verbose { marks_line(&report.marks) } else { marks_count(&report.marks) } {
@@ -89,7 +91,7 @@ impl Layout {
         }
         text.line(&format!("evidence: {}", report.directory));
         text.line(&format!("replay: {}", report.replay));
-        text.end(&run_verdict(report))
+        text.end(&format_verdict(report))
     }
 
     fn run(self, report: &RunReport, verbose: bool) -> String {
@@ -106,14 +108,14 @@ impl Layout {
         problems: &[Problem],
         outcome: Outcome,
     ) -> String {
-        let mut text = Text::titled(self, title, notes);
-        text.judged_verdicts(verdicts);
+        let mut text = ReportWriter::with_title(self, title, notes);
+        text.add_verdict_table(verdicts);
         text.problems(problems);
         text.end(&format!("\nverdict: {} (exit code {})", outcome.words(), outcome.exit_code()))
     }
 
     fn verdicts(self, title: &str, notes: &[String], verdicts: &[Verdict], found: Judgement, exit_code: u8) -> String {
-        let mut text = Text::titled(self, title, notes);
+        let mut text = ReportWriter::with_title(self, title, notes);
         let mut table = Table::new(&["model", "verdict"], "evidence");
         for verdict in verdicts {
             table.add_row(vec![verdict.checker.clone(), verdict.judgement.to_string()], vec![evidence(verdict)]);
@@ -132,18 +134,18 @@ impl Layout {
 }
 
 /// A report that is being written.
-struct Text {
+struct ReportWriter {
     layout: Layout,
     out: String,
 }
 
-impl Text {
-    fn new(layout: Layout) -> Text {
-        Text { layout, out: String::new() }
+impl ReportWriter {
+    fn new(layout: Layout) -> ReportWriter {
+        ReportWriter { layout, out: String::new() }
     }
 
-    fn titled(layout: Layout, title: &str, notes: &[String]) -> Text {
-        let mut text = Text::new(layout);
+    fn with_title(layout: Layout, title: &str, notes: &[String]) -> ReportWriter {
+        let mut text = ReportWriter::new(layout);
         text.line(title);
         notes.iter().for_each(|note| text.line(note));
         text
@@ -154,7 +156,7 @@ impl Text {
         self.out.push('\n');
     }
 
-    fn section(&mut self, heading: &str) {
+    fn add_section(&mut self, heading: &str) {
         self.line(&format!("\n{heading}"));
     }
 
@@ -164,7 +166,7 @@ impl Text {
     }
 
     fn table(&mut self, heading: &str, table: &Table) {
-        self.section(heading);
+        self.add_section(heading);
         self.out.push_str(&table.render(self.layout));
     }
 
@@ -173,6 +175,7 @@ impl Text {
         format!("{}{verdict}\n", self.out)
     }
 
+    /// Adds the table of faults, with their times and evidence.
     fn faults(&mut self, faults: &[FaultReport]) {
         if faults.is_empty() {
             return;
@@ -194,6 +197,7 @@ impl Text {
         self.table("Faults", &table);
     }
 
+    /// Adds the table of operation counts and latencies per phase.
     fn operations(&mut self, report: &RunReport) {
         if report.operations.is_empty() {
             return;
@@ -224,16 +228,20 @@ impl Text {
         }
     }
 
-    fn judged_verdicts(&mut self, verdicts: &[JudgedVerdict]) {
+    /// Adds the table of verdicts, followed by the explanations that do not fit in it.
+    fn add_verdict_table(&mut self, verdicts: &[JudgedVerdict]) {
         if verdicts.is_empty() {
             return;
         }
         let mut table = Table::new(&["checker", "expected", "found"], "evidence");
         for judged in verdicts {
             let verdict = &judged.verdict;
-            let cells =
-                vec![verdict.checker.clone(), expected(judged.expectation).to_owned(), verdict.judgement.to_string()];
-            table.add_row(cells, vec![format!("{}{}", flag(judged), evidence(verdict))]);
+            let cells = vec![
+                verdict.checker.clone(),
+                expectation_label(judged.expectation).to_owned(),
+                verdict.judgement.to_string(),
+            ];
+            table.add_row(cells, vec![format!("{}{}", attention_prefix(judged), evidence(verdict))]);
         }
         self.table("Verdicts", &table);
         for judged in verdicts.iter().filter(|judged| needs_explanation(judged)) {
@@ -243,13 +251,13 @@ impl Text {
 
     fn problems(&mut self, problems: &[Problem]) {
         if !problems.is_empty() {
-            self.section("Problems");
+            self.add_section("Problems");
             problems.iter().for_each(|problem| self.item(&problem.message));
         }
     }
 
     fn explanation(&mut self, verdict: &Verdict) {
-        self.section(&format!("{}: {}", verdict.checker, verdict.judgement));
+        self.add_section(&format!("{}: {}", verdict.checker, verdict.judgement));
         verdict.explanation.iter().for_each(|sentence| self.item(sentence));
         if verdict.violations > 1 {
             self.item(&format!("(This is the clearest of {} violations.)", verdict.violations));
@@ -258,12 +266,13 @@ impl Text {
     }
 }
 
-fn run_verdict(report: &RunReport) -> String {
+fn format_verdict(report: &RunReport) -> String {
     let planted = report.planted.as_ref().map_or(String::new(), |bug| format!(", with the planted bug {bug}"));
     format!("verdict: {} (exit code {}){planted}", report.outcome.words(), report.exit_code)
 }
 
-/// Returns the evidence that a fault took effect and, if it was injected, that it was healed.
+/// Returns the evidence that a fault took effect (`bit`) and, if it was injected, that it was
+/// healed. `left_out` means that the fault was skipped.
 fn fault_evidence(fault: &FaultReport) -> Vec<String> {
     let labeled =
         |label: &str, is_verified: bool, evidence: &str| match evidence.char_indices().nth(UNVERIFIED_CHARS_MAX) {
@@ -281,7 +290,7 @@ fn seconds(nanoseconds: u64) -> String {
     format!("{:.1}", nanoseconds as f64 / 1e9)
 }
 
-fn expected(expectation: Expectation) -> &'static str {
+fn expectation_label(expectation: Expectation) -> &'static str {
     match expectation {
         Expectation::Holds => "holds",
         Expectation::Violated => "violated",
@@ -290,7 +299,7 @@ fn expected(expectation: Expectation) -> &'static str {
 }
 
 /// Returns the prefix that draws attention to a verdict that fails the run.
-fn flag(judged: &JudgedVerdict) -> &'static str {
+fn attention_prefix(judged: &JudgedVerdict) -> &'static str {
     match (judged.expectation, judged.outcome) {
         (Expectation::Any, _) | (_, Outcome::AsExpected) => "",
         (_, Outcome::Unknown) => "UNKNOWN: ",

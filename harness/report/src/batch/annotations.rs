@@ -1,4 +1,5 @@
-//! Renders findings as GitHub Actions workflow commands: `::error title=TITLE::MESSAGE`.
+//! Renders the findings (unexpected results) of a batch of runs, a [`Night`], as GitHub Actions
+//! workflow commands: `::error title=TITLE::MESSAGE`.
 
 use super::{Night, Row};
 
@@ -9,10 +10,10 @@ const MESSAGE_CHARS_MAX: usize = 1_000;
 
 /// Returns one annotation for each of the worst findings, or an empty string if there are none.
 pub fn annotations(batch: &Night) -> String {
-    batch.rows().iter().take(ANNOTATIONS_MAX).map(annotation).collect()
+    batch.rows().iter().take(ANNOTATIONS_MAX).map(format_annotation).collect()
 }
 
-fn annotation(row: &Row<'_>) -> String {
+fn format_annotation(row: &Row<'_>) -> String {
     let mut lines = vec![row.gist().to_owned(), row.seeds()];
     lines.extend(row.known_since().map(|date| format!("known since {date}")));
     if !row.replay().is_empty() {

@@ -1,4 +1,5 @@
-//! The HTML page of a batch: new findings from worst to least severe, known findings, and the
+//! Renders the HTML page of a batch of runs (a [`Night`]). It lists new findings (unexpected
+//! results) from most to least severe, then findings known from earlier batches, then the
 //! campaigns.
 
 use std::cmp::Reverse;
@@ -11,14 +12,14 @@ use super::{CampaignTally, Night, Row};
 use crate::page::document::{command, document, tone};
 
 /// The number of new findings that start expanded. One bug often violates a dozen models.
-const UNFOLDED_MAX: usize = 3;
+const EXPANDED_MAX: usize = 3;
 
 /// Renders the batch as a self-contained HTML page. `page_of` maps a run's directory to the
 /// relative path of its page, or to `None` if that page is not available.
 pub fn html(batch: &Night, page_of: &dyn Fn(&str) -> Option<String>) -> String {
     let (outcome, rows) = (batch.outcome(), batch.rows());
     // Missing results come first, because they limit what the findings prove.
-    let part = |row: &Row<'_>| match (row.finding, row.known_since()) {
+    let section_index = |row: &Row<'_>| match (row.finding, row.known_since()) {
         (None, _) => 0,
         (_, None) => 1,
         _ => 2,
@@ -31,45 +32,46 @@ pub fn html(batch: &Night, page_of: &dyn Fn(&str) -> Option<String>) -> String {
         }
         main {
             @for (number, title) in ["Incomplete results", "Findings", "Known from earlier batches"].iter().enumerate() {
-                @let rows: Vec<&Row<'_>> = rows.iter().filter(|row| part(row) == number).collect();
+                @let rows: Vec<&Row<'_>> = rows.iter().filter(|row| section_index(row) == number).collect();
                 @if !rows.is_empty() {
                     section {
                         h2 { (title) }
                         @if number == 1 { p.soft { "Each finding is named by its campaign, its checker and the kind of failure." } }
                         @for (at, row) in rows.iter().enumerate() {
-                            @let is_open = at < UNFOLDED_MAX && row.known_since().is_none();
-                            (finding(row, &format!("again-{number}-{at}"), is_open, page_of))
+                            @let is_open = at < EXPANDED_MAX && row.known_since().is_none();
+                            (render_finding(row, &format!("again-{number}-{at}"), is_open, page_of))
                         }
                     }
                 }
             }
-            @if !batch.campaigns.is_empty() { (campaigns(batch)) }
+            @if !batch.campaigns.is_empty() { (render_campaigns(batch)) }
         }
         footer { "Exit code " (outcome.exit_code()) "." }
     };
     document(&format!("{}: {}", outcome.words(), batch.headline()), &body, "")
 }
 
-fn finding(row: &Row<'_>, id: &str, is_open: bool, page_of: &dyn Fn(&str) -> Option<String>) -> Markup {
-    let of_runs = row.finding.filter(|finding| !finding.seeds.is_empty());
+/// Renders one finding as a collapsible entry. `row.said` is the finding's explanation.
+fn render_finding(row: &Row<'_>, id: &str, is_open: bool, page_of: &dyn Fn(&str) -> Option<String>) -> Markup {
+    let seeded_finding = row.finding.filter(|finding| !finding.seeds.is_empty());
     html! {
         details.violation.unknown[row.outcome == Outcome::Unknown] open[is_open] {
             summary {
                 span.(tone(row.outcome)) { (row.outcome.words()) ":" } " " (row.title())
                 span.soft {
-                    @if let Some(finding) = of_runs { ", in " (count(finding.runs, "run")) }
+                    @if let Some(finding) = seeded_finding { ", in " (count(finding.runs, "run")) }
                     @if let Some(date) = row.known_since() { ", known since " (date) }
                 }
             }
             @for sentence in row.said.lines() { p { (sentence) } }
             (command(id, "Replay", row.replay()))
-            @if let Some(finding) = of_runs {
+            @if let Some(finding) = seeded_finding {
                 @let directory = &finding.example.directory;
                 p.soft {
                     "Found by " (row.seeds()) ". "
                     @if !directory.is_empty() {
                         @match page_of(directory) {
-                            Some(path) => a href=(link(&path)) { "Open the report of this run" },
+                            Some(path) => a href=(encode_relative_url(&path)) { "Open the report of this run" },
                             None => { "The run is stored on the machine that ran it, in " code { (directory) } }
                         }
                     }
@@ -79,7 +81,8 @@ fn finding(row: &Row<'_>, id: &str, is_open: bool, page_of: &dyn Fn(&str) -> Opt
     }
 }
 
-fn campaigns(batch: &Night) -> Markup {
+/// Renders the table of campaigns, worst outcome first.
+fn render_campaigns(batch: &Night) -> Markup {
     let mut tallies: Vec<&CampaignTally> = batch.campaigns.iter().collect();
     tallies.sort_by_key(|tally| Reverse(tally.outcome));
     html! {
@@ -104,7 +107,7 @@ fn campaigns(batch: &Night) -> Markup {
 }
 
 /// Encodes a relative path as a URL, so that no part is read as a scheme, host or query.
-fn link(path: &str) -> String {
+fn encode_relative_url(path: &str) -> String {
     let encoded = path.bytes().map(|byte| match byte.is_ascii_alphanumeric() || b"/-_.".contains(&byte) {
         true => char::from(byte).to_string(),
         false => format!("%{byte:02X}"),

@@ -1,5 +1,5 @@
-//! Renders a batch as JUnit XML, with one suite per campaign and one test case per checker,
-//! covering all seeds.
+//! Renders a batch of runs (a [`Night`]) as JUnit XML, with one suite per campaign and one test
+//! case per checker, covering all seeds. A finding is one kind of unexpected result.
 //!
 //! A violation or a failure to converge is a `failure`. Anything that prevents a verdict is an
 //! `error`.
@@ -20,12 +20,12 @@ pub fn junit(batch: &Night) -> String {
     let mut report = Report::new("hearsay");
     let mut seconds = 0.0;
     for tally in &batch.campaigns {
-        let campaign = clean(&tally.campaign);
+        let campaign = sanitize_xml(&tally.campaign);
         let mut suite = TestSuite::new(&campaign);
         suite.set_time(duration(tally.real_s));
         seconds += tally.real_s;
         for (name, check) in tally.checkers.iter().chain(&tally.problems) {
-            let mut case = TestCase::new(clean(label(name)), status(check));
+            let mut case = TestCase::new(sanitize_xml(label(name)), status(check));
             case.set_classname(&campaign);
             suite.add_test_case(case);
         }
@@ -35,8 +35,8 @@ pub fn junit(batch: &Night) -> String {
         let mut suite = TestSuite::new(BATCH_SUITE);
         for (name, message) in &batch.problems {
             let mut status = TestCaseStatus::non_success(NonSuccessKind::Error);
-            status.set_type(clean(name)).set_message(clean(message));
-            let mut case = TestCase::new(clean(name), status);
+            status.set_type(sanitize_xml(name)).set_message(sanitize_xml(message));
+            let mut case = TestCase::new(sanitize_xml(name), status);
             case.set_classname(BATCH_SUITE);
             suite.add_test_case(case);
         }
@@ -52,19 +52,25 @@ fn duration(seconds: f64) -> Duration {
     Duration::try_from_secs_f64(seconds).unwrap_or_default()
 }
 
+/// Returns the status of a checker's test case, which its worst finding determines.
 fn status(check: &Check) -> TestCaseStatus {
     let findings = check.worst_first();
     let Some((kind, worst)) = findings.first() else { return TestCaseStatus::success() };
-    let is_found = matches!(worst.outcome, Outcome::Violation | Outcome::NotConverged);
+    let is_failure = matches!(worst.outcome, Outcome::Violation | Outcome::NotConverged);
     let mut status =
-        TestCaseStatus::non_success(if is_found { NonSuccessKind::Failure } else { NonSuccessKind::Error });
-    let message: Vec<String> = findings.iter().map(|(kind, finding)| headline(kind, finding, check.runs)).collect();
+        TestCaseStatus::non_success(if is_failure { NonSuccessKind::Failure } else { NonSuccessKind::Error });
+    let message: Vec<String> =
+        findings.iter().map(|(kind, finding)| summarize_finding(kind, finding, check.runs)).collect();
     let details: Vec<String> = findings.iter().map(|(kind, finding)| details(kind, finding, check.runs)).collect();
-    status.set_type(clean(kind)).set_message(clean(&message.join("; "))).set_description(clean(&details.join("\n\n")));
+    status
+        .set_type(sanitize_xml(kind))
+        .set_message(sanitize_xml(&message.join("; ")))
+        .set_description(sanitize_xml(&details.join("\n\n")));
     status
 }
 
-fn headline(kind: &str, finding: &Finding, runs: u64) -> String {
+/// Describes a finding and its seeds in one line. `example.said` is the finding's explanation.
+fn summarize_finding(kind: &str, finding: &Finding, runs: u64) -> String {
     let kind = label(kind);
     match finding.seeds_words() {
         seeds if seeds.is_empty() => format!("{kind}: {}", finding.example.said),
@@ -74,9 +80,10 @@ fn headline(kind: &str, finding: &Finding, runs: u64) -> String {
     }
 }
 
+/// Describes a finding in full, with its replay command and the directory of its evidence.
 fn details(kind: &str, finding: &Finding, runs: u64) -> String {
     let example = &finding.example;
-    let mut lines = vec![headline(kind, finding, runs)];
+    let mut lines = vec![summarize_finding(kind, finding, runs)];
     if let Some(seed) = example.seed {
         lines.push(format!("With seed {seed}:\n{}", example.said));
     }
@@ -87,7 +94,7 @@ fn details(kind: &str, finding: &Finding, runs: u64) -> String {
 
 /// Replaces characters that XML cannot represent with `�`. `quick_junit` would drop them, sometimes
 /// along with the following text.
-fn clean(text: &str) -> String {
+fn sanitize_xml(text: &str) -> String {
     let is_bad = |c: char| c.is_control() || matches!(c, '\u{fffe}' | '\u{ffff}');
     text.chars()
         .map(|c| match c {

@@ -1,4 +1,5 @@
-//! Tracks the findings of earlier batches, so that reports can list new findings first.
+//! Tracks the findings (unexpected results) of earlier batches of runs, so that the report of a
+//! batch (a [`Night`]) can list new findings first.
 //!
 //! A finding is identified by campaign, checker and kind. Problems with the execution of a batch,
 //! such as an interruption, are not tracked.
@@ -97,6 +98,7 @@ impl KnownFindings {
     }
 }
 
+/// Returns each tracked finding of a campaign as (check name, kind, finding).
 fn findings(tally: &CampaignTally) -> impl Iterator<Item = (&str, &str, &Finding)> {
     let checks = tally.checkers.iter().chain(&tally.problems).filter(|(name, _)| *name != RUNS);
     checks

@@ -1,5 +1,6 @@
-//! Renders a batch as Markdown for a CI job summary: new findings from worst to least severe, known
-//! findings, and the campaigns. All untrusted text is escaped.
+//! Renders a batch of runs (a [`Night`]) as Markdown for a CI job summary. It lists new findings
+//! (unexpected results) from most to least severe, then known findings, then the campaigns. All
+//! untrusted text is escaped.
 
 use std::fmt::Write;
 
@@ -9,46 +10,46 @@ use super::{CampaignTally, Night, Row};
 /// The maximum number of characters in a cell. The JUnit file and the store have the full text.
 const CELL_CHARS_MAX: usize = 400;
 /// The bytes reserved for the lines that count omitted rows.
-const REMARKS_BYTES: usize = 200;
+const OMISSION_NOTE_BYTES: usize = 200;
 
 /// Renders the batch in at most `bytes_max` bytes, and counts the rows that do not fit. Returns
 /// `None` if the headline does not fit.
 pub fn markdown(batch: &Night, bytes_max: usize) -> Option<String> {
-    let mut page = Page { text: String::new(), bytes_max: bytes_max.saturating_sub(REMARKS_BYTES) };
+    let mut page = BoundedText { text: String::new(), bytes_max: bytes_max.saturating_sub(OMISSION_NOTE_BYTES) };
     let outcome = batch.outcome();
     let head = format!("## Hearsay: {}\n\n{}\n\n", outcome.words(), batch.headline());
     if !page.push(&head) {
         return None;
     }
     for note in &batch.notes {
-        page.push(&format!("{}\n\n", cell(note)));
+        page.push(&format!("{}\n\n", format_cell(note)));
     }
     let (known, new): (Vec<Row<'_>>, Vec<Row<'_>>) =
         batch.rows().into_iter().partition(|row| row.known_since().is_some());
     if !new.is_empty() {
         let header = "| verdict | finding | runs | explanation | replay |\n|---|---|---|---|---|\n";
-        page.table(header, "finding", new.iter().map(finding_line));
+        page.table(header, "finding", new.iter().map(format_new_finding));
     }
     if !known.is_empty() {
         let header = "| runs | known finding | since | replay |\n|---|---|---|---|\n";
-        page.table(header, "known finding", known.iter().map(known_line));
+        page.table(header, "known finding", known.iter().map(format_known_finding));
     }
     let mut tallies: Vec<&CampaignTally> = batch.campaigns.iter().collect();
     tallies.sort_by_key(|tally| std::cmp::Reverse(tally.outcome));
     if !tallies.is_empty() {
         let header = "| campaign | verdict | runs |\n|---|---|---|\n";
-        page.table(header, "campaign", tallies.into_iter().map(campaign_line));
+        page.table(header, "campaign", tallies.into_iter().map(format_campaign));
     }
     Some(page.text)
 }
 
 /// Text that grows up to a limit.
-struct Page {
+struct BoundedText {
     text: String,
     bytes_max: usize,
 }
 
-impl Page {
+impl BoundedText {
     /// Appends the text if it fits, and returns whether it did.
     fn push(&mut self, more: &str) -> bool {
         let fits = self.text.len() + more.len() <= self.bytes_max;
@@ -66,7 +67,7 @@ impl Page {
             written = lines.take_while(|line| self.push(line)).count() as u64;
         }
         if written < all {
-            // `REMARKS_BYTES` reserves space for these lines.
+            // `OMISSION_NOTE_BYTES` reserves space for these lines.
             let omitted = count(all - written, name);
             write!(self.text, "\nOmitted because of the size limit: {omitted}.\n").expect("a String takes all");
         }
@@ -74,21 +75,27 @@ impl Page {
     }
 }
 
-fn finding_line(row: &Row<'_>) -> String {
+fn format_new_finding(row: &Row<'_>) -> String {
     let runs = match (row.finding, row.seeds()) {
         (Some(finding), seeds) if !seeds.is_empty() => format!("{} ({seeds})", finding.runs),
         _ => String::new(),
     };
     let outcome = row.outcome.words();
-    format!("| {outcome} | {} | {} | {} | {} |\n", cell(&row.title()), cell(&runs), cell(row.gist()), replay_cell(row))
+    format!(
+        "| {outcome} | {} | {} | {} | {} |\n",
+        format_cell(&row.title()),
+        format_cell(&runs),
+        format_cell(row.gist()),
+        replay_cell(row)
+    )
 }
 
-fn known_line(row: &Row<'_>) -> String {
+fn format_known_finding(row: &Row<'_>) -> String {
     let runs = row.finding.map_or(0, |finding| finding.runs);
     format!(
         "| {runs} | {} | {} | {} |\n",
-        cell(&row.title()),
-        cell(row.known_since().unwrap_or_default()),
+        format_cell(&row.title()),
+        format_cell(row.known_since().unwrap_or_default()),
         replay_cell(row)
     )
 }
@@ -100,12 +107,12 @@ fn replay_cell(row: &Row<'_>) -> String {
     }
 }
 
-fn campaign_line(tally: &CampaignTally) -> String {
-    format!("| {} | {} | {} |\n", cell(&tally.campaign), tally.outcome.words(), tally.describe_runs())
+fn format_campaign(tally: &CampaignTally) -> String {
+    format!("| {} | {} | {} |\n", format_cell(&tally.campaign), tally.outcome.words(), tally.describe_runs())
 }
 
 /// Text for a cell of a table, shortened.
-fn cell(text: &str) -> String {
+fn format_cell(text: &str) -> String {
     let short: String = text.chars().take(CELL_CHARS_MAX).collect();
     let rest = if short.len() < text.len() { "…" } else { "" };
     escape(&short) + rest

@@ -1,5 +1,7 @@
-//! Counts runs by campaign, checker and kind of finding. Tallies of the same campaign can be added,
-//! so that a batch can be sharded across machines.
+//! Aggregates the results of many runs. A [`Night`] is a batch of campaigns. It has one
+//! [`CampaignTally`] per campaign, which has one [`Check`] per checker, which has one [`Finding`]
+//! per kind of unexpected result. Tallies of the same campaign can be added, so that a batch can be
+//! split across machines.
 
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
@@ -117,11 +119,13 @@ impl Default for Check {
 }
 
 impl Check {
-    fn find(&mut self, kind: &str, outcome: Outcome, example: Example) {
+    /// Records that one run, `example`, had a finding of this kind.
+    fn record_finding(&mut self, kind: &str, outcome: Outcome, example: Example) {
         let seeds = example.seed.into_iter().collect();
         self.add_finding(kind, Finding { outcome, runs: 1, seeds, example, known_since: None, retries: None });
     }
 
+    /// Merges `other` into the finding of the same kind, or inserts it.
     fn add_finding(&mut self, kind: &str, other: Finding) {
         self.outcome = self.outcome.max(other.outcome);
         let Some(existing) = self.findings.get_mut(kind) else {
@@ -200,7 +204,7 @@ impl CampaignTally {
 
     /// Counts a run. `replay` is a command that repeats it on any machine.
     pub fn add_run(&mut self, report: &RunReport, replay: &str) {
-        self.end_run(report.outcome);
+        self.count_run(report.outcome);
         let example = |said: &str| Example {
             faults: report.faults.len(),
             seed: Some(report.seed),
@@ -223,13 +227,13 @@ impl CampaignTally {
                 Judgement::Holds => vec!["not violated, though expected"],
             };
             for kind in kinds {
-                check.find(kind, judged.outcome, example(&said));
+                check.record_finding(kind, judged.outcome, example(&said));
             }
         }
         for problem in &report.problems {
             let name = problem_name(problem.kind);
             let outcome = problem.kind.outcome();
-            self.problems.entry(name.to_owned()).or_default().find(name, outcome, example(&problem.message));
+            self.problems.entry(name.to_owned()).or_default().record_finding(name, outcome, example(&problem.message));
         }
         let is_complete = !report.interrupted && report.problems.iter().all(|it| it.kind != ProblemKind::DidNotEnd);
         if is_complete && !matches!(report.outcome, Outcome::NothingRan | Outcome::HarnessFailed) {
@@ -237,28 +241,28 @@ impl CampaignTally {
         }
     }
 
-    /// Records, for each finding of the already counted run `first`, whether its replay `again` has
+    /// Records, for each finding of the already counted run `first`, whether its replay `retry` has
     /// it too.
-    pub fn add_retry(&mut self, first: &RunReport, again: &RunReport) {
-        let [first, again] = [first, again].map(|report| {
-            let mut alone = CampaignTally::new("", "");
-            alone.add_run(report, "");
-            alone
+    pub fn add_retry(&mut self, first: &RunReport, retry: &RunReport) {
+        let [first, retry] = [first, retry].map(|report| {
+            let mut single_run = CampaignTally::new("", "");
+            single_run.add_run(report, "");
+            single_run
         });
         for (name, check) in self.checkers.iter_mut().chain(&mut self.problems) {
-            for (kind, finding) in check.findings.iter_mut().filter(|(kind, _)| first.has(name, kind)) {
-                finding.add_retries(Retries { times: 1, found: again.has(name, kind).into() });
+            for (kind, finding) in check.findings.iter_mut().filter(|(kind, _)| first.has_finding(name, kind)) {
+                finding.add_retries(Retries { times: 1, found: retry.has_finding(name, kind).into() });
             }
         }
     }
 
-    fn has(&self, check: &str, kind: &str) -> bool {
+    fn has_finding(&self, check: &str, kind: &str) -> bool {
         self.checkers.get(check).or(self.problems.get(check)).is_some_and(|check| check.findings.contains_key(kind))
     }
 
     /// Counts a run that ended without a verdict.
     pub fn add_crash(&mut self, seed: u64, said: &str, replay: &str) {
-        self.end_run(Outcome::HarnessFailed);
+        self.count_run(Outcome::HarnessFailed);
         let example = Example {
             faults: 0,
             seed: Some(seed),
@@ -267,10 +271,10 @@ impl CampaignTally {
             directory: String::new(),
         };
         let name = problem_name(ProblemKind::Harness);
-        self.problems.entry(name.to_owned()).or_default().find(name, Outcome::HarnessFailed, example);
+        self.problems.entry(name.to_owned()).or_default().record_finding(name, Outcome::HarnessFailed, example);
     }
 
-    fn end_run(&mut self, outcome: Outcome) {
+    fn count_run(&mut self, outcome: Outcome) {
         // The first run replaces the initial outcome, `NothingRan`.
         self.outcome = if self.by_outcome.is_empty() { outcome } else { self.outcome.max(outcome) };
         *self.by_outcome.entry(outcome).or_default() += 1;
@@ -282,7 +286,7 @@ impl CampaignTally {
     pub fn fall_short(&mut self, kind: &str, outcome: Outcome, said: &str) {
         let (said, replay, directory) = (said.to_owned(), String::new(), String::new());
         let example = Example { faults: 0, seed: None, said, replay, directory };
-        self.problems.entry(RUNS.to_owned()).or_default().find(kind, outcome, example);
+        self.problems.entry(RUNS.to_owned()).or_default().record_finding(kind, outcome, example);
         self.outcome = self.outcome.max(outcome);
     }
 
@@ -362,7 +366,7 @@ impl Night {
             finding: None,
             said,
         });
-        let of_campaigns = self.campaigns.iter().flat_map(|tally| {
+        let campaign_findings = self.campaigns.iter().flat_map(|tally| {
             tally.checkers.iter().chain(&tally.problems).flat_map(|(check, found)| {
                 found.findings.iter().map(|(kind, finding)| Row {
                     outcome: finding.outcome,
@@ -374,7 +378,7 @@ impl Night {
                 })
             })
         });
-        let mut rows: Vec<Row<'_>> = batch_problems.chain(of_campaigns).collect();
+        let mut rows: Vec<Row<'_>> = batch_problems.chain(campaign_findings).collect();
         rows.sort_by_key(|row| {
             let runs = row.finding.map_or(u64::MAX, |finding| finding.runs);
             let is_known = row.known_since().is_some();
@@ -455,13 +459,13 @@ pub(super) mod tests {
             directory: format!("store/small/{seed}"),
         };
         for (seed, faults) in [(9, 3), (4, 3), (7, 5)] {
-            tally.end_run(Outcome::Violation);
+            tally.count_run(Outcome::Violation);
             tally.finished += 1;
             let check = tally.checkers.entry("monotonic-reads".to_owned()).or_default();
             check.runs += 1;
-            check.find("stale-read", Outcome::Violation, example(seed, faults));
+            check.record_finding("stale-read", Outcome::Violation, example(seed, faults));
         }
-        tally.end_run(Outcome::AsExpected);
+        tally.count_run(Outcome::AsExpected);
         tally.checkers.entry("convergence".to_owned()).or_default().runs += 4;
         tally
     }
@@ -490,7 +494,7 @@ pub(super) mod tests {
         assert_eq!(problem_name(ProblemKind::FaultDidNotBite), stored);
         let mut tally = CampaignTally::new("small", "");
         let example = failing("", "").checkers["monotonic-reads"].findings["stale-read"].example.clone();
-        tally.problems.entry(stored.to_owned()).or_default().find(stored, Outcome::Unknown, example);
+        tally.problems.entry(stored.to_owned()).or_default().record_finding(stored, Outcome::Unknown, example);
         let batch = Night { campaigns: vec![tally], ..Night::default() };
         assert_eq!(batch.rows()[0].title(), "small: a fault did not take effect");
         let xml = super::super::junit(&batch);

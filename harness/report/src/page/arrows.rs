@@ -15,7 +15,7 @@ use super::PageOperation;
 use super::reasons::{element_arrows, explained_arrows, puts_of};
 
 /// The maximum number of a counterexample's operations that get arrows.
-const JOINED_MAX: usize = 12;
+const CONNECTED_MAX: usize = 12;
 
 /// An ordering constraint between two operations.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
@@ -35,7 +35,7 @@ pub(super) fn arrows(
     named: &[usize],
     explanation: &[String],
 ) -> (Vec<Arrow>, Vec<usize>) {
-    let mut shown: Vec<usize> = named.iter().copied().take(JOINED_MAX).collect();
+    let mut shown: Vec<usize> = named.iter().copied().take(CONNECTED_MAX).collect();
     let writers = writers_of(operations, &shown);
     let puts = puts_of(operations, &shown);
     let added: BTreeSet<usize> = writers.values().flatten().chain(puts.values()).copied().collect();
@@ -46,19 +46,23 @@ pub(super) fn arrows(
 
     let mut arrows = explained_arrows(operations, &shown, explanation);
     arrows.extend(element_arrows(operations, &shown, &puts));
-    let mut join = |from: usize, to: usize, why: String| arrows.push(Arrow { from, to, why });
+    let mut add_arrow = |from: usize, to: usize, why: String| arrows.push(Arrow { from, to, why });
     let name = |position: usize| format!("op {}", operations[position].index);
     for (at, &one) in shown.iter().enumerate() {
         let same = |other: &&usize| operations[**other].process == operations[one].process;
         if let Some(&next) = shown[at + 1..].iter().find(same) {
             let process = operations[one].process;
-            join(one, next, format!("{} before {}: process {process} ran them in this order.", name(one), name(next)));
+            add_arrow(
+                one,
+                next,
+                format!("{} before {}: process {process} ran them in this order.", name(one), name(next)),
+            );
         }
     }
     for (&read, writer) in &writers {
         let value = shown_value(&operations[read]);
         if let Some(writer) = *writer {
-            join(
+            add_arrow(
                 writer,
                 read,
                 format!("{} before {}: the read returned the written value {value}.", name(writer), name(read)),
@@ -77,11 +81,11 @@ pub(super) fn arrows(
                     name(read),
                     name(write)
                 );
-                join(read, write, why);
+                add_arrow(read, write, why);
             }
         }
     }
-    for pair in named.iter().copied().take(JOINED_MAX).collect::<Vec<_>>().windows(2) {
+    for pair in named.iter().copied().take(CONNECTED_MAX).collect::<Vec<_>>().windows(2) {
         let (one, other) = (pair[0].min(pair[1]), pair[0].max(pair[1]));
         if ended_before(&operations[one], &operations[other]) && !has_path(&arrows, one, other) {
             let why =
@@ -98,17 +102,17 @@ pub(super) fn arrows(
 fn shortest_cycle(arrows: &[Arrow]) -> Option<Vec<Arrow>> {
     let cycle = |first: &Arrow| {
         // Search breadth-first for a path back to the start of the first arrow.
-        let (mut came_by, mut next) = (BTreeMap::from([(first.to, first)]), VecDeque::from([first.to]));
+        let (mut incoming_arrow, mut next) = (BTreeMap::from([(first.to, first)]), VecDeque::from([first.to]));
         while let Some(position) = next.pop_front() {
             if position == first.from {
-                let mut cycle = vec![came_by[&position]];
+                let mut cycle = vec![incoming_arrow[&position]];
                 while cycle[cycle.len() - 1] != first {
-                    cycle.push(came_by[&cycle[cycle.len() - 1].from]);
+                    cycle.push(incoming_arrow[&cycle[cycle.len() - 1].from]);
                 }
                 return Some(cycle.into_iter().rev().cloned().collect::<Vec<_>>());
             }
             for arrow in arrows.iter().filter(|arrow| arrow.from == position) {
-                if let Entry::Vacant(entry) = came_by.entry(arrow.to) {
+                if let Entry::Vacant(entry) = incoming_arrow.entry(arrow.to) {
                     entry.insert(arrow);
                     next.push_back(arrow.to);
                 }
@@ -156,10 +160,11 @@ pub(super) fn ended_before(one: &PageOperation, other: &PageOperation) -> bool {
 fn nothing_was_deleted(operations: &[PageOperation], read: usize) -> bool {
     let read = &operations[read];
     let until = read.ended.unwrap_or(u64::MAX);
-    let mut begun = operations.iter().take_while(|other| other.invoked <= until);
-    !begun.any(|other| other.f == "delete" && other.key == read.key && other.outcome != Outcome::Fail)
+    let mut earlier = operations.iter().take_while(|other| other.invoked <= until);
+    !earlier.any(|other| other.f == "delete" && other.key == read.key && other.outcome != Outcome::Fail)
 }
 
+/// Returns the operation's value for display, truncated if it is long.
 pub(super) fn shown_value(operation: &PageOperation) -> String {
     const SHOWN_MAX: usize = 40;
     let value = operation.value.as_deref().unwrap_or("null");

@@ -23,12 +23,14 @@ const TEXT_MAX: usize = 1_500_000;
 /// The possible length limits for a single text. The largest that satisfies `TEXT_MAX` is used.
 const LENGTHS: [usize; 5] = [2_000, 400, 80, 30, 12];
 
+/// Everything that the script needs to draw the timeline and the plots.
 #[derive(Debug, Serialize)]
 pub(super) struct Data<'a> {
     /// When the run ended, nanoseconds.
     pub(super) end: u64,
-    /// Name of each lane of the timeline.
+    /// The name of each row of the timeline. There is one row per client.
     lanes: Vec<String>,
+    /// The distinct function names. `Columns` refers to this list and the next three by index.
     functions: Vec<&'a str>,
     keys: Vec<String>,
     nodes: Vec<&'a str>,
@@ -87,9 +89,9 @@ impl<'a> Data<'a> {
         let end = times.chain(others).chain(page.samples.iter().map(|sample| sample.time)).max().unwrap_or(0);
 
         let mut findings = findings(page);
-        let marked = findings.iter().flat_map(|finding| finding.named.iter().chain(&finding.added)).copied();
-        let kept = select(all, &marked.collect());
-        let position = |old: &usize| kept.binary_search(old).expect("what a verdict names is kept");
+        let required = findings.iter().flat_map(|finding| finding.named.iter().chain(&finding.added)).copied();
+        let included = select_operations(all, &required.collect());
+        let position = |old: &usize| included.binary_search(old).expect("what a verdict names is kept");
         for finding in &mut findings {
             finding.named = finding.named.iter().map(position).collect();
             finding.added = finding.added.iter().map(position).collect();
@@ -110,20 +112,21 @@ impl<'a> Data<'a> {
             findings,
             series: Series::of(all, end),
             samples: Samples::of(page.samples),
-            left_out: all.len() - kept.len(),
+            left_out: all.len() - included.len(),
         };
-        data.fill(page.slots, &kept.iter().map(|&position| &all[position]).collect::<Vec<_>>());
+        data.fill_columns(page.slots, &included.iter().map(|&position| &all[position]).collect::<Vec<_>>());
         data
     }
 
-    fn fill(&mut self, slots: Option<u64>, operations: &[&'a PageOperation]) {
-        let clip = Clip::fitting(operations);
+    /// Encodes the operations as columns. A process belongs to the client `process % slots`.
+    fn fill_columns(&mut self, slots: Option<u64>, operations: &[&'a PageOperation]) {
+        let clip = LengthLimit::for_operations(operations);
         let slot_of = |process: u64| slots.filter(|slots| *slots > 0).map_or(process, |slots| process % slots);
         let slots_used: BTreeSet<u64> = operations.iter().map(|operation| slot_of(operation.process)).collect();
         let lanes: BTreeMap<u64, usize> = slots_used.into_iter().zip(0..).collect();
         self.lanes = lanes.keys().map(|slot| format!("c{slot}")).collect();
         let (mut functions, mut keys, mut nodes, mut errors) =
-            <(Table<'a>, Table<'a>, Table<'a>, Table<'a>)>::default();
+            <(Interner<'a>, Interner<'a>, Interner<'a>, Interner<'a>)>::default();
         let (mut index, mut invoked) = (0, 0);
         let columns = &mut self.operations;
         for (position, operation) in operations.iter().enumerate() {
@@ -134,7 +137,7 @@ impl<'a> Data<'a> {
             columns.lane.push(lanes[&slot_of(operation.process)]);
             columns.f.push(functions.position(&operation.f));
             columns.key.push(keys.position(&operation.key));
-            columns.value.push(operation.value.as_deref().map(|value| clip.clipped(value)));
+            columns.value.push(operation.value.as_deref().map(|value| clip.truncate(value)));
             columns.took.push(operation.ended.map(|ended| ended.saturating_sub(operation.invoked)));
             columns.outcome.push(match operation.outcome {
                 OperationOutcome::Ok => 'o',
@@ -148,8 +151,8 @@ impl<'a> Data<'a> {
         }
         self.functions = functions.texts;
         self.nodes = nodes.texts;
-        self.keys = keys.texts.into_iter().map(|text| clip.clipped(text)).collect();
-        self.errors = errors.texts.into_iter().map(|text| clip.clipped(text)).collect();
+        self.keys = keys.texts.into_iter().map(|text| clip.truncate(text)).collect();
+        self.errors = errors.texts.into_iter().map(|text| clip.truncate(text)).collect();
     }
 
     /// Serializes the data for a `<script>` element. `<` is escaped, so it cannot close the element
@@ -167,12 +170,13 @@ impl<'a> Data<'a> {
 
 /// A string interning table.
 #[derive(Default)]
-struct Table<'a> {
+struct Interner<'a> {
     numbers: BTreeMap<&'a str, usize>,
     texts: Vec<&'a str>,
 }
 
-impl<'a> Table<'a> {
+impl<'a> Interner<'a> {
+    /// Returns the index of `text`, which is added if it is new.
     fn position(&mut self, text: &'a str) -> usize {
         *self.numbers.entry(text).or_insert_with(|| {
             self.texts.push(text);
@@ -182,10 +186,11 @@ impl<'a> Table<'a> {
 }
 
 /// The maximum displayed length of a text.
-struct Clip(usize);
+struct LengthLimit(usize);
 
-impl Clip {
-    fn fitting(operations: &[&PageOperation]) -> Clip {
+impl LengthLimit {
+    /// Returns the largest limit with which all texts of the operations fit in `TEXT_MAX`.
+    fn for_operations(operations: &[&PageOperation]) -> LengthLimit {
         let fits = |limit: &usize| {
             let length = |text: &Option<String>| text.as_ref().map_or(0, |text| text.len().min(*limit));
             let all = operations
@@ -193,10 +198,10 @@ impl Clip {
                 .map(|operation| operation.key.len().min(*limit) + length(&operation.value) + length(&operation.error));
             all.sum::<usize>() <= TEXT_MAX
         };
-        Clip(LENGTHS.into_iter().find(fits).unwrap_or(LENGTHS[LENGTHS.len() - 1]))
+        LengthLimit(LENGTHS.into_iter().find(fits).unwrap_or(LENGTHS[LENGTHS.len() - 1]))
     }
 
-    fn clipped(&self, text: &str) -> String {
+    fn truncate(&self, text: &str) -> String {
         if text.len() <= self.0 {
             return text.to_owned();
         }
@@ -219,11 +224,12 @@ pub(super) fn violations(report: &RunReport) -> impl Iterator<Item = &Verdict> {
 /// Whether the run passed and the checker's expectation is `any`. The page does not highlight such
 /// a violation.
 pub(super) fn is_allowed(report: &RunReport, verdict: &Verdict) -> bool {
-    let is_free =
+    let expects_any =
         |judged: &JudgedVerdict| judged.verdict.checker == verdict.checker && judged.expectation == Expectation::Any;
-    report.outcome == Outcome::AsExpected && report.verdicts.iter().any(is_free)
+    report.outcome == Outcome::AsExpected && report.verdicts.iter().any(expects_any)
 }
 
+/// Returns the violations that name operations, each with its ordering arrows.
 fn findings<'a>(page: &Page<'a>) -> Vec<Finding<'a>> {
     let mut findings = Vec::new();
     for verdict in violations(page.report) {
@@ -245,26 +251,26 @@ fn findings<'a>(page: &Page<'a>) -> Vec<Finding<'a>> {
 }
 
 /// Returns the sorted positions of the operations that the page includes.
-fn select(operations: &[PageOperation], marked: &BTreeSet<usize>) -> Vec<usize> {
+fn select_operations(operations: &[PageOperation], required: &BTreeSet<usize>) -> Vec<usize> {
     if operations.len() <= OPERATIONS_MAX {
         return (0..operations.len()).collect();
     }
-    let mut kept: BTreeSet<usize> = marked.clone();
-    for position in marked {
+    let mut included: BTreeSet<usize> = required.clone();
+    for position in required {
         let around = position.saturating_sub(NEIGHBORS)..(position + NEIGHBORS).min(operations.len());
-        kept.extend(around);
-        if kept.len() > OPERATIONS_MAX / 2 {
+        included.extend(around);
+        if included.len() > OPERATIONS_MAX / 2 {
             break;
         }
     }
-    let mut thin_out = |wanted: &dyn Fn(&PageOperation) -> bool, capacity: usize| {
+    let mut add_even_sample = |wanted: &dyn Fn(&PageOperation) -> bool, capacity: usize| {
         let others: Vec<usize> = (0..operations.len())
-            .filter(|position| wanted(&operations[*position]) && !kept.contains(position))
+            .filter(|position| wanted(&operations[*position]) && !included.contains(position))
             .collect();
-        let capacity = capacity.saturating_sub(kept.len()).min(others.len());
-        kept.extend((0..capacity).map(|at| others[at * others.len() / capacity]));
+        let capacity = capacity.saturating_sub(included.len()).min(others.len());
+        included.extend((0..capacity).map(|at| others[at * others.len() / capacity]));
     };
-    thin_out(&|operation| operation.outcome != OperationOutcome::Ok, OPERATIONS_MAX * 3 / 4);
-    thin_out(&|operation| operation.outcome == OperationOutcome::Ok, OPERATIONS_MAX);
-    kept.into_iter().collect()
+    add_even_sample(&|operation| operation.outcome != OperationOutcome::Ok, OPERATIONS_MAX * 3 / 4);
+    add_even_sample(&|operation| operation.outcome == OperationOutcome::Ok, OPERATIONS_MAX);
+    included.into_iter().collect()
 }

@@ -1,4 +1,10 @@
-//! Renders the page's HTML, which is readable without scripts, in print and with a screen reader.
+//! Renders the HTML report of one run, with one function per section of the page. The page is
+//! readable without scripts, in print and with a screen reader.
+//!
+//! A checker's verdict is `holds`, `violated` or `unknown`. A `JudgedVerdict` pairs that verdict
+//! with the verdict that the campaign expects. A shrunk plan (`SmallerPlan`) is a minimized test
+//! that reproduces the failure, and a `Drawing` is a sequence diagram of the messages around a
+//! violation. `Outcome::words` returns the display name of an outcome.
 
 use base64::prelude::{BASE64_STANDARD, Engine};
 use hearsay_checkers::{Judgement, Outcome as OperationOutcome, Verdict};
@@ -16,7 +22,7 @@ use hearsay_engine::report::{FaultReport, JudgedVerdict, PhaseOperations, RunRep
 
 const SCRIPT: &str = concat!(include_str!("page.js"), include_str!("input.js"));
 /// The size limit of an embedded diagram. A larger one has thousands of rows.
-const DRAWING_BYTES_MAX: usize = 512 << 10;
+const DIAGRAM_BYTES_MAX: usize = 512 << 10;
 
 /// Renders the complete HTML page.
 pub fn render_page(page: &Page<'_>) -> String {
@@ -24,7 +30,7 @@ pub fn render_page(page: &Page<'_>) -> String {
     let data = Data::of(page);
     let json = data.to_json();
     let simulated = if report.simulation.is_some() { ", simulated" } else { "" };
-    let sentence = sentence(report);
+    let headline = headline(report);
     let body = html! {
         header {
             p.run {
@@ -33,26 +39,26 @@ pub fn render_page(page: &Page<'_>) -> String {
                 @if report.campaign != report.directory { ", seed " (report.seed) }
                 ", commit " (report.commit)
             }
-            h1 { span.badge.(tone(report.outcome)) { (report.outcome.words()) } " " (sentence) }
+            h1 { span.badge.(tone(report.outcome)) { (report.outcome.words()) } " " (headline) }
             p.about { (report.about) }
             (command("again", "Replay", &report.replay))
         }
         main {
-            (checkers(report))
-            (explanations(report, &data))
-            (remarks(report))
+            (render_verdict_table(report))
+            (render_violations(report, &data))
+            (render_problems_and_notes(report))
             // The shrunk plan comes first, because it is the easiest to understand.
-            @if let Some(smaller) = &page.smaller { (smaller_plan(smaller)) }
-            @if let Some(drawing) = &page.drawing && drawing.is_of_smaller { (messages(drawing)) }
+            @if let Some(smaller) = &page.smaller { (render_shrunk_plan(smaller)) }
+            @if let Some(drawing) = &page.drawing && drawing.is_of_smaller { (render_message_diagram(drawing)) }
             @if !page.operations.is_empty() {
-                (timeline(page, &data))
-                (over_time(&data, &report.faults))
+                (render_timeline(page, &data))
+                (render_metrics(&data, &report.faults))
             } @else {
                 p.empty { "No operation was recorded." }
             }
-            (faults(page, data.end))
-            (phases(report))
-            @if let Some(drawing) = &page.drawing && !drawing.is_of_smaller { (messages(drawing)) }
+            (render_fault_table(page, data.end))
+            (render_phase_table(report))
+            @if let Some(drawing) = &page.drawing && !drawing.is_of_smaller { (render_message_diagram(drawing)) }
         }
         footer {
             "Exit code " (report.exit_code) ". "
@@ -66,11 +72,11 @@ pub fn render_page(page: &Page<'_>) -> String {
 }
 
 /// Returns the headline sentence, which gives the first reason for the outcome.
-fn sentence(report: &RunReport) -> String {
-    let worst = |judged: &&JudgedVerdict| judged.outcome == report.outcome;
+fn headline(report: &RunReport) -> String {
+    let caused_outcome = |judged: &&JudgedVerdict| judged.outcome == report.outcome;
     if report.outcome != Outcome::AsExpected {
-        if let Some(judged) = report.verdicts.iter().find(worst) {
-            return against_expectation(judged);
+        if let Some(judged) = report.verdicts.iter().find(caused_outcome) {
+            return describe_unmet_expectation(judged);
         }
         let problem = report.problems.iter().find(|problem| problem.kind.outcome() == report.outcome);
         if let Some(first) = problem.and_then(|problem| problem.message.lines().next()) {
@@ -83,20 +89,22 @@ fn sentence(report: &RunReport) -> String {
         });
     }
     let judged = |expectation| report.verdicts.iter().filter(move |judged| judged.expectation == expectation);
-    let broken: Vec<&str> = judged(Expectation::Violated).map(|judged| judged.verdict.checker.as_str()).collect();
-    let held = judged(Expectation::Holds).count();
-    match (broken.as_slice(), held) {
+    let expected_violations: Vec<&str> =
+        judged(Expectation::Violated).map(|judged| judged.verdict.checker.as_str()).collect();
+    let holding_count = judged(Expectation::Holds).count();
+    match (expected_violations.as_slice(), holding_count) {
         ([], 0) => match violations(report).next() {
             Some(verdict) => format!("{} is violated, which this campaign allows.", verdict.checker),
             None => "This run has no expectations to check.".to_owned(),
         },
         ([], 1) => "The required check holds.".to_owned(),
-        ([], held) => format!("All {held} required checks hold."),
-        (broken, _) => format!("Found the expected violation of {}.", broken.join(" and ")),
+        ([], holding_count) => format!("All {holding_count} required checks hold."),
+        (expected_violations, _) => format!("Found the expected violation of {}.", expected_violations.join(" and ")),
     }
 }
 
-fn against_expectation(judged: &JudgedVerdict) -> String {
+/// Returns a sentence that contrasts a checker's verdict with the expected verdict.
+fn describe_unmet_expectation(judged: &JudgedVerdict) -> String {
     let checker = &judged.verdict.checker;
     let expected = if judged.expectation == Expectation::Violated { "be violated" } else { "hold" };
     match judged.verdict.judgement {
@@ -106,7 +114,8 @@ fn against_expectation(judged: &JudgedVerdict) -> String {
     }
 }
 
-fn checkers(report: &RunReport) -> Markup {
+/// Renders a table with each checker's expected verdict, actual verdict and evidence.
+fn render_verdict_table(report: &RunReport) -> Markup {
     html! {
         @if !report.verdicts.is_empty() {
             section {
@@ -118,9 +127,9 @@ fn checkers(report: &RunReport) -> Markup {
                             @let found = judged.verdict.judgement;
                             tr.unexpected[judged.outcome != Outcome::AsExpected] {
                                 th scope="row" { (judged.verdict.checker) }
-                                td { (expected(judged.expectation)) }
-                                td.(found_tone(judged)) { (found) @if judged.outcome != Outcome::AsExpected { ", not as expected" } }
-                                td.evidence { (evidence(&judged.verdict)) }
+                                td { (expectation_label(judged.expectation)) }
+                                td.(verdict_css_class(judged)) { (found) @if judged.outcome != Outcome::AsExpected { ", not as expected" } }
+                                td.evidence { (summarize_evidence(&judged.verdict)) }
                             }
                         }
                     }
@@ -133,7 +142,7 @@ fn checkers(report: &RunReport) -> Markup {
     }
 }
 
-fn expected(expectation: Expectation) -> &'static str {
+fn expectation_label(expectation: Expectation) -> &'static str {
     match expectation {
         Expectation::Holds => "holds",
         Expectation::Violated => "violated",
@@ -141,7 +150,9 @@ fn expected(expectation: Expectation) -> &'static str {
     }
 }
 
-fn found_tone(judged: &JudgedVerdict) -> &'static str {
+/// Returns the CSS class that colors a verdict: `open` if it is inconclusive, `plain` if it is as
+/// expected, and `bad` otherwise.
+fn verdict_css_class(judged: &JudgedVerdict) -> &'static str {
     match (judged.outcome, judged.verdict.judgement) {
         (Outcome::AsExpected, Judgement::Unknown) | (Outcome::Unknown, _) => "open",
         (Outcome::AsExpected, _) => "plain",
@@ -149,7 +160,8 @@ fn found_tone(judged: &JudgedVerdict) -> &'static str {
     }
 }
 
-fn evidence(verdict: &Verdict) -> String {
+/// Returns the one-line summary of a verdict for the evidence column.
+fn summarize_evidence(verdict: &Verdict) -> String {
     match (verdict.judgement, verdict.violations) {
         (Judgement::Violated, 0 | 1) => "1 violation, explained below".to_owned(),
         (Judgement::Violated, many) => format!("{many} violations; the clearest is explained below"),
@@ -160,7 +172,7 @@ fn evidence(verdict: &Verdict) -> String {
 }
 
 /// Renders the violations. Models with the same counterexample share one entry.
-fn explanations(report: &RunReport, data: &Data<'_>) -> Markup {
+fn render_violations(report: &RunReport, data: &Data<'_>) -> Markup {
     let mut groups: Vec<(Vec<&str>, &Verdict)> = Vec::new();
     for verdict in violations(report) {
         match groups.iter_mut().find(|(_, other)| other.explanation == verdict.explanation) {
@@ -180,7 +192,7 @@ fn explanations(report: &RunReport, data: &Data<'_>) -> Markup {
                     }
                     @if let Some((number, arrows)) = data.arrows_of(&verdict.checker) {
                         div {
-                            (reasons(arrows))
+                            (render_ordering_constraints(arrows))
                             button type="button" data-finding=(number) { "Show on the timeline" }
                         }
                     }
@@ -190,7 +202,8 @@ fn explanations(report: &RunReport, data: &Data<'_>) -> Markup {
     }
 }
 
-fn reasons(arrows: &[Arrow]) -> Markup {
+/// Lists the reason for each arrow that the timeline draws between a violation's operations.
+fn render_ordering_constraints(arrows: &[Arrow]) -> Markup {
     html! {
         @if !arrows.is_empty() {
             p.soft { "Required order of operations (the numbered arrows on the timeline):" }
@@ -199,7 +212,8 @@ fn reasons(arrows: &[Arrow]) -> Markup {
     }
 }
 
-fn remarks(report: &RunReport) -> Markup {
+/// Renders the run's problems, the work that was pending at the convergence deadline, and notes.
+fn render_problems_and_notes(report: &RunReport) -> Markup {
     html! {
         @if !report.problems.is_empty() {
             section.problems { h2 { "Problems" } @for problem in &report.problems { pre { (problem.message.trim_end()) } } }
@@ -213,9 +227,10 @@ fn remarks(report: &RunReport) -> Markup {
     }
 }
 
-fn timeline(page: &Page<'_>, data: &Data<'_>) -> Markup {
+/// Renders the controls and the empty canvases of the timeline, which the script fills in.
+fn render_timeline(page: &Page<'_>, data: &Data<'_>) -> Markup {
     let count = page.operations.len();
-    let chart = |id: &str, words: &str| html! { canvas id=(id) role="img" aria-label=(words) {} };
+    let chart = |id: &str, label_text: &str| html! { canvas id=(id) role="img" aria-label=(label_text) {} };
     html! {
         section #timeline {
             div.bar {
@@ -249,7 +264,8 @@ fn timeline(page: &Page<'_>, data: &Data<'_>) -> Markup {
     }
 }
 
-fn over_time(data: &Data<'_>, faults: &[FaultReport]) -> Markup {
+/// Renders the plots of throughput, latency and node metrics over time.
+fn render_metrics(data: &Data<'_>, faults: &[FaultReport]) -> Markup {
     let plots = Plots { end: data.end, faults };
     // `plotters` escapes the few texts that it is given.
     let figure = |name: &str, caption: &str, svg: String| {
@@ -279,14 +295,20 @@ fn over_time(data: &Data<'_>, faults: &[FaultReport]) -> Markup {
     }
 }
 
-fn faults(page: &Page<'_>, end: u64) -> Markup {
+/// Renders a table of the faults and the outage that each caused. `end` is the end of the run in
+/// nanoseconds. In a fault's report, `bit` means that it took effect and `left_out` that it was
+/// skipped.
+fn render_fault_table(page: &Page<'_>, end: u64) -> Markup {
     let faults = &page.report.faults;
     let ok = page.operations.iter().filter(|operation| operation.outcome == OperationOutcome::Ok);
     let mut successes: Vec<u64> = ok.filter_map(|operation| operation.ended).collect();
     successes.sort_unstable();
-    let shown = |nanoseconds| seconds(nanoseconds, end);
-    let silence = |fault: &FaultReport| {
-        fault.from.and_then(|from| longest_outage(&successes, (from, fault.to), end)).map_or("-".to_owned(), shown)
+    let format_time = |nanoseconds| format_seconds(nanoseconds, end);
+    let format_outage = |fault: &FaultReport| {
+        fault
+            .from
+            .and_then(|from| longest_outage(&successes, (from, fault.to), end))
+            .map_or("-".to_owned(), format_time)
     };
     html! {
         @if !faults.is_empty() {
@@ -307,11 +329,11 @@ fn faults(page: &Page<'_>, end: u64) -> Markup {
                                     th scope="row" { (fault.id) }
                                     td.name { (fault.name) }
                                     td.nodes { (fault.nodes) }
-                                    td.number { (fault.from.map_or("never".to_owned(), shown)) }
-                                    td.number { (fault.to.map_or("-".to_owned(), shown)) }
-                                    td.number { (silence(fault)) }
-                                    td { (proof(fault.bit || fault.left_out, &fault.bit_evidence)) }
-                                    td { @if fault.from.is_some() { (proof(fault.healed, &fault.heal_evidence)) } }
+                                    td.number { (fault.from.map_or("never".to_owned(), format_time)) }
+                                    td.number { (fault.to.map_or("-".to_owned(), format_time)) }
+                                    td.number { (format_outage(fault)) }
+                                    td { (render_fault_evidence(fault.bit || fault.left_out, &fault.bit_evidence)) }
+                                    td { @if fault.from.is_some() { (render_fault_evidence(fault.healed, &fault.heal_evidence)) } }
                                 }
                             }
                         }
@@ -327,17 +349,19 @@ fn faults(page: &Page<'_>, end: u64) -> Markup {
     }
 }
 
-fn proof(is_proven: bool, evidence: &str) -> Markup {
-    html! { @if !is_proven { b.open { "Not verified: " } } (evidence) }
+/// Renders the evidence that a fault took effect or was healed, with a warning if it is unverified.
+fn render_fault_evidence(is_verified: bool, evidence: &str) -> Markup {
+    html! { @if !is_verified { b.open { "Not verified: " } } (evidence) }
 }
 
 /// Formats a time in seconds. Runs that end within a second get more decimals.
-fn seconds(nanoseconds: u64, end: u64) -> String {
+fn format_seconds(nanoseconds: u64, end: u64) -> String {
     let digits = if end < 1_000_000_000 { 4 } else { 1 };
     format!("{:.digits$}", nanoseconds as f64 / 1e9)
 }
 
-fn phases(report: &RunReport) -> Markup {
+/// Renders a table of operation counts and latencies for each phase of the run.
+fn render_phase_table(report: &RunReport) -> Markup {
     let row = |row: &PhaseOperations| {
         html! {
             tr {
@@ -371,7 +395,8 @@ fn phases(report: &RunReport) -> Markup {
     }
 }
 
-fn smaller_plan(smaller: &SmallerPlan) -> Markup {
+/// Renders the shrunk plan and the command that replays it.
+fn render_shrunk_plan(smaller: &SmallerPlan) -> Markup {
     html! {
         section {
             h2 { "Shrunk plan that reproduces the failure" }
@@ -382,11 +407,11 @@ fn smaller_plan(smaller: &SmallerPlan) -> Markup {
 }
 
 /// Embeds the diagram as an image, so that scripts in the SVG cannot run.
-fn messages(drawing: &Drawing) -> Markup {
+fn render_message_diagram(drawing: &Drawing) -> Markup {
     html! {
         section {
             h2 { "Message trace" @if drawing.is_of_smaller { " of the shrunk plan" } }
-            @if drawing.svg.len() > DRAWING_BYTES_MAX {
+            @if drawing.svg.len() > DIAGRAM_BYTES_MAX {
                 p.soft { "The diagram is too large for this page. Open " code { "trace.svg" } " in the run's directory." }
             } @else {
                 img #messages src={ "data:image/svg+xml;base64," (BASE64_STANDARD.encode(&drawing.svg)) }

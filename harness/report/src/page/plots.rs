@@ -17,11 +17,11 @@ pub(super) const WIDTH: u32 = 1_300;
 pub(super) const LEFT: u32 = 70;
 /// The margin to the right of the time axis.
 pub(super) const RIGHT: u32 = 10;
-const ABOVE: u32 = 6;
-const BELOW: u32 = 20;
+const TOP_MARGIN: u32 = 6;
+const BOTTOM_MARGIN: u32 = 20;
 const HEIGHT: u32 = 110;
 /// The height of a link's row.
-const ROW: u32 = 12;
+const ROW_HEIGHT: u32 = 12;
 /// The maximum number of points per line and of cells per row. A day of samples would take
 /// megabytes.
 const POINTS_MAX: usize = 400;
@@ -29,6 +29,7 @@ const CELLS_MAX: usize = 120;
 /// The number of shades. Adjacent cells of equal shade merge into one rectangle.
 const SHADES: f64 = 8.0;
 
+// The colors of text, secondary text, axes, the three outcomes, fault bands and metric lines.
 const INK: RGBColor = RGBColor(0x1d, 0x23, 0x29);
 const SOFT: RGBColor = RGBColor(0x66, 0x70, 0x7a);
 const LINE: RGBColor = RGBColor(0xe3, 0xe7, 0xeb);
@@ -38,7 +39,7 @@ const INFO: RGBColor = RGBColor(0x7a, 0x4f, 0xb5);
 const BAND: RGBColor = RGBColor(0xa6, 0x7c, 0x12);
 const ACCENT: RGBColor = RGBColor(0x17, 0x67, 0xb0);
 
-const WRITTEN: &str = "rendering to a String cannot fail";
+const CANNOT_FAIL: &str = "rendering to a String cannot fail";
 
 type Area<'a, 'b> = ChartContext<'a, SVGBackend<'b>, Cartesian2d<RangedCoordf64, RangedCoordf64>>;
 /// Nanoseconds and a value.
@@ -61,16 +62,16 @@ impl Plots<'_> {
         all.sort_by(f64::total_cmp);
         let high = all.get(all.len() * 9 / 10).map_or(1.0, |usual| usual * 1.5);
         self.plot(HEIGHT, high, &short, &|area| {
-            let points = stairs(series.step, ok.iter().copied().map(Some)).concat();
-            area.draw_series(AreaSeries::new(points, 0.0, OK)).expect(WRITTEN);
+            let points = step_lines(series.step, ok.iter().copied().map(Some)).concat();
+            area.draw_series(AreaSeries::new(points, 0.0, OK)).expect(CANNOT_FAIL);
             for (rates, style, is_dashed) in [(&fail, FAIL.stroke_width(2), false), (&info, INFO.stroke_width(2), true)]
             {
                 let rates = rates.iter().map(|rate| Some(*rate).filter(|rate| *rate > 0.0));
-                for mut points in stairs(series.step, rates) {
+                for mut points in step_lines(series.step, rates) {
                     // Start and end at zero, so that a single failure is visible.
                     points.insert(0, (points[0].0, 0.0));
                     points.push((points[points.len() - 1].0, 0.0));
-                    line(area, points, style, is_dashed);
+                    draw_line(area, points, style, is_dashed);
                 }
             }
         })
@@ -86,8 +87,8 @@ impl Plots<'_> {
         self.plot(HEIGHT, high - low, &label, &|area| {
             for (values, width, is_dashed) in [(&series.p99, 1, true), (&series.p95, 1, false), (&series.p50, 2, false)]
             {
-                for points in stairs(series.step, values.iter().map(|value| Some(decades((*value)?) - low))) {
-                    line(area, points, INK.stroke_width(width), is_dashed);
+                for points in step_lines(series.step, values.iter().map(|value| Some(decades((*value)?) - low))) {
+                    draw_line(area, points, INK.stroke_width(width), is_dashed);
                 }
             }
         })
@@ -106,19 +107,19 @@ impl Plots<'_> {
                     let point = |(time, value): &(f64, Option<u64>)| Some((*time, (*value)? as f64));
                     match segment.iter().filter_map(point).collect::<Vec<Point>>() {
                         points if points.len() == 1 => {
-                            area.draw_series([Circle::new(points[0], 2, ACCENT.filled())]).expect(WRITTEN);
+                            area.draw_series([Circle::new(points[0], 2, ACCENT.filled())]).expect(CANNOT_FAIL);
                         }
-                        points => line(area, points, ACCENT.stroke_width(2), false),
+                        points => draw_line(area, points, ACCENT.stroke_width(2), false),
                     }
                 }
             });
         }
         let rows = chart.lines.len();
-        self.plot(ABOVE + BELOW + ROW * rows as u32, rows as f64, &|_| String::new(), &|area| {
+        self.plot(TOP_MARGIN + BOTTOM_MARGIN + ROW_HEIGHT * rows as u32, rows as f64, &|_| String::new(), &|area| {
             for ((name, values), row) in chart.lines.iter().zip((0..rows).rev()) {
                 let (row, right) = (row as f64, Pos::new(HPos::Right, VPos::Center));
                 let name = Text::new(name.clone(), (-6, 0), font().pos(right));
-                area.draw_series([EmptyElement::at((0.0, row + 0.5)) + name]).expect(WRITTEN);
+                area.draw_series([EmptyElement::at((0.0, row + 0.5)) + name]).expect(CANNOT_FAIL);
                 // The square root keeps low traffic visible. Only an idle link is blank.
                 let shade = |value: Option<u64>| ((value.unwrap_or(0) as f64 / high).sqrt() * SHADES).ceil() / SHADES;
                 let cells: Vec<Point> = peaks(times, values, CELLS_MAX).map(|(to, value)| (to, shade(value))).collect();
@@ -126,7 +127,7 @@ impl Plots<'_> {
                 for equal in cells.chunk_by(|one, next| one.1 == next.1) {
                     let (to, shade) = equal[equal.len() - 1];
                     let cell = Rectangle::new([(from, row + 0.9), (to, row + 0.1)], INK.mix(shade).filled());
-                    area.draw_series((shade > 0.0).then_some(cell)).expect(WRITTEN);
+                    area.draw_series((shade > 0.0).then_some(cell)).expect(CANNOT_FAIL);
                     from = to;
                 }
             }
@@ -139,16 +140,19 @@ impl Plots<'_> {
         {
             let root = SVGBackend::with_string(&mut svg, (WIDTH, height)).into_drawing_area();
             let mut builder = ChartBuilder::on(&root);
-            builder.margin_top(ABOVE).margin_right(RIGHT).x_label_area_size(BELOW).y_label_area_size(LEFT);
-            let mut area = builder.build_cartesian_2d(0.0..end, 0.0..high).expect(WRITTEN);
+            builder.margin_top(TOP_MARGIN).margin_right(RIGHT).x_label_area_size(BOTTOM_MARGIN).y_label_area_size(LEFT);
+            let mut area = builder.build_cartesian_2d(0.0..end, 0.0..high).expect(CANNOT_FAIL);
             let band = |fault: &FaultReport| {
                 let corners = [(fault.from? as f64, high), (fault.to.map_or(end, |to| to as f64), 0.0)];
                 Some(Rectangle::new(corners, BAND.mix(0.1).filled()))
             };
-            area.draw_series(self.faults.iter().filter_map(band)).expect(WRITTEN);
+            area.draw_series(self.faults.iter().filter_map(band)).expect(CANNOT_FAIL);
             let mut axes = area.configure_mesh();
             axes.disable_mesh().axis_style(LINE).label_style(font()).set_all_tick_mark_size(3).x_labels(14).y_labels(6);
-            axes.x_label_formatter(&|at| time(*at)).y_label_formatter(&|value| label(*value)).draw().expect(WRITTEN);
+            axes.x_label_formatter(&|at| time(*at))
+                .y_label_formatter(&|value| label(*value))
+                .draw()
+                .expect(CANNOT_FAIL);
             draw(&mut area);
         }
         svg
@@ -159,16 +163,16 @@ fn font() -> TextStyle<'static> {
     ("sans-serif", 13).into_font().color(&SOFT)
 }
 
-fn line(area: &mut Area<'_, '_>, points: Vec<Point>, style: ShapeStyle, is_dashed: bool) {
+fn draw_line(area: &mut Area<'_, '_>, points: Vec<Point>, style: ShapeStyle, is_dashed: bool) {
     let drawn = match is_dashed {
         true => area.draw_series(DashedLineSeries::new(points, 3, 3, style)),
         false => area.draw_series(LineSeries::new(points, style)),
     };
-    drawn.expect(WRITTEN);
+    drawn.expect(CANNOT_FAIL);
 }
 
 /// Converts one value per time step to step lines. A missing value starts a new line.
-fn stairs(step: u64, values: impl Iterator<Item = Option<f64>>) -> Vec<Vec<Point>> {
+fn step_lines(step: u64, values: impl Iterator<Item = Option<f64>>) -> Vec<Vec<Point>> {
     let mut stretches = vec![Vec::new()];
     for (at, value) in values.enumerate() {
         match (value, stretches.last_mut().expect("there is one")) {
@@ -209,7 +213,7 @@ mod tests {
 
     #[test]
     fn a_step_without_a_value_breaks_the_line() {
-        let lines = stairs(10, [None, Some(1.0), Some(2.0), None, None, Some(3.0)].into_iter());
+        let lines = step_lines(10, [None, Some(1.0), Some(2.0), None, None, Some(3.0)].into_iter());
         assert_eq!(lines, [vec![(10.0, 1.0), (20.0, 1.0), (20.0, 2.0), (30.0, 2.0)], vec![(50.0, 3.0), (60.0, 3.0)]]);
     }
 

@@ -1,5 +1,8 @@
-//! Derives ordering arrows for collections, from inserted and removed elements, and for
-//! transactions, from the verdict's explanation.
+//! Derives the arrows that the report's timeline draws between operations that must occur in a
+//! certain order. For collections, the order follows from the elements that were inserted ("put")
+//! and removed ("taken"). For transactions, it is parsed from the verdict's explanation.
+//!
+//! `shown` holds the positions in `operations` of the operations that get arrows.
 
 use std::collections::BTreeMap;
 
@@ -37,27 +40,32 @@ pub(super) fn element_arrows(
     puts: &BTreeMap<usize, usize>,
 ) -> Vec<Arrow> {
     let mut arrows = Vec::new();
-    let mut join = |from: usize, to: usize, why: String| {
+    let mut add_arrow = |from: usize, to: usize, why: String| {
         let (one, other) = (operations[from].index, operations[to].index);
         arrows.push(Arrow { from, to, why: format!("op {one} before op {other}: {why}.") });
     };
     for (&take, &put) in puts {
         let (f, value) = (&operations[take].f, shown_value(&operations[take]));
-        join(put, take, format!("the {f} returned the inserted element {value}"));
-        if let Some((&again, _)) = puts.range(take + 1..).find(|(_, other)| **other == put) {
-            join(take, again, format!("both removed {value}, which was inserted only once"));
+        add_arrow(put, take, format!("the {f} returned the inserted element {value}"));
+        if let Some((&second_take, _)) = puts.range(take + 1..).find(|(_, other)| **other == put) {
+            add_arrow(take, second_take, format!("both removed {value}, which was inserted only once"));
         }
     }
-    let of = |fs: &'static [&str]| shown.iter().copied().filter(move |at| fs.contains(&operations[*at].f.as_str()));
-    for put in of(&PUTS).filter(|at| operations[*at].value.is_some()) {
+    let with_function =
+        |fs: &'static [&str]| shown.iter().copied().filter(move |at| fs.contains(&operations[*at].f.as_str()));
+    for put in with_function(&PUTS).filter(|at| operations[*at].value.is_some()) {
         let same_key = |read: &usize| operations[*read].key == operations[put].key;
-        for read in of(&["read"]).filter(same_key) {
+        for read in with_function(&["read"]).filter(same_key) {
             let value = shown_value(&operations[put]);
             match has_element(&operations[read], operations[put].value.as_deref().unwrap_or_default()) {
-                Some(true) => join(put, read, format!("the read contains the inserted element {value}")),
+                Some(true) => add_arrow(put, read, format!("the read contains the inserted element {value}")),
                 Some(false) if ended_before(&operations[put], &operations[read]) => {
-                    join(put, read, "the first completed before the second was invoked".to_owned());
-                    join(read, put, format!("the read does not contain {value}, so it must precede the insertion"));
+                    add_arrow(put, read, "the first completed before the second was invoked".to_owned());
+                    add_arrow(
+                        read,
+                        put,
+                        format!("the read does not contain {value}, so it must precede the insertion"),
+                    );
                 }
                 _ => {}
             }
@@ -71,8 +79,8 @@ pub(super) fn element_arrows(
 fn has_element(read: &PageOperation, element: &str) -> Option<bool> {
     let all = read.value.as_deref().filter(|_| is_ok(read))?;
     let inner = all.trim_start_matches('#').strip_prefix(['[', '{', '('])?.strip_suffix([']', '}', ')'])?;
-    let is_between = |letter: char| letter == ',' || letter.is_whitespace();
-    Some(inner.split(is_between).any(|one| one == element))
+    let is_separator = |letter: char| letter == ',' || letter.is_whitespace();
+    Some(inner.split(is_separator).any(|one| one == element))
 }
 
 /// Parses arrows from sentences of the form `Op 1 must come before op 4, because ...`.

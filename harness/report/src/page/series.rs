@@ -14,7 +14,7 @@ const STEPS_MAX: u64 = 400;
 /// The maximum number of traffic rows, which covers the links of eight nodes.
 const SENDERS_MAX: usize = 56;
 /// The time after a fault's end during which an outage is attributed to it, in nanoseconds.
-const AFTERMATH: u64 = 5_000_000_000;
+const OUTAGE_GRACE_NS: u64 = 5_000_000_000;
 
 /// Counts and latencies per time step. An operation counts in the step in which it ended.
 #[derive(Debug, PartialEq, Serialize)]
@@ -59,10 +59,10 @@ impl Series {
         }
         latencies.sort_unstable_by_key(|(at, _)| *at);
         let mut histogram = Histogram::<u64>::new_with_bounds(1, 600_000_000, 2).expect("these bounds suit it");
-        for of_step in latencies.chunk_by(|one, next| one.0 == next.0) {
+        for step_latencies in latencies.chunk_by(|one, next| one.0 == next.0) {
             histogram.clear();
-            of_step.iter().for_each(|(_, latency)| histogram.saturating_record(*latency));
-            let at = of_step[0].0;
+            step_latencies.iter().for_each(|(_, latency)| histogram.saturating_record(*latency));
+            let at = step_latencies[0].0;
             let quantile = |share| Some(histogram.value_at_quantile(share));
             (series.p50[at], series.p95[at], series.p99[at]) = (quantile(0.5), quantile(0.95), quantile(0.99));
         }
@@ -96,6 +96,7 @@ impl Chart {
 }
 
 impl Samples {
+    /// Converts the samples to one chart per metric.
     pub(super) fn of(samples: &[Sample]) -> Samples {
         let line = |value: fn(&Sample) -> Option<u64>| vec![(String::new(), samples.iter().map(value).collect())];
         let mut totals: BTreeMap<&String, u64> = BTreeMap::new();
@@ -115,10 +116,11 @@ impl Samples {
         };
         let chart = |name, unit, lines| Chart { name, unit, lines };
         // A single state means that no node diverges.
-        let others = |sample: &Sample| sample.states.map(|states| states - 1).filter(|_| sample.differing.is_none());
+        let divergent_states =
+            |sample: &Sample| sample.states.map(|states| states - 1).filter(|_| sample.differing.is_none());
         let mut charts = vec![
             chart("Keys whose replicas differ (estimate)", "", line(|sample| sample.differing)),
-            chart("Divergent node states (0 means that all nodes are equal)", "", line(others)),
+            chart("Divergent node states (0 means that all nodes are equal)", "", line(divergent_states)),
             chart("Hints waiting for delivery", "", line(|sample| sample.hints)),
             chart("Key replicas that have siblings", "", line(|sample| sample.siblings)),
             chart(traffic, "B/s", senders.iter().map(sent).collect()),
@@ -143,7 +145,7 @@ pub(super) fn longest_outage(successes: &[u64], (from, to): (u64, Option<u64>), 
     if successes.is_empty() {
         return None;
     }
-    let until = to.map_or(end, |to| to.saturating_add(AFTERMATH)).min(end);
+    let until = to.map_or(end, |to| to.saturating_add(OUTAGE_GRACE_NS)).min(end);
     let (mut longest, mut last) = (0, from);
     for time in successes[successes.partition_point(|time| *time < from)..].iter().copied().chain([end]) {
         longest = longest.max(time.min(until).saturating_sub(last));
@@ -170,9 +172,9 @@ mod tests {
     fn an_outage_is_attributed_to_the_active_fault() {
         let second = 1_000_000_000;
         let successes: Vec<u64> = [0, 1, 2, 6, 7, 8, 20, 21].map(|time| time * second).into();
-        let silence = |from, to| longest_outage(&successes, (from * second, Some(to * second)), 21 * second);
-        assert_eq!(silence(2, 5), Some(4 * second), "from 2 to 6");
-        assert_eq!(silence(10, 11), Some(6 * second), "neither what was before nor what comes long after is its doing");
+        let outage = |from, to| longest_outage(&successes, (from * second, Some(to * second)), 21 * second);
+        assert_eq!(outage(2, 5), Some(4 * second), "from 2 to 6");
+        assert_eq!(outage(10, 11), Some(6 * second), "neither what was before nor what comes long after is its doing");
         assert_eq!(longest_outage(&[], (0, None), 5), None);
     }
 }
