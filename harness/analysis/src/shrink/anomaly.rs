@@ -96,8 +96,10 @@ pub enum NothingToShrink {
 /// violations, and a failure to recover.
 pub fn anomalies_of(report: &RunReport) -> Vec<Found> {
     let problems = |kind| report.problems.iter().filter(move |problem| problem.kind == kind);
-    let deaths = problems(ProblemKind::NodeDied)
-        .map(|problem| Found { anomaly: Anomaly::NodeDied { words: last_words(&problem.message) }, expected: false });
+    let deaths = problems(ProblemKind::NodeDied).map(|problem| Found {
+        anomaly: Anomaly::NodeDied { words: panic_message(&problem.message) },
+        expected: false,
+    });
     let mut violated: Vec<_> =
         report.verdicts.iter().filter(|judged| judged.verdict.judgement == Judgement::Violated).collect();
     violated.sort_by_key(|judged| judged.verdict.liveness);
@@ -119,21 +121,21 @@ pub fn anomalies_of(report: &RunReport) -> Vec<Found> {
 /// Returns an error if the run has no unexpected anomaly, or none that matches `choice`.
 pub fn choose(run: &str, report: &RunReport, choice: &Choice) -> Result<Anomaly, NothingToShrink> {
     let found = anomalies_of(report);
-    let is_asked_for = |anomaly: &Anomaly| match anomaly {
+    let matches_choice = |anomaly: &Anomaly| match anomaly {
         Anomaly::Violation { checker, kind } => {
             choice.checker.as_ref().is_none_or(|asked| asked == checker)
                 && choice.kind.as_ref().is_none_or(|asked| asked == kind)
         }
         Anomaly::NodeDied { .. } | Anomaly::NotWhole => choice.checker.is_none() && choice.kind.is_none(),
     };
-    let is_named = choice.checker.is_some() || choice.kind.is_some();
-    let mut fitting = found.iter().filter(|found| is_asked_for(&found.anomaly) && (is_named || !found.expected));
-    if let Some(found) = fitting.next() {
+    let has_choice = choice.checker.is_some() || choice.kind.is_some();
+    let mut matching = found.iter().filter(|found| matches_choice(&found.anomaly) && (has_choice || !found.expected));
+    if let Some(found) = matching.next() {
         return Ok(found.anomaly.clone());
     }
     let run = run.to_owned();
     let all = found.iter().map(|found| found.anomaly.to_string()).collect::<Vec<_>>().join(", ");
-    if is_named {
+    if has_choice {
         let words = [&choice.checker, &choice.kind].into_iter().flatten().map(String::as_str);
         let asked = format!("violation `{}`", words.collect::<Vec<_>>().join(": "));
         let allowed = if all.is_empty() {
@@ -143,11 +145,11 @@ pub fn choose(run: &str, report: &RunReport, choice: &Choice) -> Result<Anomaly,
         };
         return Err(NothingToShrink::NotFound { run, asked, allowed });
     }
-    let blind = report
+    let missed_violation = report
         .verdicts
         .iter()
         .find(|judged| judged.expectation == Expectation::Violated && judged.verdict.judgement == Judgement::Holds);
-    if let Some(judged) = blind {
+    if let Some(judged) = missed_violation {
         return Err(NothingToShrink::NotShown { run, checker: judged.verdict.checker.clone() });
     }
     let mend = if all.is_empty() {
@@ -160,7 +162,7 @@ pub fn choose(run: &str, report: &RunReport, choice: &Choice) -> Result<Anomaly,
 
 /// Extracts a crashed node's panic message. Numbers become `#`, so that the messages of different
 /// runs compare equal.
-pub(super) fn last_words(message: &str) -> String {
+pub(super) fn panic_message(message: &str) -> String {
     let text = match message.split_once("panicked at ") {
         // In a real node's log, the message is on the line after the location.
         Some((_, rest)) => rest.lines().nth(1).unwrap_or_default(),
@@ -190,9 +192,9 @@ mod tests {
         let simulated = "n3 ended by itself: entry 17 of 5 is missing";
         let real = "n1 ended by itself (exit status: 101); the end of its log:\nthread 'main' panicked at node/x.rs:1:2:\n\
                     entry 4 of 12 is missing\nnote: more";
-        assert_eq!(last_words(simulated), "entry # of # is missing");
-        assert_eq!(last_words("n3 exited unexpectedly: entry 17 of 5 is missing"), last_words(simulated));
-        assert_eq!(last_words(real), last_words(simulated));
-        assert_eq!(last_words("n1 ended by itself (signal: 9); the end of its log:\nnothing"), "");
+        assert_eq!(panic_message(simulated), "entry # of # is missing");
+        assert_eq!(panic_message("n3 exited unexpectedly: entry 17 of 5 is missing"), panic_message(simulated));
+        assert_eq!(panic_message(real), panic_message(simulated));
+        assert_eq!(panic_message("n1 ended by itself (signal: 9); the end of its log:\nnothing"), "");
     }
 }

@@ -1,5 +1,9 @@
-//! The first shrinking pass: tries a few operations around those that the verdict names, instead of
-//! halving the plan blindly.
+//! The first shrinking pass. It jumps directly to a few operations around the violation, instead of
+//! halving the plan repeatedly.
+//!
+//! A witness records where the failure occurred in a run. A focus is a group of operations that the
+//! checker's verdict names. A candidate is a smaller plan to try, and a variation is a candidate
+//! with another seed and slightly shifted times.
 //!
 //! Candidates are tried from smallest to largest, each in many variations. Retrying a tiny plan
 //! that rarely fails is faster than reducing a huge plan that always fails. Operations are
@@ -20,7 +24,7 @@ const OPERATIONS_MAX: u64 = 24_000;
 const LARGE_VARIATIONS: u64 = 2;
 /// The maximum length of the time window around a focus operation. Later concurrent operations are
 /// left to larger candidates.
-const OPEN_MAX_MS: u64 = 400;
+const WINDOW_MAX_MS: u64 = 400;
 /// The lengths of the time windows before a violation that are tried on real processes.
 const WINDOWS_MS: [u64; 4] = [5_000, 10_000, 20_000, 40_000];
 /// The maximum idle time before a candidate's first event.
@@ -34,34 +38,35 @@ impl Search<'_> {
         self.variations = 1;
     }
 
+    /// Tries candidates from smallest to largest, and returns whether one was accepted.
     fn jump_once(&mut self) -> bool {
         let (best, witness) = (self.best().clone(), self.witness().clone());
         // A failure on real processes may depend on all concurrent load, and each trial takes as
         // long as its plan. So try short windows with full load first.
         if self.variations_max() == 1 {
-            let last = smaller_than(&best, final_windows(&best, &witness));
-            if last.iter().any(|candidate| self.first(1, &|_, _| Some(candidate.clone())).is_some()) {
+            let last = retain_smaller(&best, final_window_candidates(&best, &witness));
+            if last.iter().any(|candidate| self.accept_first(1, &|_, _| Some(candidate.clone())).is_some()) {
                 return true;
             }
         }
-        let small = smaller_than(&best, around_focuses(&best, &witness));
+        let small = retain_smaller(&best, candidates_around_focuses(&best, &witness));
         for variations in ROUNDS {
             for candidate in &small {
-                let most = OPERATIONS_MAX / candidate.operations.len().max(1) as u64;
-                self.variations = variations.min(most.max(1));
-                if self.first(1, &|_, _| Some(candidate.clone())).is_some() {
+                let affordable = OPERATIONS_MAX / candidate.operations.len().max(1) as u64;
+                self.variations = variations.min(affordable.max(1));
+                if self.accept_first(1, &|_, _| Some(candidate.clone())).is_some() {
                     return true;
                 }
             }
         }
-        let large = smaller_than(&best, around_times(&best, &witness));
+        let large = retain_smaller(&best, candidates_until_witness(&best, &witness));
         self.variations = LARGE_VARIATIONS;
-        large.iter().any(|candidate| self.first(1, &|_, _| Some(candidate.clone())).is_some())
+        large.iter().any(|candidate| self.accept_first(1, &|_, _| Some(candidate.clone())).is_some())
     }
 }
 
 /// Returns the distinct candidates that are smaller than `best`.
-fn smaller_than(best: &Plan, candidates: Vec<Plan>) -> Vec<Plan> {
+fn retain_smaller(best: &Plan, candidates: Vec<Plan>) -> Vec<Plan> {
     let size = |plan: &Plan| (plan.operations.len(), plan.faults.len());
     let mut smaller: Vec<Plan> = Vec::new();
     for candidate in candidates {
@@ -76,10 +81,10 @@ fn smaller_than(best: &Plan, candidates: Vec<Plan>) -> Vec<Plan> {
 
 /// Returns candidates of growing size: the operations of each focus alone, then more operations on
 /// its keys, then concurrent operations on any key.
-fn around_focuses(plan: &Plan, witness: &Witness) -> Vec<Plan> {
+fn candidates_around_focuses(plan: &Plan, witness: &Witness) -> Vec<Plan> {
     let mut candidates = Vec::new();
-    type Chosen = fn(&Focus, usize, &PlannedOperation) -> bool;
-    let choices: [Chosen; 7] = [
+    type OperationFilter = fn(&Focus, usize, &PlannedOperation) -> bool;
+    let choices: [OperationFilter; 7] = [
         |focus, position, _| focus.places.contains(&position),
         |focus, _, operation| is_near(focus, operation, 300),
         |focus, _, operation| is_near(focus, operation, 2_000),
@@ -117,35 +122,35 @@ fn is_near(focus: &Focus, operation: &PlannedOperation, before_ms: u64) -> bool 
 fn is_concurrent(focus: &Focus, operation: &PlannedOperation, before_ms: u64) -> bool {
     let is_within = |&(from_ms, until_ms): &(u64, u64)| {
         let from_ms = from_ms.saturating_sub(before_ms);
-        (from_ms..=until_ms.min(from_ms + OPEN_MAX_MS)).contains(&operation.at_ms)
+        (from_ms..=until_ms.min(from_ms + WINDOW_MAX_MS)).contains(&operation.at_ms)
     };
     focus.spans.iter().any(is_within)
 }
 
 /// Returns candidates that keep everything in a short window before the end of the first focus.
-fn final_windows(plan: &Plan, witness: &Witness) -> Vec<Plan> {
+fn final_window_candidates(plan: &Plan, witness: &Witness) -> Vec<Plan> {
     let Some(focus) = witness.focuses.first() else { return Vec::new() };
-    let moments = WINDOWS_MS.map(|before_ms| {
-        let moment = focus.until_ms.saturating_sub(before_ms)..=focus.until_ms;
+    let candidates = WINDOWS_MS.map(|before_ms| {
+        let window = focus.until_ms.saturating_sub(before_ms)..=focus.until_ms;
         let mut candidate = plan.clone();
-        candidate.operations.retain(|operation| moment.contains(&operation.at_ms));
-        candidate.faults.retain(|fault| fault.at_ms <= *moment.end() && fault.until_ms() >= *moment.start());
+        candidate.operations.retain(|operation| window.contains(&operation.at_ms));
+        candidate.faults.retain(|fault| fault.at_ms <= *window.end() && fault.until_ms() >= *window.start());
         without_lead_in(&candidate)
     });
-    moments.into()
+    candidates.into()
 }
 
 /// Returns larger candidates that end at the time of the witness.
-fn around_times(plan: &Plan, witness: &Witness) -> Vec<Plan> {
+fn candidates_until_witness(plan: &Plan, witness: &Witness) -> Vec<Plan> {
     let mut candidates = Vec::new();
     let until_ms = witness.until_ms;
-    let before = |plan: &mut Plan| plan.faults.retain(|fault| fault.at_ms <= until_ms);
+    let drop_later_faults = |plan: &mut Plan| plan.faults.retain(|fault| fault.at_ms <= until_ms);
     if let Some(focus) = witness.focuses.first() {
         let mut candidate = plan.clone();
         let from_ms = focus.from_ms.saturating_sub(1_000);
         candidate.operations =
             at_observed_times(plan, witness, |_, operation| (from_ms..=focus.until_ms).contains(&operation.at_ms));
-        before(&mut candidate);
+        drop_later_faults(&mut candidate);
         candidates.push(without_lead_in(&candidate));
     }
     for (keys, clients) in [(true, true), (true, false), (false, false)] {
@@ -155,7 +160,7 @@ fn around_times(plan: &Plan, witness: &Witness) -> Vec<Plan> {
                 && (!keys || witness.keys.is_empty() || witness.keys.contains(operation.action.key()))
                 && (!clients || witness.clients.is_empty() || witness.clients.contains(&operation.client))
         });
-        before(&mut candidate);
+        drop_later_faults(&mut candidate);
         candidates.push(candidate);
     }
     candidates
@@ -174,6 +179,7 @@ fn at_observed_times(
     started.collect()
 }
 
+/// Shortens the idle time before the plan's first event to at most `LEAD_IN_MS`.
 fn without_lead_in(plan: &Plan) -> Plan {
     if plan.operations.is_empty() {
         return plan.clone();

@@ -1,4 +1,8 @@
-//! The shrinking passes and their order. Passes that remove the most run first.
+//! The shrinking passes, each of which tries to remove one kind of element from a failing plan. The
+//! passes that can remove the most run first.
+//!
+//! A candidate is a smaller plan to try. A variation is a candidate with another seed and slightly
+//! shifted times. A gap is the idle time between two consecutive events of a plan.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -29,8 +33,8 @@ impl Search<'_> {
     pub fn run(&mut self) {
         self.jump();
         for variations in VARIATIONS {
-            let too_much = self.witness().events.saturating_mul(variations) > EVENTS_MAX;
-            if variations > 1 && (too_much || variations > self.variations_max()) {
+            let too_expensive = self.witness().events.saturating_mul(variations) > EVENTS_MAX;
+            if variations > 1 && (too_expensive || variations > self.variations_max()) {
                 break;
             }
             loop {
@@ -56,13 +60,14 @@ impl Search<'_> {
         self.renumber_clients();
     }
 
+    /// Tries to remove all faults at once, and otherwise removes chunks of them.
     fn drop_faults(&mut self) {
         let none = |best: &Plan, _| Some(Plan { faults: Vec::new(), ..best.clone() });
-        if self.best().faults.is_empty() || self.first(1, &none).is_some() {
+        if self.best().faults.is_empty() || self.accept_first(1, &none).is_some() {
             return;
         }
         sweep(self.best().faults.len(), |chunks| {
-            self.first(chunks.len(), &|best, number| {
+            self.accept_first(chunks.len(), &|best, number| {
                 let mut plan = best.clone();
                 plan.faults.drain(chunks[number].clone());
                 Some(plan)
@@ -79,26 +84,27 @@ impl Search<'_> {
             return;
         }
         sweep(groups.len(), |chunks| {
-            let gone = self.first(chunks.len(), &|best, number| {
-                let gone = &groups[chunks[number].clone()];
+            let removed = self.accept_first(chunks.len(), &|best, number| {
+                let removed = &groups[chunks[number].clone()];
                 let mut plan = best.clone();
-                plan.operations.retain(|operation| gone.binary_search(&group(operation)).is_err());
+                plan.operations.retain(|operation| removed.binary_search(&group(operation)).is_err());
                 Some(plan)
             })?;
-            groups.drain(chunks[gone].clone());
-            Some(gone)
+            groups.drain(chunks[removed].clone());
+            Some(removed)
         });
     }
 
+    /// Removes chunks of operations that are consecutive in time.
     fn drop_operations(&mut self) {
         sweep(self.best().operations.len(), |chunks| {
-            self.first(chunks.len(), &|best, number| {
-                let gone: BTreeSet<usize> = by_time(best)[chunks[number].clone()].iter().copied().collect();
+            self.accept_first(chunks.len(), &|best, number| {
+                let removed: BTreeSet<usize> = indices_by_time(best)[chunks[number].clone()].iter().copied().collect();
                 let mut plan = best.clone();
                 let mut position = 0;
                 plan.operations.retain(|_| {
                     position += 1;
-                    !gone.contains(&(position - 1))
+                    !removed.contains(&(position - 1))
                 });
                 Some(plan)
             })
@@ -107,8 +113,8 @@ impl Search<'_> {
 
     /// Shortens phases, faults and idle time.
     fn shorten(&mut self) {
-        self.first(1, &|best, _| Some(with_fitting_phases(best.clone())));
-        self.first(GAPS_MS.len(), &|best, number| {
+        self.accept_first(1, &|best, _| Some(with_fitting_phases(best.clone())));
+        self.accept_first(GAPS_MS.len(), &|best, number| {
             let shorter: Vec<u64> = gaps(best).into_iter().map(|gap| gap.min(GAPS_MS[number])).collect();
             Some(with_gaps(best, &shorter))
         });
@@ -119,7 +125,7 @@ impl Search<'_> {
                 let long: Vec<usize> =
                     (0..).zip(gaps(self.best())).filter(|(_, gap)| *gap > GAP_SHORT_MS).map(|(at, _)| at).collect();
                 let long: Vec<usize> = long.into_iter().filter(|at| *at >= from).collect();
-                let shortened = self.first(long.len(), &|best, number| {
+                let shortened = self.accept_first(long.len(), &|best, number| {
                     let mut shorter = gaps(best);
                     shorter[long[number]] = (shorter[long[number]] / divisor).max(1);
                     Some(with_gaps(best, &shorter))
@@ -137,9 +143,9 @@ impl Search<'_> {
         while self.best().cluster.members.len() > usize::from(self.best().cluster.replication) {
             let members = self.best().cluster.members.clone();
             // Each node gives two candidates: its operations are dropped, or move to another node.
-            let dropped = self.first(2 * members.len(), &|best, number| {
+            let dropped = self.accept_first(2 * members.len(), &|best, number| {
                 let node = members[members.len() - 1 - number / 2];
-                Some(smaller_cluster(best, node, number % 2 == 1))
+                Some(remove_node(best, node, number % 2 == 1))
             });
             if dropped.is_none() {
                 return;
@@ -152,7 +158,7 @@ impl Search<'_> {
         for fault in 0..self.best().faults.len() {
             for (list, length) in lists(&self.best().faults[fault].fault).into_iter().enumerate() {
                 sweep(length, |parts| {
-                    self.first(parts.len(), &|best, number| {
+                    self.accept_first(parts.len(), &|best, number| {
                         let mut plan = best.clone();
                         plan.faults[fault].fault = without(&plan.faults[fault].fault, list, &parts[number])?;
                         Some(plan)
@@ -164,12 +170,12 @@ impl Search<'_> {
 
     /// Renumbers the clients from c0 and updates the counts in the workload.
     fn renumber_clients(&mut self) {
-        self.first(1, &|best, _| Some(renumbered_clients(best)));
+        self.accept_first(1, &|best, _| Some(renumbered_clients(best)));
     }
 }
 
 /// Returns the indices of the plan's operations, sorted by time.
-fn by_time(plan: &Plan) -> Vec<usize> {
+fn indices_by_time(plan: &Plan) -> Vec<usize> {
     let mut positions: Vec<usize> = (0..plan.operations.len()).collect();
     positions.sort_by_key(|position| plan.operations[*position].at_ms);
     positions
@@ -177,16 +183,16 @@ fn by_time(plan: &Plan) -> Vec<usize> {
 
 /// Removes a node. Its operations move to the next node if `moved` is set, and are dropped
 /// otherwise.
-fn smaller_cluster(plan: &Plan, node: NodeId, moved: bool) -> Plan {
+fn remove_node(plan: &Plan, node: NodeId, moved: bool) -> Plan {
     let mut plan = plan.clone();
     plan.cluster.members.pop();
     let nodes = u16::try_from(plan.cluster.members.len()).expect("the number of nodes fits in a u16");
-    let stays = |operation: PlannedOperation| {
-        let neighbour = moved.then_some(NodeId(node.0 % nodes + 1));
-        let node = renumber(operation.node, node).or(neighbour)?;
+    let reassign = |operation: PlannedOperation| {
+        let neighbor = moved.then_some(NodeId(node.0 % nodes + 1));
+        let node = renumber(operation.node, node).or(neighbor)?;
         Some(PlannedOperation { node, ..operation })
     };
-    plan.operations = plan.operations.into_iter().filter_map(stays).collect();
+    plan.operations = plan.operations.into_iter().filter_map(reassign).collect();
     let smaller = |planned: PlannedFault| {
         let fault = without_node(&planned.fault, node)?;
         Some(PlannedFault { fault, ..planned })
@@ -195,6 +201,7 @@ fn smaller_cluster(plan: &Plan, node: NodeId, moved: bool) -> Plan {
     plan
 }
 
+/// Returns the plan with its clients numbered from zero and its workload counts updated.
 fn renumbered_clients(plan: &Plan) -> Plan {
     let mut plan = plan.clone();
     let mut numbers: BTreeMap<u32, u32> = BTreeMap::new();

@@ -16,7 +16,7 @@ use hearsay_engine::report::{Problem, ProblemKind, RunReport};
 use hearsay_engine::store::{RunDirectory, load_case, load_json};
 use hearsay_plan::Plan;
 
-use super::witness::{is_of_limits, reported, witness_of};
+use super::witness::{is_limit_violation, witness_from_report, witness_of};
 use super::{Anomaly, Trial, Witness};
 
 /// The interval at which a child is polled for its exit.
@@ -57,7 +57,9 @@ impl RealProcesses {
         RealProcesses { stored: Some((plan, folder)), ..self }
     }
 
-    fn shown_before(&self, plan: &Plan, anomaly: &Anomaly) -> Option<Witness> {
+    /// Returns the witness of the registered stored run, if it ran `plan` and one reproduction
+    /// suffices.
+    fn witness_from_stored_run(&self, plan: &Plan, anomaly: &Anomaly) -> Option<Witness> {
         let (_, folder) = self.stored.as_ref().filter(|(stored, _)| self.needed == 1 && stored == plan)?;
         let directory = RunDirectory::open(folder);
         stored_witness(plan, &directory, &load_json(&directory.verdict()).ok()??, anomaly)
@@ -134,7 +136,7 @@ impl RealProcesses {
     }
 
     /// Runs the plan once and returns a witness if the anomaly occurs.
-    fn once(&self, plan: &Plan, anomaly: &Anomaly, decided: &AtomicBool) -> Option<Witness> {
+    fn try_once(&self, plan: &Plan, anomaly: &Anomaly, decided: &AtomicBool) -> Option<Witness> {
         let temporary = tempfile::Builder::new().prefix("try-").tempdir_in(&self.folder).ok()?;
         let file = temporary.path().join("plan.yaml");
         plan.save(&file).ok()?;
@@ -143,9 +145,10 @@ impl RealProcesses {
     }
 }
 
+/// Locates the anomaly in a stored run. Returns `None` if the run does not have it.
 fn stored_witness(plan: &Plan, directory: &RunDirectory, report: &RunReport, anomaly: &Anomaly) -> Option<Witness> {
-    if is_of_limits(anomaly) {
-        return reported(plan, report, anomaly);
+    if is_limit_violation(anomaly) {
+        return witness_from_report(plan, report, anomaly);
     }
     let case = load_case(directory.path()).ok();
     let ended = report.phases.last().map_or(0, |phase| phase.to);
@@ -157,16 +160,17 @@ fn message_of(problem: &Problem) -> String {
 }
 
 impl Trial for RealProcesses {
+    /// Runs the plan up to `repeats` times and returns a witness if `needed` runs have the anomaly.
     fn shows(&self, plan: &Plan, anomaly: &Anomaly) -> Option<Witness> {
-        if let Some(witness) = self.shown_before(plan, anomaly) {
+        if let Some(witness) = self.witness_from_stored_run(plan, anomaly) {
             return Some(witness);
         }
-        let (begun, shown, missed) = (AtomicU32::new(0), AtomicU32::new(0), AtomicU32::new(0));
+        let (started, shown, missed) = (AtomicU32::new(0), AtomicU32::new(0), AtomicU32::new(0));
         let (decided, last) = (AtomicBool::new(false), Mutex::new(None));
         let work = || {
-            while !decided.load(Ordering::Relaxed) && begun.fetch_add(1, Ordering::Relaxed) < self.repeats {
-                let witness = self.once(plan, anomaly, &decided);
-                let is_over = self.until.is_some_and(|until| Instant::now() >= until);
+            while !decided.load(Ordering::Relaxed) && started.fetch_add(1, Ordering::Relaxed) < self.repeats {
+                let witness = self.try_once(plan, anomaly, &decided);
+                let is_past_deadline = self.until.is_some_and(|until| Instant::now() >= until);
                 let count = if witness.is_some() { &shown } else { &missed };
                 let count = count.fetch_add(1, Ordering::Relaxed) + 1;
                 let is_decided = match witness {
@@ -174,7 +178,7 @@ impl Trial for RealProcesses {
                         *last.lock().expect("the lock is not poisoned") = Some(witness);
                         count >= self.needed
                     }
-                    None => is_over || count > self.repeats - self.needed,
+                    None => is_past_deadline || count > self.repeats - self.needed,
                 };
                 decided.fetch_or(is_decided, Ordering::Relaxed);
             }

@@ -1,5 +1,6 @@
-//! The state of a search. Tries candidates in parallel and accepts the first in order that
-//! reproduces the anomaly.
+//! The state of a search for a smaller failing plan. Candidate plans run in parallel, and the
+//! search accepts the first in order that reproduces the anomaly (the failure being investigated).
+//! A witness records where in a run the anomaly occurred.
 
 use std::collections::BTreeSet;
 use std::sync::atomic::{AtomicBool, AtomicU64, AtomicUsize, Ordering};
@@ -37,12 +38,13 @@ pub struct Search<'a> {
     jobs: usize,
     budget: Budget,
     /// The CPU time of the searching thread when the search began.
-    began: Duration,
+    cpu_time_at_start: Duration,
     best: Plan,
     witness: Witness,
     /// Hashes of plans that do not show the anomaly.
-    refuted: Mutex<BTreeSet<[u8; 32]>>,
+    rejected_hashes: Mutex<BTreeSet<[u8; 32]>>,
     tried: AtomicU64,
+    /// The number of plans accepted.
     kept: u64,
     /// The number of variations of each candidate, starting with the candidate itself.
     pub(super) variations: u64,
@@ -72,10 +74,10 @@ impl<'a> Search<'a> {
             anomaly,
             jobs,
             budget,
-            began: processor_time(),
+            cpu_time_at_start: processor_time(),
             best: plan.clone(),
             witness: Witness::default(),
-            refuted: Mutex::default(),
+            rejected_hashes: Mutex::default(),
             tried: AtomicU64::new(0),
             kept: 0,
             variations: 1,
@@ -91,7 +93,7 @@ impl<'a> Search<'a> {
             }
             None => {
                 let others = usize::try_from(seeds - 1).expect("the number of seeds fits in a usize");
-                search.first_of(others, &|number| {
+                search.accept_first_plan(others, &|number| {
                     let seed = plan.seed.wrapping_add(number as u64 + 1);
                     Some(Plan { seed, ..plan.clone() })
                 })?;
@@ -142,12 +144,13 @@ impl<'a> Search<'a> {
         self.cut_off.load(Ordering::Relaxed)
     }
 
-    fn is_over(&self) -> bool {
+    /// Whether the budget has expired or the user has interrupted the search.
+    fn should_stop(&self) -> bool {
         let Budget { until, processor, trials_max } = self.budget;
         let over = self.is_interrupted()
             || self.tried() >= trials_max
             || until.is_some_and(|until| Instant::now() >= until)
-            || processor.is_some_and(|limit| processor_time().saturating_sub(self.began) >= limit);
+            || processor.is_some_and(|limit| processor_time().saturating_sub(self.cpu_time_at_start) >= limit);
         if over {
             self.cut_off.store(true, Ordering::Relaxed);
         }
@@ -156,7 +159,7 @@ impl<'a> Search<'a> {
 
     /// Tries `count` candidates that `make` derives from the best plan, skipping those for which it
     /// returns `None`. Accepts the first that reproduces the anomaly and returns its index.
-    pub(super) fn first(
+    pub(super) fn accept_first(
         &mut self,
         count: usize,
         make: &(dyn Fn(&Plan, usize) -> Option<Plan> + Sync),
@@ -167,7 +170,7 @@ impl<'a> Search<'a> {
             count.saturating_mul(usize::try_from(variations).expect("the number of variations fits in a usize"));
         // Try all candidates unchanged, then all in their next variation, so that easy reductions
         // come first.
-        let attempt = self.first_of(attempts, &|attempt| {
+        let attempt = self.accept_first_plan(attempts, &|attempt| {
             let candidate = make(&best, attempt % count).filter(|candidate| *candidate != best)?;
             Some(varied(&candidate, (attempt / count) as u64))
         })?;
@@ -175,12 +178,12 @@ impl<'a> Search<'a> {
     }
 
     /// Tries `count` plans, accepts the first that reproduces the anomaly, and returns its index.
-    fn first_of(&mut self, count: usize, make: &(dyn Fn(usize) -> Option<Plan> + Sync)) -> Option<usize> {
+    fn accept_first_plan(&mut self, count: usize, make: &(dyn Fn(usize) -> Option<Plan> + Sync)) -> Option<usize> {
         let (next, winner) = (AtomicUsize::new(0), AtomicUsize::new(usize::MAX));
-        let won: Mutex<Option<(usize, Plan, Witness)>> = Mutex::new(None);
+        let earliest_success: Mutex<Option<(usize, Plan, Witness)>> = Mutex::new(None);
         let this = &*self;
         let work = || {
-            while !this.is_over() {
+            while !this.should_stop() {
                 let number = next.fetch_add(1, Ordering::Relaxed);
                 if number >= count || number > winner.load(Ordering::Relaxed) {
                     return;
@@ -188,9 +191,9 @@ impl<'a> Search<'a> {
                 let Some(candidate) = make(number) else { continue };
                 if let Some(witness) = this.try_plan(&candidate) {
                     winner.fetch_min(number, Ordering::Relaxed);
-                    let mut won = won.lock().expect("the lock is not poisoned");
-                    if won.as_ref().is_none_or(|(earliest, ..)| number < *earliest) {
-                        *won = Some((number, candidate, witness));
+                    let mut earliest_success = earliest_success.lock().expect("the lock is not poisoned");
+                    if earliest_success.as_ref().is_none_or(|(earliest, ..)| number < *earliest) {
+                        *earliest_success = Some((number, candidate, witness));
                     }
                 }
             }
@@ -204,17 +207,18 @@ impl<'a> Search<'a> {
                 }
             });
         }
-        let (number, plan, witness) = won.into_inner().expect("the lock is not poisoned")?;
+        let (number, plan, witness) = earliest_success.into_inner().expect("the lock is not poisoned")?;
         (self.best, self.witness) = (plan, witness);
         self.kept += 1;
         (self.on_kept)(&self.best, self.tried());
         Some(number)
     }
 
+    /// Runs a candidate, unless it is invalid or was already rejected.
     fn try_plan(&self, candidate: &Plan) -> Option<Witness> {
         let bytes = serde_json::to_vec(candidate).expect("a plan always serializes");
         let hash = *blake3::hash(&bytes).as_bytes();
-        let lock = || self.refuted.lock().expect("the lock is not poisoned");
+        let lock = || self.rejected_hashes.lock().expect("the lock is not poisoned");
         if lock().contains(&hash) || !candidate.validate().is_empty() {
             return None;
         }

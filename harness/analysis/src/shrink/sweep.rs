@@ -3,27 +3,27 @@
 
 /// Removes as many of `count` elements as possible and returns the number that remain.
 ///
-/// `first` receives ranges of positions among the remaining elements. It removes the first range
-/// that can be removed and returns that range's index. The last round uses chunks of one element,
-/// so every remaining element was necessary when it was last tried.
-pub(super) fn sweep(count: usize, mut first: impl FnMut(&[std::ops::Range<usize>]) -> Option<usize>) -> usize {
-    let mut left = count;
-    let mut size = left;
-    while size > 0 && left > 0 {
+/// `remove_first` receives ranges of positions among the remaining elements. It removes the first
+/// range that can be removed and returns that range's index. The last round uses chunks of one
+/// element, so every remaining element was necessary when it was last tried.
+pub(super) fn sweep(count: usize, mut remove_first: impl FnMut(&[std::ops::Range<usize>]) -> Option<usize>) -> usize {
+    let mut remaining = count;
+    let mut size = remaining;
+    while size > 0 && remaining > 0 {
         let mut from = 0;
         loop {
-            let chunks: Vec<_> = (from..left).step_by(size).map(|at| at..left.min(at + size)).collect();
-            let Some(gone) = first(&chunks) else { break };
-            left -= chunks[gone].len();
+            let chunks: Vec<_> = (from..remaining).step_by(size).map(|at| at..remaining.min(at + size)).collect();
+            let Some(removed) = remove_first(&chunks) else { break };
+            remaining -= chunks[removed].len();
             // The next chunk has moved to where this one was.
-            from = chunks[gone].start;
-            if from >= left {
+            from = chunks[removed].start;
+            if from >= remaining {
                 break;
             }
         }
-        size = if size == 1 { 0 } else { size.div_ceil(2).min(left.max(1)) };
+        size = if size == 1 { 0 } else { size.div_ceil(2).min(remaining.max(1)) };
     }
-    left
+    remaining
 }
 
 #[cfg(test)]
@@ -35,7 +35,7 @@ mod tests {
     fn swept(count: usize, needed: &[usize]) -> (Vec<usize>, usize) {
         let mut list: Vec<usize> = (0..count).collect();
         let mut tried = 0;
-        let left = sweep(count, |chunks| {
+        let remaining = sweep(count, |chunks| {
             let position = chunks.iter().position(|chunk| {
                 tried += 1;
                 !list[chunk.clone()].iter().any(|item| needed.contains(item))
@@ -43,7 +43,7 @@ mod tests {
             list.drain(chunks[position].clone());
             Some(position)
         });
-        assert_eq!(left, list.len());
+        assert_eq!(remaining, list.len());
         (list, tried)
     }
 

@@ -28,10 +28,10 @@ pub(super) fn varied(plan: &Plan, number: u64) -> Plan {
         operation.at_ms = moved.min(last_ms);
     }
     // Each client's operations keep their order.
-    for of_client in plan.operations.chunk_by_mut(|one, other| one.client == other.client) {
-        let mut times: Vec<u64> = of_client.iter().map(|operation| operation.at_ms).collect();
+    for client_operations in plan.operations.chunk_by_mut(|one, other| one.client == other.client) {
+        let mut times: Vec<u64> = client_operations.iter().map(|operation| operation.at_ms).collect();
         times.sort_unstable();
-        of_client.iter_mut().zip(times).for_each(|(operation, at_ms)| operation.at_ms = at_ms);
+        client_operations.iter_mut().zip(times).for_each(|(operation, at_ms)| operation.at_ms = at_ms);
     }
     plan
 }

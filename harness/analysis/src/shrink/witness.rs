@@ -11,7 +11,7 @@ use hearsay_plan::{Plan, PlannedOperation};
 use hearsay_workloads::{Action, Expectation, LIMITS};
 
 use super::Anomaly;
-use super::anomaly::{anomalies_of, last_words};
+use super::anomaly::{anomalies_of, panic_message};
 
 /// The maximum number of keys that get a focus when the verdict names no operations.
 const FOCUSES_MAX: usize = 6;
@@ -65,7 +65,7 @@ pub fn witness_of(
     match anomaly {
         Anomaly::NodeDied { words } => {
             let died = problems.iter().find(|problem| {
-                problem.kind == ProblemKind::NodeDied && (words.is_empty() || last_words(&problem.message) == *words)
+                problem.kind == ProblemKind::NodeDied && (words.is_empty() || panic_message(&problem.message) == *words)
             });
             let last = case.and_then(|case| {
                 let operations = case.history.operations.iter();
@@ -88,26 +88,26 @@ pub fn witness_of(
             let verdict = judge_case(case, &expect, |checker| options_of(plan, ended, checker)).ok()?.pop()?.verdict;
             let same = |found: &KindCount| found.kind == *kind;
             (verdict.judgement == Judgement::Violated && verdict.kinds.iter().any(same))
-                .then(|| involved(plan, case, &verdict))
+                .then(|| witness_from_verdict(plan, case, &verdict))
         }
     }
 }
 
 /// Whether the anomaly violates one of the campaign's limits. Such violations are not visible in
 /// the history.
-pub(super) fn is_of_limits(anomaly: &Anomaly) -> bool {
+pub(super) fn is_limit_violation(anomaly: &Anomaly) -> bool {
     matches!(anomaly, Anomaly::Violation { checker, .. } if checker == LIMITS)
 }
 
 /// Returns a witness that covers the entire plan if the report contains the anomaly.
-pub(super) fn reported(plan: &Plan, report: &RunReport, anomaly: &Anomaly) -> Option<Witness> {
-    let is_there = anomalies_of(report).iter().any(|found| found.anomaly == *anomaly);
-    is_there.then(|| Witness { until_ms: plan.phases.load_ms(), ..Witness::default() })
+pub(super) fn witness_from_report(plan: &Plan, report: &RunReport, anomaly: &Anomaly) -> Option<Witness> {
+    let is_reported = anomalies_of(report).iter().any(|found| found.anomaly == *anomaly);
+    is_reported.then(|| Witness { until_ms: plan.phases.load_ms(), ..Witness::default() })
 }
 
 /// Collects the keys, clients and times of the operations that a verdict names. If it names none,
 /// uses the keys whose replicas differ.
-fn involved(plan: &Plan, case: &Case, verdict: &Verdict) -> Witness {
+fn witness_from_verdict(plan: &Plan, case: &Case, verdict: &Verdict) -> Witness {
     let mut witness = Witness::default();
     let load_ms = plan.phases.load_ms();
     let slots = Load::of(plan).slots();
@@ -129,14 +129,14 @@ fn involved(plan: &Plan, case: &Case, verdict: &Verdict) -> Witness {
         witness.until_ms = load_ms;
     }
     if witness.focuses.is_empty() {
-        let last_of = |key: &String| {
+        let last_writes_focus = |key: &String| {
             let writes = executed.iter().filter(|(_, done)| done.key == *key && !done.f.is_read());
             let mut writes: Vec<_> = writes.collect();
             writes.sort_by_key(|(_, operation)| operation.invoked);
             let from = writes.len().saturating_sub(LAST_WRITES);
             focus_of(writes.into_iter().skip(from))
         };
-        witness.focuses = witness.keys.iter().filter_map(last_of).take(FOCUSES_MAX).collect();
+        witness.focuses = witness.keys.iter().filter_map(last_writes_focus).take(FOCUSES_MAX).collect();
     }
     // Workloads of other systems have their operation times only in the recording.
     if witness.focuses.is_empty()
@@ -173,13 +173,13 @@ fn focus_of<'a>(operations: impl Iterator<Item = (&'a usize, &'a &'a Operation)>
 /// skipped and are not in the history.
 fn executed<'a>(plan: &Plan, case: &'a Case) -> BTreeMap<usize, &'a Operation> {
     let slots = Load::of(plan).slots();
-    let mut of_clients: BTreeMap<u64, VecDeque<&Operation>> = BTreeMap::new();
+    let mut by_client: BTreeMap<u64, VecDeque<&Operation>> = BTreeMap::new();
     for operation in &case.history.operations {
-        of_clients.entry(operation.process.0 % slots).or_default().push_back(operation);
+        by_client.entry(operation.process.0 % slots).or_default().push_back(operation);
     }
     let mut executed = BTreeMap::new();
     for (position, planned) in plan.operations.iter().enumerate() {
-        let Some(done) = of_clients.get_mut(&u64::from(planned.client)) else { continue };
+        let Some(done) = by_client.get_mut(&u64::from(planned.client)) else { continue };
         if done.front().is_some_and(|operation| matches_planned(planned, operation)) {
             executed.extend(done.pop_front().map(|operation| (position, operation)));
         }
@@ -215,6 +215,7 @@ fn matches_planned(planned: &PlannedOperation, operation: &Operation) -> bool {
     same && node && operation.key == planned.action.key() && operation.invoked / 1_000_000 >= planned.at_ms
 }
 
+/// Returns the keys whose replicas are missing or unequal in the final state.
 fn differing_keys(case: &Case) -> BTreeSet<String> {
     let Some(state) = &case.final_state else { return BTreeSet::new() };
     let mut by_key: BTreeMap<&str, Vec<&FinalEntry>> = BTreeMap::new();

@@ -1,5 +1,8 @@
-//! A sequence diagram as data: one column per lifeline, and rows in time order. It is the only
-//! input of the renderers.
+//! The data model of a sequence diagram, which the text and SVG renderers take as their input.
+//!
+//! A [`Chart`] has one column for each client and each node, and one [`Row`] for each event, in
+//! time order. A row has a [`Shape`] (how the event is drawn), a [`Tone`] (the category of the
+//! event) and a [`Life`] for each column (whether that process is running, paused or down).
 
 /// A sequence diagram.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -29,14 +32,15 @@ pub struct Row {
     pub lives: Vec<Life>,
 }
 
-/// The shape of a row. Numbers are column indices.
+/// How the event of a row is drawn. `from`, `to` and the value of `Point` are indices into
+/// [`Chart::columns`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Shape {
     /// A message is sent.
     Arrow {
-        /// Sender.
+        /// The sender's column.
         from: usize,
-        /// Receiver.
+        /// The receiver's column.
         to: usize,
         /// The arrival time in nanoseconds since the start of the run, or `None` if the message is
         /// lost.
@@ -44,14 +48,14 @@ pub enum Shape {
     },
     /// A delayed message arrives.
     Arrival {
-        /// Sender.
+        /// The sender's column.
         from: usize,
-        /// Receiver.
+        /// The receiver's column.
         to: usize,
     },
     /// A local event in one column.
     Point(usize),
-    /// A cluster-wide event, such as a fault.
+    /// A cluster-wide event, such as a fault, drawn as a band across all columns.
     Band,
     /// A period without visible events.
     Gap,
@@ -60,21 +64,22 @@ pub enum Shape {
 /// The category of a row, which determines its color.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Tone {
-    /// Between client and coordinator.
+    /// A request or response between a client and the node that coordinates its operation.
     Client,
     /// Messages between nodes on behalf of an operation.
     Work,
-    /// Repair, by reads or by anti-entropy.
+    /// A message that repairs a replica, sent by read repair or by background synchronization.
     Repair,
     /// Disk activity.
     Disk,
     /// A fault, a lost message, a client timeout or a killed process.
     Trouble,
-    /// Context: connections, failure detection and process starts.
+    /// A background event that gives context: a connection change, a failure detector's decision or
+    /// a process start.
     Around,
 }
 
-/// The state of a process.
+/// The state of a process, which determines how the vertical line of its column is drawn.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Life {
     /// The process is running.

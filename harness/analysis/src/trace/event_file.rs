@@ -49,7 +49,7 @@ pub struct EventsError {
     reason: String,
 }
 
-fn failed(path: &Path, reason: impl ToString) -> EventsError {
+fn file_error(path: &Path, reason: impl ToString) -> EventsError {
     EventsError { path: path.to_owned(), reason: reason.to_string() }
 }
 
@@ -62,22 +62,22 @@ pub fn write_events(
     header: &EventsHeader,
     events: impl Iterator<Item = LoggedEvent>,
 ) -> Result<u64, EventsError> {
-    let file = File::create(path).map_err(|error| failed(path, format!("cannot create the file: {error}")))?;
+    let file = File::create(path).map_err(|error| file_error(path, format!("cannot create the file: {error}")))?;
     let mut out = BufWriter::new(file);
     let write = || -> std::io::Result<u64> {
         serde_json::to_writer(&mut out, header)?;
         out.write_all(b"\n")?;
-        let (mut before, mut count) = (0, 0_u64);
+        let (mut previous_time, mut count) = (0, 0_u64);
         let mut record = Vec::with_capacity(32);
         for event in events {
             record.clear();
             let node = event.node.map_or(0, |node| u64::from(node.0));
-            for number in [node + 1, event.time - before, event.sequence] {
+            for number in [node + 1, event.time - previous_time, event.sequence] {
                 push_varint(&mut record, number);
             }
             record.extend_from_slice(&(event.digest as u32).to_le_bytes());
             out.write_all(&record)?;
-            before = event.time;
+            previous_time = event.time;
             count += 1;
         }
         record.clear();
@@ -87,7 +87,7 @@ pub fn write_events(
         out.flush()?;
         Ok(count)
     };
-    write().map_err(|error| failed(path, format!("cannot write the file: {error}")))
+    write().map_err(|error| file_error(path, format!("cannot write the file: {error}")))
 }
 
 /// A reader of an event file.
@@ -106,11 +106,11 @@ impl EventFile {
     /// # Errors
     /// Returns an error if the file cannot be read.
     pub fn open(path: &Path) -> Result<Option<EventFile>, EventsError> {
-        let file = File::open(path).map_err(|error| failed(path, format!("cannot read the file: {error}")))?;
+        let file = File::open(path).map_err(|error| file_error(path, format!("cannot read the file: {error}")))?;
         let mut input = BufReader::new(file);
         let mut line = Vec::new();
         let read = input.by_ref().take(HEADER_MAX).read_until(b'\n', &mut line);
-        read.map_err(|error| failed(path, format!("cannot read the file: {error}")))?;
+        read.map_err(|error| file_error(path, format!("cannot read the file: {error}")))?;
         let header = serde_json::from_slice::<EventsHeader>(&line).ok().filter(|header| header.format == FORMAT);
         Ok(header.map(|header| EventFile { path: path.to_owned(), header, input, time: 0, count: 0 }))
     }
@@ -122,24 +122,24 @@ impl EventFile {
     /// Returns an error if the file is unreadable, truncated or damaged.
     pub fn next_event(&mut self) -> Result<Option<LoggedEvent>, EventsError> {
         let path = self.path.clone();
-        let cut = || failed(&path, "the file is truncated: the run that wrote it did not finish");
-        let mut number = || read_varint(&mut self.input).ok_or_else(cut);
+        let truncated = || file_error(&path, "the file is truncated: the run that wrote it did not finish");
+        let mut number = || read_varint(&mut self.input).ok_or_else(truncated);
         let node = match number()? {
             0 => {
                 let count = number()?;
                 let lost =
-                    || failed(&path, format!("the file is damaged: it contains {} of {count} events", self.count));
+                    || file_error(&path, format!("the file is damaged: it contains {} of {count} events", self.count));
                 return if count == self.count { Ok(None) } else { Err(lost()) };
             }
             node => node - 1,
         };
-        let (passed, sequence) = (number()?, number()?);
+        let (time_delta, sequence) = (number()?, number()?);
         let mut digest = [0; 4];
-        self.input.read_exact(&mut digest).map_err(|_| cut())?;
-        self.time = self.time.saturating_add(passed);
+        self.input.read_exact(&mut digest).map_err(|_| truncated())?;
+        self.time = self.time.saturating_add(time_delta);
         self.count += 1;
         let node = u16::try_from(node)
-            .map_err(|_| failed(&path, "the file is damaged: an event has an invalid node number"))?;
+            .map_err(|_| file_error(&path, "the file is damaged: an event has an invalid node number"))?;
         Ok(Some(LoggedEvent {
             time: self.time,
             sequence,

@@ -117,14 +117,14 @@ pub fn find_focus(
             (vec![operation], Vec::new())
         }
         Around::Key(key) => {
-            let of_key: Vec<&Operation> = operations.iter().filter(|operation| operation.key == *key).collect();
-            if of_key.is_empty() {
+            let key_operations: Vec<&Operation> = operations.iter().filter(|operation| operation.key == *key).collect();
+            if key_operations.is_empty() {
                 let known: BTreeSet<&str> = operations.iter().map(|operation| operation.key.as_str()).collect();
-                let some: Vec<&str> = known.iter().take(5).copied().collect();
-                let known = format!("the history has {} keys, such as {}", known.len(), some.join(", "));
+                let examples: Vec<&str> = known.iter().take(5).copied().collect();
+                let known = format!("the history has {} keys, such as {}", known.len(), examples.join(", "));
                 return Err(FocusError::NoKey(key.clone(), known));
             }
-            (of_key, Vec::new())
+            (key_operations, Vec::new())
         }
         Around::FirstViolation => {
             let verdict = first_violation(report).ok_or(FocusError::NoViolation)?;
@@ -143,8 +143,9 @@ pub fn find_focus(
             }
             let keys: BTreeSet<&str> = named.iter().map(|operation| operation.key.as_str()).collect();
             let last = named.iter().map(|&operation| ended(operation)).max().unwrap_or_default();
-            let about = |operation: &&Operation| keys.contains(operation.key.as_str()) && operation.invoked <= last;
-            let related: Vec<&Operation> = operations.iter().filter(about).collect();
+            let is_related =
+                |operation: &&Operation| keys.contains(operation.key.as_str()) && operation.invoked <= last;
+            let related: Vec<&Operation> = operations.iter().filter(is_related).collect();
             // In a shrunk plan, operations that the verdict does not name matter too.
             if related.len() <= RELATED_MAX {
                 named = related;
@@ -156,14 +157,15 @@ pub fn find_focus(
     };
     let first = named.iter().map(|operation| operation.invoked).min().unwrap_or_default();
     let last = named.iter().map(|&operation| ended(operation)).max().unwrap_or_default();
-    let wide = window.unwrap_or_default();
+    let margin = window.unwrap_or_default();
     let span = match at {
-        Some(at) => (at.saturating_sub(wide), at.saturating_add(wide)),
-        None => (first.saturating_sub(wide), last.saturating_add(wide)),
+        Some(at) => (at.saturating_sub(margin), at.saturating_add(margin)),
+        None => (first.saturating_sub(margin), last.saturating_add(margin)),
     };
     let is_key_trace = matches!(around, Around::Key(_));
-    let within = |operation: &&&Operation| !is_key_trace || (operation.invoked <= span.1 && ended(operation) >= span.0);
-    let shown: BTreeSet<OpIndex> = named.iter().filter(within).map(|operation| operation.index).collect();
+    let is_in_span =
+        |operation: &&&Operation| !is_key_trace || (operation.invoked <= span.1 && ended(operation) >= span.0);
+    let shown: BTreeSet<OpIndex> = named.iter().filter(is_in_span).map(|operation| operation.index).collect();
     if let (Around::Key(key), true) = (around, shown.is_empty()) {
         let (from, to) = (seconds(span.0), seconds(span.1));
         let last = named.iter().map(|operation| operation.invoked).max().unwrap_or_default();

@@ -10,6 +10,7 @@
 
 mod chart;
 mod compare;
+mod context_rows;
 mod event_file;
 mod focus;
 mod labels;

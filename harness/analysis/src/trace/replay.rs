@@ -42,7 +42,7 @@ pub fn chart_of(
     mut around: Around,
     (at, window): (Option<u64>, Option<u64>),
 ) -> Result<Chart, ReplayError> {
-    let recorded = Recorded::load(run)?;
+    let recorded = TraceInput::load(run)?;
     let plan = &recorded.plan;
     plan.can_be_simulated().map_err(|reason| {
         input_error(format!(
@@ -50,7 +50,7 @@ pub fn chart_of(
         ))
     })?;
     let simulated = simulate(plan, Settings::default());
-    recorded.check(&simulated)?;
+    recorded.verify_run_hash(&simulated)?;
     let report = simulated.report(plan, String::new(), String::new());
     let case = match &simulated.case {
         Some(Ok(case)) => case,
@@ -95,7 +95,7 @@ pub fn chart_of(
 }
 
 /// The stored run or plan file to trace.
-struct Recorded {
+struct TraceInput {
     plan: Plan,
     path: PathBuf,
     /// The report, if the input is a stored run.
@@ -104,8 +104,8 @@ struct Recorded {
     real: Option<Case>,
 }
 
-impl Recorded {
-    fn load(path: &Path) -> Result<Recorded, ReplayError> {
+impl TraceInput {
+    fn load(path: &Path) -> Result<TraceInput, ReplayError> {
         let directory = RunDirectory::open(path);
         let file = if path.is_dir() { directory.plan() } else { path.to_owned() };
         let plan = Plan::load(&file).map_err(input_error)?;
@@ -118,11 +118,11 @@ impl Recorded {
             true => Some(load_case(path).map_err(input_error)?),
             false => None,
         };
-        Ok(Recorded { plan, path: path.to_owned(), report, real })
+        Ok(TraceInput { plan, path: path.to_owned(), report, real })
     }
 
     /// Verifies that `simulated` has the same run hash as the stored simulated run.
-    fn check(&self, simulated: &Simulated) -> Result<(), ReplayError> {
+    fn verify_run_hash(&self, simulated: &Simulated) -> Result<(), ReplayError> {
         let Some(report) = &self.report else { return Ok(()) };
         let Some(simulation) = &report.simulation else { return Ok(()) };
         let (stored, now) = (&simulation.run_hash, simulated.run_hash());
@@ -152,6 +152,7 @@ impl Recorded {
 
 /// The operation of the simulation that corresponds to an operation of a real run.
 struct Counterpart<'a> {
+    /// The label of the operation in the real run.
     of: String,
     operation: &'a Operation,
 }

@@ -1,5 +1,8 @@
-//! Converts the simulator's trace notes to chart rows. Notes are attributed to operations along
-//! this chain:
+//! Converts the simulator's trace to the rows of a sequence diagram.
+//!
+//! A note is one event in the trace. A call is a client's request to a node, a slot is a client's
+//! number, and a step is one input that a node handles. A `Say` is the part of a message that
+//! concerns a traced key. Each note is attributed to a client operation along this chain:
 //!
 //! ```text
 //! operation -> call -> request at its coordinator -> work (operation id of the coordinator) -> messages by number
@@ -18,13 +21,12 @@ use hearsay_engine::report::FaultReport;
 use hearsay_sim::{DropReason, MessageRef, Note, Say, Trace, What};
 
 use super::chart::{Chart, Life, Row, Shape, Tone};
+use super::context_rows::{add_faults, add_gaps, fault_name, propagate_states};
 use super::focus::Focus;
 use super::labels;
 
 /// A message delayed by more than this gets a separate row for its arrival.
 const SLOW_NS: u64 = 3_000_000;
-/// A pause longer than this gets a gap row.
-const GAP_NS: u64 = 20_000_000;
 /// The maximum number of client columns. If there are more clients, they share one column.
 const CLIENT_COLUMNS_MAX: usize = 4;
 
@@ -41,9 +43,11 @@ enum Owner {
 struct Message {
     from: NodeId,
     to: NodeId,
+    /// The parts of the message that concern the traced keys.
     says: Vec<Say>,
     owner: Option<Owner>,
-    made: u64,
+    created_at: u64,
+    /// The time at which the message left the sender.
     left: Option<u64>,
     arrived: Option<u64>,
     dropped: Option<DropReason>,
@@ -54,8 +58,10 @@ struct Message {
 struct Index {
     /// Operation, slot and coordinator of a call.
     calls: BTreeMap<u64, (u64, u32, NodeId)>,
-    taken: BTreeMap<u64, u64>,
-    answered: BTreeMap<u64, u64>,
+    /// The time at which each call's request reached the node.
+    request_arrivals: BTreeMap<u64, u64>,
+    /// The time at which each call's response reached the client.
+    response_arrivals: BTreeMap<u64, u64>,
     dropped: BTreeMap<MessageRef, DropReason>,
     messages: BTreeMap<u64, Message>,
     /// The owner of each step.
@@ -63,10 +69,12 @@ struct Index {
     /// The completion events, by operation.
     completions: BTreeMap<u64, HistoryEvent>,
     invocations: BTreeMap<u64, HistoryEvent>,
+    /// The description of each call's response.
     replies: BTreeMap<u64, String>,
 }
 
 impl Index {
+    /// Builds the tables in one pass over the notes.
     fn of(notes: &[Note]) -> Index {
         let mut index = Index::default();
         let mut open: BTreeMap<u64, u64> = BTreeMap::new();
@@ -87,13 +95,13 @@ impl Index {
                     index.calls.insert(*call, (*operation, *slot, *node));
                 }
                 What::Taken { node, call, request } => {
-                    index.taken.insert(*call, *time);
+                    index.request_arrivals.insert(*call, *time);
                     if let Some(&(operation, ..)) = index.calls.get(call) {
                         requests.insert((*node, request.0), (operation, *call));
                     }
                 }
                 What::Answered(call) => {
-                    index.answered.insert(*call, *time);
+                    index.response_arrivals.insert(*call, *time);
                 }
                 What::Asked { step, node, request, .. } => {
                     if let Some(&(operation, _)) = requests.get(&(*node, request.0)) {
@@ -123,8 +131,9 @@ impl Index {
                         Say::Ack(id) | Say::Answer(id, _) => work.get(&(*to, *id)).copied().map(Owner::Operation),
                         Say::Lists(_) | Say::Wants(_) | Say::Hands(..) => Some(Owner::Sync),
                     });
-                    let (from, to, says, made) = (*from, *to, says.clone(), *time);
-                    let message = Message { from, to, says, owner, made, left: None, arrived: None, dropped: None };
+                    let (from, to, says, created_at) = (*from, *to, says.clone(), *time);
+                    let message =
+                        Message { from, to, says, owner, created_at, left: None, arrived: None, dropped: None };
                     index.messages.insert(*number, message);
                 }
                 What::Leaves(MessageRef::Message(number)) => {
@@ -182,7 +191,7 @@ pub fn tell(trace: &Trace, focus: &Focus, history: &History, faults: &[FaultRepo
     let index = Index::of(trace.notes());
     let mut builder = RowBuilder::new(trace, focus, &index);
     for note in trace.notes() {
-        builder.take(note);
+        builder.add_note(note);
     }
     let mut rows = builder.rows;
     add_faults(&mut rows, faults, focus, &builder.lives);
@@ -206,25 +215,24 @@ pub fn tell(trace: &Trace, focus: &Focus, history: &History, faults: &[FaultRepo
     Chart { title, columns: builder.columns, rows, notes }
 }
 
-fn fault_name(fault: &FaultReport) -> String {
-    format!("{} {} {}", fault.id, fault.name, fault.nodes)
-}
-
 /// Builds rows from notes.
 struct RowBuilder<'a> {
     index: &'a Index,
     focus: &'a Focus,
+    /// The simulator time at which the run started.
     start: u64,
     columns: Vec<String>,
+    /// The column of each client slot.
     clients: BTreeMap<u32, usize>,
     nodes: BTreeMap<NodeId, usize>,
-    held: BTreeMap<(NodeId, Key), StoredVersions>,
+    stored_versions: BTreeMap<(NodeId, Key), StoredVersions>,
     rows: Vec<Row>,
     /// The current state of each column's process.
     lives: Vec<Life>,
 }
 
 impl<'a> RowBuilder<'a> {
+    /// Creates a builder with a column for each client and node that the focus involves.
     fn new(trace: &Trace, focus: &'a Focus, index: &'a Index) -> RowBuilder<'a> {
         let start = trace.start();
         let mut clients = BTreeSet::new();
@@ -237,21 +245,35 @@ impl<'a> RowBuilder<'a> {
         }
         let span = (start + focus.span.0, start + focus.span.1);
         for message in index.messages.values() {
-            if is_shown(message.owner, &message.says, message.made, focus, span) {
+            if is_shown(message.owner, &message.says, message.created_at, focus, span) {
                 nodes.extend([message.from, message.to]);
             }
         }
-        let apart = clients.len() <= CLIENT_COLUMNS_MAX;
-        let mut columns: Vec<String> = match apart {
+        let has_column_per_client = clients.len() <= CLIENT_COLUMNS_MAX;
+        let mut columns: Vec<String> = match has_column_per_client {
             true => clients.iter().map(|slot| format!("c{slot}")).collect(),
             false => vec!["clients".to_owned()],
         };
-        let clients = clients.iter().enumerate().map(|(place, slot)| (*slot, if apart { place } else { 0 })).collect();
+        let clients = clients
+            .iter()
+            .enumerate()
+            .map(|(place, slot)| (*slot, if has_column_per_client { place } else { 0 }))
+            .collect();
         let first = columns.len();
         columns.extend(nodes.iter().map(NodeId::to_string));
         let nodes = nodes.into_iter().enumerate().map(|(place, node)| (node, first + place)).collect();
         let lives = vec![Life::Up; columns.len()];
-        RowBuilder { index, focus, start, columns, clients, nodes, held: BTreeMap::new(), rows: Vec::new(), lives }
+        RowBuilder {
+            index,
+            focus,
+            start,
+            columns,
+            clients,
+            nodes,
+            stored_versions: BTreeMap::new(),
+            rows: Vec::new(),
+            lives,
+        }
     }
 
     fn row(&mut self, time: u64, shape: Shape, tone: Tone, text: impl Into<String>) {
@@ -259,7 +281,7 @@ impl<'a> RowBuilder<'a> {
         self.rows.push(Row { time, shape, text: text.into(), tone, lives });
     }
 
-    fn point(&mut self, time: u64, node: NodeId, tone: Tone, text: &str) {
+    fn add_point(&mut self, time: u64, node: NodeId, tone: Tone, text: &str) {
         if let Some(&column) = self.nodes.get(&node) {
             self.row(time, Shape::Point(column), tone, format!("{node} {text}"));
         }
@@ -275,14 +297,14 @@ impl<'a> RowBuilder<'a> {
         time >= from && time <= to
     }
 
-    fn owns(&self, operation: u64) -> bool {
+    fn is_in_focus(&self, operation: u64) -> bool {
         self.focus.operations.contains(&OpIndex(operation))
     }
 
     /// Whether the effects of this step are shown.
     fn shows_step(&self, step: u64, time: u64) -> bool {
         match self.index.steps.get(&step) {
-            Some(Owner::Operation(operation)) if self.owns(*operation) => true,
+            Some(Owner::Operation(operation)) if self.is_in_focus(*operation) => true,
             // Other writes are shown only with `everything`. Repairs are shown anyway, because they
             // explain the stored values.
             Some(owner @ Owner::Operation(_)) => {
@@ -292,55 +314,57 @@ impl<'a> RowBuilder<'a> {
         }
     }
 
-    fn take(&mut self, note: &Note) {
+    /// Adds the rows for one note, and tracks the versions that each node stores.
+    fn add_note(&mut self, note: &Note) {
         let time = note.time;
         match &note.what {
-            What::History(event) if event.kind != EventType::Invoke => self.completion(time, event),
-            What::Leaves(MessageRef::Request(call)) => self.request_leaves(time, *call),
-            What::Leaves(MessageRef::Response(call)) => self.response_leaves(time, *call),
-            What::Leaves(MessageRef::Message(number)) => self.message_leaves(time, *number),
-            What::Arrives { node, number, .. } => self.arrives(time, *node, *number),
+            What::History(event) if event.kind != EventType::Invoke => self.add_client_timeout(time, event),
+            What::Leaves(MessageRef::Request(call)) => self.add_request(time, *call),
+            What::Leaves(MessageRef::Response(call)) => self.add_response(time, *call),
+            What::Leaves(MessageRef::Message(number)) => self.add_message(time, *number),
+            What::Arrives { node, number, .. } => self.add_arrival(time, *node, *number),
             What::Stores { step, node, batch, key, version } => {
-                let held = self.held.entry((*node, key.clone())).or_default();
-                held.unsynced.push((*batch, version.clone()));
+                let stored_versions = self.stored_versions.entry((*node, key.clone())).or_default();
+                stored_versions.unsynced.push((*batch, version.clone()));
                 if self.shows_step(*step, time) {
                     let text = match version {
                         Some(version) => format!("stores {} (not yet synced)", labels::version(key, version)),
                         None => format!("removes {} (not yet synced)", labels::key(key)),
                     };
-                    self.point(time, *node, Tone::Disk, &text);
+                    self.add_point(time, *node, Tone::Disk, &text);
                 }
             }
-            What::Synced(node, batch) => self.synced(time, *node, *batch),
-            What::Killed { node, kept } => self.killed(time, *node, *kept),
+            What::Synced(node, batch) => self.add_disk_sync(time, *node, *batch),
+            What::Killed { node, kept } => self.add_kill(time, *node, *kept),
             What::Boots { node, empty } => {
                 if *empty {
-                    self.held.retain(|(of, _), _| of != node);
+                    self.stored_versions.retain(|(of, _), _| of != node);
                 }
                 let text = if *empty { "starts with an empty disk" } else { "starts" };
-                self.changes(time, *node, Life::Up, text);
+                self.add_state_change(time, *node, Life::Up, text);
             }
-            What::Pauses(node) => self.changes(time, *node, Life::Paused, "is paused"),
-            What::Proceeds(node) => self.changes(time, *node, Life::Up, "resumes"),
+            What::Pauses(node) => self.add_state_change(time, *node, Life::Paused, "is paused"),
+            What::Proceeds(node) => self.add_state_change(time, *node, Life::Up, "resumes"),
             What::Link(node, peer, state) if self.is_in_span(time) && self.nodes.contains_key(peer) => {
                 let text = match state {
                     Link::Up => format!("connects to {peer}"),
                     Link::Down => format!("loses its connection to {peer}"),
                 };
-                self.point(time, *node, Tone::Around, &text);
+                self.add_point(time, *node, Tone::Around, &text);
             }
             What::Says(node, event) if self.is_in_span(time) => {
-                self.point(time, *node, Tone::Around, &labels::event(event));
+                self.add_point(time, *node, Tone::Around, &labels::event(event));
             }
             _ => {}
         }
     }
 
-    fn completion(&mut self, time: u64, event: &HistoryEvent) {
+    /// Adds a row if the client ended an operation in focus without receiving a response.
+    fn add_client_timeout(&mut self, time: u64, event: &HistoryEvent) {
         let known = self.index.completions.iter().find(|(_, known)| known.index == event.index);
-        let Some((operation, _)) = known.filter(|(operation, _)| self.owns(**operation)) else { return };
+        let Some((operation, _)) = known.filter(|(operation, _)| self.is_in_focus(**operation)) else { return };
         let call = self.index.calls.iter().find(|(_, (of, ..))| of == operation);
-        let unanswered = call.filter(|(call, _)| !self.index.answered.contains_key(call));
+        let unanswered = call.filter(|(call, _)| !self.index.response_arrivals.contains_key(call));
         if let Some(column) = unanswered.and_then(|(_, (_, slot, _))| self.clients.get(slot)).copied() {
             let text = format!("the client gives up: {}", event.error.as_deref().unwrap_or_default());
             self.row(time, Shape::Point(column), Tone::Trouble, text);
@@ -350,27 +374,28 @@ impl<'a> RowBuilder<'a> {
     /// Returns a call's operation, client column and node column, if the call is in focus.
     fn columns_of(&self, call: u64) -> Option<(u64, usize, usize)> {
         let &(operation, slot, node) = self.index.calls.get(&call)?;
-        if !self.owns(operation) {
+        if !self.is_in_focus(operation) {
             return None;
         }
         Some((operation, *self.clients.get(&slot)?, *self.nodes.get(&node)?))
     }
 
-    fn request_leaves(&mut self, time: u64, call: u64) {
+    fn add_request(&mut self, time: u64, call: u64) {
         let Some((operation, client, node)) = self.columns_of(call) else { return };
-        let arrives = self.index.taken.get(&call).copied();
+        let arrives = self.index.request_arrivals.get(&call).copied();
         let asked = self.index.invocations.get(&operation).map(labels::invocation).unwrap_or_default();
-        self.arrow(time, (client, node), arrives, (MessageRef::Request(call), Tone::Client), &asked);
+        self.add_arrow(time, (client, node), arrives, (MessageRef::Request(call), Tone::Client), &asked);
     }
 
-    fn response_leaves(&mut self, time: u64, call: u64) {
+    fn add_response(&mut self, time: u64, call: u64) {
         let Some((_, client, node)) = self.columns_of(call) else { return };
-        let arrives = self.index.answered.get(&call).copied();
+        let arrives = self.index.response_arrivals.get(&call).copied();
         let text = self.index.replies.get(&call).cloned().unwrap_or_default();
-        self.arrow(time, (node, client), arrives, (MessageRef::Response(call), Tone::Client), &text);
+        self.add_arrow(time, (node, client), arrives, (MessageRef::Response(call), Tone::Client), &text);
     }
 
-    fn arrow(
+    /// Adds the row of a message. The label says if the message was lost or delayed.
+    fn add_arrow(
         &mut self,
         time: u64,
         (from, to): (usize, usize),
@@ -390,18 +415,18 @@ impl<'a> RowBuilder<'a> {
         self.row(time, Shape::Arrow { from, to, arrives }, tone, text);
     }
 
-    fn message_leaves(&mut self, time: u64, number: u64) {
+    fn add_message(&mut self, time: u64, number: u64) {
         let Some(message) = self.index.messages.get(&number) else { return };
-        if !is_shown(message.owner, &message.says, message.made, self.focus, self.span()) {
+        if !is_shown(message.owner, &message.says, message.created_at, self.focus, self.span()) {
             return;
         }
         let (Some(&from), Some(&to)) = (self.nodes.get(&message.from), self.nodes.get(&message.to)) else { return };
-        let text = self.text_of(message);
+        let text = self.describe_message(message);
         let tone = self.tone_of(message);
-        self.arrow(time, (from, to), message.arrived, (MessageRef::Message(number), tone), &text);
+        self.add_arrow(time, (from, to), message.arrived, (MessageRef::Message(number), tone), &text);
     }
 
-    fn text_of(&self, message: &Message) -> String {
+    fn describe_message(&self, message: &Message) -> String {
         let repair = self.index.is_repair(message.owner);
         let key = match message.owner {
             Some(Owner::Operation(operation)) => self.index.key(operation),
@@ -420,43 +445,46 @@ impl<'a> RowBuilder<'a> {
         }
     }
 
-    fn arrives(&mut self, time: u64, node: NodeId, number: u64) {
+    /// Adds rows if a message arrives late, or carries a version that the node does not need.
+    fn add_arrival(&mut self, time: u64, node: NodeId, number: u64) {
         let Some(message) = self.index.messages.get(&number) else { return };
-        if !is_shown(message.owner, &message.says, message.made, self.focus, self.span()) {
+        if !is_shown(message.owner, &message.says, message.created_at, self.focus, self.span()) {
             return;
         }
         let late = message.left.filter(|left| time - left > SLOW_NS);
         if let (Some(left), Some(&from), Some(&to)) = (late, self.nodes.get(&message.from), self.nodes.get(&message.to))
         {
-            let text = format!("{} arrives, {} after it left", self.text_of(message), labels::length(time - left));
+            let text =
+                format!("{} arrives, {} after it left", self.describe_message(message), labels::length(time - left));
             self.row(time, Shape::Arrival { from, to }, self.tone_of(message), text);
         }
         for say in &message.says {
             let (Say::Write(_, key, version) | Say::Hands(key, version)) = say else { continue };
-            let held = self.held.get(&(node, key.clone())).and_then(StoredVersions::now);
-            if let Some(held) = held.filter(|held| *held >= version) {
-                let text = match held == version {
+            let stored_versions = self.stored_versions.get(&(node, key.clone())).and_then(StoredVersions::now);
+            if let Some(stored_versions) = stored_versions.filter(|stored_versions| *stored_versions >= version) {
+                let text = match stored_versions == version {
                     true => format!("already has {}", labels::version(key, version)),
-                    false => format!("keeps {}, which is newer", labels::version(key, held)),
+                    false => format!("keeps {}, which is newer", labels::version(key, stored_versions)),
                 };
-                self.point(time, node, Tone::Disk, &text);
+                self.add_point(time, node, Tone::Disk, &text);
             }
         }
     }
 
-    fn synced(&mut self, time: u64, node: NodeId, batch: u64) {
+    /// Records that a node's writes up to `batch` became durable.
+    fn add_disk_sync(&mut self, time: u64, node: NodeId, batch: u64) {
         let mut descriptions = Vec::new();
-        for ((of, key), held) in &mut self.held {
+        for ((of, key), stored_versions) in &mut self.stored_versions {
             if *of != node {
                 continue;
             }
-            let done = held.unsynced.iter().take_while(|(of, _)| *of <= batch).count();
-            for (_, version) in held.unsynced.drain(..done) {
+            let done = stored_versions.unsynced.iter().take_while(|(of, _)| *of <= batch).count();
+            for (_, version) in stored_versions.unsynced.drain(..done) {
                 descriptions.push(match &version {
                     Some(version) => labels::version(key, version),
                     None => format!("the removal of {}", labels::key(key)),
                 });
-                held.durable = version;
+                stored_versions.durable = version;
             }
         }
         // Show a sync only if the corresponding store was shown.
@@ -469,17 +497,18 @@ impl<'a> RowBuilder<'a> {
         };
         let shown: Vec<String> = descriptions.into_iter().filter(stored).collect();
         if !shown.is_empty() {
-            self.point(time, node, Tone::Disk, &format!("has synced {}", shown.join(", ")));
+            self.add_point(time, node, Tone::Disk, &format!("has synced {}", shown.join(", ")));
         }
     }
 
-    fn killed(&mut self, time: u64, node: NodeId, kept: u64) {
+    /// Records that a node was killed and lost its writes after the batch `kept`.
+    fn add_kill(&mut self, time: u64, node: NodeId, kept: u64) {
         let mut lost = Vec::new();
-        for ((of, key), held) in &mut self.held {
+        for ((of, key), stored_versions) in &mut self.stored_versions {
             if *of == node {
-                for (batch, version) in held.unsynced.drain(..) {
+                for (batch, version) in stored_versions.unsynced.drain(..) {
                     if batch <= kept {
-                        held.durable = version;
+                        stored_versions.durable = version;
                     } else if let Some(version) = version {
                         lost.push(labels::version(key, &version));
                     }
@@ -490,16 +519,16 @@ impl<'a> RowBuilder<'a> {
             true => "is killed".to_owned(),
             false => format!("is killed and loses unsynced {}", lost.join(", ")),
         };
-        self.changes(time, node, Life::Down, &text);
+        self.add_state_change(time, node, Life::Down, &text);
     }
 
     /// Records that a process starts, exits, pauses or resumes.
-    fn changes(&mut self, time: u64, node: NodeId, life: Life, text: &str) {
+    fn add_state_change(&mut self, time: u64, node: NodeId, life: Life, text: &str) {
         let Some(&column) = self.nodes.get(&node) else { return };
         self.lives[column] = life;
         let tone = if life == Life::Up { Tone::Around } else { Tone::Trouble };
         let from = self.rows.len();
-        self.point(time, node, tone, text);
+        self.add_point(time, node, tone, text);
         if !self.is_in_span(time) {
             // The row is hidden, but must still update the column's state.
             self.rows[from].text.clear();
@@ -508,69 +537,12 @@ impl<'a> RowBuilder<'a> {
 }
 
 /// Whether a message is shown.
-fn is_shown(owner: Option<Owner>, says: &[Say], made: u64, focus: &Focus, (from, to): (u64, u64)) -> bool {
-    let in_span = made >= from && made <= to;
+fn is_shown(owner: Option<Owner>, says: &[Say], created_at: u64, focus: &Focus, (from, to): (u64, u64)) -> bool {
+    let in_span = created_at >= from && created_at <= to;
     match owner {
         Some(Owner::Operation(operation)) if focus.operations.contains(&OpIndex(operation)) => true,
         Some(Owner::Operation(_)) => in_span && focus.everything,
         Some(Owner::Sync) => in_span && (focus.everything || says.iter().any(|say| matches!(say, Say::Hands(..)))),
         None => false,
     }
-}
-
-fn add_faults(rows: &mut Vec<Row>, faults: &[FaultReport], focus: &Focus, lives: &[Life]) {
-    let (from, to) = rows
-        .iter()
-        .filter(|row| !row.text.is_empty())
-        .fold(focus.span, |(from, to), row| (from.min(row.time), to.max(row.time)));
-    for fault in faults {
-        let ends = [(fault.from, "begins"), (fault.to, "is healed")];
-        for (time, what) in ends {
-            if let Some(time) = time.filter(|&time| time >= from && time <= to) {
-                let text = format!("{} {what}", fault_name(fault));
-                rows.push(Row { time, shape: Shape::Band, text, tone: Tone::Trouble, lives: lives.to_vec() });
-            }
-        }
-    }
-}
-
-/// Propagates process states through the rows, then removes the rows without text, which only carry
-/// state.
-fn propagate_states(rows: &mut Vec<Row>, columns: usize) {
-    let mut lives = vec![Life::Up; columns];
-    for row in rows.iter_mut() {
-        if let Shape::Point(column) = row.shape {
-            lives[column] = row.lives[column];
-        }
-        row.lives.clone_from(&lives);
-    }
-    rows.retain(|row| !row.text.is_empty());
-}
-
-fn add_gaps(rows: &mut Vec<Row>, focus: &Focus, history: &History) {
-    let others: Vec<u64> = history
-        .operations
-        .iter()
-        .filter(|operation| focus.keys.contains(&operation.key) && !focus.operations.contains(&operation.index))
-        .map(|operation| operation.invoked)
-        .collect();
-    let mut with_gaps: Vec<Row> = Vec::with_capacity(rows.len());
-    for row in rows.drain(..) {
-        if let Some(last) = with_gaps.last()
-            && row.time - last.time > GAP_NS
-        {
-            let between = others.iter().filter(|&&time| time > last.time && time < row.time).count();
-            let keys: Vec<&str> = focus.keys.iter().map(String::as_str).collect();
-            let operations = if between == 1 { "operation" } else { "operations" };
-            let others = match between {
-                0 => String::new(),
-                count => format!(", {count} other {operations} on {}", keys.join(", ")),
-            };
-            let text = format!("{} later{others}", labels::length(row.time - last.time));
-            let (time, lives) = (row.time, last.lives.clone());
-            with_gaps.push(Row { time, shape: Shape::Gap, text, tone: Tone::Around, lives });
-        }
-        with_gaps.push(row);
-    }
-    *rows = with_gaps;
 }

@@ -9,37 +9,37 @@ use maud::{Markup, html};
 use super::chart::{Chart, Life, Row, Shape, Tone};
 use super::labels::seconds;
 
-const ROW: f64 = 20.0;
-const COLUMN: f64 = 84.0;
-const TIMES: f64 = 96.0;
+const ROW_HEIGHT: f64 = 20.0;
+const COLUMN_WIDTH: f64 = 84.0;
+const TIME_COLUMN_WIDTH: f64 = 96.0;
 /// The maximum number of characters shown of a row's text. The tooltip has the full text.
 const TEXT_MAX: usize = 110;
 /// The minimum vertical drop of an arrow.
-const FALL_MIN: f64 = 7.0;
+const ARROW_DROP_MIN: f64 = 7.0;
 /// Where the rows begin, below the names of the columns.
 const TOP: f64 = 46.0;
 
 /// The chart as the text of an SVG file.
 pub fn render_svg(chart: &Chart) -> String {
     let (title, sentences) = chart.title.split_first().map_or(("", &[][..]), |(first, rest)| (first.as_str(), rest));
-    picture(title, &[heading(title, sentences), Drawing { chart }.panel()])
+    picture(title, &[heading(title, sentences), Renderer { chart }.panel()])
 }
 
-struct Drawing<'a> {
+struct Renderer<'a> {
     chart: &'a Chart,
 }
 
-impl Drawing<'_> {
+impl Renderer<'_> {
     fn x(&self, column: usize) -> f64 {
-        MARGIN + TIMES + COLUMN * (column as f64 + 0.5)
+        MARGIN + TIME_COLUMN_WIDTH + COLUMN_WIDTH * (column as f64 + 0.5)
     }
 
     fn y(&self, row: usize) -> f64 {
-        TOP + ROW * (row as f64 + 0.5)
+        TOP + ROW_HEIGHT * (row as f64 + 0.5)
     }
 
     /// Returns the y coordinate of a time that is later than `row`.
-    fn y_of(&self, time: u64, row: usize) -> f64 {
+    fn y_of_time(&self, time: u64, row: usize) -> f64 {
         let rows = &self.chart.rows;
         let next = (row + 1..rows.len()).find(|&next| rows[next].time >= time && rows[next].shape != Shape::Gap);
         let y = match next {
@@ -47,30 +47,31 @@ impl Drawing<'_> {
             Some(next) => {
                 let (before, after) = (rows[next - 1].time.min(time), rows[next].time);
                 let share = (time - before) as f64 / (after - before).max(1) as f64;
-                self.y(next - 1) + ROW * share.clamp(0.1, 0.9)
+                self.y(next - 1) + ROW_HEIGHT * share.clamp(0.1, 0.9)
             }
-            None => self.y(rows.len() - 1) + ROW * 0.7,
+            None => self.y(rows.len() - 1) + ROW_HEIGHT * 0.7,
         };
-        y.max(self.y(row) + FALL_MIN)
+        y.max(self.y(row) + ARROW_DROP_MIN)
     }
 
+    /// Renders the diagram with its legend and notes.
     fn panel(&self) -> Panel {
         let Chart { columns, rows, notes, .. } = self.chart;
-        let letters = rows.iter().map(|row| row.text.chars().count().min(TEXT_MAX)).max().unwrap_or(0);
-        let label_x = MARGIN + TIMES + COLUMN * columns.len() as f64 + 12.0;
-        let width = (label_x + LETTER * letters as f64).max(640.0) + MARGIN;
-        let bottom = TOP + ROW * rows.len() as f64 + 8.0;
+        let label_chars = rows.iter().map(|row| row.text.chars().count().min(TEXT_MAX)).max().unwrap_or(0);
+        let label_x = MARGIN + TIME_COLUMN_WIDTH + COLUMN_WIDTH * columns.len() as f64 + 12.0;
+        let width = (label_x + LETTER * label_chars as f64).max(640.0) + MARGIN;
+        let bottom = TOP + ROW_HEIGHT * rows.len() as f64 + 8.0;
         let body = html! {
             g font-size="12" {
                 // Stripes lead the eye to the labels. Fault bands span all columns.
                 @for (number, row) in rows.iter().enumerate().filter(|(number, row)| row.shape == Shape::Band || number % 2 == 1) {
                     @let fill = if row.shape == Shape::Band { "#fbe3df" } else { "#f7f8fa" };
-                    rect x=(MARGIN) y=(self.y(number) - ROW / 2.0) width=(px(width - 2.0 * MARGIN)) height=(ROW) fill=(fill) {}
+                    rect x=(MARGIN) y=(self.y(number) - ROW_HEIGHT / 2.0) width=(px(width - 2.0 * MARGIN)) height=(ROW_HEIGHT) fill=(fill) {}
                 }
-                (self.names(12.0))
-                @for column in 0..columns.len() { (self.lifeline(column)) }
+                (self.render_column_headers(12.0))
+                @for column in 0..columns.len() { (self.render_lifeline(column)) }
                 @for (number, row) in rows.iter().enumerate() { (self.row(number, row, label_x)) }
-                (self.names(bottom))
+                (self.render_column_headers(bottom))
                 @for (at, tone) in TONES.into_iter().enumerate() {
                     @let (x, (color, meaning)) = (MARGIN + 120.0 * at as f64, legend(tone));
                     circle cx=(x + 4.0) cy=(bottom + 42.0) r="4" fill=(color) {}
@@ -84,7 +85,7 @@ impl Drawing<'_> {
         Panel { width, height: bottom + 60.0 + LINE * notes.len() as f64, body }
     }
 
-    fn names(&self, y: f64) -> Markup {
+    fn render_column_headers(&self, y: f64) -> Markup {
         html! {
             @for (column, name) in self.chart.columns.iter().enumerate() {
                 rect x=(self.x(column) - 30.0) y=(y) width="60" height="22" rx="4" fill="#eef1f5" stroke="#b8b8b8" {}
@@ -94,7 +95,7 @@ impl Drawing<'_> {
     }
 
     /// Draws one line segment per process state. The state of the first row extends to the top.
-    fn lifeline(&self, column: usize) -> Markup {
+    fn render_lifeline(&self, column: usize) -> Markup {
         let rows = &self.chart.rows;
         let mut end = 0;
         let states = rows.chunk_by(|one, next| one.lives[column] == next.lives[column]).map(|same| {
@@ -105,13 +106,14 @@ impl Drawing<'_> {
         html! {
             @for (begin, end, life) in states.filter(|(.., life)| *life != Life::Down) {
                 @let from = if begin == 0 { TOP - 12.0 } else { self.y(begin) };
-                @let to = if end == rows.len() { self.y(end - 1) + ROW * 0.9 } else { self.y(end) };
+                @let to = if end == rows.len() { self.y(end - 1) + ROW_HEIGHT * 0.9 } else { self.y(end) };
                 path d={ "M" (self.x(column)) " " (from) "V" (to) } stroke="#b8b8b8" stroke-width="1.4"
                     stroke-dasharray=[(life == Life::Paused).then_some("2 4")] {}
             }
         }
     }
 
+    /// Renders the time, the shape and the label of one row.
     fn row(&self, number: usize, row: &Row, label_x: f64) -> Markup {
         let (y, (color, _)) = (self.y(number), legend(row.tone));
         let is_gap = row.shape == Shape::Gap;
@@ -121,12 +123,12 @@ impl Drawing<'_> {
             }
             @match row.shape {
                 Shape::Arrow { from, to, arrives: Some(arrives) } => {
-                    @let (begin, end) = ((self.x(from), y), (self.x(to), self.y_of(arrives, number)));
-                    @let is_late = end.1 - y > 3.5 * ROW;
+                    @let (begin, end) = ((self.x(from), y), (self.x(to), self.y_of_time(arrives, number)));
+                    @let is_late = end.1 - y > 3.5 * ROW_HEIGHT;
                     (arrow(format_args!("M{} {y}", begin.0), begin, end, color, is_late.then_some("5 3")))
                 }
                 Shape::Arrow { from, to, arrives: None } => {
-                    @let (x, end, low) = (self.x(from), f64::midpoint(self.x(from), self.x(to)), y + FALL_MIN / 2.0);
+                    @let (x, end, low) = (self.x(from), f64::midpoint(self.x(from), self.x(to)), y + ARROW_DROP_MIN / 2.0);
                     path d={ "M" (x) " " (y) "L" (end) " " (low) } stroke=(color) stroke-width="1.4" {}
                     (cross((end, low), color))
                 }
@@ -182,11 +184,11 @@ mod tests {
             ],
             ..Chart::default()
         };
-        let drawing = Drawing { chart: &chart };
-        assert_eq!(drawing.y_of(30, 0), drawing.y(2));
-        assert!((drawing.y(2)..drawing.y(3)).contains(&drawing.y_of(40, 0)));
-        assert!(drawing.y_of(90, 0) > drawing.y(3));
-        assert!(drawing.y_of(0, 0) >= drawing.y(0) + FALL_MIN);
+        let drawing = Renderer { chart: &chart };
+        assert_eq!(drawing.y_of_time(30, 0), drawing.y(2));
+        assert!((drawing.y(2)..drawing.y(3)).contains(&drawing.y_of_time(40, 0)));
+        assert!(drawing.y_of_time(90, 0) > drawing.y(3));
+        assert!(drawing.y_of_time(0, 0) >= drawing.y(0) + ARROW_DROP_MIN);
     }
 
     #[test]

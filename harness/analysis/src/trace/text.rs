@@ -9,9 +9,9 @@ use super::chart::{Chart, Life, Row, Shape, Tone};
 use super::labels::seconds;
 
 /// Width of a column, characters.
-const COLUMN: usize = 8;
+const COLUMN_WIDTH: usize = 8;
 /// Width of the times.
-const TIMES: usize = 12;
+const TIME_COLUMN_WIDTH: usize = 12;
 
 /// Renders at most `rows_max` rows of the chart, followed by the number of omitted rows.
 pub fn render_text(chart: &Chart, rows_max: usize) -> String {
@@ -25,18 +25,22 @@ fn write_text(out: &mut String, chart: &Chart, rows_max: usize) -> std::fmt::Res
     for line in &chart.title {
         writeln!(out, "{line}")?;
     }
-    let names: String = chart.columns.iter().map(|name| format!("{name:^COLUMN$}")).collect();
-    writeln!(out, "\n{:>TIMES$}  {}", "seconds", names.trim_end())?;
+    let names: String = chart.columns.iter().map(|name| format!("{name:^COLUMN_WIDTH$}")).collect();
+    writeln!(out, "\n{:>TIME_COLUMN_WIDTH$}  {}", "seconds", names.trim_end())?;
     for row in chart.rows.iter().take(rows_max) {
         let line = match row.shape {
-            Shape::Gap => format!("{:>TIMES$}  {}  ... {}", "", lifelines(row), row.text),
-            Shape::Band => format!("{:>TIMES$}  {}  {}", seconds(row.time), band(row), row.text),
-            _ => format!("{:>TIMES$}  {}  {}", seconds(row.time), cells(row), row.text),
+            Shape::Gap => format!("{:>TIME_COLUMN_WIDTH$}  {}  ... {}", "", format_lifelines(row), row.text),
+            Shape::Band => format!("{:>TIME_COLUMN_WIDTH$}  {}  {}", seconds(row.time), format_band(row), row.text),
+            _ => format!("{:>TIME_COLUMN_WIDTH$}  {}  {}", seconds(row.time), format_event(row), row.text),
         };
         writeln!(out, "{}", line.trim_end())?;
     }
     if let Some(more) = chart.rows.len().checked_sub(rows_max).filter(|&more| more > 0) {
-        writeln!(out, "{:>TIMES$}  {more} more rows: narrow the trace with --at and --window, or raise --rows", "")?;
+        writeln!(
+            out,
+            "{:>TIME_COLUMN_WIDTH$}  {more} more rows: narrow the trace with --at and --window, or raise --rows",
+            ""
+        )?;
     }
     for line in &chart.notes {
         writeln!(out, "{line}")?;
@@ -45,8 +49,8 @@ fn write_text(out: &mut String, chart: &Chart, rows_max: usize) -> std::fmt::Res
 }
 
 /// Middle of a column.
-fn middle(column: usize) -> usize {
-    column * COLUMN + (COLUMN - 1) / 2
+fn column_center(column: usize) -> usize {
+    column * COLUMN_WIDTH + (COLUMN_WIDTH - 1) / 2
 }
 
 fn life(life: Life) -> char {
@@ -57,31 +61,39 @@ fn life(life: Life) -> char {
     }
 }
 
-fn canvas(row: &Row) -> Vec<char> {
-    let mut line = vec![' '; row.lives.len() * COLUMN];
+/// Returns a row that contains only the lifelines, on which an event can be drawn.
+fn lifeline_chars(row: &Row) -> Vec<char> {
+    let mut line = vec![' '; row.lives.len() * COLUMN_WIDTH];
     for (column, &lives) in row.lives.iter().enumerate() {
-        line[middle(column)] = life(lives);
+        line[column_center(column)] = life(lives);
     }
     line
 }
 
-fn lifelines(row: &Row) -> String {
-    canvas(row).into_iter().collect()
+fn format_lifelines(row: &Row) -> String {
+    lifeline_chars(row).into_iter().collect()
 }
 
-fn band(row: &Row) -> String {
-    "=".repeat(row.lives.len() * COLUMN)
+fn format_band(row: &Row) -> String {
+    "=".repeat(row.lives.len() * COLUMN_WIDTH)
 }
 
-fn cells(row: &Row) -> String {
-    let mut line = canvas(row);
+/// Returns the lifelines of a row with its arrow or point drawn on them.
+fn format_event(row: &Row) -> String {
+    let mut line = lifeline_chars(row);
     match row.shape {
         Shape::Arrow { from, to, arrives } => {
-            draw(&mut line, middle(from), middle(to), '-', if arrives.is_some() { None } else { Some('x') });
+            draw_arrow(
+                &mut line,
+                column_center(from),
+                column_center(to),
+                '-',
+                if arrives.is_some() { None } else { Some('x') },
+            );
         }
-        Shape::Arrival { from, to } => draw(&mut line, middle(from), middle(to), '.', None),
+        Shape::Arrival { from, to } => draw_arrow(&mut line, column_center(from), column_center(to), '.', None),
         Shape::Point(column) => {
-            line[middle(column)] = if row.tone == Tone::Trouble { 'x' } else { '*' };
+            line[column_center(column)] = if row.tone == Tone::Trouble { 'x' } else { '*' };
         }
         Shape::Band | Shape::Gap => {}
     }
@@ -89,11 +101,11 @@ fn cells(row: &Row) -> String {
 }
 
 /// Draws an arrow. The arrow of a lost message ends halfway in the character `lost`.
-fn draw(line: &mut [char], from: usize, to: usize, stroke: char, lost: Option<char>) {
+fn draw_arrow(line: &mut [char], from: usize, to: usize, stroke: char, lost: Option<char>) {
     let end = if lost.is_some() { (from + to) / 2 } else { to };
     let (low, high) = (from.min(end), from.max(end));
-    for place in line.iter_mut().take(high).skip(low + 1) {
-        *place = if *place == ' ' { stroke } else { *place };
+    for cell in line.iter_mut().take(high).skip(low + 1) {
+        *cell = if *cell == ' ' { stroke } else { *cell };
     }
     match lost {
         Some(cross) => line[end] = cross,
