@@ -22,6 +22,7 @@ const STARTS: usize = 20;
 /// How long the cluster idles before its memory is read.
 const IDLE: Duration = Duration::from_secs(5);
 
+/// Returns the targets for a cluster size: the seconds until it is ready, and the MiB per node.
 fn goals(nodes: u16) -> (f64, f64) {
     match nodes {
         ..=5 => (1.0, 12.0),
@@ -41,7 +42,7 @@ pub(super) fn resident_mib(pid: u32) -> Result<f64> {
 
 /// Returns the time in seconds to start and exit this program, which is a lower bound on the cost
 /// of starting a node.
-fn program_start() -> Result<f64> {
+fn measure_process_startup() -> Result<f64> {
     let mut times = Vec::new();
     for _ in 0..STARTS {
         let begin = Instant::now();
@@ -61,7 +62,7 @@ fn program_start() -> Result<f64> {
 /// # Errors
 /// Returns an error if the cluster is not ready in time or a system call fails.
 pub(super) async fn cluster(sandbox: &Sandbox, nodes: u16, _options: &Options) -> Result<Vec<Figure>> {
-    let start = program_start()?;
+    let start = measure_process_startup()?;
     let text = format!(
         "campaign: bench\ncluster: {{nodes: {nodes}, replication: 3}}\nworkload: {{register: {{keys: 1, clients: 1, \
          rate: 1, mix: {{read: 1}}, read_level: one, write_level: one}}}}\nphases: {{warmup: 1s}}\n\
@@ -76,6 +77,7 @@ pub(super) async fn cluster(sandbox: &Sandbox, nodes: u16, _options: &Options) -
     let begin = Instant::now();
     let (cluster, _died) = Cluster::start(&plan, &directory, sandbox, DiskKind::Auto)?;
     let started = begin.elapsed().as_secs_f64();
+    // `prove_whole` waits until every node is healthy.
     cluster.prove_whole(&plan).await.map_err(|missing| anyhow!("the cluster did not become ready: {missing}"))?;
     let ready = begin.elapsed().as_secs_f64();
     tokio::time::sleep(IDLE).await;

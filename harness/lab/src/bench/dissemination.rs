@@ -12,11 +12,14 @@ use super::simulator::{cpu_s, resident_max_bytes};
 /// The number of simulated nodes.
 const NODES: u16 = 10_000;
 /// The simulated time that the overlay gets to settle.
-const SETTLED_MS: u64 = 120_000;
+const SETTLE_MS: u64 = 120_000;
 
+/// The results that the child process prints.
 #[derive(Serialize, Deserialize)]
-struct Rounds {
+struct Measurements {
+    /// The CPU seconds spent building the overlay (the graph of connections between nodes).
     grown_s: f64,
+    /// The CPU seconds spent on the ten broadcasts.
     rounds_s: f64,
     delivered: usize,
     events: u64,
@@ -30,11 +33,11 @@ struct Rounds {
 /// Returns an error if resource usage cannot be read.
 pub(super) fn measure() -> Result<()> {
     let begun = cpu_s()?;
-    let mut world = grown(NODES, 1, SETTLED_MS);
+    let mut world = grown(NODES, 1, SETTLE_MS);
     let grown_s = cpu_s()? - begun;
     let (delivered, events) = ten_rounds(&mut world);
     let rounds_s = cpu_s()? - begun - grown_s;
-    let rounds = Rounds { grown_s, rounds_s, delivered, events, resident_max_bytes: resident_max_bytes()? };
+    let rounds = Measurements { grown_s, rounds_s, delivered, events, resident_max_bytes: resident_max_bytes()? };
     println!("{}", serde_json::to_string(&rounds)?);
     Ok(())
 }
@@ -49,7 +52,7 @@ pub(super) fn figures() -> Result<Vec<Figure>> {
         .stderr(Stdio::inherit())
         .output()?;
     ensure!(output.status.success(), "the dissemination benchmark failed: {}", output.status);
-    let rounds: Rounds =
+    let rounds: Measurements =
         serde_json::from_slice(&output.stdout).context("could not parse the output of the dissemination benchmark")?;
     ensure!(
         rounds.delivered == 10 * usize::from(NODES),

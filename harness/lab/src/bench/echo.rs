@@ -30,14 +30,14 @@ pub(super) fn streams_for(in_flight: usize) -> u32 {
     if in_flight < STREAMS_DEFAULT { STREAMS_DEFAULT } else { 2 * in_flight }
 }
 
-fn roots(authority_pem: &str) -> Result<RootCertStore> {
-    let mut roots = RootCertStore::empty();
-    roots
+fn load_root_store(authority_pem: &str) -> Result<RootCertStore> {
+    let mut load_root_store = RootCertStore::empty();
+    load_root_store
         .add(CertificateDer::from_pem_slice(authority_pem.as_bytes()).context("could not parse the CA certificate")?)?;
-    Ok(roots)
+    Ok(load_root_store)
 }
 
-fn chain(identity: &Identity) -> Result<(Vec<CertificateDer<'static>>, PrivateKeyDer<'static>)> {
+fn load_certificate_and_key(identity: &Identity) -> Result<(Vec<CertificateDer<'static>>, PrivateKeyDer<'static>)> {
     let certificate = CertificateDer::from_pem_slice(identity.certificate_pem.as_bytes())
         .context("could not parse the certificate")?;
     let key = PrivateKeyDer::from_pem_slice(identity.key_pem.as_bytes()).context("could not parse the private key")?;
@@ -51,8 +51,9 @@ fn chain(identity: &Identity) -> Result<(Vec<CertificateDer<'static>>, PrivateKe
 pub(super) async fn serve(authority_pem: &str, identity: &Identity, streams: u32) -> Result<()> {
     let provider = Arc::new(rustls::crypto::ring::default_provider());
     let verifier =
-        WebPkiClientVerifier::builder_with_provider(Arc::new(roots(authority_pem)?), provider.clone()).build()?;
-    let (certificates, key) = chain(identity)?;
+        WebPkiClientVerifier::builder_with_provider(Arc::new(load_root_store(authority_pem)?), provider.clone())
+            .build()?;
+    let (certificates, key) = load_certificate_and_key(identity)?;
     let mut tls = rustls::ServerConfig::builder_with_provider(provider)
         .with_protocol_versions(&[&rustls::version::TLS13])?
         .with_client_cert_verifier(verifier)
@@ -101,10 +102,10 @@ impl EchoClient {
         identity: &Identity,
     ) -> Result<EchoClient> {
         let provider = Arc::new(rustls::crypto::ring::default_provider());
-        let (certificates, key) = chain(identity)?;
+        let (certificates, key) = load_certificate_and_key(identity)?;
         let mut tls = rustls::ClientConfig::builder_with_provider(provider)
             .with_protocol_versions(&[&rustls::version::TLS13])?
-            .with_root_certificates(roots(authority_pem)?)
+            .with_root_certificates(load_root_store(authority_pem)?)
             .with_client_auth_cert(certificates, key)?;
         tls.alpn_protocols = vec![PROTOCOL.to_vec()];
         let mut endpoint = quinn::Endpoint::client(SocketAddr::from(([127, 0, 0, 1], 0)))?;
@@ -121,8 +122,8 @@ impl EchoClient {
         let (mut send, mut receive) = self.connection.open_bi().await?;
         send.write_all(message).await?;
         send.finish()?;
-        let answer = receive.read_to_end(MESSAGE_LENGTH_MAX).await?;
-        anyhow::ensure!(answer == message, "the echo server returned a different message");
+        let response = receive.read_to_end(MESSAGE_LENGTH_MAX).await?;
+        anyhow::ensure!(response == message, "the echo server returned a different message");
         Ok(())
     }
 }

@@ -1,5 +1,6 @@
-//! Measures broadcasts among real nodes in a sandbox: the time to form the overlay, delivery
-//! latency, the cost of an idle node, and whether partitioned halves merge again.
+//! Measures broadcasts among real nodes in a sandbox: the time to form the overlay (the graph of
+//! connections between nodes), delivery latency, the cost of an idle node, and whether partitioned
+//! halves merge again. A node's view is its list of neighbors.
 //!
 //! The harness measures the time from the publish request to a node's report, and subtracts the age
 //! of the delivery that the node reports. Latency is therefore overestimated by the report's
@@ -30,23 +31,23 @@ use super::measure::median;
 /// The number of timed broadcasts. An overlay report must be able to hold them all.
 const BROADCASTS: usize = 20;
 /// The number of warm-up broadcasts that build the tree.
-const WARM: usize = 5;
+const WARM_UP_BROADCASTS: usize = 5;
 /// The number of warm-up broadcasts before the settled measurement. It slightly exceeds the number
 /// that a node needs to learn the tree's delays.
-const SETTLED: usize = 40;
+const SETTLING_BROADCASTS: usize = 40;
 /// The interval between broadcasts.
 const BROADCAST_INTERVAL: Duration = Duration::from_millis(400);
 /// The timeout for the overlay to become connected.
-const FORMED_WITHIN: Duration = Duration::from_secs(120);
+const FORMATION_TIMEOUT: Duration = Duration::from_secs(120);
 /// The timeout after which an outstanding delivery counts as missed.
-const INFORMED_WITHIN: Duration = Duration::from_secs(30);
+const DELIVERY_TIMEOUT: Duration = Duration::from_secs(30);
 /// A broadcast has ended once no payload is sent for this long.
 const QUIET_PERIOD: Duration = Duration::from_secs(3);
 /// How long the idle cluster is watched.
-const IDLE: Duration = Duration::from_secs(10);
+const IDLE_DURATION: Duration = Duration::from_secs(10);
 /// The time for an overlay without broadcasts to settle. It first swaps links to randomize itself,
 /// and anti-entropy announces the node starts for almost a minute.
-const AT_REST: Duration = Duration::from_secs(60);
+const IDLE_SETTLE_TIME: Duration = Duration::from_secs(60);
 /// The duration of the partition. Nodes drop a silent peer after a few seconds.
 const PARTITION_DURATION: Duration = Duration::from_secs(30);
 /// The timeout of one request.
@@ -54,7 +55,7 @@ const ANSWER_TIMEOUT: Duration = Duration::from_secs(5);
 /// The maximum number of attempts to query a node.
 const ATTEMPTS_MAX: usize = 10;
 /// Bytes of a broadcast.
-const PAYLOAD: usize = 64;
+const PAYLOAD_BYTES: usize = 64;
 
 /// The broadcast measurements of a real cluster.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
@@ -223,6 +224,7 @@ impl Gossiped {
     }
 }
 
+/// A running cluster and the client connections through which broadcasts are published.
 struct GossipCluster {
     cluster: Cluster,
     members: Vec<NodeId>,
@@ -240,7 +242,7 @@ impl GossipCluster {
             self.connections.insert(node, connection);
         }
         let begun = Instant::now();
-        let request = ClientRequest::Publish { payload: Value(vec![b'x'; PAYLOAD]) };
+        let request = ClientRequest::Publish { payload: Value(vec![b'x'; PAYLOAD_BYTES]) };
         match self.connections[&node].request(&request, ANSWER_TIMEOUT).await? {
             ClientResponse::Published { id } => Ok((id, begun)),
             other => bail!("unexpected response from {node} to a broadcast: {other:?}"),
@@ -267,13 +269,16 @@ impl GossipCluster {
     }
 
     /// Polls the reports until every node has these broadcasts, or until the timeout.
-    async fn reports_with(&self, broadcasts: &[(MessageId, Instant)]) -> BTreeMap<NodeId, (OverlayReport, Instant)> {
+    async fn wait_for_deliveries(
+        &self,
+        broadcasts: &[(MessageId, Instant)],
+    ) -> BTreeMap<NodeId, (OverlayReport, Instant)> {
         let begun = Instant::now();
         loop {
             let reports = self.reports().await;
             let has = |report: &OverlayReport, id| report.broadcasts.iter().any(|broadcast| broadcast.id == id);
             let has_all = |(report, _): &(OverlayReport, Instant)| broadcasts.iter().all(|(id, _)| has(report, *id));
-            if begun.elapsed() >= INFORMED_WITHIN
+            if begun.elapsed() >= DELIVERY_TIMEOUT
                 || (reports.len() == self.members.len() && reports.values().all(has_all))
             {
                 return reports;
@@ -287,11 +292,11 @@ impl GossipCluster {
     }
 
     /// Waits until the overlay is connected, and returns whether that happened in time.
-    async fn until_connected(&self, within: Duration) -> bool {
+    async fn wait_until_connected(&self, within: Duration) -> bool {
         let begun = Instant::now();
         loop {
             let views = self.views().await;
-            if views.len() == self.members.len() && parts(&views) == 1 {
+            if views.len() == self.members.len() && count_components(&views) == 1 {
                 return true;
             }
             if begun.elapsed() > within {
@@ -301,12 +306,14 @@ impl GossipCluster {
         }
     }
 
+    /// Returns the total CPU time of all nodes, in seconds.
     fn cpu_s(&self) -> Result<f64> {
         let times: Result<Vec<u64>, _> =
             self.members.iter().map(|node| self.cluster.nodes.look(*node).map(|look| look.2)).collect();
         Ok(times?.into_iter().sum::<u64>() as f64 / 1e9)
     }
 
+    /// Returns the sum of a counter over `nodes`.
     async fn counter(&self, nodes: &[NodeId], name: &str) -> Result<f64> {
         let mut sum = 0;
         for &node in nodes {
@@ -338,7 +345,7 @@ impl GossipCluster {
 }
 
 /// Counts the connected components of the overlay. An isolated node is a component.
-fn parts(views: &Reports) -> usize {
+fn count_components(views: &Reports) -> usize {
     let last = views.keys().next_back().map_or(0, |node| usize::from(node.0));
     let mut peers: Vec<Option<Vec<NodeId>>> = vec![None; last];
     for (node, report) in views {
@@ -376,8 +383,8 @@ pub(super) async fn measure(sandbox: &Sandbox, nodes: u16, protocol_name: &str, 
     let members = plan.cluster.members.clone();
     let mut gossip = GossipCluster { cluster, members, connections: BTreeMap::new() };
     ensure!(
-        gossip.until_connected(FORMED_WITHIN).await,
-        "the overlay of {nodes} nodes was still disconnected after {FORMED_WITHIN:?}"
+        gossip.wait_until_connected(FORMATION_TIMEOUT).await,
+        "the overlay of {nodes} nodes was still disconnected after {FORMATION_TIMEOUT:?}"
     );
     let mut result = Gossiped {
         nodes,
@@ -386,14 +393,14 @@ pub(super) async fn measure(sandbox: &Sandbox, nodes: u16, protocol_name: &str, 
         ..Gossiped::default()
     };
     if scope == Scope::Idle {
-        tokio::time::sleep(AT_REST).await;
+        tokio::time::sleep(IDLE_SETTLE_TIME).await;
     } else {
-        broadcasts(&mut gossip, WARM, &mut result).await?;
+        measure_broadcasts(&mut gossip, WARM_UP_BROADCASTS, &mut result).await?;
         result.fresh_p99_ms = result.p99_ms;
-        broadcasts(&mut gossip, SETTLED, &mut result).await?;
-        until_quiet(&mut gossip, &mut result).await?;
+        measure_broadcasts(&mut gossip, SETTLING_BROADCASTS, &mut result).await?;
+        measure_until_quiet(&mut gossip, &mut result).await?;
     }
-    idle(&gossip, &mut result).await?;
+    measure_idle(&gossip, &mut result).await?;
     if scope == Scope::Halves {
         partition_and_heal(&mut gossip, &mut result).await?;
     }
@@ -404,7 +411,7 @@ pub(super) async fn measure(sandbox: &Sandbox, nodes: u16, protocol_name: &str, 
 }
 
 /// Measures broadcasts after `warm` warm-up broadcasts.
-async fn broadcasts(gossip: &mut GossipCluster, warm: usize, result: &mut Gossiped) -> Result<()> {
+async fn measure_broadcasts(gossip: &mut GossipCluster, warm: usize, result: &mut Gossiped) -> Result<()> {
     let origin = gossip.members[0];
     for _ in 0..warm {
         gossip.publish(origin).await?;
@@ -423,7 +430,7 @@ async fn broadcasts(gossip: &mut GossipCluster, warm: usize, result: &mut Gossip
         tokio::time::sleep(BROADCAST_INTERVAL).await;
     }
     tokio::time::sleep(Duration::from_secs(5)).await;
-    let reports = gossip.reports_with(&published).await;
+    let reports = gossip.wait_for_deliveries(&published).await;
     let after = (
         gossip.counter(&all, "dissemination_payloads_sent").await?,
         gossip.counter(&all[..1], "dissemination_payloads_sent").await?,
@@ -454,7 +461,7 @@ async fn broadcasts(gossip: &mut GossipCluster, warm: usize, result: &mut Gossip
 }
 
 /// Publishes one more broadcast and polls until no payload is sent any more.
-async fn until_quiet(gossip: &mut GossipCluster, result: &mut Gossiped) -> Result<()> {
+async fn measure_until_quiet(gossip: &mut GossipCluster, result: &mut Gossiped) -> Result<()> {
     let (origin, all) = (gossip.members[0], gossip.members.clone());
     let (id, begun) = gossip.publish(origin).await?;
     let (mut sent, mut changed) = (0.0, Instant::now());
@@ -469,21 +476,22 @@ async fn until_quiet(gossip: &mut GossipCluster, result: &mut Gossiped) -> Resul
     }
     for (report, at) in gossip.reports().await.into_values() {
         let broadcast = report.broadcasts.iter().find(|broadcast| broadcast.id == id);
-        let heard = broadcast.and_then(|broadcast| at.checked_sub(Duration::from_micros(broadcast.age_us)));
-        let ms = heard.map_or(0.0, |at| at.saturating_duration_since(begun).as_secs_f64() * 1e3);
+        let delivered_at = broadcast.and_then(|broadcast| at.checked_sub(Duration::from_micros(broadcast.age_us)));
+        let ms = delivered_at.map_or(0.0, |at| at.saturating_duration_since(begun).as_secs_f64() * 1e3);
         result.informed_ms = result.informed_ms.max(ms);
     }
     Ok(())
 }
 
-async fn idle(gossip: &GossipCluster, result: &mut Gossiped) -> Result<()> {
+/// Measures the CPU time, traffic and memory of idle nodes.
+async fn measure_idle(gossip: &GossipCluster, result: &mut Gossiped) -> Result<()> {
     let all = &gossip.members;
     let pid = |node: NodeId| gossip.cluster.nodes.pid(node).with_context(|| format!("{node} is not running"));
     let packets = |sent: &mut Sent| all.iter().try_for_each(|node| sent.add_packets(pid(*node)?));
     let mut before = gossip.sent().await?;
     packets(&mut before)?;
     let (cpu, begun) = (gossip.cpu_s()?, Instant::now());
-    tokio::time::sleep(IDLE).await;
+    tokio::time::sleep(IDLE_DURATION).await;
     let node_seconds = begun.elapsed().as_secs_f64() * all.len() as f64;
     result.idle_cpu_ms = (gossip.cpu_s()? - cpu) * 1e3 / node_seconds;
     let mut packets_after = Sent::default();
@@ -495,6 +503,8 @@ async fn idle(gossip: &GossipCluster, result: &mut Gossiped) -> Result<()> {
     Ok(())
 }
 
+/// Partitions the odd-numbered nodes from the even-numbered ones, heals the partition, and measures
+/// whether the overlay merges and a broadcast then reaches every node.
 async fn partition_and_heal(gossip: &mut GossipCluster, result: &mut Gossiped) -> Result<()> {
     let mut firewall = FirewallKind::Auto.open(pairs_max(gossip.members.len()))?;
     let address = |node: NodeId| gossip.cluster.network.node_address(node);
@@ -505,11 +515,11 @@ async fn partition_and_heal(gossip: &mut GossipCluster, result: &mut Gossiped) -
     }
     firewall.apply(&blocked)?;
     tokio::time::sleep(PARTITION_DURATION).await;
-    result.parts = parts(&gossip.views().await);
+    result.parts = count_components(&gossip.views().await);
     firewall.apply(&std::collections::BTreeSet::new())?;
     let healed = Instant::now();
-    let one = gossip.until_connected(FORMED_WITHIN).await;
-    result.merged_s = one.then(|| healed.elapsed().as_secs_f64());
+    let has_merged = gossip.wait_until_connected(FORMATION_TIMEOUT).await;
+    result.merged_s = has_merged.then(|| healed.elapsed().as_secs_f64());
     let (id, _) = gossip.publish(gossip.members[0]).await?;
     let deadline = Instant::now() + Duration::from_secs(30);
     loop {

@@ -1,5 +1,6 @@
-//! Measures hint replay between two real nodes. One node is killed, the other accepts writes for
-//! it, and the first restarts.
+//! Measures hint replay between two real nodes. A hint is a write that a node stores for an
+//! unreachable replica. One node is killed, the other stores hints for it, and the first restarts
+//! and receives them.
 //!
 //! The replay rate limit is set too high to matter. The reference is the rate of the durable writes
 //! that created the hints.
@@ -22,13 +23,13 @@ const IN_FLIGHT: usize = 64;
 /// The target rate, in hints replayed per second.
 const GOAL: f64 = 20_000.0;
 /// The timeout for storing the hints, and for replaying them.
-const WITHIN: Duration = Duration::from_secs(60);
+const PHASE_TIMEOUT: Duration = Duration::from_secs(60);
 const TIMEOUT: Duration = Duration::from_secs(5);
 
 /// Waits until a node's counter reaches `wanted`, and returns its value. A status request is
 /// expensive, so polling uses at most 10% of the time.
-async fn reached(connection: &ClientConnection, counter: &str, wanted: u64) -> Result<u64> {
-    let end = Instant::now() + WITHIN;
+async fn wait_for_counter(connection: &ClientConnection, counter: &str, wanted: u64) -> Result<u64> {
+    let end = Instant::now() + PHASE_TIMEOUT;
     loop {
         let asked = Instant::now();
         let counted = match connection.request(&ClientRequest::Status, TIMEOUT).await? {
@@ -40,7 +41,10 @@ async fn reached(connection: &ClientConnection, counter: &str, wanted: u64) -> R
         if counted >= wanted {
             return Ok(counted);
         }
-        ensure!(Instant::now() < end, "the counter {counter} reached only {counted} of {wanted} within {WITHIN:?}");
+        ensure!(
+            Instant::now() < end,
+            "the counter {counter} reached only {counted} of {wanted} within {PHASE_TIMEOUT:?}"
+        );
         tokio::time::sleep((asked.elapsed() * 9).max(Duration::from_millis(2))).await;
     }
 }
@@ -79,24 +83,24 @@ pub(super) async fn replay(options: &Options) -> Result<Vec<Figure>> {
     })
     .await
     .context("could not measure writes")?;
-    reached(&connection, "hints_stored", writes.requests).await?;
+    wait_for_counter(&connection, "hints_stored", writes.requests).await?;
 
-    cluster.start_again(NodeId(2))?;
-    let before_began = reached(&connection, "hints_replayed", 1).await?;
+    cluster.restart(NodeId(2))?;
+    let replayed_at_start = wait_for_counter(&connection, "hints_replayed", 1).await?;
     let cpu = || anyhow::Ok([cpu_time(cluster.process(1))?, cpu_time(cluster.process(2))?]);
     let (began, before) = (Instant::now(), cpu()?);
-    reached(&connection, "hints_replayed", writes.requests).await?;
+    wait_for_counter(&connection, "hints_replayed", writes.requests).await?;
     let (elapsed, after) = (began.elapsed(), cpu()?);
-    let replayed = writes.requests.saturating_sub(before_began);
+    let replayed = writes.requests.saturating_sub(replayed_at_start);
     ensure!(
         replayed > 0,
         "all hints were replayed before the measurement started\nhelp: increase --time to create more hints"
     );
     let rate = replayed as f64 / elapsed.as_secs_f64();
-    let each = |side: usize| (after[side] - before[side]).as_secs_f64() * 1e6 / replayed as f64;
+    let cpu_us_per_hint = |side: usize| (after[side] - before[side]).as_secs_f64() * 1e6 / replayed as f64;
     Ok(vec![Figure {
         what: format!("hint replay, {} hints of {VALUE_LENGTH} bytes", writes.requests),
-        measured: format!("{rate:.0}/s, CPU {:.1} + {:.1} us", each(0), each(1)),
+        measured: format!("{rate:.0}/s, CPU {:.1} + {:.1} us", cpu_us_per_hint(0), cpu_us_per_hint(1)),
         reference: format!(
             "writes at ONE that each store a hint: {:.0}/s, {}",
             writes.rate(),

@@ -22,9 +22,9 @@ const SIMULATED_FULL: [u16; 2] = [10, 50];
 /// The sizes of real clusters.
 const REAL: [u16; 4] = [10, 50, 100, 200];
 /// How long a simulated overlay settles.
-const SETTLED_MS: u64 = 90_000;
+const SETTLE_MS: u64 = 90_000;
 /// The duration of the measurement after settling.
-const WATCHED_MS: u64 = 30_000;
+const MEASURED_MS: u64 = 30_000;
 /// Traffic counts as constant up to this multiple of the traffic in the smallest cluster.
 const GROWTH_MAX: f64 = 1.2;
 
@@ -92,7 +92,8 @@ impl fmt::Display for Sent {
     }
 }
 
-fn sent_by(cluster: &mut SimulatedCluster, members: &[NodeId]) -> Result<Sent, String> {
+/// Returns the total traffic that the members report in their counters.
+fn total_traffic(cluster: &mut SimulatedCluster, members: &[NodeId]) -> Result<Sent, String> {
     let mut sent = Sent::default();
     let asked = members.iter().map(|node| (*node, ClientRequest::Status)).collect();
     for answer in cluster.requests(asked, 60_000) {
@@ -112,11 +113,11 @@ fn simulated(nodes: u16, membership: MembershipKind) -> Result<Sent, String> {
         ..ClusterConfig::default()
     };
     let mut cluster = SimulatedCluster::new(&config, 1, Planted::NONE)?;
-    cluster.pass(SETTLED_MS);
-    let before = sent_by(&mut cluster, &config.members)?;
-    cluster.pass(WATCHED_MS);
-    let after = sent_by(&mut cluster, &config.members)?;
-    Ok(after.since(before, f64::from(nodes) * WATCHED_MS as f64 / 1e3))
+    cluster.pass(SETTLE_MS);
+    let before = total_traffic(&mut cluster, &config.members)?;
+    cluster.pass(MEASURED_MS);
+    let after = total_traffic(&mut cluster, &config.members)?;
+    Ok(after.since(before, f64::from(nodes) * MEASURED_MS as f64 / 1e3))
 }
 
 /// Measures all cluster sizes.
@@ -134,11 +135,12 @@ pub(super) fn figures() -> Result<Vec<Figure>> {
         let sent = gossiped(nodes, "plumtree", Scope::Idle).map_err(|error| anyhow!(error))?.idle;
         measured.push((true, MembershipKind::HyParView, nodes, sent));
     }
+    // Each measurement is (whether the nodes are real, membership, cluster size, traffic).
     let line = |(real, membership, nodes, sent): &(bool, MembershipKind, u16, Sent)| {
         let same = |other: &&(bool, MembershipKind, u16, Sent)| other.0 == *real && other.1 == *membership;
         let (.., smallest, baseline) = measured.iter().find(same).expect("the list contains this measurement");
-        let all = |sent: &Sent| if *real { sent.packets } else { sent.messages };
-        let ratio = all(sent) / all(baseline);
+        let traffic = |sent: &Sent| if *real { sent.packets } else { sent.messages };
+        let ratio = traffic(sent) / traffic(baseline);
         let goal = *membership == MembershipKind::HyParView && nodes != smallest;
         Figure {
             what: format!(

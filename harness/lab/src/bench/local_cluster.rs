@@ -127,11 +127,12 @@ impl LocalCluster {
     ///
     /// # Errors
     /// Returns an error if the process does not start.
-    pub(crate) fn start_again(&mut self, node: NodeId) -> Result<()> {
+    pub(crate) fn restart(&mut self, node: NodeId) -> Result<()> {
         self.processes[usize::from(node.0) - 1] = spawn(&self.directory, node)?;
         Ok(())
     }
 
+    /// Polls each node until it reports that it is ready.
     async fn wait_until_ready(&self) -> Result<()> {
         let deadline = Instant::now() + READY_WITHIN;
         for &member in self.members.keys() {

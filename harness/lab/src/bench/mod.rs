@@ -94,12 +94,15 @@ struct Options {
 /// One row of the results.
 #[derive(Debug, Serialize, Deserialize)]
 pub(crate) struct Figure {
+    /// A description of the quantity that was measured.
     pub(crate) what: String,
     pub(crate) measured: String,
+    /// The baseline with which the measurement is compared.
     pub(crate) reference: String,
     /// The measured value divided by the reference, if they are comparable.
     ratio: Option<f64>,
     pub(crate) goal: Option<String>,
+    /// Whether the goal was met, or `None` if there is no goal.
     pub(crate) met: Option<bool>,
 }
 
@@ -136,12 +139,12 @@ pub fn run(args: &BenchArgs) -> Result<ExitCode> {
         print!("{}", row(&["benchmark", "measured", "reference", "ratio", "target", ""]));
     }
     for benchmark in benchmarks(&options, &runtime) {
-        let is_named = args.what.contains(&benchmark.of);
+        let is_named = args.what.contains(&benchmark.group);
         if !is_named && !args.what.is_empty() {
             continue;
         }
-        if !is_named && (benchmark.takes_minutes || begun.elapsed() > BEGIN_WITHIN) {
-            skipped.push(benchmark.of);
+        if !is_named && (benchmark.takes_minutes || begun.elapsed() > START_DEADLINE) {
+            skipped.push(benchmark.group);
             continue;
         }
         eprintln!("measuring {} ({:.0} s elapsed)", benchmark.name, begun.elapsed().as_secs_f64());
@@ -162,11 +165,11 @@ pub fn run(args: &BenchArgs) -> Result<ExitCode> {
 
 /// If no benchmark is named, none starts after this time, so that the command ends within five
 /// minutes.
-const BEGIN_WITHIN: Duration = Duration::from_secs(200);
+const START_DEADLINE: Duration = Duration::from_secs(200);
 
 /// One measurement.
 struct Benchmark<'a> {
-    of: What,
+    group: What,
     name: String,
     /// Whether the benchmark is so slow that it runs only when named.
     takes_minutes: bool,
@@ -176,8 +179,8 @@ struct Benchmark<'a> {
 /// Returns all benchmarks in the order in which they run.
 fn benchmarks<'a>(options: &'a Options, runtime: &'a Runtime) -> Vec<Benchmark<'a>> {
     let mut all = Vec::new();
-    let mut add = |of: What, name: &str, takes_minutes, measure: Box<dyn Fn() -> Result<Vec<Figure>> + 'a>| {
-        all.push(Benchmark { of, name: name.to_owned(), takes_minutes, measure });
+    let mut add = |group: What, name: &str, takes_minutes, measure: Box<dyn Fn() -> Result<Vec<Figure>> + 'a>| {
+        all.push(Benchmark { group, name: name.to_owned(), takes_minutes, measure });
     };
     add(What::KeyValue, "one node", false, Box::new(|| runtime.block_on(key_value::against_echo(options))));
     add(What::Quorum, "a quorum of three nodes", false, Box::new(|| runtime.block_on(key_value::quorum(options))));
@@ -185,7 +188,7 @@ fn benchmarks<'a>(options: &'a Options, runtime: &'a Runtime) -> Vec<Benchmark<'
     for (what, sizes) in [(What::Partition, &[5_u16, 200][..]), (What::Cluster, &[5, 50, 200])] {
         for &nodes in sizes {
             let name = format!("{} with {nodes} nodes", name_of(what));
-            add(what, &name, false, Box::new(move || in_sandbox(what, nodes, options)));
+            add(what, &name, false, Box::new(move || run_in_new_sandbox(what, nodes, options)));
         }
     }
     add(What::Recorder, "the recorder", false, Box::new(|| recorder::recorder(options)));
@@ -203,7 +206,7 @@ fn name_of(what: What) -> String {
 }
 
 /// A sandbox holds one network, so each measurement has a process and a sandbox of its own.
-fn in_sandbox(what: What, nodes: u16, options: &Options) -> Result<Vec<Figure>> {
+fn run_in_new_sandbox(what: What, nodes: u16, options: &Options) -> Result<Vec<Figure>> {
     let name = name_of(what);
     let output = std::process::Command::new("/proc/self/exe")
         .args(["bench-inside", &name, &nodes.to_string(), "--rounds", &options.rounds.to_string()])

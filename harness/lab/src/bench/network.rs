@@ -1,9 +1,13 @@
-//! Measures the time to create the star network and to change a partition.
+//! Benchmarks the sandbox's network: the time to create it, and the time to change a partition.
 //!
-//! The measured change is the largest that a plan can have: one majorities ring replaces another.
-//! Every packet passes through one router, so the change is active everywhere once the kernel
-//! commits the transaction. The rules are read back to verify this, outside the measured time. The
-//! reference is a change of one pair.
+//! The network is a star: every node is connected to one router, whose firewall implements a
+//! partition by blocking pairs of addresses. The kernel applies a firewall update atomically, so
+//! the new partition is active for all nodes as soon as the update returns.
+//!
+//! The benchmark measures the largest change that a test can make, which is to replace one
+//! majorities ring with another. In a majorities ring, the nodes are arranged in a ring and each
+//! node can reach only the nodes near it. For comparison, the benchmark also measures an update
+//! that blocks a single pair. That time is reported as the `reference` of the result.
 
 use std::collections::BTreeSet;
 use std::time::Instant;
@@ -16,16 +20,20 @@ use hearsay_sandbox::{Network, Sandbox};
 use super::measure::median;
 use super::{Figure, Options};
 
-/// Returns the blocked pairs of a ring in which every node sees a majority, including itself.
-/// `shift` selects the order of the ring.
-fn majorities_ring(network: &Network, nodes: u16, shift: u16) -> BTreeSet<AddressPair> {
-    let reach = nodes / 4;
-    let position = |node: u16| (node * (1 + 2 * shift)) % nodes;
+/// Returns the (source, destination) address pairs to block for a majorities ring. Each node can
+/// reach a quarter of the ring on either side.
+///
+/// `ordering` selects the arrangement: node `i` has position `i` if it is 0, and position `3 * i`
+/// modulo `nodes` if it is 1. The positions are distinct only if that multiplier and `nodes` have
+/// no common factor.
+fn majorities_ring_pairs(network: &Network, nodes: u16, ordering: u16) -> BTreeSet<AddressPair> {
+    let neighbors_per_side = nodes / 4;
+    let position = |node: u16| (node * (1 + 2 * ordering)) % nodes;
     let mut blocked = BTreeSet::new();
     for from in 0..nodes {
         for to in 0..nodes {
-            let apart = position(from).abs_diff(position(to));
-            if apart.min(nodes - apart) > reach.max(1) {
+            let distance = position(from).abs_diff(position(to));
+            if distance.min(nodes - distance) > neighbors_per_side.max(1) {
                 let address = |node: u16| network.node_address(NodeId(node + 1));
                 blocked.insert((address(from), address(to)));
             }
@@ -34,15 +42,18 @@ fn majorities_ring(network: &Network, nodes: u16, shift: u16) -> BTreeSet<Addres
     blocked
 }
 
-fn timed(firewall: &mut dyn Firewall, blocked: &BTreeSet<AddressPair>) -> Result<f64> {
-    let decided = Instant::now();
+/// Makes the firewall block exactly the pairs in `blocked`, and returns how many milliseconds that
+/// took. The rules are then read back and verified, outside the measured time.
+fn time_firewall_update(firewall: &mut dyn Firewall, blocked: &BTreeSet<AddressPair>) -> Result<f64> {
+    let started = Instant::now();
     firewall.apply(blocked)?;
-    let milliseconds = decided.elapsed().as_secs_f64() * 1e3;
+    let milliseconds = started.elapsed().as_secs_f64() * 1e3;
     ensure!(&firewall.blocked()? == blocked, "the firewall blocks different address pairs than requested");
     Ok(milliseconds)
 }
 
-/// Runs the benchmark with `nodes` nodes. It can be called once per sandbox.
+/// Runs the benchmark with `nodes` nodes and returns two results: the time to create the network,
+/// and the median time to change a partition. It can be called once per sandbox.
 ///
 /// # Errors
 /// Returns an error if the network or the firewall cannot be set up.
@@ -52,17 +63,18 @@ pub(super) fn partition(sandbox: &Sandbox, nodes: u16, options: &Options) -> Res
     let network = Network::create(sandbox, &ids)?;
     let network_ms = begin.elapsed().as_secs_f64() * 1e3;
     let mut firewall = FirewallKind::Auto.open(pairs_max(ids.len()))?;
-    let rings = [majorities_ring(&network, nodes, 0), majorities_ring(&network, nodes, 1)];
-    let smallest: BTreeSet<AddressPair> = rings[0].iter().take(1).copied().collect();
-    let (mut changes, mut smallest_changes, mut heals) = (Vec::new(), Vec::new(), Vec::new());
+    let rings = [majorities_ring_pairs(&network, nodes, 0), majorities_ring_pairs(&network, nodes, 1)];
+    let single_pair: BTreeSet<AddressPair> = rings[0].iter().take(1).copied().collect();
+    let (mut ring_change_times, mut single_pair_times, mut heal_times) = (Vec::new(), Vec::new(), Vec::new());
     for round in 0..options.rounds.max(5) {
-        timed(firewall.as_mut(), &rings[round % 2])?;
-        changes.push(timed(firewall.as_mut(), &rings[(round + 1) % 2])?);
-        heals.push(timed(firewall.as_mut(), &BTreeSet::new())?);
-        smallest_changes.push(timed(firewall.as_mut(), &smallest)?);
+        time_firewall_update(firewall.as_mut(), &rings[round % 2])?;
+        ring_change_times.push(time_firewall_update(firewall.as_mut(), &rings[(round + 1) % 2])?);
+        heal_times.push(time_firewall_update(firewall.as_mut(), &BTreeSet::new())?);
+        single_pair_times.push(time_firewall_update(firewall.as_mut(), &single_pair)?);
     }
-    let slowest = changes.iter().copied().fold(0.0, f64::max);
-    let (change, smallest, heal) = (median(changes), median(smallest_changes), median(heals));
+    let slowest_ms = ring_change_times.iter().copied().fold(0.0, f64::max);
+    let (ring_change_ms, single_pair_ms, heal_ms) =
+        (median(ring_change_times), median(single_pair_times), median(heal_times));
     let goal_ms = if nodes <= 5 { 5.0 } else { 30.0 };
     Ok(vec![
         Figure {
@@ -75,11 +87,11 @@ pub(super) fn partition(sandbox: &Sandbox, nodes: u16, options: &Options) -> Res
         },
         Figure {
             what: format!("one partition change, {nodes} nodes, {} pairs, {}", rings[0].len(), firewall.name()),
-            measured: format!("{change:.2} ms (maximum {slowest:.2}), heal {heal:.2} ms"),
-            reference: format!("changing one pair: {smallest:.2} ms"),
-            ratio: Some(change / smallest),
+            measured: format!("{ring_change_ms:.2} ms (maximum {slowest_ms:.2}), heal {heal_ms:.2} ms"),
+            reference: format!("changing one pair: {single_pair_ms:.2} ms"),
+            ratio: Some(ring_change_ms / single_pair_ms),
             goal: Some(format!("within {goal_ms} ms")),
-            met: Some(change <= goal_ms),
+            met: Some(ring_change_ms <= goal_ms),
         },
     ])
 }

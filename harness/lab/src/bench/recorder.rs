@@ -16,7 +16,7 @@ const OFFERED_PER_S: u64 = 200_000;
 /// Clients, each a thread.
 const CLIENTS: u64 = 2;
 /// A client that waits longer than this for the recorder was blocked by it.
-const BLOCKED: Duration = Duration::from_millis(5);
+const BLOCKED_THRESHOLD: Duration = Duration::from_millis(5);
 
 fn event(kind: EventType, process: u64, number: u64) -> Event {
     Event {
@@ -40,7 +40,7 @@ fn event(kind: EventType, process: u64, number: u64) -> Event {
 pub(super) fn recorder(options: &Options) -> Result<Vec<Figure>> {
     let directory = tempfile::tempdir()?;
     let path = directory.path().join("history.jsonl");
-    let operations_each = (OFFERED_PER_S as f64 * options.duration.as_secs_f64()) as u64 / CLIENTS;
+    let operations_per_client = (OFFERED_PER_S as f64 * options.duration.as_secs_f64()) as u64 / CLIENTS;
     let gap = Duration::from_secs_f64(CLIENTS as f64 / OFFERED_PER_S as f64);
     let begin = Instant::now();
     let (recorder, writer) = Recorder::create(&path, begin)?;
@@ -49,7 +49,7 @@ pub(super) fn recorder(options: &Options) -> Result<Vec<Figure>> {
             let recorder = recorder.clone();
             std::thread::spawn(move || -> Result<Histogram<u64>> {
                 let mut waited_ns = Histogram::<u64>::new(3)?;
-                for number in 0..operations_each {
+                for number in 0..operations_per_client {
                     // Spinning keeps the offered rate exact; a sleep this short would not.
                     while begin.elapsed() < gap * number as u32 {
                         std::hint::spin_loop();
@@ -71,9 +71,9 @@ pub(super) fn recorder(options: &Options) -> Result<Vec<Figure>> {
     }
     let offered = begin.elapsed();
     let summary = writer.finish()?;
-    let rate = (operations_each * CLIENTS) as f64 / offered.as_secs_f64();
+    let rate = (operations_per_client * CLIENTS) as f64 / offered.as_secs_f64();
     ensure!(
-        summary.events == operations_each * CLIENTS * 2,
+        summary.events == operations_per_client * CLIENTS * 2,
         "the recorder lost events: only {} were written",
         summary.events
     );
@@ -86,18 +86,18 @@ pub(super) fn recorder(options: &Options) -> Result<Vec<Figure>> {
     }
     plain.flush()?;
     let plain_rate = summary.events as f64 / 2.0 / before.elapsed().as_secs_f64();
-    let at = |percent| Duration::from_nanos(waited_ns.value_at_percentile(percent));
+    let wait_percentile = |percent| Duration::from_nanos(waited_ns.value_at_percentile(percent));
     let longest = Duration::from_nanos(waited_ns.max());
     Ok(vec![Figure {
         what: format!("recorder, {OFFERED_PER_S} operations/s from {CLIENTS} clients"),
         measured: format!(
             "{rate:.0} operations/s; client wait time p50 {:?}, p99.9 {:?}, maximum {longest:?}",
-            at(50.0),
-            at(99.9)
+            wait_percentile(50.0),
+            wait_percentile(99.9)
         ),
         reference: format!("writing the same bytes to a plain file: {plain_rate:.0} operations/s"),
         ratio: Some(rate / plain_rate),
-        goal: Some(format!("{OFFERED_PER_S}/s, p99.9 wait time below {BLOCKED:?}")),
-        met: Some(rate >= 0.97 * OFFERED_PER_S as f64 && at(99.9) < BLOCKED),
+        goal: Some(format!("{OFFERED_PER_S}/s, p99.9 wait time below {BLOCKED_THRESHOLD:?}")),
+        met: Some(rate >= 0.97 * OFFERED_PER_S as f64 && wait_percentile(99.9) < BLOCKED_THRESHOLD),
     }])
 }

@@ -30,9 +30,9 @@ const PENDING_SMALL: usize = 256;
 /// The number of waiting events per node of a large cluster.
 const PENDING_PER_NODE: usize = 16;
 /// The number of iterations of the bare queue in one measurement.
-const TURNS: u64 = 2_000_000;
+const QUEUE_ITERATIONS: u64 = 2_000_000;
 /// The campaign that is measured at several sizes.
-const LARGE: &str = "ten-thousand";
+const LARGE_CAMPAIGN: &str = "ten-thousand";
 /// The cluster sizes. The first is the baseline.
 const SIZES: [u16; 3] = [100, 1_000, 10_000];
 /// The allowed cost of an event in the largest cluster relative to the smallest. The queue is
@@ -56,7 +56,7 @@ struct SizeResult {
     events: u64,
     virtual_s: f64,
     cpu_s: f64,
-    /// CPU time of a turn of the bare queue with as many events waiting.
+    /// The CPU nanoseconds of one pop and push on a bare queue with equally many waiting events.
     turn_ns: f64,
     resident_max_bytes: u64,
     outcome: Outcome,
@@ -68,10 +68,11 @@ pub(super) fn cpu_s() -> Result<f64> {
     Ok((usage.user_time().num_microseconds() + usage.system_time().num_microseconds()) as f64 / 1e6)
 }
 
+/// Returns the CPU nanoseconds of one pop and push on a bare queue that holds `pending` events.
 fn turn_ns(pending: usize) -> Result<f64> {
     let before = cpu_s()?;
-    black_box(turn_bare_queue(pending, TURNS));
-    Ok((cpu_s()? - before) * 1e9 / TURNS as f64)
+    black_box(turn_bare_queue(pending, QUEUE_ITERATIONS));
+    Ok((cpu_s()? - before) * 1e9 / QUEUE_ITERATIONS as f64)
 }
 
 /// Measures five nodes under load and faults.
@@ -128,7 +129,8 @@ pub(super) fn sizes() -> Result<Vec<Figure>> {
     let mut figures = Vec::new();
     let mut first_ns = None;
     for nodes in SIZES {
-        let SizeResult { events, virtual_s, cpu_s, turn_ns, resident_max_bytes, outcome } = in_process(nodes)?;
+        let SizeResult { events, virtual_s, cpu_s, turn_ns, resident_max_bytes, outcome } =
+            measure_in_child_process(nodes)?;
         ensure!(
             outcome == Outcome::AsExpected,
             "the simulation of {nodes} nodes had an unexpected result: {}",
@@ -138,7 +140,7 @@ pub(super) fn sizes() -> Result<Vec<Figure>> {
         let first_ns = *first_ns.get_or_insert(event_ns);
         let largest = nodes == SIZES[SIZES.len() - 1];
         figures.push(Figure {
-            what: format!("simulator, {LARGE} with {nodes} nodes"),
+            what: format!("simulator, {LARGE_CAMPAIGN} with {nodes} nodes"),
             measured: format!(
                 "{event_ns:.0} ns per event; {:.1} million events, {virtual_s:.0} s simulated in {cpu_s:.1} s",
                 events as f64 / 1e6
@@ -166,7 +168,7 @@ pub(super) fn sizes() -> Result<Vec<Figure>> {
     Ok(figures)
 }
 
-fn in_process(nodes: u16) -> Result<SizeResult> {
+fn measure_in_child_process(nodes: u16) -> Result<SizeResult> {
     let output = Command::new("/proc/self/exe")
         .args(["bench-simulated", &nodes.to_string()])
         .stderr(Stdio::inherit())
@@ -185,7 +187,7 @@ pub fn measure_size(args: &BenchSimulatedArgs) -> Result<()> {
         return super::dissemination::measure();
     }
     let turn_ns = turn_ns(PENDING_PER_NODE * usize::from(args.nodes))?;
-    let mut campaign = campaign::load(LARGE)?;
+    let mut campaign = campaign::load(LARGE_CAMPAIGN)?;
     campaign.cluster.members = (1..=args.nodes).map(hearsay_core::NodeId).collect();
     let plan = make_plan(&campaign, 1);
     let begun = cpu_s()?;

@@ -1,4 +1,5 @@
-//! Takes snapshots of the overlay of a running cluster.
+//! Takes snapshots of the overlay (the graph of connections between nodes) of a running cluster. A
+//! `Round` is one snapshot.
 
 use std::net::{Ipv4Addr, Ipv6Addr, SocketAddr, UdpSocket};
 use std::path::{Path, PathBuf};
@@ -22,38 +23,38 @@ pub fn watch(config: &Path, count: u64, interval_s: f64) -> anyhow::Result<(Vec<
     let identity = Identity::read(&certificate_dir.join("client.pem"), &certificate_dir.join("client.key"))?;
     let authority = std::fs::read_to_string(&config.certificates.authority)
         .with_context(|| config.certificates.authority.display().to_string())?;
-    let any: SocketAddr = match config.members[&config.node] {
+    let bind_address: SocketAddr = match config.members[&config.node] {
         SocketAddr::V4(_) => (Ipv4Addr::UNSPECIFIED, 0).into(),
         SocketAddr::V6(_) => (Ipv6Addr::UNSPECIFIED, 0).into(),
     };
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
     runtime.block_on(async {
-        let endpoint = ClientEndpoint::new(UdpSocket::bind(any)?, &identity, &authority, &config.cluster)?;
+        let endpoint = ClientEndpoint::new(UdpSocket::bind(bind_address)?, &identity, &authority, &config.cluster)?;
         let addresses = config.members.iter().map(|(member, address)| (member.0, *address)).collect();
         let observer = Observer::new(Arc::new(endpoint), &addresses);
         let begun = Instant::now();
         let mut rounds = Vec::new();
-        let mut refusal = None;
+        let mut last_error = None;
         for number in 0..count {
             // Schedule from the start time, so that an unresponsive node does not shift later
             // snapshots.
             let due = Duration::from_secs_f64(interval_s * number as f64);
             tokio::time::sleep(due.saturating_sub(begun.elapsed())).await;
-            let asked = addresses.keys().map(|&node| {
+            let requests = addresses.keys().map(|&node| {
                 let observer = &observer;
                 async move { (node, observer.overlay(node).await) }
             });
             let mut round = Round { time_ns: begun.elapsed().as_nanos() as u64, ..Round::default() };
-            for (node, report) in futures::future::join_all(asked).await {
+            for (node, report) in futures::future::join_all(requests).await {
                 match report {
                     Ok(report) => drop(round.reports.insert(node, report)),
-                    Err(error) => refusal = Some(format!("{node}: {error}")),
+                    Err(error) => last_error = Some(format!("{node}: {error}")),
                 }
             }
             rounds.push(round);
         }
-        let none = rounds.iter().all(|round| round.reports.is_empty());
-        ensure!(!none, "no node reported an overlay; {}", refusal.unwrap_or_default());
+        let has_no_reports = rounds.iter().all(|round| round.reports.is_empty());
+        ensure!(!has_no_reports, "no node reported an overlay; {}", last_error.unwrap_or_default());
         Ok((rounds, addresses.keys().copied().collect()))
     })
 }

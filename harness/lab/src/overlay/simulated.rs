@@ -1,4 +1,5 @@
-//! Simulates an overlay in which many nodes fail at the same time.
+//! Simulates an overlay (the graph of connections between nodes) in which many nodes fail at the
+//! same time, and renders snapshots of its recovery.
 
 use hearsay_core::NodeId;
 use hearsay_overlay::pictures::{moment, places, strip};
@@ -16,9 +17,11 @@ pub fn mass_failure(nodes: u16, kill: f64, seed: u64) -> Drawn {
         id = world.publish(origin, 64);
     }
     world.run_ms(1_000);
-    let at = places(&world, id);
-    let mut moments = vec![moment(&world, "before")];
-    let mut lines = String::new();
+    // `places` lays out the nodes, `moment` takes a snapshot, and `strip` renders snapshots in a
+    // row.
+    let positions = places(&world, id);
+    let mut snapshots = vec![moment(&world, "before")];
+    let mut summary_text = String::new();
     scenarios::kill_share(&mut world, kill);
     let begun_ns = world.now_ns();
     for (after_ms, title) in [(0, "at failure"), (1_000, "after 1 s"), (10_000, "after 10 s")] {
@@ -27,15 +30,15 @@ pub fn mass_failure(nodes: u16, kill: f64, seed: u64) -> Drawn {
             world.publish(origin, 64);
             world.run_ms(900);
         }
-        moments.push(moment(&world, title));
+        snapshots.push(moment(&world, title));
     }
-    for moment in &moments {
-        lines.push_str(&format!("  {:<12} {}\n", moment.title, moment.note));
+    for moment in &snapshots {
+        summary_text.push_str(&format!("  {:<12} {}\n", moment.title, moment.note));
     }
     let shape = shape(&world);
-    lines.push_str(&format!(
+    summary_text.push_str(&format!(
         "\nat the end: {:.2} neighbors per node, clustering {:.4}, path length {:.2}, {} one-sided links",
         shape.degree_mean, shape.clustering, shape.path_mean, shape.one_sided,
     ));
-    Drawn { picture: strip(&moments, &at), summary: lines }
+    Drawn { picture: strip(&snapshots, &positions), summary: summary_text }
 }

@@ -1,5 +1,6 @@
-//! Draws the overlay over time from the nodes' reports, which come from a stored run or a running
-//! cluster.
+//! Renders the overlay (the graph of connections between nodes) over time from the nodes' reports,
+//! which come from a stored run or a running cluster. A `Moment` is one snapshot in the diagram,
+//! and `strip` renders the snapshots in a row.
 //!
 //! A node without a report is drawn as down. A cluster with full membership has no overlay to draw.
 
@@ -96,10 +97,10 @@ pub fn draw(rounds: &[&Round], members: &[NodeId]) -> Drawn {
         reports().map(|(node, _)| *node).chain(named).chain(members.iter().copied()).collect();
     let mut summary = String::new();
     let begin_ns = rounds[0].time_ns;
-    let mut moments: Vec<Moment> = Vec::new();
+    let mut snapshots: Vec<Moment> = Vec::new();
     for round in rounds {
         let title = format!("after {:.1} s", (round.time_ns - begin_ns) as f64 / 1e9);
-        let views: Views = round.reports.iter().map(|(node, report)| (*node, view(report))).collect();
+        let views: Views = round.reports.iter().map(|(node, report)| (*node, neighbors_of(report))).collect();
         let moment = moment_of(&views, &title);
         let tree = tree(round).map_or("no broadcast".to_owned(), |(id, paths)| {
             let deepest = paths.values().map(|(_, hops)| *hops).max().unwrap_or(0);
@@ -117,7 +118,7 @@ pub fn draw(rounds: &[&Round], members: &[NodeId]) -> Drawn {
             moment.note,
             eager as f64 / views.len().max(1) as f64
         ));
-        moments.push(moment);
+        snapshots.push(moment);
     }
     let first_tree = rounds.iter().find_map(|round| tree(round));
     let origin =
@@ -129,10 +130,11 @@ pub fn draw(rounds: &[&Round], members: &[NodeId]) -> Drawn {
             (node, if first_tree.is_none() && node == origin { Some(None) } else { parent })
         })
         .collect();
-    Drawn { picture: strip(&moments, &places_of(&paths, origin)), summary }
+    Drawn { picture: strip(&snapshots, &places_of(&paths, origin)), summary }
 }
 
-fn view(report: &OverlayReport) -> Vec<(NodeId, bool)> {
+/// Returns a node's neighbors, each with whether it is eager (receives payloads immediately).
+fn neighbors_of(report: &OverlayReport) -> Vec<(NodeId, bool)> {
     report.active.iter().map(|neighbor| (neighbor.peer, neighbor.eager)).collect()
 }
 

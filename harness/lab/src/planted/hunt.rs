@@ -1,4 +1,5 @@
-//! Runs a planted bug's campaign until its checker finds the bug.
+//! Searches for a planted bug (one that was added to the node on purpose). A hunt runs the bug's
+//! campaign with successive seeds until the expected checker reports a violation.
 
 use std::ops::RangeInclusive;
 

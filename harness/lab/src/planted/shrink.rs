@@ -1,4 +1,5 @@
-//! Shrinks the plan with which a hunt found a planted bug.
+//! Shrinks the plan with which a hunt (a search over seeds) found a planted bug, and verifies that
+//! the result still fails only with the bug.
 
 use hearsay_analysis::shrink::{
     Anomaly, Budget, Choice, Ended, NothingToShrink, PlanSize, Search, Simulator, Trial, Witness, choose,
@@ -101,6 +102,7 @@ pub fn shrink_planted(case: &Case, seed: u64, jobs: usize, budget: Budget) -> Re
     })
 }
 
+/// Whether the plan survives saving and loading, runs deterministically and has the anomaly.
 fn replays(plan: &Plan, bug: Bug, anomaly: &Anomaly) -> bool {
     let simulator = Simulator::default();
     let Ok(read) = Plan::from_yaml("plan.yaml".as_ref(), &plan.to_yaml()) else { return false };

@@ -23,7 +23,7 @@ const OPERATIONS_GOAL: usize = 20;
 pub struct Summary {
     /// 0 if every plan met the goals, 1 if any did not, and 2 if the survey was interrupted.
     pub exit_code: u8,
-    bugs: Vec<Line>,
+    bugs: Vec<BugResult>,
     /// The number of requested bugs. `bugs` has fewer entries after an interruption.
     asked: usize,
     seconds: f64,
@@ -31,7 +31,7 @@ pub struct Summary {
 
 /// One bug.
 #[derive(Debug, Serialize)]
-struct Line {
+struct BugResult {
     bug: &'static str,
     campaign: &'static str,
     /// The seed that found the bug, if any did.
@@ -92,7 +92,7 @@ pub fn run(
             line
         })
     });
-    let bugs: Vec<Line> = done.into_iter().flatten().collect::<Result<_, _>>()?;
+    let bugs: Vec<BugResult> = done.into_iter().flatten().collect::<Result<_, _>>()?;
     // After an interruption, the remaining bugs are unknown.
     let outcome = match interrupted.load(Ordering::Relaxed) {
         _ if !bugs.iter().all(|line| line.good) => Outcome::Violation,
@@ -103,9 +103,10 @@ pub fn run(
     Ok(Summary { exit_code, bugs, asked: cases.len(), seconds: began.elapsed().as_secs_f64() })
 }
 
-fn shrink_one(case: &'static Case, budget: Duration, out: Option<&Path>) -> Result<Line, SurveyError> {
+/// Finds a seed that exposes the bug, shrinks its plan, and saves the plan in `out`.
+fn shrink_one(case: &'static Case, budget: Duration, out: Option<&Path>) -> Result<BugResult, SurveyError> {
     let found = hunt(case)?;
-    let mut line = Line {
+    let mut line = BugResult {
         bug: case.bug.name(),
         campaign: case.campaign,
         seed: found.map(|found| found.seed),
@@ -150,7 +151,7 @@ pub fn text(summary: &Summary) -> String {
         "CPU s",
         "replays",
     ]);
-    let yes = |line: &Line| match (line.replays, line.needs_bug) {
+    let replay_label = |line: &BugResult| match (line.replays, line.needs_bug) {
         (true, true) => "yes",
         (true, false) => "FAILS WITHOUT THE BUG",
         (false, _) => "NO",
@@ -171,15 +172,16 @@ pub fn text(summary: &Summary) -> String {
             format!("{:.0} > {:.2}", before.seconds, after.seconds),
             line.tried.to_string(),
             format!("{:.1}", line.seconds),
-            yes(line).to_owned(),
+            replay_label(line).to_owned(),
         ]);
     }
     let text: String = table.lines().map(|line| format!("{}\n", line.trim())).collect();
     let good = summary.bugs.iter().filter(|line| line.good).count();
     let (all, asked, seconds, exit_code) = (summary.bugs.len(), summary.asked, summary.seconds, summary.exit_code);
-    let short = if all < asked { format!("interrupted after {all} of {asked} bugs\n") } else { String::new() };
+    let interruption_note =
+        if all < asked { format!("interrupted after {all} of {asked} bugs\n") } else { String::new() };
     text + &format!(
-        "\n{short}{good} of {all} shrunk to at most {FAULTS_GOAL} faults and {OPERATIONS_GOAL} \
+        "\n{interruption_note}{good} of {all} shrunk to at most {FAULTS_GOAL} faults and {OPERATIONS_GOAL} \
          operations, and fail only with the bug; {seconds:.1} s (exit code {exit_code})\n"
     )
 }

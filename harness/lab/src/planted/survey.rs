@@ -1,4 +1,5 @@
-//! Hunts planted bugs, and runs their campaigns without any bug as a control.
+//! Runs a hunt (a search over seeds) for each planted bug. As a control, it also runs the same
+//! campaigns and seeds without any bug.
 
 use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -16,14 +17,14 @@ use super::{CASES, Case, FIRST_SEED, Found, hunt, is_as_expected, seeds};
 pub struct Summary {
     /// 0 if every bug was found and every control run was as expected, and 1 otherwise.
     pub exit_code: u8,
-    bugs: Vec<Line>,
+    bugs: Vec<BugResult>,
     without: Vec<Control>,
     seconds: f64,
 }
 
 /// One bug.
 #[derive(Debug, Serialize)]
-struct Line {
+struct BugResult {
     bug: &'static str,
     meaning: &'static str,
     seen_in: &'static str,
@@ -36,6 +37,7 @@ struct Line {
     seeds: Option<u64>,
     /// Every checker that found it.
     checkers: Vec<String>,
+    /// The last sentence of the checker's explanation.
     said: String,
     seconds: f64,
 }
@@ -49,12 +51,14 @@ struct Control {
     not_as_expected: Vec<u64>,
 }
 
+/// A hunt for one bug, or a control run of a campaign with one seed.
 enum Task {
     Hunt(&'static Case),
     Control(&'static str, u64),
 }
 
-enum Done {
+/// The result of a hunt, with its seconds, or of a control run, with whether it was as expected.
+enum TaskResult {
     Hunted(&'static Case, Option<Found>, f64),
     Control(&'static str, u64, bool),
 }
@@ -80,7 +84,7 @@ fn tasks(cases: &[&'static Case]) -> Vec<Task> {
     hunts.chain(without).collect()
 }
 
-fn run_tasks(tasks: &[Task], jobs: usize) -> Result<Vec<Done>, CampaignError> {
+fn run_tasks(tasks: &[Task], jobs: usize) -> Result<Vec<TaskResult>, CampaignError> {
     let failed = AtomicBool::new(false);
     let unless_failed = |task: &Task| {
         let done = (!failed.load(Ordering::Relaxed)).then(|| run_task(task))?;
@@ -90,27 +94,28 @@ fn run_tasks(tasks: &[Task], jobs: usize) -> Result<Vec<Done>, CampaignError> {
     parallel::map(tasks, jobs as u64, unless_failed).into_iter().flatten().collect()
 }
 
-fn run_task(task: &Task) -> Result<Done, CampaignError> {
+fn run_task(task: &Task) -> Result<TaskResult, CampaignError> {
     match task {
         Task::Hunt(case) => {
             let began = Instant::now();
             let found = hunt(case)?;
-            Ok(Done::Hunted(case, found, began.elapsed().as_secs_f64()))
+            Ok(TaskResult::Hunted(case, found, began.elapsed().as_secs_f64()))
         }
         Task::Control(campaign, seed) => {
             let good = is_as_expected(campaign, *seed)?;
-            Ok(Done::Control(campaign, *seed, good))
+            Ok(TaskResult::Control(campaign, *seed, good))
         }
     }
 }
 
-fn summary(done: Vec<Done>, seconds: f64) -> Summary {
+/// Combines the results of all tasks, in the order of the catalog.
+fn summary(done: Vec<TaskResult>, seconds: f64) -> Summary {
     let mut bugs = Vec::new();
     let mut without: BTreeMap<&str, Control> = BTreeMap::new();
     for one in done {
         match one {
-            Done::Hunted(case, found, seconds) => bugs.push(line(case, found, seconds)),
-            Done::Control(campaign, seed, good) => {
+            TaskResult::Hunted(case, found, seconds) => bugs.push(line(case, found, seconds)),
+            TaskResult::Control(campaign, seed, good) => {
                 let runs = Control { campaign, runs: 0, not_as_expected: Vec::new() };
                 let runs = without.entry(campaign).or_insert(runs);
                 runs.runs += 1;
@@ -120,7 +125,7 @@ fn summary(done: Vec<Done>, seconds: f64) -> Summary {
             }
         }
     }
-    let position = |line: &Line| CASES.iter().position(|case| case.bug.name() == line.bug);
+    let position = |line: &BugResult| CASES.iter().position(|case| case.bug.name() == line.bug);
     bugs.sort_by_key(position);
     let mut without: Vec<Control> = without.into_values().collect();
     without.iter_mut().for_each(|runs| runs.not_as_expected.sort_unstable());
@@ -129,10 +134,10 @@ fn summary(done: Vec<Done>, seconds: f64) -> Summary {
     Summary { exit_code: u8::from(!good), bugs, without, seconds }
 }
 
-fn line(case: &'static Case, found: Option<Found>, seconds: f64) -> Line {
+fn line(case: &'static Case, found: Option<Found>, seconds: f64) -> BugResult {
     let until = found.as_ref().map(|found| found.seed - FIRST_SEED + 1);
     let (checkers, said) = found.map_or_else(Default::default, |found| (found.checkers, found.said));
-    Line {
+    BugResult {
         bug: case.bug.name(),
         meaning: case.bug.meaning(),
         seen_in: case.seen_in,
@@ -184,12 +189,12 @@ mod tests {
     #[test]
     fn a_bug_that_is_not_found_and_a_finding_without_a_bug_are_failures() {
         let found = Found { seed: 2, checkers: vec!["linearizable".to_owned()], said: "So it is.".to_owned() };
-        let hunted = |found: &Option<Found>| Done::Hunted(&CASES[0], found.clone(), 0.5);
+        let hunted = |found: &Option<Found>| TaskResult::Hunted(&CASES[0], found.clone(), 0.5);
         let found = Some(found);
         for (done, exit_code, said) in [
-            (vec![hunted(&found), Done::Control("quickstart", 1, true)], 0, "1 of 1 planted bugs found"),
-            (vec![hunted(&None), Done::Control("quickstart", 1, true)], 1, "NOT FOUND"),
-            (vec![hunted(&found), Done::Control("quickstart", 1, false)], 1, "NOT AS EXPECTED with [1]"),
+            (vec![hunted(&found), TaskResult::Control("quickstart", 1, true)], 0, "1 of 1 planted bugs found"),
+            (vec![hunted(&None), TaskResult::Control("quickstart", 1, true)], 1, "NOT FOUND"),
+            (vec![hunted(&found), TaskResult::Control("quickstart", 1, false)], 1, "NOT AS EXPECTED with [1]"),
         ] {
             let summary = summary(done, 1.0);
             assert_eq!(summary.exit_code, exit_code, "{said}");

@@ -92,6 +92,7 @@ impl Measured {
         }
     }
 
+    /// Counts a run's verdict, and makes the run the example if it ranks before the current one.
     fn add(&mut self, trial: &PromiseTrial, plan: &Plan, report: &RunReport) {
         let judged = report.verdicts.iter().find(|judged| judged.verdict.checker == self.promise.model);
         let Some(verdict) = judged.map(|judged| &judged.verdict) else { return };

@@ -48,7 +48,8 @@ fn names(count: u8, replication: u8) -> String {
     if names.is_empty() { count.to_string() } else { names.join(", ") }
 }
 
-fn strongest(configuration: &Configuration) -> &'static str {
+/// Returns the strongest model that the configuration guarantees ("promises").
+fn strongest_guarantee(configuration: &Configuration) -> &'static str {
     let promises = promises(configuration);
     let is_promised = |model: &&str| {
         promises.iter().any(|promise| promise.model == *model && promise.standing != Standing::NotPromised)
@@ -67,6 +68,7 @@ pub fn page(measured: &[(Configuration, Measurement)], seeds: u64) -> String {
     text
 }
 
+/// Writes the introduction, the legend, and one table per replication factor and repair mode.
 fn write_tables(out: &mut String) -> std::fmt::Result {
     writeln!(
         out,
@@ -89,7 +91,7 @@ fn write_tables(out: &mut String) -> std::fmt::Result {
     for cell in STRONGEST.into_iter().chain([EVENTUAL]) {
         let sample = all
             .iter()
-            .find(|configuration| strongest(configuration) == cell)
+            .find(|configuration| strongest_guarantee(configuration) == cell)
             .expect("every kind of cell occurs in a table");
         let holds = promises(sample).into_iter().filter(|promise| promise.standing != Standing::NotPromised);
         let holds = holds.map(|promise| match promise.standing {
@@ -111,7 +113,7 @@ fn write_tables(out: &mut String) -> std::fmt::Result {
             writeln!(out, "| Write level \\ Read level | {} |", levels.join(" | "))?;
             writeln!(out, "|---|{}", "---|".repeat(levels.len()))?;
             for (level, row) in levels.iter().zip(cells(replication, repair).chunks(replication.into())) {
-                writeln!(out, "| {level} | {} |", row.iter().map(strongest).collect::<Vec<_>>().join(" | "))?;
+                writeln!(out, "| {level} | {} |", row.iter().map(strongest_guarantee).collect::<Vec<_>>().join(" | "))?;
             }
         }
     }
@@ -130,32 +132,35 @@ fn write_measured(out: &mut String, measured: &[(Configuration, Measurement)], s
          | Replicas | Read repair | Level pairs | Guaranteed | Violated | Not guaranteed | With a counterexample |\n\
          |---|---|---|---|---|---|---|"
     )?;
-    let mut unbroken: BTreeMap<&str, Vec<String>> = BTreeMap::new();
+    let mut without_counterexample: BTreeMap<&str, Vec<String>> = BTreeMap::new();
     for (replication, (repair, repair_name)) in
         REPLICATIONS.into_iter().flat_map(|count| REPAIRS.map(|repair| (count, repair)))
     {
-        let here = measured.iter().filter(|(of, _)| (of.replication, of.read_repair) == (replication, repair));
-        let (mut pairs, mut promised, mut broken, mut open, mut shown) = (0, 0, 0, 0, 0);
-        for (configuration, measurement) in here {
+        let matching = measured.iter().filter(|(of, _)| (of.replication, of.read_repair) == (replication, repair));
+        let (mut pairs, mut promised, mut violated, mut not_guaranteed, mut with_counterexample) = (0, 0, 0, 0, 0);
+        for (configuration, measurement) in matching {
             pairs += 1;
             for model in measurement.models.iter().filter(|model| model.is_judged()) {
-                let is_open = model.promise.standing == Standing::NotPromised;
-                promised += u64::from(!is_open);
-                broken += u64::from(model.is_broken());
-                open += u64::from(is_open);
-                shown += u64::from(is_open && model.example.is_some());
-                if is_open && model.example.is_none() {
+                let is_not_guaranteed = model.promise.standing == Standing::NotPromised;
+                promised += u64::from(!is_not_guaranteed);
+                violated += u64::from(model.is_broken());
+                not_guaranteed += u64::from(is_not_guaranteed);
+                with_counterexample += u64::from(is_not_guaranteed && model.example.is_some());
+                if is_not_guaranteed && model.example.is_none() {
                     let (read, write) = (configuration.read, configuration.write);
                     let pair = format!(
                         "{replication} replicas, read repair {repair_name}, reads at {read}, writes at {write}"
                     );
-                    unbroken.entry(model.promise.model).or_default().push(pair);
+                    without_counterexample.entry(model.promise.model).or_default().push(pair);
                 }
             }
         }
-        writeln!(out, "| {replication} | {repair_name} | {pairs} | {promised} | {broken} | {open} | {shown} |")?;
+        writeln!(
+            out,
+            "| {replication} | {repair_name} | {pairs} | {promised} | {violated} | {not_guaranteed} | {with_counterexample} |"
+        )?;
     }
-    for (model, pairs) in unbroken {
+    for (model, pairs) in without_counterexample {
         writeln!(out, "\nNo counterexample to {model} was found in {seeds} seeds for: {}.", pairs.join("; "))?;
     }
     Ok(())

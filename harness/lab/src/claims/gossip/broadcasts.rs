@@ -1,4 +1,6 @@
-//! Measurements and tables that the claims about broadcasts share.
+//! Measurements and tables that are shared by the experiments that test claims about broadcasts. A
+//! `Way` is a broadcast protocol. `Spreading` is the result of a simulated broadcast, and
+//! `Gossiped` is the result on real nodes. In both, `half_ms` is the median latency.
 
 use std::sync::OnceLock;
 

@@ -1,5 +1,6 @@
-//! Claim 18: HyParView keeps a small active and a larger passive view, and broadcasts reach the
-//! survivors of mass failures.
+//! Tests claim 18: with the HyParView membership protocol, broadcasts reach the survivors of mass
+//! failures. Each node keeps an active view (its few neighbors) and a larger passive view
+//! (replacements for failed neighbors).
 
 use hearsay_overlay::scenarios::{Aftermath, idle, massive_failure, partition_and_merge};
 
@@ -16,7 +17,7 @@ pub(crate) const CLAIM: Claim = Claim {
 
 fn run(options: &Options) -> Result<Vec<Section>, String> {
     if options.real {
-        return real(options);
+        return measure_real_nodes(options);
     }
     let nodes = options.nodes;
     let title = format!(
@@ -33,7 +34,7 @@ fn run(options: &Options) -> Result<Vec<Section>, String> {
 
 /// Measures real nodes that form an overlay, broadcast, are partitioned into halves and merge
 /// again.
-fn real(options: &Options) -> Result<Vec<Section>, String> {
+fn measure_real_nodes(options: &Options) -> Result<Vec<Section>, String> {
     let nodes = real_nodes(options);
     let figures = gossiped(nodes, "plumtree", Scope::Halves)?.figures().into_iter().map(|figure| Figure {
         claim: 18,
@@ -62,7 +63,7 @@ fn idle_traffic(max_nodes: u16) -> Vec<Figure> {
 
 /// Whether the first broadcast reached all survivors within 1 s after the overlay recovered.
 /// Delivery takes about 0.5 s from then.
-fn within_recovery(after: &Aftermath) -> bool {
+fn delivered_soon_after_recovery(after: &Aftermath) -> bool {
     after.first_missed == 0
         && after.recovered_ms.is_some_and(|recovered_ms| after.first_ms <= recovered_ms as f64 + 1_000.0)
 }
@@ -71,7 +72,7 @@ fn within_recovery(after: &Aftermath) -> bool {
 /// simulator for comparison.
 fn hyparview(nodes: u16) -> Vec<Figure> {
     let mut lines = Vec::new();
-    for (share, peer) in [
+    for (share, quoted_results) in [
         (0.10, "-"),
         (0.50, "iroh-gossip (quoted): 1 / 1 / 1 / 1"),
         (0.80, "iroh-gossip (quoted): 0.0005 / 0.984 / 1 / 1"),
@@ -82,12 +83,12 @@ fn hyparview(nodes: u16) -> Vec<Figure> {
         let what =
             format!("{:.0}% fail: fraction of survivors reached within 1 s by broadcast 1 / 2 / 5 / 20", share * 100.0);
         let reached = [0, 1, 4, 19].map(|number: usize| format!("{:.4}", after.reached[number])).join(" / ");
-        let good = match share {
+        let agrees = match share {
             0.90 => after.reached[4] >= 0.99,
             0.95 => after.reached[19] >= 0.95,
-            _ => within_recovery(&after) && after.in_component == after.survivors,
+            _ => delivered_soon_after_recovery(&after) && after.in_component == after.survivors,
         };
-        lines.push(Figure::new(18, &what, reached, peer, Some(good)));
+        lines.push(Figure::new(18, &what, reached, quoted_results, Some(agrees)));
         let component = format!(
             "{} of {} survivors connected, {} missed; views recovered after {} s, last delivery after {:.1} s",
             after.in_component,
@@ -96,7 +97,7 @@ fn hyparview(nodes: u16) -> Vec<Figure> {
             after.recovered_ms.map_or("more than 30".to_owned(), |ms| format!("{:.1}", ms as f64 / 1e3)),
             after.first_ms / 1e3
         );
-        let met = Some(within_recovery(&after));
+        let met = Some(delivered_soon_after_recovery(&after));
         lines.push(Figure::new(
             18,
             "    delivery of broadcast 1 during recovery",
@@ -108,13 +109,13 @@ fn hyparview(nodes: u16) -> Vec<Figure> {
     let merge = partition_and_merge(nodes.min(1_000), 1);
     let merged = merge.merged_ms.map_or("not merged".to_owned(), |ms| format!("merged after {} s", ms / 1_000));
     let measured = format!("{} components, {merged}, {} evictions", merge.parted, merge.evictions);
-    let good = merge.parted == 2 && merge.merged_ms.is_some() && merge.missed == 0;
+    let agrees = merge.parted == 2 && merge.merged_ms.is_some() && merge.missed == 0;
     lines.push(Figure::new(
         18,
         &format!("{} nodes, partitioned into halves for ten minutes", nodes.min(1_000)),
         measured,
         "the halves merge",
-        Some(good),
+        Some(agrees),
     ));
     lines
 }

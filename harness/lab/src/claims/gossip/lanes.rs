@@ -1,4 +1,6 @@
-//! Claim 1: metadata takes priority over data, even during bulk repair.
+//! Tests claim 1: metadata takes priority over data, even during bulk repair. The experiment
+//! compares the latency of broadcasts (metadata) and writes (data) to a node that is being
+//! repaired. `FEW` is the size limit of a small cluster.
 
 use hearsay_core::ClusterConfig;
 use hearsay_sim::lanes::{BANDWIDTH, FEW, Latencies, dissemination, latencies};
@@ -36,7 +38,8 @@ fn real(nodes: u16) -> Result<Section, String> {
         row("data during repair", &during_repair.data_ms),
     ];
     // Compare medians. With few samples on busy CPUs, the tail is noise.
-    let mut figures = order(nodes, 0.5, &during_repair.metadata_ms, &during_repair.data_ms, during_repair.half_back_ms);
+    let mut figures =
+        compare_latencies(nodes, 0.5, &during_repair.metadata_ms, &during_repair.data_ms, during_repair.half_back_ms);
     figures.push(Figure::new(
         1,
         "keys still to repair after the last delivery",
@@ -52,8 +55,9 @@ fn real(nodes: u16) -> Result<Section, String> {
     Ok(Section { title, measured: Measured { columns, rows }, figures })
 }
 
-/// Compares the latencies of metadata and data at the quantile `share`.
-fn order(nodes: u16, share: f64, metadata_ms: &[f64], data_ms: &[f64], half_back_ms: f64) -> Vec<Figure> {
+/// Compares the latencies of metadata and data at the quantile `share`. `half_back_ms` is the time
+/// until half of the missed data was repaired.
+fn compare_latencies(nodes: u16, share: f64, metadata_ms: &[f64], data_ms: &[f64], half_back_ms: f64) -> Vec<Figure> {
     let (metadata, data) = (Latencies::at(metadata_ms, share), Latencies::at(data_ms, share));
     let new = Figure::new(
         1,
@@ -79,6 +83,7 @@ fn run(options: &Options) -> Result<Vec<Section>, String> {
         .collect()
 }
 
+/// Measures a simulated cluster of `nodes` nodes.
 fn simulated(nodes: u16) -> Result<Section, String> {
     let during_repair = latencies(nodes, true, 1)?;
     // The baseline without repair is measured only in a small cluster.
@@ -92,7 +97,7 @@ fn simulated(nodes: u16) -> Result<Section, String> {
         row("data during repair", &during_repair.data_ms),
     ];
     let mut figures =
-        order(nodes, 0.99, &during_repair.metadata_ms, &during_repair.data_ms, during_repair.half_back_ms);
+        compare_latencies(nodes, 0.99, &during_repair.metadata_ms, &during_repair.data_ms, during_repair.half_back_ms);
     if let Some(idle) = idle {
         rows.extend([row("metadata without repair", &idle.metadata_ms), row("data without repair", &idle.data_ms)]);
         let delayed = Latencies::at(&during_repair.metadata_ms, 0.99) - Latencies::at(&idle.metadata_ms, 0.99);

@@ -50,6 +50,7 @@ async fn put(connection: &ClientConnection, key: Key, bytes: usize) -> Result<()
     }
 }
 
+/// Returns the number of keys that a node stores.
 async fn keys(connection: &ClientConnection) -> Result<u64> {
     match connection.request(&ClientRequest::Status, TIMEOUT).await? {
         ClientResponse::Status(status) => Ok(status.keys),
@@ -74,7 +75,7 @@ pub(super) async fn measure(nodes: u16, settings: ClusterConfig) -> Result<RealL
         let puts = keys.iter().map(|key| put(&first, key.clone(), VALUE_BYTES));
         futures::future::try_join_all(puts).await?;
     }
-    cluster.start_again(away)?;
+    cluster.restart(away)?;
     let begun = Instant::now();
     let connection = loop {
         if let Ok(connection) = cluster.connect(away).await
@@ -85,10 +86,12 @@ pub(super) async fn measure(nodes: u16, settings: ClusterConfig) -> Result<RealL
         ensure!(begun.elapsed() < PHASE_TIMEOUT, "{away} did not start to catch up within {PHASE_TIMEOUT:?}");
         tokio::time::sleep(Duration::from_millis(5)).await;
     };
-    pairs(&first, &connection, &new_keys).await
+    measure_pairs(&first, &connection, &new_keys).await
 }
 
-async fn pairs(first: &ClientConnection, away: &ClientConnection, to_write: &[Key]) -> Result<RealLanes> {
+/// Sends a broadcast and a write through `first` for each key, and polls the restarted node `away`
+/// until all have arrived.
+async fn measure_pairs(first: &ClientConnection, away: &ClientConnection, to_write: &[Key]) -> Result<RealLanes> {
     let mut result = RealLanes::default();
     let mut published: Vec<(MessageId, Instant)> = Vec::new();
     let mut written: Vec<(Key, Instant)> = Vec::new();
@@ -121,16 +124,16 @@ async fn pairs(first: &ClientConnection, away: &ClientConnection, to_write: &[Ke
         let since = |then: Instant| then.elapsed().as_secs_f64() * 1e3;
         if let ClientResponse::Overlay(report) = overlay? {
             published.retain(|(id, then)| {
-                let came = report.broadcasts.iter().any(|broadcast| broadcast.id == *id);
-                result.metadata_ms.extend(came.then(|| since(*then)));
-                !came
+                let has_arrived = report.broadcasts.iter().any(|broadcast| broadcast.id == *id);
+                result.metadata_ms.extend(has_arrived.then(|| since(*then)));
+                !has_arrived
             });
         }
         if let ClientResponse::Entries { entries, .. } = entries? {
             written.retain(|(key, then)| {
-                let came = entries.iter().any(|entry| entry.key == *key);
-                result.data_ms.extend(came.then(|| since(*then)));
-                !came
+                let has_arrived = entries.iter().any(|entry| entry.key == *key);
+                result.data_ms.extend(has_arrived.then(|| since(*then)));
+                !has_arrived
             });
         }
     }

@@ -1,4 +1,5 @@
-//! Claim 2: in direct notification, the origin sends to every node itself.
+//! Tests claim 2: in direct notification, the origin of a broadcast sends to every node itself. The
+//! cost therefore grows with the cluster, and the broadcast fails if the origin dies.
 
 use hearsay_overlay::ways::{Trouble, spread};
 
@@ -12,6 +13,8 @@ pub(crate) const CLAIM: Claim = Claim {
     run,
 };
 
+/// Measures the origin's cost and, in the simulator, the effect of killing the origin. `spread`
+/// simulates one broadcast; its last argument enables anti-entropy (periodic background repair).
 fn run(options: &Options) -> Result<Vec<Section>, String> {
     if options.real {
         let (direct, plumtree) = (real_measurement(options, "direct")?, real_measurement(options, "plumtree")?);
@@ -53,12 +56,12 @@ fn run(options: &Options) -> Result<Vec<Section>, String> {
         for name in ["direct", "tree", "plumtree"] {
             let spreading = spread(way(name), nodes, 1, Trouble::None, false);
             let sent = spreading.origin_sent;
-            let (reference, good) = match name {
+            let (reference, agrees) = match name {
                 "direct" => (format!("{}", nodes - 1), sent == u64::from(nodes) - 1),
                 _ => ("at most 5, one per neighbor".to_owned(), sent <= 5),
             };
             let what = format!("{nodes} nodes, {name}: payloads sent by the origin");
-            figures.push(Figure::new(2, &what, sent.to_string(), &reference, Some(good)));
+            figures.push(Figure::new(2, &what, sent.to_string(), &reference, Some(agrees)));
             rows.push((format!("{nodes} nodes, {name}"), spreading));
         }
     }
@@ -67,7 +70,7 @@ fn run(options: &Options) -> Result<Vec<Section>, String> {
     let cost = Section { title, measured: table(&rows), figures };
 
     let nodes = max_nodes;
-    let (alone, backed) = (
+    let (without_anti_entropy, with_anti_entropy) = (
         spread(way("direct"), nodes, 1, Trouble::OriginDies, false),
         spread(way("direct"), nodes, 1, Trouble::OriginDies, true),
     );
@@ -77,24 +80,24 @@ fn run(options: &Options) -> Result<Vec<Section>, String> {
         Figure::new(
             2,
             "direct: nodes missed",
-            alone.missed.to_string(),
+            without_anti_entropy.missed.to_string(),
             &format!("half of the nodes ({half})"),
-            Some((alone.missed as f64 - half).abs() <= 0.05 * half + 2.0),
+            Some((without_anti_entropy.missed as f64 - half).abs() <= 0.05 * half + 2.0),
         ),
         Figure::new(
             2,
             "direct with anti-entropy every 2 s: nodes missed",
-            backed.missed.to_string(),
+            with_anti_entropy.missed.to_string(),
             "0, because anti-entropy reaches them",
-            Some(backed.missed == 0),
+            Some(with_anti_entropy.missed == 0),
         ),
     ];
     let title = format!(
         "Claim 2, dependence on the origin: {nodes} nodes; the origin is killed after it has sent to half of them"
     );
     let rows = [
-        ("direct".to_owned(), alone),
-        ("direct with anti-entropy".to_owned(), backed),
+        ("direct".to_owned(), without_anti_entropy),
+        ("direct with anti-entropy".to_owned(), with_anti_entropy),
         ("plumtree".to_owned(), plumtree),
     ];
     Ok(vec![cost, Section { title, measured: table(&rows), figures }])

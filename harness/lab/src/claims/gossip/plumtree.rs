@@ -40,7 +40,7 @@ fn run(options: &Options) -> Result<Vec<Section>, String> {
 /// Quoted results of the iroh-gossip 0.101 simulator with the same link latency: the number of
 /// nodes, whether there are many senders, and then redundancy, last hop and milliseconds until the
 /// last delivery.
-const PEER: [(u16, bool, [f64; 3]); 7] = [
+const IROH_RESULTS: [(u16, bool, [f64; 3]); 7] = [
     (20, false, [0.15, 2.8, 89.0]),
     (100, false, [0.09, 6.0, 172.0]),
     (1_000, false, [0.075, 13.8, 376.0]),
@@ -50,23 +50,24 @@ const PEER: [(u16, bool, [f64; 3]); 7] = [
     (10_000, false, [0.22, 32.0, 896.0]),
 ];
 
-/// Measures a settled tree for each row of `PEER`, over four seeds (one seed at 10,000 nodes).
+/// Measures a settled tree for each row of `IROH_RESULTS`, over four seeds (one seed at 10,000
+/// nodes).
 fn plumtree(max_nodes: u16) -> (Measured, Vec<Figure>) {
     let mut rows = Vec::new();
     let mut lines = Vec::new();
-    for (nodes, many, peer) in PEER.into_iter().filter(|(nodes, ..)| *nodes <= max_nodes) {
+    for (nodes, has_many_senders, iroh) in IROH_RESULTS.into_iter().filter(|(nodes, ..)| *nodes <= max_nodes) {
         let seeds = if nodes > 1_000 { 1 } else { 4 };
-        let runs: Vec<Series> = (1..=seeds).map(|seed| series(nodes, seed, many)).collect();
+        let runs: Vec<Series> = (1..=seeds).map(|seed| series(nodes, seed, has_many_senders)).collect();
         let mean = |figure: fn(&Series) -> f64| runs.iter().map(figure).sum::<f64>() / runs.len() as f64;
         let missed: usize = runs.iter().map(|run| run.missed).sum();
         let (redundancy, hop, ms) = (mean(|run| run.redundancy), mean(|run| run.last_hop), mean(|run| run.duration_ms));
-        let scenario = format!("{nodes} nodes, {}", if many { "many senders" } else { "one sender" });
+        let scenario = format!("{nodes} nodes, {}", if has_many_senders { "many senders" } else { "one sender" });
         let control = format!("{:.1} messages, {:.0} bytes", mean(|run| run.control), mean(|run| run.control_bytes));
         rows.push(vec![
             scenario.clone(),
-            format!("{redundancy:.3} ({})", peer[0]),
-            format!("{hop:.1} ({})", peer[1]),
-            format!("{ms:.0} ms ({})", peer[2]),
+            format!("{redundancy:.3} ({})", iroh[0]),
+            format!("{hop:.1} ({})", iroh[1]),
+            format!("{ms:.0} ms ({})", iroh[2]),
             missed.to_string(),
             control,
         ]);
@@ -77,7 +78,7 @@ fn plumtree(max_nodes: u16) -> (Measured, Vec<Figure>) {
             "0",
             Some(missed == 0),
         ));
-        if nodes == 1_000 && !many {
+        if nodes == 1_000 && !has_many_senders {
             let what = "1,000 nodes, one sender: payload redundancy";
             lines.push(Figure::new(17, what, format!("{redundancy:.4}"), "at most 0.05", Some(redundancy <= 0.05)));
             let what = "1,000 nodes, one sender: last hop";

@@ -1,4 +1,5 @@
-//! Claim 15: gossip continues after every node has received the message.
+//! Tests claim 15: gossip continues after every node has received the message. The experiments
+//! compare the time of the last delivery with the time of the last send (`quiet`).
 
 use hearsay_core::dissemination::RumorConfig;
 use hearsay_overlay::ways::{Trouble, WAYS, spread};
@@ -16,13 +17,13 @@ pub(crate) const CLAIM: Claim = Claim {
 
 /// Measures the times of the last delivery and the last send on real processes.
 fn real(options: &Options) -> Result<Vec<Section>, String> {
-    let ways = real_measurements(options)?;
+    let protocols = real_measurements(options)?;
     let rumor = real_measurement(options, "rumor")?;
     let row = |(name, real): &(&str, Gossiped)| {
         vec![(*name).to_owned(), format!("{:.0} ms", real.informed_ms), format!("{:.0} ms", real.quiet_ms)]
     };
     let columns = ["protocol", "last delivery", "last send"].map(str::to_owned).into();
-    let measured = Measured { columns, rows: ways.iter().map(row).collect() };
+    let measured = Measured { columns, rows: protocols.iter().map(row).collect() };
     let figure = Figure::new(
         15,
         "rumor: time from the last delivery to the last send",
@@ -34,16 +35,18 @@ fn real(options: &Options) -> Result<Vec<Section>, String> {
     Ok(vec![Section { title, measured, figures: vec![figure] }])
 }
 
+/// Measures rumors for several `k`, the number of redundant contacts after which a node stops
+/// spreading, and then measures every protocol.
 fn run(options: &Options) -> Result<Vec<Section>, String> {
     if options.real {
         return real(options);
     }
     let trials = options.trials.min(200);
-    let set = crate::bench::configuration("rumor").map_err(|error| error.to_string())?.rumor;
+    let rumor_config = crate::bench::configuration("rumor").map_err(|error| error.to_string())?.rumor;
     let mut rows = Vec::new();
     let mut figures = Vec::new();
     for k in [1, 2, 4, 8] {
-        let rumor = RumorConfig { k, ..set.clone() };
+        let rumor = RumorConfig { k, ..rumor_config.clone() };
         let trials: Vec<_> =
             (1..=trials).map(|seed| hearsay_overlay::Trial { nodes: 1_000, rumor: rumor.clone(), seed }).collect();
         let outcomes = run_trials(&trials);

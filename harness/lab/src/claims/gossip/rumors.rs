@@ -1,5 +1,6 @@
-//! Claim 14: rumor mongering, in which nodes are susceptible, infective or removed. Compares the
-//! node's rumor code with the tables of Demers et al. (1987).
+//! Tests claim 14, about rumor mongering, by comparing the node's rumor code with the tables of
+//! Demers et al. (1987). In each cycle, a node passes a rumor to random peers, until it loses
+//! interest as the parameter `k` determines. The residue is the fraction of nodes never reached.
 
 use hearsay_core::dissemination::{Interest, LossBy, RumorConfig};
 use hearsay_overlay::pictures::{Line, Plot, plots};
@@ -22,7 +23,7 @@ fn real(options: &Options) -> Result<Vec<Section>, String> {
     let config = crate::bench::configuration("rumor").map_err(|error| error.to_string())?.rumor;
     let nodes = f64::from(rumor.nodes);
     let (rounds, rounds_max) = (rumor.half_ms / config.round_ms as f64, nodes.log2() + nodes.ln());
-    let each = rumor.sent / nodes;
+    let payloads_per_node = rumor.sent / nodes;
     let figures = vec![
         Figure::new(
             14,
@@ -34,9 +35,9 @@ fn real(options: &Options) -> Result<Vec<Section>, String> {
         Figure::new(
             14,
             "payloads sent per node and broadcast",
-            format!("{each:.2}"),
+            format!("{payloads_per_node:.2}"),
             &format!("more than 1 but bounded: a node stops after {} redundant contacts", config.k),
-            Some(each > 1.0 && each < 2.0 * (f64::from(config.k) + 1.0)),
+            Some(payloads_per_node > 1.0 && payloads_per_node < 2.0 * (f64::from(config.k) + 1.0)),
         ),
         Figure::new(
             14,
@@ -64,18 +65,19 @@ fn run(options: &Options) -> Result<Vec<Section>, String> {
                  here and {PAPER_TRIALS} in the paper, adjusted for 39 comparisons.",
                 paper.name
             );
-        Section::of(title, rumors(paper, trials))
+        Section::of(title, compare_with_paper(paper, trials))
     });
     let sections = sections.collect();
     if let Some(path) = &options.svg {
-        std::fs::write(path, plots(&[by_cycle(), by_nodes()])).map_err(|error| {
+        std::fs::write(path, plots(&[plot_reach_by_cycle(), plot_time_by_size()])).map_err(|error| {
             format!("could not write {}: {error}\nhelp: pass a writable path to --svg", path.display())
         })?;
     }
     Ok(sections)
 }
 
-fn rumors(paper: &PaperTable, count: u64) -> Vec<Figure> {
+/// Runs `count` trials for each row of a table, and compares the means with the paper's values.
+fn compare_with_paper(paper: &PaperTable, count: u64) -> Vec<Figure> {
     let mut lines = Vec::new();
     for row in paper.rows {
         let measured = MeasuredRow::of(&run_trials(&trials(paper, row.k, count)));
@@ -106,15 +108,16 @@ fn rumors(paper: &PaperTable, count: u64) -> Vec<Figure> {
     lines
 }
 
-fn spreading(nodes: u16, fan_out: usize, count: u64) -> Vec<Outcome> {
+fn run_fan_out_trials(nodes: u16, fan_out: usize, count: u64) -> Vec<Outcome> {
     let rumor = RumorConfig { fan_out, k: 4, ..RumorConfig::default() };
     let trials: Vec<Trial> = (1..=count).map(|seed| Trial { nodes, rumor: rumor.clone(), seed }).collect();
     run_trials(&trials)
 }
 
-fn by_cycle() -> Plot {
+/// Plots the fraction of nodes reached after each cycle, for several fan-outs.
+fn plot_reach_by_cycle() -> Plot {
     let lines = [1, 2, 3, 5].map(|fan_out| {
-        let outcomes = spreading(1_000, fan_out, 20);
+        let outcomes = run_fan_out_trials(1_000, fan_out, 20);
         let longest = outcomes.iter().map(|outcome| outcome.curve.len()).max().unwrap_or(0).min(25);
         let share = |cycle: usize| {
             let reached = |outcome: &Outcome| f64::from(outcome.curve[cycle.min(outcome.curve.len() - 1)]);
@@ -134,10 +137,11 @@ fn by_cycle() -> Plot {
     }
 }
 
-fn by_nodes() -> Plot {
+/// Plots the cycle of the last delivery against the cluster size, for several fan-outs.
+fn plot_time_by_size() -> Plot {
     let lines = [1, 2, 3, 5].map(|fan_out| {
         let last = |nodes: u16| {
-            let outcomes = spreading(nodes, fan_out, 20);
+            let outcomes = run_fan_out_trials(nodes, fan_out, 20);
             outcomes.iter().map(|outcome| outcome.last).sum::<f64>() / outcomes.len() as f64
         };
         Line {

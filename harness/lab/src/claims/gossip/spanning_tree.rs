@@ -11,6 +11,8 @@ pub(crate) const CLAIM: Claim = Claim {
     run,
 };
 
+/// Measures a broadcast over an intact tree and, in the simulator, over a tree with a broken link.
+/// `spread` simulates one broadcast; its last argument enables anti-entropy (background repair).
 fn run(options: &Options) -> Result<Vec<Section>, String> {
     if options.real {
         let tree = real_measurement(options, "tree")?;
@@ -28,7 +30,7 @@ fn run(options: &Options) -> Result<Vec<Section>, String> {
     let nodes = options.nodes;
     let intact = spread(way("tree"), nodes, 1, Trouble::None, false);
     let cut = spread(way("tree"), nodes, 1, Trouble::LinkBreaks, false);
-    let backed = spread(way("tree"), nodes, 1, Trouble::LinkBreaks, true);
+    let cut_with_anti_entropy = spread(way("tree"), nodes, 1, Trouble::LinkBreaks, true);
     let plumtree = spread(way("plumtree"), nodes, 1, Trouble::LinkBreaks, false);
     let fewest = u64::from(nodes) - 1;
     let figures = vec![
@@ -49,9 +51,9 @@ fn run(options: &Options) -> Result<Vec<Section>, String> {
         Figure::new(
             16,
             "tree, one link cut, anti-entropy every 2 s: nodes missed",
-            backed.missed.to_string(),
+            cut_with_anti_entropy.missed.to_string(),
             "0",
-            Some(backed.missed == 0),
+            Some(cut_with_anti_entropy.missed == 0),
         ),
         Figure::new(
             16,
@@ -64,7 +66,7 @@ fn run(options: &Options) -> Result<Vec<Section>, String> {
     let rows = [
         ("tree".to_owned(), intact),
         ("tree, one link cut".to_owned(), cut),
-        ("tree, one link cut, anti-entropy".to_owned(), backed),
+        ("tree, one link cut, anti-entropy".to_owned(), cut_with_anti_entropy),
         ("plumtree, one link cut".to_owned(), plumtree),
     ];
     let title = format!("Claim 16, {nodes} nodes, up to four children per node");

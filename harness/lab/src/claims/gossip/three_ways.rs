@@ -13,31 +13,32 @@ pub(crate) const CLAIM: Claim = Claim {
     run,
 };
 
+/// Measures every protocol in `WAYS`. The simulator does so under three fault scenarios.
 fn run(options: &Options) -> Result<Vec<Section>, String> {
     if options.real {
         let (plumtree, periodic) = (real_measurement(options, "plumtree")?, real_measurement(options, "periodic")?);
         let figures = vec![
-            faster(plumtree.last_ms, periodic.last_ms),
+            compare_speed(plumtree.last_ms, periodic.last_ms),
             Figure::new(3, "plumtree: missed deliveries", plumtree.missed.to_string(), "0", Some(plumtree.missed == 0)),
         ];
         let title = format!("Claim 3, {} real nodes, means of {} broadcasts", plumtree.nodes, plumtree.broadcasts);
         return Ok(vec![Section { title, measured: real_table(options)?, figures }]);
     }
     let nodes = options.nodes;
-    let troubles = [
+    let faults = [
         (Trouble::None, "no faults"),
         (Trouble::OriginDies, "the origin is killed halfway through sending"),
         (Trouble::NodesDie(0.2), "20% of the nodes are killed when the broadcast starts"),
     ];
-    let sections = troubles.map(|(trouble, scenario)| {
-        let all = WAYS.map(|way| (way.name.to_owned(), spread(way, nodes, 1, trouble, false)));
-        let of = |name: &str| -> &Spreading {
+    let sections = faults.map(|(fault, scenario)| {
+        let all = WAYS.map(|way| (way.name.to_owned(), spread(way, nodes, 1, fault, false)));
+        let result_of = |name: &str| -> &Spreading {
             &all.iter().find(|(way, _)| way == name).expect("every protocol is measured").1
         };
         let mut figures = Vec::new();
-        let (direct, periodic, plumtree) = (of("direct"), of("periodic"), of("plumtree"));
-        if trouble != Trouble::OriginDies {
-            figures.push(faster(plumtree.last_ms, periodic.last_ms));
+        let (direct, periodic, plumtree) = (result_of("direct"), result_of("periodic"), result_of("plumtree"));
+        if fault != Trouble::OriginDies {
+            figures.push(compare_speed(plumtree.last_ms, periodic.last_ms));
         } else {
             figures.push(Figure::new(
                 3,
@@ -60,7 +61,8 @@ fn run(options: &Options) -> Result<Vec<Section>, String> {
     Ok(sections.into())
 }
 
-fn faster(cooperative_ms: f64, periodic_ms: f64) -> Figure {
+/// Returns a figure that is met if cooperative broadcast finishes before periodic exchange.
+fn compare_speed(cooperative_ms: f64, periodic_ms: f64) -> Figure {
     Figure::new(
         3,
         "last delivery, cooperative broadcast (plumtree) vs. periodic exchange",

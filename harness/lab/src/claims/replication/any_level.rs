@@ -1,6 +1,7 @@
-//! Claim 10: hints count only at level ANY. With two of three replicas down, a quorum write fails
-//! although it stores hints. With all three down, a write at ANY succeeds, but is unreadable until
-//! its hint is replayed.
+//! Tests claim 10: hints count as acknowledgments only at the consistency level ANY. A hint is a
+//! write that the coordinator stores for an unreachable replica. With two of three replicas down, a
+//! quorum write fails although it stores hints. With all three down, a write at ANY succeeds, but
+//! is unreadable until its hint is replayed.
 
 use std::collections::BTreeSet;
 
@@ -33,13 +34,13 @@ fn result_summary(answers: &[Result<ClientResponse, String>]) -> String {
     counted.collect::<Vec<_>>().join(", ")
 }
 
-/// Runs the scenario. `last` is the level of the writes made while all replicas are down.
-fn section(options: &Options, last: Level) -> Result<Section, String> {
+/// Runs the scenario. `final_level` is the level of the writes made while all replicas are down.
+fn section(options: &Options, final_level: Level) -> Result<Section, String> {
     let config = ClusterConfig { hints: Hints::Coordinator, ..cluster_of(CAMPAIGN)? };
-    let mut stage = ScenarioCluster::start(&config, options)?;
-    let (keys, replicas, coordinator) = keys_of_one_range(&mut stage, &config)?;
+    let mut scenario = ScenarioCluster::start(&config, options)?;
+    let (keys, replicas, coordinator) = keys_of_one_range(&mut scenario, &config)?;
     let mut rows: Vec<Vec<String>> = Vec::new();
-    let mut note = |what: &str, result_summary: &str, hints: u64| {
+    let mut record_step = |what: &str, result_summary: &str, hints: u64| {
         rows.push(vec![what.to_owned(), result_summary.to_owned(), hints.to_string()]);
     };
     let puts = |level: Level, value: &Value| {
@@ -49,35 +50,36 @@ fn section(options: &Options, last: Level) -> Result<Section, String> {
     let gets = |level: Level| {
         keys.iter().map(|key| (coordinator, ClientRequest::Get { key: key.clone(), level })).collect::<Vec<_>>()
     };
-    let pending = |stage: &mut ScenarioCluster| Ok::<u64, String>(stage.counted()?.of("hints_pending"));
+    let pending = |scenario: &mut ScenarioCluster| Ok::<u64, String>(scenario.counters()?.of("hints_pending"));
 
     // Write before the failure detector reacts, so that the writes are sent to the two dead
     // replicas.
-    replicas[..2].iter().for_each(|&node| stage.kill_unnoticed(node));
-    let quorum = result_summary(&stage.requests(puts(Level::Quorum, &value(20, 1))));
-    let quorum_hints = pending(&mut stage)?;
-    note("write at quorum, 2 of 3 replicas down", &quorum, quorum_hints);
+    replicas[..2].iter().for_each(|&node| scenario.kill_unnoticed(node));
+    let quorum = result_summary(&scenario.requests(puts(Level::Quorum, &value(20, 1))));
+    let quorum_hints = pending(&mut scenario)?;
+    record_step("write at quorum, 2 of 3 replicas down", &quorum, quorum_hints);
 
-    stage.kill(replicas[2])?;
+    scenario.kill(replicas[2])?;
     let written = value(20, 2);
-    let any = result_summary(&stage.requests(puts(last, &written)));
-    let any_hints = pending(&mut stage)?;
-    note(&format!("write at {last}, 3 of 3 replicas down"), &any, any_hints);
-    let hidden = result_summary(&stage.requests(gets(Level::One)));
-    note("read at one", &hidden, any_hints);
+    let any = result_summary(&scenario.requests(puts(final_level, &written)));
+    let any_hints = pending(&mut scenario)?;
+    record_step(&format!("write at {final_level}, 3 of 3 replicas down"), &any, any_hints);
+    let reads_before_replay = result_summary(&scenario.requests(gets(Level::One)));
+    record_step("read at one", &reads_before_replay, any_hints);
 
     for node in &replicas {
-        stage.start_again(*node)?;
+        scenario.restart(*node)?;
     }
-    let drained =
-        stage.wait_until("all hints to be replayed", |stage| Ok(stage.counted()?.of("hints_pending") == 0)).is_ok();
-    let answers = stage.requests(gets(Level::Quorum));
+    let drained = scenario
+        .wait_until("all hints to be replayed", |scenario| Ok(scenario.counters()?.of("hints_pending") == 0))
+        .is_ok();
+    let answers = scenario.requests(gets(Level::Quorum));
     let found = answers
         .iter()
         .filter(|answer| matches!(answer, Ok(ClientResponse::Read { value: Some(value), .. }) if *value == written));
     let found = found.count();
-    let left = pending(&mut stage)?;
-    note("read at quorum, all replicas up, hints replayed", &result_summary(&answers), left);
+    let hints_left = pending(&mut scenario)?;
+    record_step("read at quorum, all replicas up, hints replayed", &result_summary(&answers), hints_left);
 
     let none_written = !quorum.contains("written");
     let figures = vec![
@@ -90,7 +92,7 @@ fn section(options: &Options, last: Level) -> Result<Section, String> {
         ),
         Figure::new(
             10,
-            &format!("writes at {last} with all replicas down"),
+            &format!("writes at {final_level} with all replicas down"),
             any.clone(),
             &format!("{KEYS} written"),
             Some(any == format!("{KEYS} written") && any_hints > quorum_hints),
@@ -98,16 +100,16 @@ fn section(options: &Options, last: Level) -> Result<Section, String> {
         Figure::new(
             10,
             "reads of those keys before the hints are replayed",
-            hidden.clone(),
+            reads_before_replay.clone(),
             "no value",
-            Some(!hidden.contains("value")),
+            Some(!reads_before_replay.contains("value")),
         ),
         Figure::new(
             10,
             "values read after the hints are replayed",
-            format!("{found} of {KEYS}, {left} hints left"),
+            format!("{found} of {KEYS}, {hints_left} hints left"),
             &format!("{KEYS}, 0 hints left"),
-            Some(found == KEYS && drained && left == 0),
+            Some(found == KEYS && drained && hints_left == 0),
         ),
     ];
     let title = format!(
@@ -120,14 +122,14 @@ fn section(options: &Options, last: Level) -> Result<Section, String> {
 
 /// Returns keys that share their replicas, those replicas, and a node that is not one of them.
 fn keys_of_one_range(
-    stage: &mut ScenarioCluster,
+    scenario: &mut ScenarioCluster,
     config: &ClusterConfig,
 ) -> Result<(Vec<Key>, Vec<NodeId>, NodeId), String> {
     let candidates = keys("key", CANDIDATES);
-    let asks = candidates.iter().map(|key| (NodeId(1), ClientRequest::Locate { key: key.clone() })).collect();
+    let requests = candidates.iter().map(|key| (NodeId(1), ClientRequest::Locate { key: key.clone() })).collect();
     let mut found: Vec<Key> = Vec::new();
     let mut replicas: BTreeSet<NodeId> = BTreeSet::new();
-    for (key, answer) in candidates.into_iter().zip(stage.execute_all(asks)?) {
+    for (key, answer) in candidates.into_iter().zip(scenario.execute_all(requests)?) {
         let ClientResponse::Replicas(located) = answer else {
             return Err("unexpected response to a locate request".to_owned());
         };

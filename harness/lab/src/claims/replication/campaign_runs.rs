@@ -137,7 +137,7 @@ pub(super) fn run_variants<T: Send>(
 }
 
 /// Returns a figure that is met if no run had a problem.
-pub(super) fn sound<T>(claim: u8, measurements: &[Measurements<T>]) -> Figure {
+pub(super) fn no_problems_figure<T>(claim: u8, measurements: &[Measurements<T>]) -> Figure {
     let problems: Vec<&String> = measurements.iter().flat_map(|variant| &variant.problems).collect();
     let measured = match problems.first() {
         None => "none".to_owned(),
@@ -152,6 +152,7 @@ pub(super) fn sound<T>(claim: u8, measurements: &[Measurements<T>]) -> Figure {
     )
 }
 
+/// Runs a plan in the simulator.
 fn run_simulated(plan: &Plan) -> Result<Run, String> {
     let simulated = simulate(plan, Settings::default());
     let report = simulated.report(plan, String::new(), String::new());
@@ -165,6 +166,7 @@ fn run_simulated(plan: &Plan) -> Result<Run, String> {
     }
 }
 
+/// Runs a plan on real processes, in a child process, and stores the run in `store`.
 fn run_real(plan: &Plan, store: &Path) -> Result<Run, String> {
     let directory = tempfile::tempdir().map_err(|error| format!("could not create a temporary directory: {error}"))?;
     let path = directory.path().join("plan.yaml");

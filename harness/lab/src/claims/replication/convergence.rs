@@ -12,7 +12,7 @@ use std::collections::BTreeMap;
 use hearsay_checkers::FinalState;
 use hearsay_core::{ClusterConfig, Hints, Level, NodeId, ReadRepair};
 
-use super::campaign_runs::{Measurements, Run, Variant, run_variants, sound};
+use super::campaign_runs::{Measurements, Run, Variant, no_problems_figure, run_variants};
 use super::scenario::{ScenarioCluster, cluster_of, keys, value};
 use crate::claims::{Claim, Figure, Measured, Options, Section};
 
@@ -64,19 +64,22 @@ fn run(options: &Options) -> Result<Vec<Section>, String> {
     Ok(vec![section(options, &VARIANTS)?, coordinator_dies(options, MERKLE_MS)?])
 }
 
+/// Runs the partition under each variant and compares the times to converge.
 fn section(options: &Options, variants: &[Variant]) -> Result<Section, String> {
-    let measured = run_variants(options, CAMPAIGN, variants, convergence)?;
-    let rows = variants.iter().zip(&measured).map(|(variant, runs)| row(variant, runs)).collect();
+    let measured = run_variants(options, CAMPAIGN, variants, measure_convergence)?;
+    let rows = variants.iter().zip(&measured).map(|(variant, runs)| format_row(variant, runs)).collect();
     let columns = ["variant", "converged", "median (s)", "maximum (s)", "stale replicas", "keys"].map(str::to_owned);
     let [none, read_repair, hints, merkle, all] = &measured[..] else { unreachable!("five variants") };
-    let within = |runs: &Measurements<Convergence>| runs.runs.iter().filter(|run| run.after_ms.is_some()).count();
-    let share = |runs: &Measurements<Convergence>| format!("{} of {} runs", within(runs), runs.runs.len());
+    let converged_count =
+        |runs: &Measurements<Convergence>| runs.runs.iter().filter(|run| run.after_ms.is_some()).count();
+    let format_converged =
+        |runs: &Measurements<Convergence>| format!("{} of {} runs", converged_count(runs), runs.runs.len());
     let stale = |runs: &Measurements<Convergence>| runs.sum(|run| run.stale);
-    let every = |runs: &Measurements<Convergence>| within(runs) == runs.runs.len();
+    let all_converged = |runs: &Measurements<Convergence>| converged_count(runs) == runs.runs.len();
     let never = "no run before the deadline";
     let always = "every run";
     let figures = vec![
-        Figure::new(4, "converged without repair", share(none), never, Some(within(none) == 0)),
+        Figure::new(4, "converged without repair", format_converged(none), never, Some(converged_count(none) == 0)),
         Figure::new(
             4,
             "stale replicas, with read repair vs. without repair",
@@ -84,17 +87,23 @@ fn section(options: &Options, variants: &[Variant]) -> Result<Section, String> {
             "fewer with read repair",
             Some(stale(read_repair) < stale(none)),
         ),
-        Figure::new(4, "converged with hints", share(hints), always, Some(every(hints))),
-        Figure::new(4, "converged with Merkle exchanges", share(merkle), always, Some(every(merkle))),
-        Figure::new(4, "converged with all three", share(all), always, Some(every(all))),
+        Figure::new(4, "converged with hints", format_converged(hints), always, Some(all_converged(hints))),
+        Figure::new(
+            4,
+            "converged with Merkle exchanges",
+            format_converged(merkle),
+            always,
+            Some(all_converged(merkle)),
+        ),
+        Figure::new(4, "converged with all three", format_converged(all), always, Some(all_converged(all))),
         Figure::new(4, "stale replicas with all three", stale(all).to_string(), "0", Some(stale(all) == 0)),
-        sound(4, &measured),
+        no_problems_figure(4, &measured),
     ];
     let title = format!("Claim 4, {}: one of five nodes is partitioned for 8 s, {}", CAMPAIGN, options.describe_runs());
     Ok(Section { title, measured: Measured { columns: columns.into(), rows }, figures })
 }
 
-fn row(variant: &Variant, runs: &Measurements<Convergence>) -> Vec<String> {
+fn format_row(variant: &Variant, runs: &Measurements<Convergence>) -> Vec<String> {
     let mut times: Vec<u64> = runs.runs.iter().filter_map(|run| run.after_ms).collect();
     times.sort_unstable();
     let seconds = |ms: Option<&u64>| ms.map_or("timed out".to_owned(), |ms| format!("{:.1}", *ms as f64 / 1e3));
@@ -111,7 +120,8 @@ fn row(variant: &Variant, runs: &Measurements<Convergence>) -> Vec<String> {
     ]
 }
 
-fn convergence(run: &Run) -> Convergence {
+/// Extracts the time to converge and the number of stale replicas from a run.
+fn measure_convergence(run: &Run) -> Convergence {
     let healed = run.case.faults.iter().map(|fault| fault.to).max().unwrap_or(0);
     let Some(state) = &run.case.final_state else { return Convergence { after_ms: None, stale: 0, keys: 0 } };
     // Polling for convergence began at the end of the last load phase.
@@ -146,7 +156,7 @@ const N3: NodeId = NodeId(3);
 /// n3 is down while n1 coordinates writes. Then n1 fails and n3 restarts, so n3 can recover only
 /// from n2.
 fn coordinator_dies(options: &Options, merkle_ms: u64) -> Result<Section, String> {
-    let (mut rows, mut held) = (Vec::new(), Vec::new());
+    let (mut rows, mut recovered_counts) = (Vec::new(), Vec::new());
     for (name, hints, merkle_interval_ms) in
         [("hints", Hints::Coordinator, 0), ("Merkle exchanges", Hints::None, merkle_ms)]
     {
@@ -158,39 +168,43 @@ fn coordinator_dies(options: &Options, merkle_ms: u64) -> Result<Section, String
             merkle_interval_ms,
             ..cluster_of(CAMPAIGN)?
         };
-        let mut stage = ScenarioCluster::start(&config, options)?;
+        let mut scenario = ScenarioCluster::start(&config, options)?;
         let missed = keys("missed", MISSED);
-        stage.kill(N3)?;
-        stage.put(&[N1], &missed, &value(20, 1), Level::Quorum)?;
-        let hinted = stage.counted()?.of("hints_pending");
-        stage.kill(N1)?;
-        stage.start_again(N3)?;
+        scenario.kill(N3)?;
+        scenario.put(&[N1], &missed, &value(20, 1), Level::Quorum)?;
+        let hinted = scenario.counters()?.of("hints_pending");
+        scenario.kill(N1)?;
+        scenario.restart(N3)?;
         // Without exchanges there is nothing to wait for.
         if merkle_interval_ms > 0 {
-            stage.wait_until("n3 to catch up with n2", |stage| Ok(stage.scan(N2)? == stage.scan(N3)?))?;
+            scenario.wait_until("n3 to catch up with n2", |scenario| Ok(scenario.scan(N2)? == scenario.scan(N3)?))?;
         }
-        let left = stage.counted()?.of("hints_pending");
-        let (source, target) = (stage.scan(N2)?, stage.scan(N3)?);
+        let left = scenario.counters()?.of("hints_pending");
+        let (source, target) = (scenario.scan(N2)?, scenario.scan(N3)?);
         let has = |key: &&_| source.contains_key(*key) && source.get(*key) == target.get(*key);
-        held.push(missed.iter().filter(has).count());
-        let numbers = [hinted, hinted - left.min(hinted), held.last().map_or(0, |held| *held as u64)];
+        recovered_counts.push(missed.iter().filter(has).count());
+        let numbers = [
+            hinted,
+            hinted - left.min(hinted),
+            recovered_counts.last().map_or(0, |recovered_counts| *recovered_counts as u64),
+        ];
         rows.push([name.to_owned()].into_iter().chain(numbers.iter().map(u64::to_string)).collect());
     }
-    let of = |held: usize| format!("{held} of {MISSED}");
+    let out_of_missed = |recovered_counts: usize| format!("{recovered_counts} of {MISSED}");
     let figures = vec![
         Figure::new(
             4,
             "missed writes that n3 recovered through hints",
-            of(held[0]),
+            out_of_missed(recovered_counts[0]),
             "0, because the hints are lost with n1",
-            Some(held[0] == 0),
+            Some(recovered_counts[0] == 0),
         ),
         Figure::new(
             4,
             "missed writes that n3 recovered through Merkle exchanges",
-            of(held[1]),
+            out_of_missed(recovered_counts[1]),
             "all",
-            Some(held[1] == MISSED),
+            Some(recovered_counts[1] == MISSED),
         ),
     ];
     let columns = ["repair", "hints stored on n1", "hints lost with n1", "writes recovered by n3"];

@@ -1,5 +1,6 @@
-//! Claim 8: compares the traffic between replicas for reads with and without digests. It is
-//! measured with replicas in sync, and with a stale replica that forces full reads.
+//! Tests claim 8 by comparing the traffic between replicas for reads with and without digests
+//! (hashes that replicas return instead of values). It is measured with replicas in sync, and with
+//! a stale replica that forces full reads.
 
 use hearsay_core::{ClusterConfig, Key, Level, NodeId, ReadRepair};
 
@@ -16,12 +17,12 @@ pub(crate) const CLAIM: Claim = Claim {
 const CAMPAIGN: &str = "claims/08-digest-reads";
 const KEYS: usize = 200;
 /// Bytes of a value.
-const SIZE: usize = 4_096;
+const VALUE_BYTES: usize = 4_096;
 const N1: NodeId = NodeId(1);
 const N3: NodeId = NodeId(3);
 
 /// The counters of the bytes that nodes exchange for reads.
-const READS: [&str; 4] =
+const READ_BYTE_COUNTERS: [&str; 4] =
     ["sent_read_bytes", "sent_digest_read_bytes", "sent_read_reply_bytes", "sent_digest_reply_bytes"];
 
 fn run(options: &Options) -> Result<Vec<Section>, String> {
@@ -34,9 +35,10 @@ struct Reads {
     stale: Counters,
 }
 
+/// Runs the experiment twice. `digests` says whether each run uses digest reads.
 fn section(options: &Options, digests: [bool; 2]) -> Result<Section, String> {
     let [with, without] = [reads(options, digests[0])?, reads(options, digests[1])?];
-    let per_read = |counted: &Counters| counted.sum(&READS) / KEYS as u64;
+    let per_read = |counted: &Counters| counted.sum(&READ_BYTE_COUNTERS) / KEYS as u64;
     let mut rows = Vec::new();
     for (name, reads) in [("with digests", &with), ("without digests", &without)] {
         for (state, counted) in [("in sync", &reads.equal), ("n3 is stale", &reads.stale)] {
@@ -93,31 +95,32 @@ fn section(options: &Options, digests: [bool; 2]) -> Result<Section, String> {
         ),
     ];
     let title = format!(
-        "Claim 8, {CAMPAIGN}, {}: {KEYS} values of {SIZE} bytes are read at level all through n1, which is a replica",
+        "Claim 8, {CAMPAIGN}, {}: {KEYS} values of {VALUE_BYTES} bytes are read at level all through n1, which is a replica",
         options.describe_environment()
     );
     let columns = ["variant", "replicas", "bytes per read", "digest responses", "full responses", "mismatches"];
     Ok(Section { title, measured: Measured { columns: columns.map(str::to_owned).into(), rows }, figures })
 }
 
+/// Reads all keys while the replicas are in sync, and again after n3 has missed an update.
 fn reads(options: &Options, digest_reads: bool) -> Result<Reads, String> {
     // Disable repair, so that only reads cause traffic.
     let config = ClusterConfig { digest_reads, read_repair: ReadRepair::None, ..cluster_of(CAMPAIGN)? };
-    let mut stage = ScenarioCluster::start(&config, options)?;
+    let mut scenario = ScenarioCluster::start(&config, options)?;
     let keys = keys("key", KEYS);
-    stage.put(&[N1], &keys, &value(SIZE, 1), Level::All)?;
-    let equal = counted_reads(&mut stage, &keys)?;
-    stage.kill(N3)?;
-    stage.put(&[N1], &keys, &value(SIZE, 2), Level::Quorum)?;
-    stage.start_again(N3)?;
-    let stale = counted_reads(&mut stage, &keys)?;
+    scenario.put(&[N1], &keys, &value(VALUE_BYTES, 1), Level::All)?;
+    let equal = counted_reads(&mut scenario, &keys)?;
+    scenario.kill(N3)?;
+    scenario.put(&[N1], &keys, &value(VALUE_BYTES, 2), Level::Quorum)?;
+    scenario.restart(N3)?;
+    let stale = counted_reads(&mut scenario, &keys)?;
     Ok(Reads { equal, stale })
 }
 
-fn counted_reads(stage: &mut ScenarioCluster, keys: &[Key]) -> Result<Counters, String> {
-    let before = stage.counted()?;
-    stage.read(N1, keys, Level::All)?;
-    Ok(stage.counted()?.since(&before))
+fn counted_reads(scenario: &mut ScenarioCluster, keys: &[Key]) -> Result<Counters, String> {
+    let before = scenario.counters()?;
+    scenario.read(N1, keys, Level::All)?;
+    Ok(scenario.counters()?.since(&before))
 }
 
 #[cfg(test)]

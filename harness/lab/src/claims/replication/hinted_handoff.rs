@@ -1,5 +1,6 @@
-//! Claim 9: hints accumulate while a node is down and drain when it restarts. There are no reads
-//! and no Merkle exchanges, so only hints can repair the node.
+//! Tests claim 9: hints (writes stored for an unreachable replica) accumulate while a node is down,
+//! and are replayed when it restarts. Reads and background repair are disabled, so only hints can
+//! repair the node.
 
 use hearsay_core::{ClusterConfig, Hints, Level, NodeId};
 
@@ -23,31 +24,35 @@ fn run(options: &Options) -> Result<Vec<Section>, String> {
     section(options, Hints::Coordinator).map(|section| vec![section])
 }
 
+/// Kills n3, writes keys, restarts n3, and counts the hints at each step.
 fn section(options: &Options, hints: Hints) -> Result<Section, String> {
     let config = ClusterConfig { hints, ..cluster_of(CAMPAIGN)? };
-    let mut stage = ScenarioCluster::start(&config, options)?;
+    let mut scenario = ScenarioCluster::start(&config, options)?;
     let missed = keys("missed", MISSED);
     let mut rows: Vec<Vec<String>> = Vec::new();
-    let mut record_step = |stage: &mut ScenarioCluster, when: &str, n3_is_up: bool| {
-        let pending = stage.counted()?.of("hints_pending");
-        let held = if n3_is_up { stage.scan(N3)?.len().to_string() } else { "-".to_owned() };
-        rows.push(vec![when.to_owned(), pending.to_string(), held]);
+    let mut record_step = |scenario: &mut ScenarioCluster, when: &str, n3_is_up: bool| {
+        let pending = scenario.counters()?.of("hints_pending");
+        let keys_on_n3 = if n3_is_up { scenario.scan(N3)?.len().to_string() } else { "-".to_owned() };
+        rows.push(vec![when.to_owned(), pending.to_string(), keys_on_n3]);
         Ok::<u64, String>(pending)
     };
-    record_step(&mut stage, "before the failure", true)?;
-    stage.kill(N3)?;
-    stage.put(&[N1, N2], &missed, &value(100, 1), Level::Quorum)?;
-    let stored_hints = record_step(&mut stage, "n3 is down and the writes are acknowledged", false)?;
-    let before = stage.counted()?;
-    stage.start_again(N3)?;
-    let drained =
-        stage.wait_until("all hints to be replayed", |stage| Ok(stage.counted()?.of("hints_pending") == 0)).is_ok();
-    let left = record_step(&mut stage, "n3 has restarted and the hints are replayed", true)?;
+    record_step(&mut scenario, "before the failure", true)?;
+    scenario.kill(N3)?;
+    scenario.put(&[N1, N2], &missed, &value(100, 1), Level::Quorum)?;
+    let stored_hints = record_step(&mut scenario, "n3 is down and the writes are acknowledged", false)?;
+    let before = scenario.counters()?;
+    scenario.restart(N3)?;
+    let drained = scenario
+        .wait_until("all hints to be replayed", |scenario| Ok(scenario.counters()?.of("hints_pending") == 0))
+        .is_ok();
+    let hints_left = record_step(&mut scenario, "n3 has restarted and the hints are replayed", true)?;
     // The counters of n3 started at zero when it restarted.
-    let counted = stage.counted()?.since(&before);
-    let (source, target) = (stage.scan(N1)?, stage.scan(N3)?);
-    let held = missed.iter().filter(|key| source.contains_key(*key) && source.get(*key) == target.get(*key)).count();
-    let others = counted.sum(&["reads_coordinated", "read_repairs_sent", "sync_sessions_started", "sync_keys_sent"]);
+    let counted = scenario.counters()?.since(&before);
+    let (source, target) = (scenario.scan(N1)?, scenario.scan(N3)?);
+    let keys_on_n3 =
+        missed.iter().filter(|key| source.contains_key(*key) && source.get(*key) == target.get(*key)).count();
+    let other_repairs =
+        counted.sum(&["reads_coordinated", "read_repairs_sent", "sync_sessions_started", "sync_keys_sent"]);
     let replayed = counted.of("hints_replayed");
     let all = MISSED.to_string();
     let figures = vec![
@@ -58,15 +63,27 @@ fn section(options: &Options, hints: Hints) -> Result<Section, String> {
             &all,
             Some(stored_hints == MISSED as u64),
         ),
-        Figure::new(9, "hints left after the target restarts", left.to_string(), "0", Some(drained && left == 0)),
+        Figure::new(
+            9,
+            "hints left after the target restarts",
+            hints_left.to_string(),
+            "0",
+            Some(drained && hints_left == 0),
+        ),
         Figure::new(9, "hints replayed", replayed.to_string(), &all, Some(replayed == MISSED as u64)),
-        Figure::new(9, "missed writes that the target recovered", held.to_string(), &all, Some(held == MISSED)),
+        Figure::new(
+            9,
+            "missed writes that the target recovered",
+            keys_on_n3.to_string(),
+            &all,
+            Some(keys_on_n3 == MISSED),
+        ),
         Figure::new(
             9,
             "other repair activity (reads, read repairs, Merkle exchanges)",
-            others.to_string(),
+            other_repairs.to_string(),
             "0",
-            Some(others == 0),
+            Some(other_repairs == 0),
         ),
     ];
     let title = format!("Claim 9, {CAMPAIGN}, {}: n3 misses {MISSED} writes", options.describe_environment());

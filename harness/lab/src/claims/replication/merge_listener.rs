@@ -21,6 +21,7 @@ fn run(options: &Options) -> Result<Vec<Section>, String> {
     section(options, true).map(|section| vec![section])
 }
 
+/// The entries that each node stores.
 type Stores = BTreeMap<NodeId, BTreeMap<Key, LocalEntry>>;
 
 /// Records, and bytes of their keys and values.
@@ -33,31 +34,31 @@ struct Amount {
 /// Runs the scenario. With `read_all`, every key is read, so every missing record must be sent.
 fn section(options: &Options, read_all: bool) -> Result<Section, String> {
     let config = cluster_of(CAMPAIGN)?;
-    let mut stage = ScenarioCluster::start(&config, options)?;
+    let mut scenario = ScenarioCluster::start(&config, options)?;
     let [n1, n2, n3] = NODES;
     let all = keys("equal", 100);
-    stage.put(&NODES, &all, &value(50, 1), Level::All)?;
+    scenario.put(&NODES, &all, &value(50, 1), Level::All)?;
     // Each replica misses values of a different size, both updates and new keys.
     let mut read = all.clone();
-    for (away, takes, prefix, fresh, size) in
+    for (down_node, coordinator, prefix, fresh, size) in
         [(n3, n1, "third", 30, 200), (n2, n3, "second", 20, 1_000), (n1, n2, "first", 10, 10)]
     {
         let fresh = keys(prefix, fresh);
-        stage.kill(away)?;
-        stage.put(&[takes], &fresh, &value(size, 2), Level::Two)?;
-        stage.put(&[takes], &all[..10], &value(size, 3), Level::Two)?;
-        stage.start_again(away)?;
+        scenario.kill(down_node)?;
+        scenario.put(&[coordinator], &fresh, &value(size, 2), Level::Two)?;
+        scenario.put(&[coordinator], &all[..10], &value(size, 3), Level::Two)?;
+        scenario.restart(down_node)?;
         read.extend(fresh);
     }
-    let stores = NODES.iter().map(|&node| Ok((node, stage.scan(node)?))).collect::<Result<Stores, String>>()?;
+    let stores = NODES.iter().map(|&node| Ok((node, scenario.scan(node)?))).collect::<Result<Stores, String>>()?;
     let lacking = lacking(&stores);
-    let before = stage.counted()?;
+    let before = scenario.counters()?;
     // Every node coordinates a third of the reads, so all their counters are tested.
     read.truncate(if read_all { read.len() } else { read.len() / 2 });
     for (node, part) in NODES.iter().zip(read.chunks(read.len().div_ceil(NODES.len()))) {
-        stage.read(*node, part, Level::All)?;
+        scenario.read(*node, part, Level::All)?;
     }
-    let counted = stage.counted()?.since(&before);
+    let counted = scenario.counters()?.since(&before);
     let sent = |node: NodeId| Amount {
         records: counted.of(&format!("read_repairs_to_{node}")),
         bytes: counted.of(&format!("read_repair_bytes_to_{node}")),
@@ -77,13 +78,13 @@ fn section(options: &Options, read_all: bool) -> Result<Section, String> {
     }
     let applied = counted.sum(&["writes_applied"]);
     let records: u64 = lacking.values().map(|amount| amount.records).sum();
-    let again = counted.of("writes_stale");
+    let already_present = counted.of("writes_stale");
     figures.push(Figure::new(
         7,
         "repaired records: newly applied, and already present",
-        format!("{applied} and {again}"),
+        format!("{applied} and {already_present}"),
         &format!("{records} and 0"),
-        Some(applied == records && again == 0),
+        Some(applied == records && already_present == 0),
     ));
     let columns = ["replica", "records missing", "records sent", "bytes missing", "bytes sent"];
     let title =

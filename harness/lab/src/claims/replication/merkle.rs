@@ -1,5 +1,6 @@
-//! Claim 12: a Merkle exchange finds the few writes that a replica missed. Measures messages and
-//! bytes by the number of differing keys, the depth of the tree, and the fan-out of a request.
+//! Tests claim 12: a Merkle exchange, in which two replicas compare trees of hashes, finds the few
+//! writes that a replica missed. Messages and bytes are measured by the number of differing keys,
+//! the depth of the tree, and the fan-out (the hashes compared per subtree and request).
 
 use hearsay_core::{ClusterConfig, Level, NodeId};
 
@@ -40,7 +41,7 @@ struct Exchange {
     leaf_bytes: u64,
     value_bytes: u64,
     /// Ranges that differed and keys that were moved the second time.
-    again: (u64, u64),
+    second_exchange: (u64, u64),
     equal: bool,
 }
 
@@ -61,11 +62,11 @@ fn section(
 ) -> Result<Section, String> {
     let mut exchanges = Vec::new();
     for &tree in trees {
-        exchanges.extend(exchanges_of(options, count, differing, tree, repairs)?);
+        exchanges.extend(measure_exchanges(options, count, differing, tree, repairs)?);
     }
     let rows = exchanges.iter().map(|exchange| {
         let Exchange { depth, fan_out, differing, rounds, leaves, keys_moved, hash_bytes, leaf_bytes, .. } = exchange;
-        let again = format!("{} ranges, {} keys", exchange.again.0, exchange.again.1);
+        let second_exchange = format!("{} ranges, {} keys", exchange.second_exchange.0, exchange.second_exchange.1);
         let numbers = [
             u64::from(*depth),
             (count as u64).div_ceil(2 << depth),
@@ -79,7 +80,7 @@ fn section(
             exchange.value_bytes,
             exchange.bytes(),
         ];
-        numbers.iter().map(u64::to_string).chain([again]).collect()
+        numbers.iter().map(u64::to_string).chain([second_exchange]).collect()
     });
     let columns = [
         "depth",
@@ -103,21 +104,23 @@ fn section(
     Ok(Section { title, measured, figures: figures(&exchanges, differing, trees) })
 }
 
+/// Compares the measured exchanges with the claim's predictions.
 fn figures(exchanges: &[Exchange], differing: &[usize], trees: &[(u8, u8)]) -> Vec<Figure> {
-    let is = |good: &dyn Fn(&Exchange) -> bool| exchanges.iter().filter(|exchange| good(exchange)).count();
-    let all = |name: &str, reference: &str, good: &dyn Fn(&Exchange) -> bool| {
-        let measured = format!("{} of {}", is(good), exchanges.len());
-        Figure::new(12, name, measured, reference, Some(is(good) == exchanges.len()))
+    let count_matching =
+        |predicate: &dyn Fn(&Exchange) -> bool| exchanges.iter().filter(|exchange| predicate(exchange)).count();
+    let all = |name: &str, reference: &str, predicate: &dyn Fn(&Exchange) -> bool| {
+        let measured = format!("{} of {}", count_matching(predicate), exchanges.len());
+        Figure::new(12, name, measured, reference, Some(count_matching(predicate) == exchanges.len()))
     };
     let equal: Vec<&Exchange> = exchanges.iter().filter(|exchange| exchange.differing == 0).collect();
-    let rooted =
+    let only_roots_compared =
         equal.iter().all(|exchange| exchange.rounds == 1 && exchange.keys_moved == 0 && exchange.leaf_bytes == 0);
     let bytes_max = equal.iter().map(|exchange| exchange.bytes()).max().unwrap_or(0);
     let find = |(depth, fan_out): (u8, u8), differing: usize| {
-        let is = |exchange: &&Exchange| {
+        let is_wanted = |exchange: &&Exchange| {
             (exchange.depth, exchange.fan_out, exchange.differing) == (depth, fan_out, differing)
         };
-        exchanges.iter().find(is).expect("every tree is measured with every number of differing keys")
+        exchanges.iter().find(is_wanted).expect("every tree is measured with every number of differing keys")
     };
     let (few, many) = (
         *differing.get(1).expect("some rows have differing keys"),
@@ -135,12 +138,12 @@ fn figures(exchanges: &[Exchange], differing: &[usize], trees: &[(u8, u8)]) -> V
             "replicas in sync: one round trip and no keys sent",
             format!("at most {bytes_max} bytes"),
             "only the root hashes",
-            Some(rooted && !equal.is_empty()),
+            Some(only_roots_compared && !equal.is_empty()),
         ),
         all("exchanges that sent exactly the keys that differ", "all", &|exchange| {
             exchange.keys_moved == exchange.differing as u64 && exchange.equal
         }),
-        all("second exchanges that found no difference", "all", &|exchange| exchange.again == (0, 0)),
+        all("second exchanges that found no difference", "all", &|exchange| exchange.second_exchange == (0, 0)),
         Figure::new(12, "traffic grows with the number of differing keys", grows.to_string(), "true", Some(grows)),
         Figure::new(
             12,
@@ -166,7 +169,8 @@ fn figures(exchanges: &[Exchange], differing: &[usize], trees: &[(u8, u8)]) -> V
     ]
 }
 
-fn exchanges_of(
+/// For each number in `differing`, makes n2 miss that many writes and measures the repair.
+fn measure_exchanges(
     options: &Options,
     count: usize,
     differing: &[usize],
@@ -181,30 +185,30 @@ fn exchanges_of(
         merkle_fan_out,
         ..cluster_of(CAMPAIGN)?
     };
-    let mut stage = ScenarioCluster::start(&config, options)?;
+    let mut scenario = ScenarioCluster::start(&config, options)?;
     let keys = keys("key", count);
-    stage.put(&[N1, N2], &keys, &value(SIZE, 0), Level::All)?;
+    scenario.put(&[N1, N2], &keys, &value(SIZE, 0), Level::All)?;
     let mut exchanges = Vec::new();
     for (round, &differing) in (1_u8..).zip(differing) {
         if let Some(spread) = count.checked_div(differing) {
-            stage.kill(N2)?;
+            scenario.kill(N2)?;
             let missed: Vec<_> = keys.iter().step_by(spread).take(differing).cloned().collect();
-            stage.put(&[N1], &missed, &value(SIZE, round), Level::One)?;
-            stage.start_again(N2)?;
+            scenario.put(&[N1], &missed, &value(SIZE, round), Level::One)?;
+            scenario.restart(N2)?;
         }
-        let before = stage.counted()?;
+        let before = scenario.counters()?;
         let (mut rounds, mut leaves) = (0, 0);
         for &node in repairs {
-            for report in stage.repair(node)? {
+            for report in scenario.repair(node)? {
                 rounds += report.rounds;
                 leaves += report.leaves_compared;
             }
         }
-        let first = stage.counted()?.since(&before);
+        let first = scenario.counters()?.since(&before);
         let moved = |counted: &Counters| counted.of("sync_keys_received");
-        let again = stage.counted()?;
-        let ranges = stage.repair(N1)?.iter().map(|report| report.ranges_differing).sum();
-        let again = (ranges, moved(&stage.counted()?.since(&again)));
+        let second_exchange = scenario.counters()?;
+        let ranges = scenario.repair(N1)?.iter().map(|report| report.ranges_differing).sum();
+        let second_exchange = (ranges, moved(&scenario.counters()?.since(&second_exchange)));
         exchanges.push(Exchange {
             depth: merkle_depth,
             fan_out: merkle_fan_out,
@@ -215,8 +219,8 @@ fn exchanges_of(
             hash_bytes: first.of("sent_sync_hashes_bytes"),
             leaf_bytes: first.of("sent_sync_leaves_bytes"),
             value_bytes: first.of("sent_sync_values_bytes"),
-            again,
-            equal: stage.scan(N1)? == stage.scan(N2)?,
+            second_exchange,
+            equal: scenario.scan(N1)? == scenario.scan(N2)?,
         });
     }
     Ok(exchanges)

@@ -6,7 +6,7 @@
 
 use hearsay_core::ReadRepair;
 
-use super::campaign_runs::{Measurements, Run, Variant, run_variants, sound};
+use super::campaign_runs::{Measurements, Run, Variant, no_problems_figure, run_variants};
 use crate::claims::{Claim, Figure, Measured, Options, Section};
 
 pub(crate) const CLAIM: Claim = Claim {
@@ -30,14 +30,14 @@ const NOT_REPAIRED: &str = "came to hold the newest version";
 /// The measurements of one run.
 struct Reads {
     /// The number of successful reads.
-    answered: u64,
+    successful_reads: u64,
     /// The number of non-monotonic reads.
-    backward: u64,
+    non_monotonic: u64,
     /// The number of operations that succeeded in the fault phase, out of `started`.
     succeeded: u64,
     started: u64,
     /// Reads that failed because replicas that were to be repaired did not acknowledge in time.
-    unrepaired: u64,
+    repair_timeouts: u64,
     /// The median latency in the fault phase, in milliseconds.
     p50_ms: f64,
     p99_ms: f64,
@@ -47,24 +47,26 @@ fn run(options: &Options) -> Result<Vec<Section>, String> {
     section(options, &VARIANTS).map(|section| vec![section])
 }
 
+/// Runs the campaign under each read repair mode and compares the results.
 fn section(options: &Options, variants: &[Variant]) -> Result<Section, String> {
     let measured = run_variants(options, CAMPAIGN, variants, reads)?;
-    let backward = |runs: &Measurements<Reads>| runs.sum(|run| run.backward);
-    let per_100k =
-        |runs: &Measurements<Reads>| backward(runs) as f64 * 1e5 / (runs.sum(|run| run.answered).max(1)) as f64;
+    let non_monotonic = |runs: &Measurements<Reads>| runs.sum(|run| run.non_monotonic);
+    let per_100k = |runs: &Measurements<Reads>| {
+        non_monotonic(runs) as f64 * 1e5 / (runs.sum(|run| run.successful_reads).max(1)) as f64
+    };
     let success =
         |runs: &Measurements<Reads>| runs.sum(|run| run.succeeded) as f64 / (runs.sum(|run| run.started).max(1)) as f64;
-    let unrepaired = |runs: &Measurements<Reads>| runs.sum(|run| run.unrepaired);
+    let repair_timeouts = |runs: &Measurements<Reads>| runs.sum(|run| run.repair_timeouts);
     let mean = |runs: &Measurements<Reads>, figure: fn(&Reads) -> f64| {
         runs.runs.iter().map(figure).sum::<f64>() / runs.runs.len().max(1) as f64
     };
     let rows = variants.iter().zip(&measured).map(|(variant, runs)| {
         vec![
             variant.name.to_owned(),
-            runs.sum(|run| run.answered).to_string(),
-            backward(runs).to_string(),
+            runs.sum(|run| run.successful_reads).to_string(),
+            non_monotonic(runs).to_string(),
             format!("{:.1}", per_100k(runs)),
-            unrepaired(runs).to_string(),
+            repair_timeouts(runs).to_string(),
             format!("{:.2}%", success(runs) * 100.0),
             format!("{:.1}", mean(runs, |run| run.p50_ms)),
             format!("{:.1}", mean(runs, |run| run.p99_ms)),
@@ -81,46 +83,46 @@ fn section(options: &Options, variants: &[Variant]) -> Result<Section, String> {
         "p99 (ms)",
     ];
     let [blocking, asynchronous, none] = &measured[..] else { unreachable!("three variants") };
-    let found = |name: &str, runs: &Measurements<Reads>| {
+    let non_monotonic_figure = |name: &str, runs: &Measurements<Reads>| {
         let measured = format!("{:.1} per 100k reads", per_100k(runs));
         Figure::new(
             6,
             &format!("non-monotonic reads, read repair {name}"),
             measured,
             "more than 0",
-            Some(backward(runs) > 0),
+            Some(non_monotonic(runs) > 0),
         )
     };
-    let [waited, others] = [unrepaired(blocking), unrepaired(asynchronous) + unrepaired(none)];
-    let price = Figure::new(
+    let [waited, others] = [repair_timeouts(blocking), repair_timeouts(asynchronous) + repair_timeouts(none)];
+    let timeout_figure = Figure::new(
         6,
         "reads that timed out waiting for repair, blocking vs. async and none",
         format!("{waited} vs. {others}"),
         "more than 0 vs. 0",
         Some(waited > 0 && others == 0),
     );
-    let cheaper = success(blocking) < success(none);
+    let is_less_available = success(blocking) < success(none);
     let success = Figure::new(
         6,
         "success rate during faults, blocking vs. none",
         format!("{:.2}% vs. {:.2}%", success(blocking) * 100.0, success(none) * 100.0),
         "lower with blocking",
         // On real processes, the variation between runs exceeds this difference.
-        (!options.real).then_some(cheaper),
+        (!options.real).then_some(is_less_available),
     );
     let figures = vec![
         Figure::new(
             6,
             "non-monotonic reads, read repair blocking",
-            format!("{} of {}", backward(blocking), blocking.sum(|run| run.answered)),
+            format!("{} of {}", non_monotonic(blocking), blocking.sum(|run| run.successful_reads)),
             "0",
-            Some(backward(blocking) == 0),
+            Some(non_monotonic(blocking) == 0),
         ),
-        found("async", asynchronous),
-        found("none", none),
-        price,
+        non_monotonic_figure("async", asynchronous),
+        non_monotonic_figure("none", none),
+        timeout_figure,
         success,
-        sound(6, &measured),
+        no_problems_figure(6, &measured),
     ];
     let title =
         format!("Claim 6, {CAMPAIGN}: quorum reads and writes under the same faults, {}", options.describe_runs());
@@ -132,11 +134,11 @@ fn reads(run: &Run) -> Reads {
     let (succeeded, started) = run.during_faults();
     let phase = run.report.operations.iter().find(|operations| operations.phase == "faults");
     Reads {
-        answered: run.reads(),
-        backward: run.violations("monotonic-quorum-reads"),
+        successful_reads: run.reads(),
+        non_monotonic: run.violations("monotonic-quorum-reads"),
         succeeded,
         started,
-        unrepaired: run.failed_with(NOT_REPAIRED),
+        repair_timeouts: run.failed_with(NOT_REPAIRED),
         p50_ms: phase.map_or(0.0, |phase| phase.p50_ms),
         p99_ms: phase.map_or(0.0, |phase| phase.p99_ms),
     }

@@ -30,17 +30,18 @@ fn run(options: &Options) -> Result<Vec<Section>, String> {
 }
 
 /// Stale copies among the keys read, and among the others.
-struct Stale {
+struct StaleCounts {
     read: usize,
     others: usize,
 }
 
+/// Runs the scenario under both read repair modes and compares the results with the claim.
 fn section(options: &Options, repairs: [ReadRepair; 2]) -> Result<Section, String> {
     let mut figures = Vec::new();
     let mut rows = Vec::new();
     for repair in repairs {
         let name = format!("{repair:?}").to_lowercase();
-        let (before, after, sent) = repaired(options, repair)?;
+        let (before, after, sent) = run_scenario(options, repair)?;
         rows.push(
             [
                 name.clone(),
@@ -90,35 +91,37 @@ fn section(options: &Options, repairs: [ReadRepair; 2]) -> Result<Section, Strin
     Ok(Section { title, measured: Measured { columns: columns.map(str::to_owned).into(), rows }, figures })
 }
 
-fn repaired(options: &Options, read_repair: ReadRepair) -> Result<(Stale, Stale, u64), String> {
+/// Makes n3 miss writes and reads some of the keys. Returns the stale counts before and after the
+/// reads, and the number of repairs sent.
+fn run_scenario(options: &Options, read_repair: ReadRepair) -> Result<(StaleCounts, StaleCounts, u64), String> {
     let config = ClusterConfig { read_repair, ..cluster_of(CAMPAIGN)? };
-    let mut stage = ScenarioCluster::start(&config, options)?;
+    let mut scenario = ScenarioCluster::start(&config, options)?;
     let (equal, missed) = (keys("equal", EQUAL), keys("missed", MISSED));
-    stage.put(&[N1], &[&equal[..], &missed[..]].concat(), &value(20, 1), Level::All)?;
-    stage.kill(N3)?;
-    stage.put(&[N1], &missed, &value(20, 2), Level::Quorum)?;
-    stage.start_again(N3)?;
-    let asked = &missed[..READ];
-    let before = stale(&mut stage, asked)?;
-    let counted = stage.counted()?;
-    stage.read(N1, &[asked, &equal[..]].concat(), Level::All)?;
+    scenario.put(&[N1], &[&equal[..], &missed[..]].concat(), &value(20, 1), Level::All)?;
+    scenario.kill(N3)?;
+    scenario.put(&[N1], &missed, &value(20, 2), Level::Quorum)?;
+    scenario.restart(N3)?;
+    let read_keys = &missed[..READ];
+    let before = stale(&mut scenario, read_keys)?;
+    let counted = scenario.counters()?;
+    scenario.read(N1, &[read_keys, &equal[..]].concat(), Level::All)?;
     // Asynchronous repairs may still be in flight.
-    let sent = |stage: &mut ScenarioCluster| Ok::<_, String>(stage.counted()?.since(&counted));
-    stage.wait_until("every read repair to reach its replica", |stage| {
-        let counted = sent(stage)?;
+    let sent = |scenario: &mut ScenarioCluster| Ok::<_, String>(scenario.counters()?.since(&counted));
+    scenario.wait_until("every read repair to reach its replica", |scenario| {
+        let counted = sent(scenario)?;
         Ok(counted.of("read_repairs_sent") <= counted.sum(&["writes_applied", "writes_stale"]))
     })?;
-    let sent = sent(&mut stage)?.of("read_repairs_sent");
-    Ok((before, stale(&mut stage, asked)?, sent))
+    let sent = sent(&mut scenario)?.of("read_repairs_sent");
+    Ok((before, stale(&mut scenario, read_keys)?, sent))
 }
 
 /// Copies on n3 that differ from those on n1.
-fn stale(stage: &mut ScenarioCluster, asked: &[Key]) -> Result<Stale, String> {
-    let (newest, on_n3) = (stage.scan(N1)?, stage.scan(N3)?);
-    let asked: BTreeSet<&Key> = asked.iter().collect();
+fn stale(scenario: &mut ScenarioCluster, read_keys: &[Key]) -> Result<StaleCounts, String> {
+    let (newest, on_n3) = (scenario.scan(N1)?, scenario.scan(N3)?);
+    let read_keys: BTreeSet<&Key> = read_keys.iter().collect();
     let stale = newest.iter().filter(|(key, entry)| on_n3.get(*key) != Some(*entry));
-    let (read, others): (Vec<&Key>, Vec<&Key>) = stale.map(|(key, _)| key).partition(|key| asked.contains(key));
-    Ok(Stale { read: read.len(), others: others.len() })
+    let (read, others): (Vec<&Key>, Vec<&Key>) = stale.map(|(key, _)| key).partition(|key| read_keys.contains(key));
+    Ok(StaleCounts { read: read.len(), others: others.len() })
 }
 
 #[cfg(test)]

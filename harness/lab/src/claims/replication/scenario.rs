@@ -34,12 +34,13 @@ const SEED: u64 = 1;
 
 /// The cluster of a scenario.
 pub(super) struct ScenarioCluster {
-    world: World,
+    backend: Backend,
     down: Vec<NodeId>,
     nodes: Vec<NodeId>,
 }
 
-enum World {
+/// The environment in which the nodes run.
+enum Backend {
     Simulated(Box<SimulatedCluster>),
     Real {
         runtime: tokio::runtime::Runtime,
@@ -85,26 +86,26 @@ impl ScenarioCluster {
         if let (true, Some(bug)) = (options.real, &options.plant) {
             return Err(format!("this claim cannot plant the bug {bug} in real processes\nhelp: omit --real"));
         }
-        let world = if options.real {
+        let backend = if options.real {
             let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build();
             let runtime = runtime.map_err(|error| format!("could not start the async runtime: {error}"))?;
             let count = u16::try_from(nodes.len()).expect("a scenario has few nodes");
             let cluster = runtime.block_on(LocalCluster::start_with(count, config.clone()));
             let cluster = Box::new(cluster.map_err(|error| format!("the nodes did not start: {error:#}"))?);
-            World::Real { runtime, cluster, connections: BTreeMap::new() }
+            Backend::Real { runtime, cluster, connections: BTreeMap::new() }
         } else {
-            World::Simulated(Box::new(SimulatedCluster::new(config, SEED, options.planted())?))
+            Backend::Simulated(Box::new(SimulatedCluster::new(config, SEED, options.planted())?))
         };
-        let mut stage = ScenarioCluster { world, down: Vec::new(), nodes };
-        stage.wait_until_settled()?;
-        Ok(stage)
+        let mut scenario = ScenarioCluster { backend, down: Vec::new(), nodes };
+        scenario.wait_until_settled()?;
+        Ok(scenario)
     }
 
     /// Sends requests concurrently. A response that reports a failure is returned as `Ok`.
     pub(super) fn requests(&mut self, requests: Vec<(NodeId, ClientRequest)>) -> Vec<Result<ClientResponse, String>> {
-        match &mut self.world {
-            World::Simulated(cluster) => cluster.requests(requests, REQUEST_TIMEOUT_MS),
-            World::Real { runtime, cluster, connections } => runtime.block_on(async {
+        match &mut self.backend {
+            Backend::Simulated(cluster) => cluster.requests(requests, REQUEST_TIMEOUT_MS),
+            Backend::Real { runtime, cluster, connections } => runtime.block_on(async {
                 for (node, _) in &requests {
                     if connections.get(node).is_none_or(ClientConnection::is_closed)
                         && let Ok(connection) = cluster.connect(*node).await
@@ -191,9 +192,9 @@ impl ScenarioCluster {
     /// Kills a node without waiting for the others to notice.
     pub(super) fn kill_unnoticed(&mut self, node: NodeId) {
         self.down.push(node);
-        match &mut self.world {
-            World::Simulated(cluster) => cluster.kill(node),
-            World::Real { cluster, connections, .. } => {
+        match &mut self.backend {
+            Backend::Simulated(cluster) => cluster.kill(node),
+            Backend::Real { cluster, connections, .. } => {
                 connections.remove(&node);
                 cluster.kill(node);
             }
@@ -204,12 +205,12 @@ impl ScenarioCluster {
     ///
     /// # Errors
     /// Returns an error if the node does not start or the wait times out.
-    pub(super) fn start_again(&mut self, node: NodeId) -> Result<(), String> {
+    pub(super) fn restart(&mut self, node: NodeId) -> Result<(), String> {
         self.down.retain(|down| *down != node);
-        match &mut self.world {
-            World::Simulated(cluster) => cluster.start(node),
-            World::Real { cluster, .. } => {
-                cluster.start_again(node).map_err(|error| format!("{node} did not restart: {error:#}"))?;
+        match &mut self.backend {
+            Backend::Simulated(cluster) => cluster.start(node),
+            Backend::Real { cluster, .. } => {
+                cluster.restart(node).map_err(|error| format!("{node} did not restart: {error:#}"))?;
             }
         }
         self.wait_until_settled()
@@ -217,9 +218,9 @@ impl ScenarioCluster {
 
     /// Advances the simulation, or sleeps in a real cluster.
     pub(super) fn pass(&mut self, milliseconds: u64) {
-        match &mut self.world {
-            World::Simulated(cluster) => cluster.pass(milliseconds),
-            World::Real { .. } => std::thread::sleep(Duration::from_millis(milliseconds)),
+        match &mut self.backend {
+            Backend::Simulated(cluster) => cluster.pass(milliseconds),
+            Backend::Real { .. } => std::thread::sleep(Duration::from_millis(milliseconds)),
         }
     }
 
@@ -245,10 +246,10 @@ impl ScenarioCluster {
 
     /// Waits until every running node is ready and knows which peers are up.
     fn wait_until_settled(&mut self) -> Result<(), String> {
-        self.wait_until("the nodes to detect which peers are up", |stage| {
-            let Ok(statuses) = stage.statuses() else { return Ok(false) };
+        self.wait_until("the nodes to detect which peers are up", |scenario| {
+            let Ok(statuses) = scenario.statuses() else { return Ok(false) };
             Ok(statuses.iter().all(|status| {
-                status.ready && status.peers.iter().all(|peer| peer.alive != stage.down.contains(&peer.peer))
+                status.ready && status.peers.iter().all(|peer| peer.alive != scenario.down.contains(&peer.peer))
             }))
         })
     }
@@ -269,7 +270,7 @@ impl ScenarioCluster {
     ///
     /// # Errors
     /// Returns an error if a node does not respond.
-    pub(super) fn counted(&mut self) -> Result<Counters, String> {
+    pub(super) fn counters(&mut self) -> Result<Counters, String> {
         let mut sums: BTreeMap<String, u64> = BTreeMap::new();
         for (name, count) in self.statuses()?.into_iter().flat_map(|status| status.counters) {
             let sum = sums.entry(name).or_default();
@@ -316,9 +317,9 @@ impl ScenarioCluster {
 
     /// Returns an error if a simulated node has crashed on an invariant.
     fn check_alive(&self) -> Result<(), String> {
-        match &self.world {
-            World::Simulated(cluster) => cluster.died().map_or(Ok(()), Err),
-            World::Real { .. } => Ok(()),
+        match &self.backend {
+            Backend::Simulated(cluster) => cluster.died().map_or(Ok(()), Err),
+            Backend::Real { .. } => Ok(()),
         }
     }
 }

@@ -1,10 +1,10 @@
-//! Claim 11: compares availability and stale reads of strict and sloppy quorums under the same
-//! partitions.
+//! Tests claim 11 by comparing the availability and stale reads of strict and sloppy quorums under
+//! the same partitions. A sloppy quorum accepts other nodes in place of unreachable replicas.
 //!
 //! A read is stale if it returns a value older than a write that was acknowledged before the read
 //! began. The checker `linearizable` counts these reads.
 
-use super::campaign_runs::{Measurements, Run, Variant, run_variants, sound};
+use super::campaign_runs::{Measurements, Run, Variant, no_problems_figure, run_variants};
 use crate::claims::{Claim, Figure, Measured, Options, Section};
 
 pub(crate) const CLAIM: Claim = Claim {
@@ -21,11 +21,13 @@ const VARIANTS: [Variant; 2] = [
 ];
 
 /// The measurements of one run.
-struct Service {
+struct RunCounts {
+    /// The number of operations that succeeded in the fault phase, out of `started`.
     succeeded: u64,
     started: u64,
     reads: u64,
     stale: u64,
+    /// The number of acknowledged writes that were lost.
     lost: u64,
     converged: bool,
 }
@@ -34,12 +36,14 @@ fn run(options: &Options) -> Result<Vec<Section>, String> {
     section(options, &VARIANTS).map(|section| vec![section])
 }
 
+/// Runs the campaign with both kinds of quorum and compares the results.
 fn section(options: &Options, variants: &[Variant]) -> Result<Section, String> {
-    let measured = run_variants(options, CAMPAIGN, variants, service)?;
-    let success =
-        |runs: &Measurements<Service>| runs.sum(|run| run.succeeded) as f64 / runs.sum(|run| run.started).max(1) as f64;
-    let stale = |runs: &Measurements<Service>| runs.sum(|run| run.stale);
-    let converged = |runs: &Measurements<Service>| runs.runs.iter().filter(|run| run.converged).count();
+    let measured = run_variants(options, CAMPAIGN, variants, count_results)?;
+    let success = |runs: &Measurements<RunCounts>| {
+        runs.sum(|run| run.succeeded) as f64 / runs.sum(|run| run.started).max(1) as f64
+    };
+    let stale = |runs: &Measurements<RunCounts>| runs.sum(|run| run.stale);
+    let converged = |runs: &Measurements<RunCounts>| runs.runs.iter().filter(|run| run.converged).count();
     let rows = variants.iter().zip(&measured).map(|(variant, runs)| {
         vec![
             variant.name.to_owned(),
@@ -71,16 +75,16 @@ fn section(options: &Options, variants: &[Variant]) -> Result<Section, String> {
             "0",
             Some(sloppy.sum(|run| run.lost) == 0 && converged(sloppy) == sloppy.runs.len()),
         ),
-        sound(11, &measured),
+        no_problems_figure(11, &measured),
     ];
     let title = format!("Claim 11, {CAMPAIGN}: six nodes are partitioned into halves, {}", options.describe_runs());
     let measured = Measured { columns: columns.map(str::to_owned).into(), rows: rows.collect() };
     Ok(Section { title, measured, figures })
 }
 
-fn service(run: &Run) -> Service {
+fn count_results(run: &Run) -> RunCounts {
     let (succeeded, started) = run.during_faults();
-    Service {
+    RunCounts {
         succeeded,
         started,
         reads: run.reads(),

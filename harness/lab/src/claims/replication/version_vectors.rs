@@ -1,8 +1,8 @@
 //! Claim 13: compares the bytes that bitmap version vectors and Merkle trees need to repair the
 //! same divergence. The lower bound is the size of the differing keys and values.
 //!
-//! A second experiment shows that dotted causal containers retain concurrent writes and leave no
-//! tombstones.
+//! A second experiment shows that dotted causal containers (`Dcc`), which track the causal history
+//! of each key, retain concurrent writes and leave no tombstones, unlike last-write-wins (`Lww`).
 
 use hearsay_core::{ClientRequest, ClientResponse, ClusterConfig, Conflict, Key, Level, NodeId};
 
@@ -46,23 +46,24 @@ enum RepairMethod {
 }
 
 /// Bytes and updates that went over the wire for a repair.
-struct Repaired {
+struct RepairCost {
     bytes: u64,
     updates: u64,
 }
 
+/// Compares the repair traffic of both methods, for each number of keys in `differing`.
 fn bytes(options: &Options, count: usize, differing: &[usize]) -> Result<Section, String> {
     let vectors = repairs(options, RepairMethod::Exchange, count, differing)?;
     let merkle = repairs(options, RepairMethod::Merkle, count, differing)?;
     let (mut rows, mut figures) = (Vec::new(), Vec::new());
     for ((&differing, vectors), merkle) in differing.iter().zip(&vectors).zip(&merkle) {
         let key_bytes = keys("late", 1)[0].0.len();
-        let floor = (differing * (key_bytes + SIZE)) as u64;
-        let ratio = |bytes: u64| format!("{:.2}", bytes as f64 / floor as f64);
+        let minimum_bytes = (differing * (key_bytes + SIZE)) as u64;
+        let ratio = |bytes: u64| format!("{:.2}", bytes as f64 / minimum_bytes as f64);
         rows.push(
             [
                 differing.to_string(),
-                floor.to_string(),
+                minimum_bytes.to_string(),
                 vectors.bytes.to_string(),
                 ratio(vectors.bytes),
                 merkle.bytes.to_string(),
@@ -105,27 +106,27 @@ fn repairs(
     method: RepairMethod,
     count: usize,
     differing: &[usize],
-) -> Result<Vec<Repaired>, String> {
+) -> Result<Vec<RepairCost>, String> {
     let interval_ms = if method == RepairMethod::Exchange { EXCHANGE_MS } else { 0 };
-    let mut stage = ScenarioCluster::start(&config(Conflict::Dcc, interval_ms)?, options)?;
-    stage.put(&[N1, N2], &keys("old", count), &value(SIZE, 0), Level::All)?;
-    let late = keys("late", differing.iter().sum());
+    let mut scenario = ScenarioCluster::start(&config(Conflict::Dcc, interval_ms)?, options)?;
+    scenario.put(&[N1, N2], &keys("old", count), &value(SIZE, 0), Level::All)?;
+    let missed_keys = keys("late", differing.iter().sum());
     let mut from = 0;
     let mut repaired = Vec::new();
     for &differing in differing {
-        stage.kill(N2)?;
-        stage.put(&[N1], &late[from..from + differing], &value(SIZE, 1), Level::One)?;
+        scenario.kill(N2)?;
+        scenario.put(&[N1], &missed_keys[from..from + differing], &value(SIZE, 1), Level::One)?;
         from += differing;
-        let before = stage.counted()?;
-        stage.start_again(N2)?;
+        let before = scenario.counters()?;
+        scenario.restart(N2)?;
         if method == RepairMethod::Merkle {
-            stage.repair(N2)?;
+            scenario.repair(N2)?;
         }
-        stage.wait_until("the replicas to converge", |stage| Ok(stage.scan(N1)? == stage.scan(N2)?))?;
+        scenario.wait_until("the replicas to converge", |scenario| Ok(scenario.scan(N1)? == scenario.scan(N2)?))?;
         // The counters of n2 started at zero when it restarted.
-        let counted = stage.counted()?.since(&before);
+        let counted = scenario.counters()?.since(&before);
         let names: &[&str] = if method == RepairMethod::Exchange { &["sent_exchange_bytes"] } else { &SYNC };
-        repaired.push(Repaired { bytes: counted.sum(names), updates: counted.of("causal_updates_sent") });
+        repaired.push(RepairCost { bytes: counted.sum(names), updates: counted.of("causal_updates_sent") });
     }
     Ok(repaired)
 }
@@ -135,8 +136,9 @@ fn repairs(
 fn conflicts(options: &Options, policy: Conflict) -> Result<Section, String> {
     let (mut rows, mut outcomes) = (Vec::new(), Vec::new());
     for conflict in [policy, Conflict::Lww] {
-        let outcome = conflicts_under(options, conflict)?;
-        let numbers = [2 * CONFLICTS, outcome.values, CONFLICTS, outcome.back, outcome.left].map(|n| n.to_string());
+        let outcome = run_conflict_scenario(options, conflict)?;
+        let numbers = [2 * CONFLICTS, outcome.values, CONFLICTS, outcome.resurrected, outcome.leftover_entries]
+            .map(|n| n.to_string());
         rows.push([format!("{conflict:?}").to_lowercase()].into_iter().chain(numbers).collect());
         outcomes.push(outcome);
     }
@@ -160,16 +162,16 @@ fn conflicts(options: &Options, policy: Conflict) -> Result<Section, String> {
         Figure::new(
             13,
             "values resurrected by a replica that missed the delete, dcc",
-            dcc.back.to_string(),
+            dcc.resurrected.to_string(),
             "0",
-            Some(dcc.back == 0),
+            Some(dcc.resurrected == 0),
         ),
         Figure::new(
             13,
             "entries left by the deletes, dcc vs. lww",
-            format!("{} vs. {}", dcc.left, lww.left),
+            format!("{} vs. {}", dcc.leftover_entries, lww.leftover_entries),
             &format!("0 vs. {} (one tombstone per key and replica)", 2 * CONFLICTS),
-            Some(dcc.left == 0 && lww.left == 2 * CONFLICTS),
+            Some(dcc.leftover_entries == 0 && lww.leftover_entries == 2 * CONFLICTS),
         ),
     ];
     let columns = [
@@ -187,58 +189,62 @@ fn conflicts(options: &Options, policy: Conflict) -> Result<Section, String> {
     Ok(Section { title, measured: Measured { columns: columns.map(str::to_owned).into(), rows }, figures })
 }
 
+/// The result of the second experiment under one conflict policy.
 struct Conflicts {
     /// The total number of values read.
     values: usize,
     /// Deleted keys that were read with a value.
-    back: usize,
+    resurrected: usize,
     /// Entries of deleted keys in both stores.
-    left: usize,
+    leftover_entries: usize,
 }
 
-fn conflicts_under(options: &Options, conflict: Conflict) -> Result<Conflicts, String> {
+/// Makes two replicas accept concurrent writes and one miss deletes, then lets them converge.
+fn run_conflict_scenario(options: &Options, conflict: Conflict) -> Result<Conflicts, String> {
     let config = ClusterConfig {
         // Last-write-wins has no version vector exchange, so it needs Merkle exchanges.
         merkle_interval_ms: if conflict == Conflict::Lww { EXCHANGE_MS } else { 0 },
         ..config(conflict, EXCHANGE_MS)?
     };
-    let mut stage = ScenarioCluster::start(&config, options)?;
+    let mut scenario = ScenarioCluster::start(&config, options)?;
     let (both, deleted) = (keys("both", CONFLICTS), keys("deleted", CONFLICTS));
-    stage.put(&[N1], &deleted, &value(SIZE, 9), Level::All)?;
+    scenario.put(&[N1], &deleted, &value(SIZE, 9), Level::All)?;
     // Each node writes while the other is down, so the writes are concurrent. n2 misses the
     // deletes.
-    stage.kill(N1)?;
-    stage.put(&[N2], &both, &value(SIZE, 2), Level::One)?;
-    stage.kill_unnoticed(N2);
-    stage.start_again(N1)?;
-    stage.put(&[N1], &both, &value(SIZE, 1), Level::One)?;
+    scenario.kill(N1)?;
+    scenario.put(&[N2], &both, &value(SIZE, 2), Level::One)?;
+    scenario.kill_unnoticed(N2);
+    scenario.restart(N1)?;
+    scenario.put(&[N1], &both, &value(SIZE, 1), Level::One)?;
     let deletes = deleted.iter().map(|key| (N1, ClientRequest::Delete { key: key.clone(), level: Level::One }));
-    stage.execute_all(deletes.collect())?;
-    stage.start_again(N2)?;
-    stage.wait_until("the replicas to converge", |stage| Ok(stage.scan(N1)? == stage.scan(N2)?))?;
-    let values = count_values(&mut stage, &both)?;
-    let back = count_values(&mut stage, &deleted)?;
-    let left_now = |stage: &mut ScenarioCluster| {
-        let mut left = usize::try_from(stage.counted()?.of("causal_bare_containers")).unwrap_or(usize::MAX);
+    scenario.execute_all(deletes.collect())?;
+    scenario.restart(N2)?;
+    scenario.wait_until("the replicas to converge", |scenario| Ok(scenario.scan(N1)? == scenario.scan(N2)?))?;
+    let values = count_values(&mut scenario, &both)?;
+    let resurrected = count_values(&mut scenario, &deleted)?;
+    let count_leftovers = |scenario: &mut ScenarioCluster| {
+        let mut leftover_entries =
+            usize::try_from(scenario.counters()?.of("causal_bare_containers")).unwrap_or(usize::MAX);
         for node in [N1, N2] {
-            let store = stage.scan(node)?;
-            left += deleted.iter().filter(|key| store.contains_key(*key)).count();
+            let store = scenario.scan(node)?;
+            leftover_entries += deleted.iter().filter(|key| store.contains_key(*key)).count();
         }
-        Ok::<usize, String>(left)
+        Ok::<usize, String>(leftover_entries)
     };
     // A container is removed once both clocks cover the delete. A tombstone stays for its grace
     // period.
-    let awaited = if conflict == Conflict::Dcc { 0 } else { 2 * CONFLICTS };
-    let settled = stage
-        .wait_until("the deletes to leave the expected number of entries", |stage| Ok(left_now(stage)? == awaited));
+    let expected_leftovers = if conflict == Conflict::Dcc { 0 } else { 2 * CONFLICTS };
+    let settled = scenario.wait_until("the deletes to leave the expected number of entries", |scenario| {
+        Ok(count_leftovers(scenario)? == expected_leftovers)
+    });
     // After a timeout, report the actual number.
-    let left = if settled.is_ok() { awaited } else { left_now(&mut stage)? };
-    Ok(Conflicts { values, back, left })
+    let leftover_entries = if settled.is_ok() { expected_leftovers } else { count_leftovers(&mut scenario)? };
+    Ok(Conflicts { values, resurrected, leftover_entries })
 }
 
-fn count_values(stage: &mut ScenarioCluster, keys: &[Key]) -> Result<usize, String> {
+fn count_values(scenario: &mut ScenarioCluster, keys: &[Key]) -> Result<usize, String> {
     let reads = keys.iter().map(|key| (N1, ClientRequest::Get { key: key.clone(), level: Level::All }));
-    let answers = stage.execute_all(reads.collect())?;
+    let answers = scenario.execute_all(reads.collect())?;
     let values = answers.iter().map(|answer| match answer {
         ClientResponse::Siblings { values, .. } => values.len(),
         ClientResponse::Read { value, .. } => usize::from(value.is_some()),
