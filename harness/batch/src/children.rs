@@ -12,6 +12,7 @@ use nix::unistd::Pid;
 use crate::BatchError;
 use crate::signals::block_signals;
 
+/// An event that `Children::run` waits for: a signal to forward, or the exit of the child.
 enum Notification {
     Signal(Signal),
     Ended(Ended),

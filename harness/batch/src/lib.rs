@@ -1,13 +1,14 @@
-//! Batches: many seeds of a campaign, several campaigns in one command, and shards on several
-//! machines.
+//! Runs batches of tests and reports their combined results.
 //!
-//! ```text
-//! hearsay run A B --junit F       runner: starts one child process per campaign
-//!   hearsay run A --hand-over T   seeds: runs the seeds; Recorder: writes their tally to T
-//!   hearsay run B --hand-over T
-//!                                 reports: JUnit, summary, results file, known findings
-//! hearsay merge DIR               reports::merge: the same reports from several machines
-//! ```
+//! A campaign is a test specification, and a seed selects one run of it. A batch runs many seeds of
+//! one or more campaigns. It can be split into shards, which run on different machines. A tally
+//! counts the outcomes and findings (unexpected results) of one campaign's runs.
+//!
+//! - [`campaigns`] resolves command-line arguments to campaigns.
+//! - [`runner`] starts one child process per campaign.
+//! - [`seeds`] runs in that child process and executes the campaign's seeds. A [`Recorder`] counts
+//!   the results and writes the tally to the file named by `--hand-over`, which the parent reads.
+//! - [`reports`] writes the JUnit, Markdown and HTML reports, and merges the results of shards.
 //!
 //! This crate prints nothing and does not parse arguments. The caller supplies the commands of
 //! child processes and receives progress through callbacks.

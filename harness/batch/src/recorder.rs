@@ -1,4 +1,5 @@
-//! Counts the runs of one campaign as they end.
+//! Builds the tally of one campaign: the count of its runs by outcome, and their unexpected
+//! results. The tally is written to a file, from which the parent process generates the reports.
 
 use hearsay_engine::exit::Outcome;
 use hearsay_engine::report::RunReport;
@@ -11,50 +12,57 @@ use crate::tally_file::{write_partial_tally, write_tally};
 pub struct Recorder {
     tally: CampaignTally,
     /// The replay command, to which a seed is appended. `None` if a plan file is run.
-    again: Option<String>,
+    replay_prefix: Option<String>,
     /// The number of runs that must reach a verdict.
-    at_least: Option<u64>,
-    is_over: bool,
+    min_finished_runs: Option<u64>,
+    /// Whether `end` was called.
+    has_ended: bool,
 }
 
 impl Drop for Recorder {
     /// Saves the findings so far if the command failed before `end` was called.
     fn drop(&mut self) {
-        if !self.is_over {
+        if !self.has_ended {
             write_partial_tally(&mut self.tally);
         }
     }
 }
 
 impl Recorder {
-    /// Starts the tally of a campaign. `command` runs the campaign, and `again` runs the seed that
-    /// is appended to it. `at_least` is the number of runs that must reach a verdict.
-    pub fn new(campaign: &str, command: &str, again: Option<String>, at_least: Option<u64>) -> Recorder {
-        Recorder { tally: CampaignTally::new(campaign, command), again, at_least, is_over: false }
+    /// Starts the tally of a campaign. `command` is the command line that runs the campaign.
+    /// `replay_prefix` is a command that replays one run when a seed is appended to it.
+    /// `min_finished_runs` is the number of runs that must reach a verdict.
+    pub fn new(
+        campaign: &str,
+        command: &str,
+        replay_prefix: Option<String>,
+        min_finished_runs: Option<u64>,
+    ) -> Recorder {
+        Recorder { tally: CampaignTally::new(campaign, command), replay_prefix, min_finished_runs, has_ended: false }
     }
 
     /// Records a finished run.
     pub fn add(&mut self, report: &RunReport) {
         // Prefer a replay by seed, because the reader may not have access to this machine's store.
-        let replay = self.replay(report.seed).unwrap_or_else(|| report.replay.clone());
+        let replay = self.replay_command(report.seed).unwrap_or_else(|| report.replay.clone());
         self.tally.add_run(report, &replay);
     }
 
-    /// Records a retry of the plan of the run `first`.
-    pub(crate) fn add_retry(&mut self, first: &RunReport, again: &RunReport) {
-        self.tally.add_retry(first, again);
+    /// Records whether `retry`, a second run of the same plan, reproduced the findings of `first`.
+    pub(crate) fn add_retry(&mut self, first: &RunReport, retry: &RunReport) {
+        self.tally.add_retry(first, retry);
     }
 
     /// Records a run that ended without a verdict.
-    pub(crate) fn add_crash(&mut self, seed: u64, why: &str) {
-        let replay = self.replay(seed).unwrap_or_default();
-        self.tally.add_crash(seed, why, &replay);
+    pub(crate) fn add_crash(&mut self, seed: u64, reason: &str) {
+        let replay = self.replay_command(seed).unwrap_or_default();
+        self.tally.add_crash(seed, reason, &replay);
     }
 
     /// Returns an explanation if too few runs finished for the campaign to count.
-    pub(crate) fn too_few(&self) -> Option<String> {
+    pub(crate) fn too_few_runs_reason(&self) -> Option<String> {
         let (runs, finished) = (self.tally.runs(), self.tally.finished);
-        match self.at_least {
+        match self.min_finished_runs {
             Some(minimum) if finished < minimum => {
                 Some(format!("too few runs: {finished} reached a verdict, but --at-least requires {minimum}"))
             }
@@ -64,9 +72,9 @@ impl Recorder {
     }
 
     /// Records the outcome of the campaign and writes the tally file, if a parent process expects
-    /// one.
+    /// one. If not all requested runs took place, `fall_short` records the reason in the tally.
     pub fn end(mut self, outcome: Outcome, interrupted: bool) -> Result<(), StoreError> {
-        self.is_over = true;
+        self.has_ended = true;
         if interrupted {
             self.tally.fall_short(
                 "interrupted",
@@ -74,14 +82,15 @@ impl Recorder {
                 "the campaign was interrupted before all requested runs had finished",
             );
         }
-        if let Some(why) = self.too_few() {
-            self.tally.fall_short("nothing ran", Outcome::NothingRan, &why);
+        if let Some(reason) = self.too_few_runs_reason() {
+            self.tally.fall_short("nothing ran", Outcome::NothingRan, &reason);
         }
         self.tally.outcome = outcome;
         write_tally(&self.tally)
     }
 
-    fn replay(&self, seed: u64) -> Option<String> {
-        self.again.as_ref().map(|again| format!("{again} {seed}"))
+    /// Returns the command that replays `seed`, or `None` if a plan file is run.
+    fn replay_command(&self, seed: u64) -> Option<String> {
+        self.replay_prefix.as_ref().map(|replay_prefix| format!("{replay_prefix} {seed}"))
     }
 }

@@ -1,5 +1,6 @@
-//! Runs the campaigns of a command in sequence, each in its own process. The reports account for
-//! every campaign, however its process ends.
+//! Runs the campaigns of a command in sequence, each in its own process. Each process returns a
+//! tally, which counts the outcomes of its runs. The reports account for every campaign, however
+//! its process ends. `fall_short` records in a tally why runs are missing.
 
 use std::path::{Path, PathBuf};
 use std::process::Command;
@@ -70,24 +71,26 @@ pub fn run(
     outputs: &mut Outputs,
     frontend: &dyn Frontend,
 ) -> Result<Finished, BatchError> {
-    let hand_over = store.join(format!(".tally-{}.json", std::process::id()));
-    try_to_write(&hand_over).map_err(|error| BatchError::StoreNotWritable(store.to_owned(), error))?;
-    let mut campaigns =
-        Campaigns { frontend, time, hand_over, began: Instant::now(), printed: Vec::new(), usage: false };
-    let mut batch =
-        Night { campaigns: chosen.iter().map(|campaign| campaigns.pending(campaign)).collect(), ..Night::default() };
+    let tally_path = store.join(format!(".tally-{}.json", std::process::id()));
+    try_to_write(&tally_path).map_err(|error| BatchError::StoreNotWritable(store.to_owned(), error))?;
+    let mut campaigns = Runner { frontend, time, tally_path, began: Instant::now(), printed: Vec::new(), usage: false };
+    let mut batch = Night {
+        campaigns: chosen.iter().map(|campaign| campaigns.unfinished_tally(campaign)).collect(),
+        ..Night::default()
+    };
     let ran = outputs.write_files(&batch).and_then(|()| campaigns.run(chosen, &mut batch, outputs));
-    let _ = std::fs::remove_file(&campaigns.hand_over);
+    let _ = std::fs::remove_file(&campaigns.tally_path);
     let interrupted = ran?;
     outputs.mark_known(&mut batch);
     Ok(Finished { batch, interrupted, bad_usage: campaigns.usage, printed: campaigns.printed })
 }
 
-struct Campaigns<'a> {
+/// The state of a batch while its campaigns run.
+struct Runner<'a> {
     frontend: &'a dyn Frontend,
     time: Option<Duration>,
     /// The file to which each child writes its tally.
-    hand_over: PathBuf,
+    tally_path: PathBuf,
     began: Instant,
     /// The JSON output of each campaign, to be combined into one object.
     printed: Vec<Value>,
@@ -95,10 +98,10 @@ struct Campaigns<'a> {
     usage: bool,
 }
 
-impl Campaigns<'_> {
+impl Runner<'_> {
     /// Returns the tally of an unfinished campaign. It stays in the reports if this process is
     /// killed.
-    fn pending(&self, chosen: &Chosen) -> CampaignTally {
+    fn unfinished_tally(&self, chosen: &Chosen) -> CampaignTally {
         let mut tally = CampaignTally::new(&chosen.name, &self.frontend.command_line(chosen));
         let message = "the campaign did not finish: its process was killed, or the machine went down";
         tally.fall_short("did not end", Outcome::Unknown, message);
@@ -114,13 +117,17 @@ impl Campaigns<'_> {
             let left = u32::try_from(chosen.len() - at).expect("the number of campaigns is limited");
             let time = self.time.map(|time| time.saturating_sub(self.began.elapsed()) / left);
             let tally = if processes.interrupted {
-                self.not_run(campaign, "interrupted", "the batch was interrupted before this campaign started")
+                self.skip_campaign(campaign, "interrupted", "the batch was interrupted before this campaign started")
             } else if self.frontend.is_several() && time.is_some_and(|time| time.is_zero()) {
-                self.not_run(campaign, "no time", "the time limit expired before this campaign started; raise --for")
+                self.skip_campaign(
+                    campaign,
+                    "no time",
+                    "the time limit expired before this campaign started; raise --for",
+                )
             } else {
                 let mut command = self.frontend.child(at, campaign, time);
-                command.arg("--hand-over").arg(&self.hand_over);
-                let _ = std::fs::remove_file(&self.hand_over);
+                command.arg("--hand-over").arg(&self.tally_path);
+                let _ = std::fs::remove_file(&self.tally_path);
                 let started = Instant::now();
                 let ended = processes.run(command)?;
                 let tally = self.tally(campaign, &ended, processes.interrupted);
@@ -135,7 +142,8 @@ impl Campaigns<'_> {
         Ok(processes.interrupted)
     }
 
-    fn not_run(&mut self, campaign: &Chosen, kind: &str, message: &str) -> CampaignTally {
+    /// Reports a campaign that was never started, and returns its tally.
+    fn skip_campaign(&mut self, campaign: &Chosen, kind: &str, message: &str) -> CampaignTally {
         let mut tally = CampaignTally::new(&campaign.name, &self.frontend.command_line(campaign));
         tally.fall_short(kind, Outcome::NothingRan, message);
         self.report_missing_result(&campaign.name, tally.outcome, message);
@@ -144,7 +152,7 @@ impl Campaigns<'_> {
 
     /// Returns the tally of a campaign whose process has exited, normally or not.
     fn tally(&mut self, campaign: &Chosen, ended: &Ended, interrupted: bool) -> CampaignTally {
-        let mut tally = match take(&self.hand_over) {
+        let mut tally = match take(&self.tally_path) {
             Some(HandOver::Tally(tally)) => CampaignTally { campaign: campaign.name.clone(), ..tally },
             left => {
                 self.usage |= ended.code == Some(EXIT_USAGE);

@@ -1,5 +1,6 @@
-//! The file in which a campaign's process passes its tally to the parent that writes the reports.
-//! The file is absent if the process was killed, and contains an error if it failed.
+//! The file in which a campaign's process passes its tally (the counts of its runs' outcomes) to
+//! the parent that writes the reports. The file is absent if the process was killed, and contains
+//! an error if the process failed.
 
 use std::fs;
 use std::path::{Path, PathBuf};

@@ -1,5 +1,6 @@
-//! `hearsay merge`: combines the results of several machines into one batch. Missing, duplicate or
-//! damaged results are reported and prevent the batch from passing.
+//! `hearsay merge`: combines the results of several machines into one batch (a [`Night`]). Each
+//! machine runs one shard, which is a subset of the seeds. Missing, duplicate or damaged results
+//! are reported and prevent the batch from passing.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
@@ -10,25 +11,25 @@ use super::results::{Results, find, read};
 use crate::Shard;
 
 /// The results in a file, with the file's path.
-type Found = (PathBuf, Results);
+type LoadedResults = (PathBuf, Results);
 
-/// Merges the results files at or below `places`, and returns the batch and the number of files.
-/// `shards` is the number of shards that must be present; by default the files state it.
-pub fn merge(places: &[PathBuf], shards: Option<u64>) -> (Night, usize) {
+/// Merges the results files at or below `search_paths`, and returns the batch and the number of
+/// files. `shards` is the number of shards that must be present; by default the files state it.
+pub fn merge(search_paths: &[PathBuf], shards: Option<u64>) -> (Night, usize) {
     let mut batch = Night::default();
-    let found = collect(places, &mut batch.problems);
+    let found = collect(search_paths, &mut batch.problems);
     join(&found, shards, &mut batch);
     (batch, found.len())
 }
 
 /// Reads each results file once.
-fn collect(places: &[PathBuf], problems: &mut BTreeMap<String, String>) -> Vec<Found> {
+fn collect(search_paths: &[PathBuf], problems: &mut BTreeMap<String, String>) -> Vec<LoadedResults> {
     let mut paths = BTreeSet::new();
-    for place in places {
-        match find(place) {
+    for search_path in search_paths {
+        match find(search_path) {
             Ok(found) if found.is_empty() => {
                 let message = "the directory contains no results file: nothing ran, or the upload failed".to_owned();
-                problems.insert(format!("{} is empty", place.display()), message);
+                problems.insert(format!("{} is empty", search_path.display()), message);
             }
             // Canonicalize to deduplicate, because one argument may contain another.
             Ok(found) => paths.extend(found.into_iter().map(|path| path.canonicalize().unwrap_or(path))),
@@ -37,14 +38,14 @@ fn collect(places: &[PathBuf], problems: &mut BTreeMap<String, String>) -> Vec<F
                     "cannot read the path: {error}; its runs did not happen, or their results were \
                          not copied here"
                 );
-                problems.insert(format!("{} is missing", place.display()), message);
+                problems.insert(format!("{} is missing", search_path.display()), message);
             }
         }
     }
-    let here = std::env::current_dir().unwrap_or_default();
+    let current_dir = std::env::current_dir().unwrap_or_default();
     let mut all = Vec::new();
     for path in paths {
-        let path = path.strip_prefix(&here).map(Path::to_owned).unwrap_or(path);
+        let path = path.strip_prefix(&current_dir).map(Path::to_owned).unwrap_or(path);
         match read(&path) {
             Ok(results) => all.push((path, results)),
             Err(error) => {
@@ -56,9 +57,9 @@ fn collect(places: &[PathBuf], problems: &mut BTreeMap<String, String>) -> Vec<F
 }
 
 /// Adds up the tallies and records inconsistencies as problems.
-fn join(found: &[Found], shards: Option<u64>, night: &mut Night) {
+fn join(found: &[LoadedResults], shards: Option<u64>, night: &mut Night) {
     // A campaign that runs with two commands, such as simulated and real, counts as two.
-    let mut by_campaign: BTreeMap<(&str, &str), Vec<&Found>> = BTreeMap::new();
+    let mut by_campaign: BTreeMap<(&str, &str), Vec<&LoadedResults>> = BTreeMap::new();
     for file in found {
         for tally in &file.1.night.campaigns {
             let key = (tally.campaign.as_str(), tally.command.as_str());
@@ -82,27 +83,29 @@ fn join(found: &[Found], shards: Option<u64>, night: &mut Night) {
         let message = "the shard has no results: it did not run, or its results were not copied here".to_owned();
         night.problems.insert(format!("shard {shard} is missing"), message);
     }
-    for ((name, command), parts) in &by_campaign {
-        let is_unsharded = shards.is_none() && parts.iter().all(|(_, results)| results.shard == Shard::WHOLE);
-        let has = |shard: &Shard| parts.iter().any(|(_, results)| results.shard == *shard);
+    for ((name, command), files) in &by_campaign {
+        let is_unsharded = shards.is_none() && files.iter().all(|(_, results)| results.shard == Shard::WHOLE);
+        let has = |shard: &Shard| files.iter().any(|(_, results)| results.shard == *shard);
         for shard in expected.iter().filter(|shard| !is_unsharded && is_present(shard) && !has(shard)) {
             night
                 .problems
                 .insert(format!("shard {shard} did not run {name}"), format!("other shards ran it with: {command}"));
         }
-        for (at, (path, results)) in parts.iter().enumerate() {
+        for (at, (path, results)) in files.iter().enumerate() {
             let (shard, path) = (results.shard, path.display());
             if !is_unsharded && shard.of != of {
                 let message = format!("the results of {name} should come from {of} shards");
                 night.problems.insert(format!("{path} belongs to shard {shard}"), message);
             }
-            if let Some((other, _)) = parts[..at].iter().find(|(_, other)| other.shard == shard) {
+            if let Some((other, _)) = files[..at].iter().find(|(_, other)| other.shard == shard) {
                 let message =
                     format!("{name} is in both {} and {path}, so its runs are counted twice", other.display());
                 night.problems.insert(format!("shard {shard} appears twice"), message);
             }
         }
-        let seeds = differing(parts, "", |results| results.seeds.clone().unwrap_or_else(|| "random seeds".to_owned()));
+        let seeds = describe_disagreement(files, "", |results| {
+            results.seeds.clone().unwrap_or_else(|| "random seeds".to_owned())
+        });
         if let Some(message) = seeds.filter(|_| !is_unsharded) {
             let message = format!(
                 "the shards used different seed ranges: {message}; give every shard the same --seed and \
@@ -110,22 +113,23 @@ fn join(found: &[Found], shards: Option<u64>, night: &mut Night) {
             );
             night.problems.insert(format!("the seeds of {name} differ"), message);
         }
-        let texts = differing(parts, "hash ", |results| results.campaigns.get(*name).cloned().unwrap_or_default());
+        let texts =
+            describe_disagreement(files, "hash ", |results| results.campaigns.get(*name).cloned().unwrap_or_default());
         night
             .notes
             .extend(texts.map(|message| format!("The campaign {name} differs between results files: {message}.")));
     }
-    let all: Vec<&Found> = found.iter().collect();
-    let commits = differing(&all, "", |results| results.commit.clone());
+    let all: Vec<&LoadedResults> = found.iter().collect();
+    let commits = describe_disagreement(&all, "", |results| results.commit.clone());
     night.notes.extend(commits.map(|message| format!("The results come from different commits: {message}.")));
 }
 
 /// Describes the first two files that disagree about `value`, if any.
-fn differing(parts: &[&Found], what: &str, value: impl Fn(&Results) -> String) -> Option<String> {
-    let (path, first) = parts.first().map(|(path, results)| (path, value(results)))?;
+fn describe_disagreement(files: &[&LoadedResults], prefix: &str, value: impl Fn(&Results) -> String) -> Option<String> {
+    let (path, first) = files.first().map(|(path, results)| (path, value(results)))?;
     let (other, second) =
-        parts.iter().map(|(path, results)| (path, value(results))).find(|(_, second)| *second != first)?;
-    Some(format!("{what}{first} in {}, {what}{second} in {}", path.display(), other.display()))
+        files.iter().map(|(path, results)| (path, value(results))).find(|(_, second)| *second != first)?;
+    Some(format!("{prefix}{first} in {}, {prefix}{second} in {}", path.display(), other.display()))
 }
 
 #[cfg(test)]
@@ -135,7 +139,7 @@ mod tests {
     use hearsay_report::batch::CampaignTally;
 
     /// Returns the results of a shard whose campaigns all ran as expected.
-    fn part(number: u64, of: u64, campaigns: &[&str]) -> Found {
+    fn part(number: u64, of: u64, campaigns: &[&str]) -> LoadedResults {
         let tally = |name: &&str| {
             let mut tally = CampaignTally::new(name, "hearsay run");
             tally.outcome = Outcome::AsExpected;
@@ -147,9 +151,9 @@ mod tests {
         (PathBuf::from(format!("{number}.json")), results)
     }
 
-    fn joined(parts: &[Found], shards: Option<u64>) -> (Outcome, Vec<String>) {
+    fn joined(files: &[LoadedResults], shards: Option<u64>) -> (Outcome, Vec<String>) {
         let mut batch = Night::default();
-        join(parts, shards, &mut batch);
+        join(files, shards, &mut batch);
         (batch.outcome(), batch.problems.into_keys().chain(batch.notes).collect())
     }
 

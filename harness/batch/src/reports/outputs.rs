@@ -1,5 +1,5 @@
-//! Writes the reports of a batch: the requested files, and the summary and annotations for GitHub
-//! Actions.
+//! Writes the reports of a batch (a [`Night`]): the requested files, and the summary and
+//! annotations for GitHub Actions.
 //!
 //! The files are tested for writability before the first run. They describe the batch as unfinished
 //! until it ends.
@@ -70,7 +70,7 @@ pub struct Outputs {
     summary: Option<PathBuf>,
     html: Option<PathBuf>,
     /// GitHub's step summary file. The user did not request it, so a write error is only a warning.
-    offered: Option<PathBuf>,
+    github_summary: Option<PathBuf>,
     /// The results file for `hearsay merge`.
     results: Option<ResultsFile>,
     /// The findings of earlier batches.
@@ -98,9 +98,9 @@ impl Outputs {
                 try_to_write(path).map_err(|error| BatchError::OutputNotWritable(option, path.clone(), error))?;
             }
         }
-        let offered = step_summary().filter(|_| args.summary.is_none());
+        let github_summary = step_summary().filter(|_| args.summary.is_none());
         let OutputPaths { junit, summary, html, .. } = args.clone();
-        Ok(Outputs { junit, summary, html, offered, results: None, known, annotates: !json && annotates() })
+        Ok(Outputs { junit, summary, html, github_summary, results: None, known, annotates: !json && annotates() })
     }
 
     /// Adds the results file for `hearsay merge`.
@@ -123,16 +123,18 @@ impl Outputs {
         results.and(self.write_reports(batch, |path| !is_stream(path)))
     }
 
-    fn write_reports(&self, batch: &Night, is_due: fn(&Path) -> bool) -> Result<(), BatchError> {
-        let junit = self.junit.as_deref().filter(|path| is_due(path)).map_or(Ok(()), |path| write_junit(path, batch));
-        junit.and(self.html.as_deref().filter(|path| is_due(path)).map_or(Ok(()), |path| write_html(path, batch)))
+    /// Writes the JUnit and HTML reports whose paths satisfy `should_write`.
+    fn write_reports(&self, batch: &Night, should_write: fn(&Path) -> bool) -> Result<(), BatchError> {
+        let junit =
+            self.junit.as_deref().filter(|path| should_write(path)).map_or(Ok(()), |path| write_junit(path, batch));
+        junit.and(self.html.as_deref().filter(|path| should_write(path)).map_or(Ok(()), |path| write_html(path, batch)))
     }
 
     /// Writes the final reports. A failure of one does not prevent the others.
     pub fn end(&mut self, batch: &Night, notify: impl Fn(Notice<'_>)) -> Result<(), BatchError> {
         let files = self.write_files(batch).and(self.write_reports(batch, is_stream));
         let summary = self.summary.as_ref().map_or(Ok(()), |path| append_summary(path, batch));
-        if let Some(Err(error)) = self.offered.as_ref().map(|path| append_summary(path, batch)) {
+        if let Some(Err(error)) = self.github_summary.as_ref().map(|path| append_summary(path, batch)) {
             notify(Notice::Warning(&error));
         }
         if self.annotates {
@@ -190,10 +192,11 @@ pub(super) fn write_file(path: &Path, content: &[u8]) -> io::Result<()> {
 
 /// Appends the Markdown summary. All commands of a GitHub step share the size limit of its file.
 fn append_summary(path: &Path, batch: &Night) -> Result<(), BatchError> {
-    append_within(path, batch, step_summary().is_some_and(|shared| shared == path))
+    append_within_limit(path, batch, step_summary().is_some_and(|shared| shared == path))
 }
 
-fn append_within(path: &Path, batch: &Night, is_shared: bool) -> Result<(), BatchError> {
+/// Appends the summary. If `is_shared` is set, the existing content counts toward the size limit.
+fn append_within_limit(path: &Path, batch: &Night, is_shared: bool) -> Result<(), BatchError> {
     let failed = |error| BatchError::WriteSummary(path.to_owned(), error);
     let mut file: File = OpenOptions::new().append(true).create(true).open(path).map_err(failed)?;
     let used_bytes = if is_shared { file.metadata().map_or(0, |metadata| metadata.len()) } else { 0 };
@@ -234,11 +237,11 @@ mod tests {
         let place = tempfile::tempdir().expect("a folder");
         let path = place.path().join("summary.md");
         fs::write(&path, "x".repeat(SUMMARY_BYTES_MAX - 260)).expect("it is written");
-        append_within(&path, &Night::default(), true).expect("there is room for a headline");
+        append_within_limit(&path, &Night::default(), true).expect("there is room for a headline");
         assert!(fs::metadata(&path).expect("it is there").len() <= SUMMARY_BYTES_MAX as u64);
-        let error = append_within(&path, &Night::default(), true).expect_err("it is full").to_string();
+        let error = append_within_limit(&path, &Night::default(), true).expect_err("it is full").to_string();
         assert!(error.contains("is full"), "{error}");
-        append_within(&path, &Night::default(), false).expect("a file of one's own may grow");
+        append_within_limit(&path, &Night::default(), false).expect("a file of one's own may grow");
     }
 
     #[test]

@@ -16,7 +16,7 @@ use crate::shard::Shard;
 use crate::{BatchError, FormatError};
 
 /// The prefix and suffix of results file names.
-const NAME: (&str, &str) = ("hearsay-", ".json");
+const NAME_AFFIXES: (&str, &str) = ("hearsay-", ".json");
 /// The value of the file's `format` field.
 const FORMAT: &str = "hearsay-results";
 /// The format version. It increases when an older release would misread the file.
@@ -53,7 +53,7 @@ impl Results {
 
 /// The fields that all format versions share.
 #[derive(Deserialize)]
-struct Head {
+struct FormatHeader {
     format: String,
     version: u32,
 }
@@ -76,9 +76,9 @@ impl ResultsFile {
     ) -> Result<ResultsFile, BatchError> {
         let shard = shard.unwrap_or(Shard::WHOLE);
         let time = jiff::Zoned::now().strftime("%Y%m%dT%H%M%S").to_string();
-        let (begin, end) = NAME;
+        let (begin, end) = NAME_AFFIXES;
         let name = format!("{begin}{}-of-{}-{time}-{}{end}", shard.number, shard.of, std::process::id());
-        let campaigns = chosen.iter().map(|campaign| (campaign.name.clone(), hash_of(plan, campaign))).collect();
+        let campaigns = chosen.iter().map(|campaign| (campaign.name.clone(), hash_campaign(plan, campaign))).collect();
         let results = Results { seeds, campaigns, ..Results::of(shard, Night::default()) };
         let mut file = ResultsFile { path: directory.join(name), results };
         let failed = |error| BatchError::CreateResults(directory.to_owned(), error);
@@ -96,7 +96,7 @@ impl ResultsFile {
 }
 
 /// Hashes a campaign's text, so that a merge can detect different campaigns with the same name.
-fn hash_of(plan: Option<&Path>, chosen: &Chosen) -> String {
+fn hash_campaign(plan: Option<&Path>, chosen: &Chosen) -> String {
     let file = plan.unwrap_or(Path::new(&chosen.typed));
     let text = hearsay_workloads::campaign(&chosen.typed).map(|text| text.as_bytes().to_vec());
     // The file was just loaded. If it has since disappeared, it is hashed as empty.
@@ -127,7 +127,7 @@ pub(super) fn read_versioned<T: DeserializeOwned>(
     if text.len() as u64 > FILE_SIZE_MAX {
         return Err(FormatError::TooLarge(FILE_SIZE_MAX));
     }
-    let head: Head = serde_json::from_slice(&text)?;
+    let head: FormatHeader = serde_json::from_slice(&text)?;
     if head.format != format {
         return Err(FormatError::Format(contents, head.format));
     }
@@ -156,7 +156,7 @@ pub(super) fn find(path: &Path) -> io::Result<Vec<PathBuf>> {
                 if depth < DEPTH_MAX {
                     pending.push((entry.path(), depth + 1));
                 }
-            } else if name.starts_with(NAME.0) && name.ends_with(NAME.1) {
+            } else if name.starts_with(NAME_AFFIXES.0) && name.ends_with(NAME_AFFIXES.1) {
                 found.push(entry.path());
             }
         }

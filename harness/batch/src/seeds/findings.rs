@@ -1,5 +1,5 @@
-//! Groups the findings of many runs by checker and kind of violation, or by kind of problem. The
-//! names are stable, so that CI can pass them to `--stop-on`.
+//! Groups the findings (unexpected results) of many runs by checker and kind of violation, or by
+//! kind of problem. The names are stable, so that CI can pass them to `--stop-on`.
 
 use std::collections::BTreeMap;
 use std::fmt::Write;
@@ -70,9 +70,9 @@ impl Findings {
     /// Records a run's findings. Returns whether one matches `stop_on` by name, checker or kind.
     pub(super) fn add(&mut self, report: &RunReport, shortest: &Shortest, stop_on: Option<&str>) -> bool {
         // `stop_on` also matches violations that the campaign expects.
-        let is_awaited = stop_on.is_some_and(|awaited| {
+        let matches_stop_on = stop_on.is_some_and(|wanted| {
             let found = anomalies_of(report).into_iter().map(|found| stable_name(&found.anomaly));
-            found.chain(names(report)).any(|name| matches_name(&name, awaited))
+            found.chain(names(report)).any(|name| matches_name(&name, wanted))
         });
         for name in names(report) {
             let finding = self.by_name.entry(name).or_insert_with(|| Finding {
@@ -87,7 +87,7 @@ impl Findings {
                 finding.shortest = shortest.clone();
             }
         }
-        is_awaited
+        matches_stop_on
     }
 
     /// Writes two lines per finding. `command` is the replay command, to which a seed is appended.
@@ -102,7 +102,7 @@ impl Findings {
             let more = if more > 0 { format!(" and {more} more") } else { String::new() };
             let Shortest { faults, operations, seed, directory } = shortest;
             let faults = if *faults == 1 { "1 fault".to_owned() } else { format!("{faults} faults") };
-            writeln!(out, "  {count:>5}  {}; seeds {}{more}", title(name), named.join(", "))?;
+            writeln!(out, "  {count:>5}  {}; seeds {}{more}", display_title(name), named.join(", "))?;
             writeln!(
                 out,
                 "         smallest plan: {command} {seed} ({faults}, {operations} operations); hearsay shrink {directory}"
@@ -149,14 +149,14 @@ fn stable_name(anomaly: &Anomaly) -> String {
     if *anomaly == Anomaly::NotWhole { NOT_RECOVERED.to_owned() } else { anomaly.to_string() }
 }
 
-fn title(name: &str) -> &str {
-    TITLES.iter().find(|(stable, _)| *stable == name).map_or(name, |(_, title)| title)
+fn display_title(name: &str) -> &str {
+    TITLES.iter().find(|(stable, _)| *stable == name).map_or(name, |(_, display_title)| display_title)
 }
 
-fn matches_name(name: &str, awaited: &str) -> bool {
-    name == awaited
-        || title(name) == awaited
-        || name.split_once(": ").is_some_and(|(checker, kind)| checker == awaited || kind == awaited)
+fn matches_name(name: &str, wanted: &str) -> bool {
+    name == wanted
+        || display_title(name) == wanted
+        || name.split_once(": ").is_some_and(|(checker, kind)| checker == wanted || kind == wanted)
 }
 
 #[cfg(test)]
@@ -170,8 +170,8 @@ mod tests {
     fn a_finding_keeps_its_released_name_and_also_answers_to_its_title() {
         let name = stable_name(&Anomaly::NotWhole);
         assert_eq!(name, "the cluster was not whole again after the faults");
-        assert_eq!(title(&name), Anomaly::NotWhole.to_string());
-        assert!(matches_name(&name, &name) && matches_name(&name, title(&name)));
+        assert_eq!(display_title(&name), Anomaly::NotWhole.to_string());
+        assert!(matches_name(&name, &name) && matches_name(&name, display_title(&name)));
     }
 
     #[test]
@@ -194,8 +194,8 @@ mod tests {
         };
         assert!(!seen(9, 200, None));
         assert!(!seen(4, 100, Some("lost-write")));
-        for awaited in ["stale-read", "monotonic-reads", "monotonic-reads: stale-read"] {
-            assert!(seen(11, 300, Some(awaited)), "{awaited}");
+        for wanted in ["stale-read", "monotonic-reads", "monotonic-reads: stale-read"] {
+            assert!(seen(11, 300, Some(wanted)), "{wanted}");
         }
         let mut text = String::new();
         findings.write(&mut text, "hearsay run q --sim --seed").unwrap();

@@ -46,18 +46,18 @@ impl SeedLoop {
     }
 
     /// Returns the reason to stop after the run of `seed`, if `stop_on` or `stop_after` gives one.
-    fn reason_to_stop(&self, seed: u64, is_awaited: bool, unexpected: usize) -> Option<String> {
-        if is_awaited {
+    fn reason_to_stop(&self, seed: u64, matches_stop_on: bool, unexpected: usize) -> Option<String> {
+        if matches_stop_on {
             return Some(format!("seed {seed} found {}", self.stop_on.as_deref().unwrap_or_default()));
         }
         let unexpected = unexpected as u64;
-        let enough = self.stop_after.is_some_and(|limit| unexpected >= limit);
-        enough.then(|| format!("{} had an unexpected result", counted(unexpected, "run")))
+        let reached_limit = self.stop_after.is_some_and(|limit| unexpected >= limit);
+        reached_limit.then(|| format!("{} had an unexpected result", counted(unexpected, "run")))
     }
 }
 
 /// Returns the first reason for an unexpected outcome, as an indented line.
-fn why(report: &RunReport) -> String {
+fn failure_reason(report: &RunReport) -> String {
     if report.outcome == Outcome::AsExpected {
         return String::new();
     }
@@ -66,7 +66,7 @@ fn why(report: &RunReport) -> String {
     let reason = match (verdict, problem) {
         (Some(judged), _) => {
             let explained = judged.verdict.explanation.join(" ");
-            format!("{} {}: {}", judged.verdict.checker, judged.verdict.judgement, shortened(&explained))
+            format!("{} {}: {}", judged.verdict.checker, judged.verdict.judgement, truncate(&explained))
         }
         (None, Some(problem)) => problem.message.lines().next().unwrap_or_default().to_owned(),
         (None, None) => String::new(),
@@ -75,7 +75,7 @@ fn why(report: &RunReport) -> String {
 }
 
 /// Truncates text to a few terminal lines. The run's report has the full text.
-fn shortened(text: &str) -> String {
+fn truncate(text: &str) -> String {
     match text.char_indices().nth(REASON_CHARS_MAX) {
         Some((end, _)) => format!("{}...", &text[..end]),
         None => text.to_owned(),

@@ -16,7 +16,7 @@ use hearsay_report::counted;
 use serde::Serialize;
 
 use super::findings::{Findings, Shortest, names};
-use super::{SeedLoop, why};
+use super::{SeedLoop, failure_reason};
 use crate::{BatchError, Children, Recorder};
 
 /// The summary of all runs, as `--json` prints it.
@@ -35,12 +35,12 @@ pub struct Summary {
     /// An explanation, if too few runs finished for the campaign to count.
     #[serde(skip_serializing_if = "Option::is_none")]
     too_few: Option<String>,
-    runs: Vec<Line>,
+    runs: Vec<RunSummary>,
     /// The number of runs. This field and the next two match the summary of simulated runs.
     finished: u64,
     by_outcome: BTreeMap<Outcome, u64>,
     /// Runs that were not as expected, by seed.
-    failing: Vec<Line>,
+    failing: Vec<RunSummary>,
 }
 
 impl Summary {
@@ -61,10 +61,11 @@ impl Summary {
 
 /// One run in the summary.
 #[derive(Clone, Debug, Serialize)]
-struct Line {
+struct RunSummary {
     seed: u64,
     outcome: Outcome,
     directory: String,
+    /// The reason for an unexpected outcome, or an empty string.
     why: String,
     /// The result of retries, if the run failed and was retried.
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -119,17 +120,17 @@ pub fn run(
             None => recorder.add_crash(seed, line.why.trim()),
         }
         if let (Some(times), Some(report)) = (retry, &report) {
-            line.tried_again(retry_failed_run(report, times, recorder, |job| Ok(run(job)?.1))?);
+            line.record_retries(retry_failed_run(report, times, recorder, |job| Ok(run(job)?.1))?);
         }
         summary.interrupted = children.interrupted;
-        let is_awaited =
+        let matches_stop_on =
             report.is_some_and(|report| record_findings(&mut summary.findings, &report, seed_loop.stop_on.as_deref()));
         let text = format!("seed {}: {}  {}{}\n", line.seed, line.outcome.words(), line.directory, line.why);
         summary.outcome = summary.outcome.max(line.outcome);
         summary.runs.push(line);
         on_run(summary.runs.len(), &text);
         let unexpected = summary.runs.iter().filter(|run| run.outcome != Outcome::AsExpected).count();
-        summary.stopped = seed_loop.reason_to_stop(seed, is_awaited, unexpected);
+        summary.stopped = seed_loop.reason_to_stop(seed, matches_stop_on, unexpected);
         if summary.interrupted || summary.stopped.is_some() {
             break;
         }
@@ -138,7 +139,7 @@ pub fn run(
         // Not all requested runs finished.
         summary.outcome = summary.outcome.max(Outcome::Unknown);
     }
-    summary.too_few = recorder.too_few();
+    summary.too_few = recorder.too_few_runs_reason();
     if summary.too_few.is_some() {
         summary.outcome = summary.outcome.max(Outcome::NothingRan);
     }
@@ -147,8 +148,8 @@ pub fn run(
     Ok(summary)
 }
 
-impl Line {
-    fn tried_again(&mut self, again: Option<Retries>) {
+impl RunSummary {
+    fn record_retries(&mut self, again: Option<Retries>) {
         self.again = again;
         if let Some(Retries { times, found }) = again {
             self.why.push_str(&format!("\n    reproduced in {found} of {times} replays"));
@@ -169,25 +170,31 @@ fn retry_failed_run(
         return Ok(None);
     }
     let path = RunDirectory::open(Path::new(&report.directory)).plan();
-    let mut again = Retries { times: 0, found: 0 };
-    while again.times < times {
+    let mut retries = Retries { times: 0, found: 0 };
+    while retries.times < times {
         let retried = run(&Job { seed: report.seed, plan: Some(path.clone()) })?;
         if retried.as_ref().is_some_and(|report| report.interrupted) {
             break;
         }
-        again.times += 1;
+        retries.times += 1;
         retried.iter().for_each(|retried| recorder.add_retry(report, retried));
-        again.found += u64::from(retried.is_some_and(|report| names(&report).iter().any(|name| first.contains(name))));
+        retries.found +=
+            u64::from(retried.is_some_and(|report| names(&report).iter().any(|name| first.contains(name))));
     }
-    Ok((again.times > 0).then_some(again))
+    Ok((retries.times > 0).then_some(retries))
 }
 
-fn run_one(children: &mut Children, mut command: Command, seed: u64) -> Result<(Line, Option<RunReport>), BatchError> {
+/// Runs one child process. Returns its summary, and its report if it printed one.
+fn run_one(
+    children: &mut Children,
+    mut command: Command,
+    seed: u64,
+) -> Result<(RunSummary, Option<RunReport>), BatchError> {
     command.stdout(Stdio::piped());
     let ended = children.run(command)?;
     let report: Option<RunReport> = serde_json::from_slice(&ended.printed).ok();
     let (outcome, directory, why) = match &report {
-        Some(report) => (report.outcome, report.directory.clone(), why(report)),
+        Some(report) => (report.outcome, report.directory.clone(), failure_reason(report)),
         None => {
             let code = ended.code.unwrap_or(Outcome::HarnessFailed.exit_code());
             (
@@ -197,7 +204,7 @@ fn run_one(children: &mut Children, mut command: Command, seed: u64) -> Result<(
             )
         }
     };
-    Ok((Line { seed, outcome, directory, why, again: None }, report))
+    Ok((RunSummary { seed, outcome, directory, why, again: None }, report))
 }
 
 /// Records a run's findings and returns whether one matches `stop_on`.
@@ -212,12 +219,13 @@ fn record_findings(findings: &mut Findings, report: &RunReport, stop_on: Option<
     findings.add(report, &shortest, stop_on)
 }
 
-fn text(summary: &Summary, asked: u64, command: &str) -> String {
+/// Renders the summary. `command` replays a run when a seed is appended to it.
+fn text(summary: &Summary, requested_runs: u64, command: &str) -> String {
     let counts: Vec<String> =
         summary.by_outcome.iter().map(|(outcome, count)| format!("{count} {}", outcome.words())).collect();
     let mut text = String::new();
     if summary.interrupted {
-        writeln!(text, "interrupted after {} of {asked} runs", summary.runs.len())
+        writeln!(text, "interrupted after {} of {requested_runs} runs", summary.runs.len())
             .expect("writing to a String cannot fail");
     }
     summary.findings.write(&mut text, command).expect("writing to a String cannot fail");
@@ -227,13 +235,14 @@ fn text(summary: &Summary, asked: u64, command: &str) -> String {
     if let Some(reason) = &summary.too_few {
         writeln!(text, "\n{reason}").expect("writing to a String cannot fail");
     }
-    let again = summary.runs.iter().find(|run| run.outcome == summary.outcome && run.outcome != Outcome::AsExpected);
-    let again =
-        again.map_or(String::new(), |run| format!("evidence: {}\nreplay: {command} {}\n", run.directory, run.seed));
+    let replay_hint =
+        summary.runs.iter().find(|run| run.outcome == summary.outcome && run.outcome != Outcome::AsExpected);
+    let replay_hint = replay_hint
+        .map_or(String::new(), |run| format!("evidence: {}\nreplay: {command} {}\n", run.directory, run.seed));
     let (words, code) = (summary.outcome.words(), summary.exit_code);
     writeln!(text, "\n{}: {}", counted(summary.runs.len() as u64, "run"), counts.join(", "))
         .expect("writing to a String cannot fail");
-    writeln!(text, "{again}verdict: {words} (exit code {code})").expect("writing to a String cannot fail");
+    writeln!(text, "{replay_hint}verdict: {words} (exit code {code})").expect("writing to a String cannot fail");
     text
 }
 
@@ -248,14 +257,14 @@ mod tests {
     fn stop_on_matches_expected_violations() {
         let plan = make_plan(&campaign::load("stale-reads").unwrap(), 4);
         let report = simulate(&plan, Settings::default()).report(&plan, String::new(), String::new());
-        for (awaited, found) in [(Some("stale-read"), true), (Some("lost-write"), false), (None, false)] {
-            assert_eq!(record_findings(&mut Findings::default(), &report, awaited), found, "{awaited:?}");
+        for (stop_on, found) in [(Some("stale-read"), true), (Some("lost-write"), false), (None, false)] {
+            assert_eq!(record_findings(&mut Findings::default(), &report, stop_on), found, "{stop_on:?}");
         }
     }
 
     #[test]
     fn the_summary_counts_and_names_the_worst() {
-        let line = |seed, outcome| Line {
+        let line = |seed, outcome| RunSummary {
             seed,
             outcome,
             directory: format!("store/q/{seed}"),

@@ -16,7 +16,7 @@ use hearsay_sim::{Settings, Simulated, simulate};
 use serde::Serialize;
 
 use super::findings::{Findings, Shortest};
-use super::{SeedLoop, why};
+use super::{SeedLoop, failure_reason};
 use crate::{BatchError, Recorder, watch_signals};
 
 /// The summary of all runs, as `--json` prints it.
@@ -43,7 +43,7 @@ pub struct Summary {
     #[serde(skip_serializing_if = "Option::is_none")]
     too_few: Option<String>,
     /// Runs that were not as expected, by seed.
-    failing: Vec<Failing>,
+    failing: Vec<FailedRun>,
     /// The total hits of each coverage probe, by name.
     marks: BTreeMap<String, u64>,
     /// Hash over the hashes of all runs, in the order of their seeds.
@@ -55,7 +55,7 @@ pub struct Summary {
 
 /// A run that was not as expected.
 #[derive(Debug, Serialize)]
-struct Failing {
+struct FailedRun {
     seed: u64,
     outcome: Outcome,
     directory: String,
@@ -63,7 +63,7 @@ struct Failing {
 }
 
 /// The result that a worker sends for one seed.
-struct Done {
+struct SeedResult {
     report: RunReport,
     shortest: Shortest,
     /// The plan and the simulation, if the run must be stored.
@@ -119,7 +119,7 @@ impl Workers {
         let began = Instant::now();
         let next = AtomicU64::new(0);
         let (sender, done) = mpsc::sync_channel(2 * self.jobs);
-        let work = |sender: mpsc::SyncSender<Done>| {
+        let work = |sender: mpsc::SyncSender<SeedResult>| {
             while !self.stop.load(Ordering::Relaxed) && seed_loop.expired(began).is_none() {
                 let Some(seed) = seed_loop.seeds.get(next.fetch_add(1, Ordering::Relaxed)) else { return };
                 if sender.send(self.run_seed(plan_of(seed), format!("{} {seed}", seed_loop.replay))).is_err() {
@@ -127,58 +127,65 @@ impl Workers {
                 }
             }
         };
-        let mut gathered = thread::scope(|scope| {
+        let mut totals = thread::scope(|scope| {
             for _ in 0..self.jobs {
                 let sender = sender.clone();
                 scope.spawn(move || work(sender));
             }
             drop(sender);
-            let mut gathered = Gathered::default();
-            for Done { mut report, mut shortest, to_store } in done {
+            let mut totals = Totals::default();
+            for SeedResult { mut report, mut shortest, to_store } in done {
                 let stored = to_store.map_or(Ok(()), |to_store| store(&to_store.0, &to_store.1, &mut report));
                 recorder.add(&report);
                 stored.inspect_err(|_| self.stop.store(true, Ordering::Relaxed))?;
                 shortest.directory.clone_from(&report.directory);
-                let is_awaited = gathered.add(&report, &shortest, seed_loop.stop_on.as_deref());
-                let unexpected = gathered.failing.len();
-                if let Some(reason) = seed_loop.reason_to_stop(report.seed, is_awaited, unexpected) {
-                    gathered.stopped.get_or_insert(reason);
+                let matches_stop_on = totals.add(&report, &shortest, seed_loop.stop_on.as_deref());
+                let unexpected = totals.failing.len();
+                if let Some(reason) = seed_loop.reason_to_stop(report.seed, matches_stop_on, unexpected) {
+                    totals.stopped.get_or_insert(reason);
                     self.stop.store(true, Ordering::Relaxed);
                 }
                 let failure = (report.outcome != Outcome::AsExpected).then(|| {
-                    format!("seed {}: {}  {}{}\n", report.seed, report.outcome.words(), report.directory, why(&report))
+                    format!(
+                        "seed {}: {}  {}{}\n",
+                        report.seed,
+                        report.outcome.words(),
+                        report.directory,
+                        failure_reason(&report)
+                    )
                 });
-                on_run(&Progress { runs: gathered.hashes.len(), unexpected, elapsed: began.elapsed(), failure });
+                on_run(&Progress { runs: totals.hashes.len(), unexpected, elapsed: began.elapsed(), failure });
             }
-            Ok(gathered)
+            Ok(totals)
         })?;
-        gathered.too_few = recorder.too_few();
-        if (gathered.hashes.len() as u64) < seed_loop.seeds.count() {
-            gathered.stopped = gathered.stopped.or_else(|| seed_loop.expired(began));
+        totals.too_few = recorder.too_few_runs_reason();
+        if (totals.hashes.len() as u64) < seed_loop.seeds.count() {
+            totals.stopped = totals.stopped.or_else(|| seed_loop.expired(began));
         }
-        Ok(gathered.summary(
+        Ok(totals.summary(
             (&seed_loop.campaign, self.planted),
             (self.interrupted.load(Ordering::Relaxed), self.require_coverage),
             began.elapsed().as_secs_f64(),
         ))
     }
 
-    fn run_seed(&self, plan: Plan, replay: String) -> Done {
+    fn run_seed(&self, plan: Plan, replay: String) -> SeedResult {
         let simulated = simulate(&plan, Settings::default());
         let report = simulated.report(&plan, String::new(), replay);
         let shortest = Shortest::of(&plan, &report);
         let must_store = self.store_all || report.outcome != Outcome::AsExpected;
-        Done { report, shortest, to_store: must_store.then(|| Box::new((plan, simulated))) }
+        SeedResult { report, shortest, to_store: must_store.then(|| Box::new((plan, simulated))) }
     }
 }
 
 /// The totals of the runs so far.
 #[derive(Default)]
-struct Gathered {
+struct Totals {
+    /// The run hash of each finished seed.
     hashes: BTreeMap<u64, String>,
     by_outcome: BTreeMap<Outcome, u64>,
     findings: Findings,
-    failing: BTreeMap<u64, Failing>,
+    failing: BTreeMap<u64, FailedRun>,
     marks: BTreeMap<String, u64>,
     stopped: Option<String>,
     too_few: Option<String>,
@@ -186,7 +193,7 @@ struct Gathered {
     virtual_ns: u128,
 }
 
-impl Gathered {
+impl Totals {
     /// Adds a run and returns whether one of its findings matches `stop_on`.
     fn add(&mut self, report: &RunReport, shortest: &Shortest, stop_on: Option<&str>) -> bool {
         let seed = report.seed;
@@ -199,23 +206,25 @@ impl Gathered {
         for (name, count) in &report.marks {
             *self.marks.entry(name.clone()).or_default() += count;
         }
-        let is_awaited = self.findings.add(report, shortest, stop_on);
+        let matches_stop_on = self.findings.add(report, shortest, stop_on);
         if report.outcome != Outcome::AsExpected {
             let (outcome, directory) = (report.outcome, report.directory.clone());
-            self.failing.insert(seed, Failing { seed, outcome, directory, why: why(report).trim().to_owned() });
+            self.failing
+                .insert(seed, FailedRun { seed, outcome, directory, why: failure_reason(report).trim().to_owned() });
         }
-        is_awaited
+        matches_stop_on
     }
 
+    /// Builds the final summary. `real_s` is the wall-clock duration in seconds.
     fn summary(
         self,
         (campaign, planted): (&str, Option<String>),
-        (interrupted, require_marks): (bool, bool),
+        (interrupted, require_coverage): (bool, bool),
         real_s: f64,
     ) -> Summary {
         let worst = self.by_outcome.keys().max().copied().unwrap_or(Outcome::NothingRan);
         // After an interruption, not all requested runs finished.
-        let is_incomplete = interrupted || (require_marks && !never_hit(&self.marks).is_empty());
+        let is_incomplete = interrupted || (require_coverage && !never_hit(&self.marks).is_empty());
         let outcome = if is_incomplete { worst.max(Outcome::Unknown) } else { worst };
         let outcome = if self.too_few.is_some() { outcome.max(Outcome::NothingRan) } else { outcome };
         let mut hasher = blake3::Hasher::new();
@@ -255,20 +264,27 @@ impl Summary {
     }
 }
 
-fn write_text(out: &mut String, summary: &Summary, asked: u64, again: &str, verbose: bool) -> std::fmt::Result {
+/// Writes the summary. `replay_prefix` replays a run when a seed is appended to it.
+fn write_text(
+    out: &mut String,
+    summary: &Summary,
+    requested_runs: u64,
+    replay_prefix: &str,
+    verbose: bool,
+) -> std::fmt::Result {
     if summary.interrupted {
-        writeln!(out, "interrupted after {} of {asked} runs", summary.runs)?;
+        writeln!(out, "interrupted after {} of {requested_runs} runs", summary.runs)?;
     }
-    summary.findings.write(out, again)?;
+    summary.findings.write(out, replay_prefix)?;
     if let Some(reason) = &summary.stopped {
         writeln!(out, "\nstopped early: {reason}")?;
     }
     let counts: Vec<String> =
         summary.by_outcome.iter().map(|(outcome, count)| format!("{count} {}", outcome.words())).collect();
     let Summary { runs, events, virtual_s, real_s, hash_of_all, outcome, exit_code, .. } = summary;
-    let faster = virtual_s / real_s.max(1e-3);
+    let speedup = virtual_s / real_s.max(1e-3);
     writeln!(out, "\n{}: {}", counted(*runs, "run"), counts.join(", "))?;
-    writeln!(out, "{events} events, {virtual_s:.0} s of virtual time in {real_s:.1} s, {faster:.0} times real time")?;
+    writeln!(out, "{events} events, {virtual_s:.0} s of virtual time in {real_s:.1} s, {speedup:.0} times real time")?;
     let marks = if verbose { marks_line } else { marks_count };
     if let Some(line) = marks(&summary.marks) {
         writeln!(out, "{line}")?;
@@ -278,7 +294,7 @@ fn write_text(out: &mut String, summary: &Summary, asked: u64, again: &str, verb
         writeln!(out, "{reason}")?;
     }
     if let Some(worst) = summary.failing.iter().find(|failing| failing.outcome == *outcome) {
-        writeln!(out, "evidence: {}\nreplay: {again} {}", worst.directory, worst.seed)?;
+        writeln!(out, "evidence: {}\nreplay: {replay_prefix} {}", worst.directory, worst.seed)?;
     }
     writeln!(out, "verdict: {} (exit code {exit_code})", outcome.words())
 }
@@ -301,7 +317,7 @@ mod tests {
             findings: Findings::default(),
             stopped: Some("seed 3 found stale-read".to_owned()),
             too_few: None,
-            failing: vec![Failing {
+            failing: vec![FailedRun {
                 seed: 3,
                 outcome: Outcome::Violation,
                 directory: "store/q/3".to_owned(),
