@@ -23,6 +23,7 @@ pub fn make_directory(store: &Path, plan: &Plan) -> Result<RunDirectory, RunsErr
     Ok(directory)
 }
 
+/// Gives the new directories to the user who invoked sudo. `store` is set only if it is new too.
 fn chown_to_sudo_user(store: Option<&Path>, latest: &Path, run: &RunDirectory) {
     let caller = |name| std::env::var(name).ok()?.parse::<u32>().ok();
     let (true, Some(user), Some(group)) = (Uid::effective().is_root(), caller("SUDO_UID"), caller("SUDO_GID")) else {

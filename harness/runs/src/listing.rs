@@ -74,10 +74,10 @@ pub fn prune(
 ) -> Result<Listing, RunsError> {
     let (mut runs, mut removed) = (Vec::new(), Vec::new());
     for run in selected {
-        let is_kept = keep.is_none_or(|limit| runs.len() < limit)
+        let is_retained = keep.is_none_or(|limit| runs.len() < limit)
             || keep_failures && run.is_failure()
             || run.may_be_in_progress();
-        if is_kept {
+        if is_retained {
             runs.push(run);
             continue;
         }
@@ -122,7 +122,7 @@ impl Listing {
 }
 
 /// Extracts the start time from a directory name. Returns `None` if it is not the name of a run.
-fn begun_at(name: &str) -> Option<&str> {
+fn parse_start_time(name: &str) -> Option<&str> {
     let (time, _) = name.split_once('-')?;
     let is_time =
         time.len() == 15 && time.char_indices().all(|(at, c)| if at == 8 { c == 'T' } else { c.is_ascii_digit() });
@@ -145,7 +145,7 @@ pub(crate) fn read_store(store: &Path) -> io::Result<Vec<Stored>> {
         for directory in subdirectories(&campaign)? {
             let run = RunDirectory::open(&directory);
             let name = directory.file_name().unwrap_or_default().to_string_lossy().into_owned();
-            let Some(time) = begun_at(&name).filter(|_| run.plan().exists()) else { continue };
+            let Some(time) = parse_start_time(&name).filter(|_| run.plan().exists()) else { continue };
             // An unreadable verdict counts as missing.
             let report: Option<RunReport> = load_json(&run.verdict()).ok().flatten();
             runs.push(Stored {
@@ -155,7 +155,7 @@ pub(crate) fn read_store(store: &Path) -> io::Result<Vec<Stored>> {
                 simulated: report.as_ref().is_some_and(|report| report.simulation.is_some()),
                 outcome: report.as_ref().map(|report| report.outcome),
                 seconds: report.and_then(|report| Some(report.phases.last()?.to / 1_000_000_000)),
-                bytes: size(&directory)?,
+                bytes: directory_size(&directory)?,
                 directory,
             });
         }
@@ -176,12 +176,13 @@ fn subdirectories(path: &Path) -> io::Result<Vec<PathBuf>> {
     Ok(found)
 }
 
-fn size(directory: &Path) -> io::Result<u64> {
+/// Returns the total size in bytes of the files in a directory and its subdirectories.
+fn directory_size(directory: &Path) -> io::Result<u64> {
     let mut bytes = 0;
     for entry in fs::read_dir(directory)? {
         let entry = entry?;
         let kind = entry.file_type()?;
-        bytes += if kind.is_dir() { size(&entry.path())? } else { entry.metadata()?.len() };
+        bytes += if kind.is_dir() { directory_size(&entry.path())? } else { entry.metadata()?.len() };
     }
     Ok(bytes)
 }

@@ -11,9 +11,9 @@ use hearsay_report::page::{Drawing, PageOperation, SmallerPlan};
 use serde::Deserialize;
 use serde::de::DeserializeOwned;
 
-/// Calls `take` with each JSON line of a file. A truncated last line is ignored, and a missing file
-/// counts as empty.
-pub(super) fn each_line<T: DeserializeOwned>(path: &Path, mut take: impl FnMut(T)) -> Result<(), StoreError> {
+/// Calls `on_line` with each JSON line of a file. A truncated last line is ignored, and a missing
+/// file counts as empty.
+pub(super) fn each_line<T: DeserializeOwned>(path: &Path, mut on_line: impl FnMut(T)) -> Result<(), StoreError> {
     let failed = |source| StoreError::Io { action: "cannot read", path: path.to_owned(), source };
     let mut file = match open_lines(path) {
         Ok(file) => file,
@@ -27,7 +27,7 @@ pub(super) fn each_line<T: DeserializeOwned>(path: &Path, mut take: impl FnMut(T
             break;
         }
         match serde_json::from_slice(&line) {
-            Ok(value) => take(value),
+            Ok(value) => on_line(value),
             Err(_) if !line.ends_with(b"\n") => break,
             Err(error) => {
                 let reason = format!("line {number}: {error}");
@@ -44,7 +44,7 @@ pub(super) fn operations(run: &RunDirectory) -> Result<Vec<PageOperation>, Store
     let mut operations: Vec<PageOperation> = Vec::new();
     let mut open: BTreeMap<u64, usize> = BTreeMap::new();
     each_line(&run.history(), |event: Event| {
-        let value = value_of(&event);
+        let value = format_value(&event);
         let outcome = match event.kind {
             EventType::Invoke => {
                 open.insert(event.process.0, operations.len());
@@ -78,7 +78,8 @@ pub(super) fn operations(run: &RunDirectory) -> Result<Vec<PageOperation>, Store
     Ok(operations)
 }
 
-fn value_of(event: &Event) -> Option<String> {
+/// Formats the value, list or rows of an event for display.
+fn format_value(event: &Event) -> Option<String> {
     match &event.items {
         None => event.value.map(|value| value.to_string()),
         Some(Items::Numbers(numbers)) => Some(format!("{numbers:?}")),
@@ -101,6 +102,7 @@ pub(super) fn faults(run: &RunDirectory) -> Result<Vec<FaultReport>, StoreError>
     }
     #[derive(Deserialize)]
     struct Evidence {
+        /// Whether the fault took effect.
         bit: Option<bool>,
         healed: Option<bool>,
         #[serde(default)]

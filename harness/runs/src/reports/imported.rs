@@ -9,7 +9,7 @@ use hearsay_report::page::PageOperation;
 use crate::RunsError;
 
 /// Nanoseconds between two events where the file has no times.
-const STEP: u64 = 1_000_000;
+const SYNTHETIC_STEP_NS: u64 = 1_000_000;
 
 /// Returns the operations of a recording, and whether their times come from the file. If times are
 /// missing or not monotonic, events are placed 1 ms apart.
@@ -20,27 +20,27 @@ pub(super) fn operations(recording: &Recording) -> Result<(Vec<PageOperation>, b
     let recorded = recording.operations().map_err(|error| RunsError::History(error.into()))?;
     let has_times = recording.has_times() && recording.client_records().is_sorted_by_key(|record| record.time);
     let start = recording.client_records().find_map(|record| record.time).unwrap_or(0);
-    let mut clients = Clients::default();
+    let mut clients = ClientNumbers::default();
     let mut operations = Vec::with_capacity(recorded.all.len());
     for operation in &recorded.all {
         let (began, ended) = (u64::from(operation.began), operation.ended.map(u64::from));
         let (invoked, ended_at) = if has_times {
-            let gave_up = operation.completion.and_then(|record| record.time);
-            (operation.invoked_at().unwrap_or(start) - start, gave_up.map(|time| time - start))
+            let completed_at = operation.completion.and_then(|record| record.time);
+            (operation.invoked_at().unwrap_or(start) - start, completed_at.map(|time| time - start))
         } else {
-            (began * STEP, ended.map(|ended| ended * STEP))
+            (began * SYNTHETIC_STEP_NS, ended.map(|ended| ended * SYNTHETIC_STEP_NS))
         };
         operations.push(PageOperation {
             index: operation.index().0,
             process: clients.number(operation.process(), began, ended),
             f: operation.f().to_owned(),
-            key: operation.key().map_or_else(String::new, text),
+            key: operation.key().map_or_else(String::new, format_datum),
             value: value(operation),
             invoked,
             ended: ended_at.map(|ended| ended.max(invoked)),
             outcome: operation.outcome,
             node: operation.invocation.node.as_deref().map(str::to_owned),
-            error: operation.completion.and_then(|record| record.error.as_deref()).map(text),
+            error: operation.completion.and_then(|record| record.error.as_deref()).map(format_datum),
         });
     }
     operations.sort_by_key(|operation| operation.invoked);
@@ -48,22 +48,24 @@ pub(super) fn operations(recording: &Recording) -> Result<(Vec<PageOperation>, b
 }
 
 fn value(operation: &RecordedOperation<'_>) -> Option<String> {
-    Some(operation.value()).filter(|value| !value.is_nil()).map(text)
+    Some(operation.value()).filter(|value| !value.is_nil()).map(format_datum)
 }
 
-fn text(datum: &Datum) -> String {
+fn format_datum(datum: &Datum) -> String {
     datum.as_name().map_or_else(|| datum.to_string(), str::to_owned)
 }
 
 /// Assigns numbers to named and anonymous clients.
 #[derive(Default)]
-struct Clients {
+struct ClientNumbers {
     named: BTreeMap<Process, u64>,
     /// For operations without a process, the time until which each timeline row is occupied.
-    taken: Vec<u64>,
+    busy_until: Vec<u64>,
 }
 
-impl Clients {
+impl ClientNumbers {
+    /// Returns the timeline row of an operation. An operation without a process gets the first free
+    /// row.
     fn number(&mut self, process: &Process, began: u64, ended: Option<u64>) -> u64 {
         match process {
             Process::Client(number) => *number,
@@ -72,11 +74,11 @@ impl Clients {
                 *self.named.entry(process.clone()).or_insert(next)
             }
             Process::Unnamed => {
-                let free = self.taken.iter().position(|until| *until < began).unwrap_or_else(|| {
-                    self.taken.push(0);
-                    self.taken.len() - 1
+                let free = self.busy_until.iter().position(|until| *until < began).unwrap_or_else(|| {
+                    self.busy_until.push(0);
+                    self.busy_until.len() - 1
                 });
-                self.taken[free] = ended.unwrap_or(u64::MAX);
+                self.busy_until[free] = ended.unwrap_or(u64::MAX);
                 free as u64
             }
         }

@@ -26,7 +26,7 @@ use crate::RunsError;
 
 /// The longest run that gets a diagram. A diagram needs two more simulations, which take about a
 /// second at this length.
-const DRAWN_EVENTS_MAX: u64 = 500_000;
+const DIAGRAM_EVENTS_MAX: u64 = 500_000;
 
 /// Writes the JSON, text and HTML reports of a run. A failure to render the HTML page becomes a
 /// note in the other two and does not affect the verdict.
@@ -39,12 +39,12 @@ pub fn write_reports(run: &RunDirectory, plan: &Plan, report: &mut RunReport) ->
             .and_then(|()| write_whole(&run.report(), escape::text(&render(report)).as_bytes()))
     };
     write(report)?;
-    draw_violation(run, report);
-    let made = catch_unwind(AssertUnwindSafe(|| {
-        let html = html_of(run, report, Some(Load::of(plan).slots()))?;
+    write_violation_diagram(run, report);
+    let page_result = catch_unwind(AssertUnwindSafe(|| {
+        let html = render_stored_run(run, report, Some(Load::of(plan).slots()))?;
         write_whole(&run.page(), html.as_bytes())
     }));
-    let reason = match made {
+    let reason = match page_result {
         Ok(Ok(())) => return Ok(()),
         Ok(Err(error)) => error.to_string(),
         Err(_) => "the renderer panicked (see standard error)".to_owned(),
@@ -58,11 +58,11 @@ pub fn write_reports(run: &RunDirectory, plan: &Plan, report: &mut RunReport) ->
 
 /// Writes the diagram of a simulated violation whose expectation is not `any`. Errors are ignored,
 /// because not every violation has messages to show.
-fn draw_violation(run: &RunDirectory, report: &RunReport) {
+fn write_violation_diagram(run: &RunDirectory, report: &RunReport) {
     let matters = |judged: &JudgedVerdict| {
         judged.verdict.judgement == Judgement::Violated && judged.expectation != Expectation::Any
     };
-    let is_short = report.simulation.as_ref().is_some_and(|simulation| simulation.events <= DRAWN_EVENTS_MAX);
+    let is_short = report.simulation.as_ref().is_some_and(|simulation| simulation.events <= DIAGRAM_EVENTS_MAX);
     if is_short && !report.interrupted && report.verdicts.iter().any(matters) {
         let _ = catch_unwind(|| trace::draw(run.path(), &run.drawing()));
     }
@@ -80,10 +80,12 @@ pub fn page_of(run: &RunDirectory) -> Result<String, RunsError> {
             (unfinished_report(run, plan.as_ref())?, plan)
         }
     };
-    html_of(run, &report, plan.map(|plan| Load::of(&plan).slots())).map_err(RunsError::Store)
+    render_stored_run(run, &report, plan.map(|plan| Load::of(&plan).slots())).map_err(RunsError::Store)
 }
 
-fn html_of(run: &RunDirectory, report: &RunReport, slots: Option<u64>) -> Result<String, StoreError> {
+/// Reads a run's history, metrics and shrunk plan, and renders its page. `slots` is the number of
+/// clients.
+fn render_stored_run(run: &RunDirectory, report: &RunReport, slots: Option<u64>) -> Result<String, StoreError> {
     let operations = match evidence::operations(run) {
         // Histories of other systems' workloads have another event format.
         Err(error @ StoreError::Damaged { .. }) => match load_case(run.path())?.recording {
@@ -116,11 +118,11 @@ fn unfinished_report(run: &RunDirectory, plan: Option<&Plan>) -> Result<RunRepor
     }
     let name = run.path().display().to_string();
     let about = "This history has no plan file.".to_owned();
-    Ok(RunReport { phases, faults, problems, ..bare_report(name, about, Outcome::Unknown) })
+    Ok(RunReport { phases, faults, problems, ..empty_report(name, about, Outcome::Unknown) })
 }
 
 /// Returns an empty report for a history that has no plan.
-fn bare_report(name: String, about: String, outcome: Outcome) -> RunReport {
+fn empty_report(name: String, about: String, outcome: Outcome) -> RunReport {
     RunReport {
         outcome,
         exit_code: outcome.exit_code(),
@@ -173,7 +175,7 @@ pub fn write_history_page(
         verdict: verdict.clone(),
     };
     let verdicts = verdicts.iter().map(judged).collect();
-    let report = RunReport { replay, verdicts, ..bare_report(file.display().to_string(), about, outcome) };
+    let report = RunReport { replay, verdicts, ..empty_report(file.display().to_string(), about, outcome) };
     let html = render_page(&Page {
         report: &report,
         operations: &operations,

@@ -1,5 +1,6 @@
-//! Derives time series from a run's `metrics.jsonl`: replica divergence, pending hints, siblings
-//! and traffic.
+//! Derives time series from a run's `metrics.jsonl`: the number of keys whose replicas differ,
+//! hints (writes waiting for an unreachable replica), siblings (concurrent versions of a key) and
+//! traffic. The harness polls all nodes in rounds, and the file has one line per node and round.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -16,7 +17,7 @@ const LINKS_SHOWN_MAX: usize = 7;
 
 /// One node's status in `metrics.jsonl`.
 #[derive(Clone, Debug, Default, Deserialize)]
-struct Line {
+struct NodeStatus {
     time: u64,
     node: String,
     /// Changes when the node restarts, which resets its counters.
@@ -28,7 +29,7 @@ struct Line {
     counters: BTreeMap<String, u64>,
 }
 
-impl Line {
+impl NodeStatus {
     fn count(&self, name: &str) -> u64 {
         self.counters.get(name).copied().unwrap_or(0)
     }
@@ -57,8 +58,8 @@ impl Line {
 
 /// Returns one sample per polling round, and one for the final state.
 pub(super) fn samples(run: &RunDirectory) -> Result<Vec<Sample>, StoreError> {
-    let mut rounds: Vec<BTreeMap<String, Line>> = Vec::new();
-    each_line(&run.metrics(), |line: Line| {
+    let mut rounds: Vec<BTreeMap<String, NodeStatus>> = Vec::new();
+    each_line(&run.metrics(), |line: NodeStatus| {
         // All lines of a round have the same time.
         if rounds.last().and_then(|round| round.values().next()).is_none_or(|other| other.time != line.time) {
             rounds.push(BTreeMap::new());
@@ -66,7 +67,7 @@ pub(super) fn samples(run: &RunDirectory) -> Result<Vec<Sample>, StoreError> {
         rounds.last_mut().expect("at least one round was pushed").insert(line.node.clone(), line);
     })?;
     let state: FinalState = load_json(&run.final_state())?.unwrap_or_default();
-    let mut samples = samples_of(&rounds, usize::try_from(state.replication).unwrap_or(0));
+    let mut samples = samples_from_rounds(&rounds, usize::try_from(state.replication).unwrap_or(0));
     let observed: Observed = load_json(&run.phases())?.unwrap_or_default();
     if let Some(healed) = observed.phases.iter().rfind(|phase| phase.name == "healed")
         && state.replication > 0
@@ -81,30 +82,33 @@ pub(super) fn samples(run: &RunDirectory) -> Result<Vec<Sample>, StoreError> {
 
 /// Counts the keys whose replicas differ at the end. A deleted key may be absent from any replica.
 fn differing_at_end(state: &FinalState) -> u64 {
-    let mut copies: BTreeMap<&str, Vec<&FinalEntry>> = BTreeMap::new();
-    state.entries.iter().for_each(|entry| copies.entry(&entry.key).or_default().push(entry));
-    let differ = |copies: &&Vec<&FinalEntry>| {
-        let is_deleted = copies.iter().all(|copy| copy.value.is_none());
-        let of = |copy: &FinalEntry| (copy.value, copy.stamp, copy.content.clone());
-        !is_deleted && (copies.len() as u64 != state.replication || copies.iter().any(|copy| of(copy) != of(copies[0])))
+    let mut replicas: BTreeMap<&str, Vec<&FinalEntry>> = BTreeMap::new();
+    state.entries.iter().for_each(|entry| replicas.entry(&entry.key).or_default().push(entry));
+    let differ = |replicas: &&Vec<&FinalEntry>| {
+        let is_deleted = replicas.iter().all(|replica| replica.value.is_none());
+        let of = |replica: &FinalEntry| (replica.value, replica.stamp, replica.content.clone());
+        !is_deleted
+            && (replicas.len() as u64 != state.replication
+                || replicas.iter().any(|replica| of(replica) != of(replicas[0])))
     };
-    copies.values().filter(differ).count() as u64
+    replicas.values().filter(differ).count() as u64
 }
 
-fn samples_of(rounds: &[BTreeMap<String, Line>], replication: usize) -> Vec<Sample> {
+/// Computes one sample per polling round. Each round maps a node's name to its status.
+fn samples_from_rounds(rounds: &[BTreeMap<String, NodeStatus>], replication: usize) -> Vec<Sample> {
     let nodes = rounds.iter().map(BTreeMap::len).max().unwrap_or(0);
     // The last round in which each node responded. A node that is temporarily down keeps its data,
     // but a node that left has none.
-    let answers = |line: &&Line| line.state_digest.is_some();
+    let has_responded = |line: &&NodeStatus| line.state_digest.is_some();
     let last_round: BTreeMap<&str, usize> = (0..)
         .zip(rounds)
-        .flat_map(|(at, round)| round.values().filter(answers).map(move |line| (line.node.as_str(), at)))
+        .flat_map(|(at, round)| round.values().filter(has_responded).map(move |line| (line.node.as_str(), at)))
         .collect();
-    let mut latest: BTreeMap<&str, &Line> = BTreeMap::new();
+    let mut latest: BTreeMap<&str, &NodeStatus> = BTreeMap::new();
     let mut samples = Vec::new();
     for (at, round) in rounds.iter().enumerate() {
         let mut sample = Sample { time: round.values().map(|line| line.time).max().unwrap_or(0), ..Sample::default() };
-        for line in round.values().filter(answers) {
+        for line in round.values().filter(has_responded) {
             *sample.hints.get_or_insert(0) += line.count("hints_pending");
             *sample.siblings.get_or_insert(0) += line.count("causal_keys_with_siblings");
             if let Some(before) = latest.insert(&line.node, line) {
@@ -129,7 +133,7 @@ fn samples_of(rounds: &[BTreeMap<String, Line>], replication: usize) -> Vec<Samp
 
 /// Estimates the number of keys whose replicas differ. Returns `None` if the nodes report no
 /// balance bytes.
-fn differing<'l>(lines: impl Iterator<Item = &'l Line>) -> Option<u64> {
+fn differing<'l>(lines: impl Iterator<Item = &'l NodeStatus>) -> Option<u64> {
     let mut sums: Vec<u8> = Vec::new();
     for line in lines {
         let balance: Vec<u8> = line.balance().collect();
@@ -147,8 +151,8 @@ fn differing<'l>(lines: impl Iterator<Item = &'l Line>) -> Option<u64> {
 mod tests {
     use super::*;
 
-    fn line(node: &str, time_s: u64, counters: &[(&str, u64)]) -> Line {
-        Line {
+    fn line(node: &str, time_s: u64, counters: &[(&str, u64)]) -> NodeStatus {
+        NodeStatus {
             time: time_s * 1_000_000_000,
             node: node.to_owned(),
             incarnation: 1,
@@ -157,7 +161,7 @@ mod tests {
         }
     }
 
-    fn round(lines: &[Line]) -> BTreeMap<String, Line> {
+    fn round(lines: &[NodeStatus]) -> BTreeMap<String, NodeStatus> {
         lines.iter().map(|line| (line.node.clone(), line.clone())).collect()
     }
 
@@ -177,7 +181,7 @@ mod tests {
             of(4, one, other),
             round(&[line("n2", 5, &[("balance_00", 0)])]),
         ];
-        let differing: Vec<_> = samples_of(&rounds, 2).iter().map(|sample| sample.differing).collect();
+        let differing: Vec<_> = samples_from_rounds(&rounds, 2).iter().map(|sample| sample.differing).collect();
         assert_eq!(differing, [Some(0), Some(1), Some(1), Some(0), Some(0)]);
     }
 
@@ -207,16 +211,16 @@ mod tests {
         let sent = |time, bytes| {
             line("n1", time, &[("sent_write_bytes", bytes), ("sent_write_messages", 9), ("hints_pending", 3)])
         };
-        let restarted = Line { incarnation: 2, ..sent(5, 50) };
-        let silent = Line { state_digest: None, counters: BTreeMap::new(), ..sent(3, 0) };
+        let restarted = NodeStatus { incarnation: 2, ..sent(5, 50) };
+        let silent = NodeStatus { state_digest: None, counters: BTreeMap::new(), ..sent(3, 0) };
         let rounds = [sent(1, 100), sent(2, 300), silent, sent(4, 700), restarted].map(|line| round(&[line]));
-        let samples = samples_of(&rounds, 3);
+        let samples = samples_from_rounds(&rounds, 3);
         let rates: Vec<Option<u64>> = samples.iter().map(|sample| sample.sent.get("n1").copied()).collect();
         assert_eq!(rates, [None, Some(200), None, Some(200), Some(50)]);
         let on_links = |time, bytes| {
             line("n1", time, &[("sent_write_bytes", 9), ("link_bytes_to_n2", bytes), ("link_bytes_to_n3", 40)])
         };
-        let link_samples = samples_of(&[on_links(1, 100), on_links(2, 300)].map(|line| round(&[line])), 3);
+        let link_samples = samples_from_rounds(&[on_links(1, 100), on_links(2, 300)].map(|line| round(&[line])), 3);
         assert_eq!(link_samples[1].sent, BTreeMap::from([("n1→n2".to_owned(), 200), ("n1→n3".to_owned(), 0)]));
         // Nodes of earlier releases report only a digest of their entire state.
         assert_eq!((samples[1].differing, samples[1].states, samples[1].hints), (None, Some(1), Some(3)));

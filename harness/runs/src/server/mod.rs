@@ -33,13 +33,13 @@ pub fn serve(store: &Path, port: u16, on_ready: impl FnOnce(SocketAddr)) -> Resu
         let address = listener.local_addr().map_err(|_| RunsError::Address)?;
         on_ready(address);
         tokio::select! {
-            () = accept(&listener, address, &store) => Ok(()),
+            () = accept_connections(&listener, address, &store) => Ok(()),
             _ = tokio::signal::ctrl_c() => Ok(()),
         }
     })
 }
 
-async fn accept(listener: &TcpListener, address: SocketAddr, store: &Arc<PathBuf>) {
+async fn accept_connections(listener: &TcpListener, address: SocketAddr, store: &Arc<PathBuf>) {
     loop {
         // The browser retries a failed connection.
         let Ok((stream, _)) = listener.accept().await else { continue };
@@ -52,15 +52,16 @@ async fn accept(listener: &TcpListener, address: SocketAddr, store: &Arc<PathBuf
     }
 }
 
-type Answer = Response<Full<Bytes>>;
+type HttpResponse = Response<Full<Bytes>>;
 
-fn answer<B>(request: &Request<B>, address: SocketAddr, store: &Path) -> Answer {
+/// Validates a request's host and method, and routes it to a page or a file.
+fn answer<B>(request: &Request<B>, address: SocketAddr, store: &Path) -> HttpResponse {
     let host = request.headers().get(HOST).and_then(|host| host.to_str().ok()).unwrap_or_default();
-    let own = [format!("127.0.0.1:{}", address.port()), format!("localhost:{}", address.port())];
-    if !own.iter().any(|name| name == host) {
+    let own_hosts = [format!("127.0.0.1:{}", address.port()), format!("localhost:{}", address.port())];
+    if !own_hosts.iter().any(|name| name == host) {
         return text_response(
             StatusCode::MISDIRECTED_REQUEST,
-            format!("This server accepts requests only for http://{}/.\n", own[0]),
+            format!("This server accepts requests only for http://{}/.\n", own_hosts[0]),
         );
     }
     if ![Method::GET, Method::HEAD].contains(request.method()) {
@@ -83,14 +84,14 @@ fn answer<B>(request: &Request<B>, address: SocketAddr, store: &Path) -> Answer 
     }
 }
 
-fn text_response(status: StatusCode, message: String) -> Answer {
+fn text_response(status: StatusCode, message: String) -> HttpResponse {
     let mut answer = Response::new(Full::new(Bytes::from(message)));
     *answer.status_mut() = status;
     answer.headers_mut().insert(CONTENT_TYPE, "text/plain; charset=utf-8".parse().expect("the header value is valid"));
     answer
 }
 
-fn html_response(page: String, policy: &'static str) -> Answer {
+fn html_response(page: String, policy: &'static str) -> HttpResponse {
     let mut answer = text_response(StatusCode::OK, page);
     answer.headers_mut().insert(CONTENT_TYPE, "text/html; charset=utf-8".parse().expect("the header value is valid"));
     answer.headers_mut().insert(CONTENT_SECURITY_POLICY, policy.parse().expect("the header value is valid"));
@@ -99,7 +100,7 @@ fn html_response(page: String, policy: &'static str) -> Answer {
 
 /// Serves a file of a run, such as `/quickstart/20261123T171103-7/report.html`, decompressed. Links
 /// are followed only within the store.
-fn file(store: &Path, path: &str) -> Answer {
+fn file(store: &Path, path: &str) -> HttpResponse {
     let not_found = || text_response(StatusCode::NOT_FOUND, format!("{path} was not found in the store.\n"));
     let Some(name) = pages::decoded(path.trim_start_matches('/')) else { return not_found() };
     let found = plain_or_packed(&store.join(name)).canonicalize().ok();

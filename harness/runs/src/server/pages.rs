@@ -37,9 +37,9 @@ impl Query {
     }
 
     /// Returns the URL of the same list with another sort order.
-    fn sorted(&self, sort: &str) -> String {
+    fn url_with_sort(&self, sort: &str) -> String {
         let failures = if self.failures { "&failures=on" } else { "" };
-        format!("/?sort={sort}&campaign={}{failures}", encoded(&self.campaign))
+        format!("/?sort={sort}&campaign={}{failures}", percent_encode(&self.campaign))
     }
 }
 
@@ -59,7 +59,7 @@ pub(super) fn decoded(text: &str) -> Option<String> {
     String::from_utf8(bytes).ok().filter(|text| !text.contains('\0'))
 }
 
-fn encoded(text: &str) -> String {
+fn percent_encode(text: &str) -> String {
     let plain = |byte: u8| byte.is_ascii_alphanumeric() || b"-._~/".contains(&byte);
     text.bytes().map(|byte| if plain(byte) { char::from(byte).to_string() } else { format!("%{byte:02X}") }).collect()
 }
@@ -87,7 +87,7 @@ pub(super) fn list(store: &Path, query: &str) -> io::Result<String> {
         _ => {}
     }
     // For each column: whether it is numeric, its heading, and its sort key.
-    let heads = [
+    let columns = [
         (false, "started", "time"),
         (false, "campaign", "campaign"),
         (true, "seed", "seed"),
@@ -110,8 +110,8 @@ pub(super) fn list(store: &Path, query: &str) -> io::Result<String> {
             }
             form action="/compare" {
                 table {
-                    thead { tr { th { } @for (number, head, sort) in heads { th.number[number] { a href=(query.sorted(sort)) { (head) } } } } }
-                    tbody { @for run in runs { (row(store, run)) } }
+                    thead { tr { th { } @for (number, head, sort) in columns { th.number[number] { a href=(query.url_with_sort(sort)) { (head) } } } } }
+                    tbody { @for run in runs { (render_run_row(store, run)) } }
                 }
                 button { "Compare two selected runs" }
             }
@@ -119,7 +119,8 @@ pub(super) fn list(store: &Path, query: &str) -> io::Result<String> {
     ))
 }
 
-fn row(store: &Path, run: &Stored) -> Markup {
+/// Renders the table row of one run, with a link to its report.
+fn render_run_row(store: &Path, run: &Stored) -> Markup {
     let path = run.directory.strip_prefix(store).unwrap_or(&run.directory).to_string_lossy();
     let report = if run.directory.join("report.html").exists() { "report.html" } else { "report.txt" };
     let (class, words) = match run.outcome {
@@ -131,7 +132,7 @@ fn row(store: &Path, run: &Stored) -> Markup {
     html! {
         tr {
             td { input type="checkbox" name="run" value=(path) aria-label=(format!("compare {path}")); }
-            td { a href=(format!("/{}/{report}", encoded(&path))) { (run.began()) } }
+            td { a href=(format!("/{}/{report}", percent_encode(&path))) { (run.began()) } }
             td { (run.campaign) @if run.simulated { small { " simulated" } } }
             td.number { @if let Some(seed) = run.seed { (seed) } }
             td class=(class) { (words) }
@@ -150,11 +151,12 @@ pub(super) fn compare(query: &str) -> Result<String, &'static str> {
         return Err("Select exactly two runs in the list to compare them.");
     };
     let frame = |run: &str| {
-        html! { section { h2 { (run) } iframe title=(run) src=(format!("/{}/report.html", encoded(run))) { } } }
+        html! { section { h2 { (run) } iframe title=(run) src=(format!("/{}/report.html", percent_encode(run))) { } } }
     };
     Ok(page("Run comparison", &html! { div.beside { (frame(first)) (frame(second)) } }))
 }
 
+/// Wraps `body` in a complete HTML document.
 fn page(title: &str, body: &Markup) -> String {
     let page = html! {
         (DOCTYPE)
@@ -179,7 +181,7 @@ mod tests {
     #[test]
     fn percent_encoding_round_trips() {
         for text in ["plain", "a b&c=d", "ä/ö%41", "<script>"] {
-            assert_eq!(decoded(&encoded(text)).as_deref(), Some(text));
+            assert_eq!(decoded(&percent_encode(text)).as_deref(), Some(text));
         }
         assert_eq!((decoded("%f"), decoded("%00"), decoded("%ff")), (None, None, None));
         let query = Query::parse("campaign=%3Cb%3E&failures=on&run=a%2Fb&run=c+d&other");
