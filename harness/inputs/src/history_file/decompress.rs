@@ -12,16 +12,17 @@ use ruzstd::decoding::{BlockDecodingStrategy, FrameDecoder};
 
 use super::text::Writer;
 
-/// Any file may decompress to a sixteenth of the memory limit, which is what can be checked in
-/// memory, within this range.
+/// The lower and upper bound on the size to which any file may decompress, whatever its ratio.
+/// Within these bounds, that size is one sixteenth of the memory limit.
 const ALWAYS_ALLOWED_BYTES: (u64, u64) = (4 << 20, 1 << 30);
 /// The maximum compression ratio beyond that size. Histories typically reach 10, and very
 /// repetitive ones 100.
 const RATIO_MAX: u64 = 300;
-/// The range of the largest accepted window: what `zstd -19` needs, and what `zstd --long` needs.
+/// The lower and upper bound on the largest accepted Zstandard window (the decoder's history
+/// buffer). They are the windows of `zstd -19` and `zstd --long`.
 const WINDOW_BYTES: (u64, u64) = (8 << 20, 128 << 20);
 /// The number of bytes decompressed at a time.
-const PIECE_BYTES: usize = 64 << 10;
+const CHUNK_BYTES: usize = 64 << 10;
 
 /// A supported compression format.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -68,11 +69,11 @@ impl<R: Read> Read for Counted<R> {
 type CompressedInput<R> = BufReader<Counted<R>>;
 
 /// How a member or frame ended.
-enum End {
+enum MemberEnd {
     Complete,
     Truncated,
     /// The data does not start with a valid header.
-    Other,
+    InvalidHeader,
 }
 
 /// Writes the decompressed content of `source` to `text`. Returns a warning, if there is one.
@@ -92,18 +93,18 @@ pub(super) fn decompress_into<R: Read>(
     let mut members = 0_u64;
     loop {
         let end = match compression {
-            CompressionFormat::Gzip => gzip(&mut source, text)?,
-            CompressionFormat::Zstd => zstd(&mut source, text)?,
+            CompressionFormat::Gzip => decompress_gzip_member(&mut source, text)?,
+            CompressionFormat::Zstd => decompress_zstd_frame(&mut source, text)?,
         };
         match end {
-            End::Complete => members += 1,
-            End::Truncated => {
+            MemberEnd::Complete => members += 1,
+            MemberEnd::Truncated => {
                 return Ok(Some(format!("warning: the {name} file is cut off, so only its first part was read.")));
             }
-            End::Other if members == 0 => {
+            MemberEnd::InvalidHeader if members == 0 => {
                 return Err(format!("the file starts like {name} data but has an invalid header"));
             }
-            End::Other => {
+            MemberEnd::InvalidHeader => {
                 return Ok(Some(format!("warning: skipped the bytes after the end of the {name} data.")));
             }
         }
@@ -127,11 +128,11 @@ fn read_error(error: io::Error) -> String {
 }
 
 fn copy(source: &mut impl Read, text: &mut Writer) -> Result<(), String> {
-    let mut piece = vec![0; PIECE_BYTES];
+    let mut chunk = vec![0; CHUNK_BYTES];
     loop {
-        match source.read(&mut piece) {
+        match source.read(&mut chunk) {
             Ok(0) => return Ok(()),
-            Ok(read) => text.write(&piece[..read])?,
+            Ok(read) => text.write(&chunk[..read])?,
             Err(error) if error.kind() == io::ErrorKind::Interrupted => {}
             Err(error) => return Err(read_error(error)),
         }
@@ -142,45 +143,47 @@ fn copy(source: &mut impl Read, text: &mut Writer) -> Result<(), String> {
 fn check_ratio<R>(source: &CompressedInput<R>, text: &Writer) -> Result<(), String> {
     let compressed_bytes = source.get_ref().read;
     let always_allowed = (text.memory_max / 16).clamp(ALWAYS_ALLOWED_BYTES.0, ALWAYS_ALLOWED_BYTES.1);
-    if text.taken() <= always_allowed.max(compressed_bytes.saturating_mul(RATIO_MAX)) {
+    if text.received_bytes() <= always_allowed.max(compressed_bytes.saturating_mul(RATIO_MAX)) {
         return Ok(());
     }
     Err(format!(
         "the file decompresses to more than {} MB, over {RATIO_MAX} times its size\nhelp: if it is a history, decompress it \
          first",
-        text.taken() / 1_000_000
+        text.received_bytes() / 1_000_000
     ))
 }
 
-fn gzip<R: Read>(source: &mut CompressedInput<R>, text: &mut Writer) -> Result<End, String> {
+/// Decompresses one gzip member into `text`.
+fn decompress_gzip_member<R: Read>(source: &mut CompressedInput<R>, text: &mut Writer) -> Result<MemberEnd, String> {
     if source.fill_buf().map_err(read_error)?.first() != Some(&0x1f) {
-        return Ok(End::Other);
+        return Ok(MemberEnd::InvalidHeader);
     }
     let mut member = GzDecoder::new(source);
-    let mut piece = vec![0; PIECE_BYTES];
+    let mut chunk = vec![0; CHUNK_BYTES];
     loop {
-        match member.read(&mut piece) {
-            Ok(0) => return Ok(End::Complete),
+        match member.read(&mut chunk) {
+            Ok(0) => return Ok(MemberEnd::Complete),
             Ok(read) => {
-                text.write(&piece[..read])?;
+                text.write(&chunk[..read])?;
                 check_ratio(member.get_ref(), text)?;
             }
             Err(error) if error.kind() == io::ErrorKind::Interrupted => {}
-            Err(_) if member.get_ref().get_ref().ended => return Ok(End::Truncated),
-            Err(_) if member.header().is_none() => return Ok(End::Other),
-            Err(error) => return Err(damaged("gzip", text, &error)),
+            Err(_) if member.get_ref().get_ref().ended => return Ok(MemberEnd::Truncated),
+            Err(_) if member.header().is_none() => return Ok(MemberEnd::InvalidHeader),
+            Err(error) => return Err(corruption_error("gzip", text, &error)),
         }
     }
 }
 
-fn damaged(name: &str, text: &Writer, error: &dyn std::fmt::Display) -> String {
+fn corruption_error(name: &str, text: &Writer, error: &dyn std::fmt::Display) -> String {
     format!(
         "the {name} data is corrupt after {} bytes of text ({error})\nhelp: copy the file again from its source",
-        text.taken()
+        text.received_bytes()
     )
 }
 
-fn zstd<R: Read>(source: &mut CompressedInput<R>, text: &mut Writer) -> Result<End, String> {
+/// Decompresses one Zstandard frame into `text`, and verifies its checksum.
+fn decompress_zstd_frame<R: Read>(source: &mut CompressedInput<R>, text: &mut Writer) -> Result<MemberEnd, String> {
     let mut frame = FrameDecoder::new();
     // The decoder's buffer can be twice the size of the window, and more while it grows.
     frame.set_max_window_size((text.memory_max / 4).clamp(WINDOW_BYTES.0, WINDOW_BYTES.1));
@@ -188,29 +191,29 @@ fn zstd<R: Read>(source: &mut CompressedInput<R>, text: &mut Writer) -> Result<E
         Ok(()) => {}
         Err(FrameDecoderError::ReadFrameHeaderError(ReadFrameHeaderError::SkipFrame { length, .. })) => {
             let skipped = io::copy(&mut source.take(u64::from(length)), &mut io::sink()).map_err(read_error)?;
-            return Ok(if skipped == u64::from(length) { End::Complete } else { End::Truncated });
+            return Ok(if skipped == u64::from(length) { MemberEnd::Complete } else { MemberEnd::Truncated });
         }
-        Err(_) if source.get_ref().ended => return Ok(End::Truncated),
-        Err(FrameDecoderError::ReadFrameHeaderError(_)) => return Ok(End::Other),
+        Err(_) if source.get_ref().ended => return Ok(MemberEnd::Truncated),
+        Err(FrameDecoderError::ReadFrameHeaderError(_)) => return Ok(MemberEnd::InvalidHeader),
         Err(FrameDecoderError::WindowSizeTooBig { .. }) => {
             return Err(
                 "decompressing this zstd file needs more memory than allowed\nhelp: decompress it first".to_owned()
             );
         }
-        Err(error) => return Err(damaged("zstd", text, &error)),
+        Err(error) => return Err(corruption_error("zstd", text, &error)),
     }
     let mut is_truncated = false;
     while !frame.is_finished() {
-        match frame.decode_blocks(&mut *source, BlockDecodingStrategy::UptoBytes(PIECE_BYTES)) {
+        match frame.decode_blocks(&mut *source, BlockDecodingStrategy::UptoBytes(CHUNK_BYTES)) {
             Ok(_) => {}
             // The decoder withholds its window until the last block. Feed it an empty last block
             // with an arbitrary checksum.
             Err(_) if source.get_ref().ended && !is_truncated => {
                 is_truncated = true;
                 let ended = frame.decode_blocks([1, 0, 0, 0, 0, 0, 0].as_slice(), BlockDecodingStrategy::All);
-                ended.map_err(|error| damaged("zstd", text, &error))?;
+                ended.map_err(|error| corruption_error("zstd", text, &error))?;
             }
-            Err(error) => return Err(damaged("zstd", text, &error)),
+            Err(error) => return Err(corruption_error("zstd", text, &error)),
         }
         let mut problem = None;
         let collected = frame.collect_to_writer(Sink { text, problem: &mut problem });
@@ -221,13 +224,13 @@ fn zstd<R: Read>(source: &mut CompressedInput<R>, text: &mut Writer) -> Result<E
         check_ratio(source, text)?;
     }
     if is_truncated {
-        return Ok(End::Truncated);
+        return Ok(MemberEnd::Truncated);
     }
     let expected = frame.get_checksum_from_data();
     if expected.is_some() && expected != frame.get_calculated_checksum() {
-        return Err(damaged("zstd", text, &"the checksum does not match"));
+        return Err(corruption_error("zstd", text, &"the checksum does not match"));
     }
-    Ok(End::Complete)
+    Ok(MemberEnd::Complete)
 }
 
 /// Adapts a [`Writer`] to [`io::Write`] and preserves its error message.
@@ -237,9 +240,9 @@ struct Sink<'a> {
 }
 
 impl Write for Sink<'_> {
-    fn write(&mut self, piece: &[u8]) -> io::Result<usize> {
-        match self.text.write(piece) {
-            Ok(()) => Ok(piece.len()),
+    fn write(&mut self, chunk: &[u8]) -> io::Result<usize> {
+        match self.text.write(chunk) {
+            Ok(()) => Ok(chunk.len()),
             Err(problem) => {
                 *self.problem = Some(problem);
                 Err(io::Error::other("cannot store the text"))

@@ -18,18 +18,19 @@ impl Encoding {
             [0xff, 0xfe, 0, 0, ..] => Encoding::Utf8 { mark_bytes: 0 },
             [0xff, 0xfe, ..] => Encoding::Utf16Le { mark_bytes: 2 },
             [0xfe, 0xff, ..] => Encoding::Utf16Be { mark_bytes: 2 },
-            _ => Encoding::by_zeros(beginning),
+            _ => Encoding::detect_from_zero_bytes(beginning),
         }
     }
 
-    fn by_zeros(beginning: &[u8]) -> Encoding {
+    /// Detects UTF-16 without a byte order mark, from the positions of the zero bytes.
+    fn detect_from_zero_bytes(beginning: &[u8]) -> Encoding {
         let pairs = beginning.as_chunks::<2>().0;
         let zeros = |at: usize| pairs.iter().filter(|pair| pair[at] == 0).count();
         // Few characters of other scripts have a zero byte on the other side.
-        let is_plain = |zeros: usize, others: usize| zeros * 3 >= pairs.len() * 2 && zeros > others * 16;
+        let is_mostly_zero = |zeros: usize, others: usize| zeros * 3 >= pairs.len() * 2 && zeros > others * 16;
         match (zeros(0), zeros(1)) {
-            (first, second) if is_plain(second, first) => Encoding::Utf16Le { mark_bytes: 0 },
-            (first, second) if is_plain(first, second) => Encoding::Utf16Be { mark_bytes: 0 },
+            (first, second) if is_mostly_zero(second, first) => Encoding::Utf16Le { mark_bytes: 0 },
+            (first, second) if is_mostly_zero(first, second) => Encoding::Utf16Be { mark_bytes: 0 },
             _ => Encoding::Utf8 { mark_bytes: 0 },
         }
     }

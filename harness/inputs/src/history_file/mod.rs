@@ -46,7 +46,7 @@ pub struct HistoryFile {
     beginning: Vec<u8>,
     notes: Vec<String>,
     /// Whether lines end in a bare carriage return, which readers convert to a newline.
-    ends_in_returns: bool,
+    has_cr_line_endings: bool,
 }
 
 impl HistoryFile {
@@ -58,11 +58,14 @@ impl HistoryFile {
     /// # Errors
     /// Returns a message that names the file if it cannot be read or is clearly not a history.
     pub fn open(path: &Path, memory_max: u64) -> Result<HistoryFile, String> {
-        let shown = || if is_standard_input(path) { "standard input".to_owned() } else { path.display().to_string() };
-        let (file, from) = open_path(path).map_err(|error| format!("cannot read {}: {error}", shown()))?;
-        HistoryFile::of(file, from, memory_max).map_err(|problem| format!("{}: {problem}", shown()))
+        let display_name =
+            || if is_standard_input(path) { "standard input".to_owned() } else { path.display().to_string() };
+        let (file, from) = open_path(path).map_err(|error| format!("cannot read {}: {error}", display_name()))?;
+        HistoryFile::of(file, from, memory_max).map_err(|problem| format!("{}: {problem}", display_name()))
     }
 
+    /// Opens the text that starts at offset `from`. A regular UTF-8 file is read in place. Any
+    /// other input is decoded into memory or a temporary file.
     fn of(file: File, from: u64, memory_max: u64) -> Result<HistoryFile, String> {
         let read_error = |error: io::Error| format!("cannot read the file: {error}");
         let file_metadata = file.metadata().map_err(read_error)?;
@@ -70,12 +73,12 @@ impl HistoryFile {
             return Err("this is a directory\nhelp: name a file in it".to_owned());
         }
         // Kernel pseudo-files report a size of zero although they have content.
-        let is_plain = file_metadata.is_file() && file_metadata.len() > from;
+        let is_regular_file = file_metadata.is_file() && file_metadata.len() > from;
         let mut beginning = Vec::new();
-        if is_plain {
+        if is_regular_file {
             let mut reader = HistoryReader {
-                place: Source::File { file: &file, at: from, to: file_metadata.len() },
-                ends_in_returns: false,
+                source: Source::File { file: &file, at: from, to: file_metadata.len() },
+                has_cr_line_endings: false,
             };
             (&mut reader).take(BEGINNING_BYTES).read_to_end(&mut beginning).map_err(read_error)?;
         } else {
@@ -83,7 +86,7 @@ impl HistoryFile {
         }
         let compression = CompressionFormat::of(&beginning);
         let encoding = Encoding::of(&beginning);
-        if is_plain && compression.is_none() && encoding.is_utf8() {
+        if is_regular_file && compression.is_none() && encoding.is_utf8() {
             let mark = encoding.mark_bytes();
             beginning.drain(..mark);
             let (from, to) = (from + mark as u64, file_metadata.len());
@@ -93,14 +96,14 @@ impl HistoryFile {
                 to,
                 beginning,
                 notes: Vec::new(),
-                ends_in_returns: false,
+                has_cr_line_endings: false,
             });
         }
         let (mut text, mut notes) = (Writer::new(memory_max), Vec::new());
-        if is_plain {
+        if is_regular_file {
             let all = HistoryReader {
-                place: Source::File { file: &file, at: from, to: file_metadata.len() },
-                ends_in_returns: false,
+                source: Source::File { file: &file, at: from, to: file_metadata.len() },
+                has_cr_line_endings: false,
             };
             notes.extend(decompress::decompress_into(compression, BufReader::new(Counted::new(all)), &mut text)?);
         } else {
@@ -108,17 +111,18 @@ impl HistoryFile {
             notes.extend(decompress::decompress_into(compression, BufReader::new(Counted::new(all)), &mut text)?);
         }
         let (storage, to) = text.finish()?;
-        let mut opened = HistoryFile { storage, from: 0, to, beginning: Vec::new(), notes, ends_in_returns: false };
+        let mut opened = HistoryFile { storage, from: 0, to, beginning: Vec::new(), notes, has_cr_line_endings: false };
         let mut beginning = Vec::new();
         opened.reader().take(BEGINNING_BYTES).read_to_end(&mut beginning).map_err(read_error)?;
         opened.beginning = beginning;
         HistoryFile::validate(opened)
     }
 
+    /// Detects the line endings, and rejects content that cannot be a history.
     fn validate(mut self) -> Result<HistoryFile, String> {
-        self.ends_in_returns = self.beginning.contains(&b'\r') && !self.beginning.contains(&b'\n');
-        if self.ends_in_returns {
-            newlines(&mut self.beginning);
+        self.has_cr_line_endings = self.beginning.contains(&b'\r') && !self.beginning.contains(&b'\n');
+        if self.has_cr_line_endings {
+            replace_cr_with_lf(&mut self.beginning);
         }
         match refusal::refusal(&self.beginning, self.beginning.len() as u64 == self.bytes()) {
             Some(problem) => Err(problem),
@@ -129,11 +133,11 @@ impl HistoryFile {
     /// A reader of the whole text from its beginning. Any number of them may be in use at the same
     /// time.
     pub fn reader(&self) -> HistoryReader<'_> {
-        let place = match &self.storage {
+        let source = match &self.storage {
             Storage::File(file) => Source::File { file, at: self.from, to: self.to },
             Storage::Memory(text) => Source::Memory(text),
         };
-        HistoryReader { place, ends_in_returns: self.ends_in_returns }
+        HistoryReader { source, has_cr_line_endings: self.has_cr_line_endings }
     }
 
     /// Returns the length of the text in bytes.
@@ -155,14 +159,15 @@ impl HistoryFile {
 /// Reads the text of a [`HistoryFile`].
 #[derive(Debug)]
 pub struct HistoryReader<'a> {
-    place: Source<'a>,
-    ends_in_returns: bool,
+    source: Source<'a>,
+    has_cr_line_endings: bool,
 }
 
-fn newlines(text: &mut [u8]) {
+fn replace_cr_with_lf(text: &mut [u8]) {
     text.iter_mut().filter(|byte| **byte == b'\r').for_each(|byte| *byte = b'\n');
 }
 
+/// The unread part of the text: the bytes from `at` to `to` of a file, or a slice in memory.
 #[derive(Debug)]
 enum Source<'a> {
     File { file: &'a File, at: u64, to: u64 },
@@ -171,7 +176,7 @@ enum Source<'a> {
 
 impl Read for HistoryReader<'_> {
     fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
-        let read = match &mut self.place {
+        let read = match &mut self.source {
             Source::File { file, at, to } => {
                 let wanted = usize::try_from(*to - *at).unwrap_or(usize::MAX).min(buffer.len());
                 let read = file.read_at(&mut buffer[..wanted], *at)?;
@@ -180,8 +185,8 @@ impl Read for HistoryReader<'_> {
             }
             Source::Memory(rest) => rest.read(buffer)?,
         };
-        if self.ends_in_returns {
-            newlines(&mut buffer[..read]);
+        if self.has_cr_line_endings {
+            replace_cr_with_lf(&mut buffer[..read]);
         }
         Ok(read)
     }

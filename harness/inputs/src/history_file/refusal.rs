@@ -4,10 +4,10 @@
 /// The help line of most messages.
 pub(super) const EXPECTED: &str = "help: give a history, such as a run's history.jsonl or Jepsen's history.edn";
 
-/// Returns an error message if text with this beginning cannot be a history. `is_all` means that
-/// the beginning is the entire text.
-pub(super) fn refusal(beginning: &[u8], is_all: bool) -> Option<String> {
-    if beginning.is_empty() && is_all {
+/// Returns an error message if text with this beginning cannot be a history. `is_entire_text` means
+/// that the beginning is the entire text.
+pub(super) fn refusal(beginning: &[u8], is_entire_text: bool) -> Option<String> {
+    if beginning.is_empty() && is_entire_text {
         return Some(format!("the file is empty\n{EXPECTED}"));
     }
     if let Some((format_name, command)) = unsupported_archive(beginning) {
@@ -23,12 +23,12 @@ pub(super) fn refusal(beginning: &[u8], is_all: bool) -> Option<String> {
         let byte = beginning[at];
         return Some(format!("the file is not text: it has the byte 0x{byte:02x} at offset {at}\n{EXPECTED}"));
     }
-    let is_nothing = |line: &[u8]| match line.trim_ascii_start() {
+    let is_blank_or_comment = |line: &[u8]| match line.trim_ascii_start() {
         [] | [b';', ..] | [b'/', b'/', ..] => true,
         [b'#', rest @ ..] => !matches!(rest.first(), Some(b'{' | b'_' | b':' | b'a'..=b'z')),
         _ => false,
     };
-    if is_all && beginning.split(|byte| *byte == b'\n').all(is_nothing) {
+    if is_entire_text && beginning.split(|byte| *byte == b'\n').all(is_blank_or_comment) {
         return Some(format!("the file has only blank lines and comments\n{EXPECTED}"));
     }
     None

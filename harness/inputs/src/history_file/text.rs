@@ -30,7 +30,7 @@ pub(super) struct Writer {
     has_encoding: bool,
     decoder: Option<Decoder>,
     /// The number of bytes received, used for offsets in errors.
-    taken: u64,
+    received_bytes: u64,
     written: u64,
     out: SpooledTempFile,
     /// The memory available for checking the history.
@@ -43,7 +43,7 @@ impl Writer {
             beginning: Vec::new(),
             has_encoding: false,
             decoder: None,
-            taken: 0,
+            received_bytes: 0,
             written: 0,
             out: SpooledTempFile::new((memory_max / 16).min(IN_MEMORY_BYTES_MAX) as usize),
             memory_max,
@@ -51,23 +51,24 @@ impl Writer {
     }
 
     /// Returns the number of bytes received so far.
-    pub(super) fn taken(&self) -> u64 {
-        self.taken
+    pub(super) fn received_bytes(&self) -> u64 {
+        self.received_bytes
     }
 
-    pub(super) fn write(&mut self, piece: &[u8]) -> Result<(), String> {
-        self.taken += piece.len() as u64;
+    /// Accepts the next chunk of the file.
+    pub(super) fn write(&mut self, chunk: &[u8]) -> Result<(), String> {
+        self.received_bytes += chunk.len() as u64;
         if self.has_encoding {
-            return self.decode(piece, false);
+            return self.decode(chunk, false);
         }
-        self.beginning.extend_from_slice(piece);
-        if self.beginning.len() as u64 >= BEGINNING_BYTES { self.begin() } else { Ok(()) }
+        self.beginning.extend_from_slice(chunk);
+        if self.beginning.len() as u64 >= BEGINNING_BYTES { self.detect_encoding() } else { Ok(()) }
     }
 
-    /// The text and its length.
+    /// Ends the input, and returns the stored text and its length in bytes.
     pub(super) fn finish(mut self) -> Result<(Storage, u64), String> {
         if !self.has_encoding {
-            self.begin()?;
+            self.detect_encoding()?;
         }
         self.decode(&[], true)?;
         let storage = match self.out.into_inner() {
@@ -81,7 +82,7 @@ impl Writer {
         Ok((storage, self.written))
     }
 
-    fn begin(&mut self) -> Result<(), String> {
+    fn detect_encoding(&mut self) -> Result<(), String> {
         let beginning = std::mem::take(&mut self.beginning);
         let encoding = Encoding::of(&beginning);
         self.decoder = encoding.decoder();
@@ -89,20 +90,21 @@ impl Writer {
         self.decode(&beginning[encoding.mark_bytes()..], false)
     }
 
-    fn decode(&mut self, mut piece: &[u8], is_last: bool) -> Result<(), String> {
-        let Some(mut decoder) = self.decoder.take() else { return self.store(piece) };
+    /// Converts a chunk to UTF-8 if necessary, and stores it.
+    fn decode(&mut self, mut chunk: &[u8], is_last: bool) -> Result<(), String> {
+        let Some(mut decoder) = self.decoder.take() else { return self.store(chunk) };
         let mut text = vec![0; DECODED_BYTES];
         loop {
-            let (result, read, written) = decoder.decode_to_utf8_without_replacement(piece, &mut text, is_last);
+            let (result, read, written) = decoder.decode_to_utf8_without_replacement(chunk, &mut text, is_last);
             self.store(&text[..written])?;
-            piece = &piece[read..];
+            chunk = &chunk[read..];
             match result {
                 DecoderResult::InputEmpty => break,
                 DecoderResult::OutputFull => {}
                 // The file is truncated in the middle of a character, and so is its last record.
                 DecoderResult::Malformed(..) if is_last => break,
                 DecoderResult::Malformed(..) => {
-                    let at = self.taken - piece.len() as u64;
+                    let at = self.received_bytes - chunk.len() as u64;
                     return Err(format!(
                         "the file starts as UTF-16, but has an invalid character before byte {at}\nhelp: save the file as UTF-8"
                     ));

@@ -1,7 +1,10 @@
-//! Adapts a model program to the model trait and caches its responses.
+//! Adapts a model program to the model trait, and caches its responses. A model program is a child
+//! process that computes the state transitions of a data type for the linearizability search.
 //!
-//! The cost of a request is dominated by the round trip. When the search needs an unknown step, the
-//! request therefore also includes the overlapping operations, which the search will try next.
+//! A call is one operation of the history. A step is a (state, call) pair, and its result is the
+//! list of possible next states. The cost of a request is dominated by the round trip. When the
+//! search needs a step that is not cached, the request therefore also includes the concurrent
+//! calls, which the search will try next.
 
 use std::collections::HashMap;
 use std::sync::{Mutex, MutexGuard, PoisonError};
@@ -18,7 +21,7 @@ use super::process::{ModelProcess, RequestError};
 /// The maximum number of overlapping operations added to a request.
 const OVERLAPPING_MAX: usize = 24;
 /// The maximum number of indeterminate operations that count as overlapping later operations.
-const OPEN_MAX: usize = 8;
+const INDETERMINATE_MAX: usize = 8;
 /// The maximum number of requests that are repeated to check that the program is deterministic.
 const REPEATED_MAX: usize = 50;
 /// The maximum number of characters shown of a request or response.
@@ -34,10 +37,11 @@ pub(super) struct ProgramModel {
     cache: Mutex<Cache>,
 }
 
+/// The program's process and all of its responses. States and calls are identified by index.
 #[derive(Debug)]
 struct Cache {
     child_process: ModelProcess,
-    questions: u64,
+    request_count: u64,
     /// The JSON text of each state.
     states: Vec<Box<str>>,
     numbers: HashMap<Box<str>, u32>,
@@ -46,10 +50,13 @@ struct Cache {
     call_numbers: HashMap<Call, u32>,
     /// For each call, the calls that overlap it.
     overlapping: Vec<Vec<u32>>,
-    after: HashMap<(u32, u32), Box<[u32]>>,
+    /// The possible next states of each (state, call) pair.
+    next_states: HashMap<(u32, u32), Box<[u32]>>,
     /// Steps in the order in which they were asked for.
-    asked: Vec<(u32, u32)>,
+    requested_steps: Vec<(u32, u32)>,
+    /// The estimated memory use of the cache.
     bytes: u64,
+    /// The first error. No further requests are sent after it.
     failure: Option<String>,
 }
 
@@ -67,14 +74,14 @@ impl ProgramModel {
     ) -> Result<ProgramModel, String> {
         let cache = Cache {
             child_process,
-            questions: 0,
+            request_count: 0,
             states: Vec::new(),
             numbers: HashMap::new(),
             calls: Vec::new(),
             call_numbers: HashMap::new(),
             overlapping: Vec::new(),
-            after: HashMap::new(),
-            asked: Vec::new(),
+            next_states: HashMap::new(),
+            requested_steps: Vec::new(),
             bytes: 0,
             failure: None,
         };
@@ -83,7 +90,7 @@ impl ProgramModel {
         let initial = {
             let mut cache = model.cache();
             cache.record_overlaps(case);
-            model.ask_initial(&mut cache)?
+            model.request_initial_state(&mut cache)?
         };
         model.initial = initial;
         Ok(model)
@@ -93,31 +100,31 @@ impl ProgramModel {
     ///
     /// # Errors
     /// Returns an error if a response differs.
-    pub(super) fn ask_again(&self) -> Result<(), String> {
+    pub(super) fn verify_deterministic(&self) -> Result<(), String> {
         let cache = &mut *self.cache();
         if cache.failure.is_some() || self.budget.is_over() {
             return Ok(());
         }
-        let initial = self.ask_initial(cache)?;
+        let initial = self.request_initial_state(cache)?;
         let mut differs = initial != self.initial;
-        let mut question = r#"{"initial":true}"#.to_owned();
-        let every = cache.asked.len().div_ceil(REPEATED_MAX).max(1);
+        let mut request = r#"{"initial":true}"#.to_owned();
+        let stride = cache.requested_steps.len().div_ceil(REPEATED_MAX).max(1);
         // Reverse the order to expose state that the program keeps between requests.
-        let again: Vec<(u32, u32)> = cache.asked.iter().rev().step_by(every).copied().collect();
-        for step in again {
+        let repeated_steps: Vec<(u32, u32)> = cache.requested_steps.iter().rev().step_by(stride).copied().collect();
+        for step in repeated_steps {
             if differs || self.budget.is_over() {
                 break;
             }
-            question = cache.question(step.0, &[step.1]);
-            let after = self.ask_steps(cache, step.0, &[step.1])?;
-            differs = after[0] != cache.after[&step];
+            request = cache.request(step.0, &[step.1]);
+            let next_states = self.request_steps(cache, step.0, &[step.1])?;
+            differs = next_states[0] != cache.next_states[&step];
         }
         if differs {
             return Err(format!(
                 "The model program `{}` gave two different responses to the same request, {}. Make each \
                  response depend only on the request, and do not modify states in place.",
                 self.command,
-                shown(&question)
+                quote_truncated(&request)
             ));
         }
         Ok(())
@@ -132,29 +139,29 @@ impl ProgramModel {
         self.cache.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    fn ask_initial(&self, cache: &mut Cache) -> Result<u32, String> {
-        let question = r#"{"initial":true}"#;
-        let answer = self.ask(cache, question)?;
-        let state = match serde_json::from_str::<Value>(&answer) {
+    fn request_initial_state(&self, cache: &mut Cache) -> Result<u32, String> {
+        let request = r#"{"initial":true}"#;
+        let response = self.ask(cache, request)?;
+        let state = match serde_json::from_str::<Value>(&response) {
             Ok(Value::Object(mut fields)) => fields.remove("initial"),
             _ => None,
         };
         let expected = r#"an object with the initial state, such as {"initial":[]}"#;
-        let state = state.ok_or_else(|| self.invalid_response(cache, question, &answer, expected))?;
+        let state = state.ok_or_else(|| self.invalid_response(cache, request, &response, expected))?;
         Ok(cache.number(&state))
     }
 
     /// Requests the possible next states for each call.
-    fn ask_steps(&self, cache: &mut Cache, state: u32, calls: &[u32]) -> Result<Vec<Box<[u32]>>, String> {
-        let question = cache.question(state, calls);
-        let answer = self.ask(cache, &question)?;
+    fn request_steps(&self, cache: &mut Cache, state: u32, calls: &[u32]) -> Result<Vec<Box<[u32]>>, String> {
+        let request = cache.request(state, calls);
+        let response = self.ask(cache, &request)?;
         let states_after = |value: Value| match value {
             Value::Null => Some(Vec::new()),
             Value::String(word) if word == "impossible" => Some(Vec::new()),
             Value::Array(states) => Some(states),
             _ => None,
         };
-        let lists = match serde_json::from_str::<Value>(&answer) {
+        let lists = match serde_json::from_str::<Value>(&response) {
             Ok(Value::Array(lists)) if lists.len() == calls.len() => {
                 lists.into_iter().map(states_after).collect::<Option<Vec<_>>>()
             }
@@ -167,7 +174,7 @@ impl ProgramModel {
                 format!("a list of {} lists", calls.len())
             };
             let expected = format!("{lists}: for each operation, the states that are possible after it");
-            return Err(self.invalid_response(cache, &question, &answer, &expected));
+            return Err(self.invalid_response(cache, &request, &response, &expected));
         };
         let numbers = lists.into_iter().map(|states| {
             let mut numbers: Vec<u32> = states.iter().map(|state| cache.number(state)).collect();
@@ -178,9 +185,10 @@ impl ProgramModel {
         Ok(numbers.collect())
     }
 
-    fn ask(&self, cache: &mut Cache, question: &str) -> Result<String, String> {
-        cache.questions += 1;
-        cache.child_process.ask(question, self.timeout, || self.budget.is_over()).map_err(|request_error| {
+    /// Sends one request. A failure is converted to an explanation for the verdict.
+    fn ask(&self, cache: &mut Cache, request: &str) -> Result<String, String> {
+        cache.request_count += 1;
+        cache.child_process.ask(request, self.timeout, || self.budget.is_over()).map_err(|request_error| {
             if let RequestError::Over = request_error {
                 return request_error.to_string();
             }
@@ -195,21 +203,21 @@ impl ProgramModel {
             format!(
                 "The model program `{}` {request_error} on request {}, {}.{} {help}.",
                 self.command,
-                cache.questions,
-                shown(question),
+                cache.request_count,
+                quote_truncated(request),
                 stderr_line.unwrap_or_default()
             )
         })
     }
 
-    fn invalid_response(&self, cache: &Cache, question: &str, answer: &str, expected: &str) -> String {
+    fn invalid_response(&self, cache: &Cache, request: &str, response: &str, expected: &str) -> String {
         format!(
             "The model program `{}` returned the invalid response {} to request {}, {}. It must respond \
              with {expected}.",
             self.command,
-            shown(answer),
-            cache.questions,
-            shown(question)
+            quote_truncated(response),
+            cache.request_count,
+            quote_truncated(request)
         )
     }
 }
@@ -221,25 +229,27 @@ impl NondeterministicModel for ProgramModel {
         vec![self.initial]
     }
 
+    /// Returns the states that are possible after `call`, from the cache or from the program.
     fn step(&self, state: &u32, call: &Call) -> Vec<u32> {
         let cache = &mut *self.cache();
-        let number = cache.number_of(call);
-        if let Some(after) = cache.after.get(&(*state, number)) {
-            return after.to_vec();
+        let number = cache.intern_call(call);
+        if let Some(next_states) = cache.next_states.get(&(*state, number)) {
+            return next_states.to_vec();
         }
         if cache.failure.is_some() {
             return Vec::new();
         }
         let overlapping = cache.overlapping[number as usize].iter().copied();
-        let unknown = overlapping.filter(|other| *other != number && !cache.after.contains_key(&(*state, *other)));
+        let unknown =
+            overlapping.filter(|other| *other != number && !cache.next_states.contains_key(&(*state, *other)));
         let calls: Vec<u32> = std::iter::once(number).chain(unknown).collect();
-        match self.ask_steps(cache, *state, &calls) {
+        match self.request_steps(cache, *state, &calls) {
             Ok(lists) => {
                 let first = lists[0].to_vec();
-                for (call, after) in calls.into_iter().zip(lists) {
-                    cache.bytes += 64 + 4 * after.len() as u64;
-                    cache.asked.push((*state, call));
-                    cache.after.insert((*state, call), after);
+                for (call, next_states) in calls.into_iter().zip(lists) {
+                    cache.bytes += 64 + 4 * next_states.len() as u64;
+                    cache.requested_steps.push((*state, call));
+                    cache.next_states.insert((*state, call), next_states);
                 }
                 if cache.bytes > self.budget.memory_bytes_max {
                     let megabytes = self.budget.memory_bytes_max >> 20;
@@ -266,9 +276,9 @@ impl Cache {
         let mut open: Vec<(Option<u32>, u32, Call)> = Vec::new();
         for operation in operations.all.iter().filter(|operation| operation.outcome != Outcome::Fail) {
             let call = Call::of(operation);
-            let number = self.number_of(&call);
+            let number = self.intern_call(&call);
             open.retain(|(ended, ..)| ended.is_none_or(|ended| ended >= operation.began));
-            if open.iter().filter(|(ended, ..)| ended.is_none()).count() > OPEN_MAX {
+            if open.iter().filter(|(ended, ..)| ended.is_none()).count() > INDETERMINATE_MAX {
                 let oldest = open
                     .iter()
                     .position(|(ended, ..)| ended.is_none())
@@ -287,7 +297,7 @@ impl Cache {
         }
     }
 
-    fn number_of(&mut self, call: &Call) -> u32 {
+    fn intern_call(&mut self, call: &Call) -> u32 {
         if let Some(number) = self.call_numbers.get(call) {
             return *number;
         }
@@ -298,6 +308,7 @@ impl Cache {
         number
     }
 
+    /// Returns the index of a state, which is added if it is new.
     fn number(&mut self, state: &Value) -> u32 {
         let text = state.to_string().into_boxed_str();
         if let Some(number) = self.numbers.get(&text) {
@@ -310,12 +321,13 @@ impl Cache {
         number
     }
 
-    fn question(&self, state: u32, calls: &[u32]) -> String {
+    fn request(&self, state: u32, calls: &[u32]) -> String {
         let calls: Vec<&str> = calls.iter().map(|call| &*self.calls[*call as usize]).collect();
         format!(r#"{{"state":{},"operations":[{}]}}"#, self.states[state as usize], calls.join(","))
     }
 }
 
+/// Serializes a call in the format of the protocol.
 fn call_as_json(call: &Call) -> String {
     let process = match &call.process {
         Process::Client(number) => number.to_string(),
@@ -332,7 +344,7 @@ fn call_as_json(call: &Call) -> String {
     )
 }
 
-fn shown(text: &str) -> String {
+fn quote_truncated(text: &str) -> String {
     let mut letters = text.chars();
     let begin: String = letters.by_ref().take(SHOWN_MAX).collect();
     if letters.next().is_some() { format!("`{begin}...`") } else { format!("`{begin}`") }

@@ -76,10 +76,10 @@ pub fn judge_by_program(
     options: &CheckOptions,
     limits: ProgramLimits,
 ) -> Result<Verdict, String> {
-    let words = shlex::split(command).ok_or_else(|| {
+    let argv = shlex::split(command).ok_or_else(|| {
         format!("the model program command `{command}` has an unclosed quote\nhelp: add the closing quote")
     })?;
-    let Some((program, arguments)) = words.split_first() else {
+    let Some((program, arguments)) = argv.split_first() else {
         return Err("the model program command is empty\nhelp: give a command, such as 'python3 stack.py'".to_owned());
     };
     let child_process = ModelProcess::start(program, arguments).map_err(|error| {
@@ -94,12 +94,12 @@ pub fn judge_by_program(
         Err(failure) => return Ok(unknown(failure)),
     };
     let mut verdict = judge_model(NAME, &model, case, options);
-    if let Err(failure) = model.0.ask_again() {
+    if let Err(failure) = model.0.verify_deterministic() {
         return Ok(unknown(failure));
     }
     verdict.assumptions.push(format!("`{command}` defines the semantics of each operation."));
-    if let Some(words) = model.0.stderr_tail() {
-        verdict.assumptions.push(format!("The model program wrote to standard error: {words}"));
+    if let Some(stderr_line) = model.0.stderr_tail() {
+        verdict.assumptions.push(format!("The model program wrote to standard error: {stderr_line}"));
     }
     Ok(verdict)
 }

@@ -21,15 +21,15 @@ use crate::platform::peek_exit_status;
 /// The interval between timeout checks.
 const POLL_INTERVAL_MS: u16 = 50;
 /// The maximum size of a response.
-const ANSWER_BYTES_MAX: usize = 64 << 20;
+const RESPONSE_BYTES_MAX: usize = 64 << 20;
 /// The number of trailing bytes of standard error that are retained.
 const STDERR_BYTES_MAX: usize = 4 << 10;
 /// The time that a program gets to exit after it closes its output.
-const END_MS_MAX: u64 = 500;
+const EXIT_WAIT_MS: u64 = 500;
 /// The watchdog script. Its input closes when this process exits, and it then kills the group.
 const WATCHDOG_SCRIPT: &str = "read -r _; kill -s KILL -- \"-$1\"";
 
-/// Why there is no answer.
+/// The reason why a request got no response.
 #[derive(Debug, Error)]
 pub(super) enum RequestError {
     #[error("exited ({0})")]
@@ -38,7 +38,7 @@ pub(super) enum RequestError {
     Closed,
     #[error("did not respond within {} s", .0.as_secs_f64())]
     Hangs(Duration),
-    #[error("sent a response larger than {} MB", ANSWER_BYTES_MAX >> 20)]
+    #[error("sent a response larger than {} MB", RESPONSE_BYTES_MAX >> 20)]
     Endless,
     #[error("caused an I/O error ({0})")]
     Broken(#[from] std::io::Error),
@@ -59,6 +59,7 @@ pub(super) struct ModelProcess {
 }
 
 impl ModelProcess {
+    /// Starts the program and its watchdog, and makes the pipes non-blocking.
     pub(super) fn start(program: &str, arguments: &[String]) -> std::io::Result<ModelProcess> {
         let mut command = Command::new(program);
         command.args(arguments).process_group(0);
@@ -85,11 +86,11 @@ impl ModelProcess {
     /// Sends a request line and waits for the response line.
     pub(super) fn ask(
         &mut self,
-        question: &str,
+        request: &str,
         timeout: Duration,
-        is_over: impl Fn() -> bool,
+        is_out_of_time: impl Fn() -> bool,
     ) -> Result<String, RequestError> {
-        let mut unsent = question.as_bytes();
+        let mut unsent = request.as_bytes();
         let mut end_of_line: &[u8] = b"\n";
         let began = Instant::now();
         let mut scanned = 0;
@@ -106,10 +107,10 @@ impl ModelProcess {
                 return Ok(String::from_utf8_lossy(&line).into_owned());
             }
             scanned = if unsent.is_empty() { self.received.len() } else { 0 };
-            if self.received.len() > ANSWER_BYTES_MAX {
+            if self.received.len() > RESPONSE_BYTES_MAX {
                 return Err(RequestError::Endless);
             }
-            if is_over() {
+            if is_out_of_time() {
                 return Err(RequestError::Over);
             }
             if began.elapsed() > timeout {
@@ -163,7 +164,7 @@ impl ModelProcess {
         loop {
             match peek_exit_status(self.pid()) {
                 Some(status) => return RequestError::Ended(status),
-                _ if began.elapsed() > Duration::from_millis(END_MS_MAX) => return RequestError::Closed,
+                _ if began.elapsed() > Duration::from_millis(EXIT_WAIT_MS) => return RequestError::Closed,
                 _ => std::thread::sleep(Duration::from_millis(2)),
             }
         }
@@ -199,7 +200,7 @@ fn read_all(pipe: &mut impl Read, into: &mut Vec<u8>) -> std::io::Result<bool> {
             Err(error) => return Err(error),
         }
         // Endless output must not keep this loop running.
-        if into.len() > ANSWER_BYTES_MAX {
+        if into.len() > RESPONSE_BYTES_MAX {
             return Ok(false);
         }
     }
