@@ -186,6 +186,7 @@ pub fn main() -> ExitCode {
     }
 }
 
+/// Parses the command line and runs the command. `inside` is set if this process runs in a sandbox.
 fn dispatch() -> ExitCode {
     let inside = match platform::resume() {
         Ok(inside) => inside,

@@ -169,7 +169,7 @@ fn print_json_error(outcome: &str, error: &dyn std::fmt::Display, exit_code: u8)
 }
 
 /// Reports an error in the command line or in an input file, and returns exit code 64.
-pub(crate) fn misused(error: &dyn std::fmt::Display) -> ExitCode {
+pub(crate) fn report_usage_error(error: &dyn std::fmt::Display) -> ExitCode {
     print_error(error);
     print_json_error("bad-usage", error, EXIT_USAGE);
     ExitCode::from(EXIT_USAGE)

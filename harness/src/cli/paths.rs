@@ -7,7 +7,7 @@ use clap::Args;
 use hearsay_engine::store::plain_or_packed;
 
 /// The maximum number of file names in an error message.
-const NAMED_MAX: usize = 5;
+const LISTED_FILES_MAX: usize = 5;
 /// The help text if a directory contains no history.
 const EXPECTED: &str = "name a history file, such as a run's history.jsonl or Jepsen's history.edn";
 
@@ -29,15 +29,15 @@ impl StoreArgs {
 }
 
 /// Resolves a run argument. `latest` means `store/latest`, unless a file named `latest` exists.
-pub(super) fn named(text: &str) -> Result<PathBuf, std::convert::Infallible> {
+pub(super) fn resolve_run(text: &str) -> Result<PathBuf, std::convert::Infallible> {
     let path = PathBuf::from(text);
     let latest = Path::new("store/latest");
     Ok(if text == "latest" && !path.exists() && latest.exists() { latest.to_owned() } else { path })
 }
 
 /// Resolves a run argument. The plan file of a stored run resolves to the run's directory.
-pub(super) fn named_or_planned(text: &str) -> Result<PathBuf, std::convert::Infallible> {
-    let path = named(text)?;
+pub(super) fn resolve_run_or_its_plan(text: &str) -> Result<PathBuf, std::convert::Infallible> {
+    let path = resolve_run(text)?;
     let directory =
         path.parent().map(|directory| if directory.as_os_str().is_empty() { Path::new(".") } else { directory });
     let directory = directory.filter(|directory| path.ends_with("plan.yaml") && has_history(directory));
@@ -49,14 +49,14 @@ fn has_history(directory: &Path) -> bool {
 }
 
 /// Resolves a plan argument. A run's directory resolves to its plan file.
-pub(super) fn named_plan(text: &str) -> Result<PathBuf, std::convert::Infallible> {
-    let path = named(text)?;
+pub(super) fn resolve_plan(text: &str) -> Result<PathBuf, std::convert::Infallible> {
+    let path = resolve_run(text)?;
     Ok(if path.is_dir() { path.join("plan.yaml") } else { path })
 }
 
 /// Returns the plan file if the argument names a stored run.
 pub(super) fn plan_of_stored_run(text: &str) -> Option<PathBuf> {
-    let Ok(path) = named_or_planned(text);
+    let Ok(path) = resolve_run_or_its_plan(text);
     let is_run = hearsay_workloads::campaign(text).is_none() && has_history(&path);
     Some(path.join("plan.yaml")).filter(|plan| is_run && plan.exists())
 }
@@ -64,28 +64,28 @@ pub(super) fn plan_of_stored_run(text: &str) -> Option<PathBuf> {
 /// Returns the error for a directory that is not a stored run, with a suggestion of what to name
 /// instead.
 pub(super) fn not_a_run_error(path: &Path) -> String {
-    let about = "this directory is not a stored run, because it has no history.jsonl";
+    let problem = "this directory is not a stored run, because it has no history.jsonl";
     let latest = path.join("latest");
     if has_history(&latest) {
-        return format!("{about}\nhelp: name one of the runs in it, such as {}", latest.display());
+        return format!("{problem}\nhelp: name one of the runs in it, such as {}", latest.display());
     }
     let is_history = |name: &String| {
         ["jsonl", "json", "edn", "csv", "log", "txt"]
             .iter()
-            .any(|end| name.rsplit_once('.').is_some_and(|(_, is)| is == *end))
+            .any(|end| name.rsplit_once('.').is_some_and(|(_, extension)| extension == *end))
     };
     let entries = fs::read_dir(path).into_iter().flatten().flatten();
     let mut names: Vec<String> = entries.filter_map(|entry| entry.file_name().into_string().ok()).collect();
     names.retain(is_history);
     names.sort_by_key(|name| (!name.starts_with("history"), name.clone()));
     match names.len() {
-        0 => format!("{about}, and no other file in it looks like a history\nhelp: {EXPECTED}"),
-        1 => format!("{about}\nhelp: name the file {}", path.join(&names[0]).display()),
+        0 => format!("{problem}, and no other file in it looks like a history\nhelp: {EXPECTED}"),
+        1 => format!("{problem}\nhelp: name the file {}", path.join(&names[0]).display()),
         count => {
-            let more = count.saturating_sub(NAMED_MAX);
-            names.truncate(NAMED_MAX);
+            let more = count.saturating_sub(LISTED_FILES_MAX);
+            names.truncate(LISTED_FILES_MAX);
             let more = if more > 0 { format!(" and {more} more") } else { String::new() };
-            format!("{about}\nhelp: name one of its files: {}{more}", names.join(", "))
+            format!("{problem}\nhelp: name one of its files: {}{more}", names.join(", "))
         }
     }
 }
@@ -99,10 +99,10 @@ mod tests {
         let place = tempfile::tempdir().expect("a directory");
         let plan = place.path().join("plan.yaml");
         let (directory, file) = (place.path().to_str().expect("plain"), plan.to_str().expect("plain"));
-        assert_eq!(named_or_planned(file).as_deref(), Ok(&*plan), "a plan by itself");
+        assert_eq!(resolve_run_or_its_plan(file).as_deref(), Ok(&*plan), "a plan by itself");
         fs::write(place.path().join("history.jsonl"), "").expect("it is written");
-        assert_eq!(named_or_planned(file).as_deref(), Ok(place.path()));
-        assert_eq!((named_plan(directory), named_plan(file)), (Ok(plan.clone()), Ok(plan.clone())));
+        assert_eq!(resolve_run_or_its_plan(file).as_deref(), Ok(place.path()));
+        assert_eq!((resolve_plan(directory), resolve_plan(file)), (Ok(plan.clone()), Ok(plan.clone())));
     }
 
     #[test]

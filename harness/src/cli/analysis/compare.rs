@@ -12,18 +12,19 @@ use hearsay_engine::store::RunDirectory;
 use hearsay_plan::Plan;
 use hearsay_sim::{LoggedEvent, Settings};
 
-use crate::cli::output::{failed, misused, print};
+use crate::cli::output::{failed, print, report_usage_error};
 
 /// One of the two runs.
-struct Side {
+struct ComparedRun {
     /// The path as the user gave it.
     name: String,
     plan: Plan,
     events: Option<EventFile>,
 }
 
-impl Side {
-    fn load(path: &Path) -> Result<Side, String> {
+impl ComparedRun {
+    /// Loads an event file together with its plan, a stored run, or a plan file.
+    fn load(path: &Path) -> Result<ComparedRun, String> {
         let name = path.display().to_string();
         let events = match path.is_dir() {
             true => None,
@@ -35,23 +36,23 @@ impl Side {
             None => path.to_owned(),
         };
         let plan = Plan::load(&file).map_err(|error| error.to_string())?;
-        Ok(Side { name, plan, events })
+        Ok(ComparedRun { name, plan, events })
     }
 }
 
 /// Compares the runs. The exit code is 0 if they are equal, 1 if they differ, 64 if one cannot be
 /// read, and 70 if the simulator is not deterministic.
 pub(crate) fn run(first: &Path, second: &Path) -> ExitCode {
-    let (mut first, mut second) = match (Side::load(first), Side::load(second)) {
+    let (mut first, mut second) = match (ComparedRun::load(first), ComparedRun::load(second)) {
         (Ok(first), Ok(second)) => (first, second),
-        (Err(error), _) | (_, Err(error)) => return misused(&error),
+        (Err(error), _) | (_, Err(error)) => return report_usage_error(&error),
     };
     let names = [first.name.clone(), second.name.clone()];
     let names = [names[0].as_str(), names[1].as_str()];
     let recorded = match (&mut first.events, &mut second.events) {
         (Some(one), Some(other)) => match both_files(one, other) {
             Ok(recorded) => Some(recorded),
-            Err(error) => return misused(&error),
+            Err(error) => return report_usage_error(&error),
         },
         _ => None,
     };
@@ -62,21 +63,21 @@ pub(crate) fn run(first: &Path, second: &Path) -> ExitCode {
         }
         Some(Some(difference)) => {
             let commits = [&first, &second].map(|side| side.events.as_ref().map_or("", |events| &events.header.commit));
-            let made = names.iter().zip(commits).map(|(name, commit)| format!("{name}: commit {commit}\n"));
-            print(&format!("Recorded events\n{}{}\n", made.collect::<String>(), difference.render(names)));
+            let commit_lines = names.iter().zip(commits).map(|(name, commit)| format!("{name}: commit {commit}\n"));
+            print(&format!("Recorded events\n{}{}\n", commit_lines.collect::<String>(), difference.render(names)));
         }
         None => {}
     }
     // Equal plans must give equal runs. In that case, only the recordings can differ.
     let settings = Settings::default();
-    let (_, now) = run_both((&first.plan, settings), (&second.plan, settings));
-    match (recorded.flatten(), now) {
+    let (_, replayed) = run_both((&first.plan, settings), (&second.plan, settings));
+    match (recorded.flatten(), replayed) {
         (None, None) => {
             print(&format!("at commit {}, both plans give identical runs\n", hearsay_engine::COMMIT));
             ExitCode::SUCCESS
         }
-        (_, Some(now)) => {
-            print(&format!("Replayed at commit {}\n{}", hearsay_engine::COMMIT, now.render(names)));
+        (_, Some(replayed)) => {
+            print(&format!("Replayed at commit {}\n{}", hearsay_engine::COMMIT, replayed.render(names)));
             if first.plan == second.plan {
                 return failed(&"the simulator is not deterministic: two runs of the same plan differ");
             }

@@ -1,4 +1,5 @@
 //! `hearsay shrink`: reduces a failed run to the few faults and operations that cause the failure.
+//! The anomaly is the failure that every smaller plan must still reproduce.
 
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
@@ -22,7 +23,9 @@ use hearsay_sim::simulate;
 use indicatif::{ProgressBar, ProgressStyle};
 
 use super::shrink_real;
-use crate::cli::output::{announce_wrapped, failed, misused, print_error, print_json, print_summary, progress_target};
+use crate::cli::output::{
+    announce_wrapped, failed, print_error, print_json, print_summary, progress_target, report_usage_error,
+};
 use crate::cli::paths;
 use crate::cli::store::report::{refresh, write_reports};
 
@@ -30,7 +33,7 @@ use crate::cli::store::report::{refresh, write_reports};
 #[derive(Clone, Debug, Args)]
 pub(crate) struct ShrinkArgs {
     /// A stored run, such as `latest`, or a plan file
-    #[arg(value_name = "RUN", value_parser = paths::named_or_planned)]
+    #[arg(value_name = "RUN", value_parser = paths::resolve_run_or_its_plan)]
     run: PathBuf,
     /// Preserve a violation of this checker, even if the campaign expects it. The default is the
     /// first unexpected failure
@@ -99,9 +102,9 @@ pub(crate) struct ShrinkTarget {
 pub(crate) fn run(args: &ShrinkArgs) -> ExitCode {
     let began = Instant::now();
     let simulator = Simulator::default();
-    let target = match load(args, &simulator) {
+    let target = match load_target(args, &simulator) {
         Ok(target) => target,
-        Err(error) => return misused(&error),
+        Err(error) => return report_usage_error(&error),
     };
     let ShrinkTarget { name, anomaly, .. } = &target;
     announce_wrapped(&format!(
@@ -120,6 +123,7 @@ pub(crate) struct Found {
     pub(crate) plan: Plan,
     pub(crate) ended: Ended,
     pub(crate) tried: u64,
+    /// The number of plans that were accepted because they reproduced the anomaly.
     pub(crate) kept: u64,
     pub(crate) real_s: f64,
     /// `simulated` or `real`.
@@ -127,6 +131,7 @@ pub(crate) struct Found {
     pub(crate) notes: Vec<String>,
 }
 
+/// Shrinks the plan in the simulator, and saves and prints the result.
 fn shrink_simulated(args: &ShrinkArgs, target: &ShrinkTarget, simulator: &Simulator, began: Instant) -> ExitCode {
     // Install the handler before any thread starts, so that an interruption keeps the best plan so
     // far.
@@ -135,11 +140,11 @@ fn shrink_simulated(args: &ShrinkArgs, target: &ShrinkTarget, simulator: &Simula
         return failed(&error);
     }
     let progress = Progress::new(&target.plan);
-    let on_kept = |plan: &Plan, tried: u64| progress.kept(plan, tried);
+    let on_accepted = |plan: &Plan, tried: u64| progress.kept(plan, tried);
     let until = began.checked_add(args.budget.unwrap_or(SIMULATED_BUDGET));
     let budget = Budget { until, processor: None, trials_max: u64::MAX };
     let (jobs, anomaly) = (args.jobs(), &target.anomaly);
-    let search = Search::begin(simulator, anomaly, &target.plan, (jobs, args.seeds), budget, &on_kept);
+    let search = Search::begin(simulator, anomaly, &target.plan, (jobs, args.seeds), budget, &on_accepted);
     let Some(mut search) = search else {
         progress.clear();
         return report_not_reproduced(args, target);
@@ -224,13 +229,15 @@ fn report_not_reproduced(args: &ShrinkArgs, target: &ShrinkTarget) -> ExitCode {
     ExitCode::from(Outcome::Unknown.exit_code())
 }
 
-fn load(args: &ShrinkArgs, simulator: &Simulator) -> Result<ShrinkTarget, String> {
+/// Loads the plan and selects the anomaly. A plan without a stored verdict is simulated first.
+fn load_target(args: &ShrinkArgs, simulator: &Simulator) -> Result<ShrinkTarget, String> {
     let name = args.run.display().to_string();
     let (plan_dir, file) = if args.run.is_dir() {
         // Resolve `store/latest`, because the link changes with every run.
         let plan_dir = args.run.canonicalize().map_err(|error| format!("cannot read {name}: {error}"))?;
-        let shown = std::env::current_dir().ok().and_then(|here| plan_dir.strip_prefix(here).ok().map(Path::to_owned));
-        let plan_dir = shown.filter(|shown| !shown.as_os_str().is_empty()).unwrap_or(plan_dir);
+        let relative =
+            std::env::current_dir().ok().and_then(|here| plan_dir.strip_prefix(here).ok().map(Path::to_owned));
+        let plan_dir = relative.filter(|relative| !relative.as_os_str().is_empty()).unwrap_or(plan_dir);
         let plan = RunDirectory::open(&plan_dir).plan();
         (plan_dir, plan)
     } else {
@@ -288,12 +295,13 @@ fn store_shrunk_run(
     written.map_err(|error| error.to_string())?;
     // Verify that the saved plan replays exactly and still reproduces the anomaly.
     let read = Plan::load(&directory.plan()).map_err(|error| error.to_string())?;
-    let again = simulate(&read, simulator.settings);
-    assert!(read == *plan && again.run_hash() == simulated.run_hash(), "a saved plan must replay exactly");
+    let replayed = simulate(&read, simulator.settings);
+    assert!(read == *plan && replayed.run_hash() == simulated.run_hash(), "a saved plan must replay exactly");
     assert!(simulator.shows(&read, &target.anomaly).is_some(), "the shrunk plan must reproduce the failure");
     Ok((directory, report))
 }
 
+/// Writes `shrink.json`, `shrink.txt` and `replay.sh` to the directory of the shrunk plan.
 fn write_result(directory: &RunDirectory, shrunk: &Shrunk, plan: &Plan) -> Result<(), String> {
     let path = |name: &str| directory.path().join(name);
     let title = format!(
@@ -316,6 +324,7 @@ fn write_result(directory: &RunDirectory, shrunk: &Shrunk, plan: &Plan) -> Resul
         .map_err(|error| error.to_string())
 }
 
+/// Returns the checker's explanation of a violation, or the run's problems for other anomalies.
 fn explanation(anomaly: &Anomaly, report: &RunReport) -> Vec<String> {
     match anomaly {
         Anomaly::Violation { checker, .. } => {
@@ -344,11 +353,12 @@ impl Progress {
         progress
     }
 
+    /// Shows the size of the plan that was just accepted.
     pub(crate) fn kept(&self, plan: &Plan, tried: u64) {
         let PlanSize { faults, operations, nodes, seconds, .. } = PlanSize::of(plan);
         let size = format!("{faults} faults, {operations} operations, {nodes} nodes, {seconds:.1} s");
-        let passed = self.began.elapsed().as_secs_f64();
-        self.bar.set_message(format!("{size}; tried {tried} plans in {passed:.0} s"));
+        let elapsed_s = self.began.elapsed().as_secs_f64();
+        self.bar.set_message(format!("{size}; tried {tried} plans in {elapsed_s:.0} s"));
     }
 
     pub(crate) fn clear(&self) {

@@ -16,36 +16,42 @@ use hearsay_engine::store::RunDirectory;
 use hearsay_plan::Plan;
 
 use super::shrink::{Found, Progress, ShrinkArgs, ShrinkTarget, report_result};
-use crate::cli::output::{failed, misused, print_error};
+use crate::cli::output::{failed, print_error, report_usage_error};
 use crate::cli::platform;
 
 /// The default time budget.
 const REAL_BUDGET: Duration = Duration::from_secs(600);
 /// The minimum gaps between events in the slowed-down versions of a plan.
-const SLOWER_MS: [u64; 2] = [60, 400];
+const SLOWED_GAPS_MS: [u64; 2] = [60, 400];
 /// The simulator gets at most the budget divided by this number.
-const SIMULATED_PART: u32 = 4;
+const SIMULATOR_BUDGET_DIVISOR: u32 = 4;
 
+/// Shrinks in the simulator and then on real processes, and reports the result.
 pub(crate) fn run(args: &ShrinkArgs, target: &ShrinkTarget, simulator: &Simulator, began: Instant) -> ExitCode {
     if let Err(error) = platform::require_sandbox("shrinking on real processes") {
         return failed(&error);
     }
     if args.needed > args.repeats {
         let (needed, repeats) = (args.needed, args.repeats);
-        return misused(&format!(
+        return report_usage_error(&format!(
             "--needed {needed} is greater than --repeats {repeats}\n\
              help: set --repeats to at least {needed}"
         ));
     }
     let budget = args.budget.unwrap_or(REAL_BUDGET);
     let progress = Progress::new(&target.plan);
-    let on_kept = |plan: &Plan, tried: u64| progress.kept(plan, tried);
-    let (simulated, tried_simulated) =
-        shrink_in_simulator(args, target, simulator, began.checked_add(budget / SIMULATED_PART), &on_kept);
+    let on_accepted = |plan: &Plan, tried: u64| progress.kept(plan, tried);
+    let (simulated, tried_simulated) = shrink_in_simulator(
+        args,
+        target,
+        simulator,
+        began.checked_add(budget / SIMULATOR_BUDGET_DIVISOR),
+        &on_accepted,
+    );
     let until = began.checked_add(budget);
-    let tried = try_real(args, target, &simulated, until, &on_kept);
+    let tried = shrink_on_processes(args, target, &simulated, until, &on_accepted);
     progress.clear();
-    let (mut found, shown) = match tried {
+    let (mut found, final_runs) = match tried {
         Ok(tried) => tried,
         Err(code) => return code,
     };
@@ -61,9 +67,9 @@ pub(crate) fn run(args: &ShrinkArgs, target: &ShrinkTarget, simulator: &Simulato
     });
     found.notes.push(format!(
         "The shrunk plan reproduced the failure in {} of {repeats} runs on real processes.",
-        shown.count
+        final_runs.count
     ));
-    report_result(args, target, &shown.directory, &shown.report, found)
+    report_result(args, target, &final_runs.directory, &final_runs.report, found)
 }
 
 /// Shrinks in the simulator. Returns the accepted plans, smallest last, and the number of plans
@@ -73,20 +79,20 @@ fn shrink_in_simulator(
     target: &ShrinkTarget,
     simulator: &Simulator,
     until: Option<Instant>,
-    on_kept: &(dyn Fn(&Plan, u64) + Sync),
+    on_accepted: &(dyn Fn(&Plan, u64) + Sync),
 ) -> (Vec<Plan>, u64) {
     if target.plan.can_be_simulated().is_err() {
         return (Vec::new(), 0);
     }
     let kept = Mutex::new(Vec::new());
-    let note = |plan: &Plan, tried: u64| {
+    let record_plan = |plan: &Plan, tried: u64| {
         kept.lock().expect("the lock is not poisoned").push(plan.clone());
-        on_kept(plan, tried);
+        on_accepted(plan, tried);
     };
     let budget = Budget { until, processor: None, trials_max: u64::MAX };
     let jobs = (args.jobs(), args.seeds);
     let mut tried = 0;
-    if let Some(mut search) = Search::begin(simulator, &target.anomaly, &target.plan, jobs, budget, &note) {
+    if let Some(mut search) = Search::begin(simulator, &target.anomaly, &target.plan, jobs, budget, &record_plan) {
         search.run();
         tried = search.tried();
     }
@@ -94,19 +100,21 @@ fn shrink_in_simulator(
 }
 
 /// The stored run of the shrunk plan, and the number of runs that reproduced the anomaly.
-struct Shown {
+struct FinalRuns {
     directory: RunDirectory,
     report: RunReport,
     count: u32,
 }
 
-fn try_real(
+/// Shrinks the first starting plan that reproduces the anomaly on real processes. On failure,
+/// prints the error and returns the exit code.
+fn shrink_on_processes(
     args: &ShrinkArgs,
     target: &ShrinkTarget,
     simulated: &[Plan],
     until: Option<Instant>,
-    on_kept: &(dyn Fn(&Plan, u64) + Sync),
-) -> Result<(Found, Shown), ExitCode> {
+    on_accepted: &(dyn Fn(&Plan, u64) + Sync),
+) -> Result<(Found, FinalRuns), ExitCode> {
     let internal = |error: String| failed(&error);
     let plan_dir =
         tempfile::tempdir().map_err(|error| internal(format!("cannot create a temporary directory: {error}")))?;
@@ -122,7 +130,7 @@ fn try_real(
     let mut tried = 0;
     for plan in &starting_plans(target, simulated) {
         tried += 1;
-        let Some(mut search) = Search::begin(&real, anomaly, plan, (1, 1), budget, on_kept) else { continue };
+        let Some(mut search) = Search::begin(&real, anomaly, plan, (1, 1), budget, on_accepted) else { continue };
         search.run();
         let (tried, kept) = (tried + search.tried(), search.kept());
         let (plan, ended) = search.into_plan(anomaly);
@@ -130,8 +138,8 @@ fn try_real(
         // The final runs have no deadline.
         let without_deadline =
             RealProcesses::new(program, counts, None, plan_dir.path().to_owned()).with_at_once(at_once);
-        let shown = store_final_runs(args, target, &without_deadline, &found.plan).map_err(internal)?;
-        return Ok((found, shown));
+        let final_runs = store_final_runs(args, target, &without_deadline, &found.plan).map_err(internal)?;
+        return Ok((found, final_runs));
     }
     match real.broken() {
         Some(reason) => Err(failed(&format!("could not execute the plan on real processes: {reason}"))),
@@ -157,7 +165,7 @@ fn starting_plans(target: &ShrinkTarget, simulated: &[Plan]) -> Vec<Plan> {
     let smallest = before.next();
     let slower = |min_gap_ms: u64| smallest.as_ref().map(|plan| with_more_time(plan, min_gap_ms));
     let slower: Vec<Plan> =
-        SLOWER_MS.into_iter().filter_map(slower).filter(|plan| plan.validate().is_empty()).collect();
+        SLOWED_GAPS_MS.into_iter().filter_map(slower).filter(|plan| plan.validate().is_empty()).collect();
     smallest.into_iter().chain(slower).chain(before).chain([target.plan.clone()]).collect()
 }
 
@@ -168,7 +176,7 @@ fn store_final_runs(
     target: &ShrinkTarget,
     real: &RealProcesses,
     plan: &Plan,
-) -> Result<Shown, String> {
+) -> Result<FinalRuns, String> {
     let output_dir = args.output_dir(target);
     let runs = output_dir.join("runs");
     std::fs::create_dir_all(&runs).map_err(|error| {
@@ -189,9 +197,9 @@ fn store_final_runs(
     for (directory, report) in
         hearsay_checkers::parallel::map(&workers, workers.len() as u64, work).into_iter().flatten()
     {
-        let shows = anomalies_of(&report).iter().any(|found| found.anomaly == target.anomaly);
-        count += u32::from(shows);
-        if shows || last.is_none() {
+        let reproduces = anomalies_of(&report).iter().any(|found| found.anomaly == target.anomaly);
+        count += u32::from(reproduces);
+        if reproduces || last.is_none() {
             last = Some((directory, report));
         }
     }
@@ -200,7 +208,7 @@ fn store_final_runs(
         format!("cannot replay the shrunk plan: {reason}")
     })?;
     report.replay = replay(&file);
-    Ok(Shown { directory: RunDirectory::open(&output_dir), report, count })
+    Ok(FinalRuns { directory: RunDirectory::open(&output_dir), report, count })
 }
 
 fn replay(file: &Path) -> String {

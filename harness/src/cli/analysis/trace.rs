@@ -9,14 +9,14 @@ use hearsay_engine::store::write_whole;
 use hearsay_node::cli::parse_time;
 
 use super::compare;
-use crate::cli::output::{failed, misused, print};
+use crate::cli::output::{failed, print, report_usage_error};
 use crate::cli::paths;
 
 /// The arguments of `hearsay trace`.
 #[derive(Clone, Debug, Args)]
 pub(crate) struct TraceArgs {
     /// A stored run, such as `latest`, or a plan file
-    #[arg(value_name = "RUN", required_unless_present = "compare", conflicts_with = "compare", value_parser = paths::named)]
+    #[arg(value_name = "RUN", required_unless_present = "compare", conflicts_with = "compare", value_parser = paths::resolve_run)]
     run: Option<PathBuf>,
     /// Find the first event in which two runs differ. Each can be a file from `hearsay run --sim
     /// --events`, a stored run or a plan
@@ -54,13 +54,13 @@ pub(crate) fn run(args: &TraceArgs) -> ExitCode {
     let around = args.around.as_deref().map_or(Around::FirstViolation, Around::parse);
     let chart = match chart_of(run, around, (args.at, args.window)) {
         Ok(chart) => chart,
-        Err(error @ ReplayError::Input(_)) => return misused(&error),
+        Err(error @ ReplayError::Input(_)) => return report_usage_error(&error),
         Err(error) => return failed(&error),
     };
     let mut text = render_text(&chart, args.rows);
     if let Some(path) = &args.svg {
         if let Err(error) = write_whole(path, render_svg(&chart).as_bytes()) {
-            return misused(&error);
+            return report_usage_error(&error);
         }
         text.push_str(&format!("\ndiagram: {}\n", path.display()));
     }

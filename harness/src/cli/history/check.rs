@@ -19,7 +19,7 @@ use serde::Serialize;
 use super::input::HistoryArgs;
 use super::models::ModelArgs;
 use super::{check_file, strongest};
-use crate::cli::output::{misused, print_json, print_result};
+use crate::cli::output::{print_json, print_result, report_usage_error};
 use crate::cli::paths;
 
 /// The arguments of `hearsay check`.
@@ -27,7 +27,7 @@ use crate::cli::paths;
 pub(crate) struct CheckArgs {
     /// A run directory such as store/latest, or a history of any system: a file (plain, gzip or zstd), several files (one
     /// per client), a Jepsen store directory, or - for standard input
-    #[arg(value_name = "PATH", required = true, value_parser = paths::named_or_planned)]
+    #[arg(value_name = "PATH", required = true, value_parser = paths::resolve_run_or_its_plan)]
     pub(crate) paths: Vec<PathBuf>,
     #[command(flatten)]
     pub(crate) history: HistoryArgs,
@@ -66,11 +66,11 @@ pub(crate) fn run(args: &CheckArgs) -> ExitCode {
     let is_run = |path: &&PathBuf| path.is_dir() && plain_or_packed(&RunDirectory::open(path).history()).exists();
     let Some(path) = args.paths.iter().find(is_run) else { return check_file::run(args) };
     if args.paths.len() > 1 {
-        return misused(&format!("{} is a complete run\nhelp: check each run separately", path.display()));
+        return report_usage_error(&format!("{} is a complete run\nhelp: check each run separately", path.display()));
     }
-    if args.history.is_any() || args.known.is_some() || args.model_program.is_some() {
+    if args.history.has_flags() || args.known.is_some() || args.model_program.is_some() {
         let history = RunDirectory::open(path).history();
-        return misused(&format!(
+        return report_usage_error(&format!(
             "{}: --format, --map, --time-unit, --keyed, --known and --model-program do not apply to a run directory\n\
              help: check its history instead: {}",
             path.display(),
@@ -78,7 +78,7 @@ pub(crate) fn run(args: &CheckArgs) -> ExitCode {
         ));
     }
     if args.html.is_some() {
-        return misused(&format!(
+        return report_usage_error(&format!(
             "--html does not apply to a run directory\nhelp: use `hearsay report {}`",
             path.display()
         ));
@@ -90,22 +90,23 @@ pub(crate) fn run(args: &CheckArgs) -> ExitCode {
                 let (notes, options, svg) = (&case.history.notes, args.models.options(), args.models.svg.as_deref());
                 strongest::check(&title, notes, &case, &options, svg, args.json)
             }
-            Err(error) => misused(&error),
+            Err(error) => report_usage_error(&error),
         };
     }
-    let judged = match check_run(path, args) {
-        Ok(judged) => judged,
-        Err(error) => return misused(&error),
+    let result = match check_run(path, args) {
+        Ok(result) => result,
+        Err(error) => return report_usage_error(&error),
     };
     if args.json {
-        print_json(&judged);
+        print_json(&result);
     } else {
-        let title = format!("hearsay check {}, commit {}", judged.path, hearsay_engine::COMMIT);
-        print_result(&render_judgement(&title, &judged.notes, &judged.verdicts, &judged.problems, judged.outcome));
+        let title = format!("hearsay check {}, commit {}", result.path, hearsay_engine::COMMIT);
+        print_result(&render_judgement(&title, &result.notes, &result.verdicts, &result.problems, result.outcome));
     }
-    ExitCode::from(judged.exit_code)
+    ExitCode::from(result.exit_code)
 }
 
+/// Loads a stored run, checks its history, and combines the verdicts with its stored problems.
 fn check_run(path: &Path, args: &CheckArgs) -> Result<CheckResult, String> {
     let case = load_case(path).map_err(|error| error.to_string())?;
     let plan = load_plan(path)?;
@@ -118,10 +119,11 @@ fn check_run(path: &Path, args: &CheckArgs) -> Result<CheckResult, String> {
     let mut verdicts = judge_case(&case, &expect, options).map_err(|error| error.to_string())?;
     if let Some(svg) = &args.models.svg {
         // Prefer an unexpected verdict for the diagram.
-        let mut drawn: Vec<&JudgedVerdict> = verdicts.iter().collect();
-        drawn.sort_by_key(|judged| judged.outcome == Outcome::AsExpected);
-        let drawn: Vec<Verdict> = drawn.into_iter().map(|judged| judged.verdict.clone()).collect();
-        strongest::draw(svg, &case, &args.models.options(), &drawn)?;
+        let mut diagram_verdicts: Vec<&JudgedVerdict> = verdicts.iter().collect();
+        diagram_verdicts.sort_by_key(|judged| judged.outcome == Outcome::AsExpected);
+        let diagram_verdicts: Vec<Verdict> =
+            diagram_verdicts.into_iter().map(|judged| judged.verdict.clone()).collect();
+        strongest::draw(svg, &case, &args.models.options(), &diagram_verdicts)?;
     }
     // Keep the run's own problems. Checking again cannot make an ineffective fault take effect.
     let mut problems = Vec::new();
@@ -161,8 +163,8 @@ fn expectations(args: &CheckArgs, case: &Case, plan: Option<&Plan>) -> BTreeMap<
         // A named model is expected to hold unless the plan expects a violation.
         let planned = |name: &String| plan.and_then(|plan| plan.expect.get(name)).copied();
         let asked = |name: &String| planned(name).filter(|expected| *expected != Expectation::Any);
-        let hold = |name: &String| (name.clone(), asked(name).unwrap_or(Expectation::Holds));
-        return args.model.iter().map(hold).collect();
+        let with_expectation = |name: &String| (name.clone(), asked(name).unwrap_or(Expectation::Holds));
+        return args.model.iter().map(with_expectation).collect();
     }
     if let Some(plan) = plan {
         return plan.expect.clone();
@@ -170,9 +172,9 @@ fn expectations(args: &CheckArgs, case: &Case, plan: Option<&Plan>) -> BTreeMap<
     let all = hearsay_checkers::models_of(case).into_iter().map(str::to_owned);
     let expected = |name: String| {
         // A history alone has neither the final state nor the times of faults.
-        let about_the_run = ["convergence", "acknowledged-writes", "availability"].contains(&name.as_str());
+        let needs_run_data = ["convergence", "acknowledged-writes", "availability"].contains(&name.as_str());
         let expectation =
-            if about_the_run && case.final_state.is_none() { Expectation::Any } else { Expectation::Holds };
+            if needs_run_data && case.final_state.is_none() { Expectation::Any } else { Expectation::Holds };
         (name, expectation)
     };
     all.map(expected).collect()
@@ -185,8 +187,8 @@ fn stored_results(path: &Path) -> Result<(Vec<Problem>, Vec<JudgedVerdict>), Str
         load_json(&RunDirectory::open(path).verdict()).map_err(|error| error.to_string())?;
     Ok(match report {
         Some(report) => {
-            let is_kept = |judged: &JudgedVerdict| [RESTARTS, LIMITS].contains(&judged.verdict.checker.as_str());
-            (report.problems, report.verdicts.into_iter().filter(is_kept).collect())
+            let is_reused = |judged: &JudgedVerdict| [RESTARTS, LIMITS].contains(&judged.verdict.checker.as_str());
+            (report.problems, report.verdicts.into_iter().filter(is_reused).collect())
         }
         None => {
             let message = "the run did not finish: it has no verdict.json".to_owned();

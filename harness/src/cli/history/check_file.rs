@@ -1,5 +1,9 @@
 //! `hearsay check FILE`: checks a standalone history against the named models, or against all that
 //! fit it.
+//!
+//! An "own" history is one that Hearsay wrote. A large history is streamed, which means that it is
+//! checked while it is read. A lattice is a set of models ordered by strength, and a linearization
+//! is an order of the operations that a model accepts.
 
 use std::path::Path;
 use std::process::ExitCode;
@@ -24,7 +28,7 @@ use serde::Serialize;
 use super::check::CheckArgs;
 use super::input::{self, Input, Loaded};
 use super::strongest;
-use crate::cli::output::{Verbosity, misused, print_json, print_result, verbosity};
+use crate::cli::output::{Verbosity, print_json, print_result, report_usage_error, verbosity};
 
 /// Hearsay's own histories of at least this size are streamed, if the requested models allow it.
 const STREAM_BYTES_MIN: u64 = 32 << 20;
@@ -83,6 +87,7 @@ fn outcome_of(found: Judgement) -> Outcome {
 }
 
 impl CheckResult {
+    /// Builds the result. `format` is `None` for one of Hearsay's own histories.
     fn new(args: &CheckArgs, format: Option<Format>, notes: Vec<String>, verdicts: Vec<Verdict>) -> CheckResult {
         let found = worst_of(&verdicts);
         let outcome = outcome_of(found);
@@ -110,7 +115,8 @@ impl CheckResult {
         }
     }
 
-    fn show(&self, args: &CheckArgs) -> ExitCode {
+    /// Prints the result as JSON or text, and returns the exit code.
+    fn print_and_exit_code(&self, args: &CheckArgs) -> ExitCode {
         if args.json {
             print_json(self);
             return ExitCode::from(self.exit_code);
@@ -133,19 +139,20 @@ impl CheckResult {
 pub(crate) fn run(args: &CheckArgs) -> ExitCode {
     match check_history(args) {
         Ok(code) => code,
-        Err(error) => misused(&error),
+        Err(error) => report_usage_error(&error),
     }
 }
 
+/// Streams the history if possible, and otherwise loads and checks it.
 fn check_history(args: &CheckArgs) -> Result<ExitCode, String> {
     let mut input = Input::open(&args.paths, &args.history, args.models.memory_bytes())?;
     let streamed = match (input.own_file(), input.single()) {
-        (Some(file), _) => stream_own(args, &input, file)?,
+        (Some(file), _) => stream_own_history(args, &input, file)?,
         (_, Some(file)) => stream_imported(args, &input, file)?,
         _ => None,
     };
-    if let Some(judged) = streamed {
-        return Ok(judged.show(args));
+    if let Some(result) = streamed {
+        return Ok(result.print_and_exit_code(args));
     }
     let mut loaded = input.load(args.known.as_deref())?;
     require_time_unit(args, &input, &loaded)?;
@@ -168,7 +175,7 @@ fn check_history(args: &CheckArgs) -> Result<ExitCode, String> {
         let (options, svg) = (args.models.options(), args.models.svg.as_deref());
         return Ok(strongest::check(&title, &loaded.notes, &loaded.case, &options, svg, args.json));
     }
-    check_loaded(args, &input, loaded, doubt.as_ref()).map(|judged| judged.show(args))
+    check_loaded(args, &input, loaded, doubt.as_ref()).map(|result| result.print_and_exit_code(args))
 }
 
 /// Violations that may be artifacts of a file that a crash cut off.
@@ -197,10 +204,11 @@ impl Doubt {
     }
 }
 
+/// Returns the names of the selected models that the history violates.
 fn violated_models(args: &CheckArgs, input: &Input, case: &Case, options: CheckOptions) -> Result<Vec<String>, String> {
     let verdicts = match &args.model_program {
         Some(command) => vec![judge_by_program(command, case, &options, ProgramLimits::default())?],
-        None if args.model.is_empty() && is_of_lattice(case, &options) => {
+        None if args.model.is_empty() && has_ordered_models(case, &options) => {
             strongest_by(case, || options.clone()).verdicts()
         }
         None => judge(case, &model_names(args, input, case)?, &options).map_err(|error| error.to_string())?,
@@ -254,21 +262,22 @@ pub(crate) fn no_model(case: &Case) -> String {
     )
 }
 
+/// Checks a history that is in memory, and writes the SVG and HTML files that were requested.
 fn check_loaded(args: &CheckArgs, input: &Input, loaded: Loaded, doubt: Option<&Doubt>) -> Result<CheckResult, String> {
     let recorded = || input.read().1;
     let Loaded { mut case, format, notes, .. } = loaded;
     let mut lattice = None;
     let mut verdicts = Vec::new();
     // Collect a model program's linearizations during the check, so that it does not run twice.
-    let by_program = Orders::default();
+    let program_orders = Orders::default();
     if let Some(command) = &args.model_program {
         if case.recording.is_none() {
             case = Case { recording: Some(recorded()?), ..Case::default() };
         }
-        let orders = args.json.then(|| by_program.clone());
+        let orders = args.json.then(|| program_orders.clone());
         let options = CheckOptions { orders, ..args.models.options() };
         verdicts.push(judge_by_program(command, &case, &options, ProgramLimits::default())?);
-    } else if args.model.is_empty() && is_of_lattice(&case, &args.models.options()) {
+    } else if args.model.is_empty() && has_ordered_models(&case, &args.models.options()) {
         let found = strongest_by(&case, || args.models.options());
         verdicts = found.verdicts();
         lattice = Some(found);
@@ -283,35 +292,40 @@ fn check_loaded(args: &CheckArgs, input: &Input, loaded: Loaded, doubt: Option<&
     if let Some(path) = &args.models.svg {
         // Draw the violation that the summary explains.
         let first = lattice.as_ref().and_then(Lattice::clearest_broken);
-        let mut drawn = verdicts.clone();
-        drawn.sort_by_key(|verdict| Some(verdict.checker.as_str()) != first);
-        strongest::draw(path, &case, &args.models.options(), &drawn)?;
+        let mut diagram_verdicts = verdicts.clone();
+        diagram_verdicts.sort_by_key(|verdict| Some(verdict.checker.as_str()) != first);
+        strongest::draw(path, &case, &args.models.options(), &diagram_verdicts)?;
     }
     if let Some(page) = &args.html {
         let read = if case.recording.is_none() { Some(recorded()?) } else { None };
         let recording = case.recording.as_ref().or(read.as_ref()).expect("it was read if it was not there");
         let arguments = std::env::args_os().skip(1).map(|word| shell_word(Path::new(&word)));
-        let again = format!("hearsay {}", arguments.collect::<Vec<_>>().join(" "));
-        write_history_page(page, (&args.paths[0], again), recording, (&verdicts, outcome_of(worst_of(&verdicts))))
-            .map_err(|error| error.to_string())?;
+        let replay_command = format!("hearsay {}", arguments.collect::<Vec<_>>().join(" "));
+        write_history_page(
+            page,
+            (&args.paths[0], replay_command),
+            recording,
+            (&verdicts, outcome_of(worst_of(&verdicts))),
+        )
+        .map_err(|error| error.to_string())?;
     }
     let orders: Vec<Vec<Linearization>> = match args.json {
-        true if args.model_program.is_some() => vec![by_program.take()],
+        true if args.model_program.is_some() => vec![program_orders.take()],
         true => {
             verdicts.iter().map(|verdict| linearizations(&case, &verdict.checker, &args.models.options())).collect()
         }
         false => Vec::new(),
     };
-    let mut judged = CheckResult::new(args, format, notes, verdicts);
-    match &mut judged.verdicts {
+    let mut result = CheckResult::new(args, format, notes, verdicts);
+    match &mut result.verdicts {
         Verdicts::Found(all) => all.iter_mut().zip(orders).for_each(|(entry, order)| entry.linearizations = order),
         Verdicts::Expected(all) => all.iter_mut().zip(orders).for_each(|(entry, order)| entry.linearizations = order),
     }
-    Ok(CheckResult { lattice, ..judged })
+    Ok(CheckResult { lattice, ..result })
 }
 
 /// Whether all models that fit the history belong to one hierarchy of strength.
-pub(crate) fn is_of_lattice(case: &Case, options: &CheckOptions) -> bool {
+pub(crate) fn has_ordered_models(case: &Case, options: &CheckOptions) -> bool {
     if !case.history.operations.is_empty() {
         return true;
     }
@@ -323,7 +337,7 @@ pub(crate) fn is_of_lattice(case: &Case, options: &CheckOptions) -> bool {
 }
 
 /// Whether an option needs the complete history in memory.
-fn needs_whole(args: &CheckArgs) -> bool {
+fn needs_complete_history(args: &CheckArgs) -> bool {
     args.models.strongest
         || args.models.svg.is_some()
         || args.known.is_some()
@@ -333,14 +347,15 @@ fn needs_whole(args: &CheckArgs) -> bool {
 
 /// Checks one of Hearsay's own histories while it is read, if the file is large or memory is
 /// limited. Returns `None` if the history should be loaded instead.
-fn stream_own(args: &CheckArgs, input: &Input, file: &HistoryFile) -> Result<Option<CheckResult>, String> {
+fn stream_own_history(args: &CheckArgs, input: &Input, file: &HistoryFile) -> Result<Option<CheckResult>, String> {
     let input_error = |error: &dyn std::fmt::Display| input.error(error);
     let bytes = file.bytes();
     let needed = bytes.saturating_mul(MEMORY_PER_BYTE);
-    if needs_whole(args) {
+    if needs_complete_history(args) {
         return args.models.check_fits(needed).map(|()| None).map_err(|error| input_error(&error));
     }
-    let is_asked = bytes >= STREAM_BYTES_MIN || needed > args.models.memory_bytes() || args.models.memory.is_some();
+    let should_stream =
+        bytes >= STREAM_BYTES_MIN || needed > args.models.memory_bytes() || args.models.memory.is_some();
     let is_too_large = needed > args.models.options().budget.memory_bytes_max;
     let models: Vec<String> = match args.model.as_slice() {
         [] if is_too_large => REGISTER_MODELS.iter().map(|model| model.name.to_owned()).collect(),
@@ -348,7 +363,7 @@ fn stream_own(args: &CheckArgs, input: &Input, file: &HistoryFile) -> Result<Opt
     };
     // The memory limit is always enforced. Models that cannot be streamed are then `unknown`.
     let is_limited = needed > args.models.memory_bytes();
-    if !is_asked || models.is_empty() || !(is_limited || models.iter().all(|model| stream::can_judge(model))) {
+    if !should_stream || models.is_empty() || !(is_limited || models.iter().all(|model| stream::can_judge(model))) {
         return Ok(None);
     }
     let judged = match judge_jsonl(|| Ok(input::lines(file)), &models, &args.models.options()) {
@@ -377,7 +392,7 @@ fn stream_imported(args: &CheckArgs, input: &Input, file: &HistoryFile) -> Resul
     // the estimate decides.
     let is_measured = matches!(format, Format::Json | Format::Edn | Format::Csv | Format::Log);
     let is_loadable = args.models.memory.is_none() && (is_measured || needed <= args.models.memory_bytes());
-    if needs_whole(args) || (args.models.memory.is_none() && !is_measured) {
+    if needs_complete_history(args) || (args.models.memory.is_none() && !is_measured) {
         let fits = if is_loadable { Ok(()) } else { args.models.check_fits(needed) };
         return fits.map(|()| None).map_err(|error| input.error(&error));
     }

@@ -9,7 +9,7 @@ use hearsay_checkers::export::{ExportFormat, write_recording};
 use hearsay_inputs::default_memory_bytes;
 
 use super::input::{HistoryArgs, Input};
-use crate::cli::output::{failed, misused, print_stderr};
+use crate::cli::output::{failed, print_stderr, report_usage_error};
 
 /// The arguments of `hearsay convert`.
 #[derive(Clone, Debug, Args)]
@@ -46,7 +46,7 @@ pub(crate) fn run(args: &ConvertArgs) -> ExitCode {
     });
     let (notes, recording) = match read {
         Ok(read) => read,
-        Err(error) => return misused(&error),
+        Err(error) => return report_usage_error(&error),
     };
     for note in notes.iter().chain(&recording.notes) {
         print_stderr(&if note.starts_with("warning: ") { note.clone() } else { format!("note: {note}") });

@@ -19,7 +19,7 @@ use crate::cli::paths;
 const READ_BUFFER_BYTES: usize = 1 << 18;
 /// Smaller histories use the general importer. They may have too few operations for a verdict, and
 /// its explanations say what is missing.
-const SMALL_MAX: usize = 1_000;
+const SMALL_HISTORY_OPERATIONS: usize = 1_000;
 /// The maximum size of the file given with `--known`.
 const KNOWN_BYTES_MAX: u64 = 256 << 20;
 
@@ -45,7 +45,7 @@ pub(crate) struct HistoryArgs {
 impl HistoryArgs {
     /// Whether any flag is given. The fast reader for Hearsay's own histories supports none of
     /// them.
-    pub(crate) fn is_any(&self) -> bool {
+    pub(crate) fn has_flags(&self) -> bool {
         self.format.is_some() || self.keyed.is_some() || !self.map.is_empty() || self.time_unit.is_some()
     }
 
@@ -62,11 +62,11 @@ impl HistoryArgs {
 fn format(name: &str) -> Result<Format, String> {
     Format::find(name).ok_or_else(|| {
         let known = Format::ALL.map(Format::name);
-        let instead = hearsay_checkers::nearest(name, known).map_or_else(
+        let suggestion = hearsay_checkers::nearest(name, known).map_or_else(
             || format!("the formats are {}", known.join(", ")),
             |meant| format!("did you mean `{meant}`?"),
         );
-        format!("unknown format `{name}`; {instead}")
+        format!("unknown format `{name}`; {suggestion}")
     })
 }
 
@@ -84,7 +84,7 @@ fn yes_or_no(word: &str) -> Result<bool, String> {
 
 /// The file that a path stands for. A directory of Jepsen's store or of a run stands for its
 /// history.
-fn history_in(path: &Path) -> Result<PathBuf, String> {
+fn resolve_history_file(path: &Path) -> Result<PathBuf, String> {
     let find = |directory: &Path| {
         let names = ["history.jsonl", "history.edn", "history.edn.gz", "history.edn.zst", "history.txt"];
         names.into_iter().map(|name| directory.join(name)).find(|file| plain_or_packed(file).is_file())
@@ -137,19 +137,20 @@ pub(crate) struct Loaded {
 }
 
 impl Input {
+    /// Opens the files at `paths`, which together form one history.
     pub(crate) fn open(paths: &[PathBuf], args: &HistoryArgs, memory_bytes_max: u64) -> Result<Input, String> {
         let settings = args.settings(memory_bytes_max)?;
         let mut files: Vec<(String, HistoryFile)> = Vec::new();
         let mut identities = std::collections::BTreeSet::new();
         for path in paths {
-            let path = history_in(path)?;
+            let path = resolve_history_file(path)?;
             if !identities.insert(path.canonicalize().unwrap_or_else(|_| path.clone())) {
                 return Err(format!("{} is given twice\nhelp: name each file once", path.display()));
             }
             let file = HistoryFile::open(&path, memory_bytes_max / paths.len() as u64)?;
             files.push((path.display().to_string(), file));
         }
-        Ok(Input { files, settings, has_flags: args.is_any() })
+        Ok(Input { files, settings, has_flags: args.has_flags() })
     }
 
     /// The file, if there is only one.
@@ -194,12 +195,12 @@ impl Input {
         let mut notes = self.notes();
         if known.is_none()
             && let Some(file) = self.own_file()
-            && let Some(history) = own(lines(file)).map_err(|error| self.error(&error))?
+            && let Some(history) = read_own_history(lines(file)).map_err(|error| self.error(&error))?
         {
             notes.extend(history.notes.iter().cloned());
             let case = match history.operations.len() {
                 // A few operations get the same explanations as those of any other file.
-                0..SMALL_MAX => Case { recording: Some(self.read().1?), ..Case::default() },
+                0..SMALL_HISTORY_OPERATIONS => Case { recording: Some(self.read().1?), ..Case::default() },
                 _ => Case { history, ..Case::default() },
             };
             return Ok(Loaded { case, format: None, notes, description: Description::default() });
@@ -219,10 +220,10 @@ impl Input {
         let mut recording = recording?;
         self.require_clients(&recording)?;
         if let Some(known) = known {
-            let wrong = |error: &dyn std::fmt::Display| format!("{}: {error}", known.display());
-            let text = read_text(known, KNOWN_BYTES_MAX).map_err(|error| wrong(&error))?;
-            let known = Known::parse(&text).map_err(|error| wrong(&error))?;
-            recording.know(&known).map_err(|error| wrong(&error))?;
+            let known_file_error = |error: &dyn std::fmt::Display| format!("{}: {error}", known.display());
+            let text = read_text(known, KNOWN_BYTES_MAX).map_err(|error| known_file_error(&error))?;
+            let known = Known::parse(&text).map_err(|error| known_file_error(&error))?;
+            recording.know(&known).map_err(|error| known_file_error(&error))?;
         }
         let format = recording.format.expect("a recording from a file has a format");
         notes.push(self.format_note(format, recording.records.len() as u64));
@@ -293,7 +294,7 @@ pub(crate) fn lines(file: &HistoryFile) -> BufReader<HistoryReader<'_>> {
 ///
 /// Returns `None` if the file needs the general importer: it has other data types, or another
 /// program wrote or edited it.
-fn own(lines: impl BufRead) -> Result<Option<History>, ReadError> {
+fn read_own_history(lines: impl BufRead) -> Result<Option<History>, ReadError> {
     // Hearsay's registers start empty. The general importer also recognizes registers that start as
     // 0.
     let may_start_as_zero = |history: &History| {

@@ -14,7 +14,7 @@ use hearsay_inputs::default_memory_bytes;
 use serde::Serialize;
 
 use super::input::{HistoryArgs, Input};
-use crate::cli::output::{misused, print, print_json};
+use crate::cli::output::{print, print_json, report_usage_error};
 
 /// The most characters of a key or value in the table of operations.
 const CELL_CHARS_MAX: usize = 24;
@@ -24,7 +24,7 @@ const FUNCTIONS_MAX: usize = 30;
 #[derive(Clone, Debug, Args)]
 pub(crate) struct InspectArgs {
     /// The history: a file, several files (one per client), a Jepsen store directory, or - for standard input
-    #[arg(value_name = "PATH", required = true, value_parser = crate::cli::paths::named)]
+    #[arg(value_name = "PATH", required = true, value_parser = crate::cli::paths::resolve_run)]
     paths: Vec<PathBuf>,
     #[command(flatten)]
     history: HistoryArgs,
@@ -45,7 +45,7 @@ struct Inspection {
     format: String,
     /// `operations` or `events`.
     records_are: &'static str,
-    mapping: Vec<Mapped>,
+    mapping: Vec<FieldMapping>,
     ignored_fields: Vec<String>,
     times: Option<String>,
     counts: BTreeMap<String, Counts>,
@@ -54,12 +54,14 @@ struct Inspection {
     notes: Vec<String>,
 }
 
+/// A field of the file and the role, such as `process`, that it was assigned.
 #[derive(Debug, Serialize)]
-struct Mapped {
+struct FieldMapping {
     role: &'static str,
     field: String,
 }
 
+/// The number of operations of one function, by outcome. `info` means indeterminate.
 #[derive(Clone, Copy, Debug, Default, Serialize)]
 struct Counts {
     ok: u64,
@@ -85,7 +87,7 @@ struct Operation {
 pub(crate) fn run(args: &InspectArgs) -> ExitCode {
     let input = match Input::open(&args.paths, &args.history, default_memory_bytes()) {
         Ok(input) => input,
-        Err(error) => return misused(&error),
+        Err(error) => return report_usage_error(&error),
     };
     let (description, recording) = input.read();
     let mut inspection = Inspection::new(&description, &input);
@@ -99,7 +101,7 @@ pub(crate) fn run(args: &InspectArgs) -> ExitCode {
     } else if result.is_ok() {
         print_json(&inspection);
     }
-    result.map_or_else(|error| misused(&error), |()| ExitCode::SUCCESS)
+    result.map_or_else(|error| report_usage_error(&error), |()| ExitCode::SUCCESS)
 }
 
 impl Inspection {
@@ -110,7 +112,11 @@ impl Inspection {
         Inspection {
             format: formats.join(", "),
             records_are: if description.has_one_record_per_operation { "operations" } else { "events" },
-            mapping: description.roles.iter().map(|(role, field)| Mapped { role, field: field.clone() }).collect(),
+            mapping: description
+                .roles
+                .iter()
+                .map(|(role, field)| FieldMapping { role, field: field.clone() })
+                .collect(),
             ignored_fields: description.ignored.clone(),
             times: description.times.clone(),
             notes: input.notes().into_iter().chain(description.doubt.clone()).collect(),
@@ -118,6 +124,7 @@ impl Inspection {
         }
     }
 
+    /// Adds the operation counts, the first operations, and the models that fit the history.
     fn add_operations(&mut self, recording: Recording, args: &InspectArgs) -> Result<(), String> {
         let operations = recording.operations().map_err(|error| error.to_string())?;
         for operation in &operations.all {
@@ -145,6 +152,7 @@ impl Inspection {
         Ok(())
     }
 
+    /// Renders the result as text. Unless `is_complete`, only the format and mapping are shown.
     fn render(&self, is_complete: bool) -> String {
         let or_none = |text: String| if text.is_empty() { "none".to_owned() } else { text };
         let records = match self.records_are {

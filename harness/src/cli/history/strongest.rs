@@ -1,4 +1,5 @@
-//! `hearsay check --strongest`, and the diagrams of `--svg`.
+//! `hearsay check --strongest`, which finds the strongest consistency models that a history
+//! satisfies, and the diagrams of `--svg`. The lattice is the set of models ordered by strength.
 
 use std::collections::BTreeMap;
 use std::path::Path;
@@ -8,11 +9,11 @@ use hearsay_checkers::{Case, CheckOptions, Judgement, Verdict, strongest, verdic
 use hearsay_engine::exit::Outcome;
 use serde::Serialize;
 
-use crate::cli::output::{misused, print, print_json};
+use crate::cli::output::{print, print_json, report_usage_error};
 
 /// The result, as `--json` prints it.
 #[derive(Debug, Serialize)]
-struct Found {
+struct JsonOutput {
     strongest: Vec<&'static str>,
     weakest_broken: Vec<&'static str>,
     models: BTreeMap<&'static str, Judgement>,
@@ -33,14 +34,14 @@ pub(crate) fn check(
     if let Some(path) = svg
         && let Err(error) = write(path, &lattice.to_svg())
     {
-        return misused(&error);
+        return report_usage_error(&error);
     }
     let undecided = lattice.standings.iter().all(|standing| standing.judgement == Judgement::Unknown);
     let outcome = if undecided { Outcome::Unknown } else { Outcome::AsExpected };
     if json {
         let models = lattice.standings.iter().map(|standing| (standing.model, standing.judgement)).collect();
         let (strongest, weakest_broken) = (lattice.strongest(), lattice.weakest_broken());
-        print_json(&Found { strongest, weakest_broken, models, exit_code: outcome.exit_code() });
+        print_json(&JsonOutput { strongest, weakest_broken, models, exit_code: outcome.exit_code() });
     } else {
         let notes: String = notes.iter().map(|note| format!("{note}\n")).collect();
         print(&format!("{title}\n{notes}\n{}\n(exit code {})\n", lattice.to_text().trim_end(), outcome.exit_code()));

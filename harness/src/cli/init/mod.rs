@@ -8,7 +8,7 @@ use std::process::ExitCode;
 use clap::Args;
 use hearsay_engine::judge::shell_word;
 
-use super::output::{announce, failed, misused, print};
+use super::output::{announce, failed, print, report_usage_error};
 
 /// A file that `init` writes.
 struct Template {
@@ -48,7 +48,7 @@ pub(super) fn run(args: &InitArgs) -> ExitCode {
     let exists = |name: &&str| directory.join(name).symlink_metadata().is_ok();
     let existing: Vec<&str> = TEMPLATES.iter().map(|template| template.name).filter(exists).collect();
     if !existing.is_empty() {
-        return misused(&format!(
+        return report_usage_error(&format!(
             "{} already contains {}; no files were written\n\
              help: choose a new directory, as in `hearsay init my-test`",
             describe(directory),
@@ -56,7 +56,7 @@ pub(super) fn run(args: &InitArgs) -> ExitCode {
         ));
     }
     if let Err(error) = fs::create_dir_all(directory) {
-        return misused(&format!(
+        return report_usage_error(&format!(
             "cannot create the directory {}: {error}\nhelp: choose a writable location",
             directory.display()
         ));

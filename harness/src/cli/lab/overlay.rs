@@ -1,5 +1,6 @@
-//! `hearsay overlay`: draws and summarizes the gossip overlay of a stored run, a running cluster,
-//! or a simulated mass failure.
+//! `hearsay overlay`: renders and summarizes the gossip overlay (the graph of connections between
+//! nodes) of a stored run, a running cluster, or a simulated mass failure. A `Round` is one
+//! snapshot.
 
 use std::path::PathBuf;
 use std::process::ExitCode;
@@ -9,14 +10,14 @@ use hearsay_core::NodeId;
 use hearsay_lab::overlay::mass_failure;
 use hearsay_lab::overlay::snapshots::{Drawn, Round, choose, draw, stored};
 
-use crate::cli::output::{failed, misused, print};
+use crate::cli::output::{failed, print, report_usage_error};
 use crate::cli::platform;
 
 /// Arguments of `hearsay overlay`.
 #[derive(Args, Debug)]
 pub(crate) struct OverlayArgs {
     /// A stored run or its metrics.jsonl, to plot its overlay over time
-    #[arg(conflicts_with_all = ["config", "nodes", "kill", "seed"], value_parser = crate::cli::paths::named)]
+    #[arg(conflicts_with_all = ["config", "nodes", "kill", "seed"], value_parser = crate::cli::paths::resolve_run)]
     run: Option<PathBuf>,
     /// The configuration file of a node in a running cluster. client.pem and client.key must be in
     /// the same directory as its ca.pem
@@ -42,13 +43,17 @@ pub(crate) struct OverlayArgs {
     svg: PathBuf,
 }
 
+/// Runs the command on the source that the arguments select.
 pub(crate) fn run(args: &OverlayArgs) -> ExitCode {
     if let Some(run) = &args.run {
         return match stored(run) {
-            Ok(rounds) => {
-                show(&format!("hearsay overlay: {}", run.display()), args, &choose(&rounds, args.moments as usize), &[])
-            }
-            Err(error) => misused(&error),
+            Ok(rounds) => render_snapshots(
+                &format!("hearsay overlay: {}", run.display()),
+                args,
+                &choose(&rounds, args.moments as usize),
+                &[],
+            ),
+            Err(error) => report_usage_error(&error),
         };
     }
     if let Some(config) = &args.config {
@@ -56,22 +61,22 @@ pub(crate) fn run(args: &OverlayArgs) -> ExitCode {
             return failed(&error);
         }
         if !(0.0..=3_600.0).contains(&args.every) {
-            return misused(&"--every is out of range\nhelp: use a value from 0 to 3600 seconds");
+            return report_usage_error(&"--every is out of range\nhelp: use a value from 0 to 3600 seconds");
         }
         return match platform::watch_overlay(config, args.moments, args.every) {
-            Ok((rounds, members)) => show(
+            Ok((rounds, members)) => render_snapshots(
                 &format!("hearsay overlay: the cluster of {}", config.display()),
                 args,
                 &rounds.iter().collect::<Vec<_>>(),
                 &members,
             ),
-            Err(error) => misused(&format!("{error:#}")),
+            Err(error) => report_usage_error(&format!("{error:#}")),
         };
     }
-    simulated(args)
+    run_simulation(args)
 }
 
-fn show(title: &str, args: &OverlayArgs, rounds: &[&Round], members: &[NodeId]) -> ExitCode {
+fn render_snapshots(title: &str, args: &OverlayArgs, rounds: &[&Round], members: &[NodeId]) -> ExitCode {
     write(title, args, &draw(rounds, members))
 }
 
@@ -86,9 +91,9 @@ fn write(title: &str, args: &OverlayArgs, Drawn { picture, summary }: &Drawn) ->
     ExitCode::SUCCESS
 }
 
-fn simulated(args: &OverlayArgs) -> ExitCode {
+fn run_simulation(args: &OverlayArgs) -> ExitCode {
     if !(2..=10_000).contains(&args.nodes) || !(0.0..1.0).contains(&args.kill) {
-        return misused(
+        return report_usage_error(
             &"--nodes or --kill is out of range\n\
              help: --nodes must be from 2 to 10000, and --kill at least 0 and less than 1",
         );

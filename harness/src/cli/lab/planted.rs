@@ -41,8 +41,8 @@ pub(crate) struct PlantedArgs {
 pub(crate) fn run(args: &PlantedArgs) -> ExitCode {
     let cases: Vec<&Case> = match args.bugs.as_slice() {
         [] => CASES.iter().collect(),
-        some => {
-            Bug::ALL.into_iter().filter(|bug| some.iter().any(|name| name == bug.name())).filter_map(case).collect()
+        names => {
+            Bug::ALL.into_iter().filter(|bug| names.iter().any(|name| name == bug.name())).filter_map(case).collect()
         }
     };
     let jobs = args.jobs.map_or_else(crate::cli::cores, usize::from);
@@ -50,11 +50,12 @@ pub(crate) fn run(args: &PlantedArgs) -> ExitCode {
         return shrink(args, &cases, jobs);
     }
     match survey::run(&cases, jobs) {
-        Ok(summary) => show(args, &summary, survey::text, summary.exit_code),
+        Ok(summary) => print_survey(args, &summary, survey::text, summary.exit_code),
         Err(error) => failed(&error),
     }
 }
 
+/// Shrinks the failing plan of each bug, with a progress bar.
 fn shrink(args: &PlantedArgs, cases: &[&'static Case], jobs: usize) -> ExitCode {
     let interrupted = match watch_signals(Arc::default()) {
         Ok(interrupted) => interrupted,
@@ -66,12 +67,12 @@ fn shrink(args: &PlantedArgs, cases: &[&'static Case], jobs: usize) -> ExitCode 
     let summary = shrink_survey::run(cases, jobs, args.budget, args.out.as_deref(), &interrupted, on_start, on_end);
     bar.finish_and_clear();
     match summary {
-        Ok(summary) => show(args, &summary, shrink_survey::text, summary.exit_code),
+        Ok(summary) => print_survey(args, &summary, shrink_survey::text, summary.exit_code),
         Err(error) => failed(&error),
     }
 }
 
-fn show<T: Serialize>(args: &PlantedArgs, summary: &T, text: fn(&T) -> String, exit_code: u8) -> ExitCode {
+fn print_survey<T: Serialize>(args: &PlantedArgs, summary: &T, text: fn(&T) -> String, exit_code: u8) -> ExitCode {
     if args.json {
         print_json(summary);
     } else {

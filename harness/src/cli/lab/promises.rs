@@ -24,7 +24,7 @@ use hearsay_workloads::{LEVELS_ALLOWED, Level};
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 
-use crate::cli::output::{announce, failed, misused, print, print_json, print_result, progress_bar};
+use crate::cli::output::{announce, failed, print, print_json, print_result, progress_bar, report_usage_error};
 use crate::cli::store::report::write_reports;
 
 /// The arguments of `hearsay promises`. They mirror the keys of a campaign.
@@ -43,11 +43,11 @@ pub(crate) struct PromisesArgs {
     #[arg(long, value_name = "N", value_parser = clap::value_parser!(u16).range(1..=50))]
     nodes: Option<u16>,
     /// How a read repairs replicas that disagree
-    #[arg(long, default_value = "blocking", value_parser = word::<ReadRepair>(&["blocking", "async", "none"]))]
+    #[arg(long, default_value = "blocking", value_parser = setting_parser::<ReadRepair>(&["blocking", "async", "none"]))]
     read_repair: ReadRepair,
     /// How concurrent writes are resolved: lww (last write wins) or dcc (dotted causal containers,
     /// which keep them as siblings)
-    #[arg(long, default_value = "lww", value_parser = word::<Conflict>(&["lww", "dcc"]))]
+    #[arg(long, default_value = "lww", value_parser = setting_parser::<Conflict>(&["lww", "dcc"]))]
     conflict: Conflict,
     /// Use sloppy quorums: the next nodes on the ring act as fallbacks for unreachable replicas
     #[arg(long)]
@@ -59,7 +59,7 @@ pub(crate) struct PromisesArgs {
     #[arg(long, value_name = "LEVEL", requires = "sloppy", value_parser = read_level)]
     write_primaries: Option<Level>,
     /// Which node stores a hint for an unreachable replica (hinted handoff)
-    #[arg(long, default_value = "none", value_parser = word::<Hints>(&["none", "coordinator"]))]
+    #[arg(long, default_value = "none", value_parser = setting_parser::<Hints>(&["none", "coordinator"]))]
     hints: Hints,
     /// The interval between anti-entropy exchanges. 0s disables them
     #[arg(long, value_name = "TIME", default_value = "2s", value_parser = parse_time)]
@@ -101,11 +101,12 @@ pub(crate) struct PromisesArgs {
 }
 
 /// Returns a parser that accepts one of these values of a node setting.
-fn word<T: DeserializeOwned + Clone + Send + Sync + 'static>(
-    words: &'static [&'static str],
+fn setting_parser<T: DeserializeOwned + Clone + Send + Sync + 'static>(
+    values: &'static [&'static str],
 ) -> impl TypedValueParser<Value = T> {
-    PossibleValuesParser::new(words)
-        .map(|word| serde_json::from_value(word.into()).expect("every possible value is a valid node setting"))
+    PossibleValuesParser::new(values).map(|setting_parser| {
+        serde_json::from_value(setting_parser.into()).expect("every possible value is a valid node setting")
+    })
 }
 
 fn read_level(text: &str) -> Result<Level, String> {
@@ -154,9 +155,9 @@ pub(crate) fn run(args: &PromisesArgs) -> ExitCode {
     }
     let configuration = args.configuration();
     if let Some(problem) = configuration.problem() {
-        return misused(&problem);
+        return report_usage_error(&problem);
     }
-    announce(&about(&configuration));
+    announce(&describe_configuration(&configuration));
     if args.measure {
         return match run_measured(args, &configuration) {
             Ok(outcome) => ExitCode::from(outcome.exit_code()),
@@ -167,12 +168,12 @@ pub(crate) fn run(args: &PromisesArgs) -> ExitCode {
     if args.json {
         print_json(&JsonOutput { outcome: None, promises: &promises });
     } else {
-        print(&promises.iter().map(|promise| row(promise, &promise.reason)).collect::<String>());
+        print(&promises.iter().map(|promise| format_row(promise, &promise.reason)).collect::<String>());
     }
     ExitCode::SUCCESS
 }
 
-fn about(configuration: &Configuration) -> String {
+fn describe_configuration(configuration: &Configuration) -> String {
     let Configuration { nodes, replication, read, write, .. } = configuration;
     let repair = format!("{:?}", configuration.read_repair).to_lowercase();
     format!(
@@ -180,19 +181,20 @@ fn about(configuration: &Configuration) -> String {
     )
 }
 
-fn row(promise: &Promise, text: &str) -> String {
+fn format_row(promise: &Promise, text: &str) -> String {
     format!("  {:<22}  {:<21}  {text}\n", promise.model, promise.standing)
 }
 
 /// A model's measurements, as `--json` prints them.
 #[derive(Serialize)]
-struct Proven<'a> {
+struct ModelJson<'a> {
     #[serde(flatten)]
     measured: &'a Measured,
     /// The directory of a stored run that violates the model.
     counterexample: Option<String>,
 }
 
+/// Tests the guarantees ("promises") in the simulator, and prints the verdicts and counterexamples.
 fn run_measured(args: &PromisesArgs, configuration: &Configuration) -> Result<Outcome, String> {
     let bar = progress_bar(None);
     let measurement = measure(configuration, None, (args.seed, args.seeds), &|| bar.inc(1))?;
@@ -202,14 +204,14 @@ fn run_measured(args: &PromisesArgs, configuration: &Configuration) -> Result<Ou
     let (outcome, Measurement { models, problems }) = (measurement.outcome(), &measurement);
     let run_dir = |model: &Measured| counterexamples.get(model.promise.model).cloned();
     if args.json {
-        let proven = |measured| Proven { measured, counterexample: run_dir(measured) };
-        let promises: Vec<Proven<'_>> = models.iter().map(proven).collect();
+        let to_json = |measured| ModelJson { measured, counterexample: run_dir(measured) };
+        let promises: Vec<ModelJson<'_>> = models.iter().map(to_json).collect();
         print_json(&JsonOutput { outcome: Some(outcome), promises: &promises });
         return Ok(outcome);
     }
     // Models that no run checked belong to another conflict policy.
     for model in models.iter().filter(|model| model.is_judged()) {
-        announce(&row(&model.promise, &evidence(model)));
+        announce(&format_row(&model.promise, &describe_evidence(model)));
     }
     let run_dirs: BTreeSet<&String> = counterexamples.values().collect();
     for run_dir in run_dirs {
@@ -224,7 +226,7 @@ fn run_measured(args: &PromisesArgs, configuration: &Configuration) -> Result<Ou
 }
 
 /// Summarizes a model's verdicts over all runs.
-fn evidence(model: &Measured) -> String {
+fn describe_evidence(model: &Measured) -> String {
     let describe = |Tally { held, violated, unknown }: Tally| {
         let runs = held + violated + unknown;
         let unknown = if unknown > 0 { format!(", unknown in {unknown}") } else { String::new() };
@@ -250,9 +252,9 @@ fn evidence(model: &Measured) -> String {
 /// Shrinks, stores and draws a counterexample for each violated model, and returns its directory by
 /// model. Most models share one, because a violation of a weak model also violates stronger ones.
 fn counterexamples<'m>(args: &PromisesArgs, models: &'m [Measured]) -> Result<BTreeMap<&'m str, String>, String> {
-    let mut shown: BTreeMap<&str, String> = BTreeMap::new();
+    let mut directories: BTreeMap<&str, String> = BTreeMap::new();
     for model in models.iter().rev() {
-        let Some(example) = model.example.as_ref().filter(|_| !shown.contains_key(model.promise.model)) else {
+        let Some(example) = model.example.as_ref().filter(|_| !directories.contains_key(model.promise.model)) else {
             continue;
         };
         let jobs = crate::cli::cores();
@@ -261,10 +263,10 @@ fn counterexamples<'m>(args: &PromisesArgs, models: &'m [Measured]) -> Result<BT
         let (run_dir, broken) = store(&args.store, &plan)?;
         trace::draw(&run_dir, &run_dir.join("messages.svg")).map_err(|error| error.to_string())?;
         for other in models.iter().filter(|other| broken.iter().any(|name| name == other.promise.model)) {
-            shown.entry(other.promise.model).or_insert_with(|| run_dir.display().to_string());
+            directories.entry(other.promise.model).or_insert_with(|| run_dir.display().to_string());
         }
     }
-    Ok(shown)
+    Ok(directories)
 }
 
 /// Simulates a plan and stores the run. Returns its directory and the violated models.

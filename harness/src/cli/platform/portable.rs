@@ -62,6 +62,7 @@ impl fmt::Display for DiskKind {
     }
 }
 
+/// Returns `None`, because this process never runs inside a sandbox.
 pub(crate) fn resume() -> Result<Option<Sandbox>, Infallible> {
     Ok(None)
 }
@@ -82,6 +83,7 @@ pub(crate) fn built_in_clients() -> impl Iterator<Item = (&'static str, &'static
     std::iter::empty()
 }
 
+/// Returns a command that starts this same executable.
 pub(crate) fn own_command() -> Command {
     Command::new(std::env::current_exe().unwrap_or_else(|_| std::env::args_os().next().unwrap_or_default().into()))
 }

@@ -42,16 +42,17 @@ pub(crate) struct ListArgs {
 
 /// Everything that has a name, as `--json` prints it.
 #[derive(Serialize)]
-struct Listed {
-    campaigns: Vec<Named>,
-    checkers: Vec<Named>,
-    faults: Vec<Named>,
-    workloads: Vec<Named>,
-    subjects: Vec<Named>,
+struct Catalog {
+    campaigns: Vec<Entry>,
+    checkers: Vec<Entry>,
+    faults: Vec<Entry>,
+    workloads: Vec<Entry>,
+    subjects: Vec<Entry>,
 }
 
+/// One item of the list, with its name and description.
 #[derive(Serialize)]
-struct Named {
+struct Entry {
     name: &'static str,
     about: String,
     /// The publication that defines a model.
@@ -62,30 +63,31 @@ struct Named {
     keys: BTreeMap<&'static str, &'static str>,
 }
 
-impl Named {
-    fn new(name: &'static str, about: impl Into<String>) -> Named {
-        Named { name, about: about.into(), source: None, keys: BTreeMap::new() }
+impl Entry {
+    fn new(name: &'static str, about: impl Into<String>) -> Entry {
+        Entry { name, about: about.into(), source: None, keys: BTreeMap::new() }
     }
 }
 
-fn listed() -> Listed {
+/// Collects all built-in items.
+fn listed() -> Catalog {
     let checkers = hearsay_checkers::checkers().iter();
-    Listed {
+    Catalog {
         campaigns: hearsay_workloads::campaigns()
             .iter()
-            .map(|&(name, text)| Named::new(name, about(name, text)))
+            .map(|&(name, text)| Entry::new(name, about(name, text)))
             .collect(),
         checkers: checkers
-            .map(|checker| Named { source: Some(checker.source), ..Named::new(checker.name, checker.meaning) })
+            .map(|checker| Entry { source: Some(checker.source), ..Entry::new(checker.name, checker.meaning) })
             .collect(),
         faults: KINDS
             .iter()
-            .map(|kind| Named { keys: kind.keys.iter().copied().collect(), ..Named::new(kind.name, kind.about) })
+            .map(|kind| Entry { keys: kind.keys.iter().copied().collect(), ..Entry::new(kind.name, kind.about) })
             .collect(),
-        workloads: WorkloadSpec::ALL.iter().map(|&(name, meaning)| Named::new(name, meaning)).collect(),
+        workloads: WorkloadSpec::ALL.iter().map(|&(name, meaning)| Entry::new(name, meaning)).collect(),
         subjects: hearsay_workloads::subjects()
             .iter()
-            .map(|&(name, _)| Named::new(name, about_subject(name)))
+            .map(|&(name, _)| Entry::new(name, about_subject(name)))
             .collect(),
     }
 }
@@ -114,7 +116,7 @@ pub(crate) fn run(args: &ListArgs) -> ExitCode {
 }
 
 /// Appends `text` to `first`, wrapped at [`WIDTH`]. Further lines are indented by `indent` columns.
-fn wrapped(first: &str, indent: usize, text: &str) -> String {
+fn wrap_text(first: &str, indent: usize, text: &str) -> String {
     let (mut lines, mut line) = (String::new(), first.to_owned());
     for (index, word) in text.split_whitespace().enumerate() {
         if index > 0 && line.chars().count() + 1 + word.chars().count() > WIDTH {
@@ -129,8 +131,8 @@ fn wrapped(first: &str, indent: usize, text: &str) -> String {
 }
 
 /// A name with its description.
-fn row(name: &str, description: &str) -> String {
-    wrapped(&format!("  {name:<0$} ", DESCRIPTION_COLUMN - 3), DESCRIPTION_COLUMN, description)
+fn format_row(name: &str, description: &str) -> String {
+    wrap_text(&format!("  {name:<0$} ", DESCRIPTION_COLUMN - 3), DESCRIPTION_COLUMN, description)
 }
 
 fn section(title: &str, rows: impl IntoIterator<Item = String>) -> String {
@@ -140,20 +142,20 @@ fn section(title: &str, rows: impl IntoIterator<Item = String>) -> String {
 /// Every fault with its keys.
 fn faults() -> String {
     let fault = |kind: &KindDoc| {
-        let keys: String = kind.keys.iter().map(|(name, meaning)| row(name, meaning)).collect();
-        wrapped(&format!("{}: ", kind.name), 4, kind.about) + &keys
+        let keys: String = kind.keys.iter().map(|(name, meaning)| format_row(name, meaning)).collect();
+        wrap_text(&format!("{}: ", kind.name), 4, kind.about) + &keys
     };
     KINDS.iter().map(fault).collect::<Vec<_>>().join("\n")
 }
 
 /// The overview, or with `all` the complete list.
 fn text(all: bool) -> String {
-    let Listed { campaigns, checkers, faults, workloads, subjects } = listed();
-    let described = |named: &Named| row(named.name, &named.about);
-    let starters = STARTER_CAMPAIGNS.iter().filter_map(|name| campaigns.iter().find(|named| named.name == *name));
+    let Catalog { campaigns, checkers, faults, workloads, subjects } = listed();
+    let described = |entry: &Entry| format_row(entry.name, &entry.about);
+    let starters = STARTER_CAMPAIGNS.iter().filter_map(|name| campaigns.iter().find(|entry| entry.name == *name));
     let mut sections =
         vec![section("Starter campaigns, for Hearsay's own node (hearsay run NAME)", starters.map(described))];
-    let mut by_system: BTreeMap<String, Vec<&Named>> = BTreeMap::new();
+    let mut by_system: BTreeMap<String, Vec<&Entry>> = BTreeMap::new();
     let mut others = Vec::new();
     for campaign in campaigns.iter().filter(|campaign| !STARTER_CAMPAIGNS.contains(&campaign.name)) {
         match system_of(campaign.name) {
@@ -177,8 +179,8 @@ fn text(all: bool) -> String {
         sections.push(if all {
             section(title, entries.iter().map(row_with_details))
         } else {
-            let names: Vec<&str> = entries.iter().map(|named| named.name).collect();
-            section(title, [wrapped("  ", 2, &names.join(", "))])
+            let names: Vec<&str> = entries.iter().map(|entry| entry.name).collect();
+            section(title, [wrap_text("  ", 2, &names.join(", "))])
         });
     }
     if !all {
@@ -192,14 +194,14 @@ fn text(all: bool) -> String {
 }
 
 /// A row that also shows the source of a checker, or the variants of a fault.
-fn row_with_details(named: &Named) -> String {
-    let details = match (named.source, named.name) {
+fn row_with_details(entry: &Entry) -> String {
+    let details = match (entry.source, entry.name) {
         (Some(source), _) => format!("[{source}]"),
         (None, "partition") => format!("shapes: {}", PartitionShape::ALL.map(|shape| shape.to_string()).join(", ")),
         (None, "links") => format!("between: {}", LinkScope::ALL.map(|scope| scope.to_string()).join(", ")),
-        (None, _) => return row(named.name, &named.about),
+        (None, _) => return format_row(entry.name, &entry.about),
     };
-    row(named.name, &named.about) + &row("", &details)
+    format_row(entry.name, &entry.about) + &format_row("", &details)
 }
 
 /// The third-party system that a built-in campaign tests. Subjects such as `redis` and

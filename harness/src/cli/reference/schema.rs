@@ -69,6 +69,7 @@ fn campaign_schema() -> Value {
     schema
 }
 
+/// Returns the schema of a map with these keys. A key and its alias exclude each other.
 fn map_schema(keys: &[KeySpec]) -> Value {
     let mut properties = Map::new();
     let mut exclusions = Vec::new();
@@ -93,6 +94,7 @@ fn map_schema(keys: &[KeySpec]) -> Value {
     schema
 }
 
+/// Returns the schema of one key's value, with its description and default.
 fn key_schema(key: &KeySpec) -> Value {
     let mut schema = shape_schema(&key.shape);
     schema["description"] = match key.omitted {
@@ -107,6 +109,7 @@ fn key_schema(key: &KeySpec) -> Value {
     schema
 }
 
+/// Converts the type (`Shape`) of a value to JSON Schema.
 fn shape_schema(shape: &Shape) -> Value {
     match *shape {
         Shape::Boolean => json!({"type": "boolean"}),

@@ -47,7 +47,7 @@ pub(crate) struct RunArgs {
     #[arg(long = "for", value_name = "TIME", value_parser = parse_time, conflicts_with = "plan")]
     pub(crate) time: Option<Duration>,
     /// Replay a saved plan, or the plan of a stored run such as `latest`
-    #[arg(long, value_name = "FILE", value_parser = paths::named_plan)]
+    #[arg(long, value_name = "FILE", value_parser = paths::resolve_plan)]
     pub(crate) plan: Option<PathBuf>,
     /// The firewall that creates network partitions
     #[arg(long, value_enum, default_value_t)]
@@ -210,7 +210,7 @@ impl RunArgs {
     }
 
     /// Returns the replay command of the campaign, to which a seed is appended.
-    pub(crate) fn again(&self, campaign: &str) -> String {
+    pub(crate) fn replay_prefix(&self, campaign: &str) -> String {
         let word = shell_word(Path::new(campaign));
         let (sim, swarm) = (if self.sim { " --sim" } else { "" }, if self.swarm { " --swarm" } else { "" });
         format!("hearsay run {word}{sim}{swarm}{} --seed", self.plant_option())
@@ -223,7 +223,7 @@ impl RunArgs {
 
     /// The loop over this command's seeds of the campaign, from `first` on.
     pub(crate) fn seed_loop(&self, campaign: &str, first: u64) -> SeedLoop {
-        let mut seed_loop = SeedLoop::new(campaign, self.seed_range(first), self.again(campaign));
+        let mut seed_loop = SeedLoop::new(campaign, self.seed_range(first), self.replay_prefix(campaign));
         seed_loop.time = self.time;
         seed_loop.stop_after = self.stop_after;
         seed_loop.stop_on.clone_from(&self.stop_on);
@@ -233,8 +233,8 @@ impl RunArgs {
     /// An empty tally for this command's runs.
     pub(crate) fn recorder(&self) -> Recorder {
         let campaign = self.campaign.as_deref().unwrap_or_default();
-        let again = self.campaign.as_ref().map(|campaign| self.again(campaign));
-        Recorder::new(campaign, &self.command(campaign), again, self.batch.at_least)
+        let replay_prefix = self.campaign.as_ref().map(|campaign| self.replay_prefix(campaign));
+        Recorder::new(campaign, &self.command(campaign), replay_prefix, self.batch.at_least)
     }
 
     /// Checks that the requested shard contains at least one seed.

@@ -1,4 +1,5 @@
-//! `hearsay run` with several campaigns or with report files.
+//! `hearsay run` with several campaigns or with report files. This is called a batch, and a
+//! [`Night`] holds its results. Each campaign runs in a child process.
 
 use std::process::{Command, ExitCode, Stdio};
 use std::time::Duration;
@@ -15,8 +16,8 @@ use serde_json::Value;
 
 use super::args::RunArgs;
 use crate::cli::output::{
-    Verbosity, announce_wrapped, exit_after, failed, misused, print, print_json, print_summary, print_verbatim,
-    verbosity, verbosity_flag, warn,
+    Verbosity, announce_wrapped, exit_after, failed, print, print_json, print_summary, print_verbatim,
+    report_usage_error, verbosity, verbosity_flag, warn,
 };
 use crate::cli::platform;
 
@@ -47,11 +48,11 @@ fn is_several(args: &RunArgs) -> bool {
 pub(super) fn run(args: &RunArgs) -> ExitCode {
     let several = is_several(args);
     if several && (args.events.is_some() || args.twice) {
-        return misused(&"--events and --twice apply to a single run\nhelp: name only one campaign");
+        return report_usage_error(&"--events and --twice apply to a single run\nhelp: name only one campaign");
     }
     let (chosen, mut outputs) = match prepare(args) {
         Ok(prepared) => prepared,
-        Err(error) => return misused(&error),
+        Err(error) => return report_usage_error(&error),
     };
     let frontend = CommandLine { args, several };
     let Finished { batch, interrupted, bad_usage, printed, .. } =
@@ -95,6 +96,7 @@ fn prepare(args: &RunArgs) -> Result<(Vec<Chosen>, Outputs), BatchError> {
     Ok((chosen, outputs.with_results(results)))
 }
 
+/// Supplies the batch runner with child processes, and prints its progress.
 struct CommandLine<'a> {
     args: &'a RunArgs,
     several: bool,

@@ -62,7 +62,7 @@ impl RunArgs {
                 let sim = if self.sim { " --sim" } else { "" };
                 format!("hearsay run{sim} --plan {}", hearsay_engine::judge::shell_word(Path::new(plan)))
             }
-            None => self.again(campaign).trim_end_matches(" --seed").to_owned(),
+            None => self.replay_prefix(campaign).trim_end_matches(" --seed").to_owned(),
         }
     }
 }

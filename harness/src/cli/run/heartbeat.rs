@@ -52,7 +52,7 @@ impl Heartbeat {
 impl RunArgs {
     /// Starts a heartbeat for a single run. Returns `None` for one seed of many, whose parent
     /// process has the heartbeat.
-    pub(crate) fn heartbeat_alone(&self, campaign: &str) -> Option<Heartbeat> {
+    pub(crate) fn single_run_heartbeat(&self, campaign: &str) -> Option<Heartbeat> {
         let is_one_of_many = self.end_with.is_some() && self.batch.hand_over.is_none();
         (!is_one_of_many).then(|| Heartbeat::new(campaign))
     }

@@ -13,7 +13,7 @@ use serde::Serialize;
 
 use super::args::OutputArgs;
 use super::batch::{batch_text, show};
-use crate::cli::output::{exit_after, misused, print_json, print_summary};
+use crate::cli::output::{exit_after, print_json, print_summary, report_usage_error};
 
 /// The arguments of `hearsay merge`.
 #[derive(Clone, Debug, Args)]
@@ -45,7 +45,7 @@ struct Merged<'a> {
 pub(crate) fn run(args: &MergeArgs) -> ExitCode {
     let mut outputs = match Outputs::open(&args.outputs.paths(), args.json, false) {
         Ok(outputs) => outputs,
-        Err(error) => return misused(&error),
+        Err(error) => return report_usage_error(&error),
     };
     let (mut batch, files) = merge(&args.places, args.shards);
     outputs.mark_known(&mut batch);

@@ -15,7 +15,7 @@ use std::process::ExitCode;
 use hearsay_plan::Plan;
 use hearsay_plan::campaign::{self, Campaign, expects_less};
 
-use super::output::{Verbosity, failed, misused, verbosity, warn};
+use super::output::{Verbosity, failed, report_usage_error, verbosity, warn};
 use super::paths;
 use super::platform::{self, Sandbox};
 
@@ -29,7 +29,7 @@ const RANDOM_SEED_END: u64 = 1_000_000_000;
 pub(super) fn run(args: &RunArgs, inside: Option<Sandbox>) -> ExitCode {
     if let Some(plan) = args.campaign.as_deref().and_then(paths::plan_of_stored_run) {
         if args.seed.is_some() || args.runs_max().is_some() || args.swarm || !args.more.is_empty() {
-            return misused(&format!(
+            return report_usage_error(&format!(
                 "{} is the plan of a single run, so it cannot be combined with --seed, --seeds, --for, \
                  --swarm or other campaigns\n\
                  help: remove those arguments, or name the campaign instead of the run",
@@ -47,7 +47,7 @@ pub(super) fn run(args: &RunArgs, inside: Option<Sandbox>) -> ExitCode {
         hearsay_batch::set_tally_file(path);
     }
     if let Err(error) = args.check_shard() {
-        return misused(&error);
+        return report_usage_error(&error);
     }
     if !args.sim
         && let Err(error) = platform::require_sandbox("a run on real processes")
@@ -57,12 +57,12 @@ pub(super) fn run(args: &RunArgs, inside: Option<Sandbox>) -> ExitCode {
     if inside.is_none() && batch::is_needed(args) {
         return batch::run(args);
     }
-    let plan = match load(args, inside.is_none()) {
+    let plan = match load_plan(args, inside.is_none()) {
         Ok(plan) => args.plant(plan),
-        Err(error) => return misused(&error),
+        Err(error) => return report_usage_error(&error),
     };
     if let (true, Err(reason)) = (args.sim, plan.can_be_simulated()) {
-        return misused(&format!("{reason}\nhelp: remove --sim to run on real processes"));
+        return report_usage_error(&format!("{reason}\nhelp: remove --sim to run on real processes"));
     }
     if args.sim {
         return simulated::run(args, &plan);
@@ -72,18 +72,18 @@ pub(super) fn run(args: &RunArgs, inside: Option<Sandbox>) -> ExitCode {
 
 /// Loads the plan file or generates the campaign's plan. Without `--seed`, each call uses a new
 /// random seed.
-fn load(args: &RunArgs, is_first: bool) -> Result<Plan, String> {
+fn load_plan(args: &RunArgs, is_outside_sandbox: bool) -> Result<Plan, String> {
     if let Some(path) = &args.plan {
         return Plan::load(path).map_err(|error| error.to_string());
     }
     let name = args.campaign.as_deref().expect("clap requires a campaign or a plan");
     let campaign = campaign::load(name).map_err(|error| error.to_string())?;
-    if is_first && args.end_with.is_none() {
+    if is_outside_sandbox && args.end_with.is_none() {
         campaign.warnings.iter().for_each(|warning| warn(warning));
     }
     // Warn only once across the processes of a run. Shipped campaigns are deliberately narrow.
-    let is_own = hearsay_workloads::campaign(name).is_none();
-    if is_own && is_first && args.end_with.is_none() && verbosity() != Verbosity::Quiet {
+    let is_user_campaign = hearsay_workloads::campaign(name).is_none();
+    if is_user_campaign && is_outside_sandbox && args.end_with.is_none() && verbosity() != Verbosity::Quiet {
         warn_about_unchecked_guarantees(name, &campaign);
     }
     Ok(args.plan_of(&campaign, args.seed.unwrap_or_else(random_seed)))
@@ -91,11 +91,12 @@ fn load(args: &RunArgs, is_first: bool) -> Result<Plan, String> {
 
 /// Warns about guarantees of the cluster that the campaign does not require.
 fn warn_about_unchecked_guarantees(name: &str, campaign: &Campaign) {
-    let less = expects_less(campaign);
-    if less.is_empty() {
+    let unchecked = expects_less(campaign);
+    if unchecked.is_empty() {
         return;
     }
-    let guarantees: String = less.iter().map(|promise| format!("  {}: {}\n", promise.model, promise.reason)).collect();
+    let guarantees: String =
+        unchecked.iter().map(|promise| format!("  {}: {}\n", promise.model, promise.reason)).collect();
     warn(&format!(
         "{name} does not require every guarantee of its cluster configuration:\n{guarantees}\
          help: set these checkers to `holds` under `expect`, or remove `expect` to require all guarantees"

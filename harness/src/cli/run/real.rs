@@ -20,8 +20,8 @@ use hearsay_sandbox::{Sandbox, execute};
 use super::args::RunArgs;
 use super::heartbeat::Heartbeat;
 use crate::cli::output::{
-    Verbosity, announce_wrapped, exit_after, failed, misused, print_json, print_report, print_summary, verbosity,
-    verbosity_flag,
+    Verbosity, announce_wrapped, exit_after, failed, print_json, print_report, print_summary, report_usage_error,
+    verbosity, verbosity_flag,
 };
 use crate::cli::platform;
 use crate::cli::store::report::write_reports;
@@ -30,10 +30,10 @@ use crate::cli::store::report::write_reports;
 /// `inside`.
 pub(super) fn run(args: &RunArgs, plan: &Plan, inside: Option<Sandbox>) -> ExitCode {
     if let Some(missing) = plan.subject.as_ref().and_then(hearsay_subjects::missing) {
-        return misused(&missing);
+        return report_usage_error(&missing);
     }
     if let Err(error) = fits_processes(plan) {
-        return misused(&error);
+        return report_usage_error(&error);
     }
     if args.runs_max().is_some() {
         return run_seeds(args, plan.seed);
@@ -57,6 +57,7 @@ pub(super) fn run(args: &RunArgs, plan: &Plan, inside: Option<Sandbox>) -> ExitC
     }
 }
 
+/// Executes the plan inside the sandbox, checks the history, and stores and prints the report.
 fn run_inside(args: &RunArgs, plan: &Plan, sandbox: &Sandbox) -> ExitCode {
     announce_wrapped(&format!("{}\n{}\n", header(&plan.campaign, plan.seed, hearsay_engine::COMMIT), about(plan)));
     let directory = match make_directory(&args.store, plan) {
@@ -78,7 +79,7 @@ fn run_inside(args: &RunArgs, plan: &Plan, sandbox: &Sandbox) -> ExitCode {
         Err(error) => return failed(&format!("cannot start the async runtime: {error}")),
     };
     let progress = if verbosity() == Verbosity::Quiet { Progress::silent() } else { Progress::new() };
-    let _heartbeat = args.heartbeat_alone(&plan.campaign);
+    let _heartbeat = args.single_run_heartbeat(&plan.campaign);
     let mut outcome = runtime.block_on(async {
         match plan.subject {
             Some(_) => hearsay_subjects::execute(plan, &directory, args.firewall, args.disks, sandbox, &progress).await,
@@ -103,6 +104,7 @@ fn run_inside(args: &RunArgs, plan: &Plan, sandbox: &Sandbox) -> ExitCode {
     if stored.is_ok() { exit_code } else { exit_after(stored, report.outcome) }
 }
 
+/// Writes the reports. The nodes' data is deleted if the run passed, unless `--keep-data` is given.
 fn store_results(
     (args, plan): (&RunArgs, &Plan),
     directory: &RunDirectory,

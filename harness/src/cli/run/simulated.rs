@@ -23,8 +23,8 @@ use serde::Serialize;
 use super::args::RunArgs;
 use super::heartbeat::Heartbeat;
 use crate::cli::output::{
-    Verbosity, announce, announce_wrapped, exit_after, failed, misused, print_json, print_report, print_summary,
-    progress_bar, verbosity,
+    Verbosity, announce, announce_wrapped, exit_after, failed, print_json, print_report, print_summary, progress_bar,
+    report_usage_error, verbosity,
 };
 use crate::cli::store::report::write_reports;
 
@@ -33,28 +33,29 @@ pub(crate) fn run(args: &RunArgs, plan: &Plan) -> ExitCode {
     match (args.runs_max(), &args.campaign) {
         (Some(_), Some(name)) => match campaign::load(name) {
             Ok(campaign) => run_many(args, name, &campaign, plan.seed),
-            Err(error) => misused(&error),
+            Err(error) => report_usage_error(&error),
         },
         _ => run_one(args, plan),
     }
 }
 
+/// Simulates one plan, and stores and prints its report.
 fn run_one(args: &RunArgs, plan: &Plan) -> ExitCode {
     announce_wrapped(&format!(
         "{}\n{}\n",
         simulated_header(&plan.campaign, plan.seed, hearsay_engine::COMMIT),
         about(plan)
     ));
-    let directory = match make_run(&args.store, plan) {
+    let directory = match create_run_directory(&args.store, plan) {
         Ok(directory) => directory,
         Err(error) => return failed(&error),
     };
-    if let Err(error) = end_when_interrupted(args, plan) {
+    if let Err(error) = exit_on_signal(args, plan) {
         return failed(&error);
     }
     // Start this thread after the signals are blocked, so that it inherits the mask.
-    let _heartbeat = args.heartbeat_alone(&plan.campaign);
-    let simulated = match simulate_watched(args, plan, &directory) {
+    let _heartbeat = args.single_run_heartbeat(&plan.campaign);
+    let simulated = match simulate_with_options(args, plan, &directory) {
         Ok(simulated) => simulated,
         Err(error) => return failed(&error),
     };
@@ -77,7 +78,7 @@ fn run_one(args: &RunArgs, plan: &Plan) -> ExitCode {
 
 /// Exits the process at the first signal. A simulation needs no cleanup, and a partial one is not
 /// worth checking, because its plan replays exactly.
-fn end_when_interrupted(args: &RunArgs, plan: &Plan) -> Result<(), BatchError> {
+fn exit_on_signal(args: &RunArgs, plan: &Plan) -> Result<(), BatchError> {
     #[derive(Serialize)]
     struct Interrupted {
         campaign: String,
@@ -110,7 +111,7 @@ fn end_when_interrupted(args: &RunArgs, plan: &Plan) -> Result<(), BatchError> {
 
 /// Simulates the plan once, twice in parallel with `--twice`, or while recording events with
 /// `--events`.
-fn simulate_watched(args: &RunArgs, plan: &Plan, directory: &RunDirectory) -> Result<Simulated, String> {
+fn simulate_with_options(args: &RunArgs, plan: &Plan, directory: &RunDirectory) -> Result<Simulated, String> {
     let settings = Settings::default();
     if args.twice {
         let ([first, second], difference) = run_both((plan, settings), (plan, settings));
@@ -135,9 +136,9 @@ fn simulate_watched(args: &RunArgs, plan: &Plan, directory: &RunDirectory) -> Re
 
 /// Makes the outcome `unknown` if the run missed a coverage probe.
 fn require_marks(report: &mut RunReport) {
-    let never = never_hit(&report.marks).len();
-    if never > 0 {
-        let message = format!("{never} coverage probes were never hit; --verbose lists them");
+    let missed_probes = never_hit(&report.marks).len();
+    if missed_probes > 0 {
+        let message = format!("{missed_probes} coverage probes were never hit; --verbose lists them");
         report.problems.push(Problem { kind: ProblemKind::MarksNotHit, message });
         report.outcome = outcome_of(&report.verdicts, &report.problems);
         report.exit_code = report.outcome.exit_code();
@@ -146,15 +147,16 @@ fn require_marks(report: &mut RunReport) {
 
 /// Stores a run and records its directory in the report.
 fn store_run(args: &RunArgs, plan: &Plan, simulated: &Simulated, report: &mut RunReport) -> Result<(), String> {
-    write_run((args, plan), &make_run(&args.store, plan)?, simulated, report)
+    write_run((args, plan), &create_run_directory(&args.store, plan)?, simulated, report)
 }
 
-fn make_run(store: &Path, plan: &Plan) -> Result<RunDirectory, String> {
+fn create_run_directory(store: &Path, plan: &Plan) -> Result<RunDirectory, String> {
     let directory = make_directory(store, plan).map_err(|error| error.to_string())?;
     plan.save(&directory.plan()).map_err(|error| error.to_string())?;
     Ok(directory)
 }
 
+/// Writes a run's files and reports, and sets the report's directory and replay command.
 fn write_run(
     (args, plan): (&RunArgs, &Plan),
     directory: &RunDirectory,
@@ -170,6 +172,7 @@ fn write_run(
     written.map_err(|error| error.to_string())
 }
 
+/// Simulates the seeds from `first` on in parallel, and prints one summary.
 fn run_many(args: &RunArgs, name: &str, campaign: &Campaign, first: u64) -> ExitCode {
     let seed_loop = args.seed_loop(name, first);
     let count = seed_loop.seeds.count();

@@ -14,6 +14,7 @@ pub(crate) fn run(args: &BenchArgs) -> ExitCode {
     exit_code(bench::run(args))
 }
 
+/// Runs one benchmark in a sandbox, which is created first unless this process is already `inside`.
 pub(crate) fn run_inside(args: &BenchInsideArgs, inside: Option<Sandbox>) -> ExitCode {
     let enter = || {
         platform::exit_with_parent(nix::unistd::getppid().as_raw())?;

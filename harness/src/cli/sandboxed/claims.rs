@@ -9,7 +9,7 @@ use hearsay_engine::exit::Outcome;
 use hearsay_lab::claims::{CLAIMS, Measured, Options};
 use serde::Serialize;
 
-use crate::cli::output::{failed, misused, print, print_json};
+use crate::cli::output::{failed, print, print_json, report_usage_error};
 
 /// Arguments of `hearsay claims`.
 #[derive(Args, Debug)]
@@ -58,16 +58,17 @@ fn number(text: &str) -> Result<u8, String> {
 
 /// Raw figures, as `--json` prints them.
 #[derive(Serialize)]
-struct Raw<'a> {
+struct MeasurementsJson<'a> {
     claim: u8,
     title: &'a str,
     #[serde(flatten)]
     measured: &'a Measured,
 }
 
+/// Measures the selected claims. The exit code is 1 if a measurement contradicts a claim.
 pub(crate) fn run(args: &ClaimsArgs) -> ExitCode {
     if args.trials < 2 || args.nodes < 100 || args.nodes > 10_000 {
-        return misused(
+        return report_usage_error(
             &"--trials or --nodes is out of range\n\
              help: --trials must be at least 2, and --nodes from 100 to 10000",
         );
@@ -86,7 +87,7 @@ pub(crate) fn run(args: &ClaimsArgs) -> ExitCode {
         store: args.store.clone(),
         plant,
     };
-    let mut agree = true;
+    let mut all_agree = true;
     for claim in CLAIMS.iter().filter(|claim| args.claims.is_empty() || args.claims.contains(&claim.number)) {
         if !args.json {
             print(&format!("{}. {}\n\n", claim.number, claim.sentence));
@@ -96,13 +97,17 @@ pub(crate) fn run(args: &ClaimsArgs) -> ExitCode {
             Err(error) => return failed(&format!("claim {}: {error}", claim.number)),
         };
         for section in sections {
-            agree &= section.agrees();
+            all_agree &= section.agrees();
             if !args.json {
                 print(&format!("{section}\n\n"));
                 continue;
             }
             if !section.measured.rows.is_empty() {
-                print_json(&Raw { claim: claim.number, title: &section.title, measured: &section.measured });
+                print_json(&MeasurementsJson {
+                    claim: claim.number,
+                    title: &section.title,
+                    measured: &section.measured,
+                });
             }
             section.figures.iter().for_each(print_json);
         }
@@ -110,5 +115,5 @@ pub(crate) fn run(args: &ClaimsArgs) -> ExitCode {
     if let (Some(path), false) = (&args.svg, args.json) {
         print(&format!("diagram: {}\n", path.display()));
     }
-    ExitCode::from(if agree { Outcome::AsExpected } else { Outcome::Violation }.exit_code())
+    ExitCode::from(if all_agree { Outcome::AsExpected } else { Outcome::Violation }.exit_code())
 }

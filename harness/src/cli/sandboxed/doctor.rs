@@ -35,13 +35,13 @@ struct Findings {
 /// Prints the checks. The exit code is 70 if a run would be impossible.
 pub(crate) fn run(args: &DoctorArgs) -> ExitCode {
     let checks = examine(Needs { nodes: args.nodes, firewall: FirewallKind::default(), disks: DiskKind::default() });
-    let hindered = checks.iter().any(|check| check.hinders());
+    let has_blocker = checks.iter().any(|check| check.hinders());
     if args.json {
-        print_json(&Findings { nodes: args.nodes, fit: !hindered, checks });
+        print_json(&Findings { nodes: args.nodes, fit: !has_blocker, checks });
     } else {
         for check in &checks {
             print(&format!("{check}\n"));
         }
     }
-    ExitCode::from(if hindered { Outcome::HarnessFailed.exit_code() } else { 0 })
+    ExitCode::from(if has_blocker { Outcome::HarnessFailed.exit_code() } else { 0 })
 }

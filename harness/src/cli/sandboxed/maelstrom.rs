@@ -17,7 +17,7 @@ use hearsay_plan::campaign::PROCESSES_MAX;
 use hearsay_sandbox::Sandbox;
 use hearsay_workloads::MaelstromWorkload;
 
-use crate::cli::output::{announce, misused, print_stderr, warn};
+use crate::cli::output::{announce, print_stderr, report_usage_error, warn};
 use crate::cli::{Cli, Command, run};
 
 const DEFAULT_NODE_COUNT: u16 = 5;
@@ -136,7 +136,9 @@ enum Nemesis {
 }
 
 impl Nemesis {
-    fn kind(self, nodes: u16) -> &'static str {
+    /// Returns the start of the fault's YAML entry. The caller adds the duration and the closing
+    /// brace.
+    fn yaml_prefix(self, nodes: u16) -> &'static str {
         match self {
             Nemesis::Partition if nodes > 2 => "partition: {shapes: [isolate-one, random-halves, majorities-ring]",
             Nemesis::Partition => "partition: {shapes: [isolate-one]",
@@ -182,7 +184,7 @@ pub(crate) fn run(args: &MaelstromArgs, inside: Option<Sandbox>) -> ExitCode {
     let is_outside = inside.is_none();
     let campaign = match test.write_campaign(is_outside) {
         Ok(campaign) => campaign,
-        Err(error) => return misused(&error),
+        Err(error) => return report_usage_error(&error),
     };
     let (path, store) = (campaign.display().to_string(), test.store.display().to_string());
     let mut arguments = vec!["hearsay".to_owned(), "run".to_owned(), path.clone(), "--store".to_owned(), store];
@@ -261,9 +263,9 @@ impl TestArgs {
         requested_ms.min(self.time_limit * 1_000 / (self.nemesis.len() as u32 + 1))
     }
 
-    /// Returns the path of the campaign file, whose name is a hash of its contents. If `writes` is
-    /// set, also writes that file and the subject file.
-    fn write_campaign(&self, writes: bool) -> Result<PathBuf, String> {
+    /// Returns the path of the campaign file, whose name is a hash of its contents. If
+    /// `should_write` is set, also writes that file and the subject file.
+    fn write_campaign(&self, should_write: bool) -> Result<PathBuf, String> {
         let workload = self.workload();
         if let Some(count) = self.node_count.filter(|&count| count != self.node_count()) {
             return Err(format!(
@@ -290,7 +292,7 @@ impl TestArgs {
         let directory = self.store.join(&name);
         let nodes_file = format!("nodes-{hash:08x}.yaml");
         let path = directory.join(format!("campaign-{hash:08x}.yaml"));
-        if writes {
+        if should_write {
             let failed = |error: std::io::Error| format!("cannot write {}: {error}", path.display());
             fs::create_dir_all(&directory).map_err(failed)?;
             fs::write(directory.join(&nodes_file), nodes).map_err(failed)?;
@@ -303,7 +305,7 @@ impl TestArgs {
     fn subject(&self) -> Result<String, String> {
         let working_directory =
             std::env::current_dir().map_err(|error| format!("cannot determine the current directory: {error}"))?;
-        let bin = program(&self.bin)?;
+        let bin = resolve_program(&self.bin)?;
         let arguments: Vec<&str> =
             [bin.as_str()].into_iter().chain(self.arguments.iter().map(String::as_str)).collect();
         let name = self.bin.file_stem().unwrap_or_default().to_string_lossy().to_lowercase();
@@ -328,6 +330,7 @@ impl TestArgs {
         ))
     }
 
+    /// Returns the contents of the campaign file. `nodes_file` is the name of the subject file.
     fn campaign(&self, name: &str, workload: MaelstromWorkload, nodes_file: &str) -> String {
         use MaelstromWorkload as W;
         let clients = match self.concurrency {
@@ -396,14 +399,15 @@ impl TestArgs {
         }
         let mean_ms = self.nemesis_interval_ms();
         let span = format!("[{}ms, {}ms]", (mean_ms / 2).max(100), (mean_ms + mean_ms / 2).max(100));
-        let kind =
-            |nemesis: &Nemesis| format!("    - {}, for: {span}, at_least: 1}}\n", nemesis.kind(self.node_count()));
-        format!("faults:\n  between: {span}\n  kinds:\n{}", self.nemesis.iter().map(kind).collect::<String>())
+        let format_fault = |nemesis: &Nemesis| {
+            format!("    - {}, for: {span}, at_least: 1}}\n", nemesis.yaml_prefix(self.node_count()))
+        };
+        format!("faults:\n  between: {span}\n  kinds:\n{}", self.nemesis.iter().map(format_fault).collect::<String>())
     }
 }
 
 /// Returns the node program as a path that does not depend on the working directory.
-fn program(bin: &Path) -> Result<String, String> {
+fn resolve_program(bin: &Path) -> Result<String, String> {
     let shown = bin.display();
     let Ok(metadata) = fs::metadata(bin) else {
         // A name without a directory is looked up in `PATH` when the node starts.

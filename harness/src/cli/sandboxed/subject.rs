@@ -1,4 +1,5 @@
-//! `hearsay subject check`: starts a subject and checks that every node serves requests.
+//! `hearsay subject check`: starts a subject (a system under test) and checks that every node
+//! serves requests.
 
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
@@ -11,7 +12,7 @@ use hearsay_node::cli::parse_time;
 use hearsay_plan::{Plan, campaign, make_plan};
 use hearsay_sandbox::Sandbox;
 
-use crate::cli::output::{failed, misused, print_error, print_result};
+use crate::cli::output::{failed, print_error, print_result, report_usage_error};
 
 /// The arguments of `hearsay subject`.
 #[derive(Debug, Args)]
@@ -39,17 +40,17 @@ pub(crate) fn run(args: &SubjectArgs, inside: Option<Sandbox>) -> ExitCode {
     let plan = match loaded.map(|campaign| make_plan(&campaign, 1)) {
         Ok(plan) if plan.subject.is_some() => plan,
         Ok(_) => {
-            return misused(&format!(
+            return report_usage_error(&format!(
                 "{} does not describe a subject\n\
              help: name a subject file or a built-in subject; `hearsay init` writes an example",
                 name.display()
             ));
         }
-        Err(error) => return misused(&error),
+        Err(error) => return report_usage_error(&error),
     };
     let subject = plan.subject.as_ref().expect("the plan has a subject");
     if let Some(missing) = hearsay_subjects::missing(subject) {
-        return misused(&missing);
+        return report_usage_error(&missing);
     }
     match inside {
         Some(sandbox) => check(name, &plan, &sandbox, *wait),
@@ -60,6 +61,7 @@ pub(crate) fn run(args: &SubjectArgs, inside: Option<Sandbox>) -> ExitCode {
     }
 }
 
+/// Starts the subject in the sandbox, and reports success or the key of its file that is at fault.
 fn check(name: &Path, plan: &Plan, sandbox: &Sandbox, wait: Duration) -> ExitCode {
     let subject = plan.subject.as_ref().expect("the caller checked that the plan has a subject");
     let directory = match RunDirectory::create(&sandbox.scratch().join("check"), &plan.campaign, "check", 1) {
@@ -71,7 +73,7 @@ fn check(name: &Path, plan: &Plan, sandbox: &Sandbox, wait: Duration) -> ExitCod
         Err(error) => return failed(&format!("cannot start the async runtime: {error}")),
     };
     match runtime.block_on(hearsay_subjects::check(plan, &directory, sandbox, wait)) {
-        Ok(took) => {
+        Ok(startup_time) => {
             let version =
                 hearsay_subjects::version(subject).map_or_else(String::new, |version| format!(" ({version})"));
             let nodes = match plan.cluster.members.len() {
@@ -81,13 +83,13 @@ fn check(name: &Path, plan: &Plan, sandbox: &Sandbox, wait: Duration) -> ExitCod
             print_result(&format!(
                 "{}{version} works: {nodes} became ready in {:.1} s, and each served a write and a read.\n",
                 subject.name,
-                took.as_secs_f64()
+                startup_time.as_secs_f64()
             ));
             ExitCode::SUCCESS
         }
-        Err(trouble) => {
-            let line = line_of(name, trouble.key).map_or_else(String::new, |line| format!(":{line}"));
-            print_error(&format!("{}{line}: `{}`: {trouble}", name.display(), trouble.key));
+        Err(problem) => {
+            let line = line_of(name, problem.key).map_or_else(String::new, |line| format!(":{line}"));
+            print_error(&format!("{}{line}: `{}`: {problem}", name.display(), problem.key));
             ExitCode::from(Outcome::Violation.exit_code())
         }
     }

@@ -9,14 +9,14 @@ use hearsay_engine::store::{RunDirectory, StoreError, plain_or_packed, write_who
 use hearsay_plan::Plan;
 use hearsay_runs::{RunsError, page_of};
 
-use crate::cli::output::{failed, misused, print, warn};
+use crate::cli::output::{failed, print, report_usage_error, warn};
 use crate::cli::paths;
 
 /// The arguments of `hearsay report`.
 #[derive(Clone, Debug, Args)]
 pub(crate) struct ReportArgs {
     /// Stored runs, such as `latest`
-    #[arg(value_name = "RUN", required = true, value_parser = paths::named_or_planned)]
+    #[arg(value_name = "RUN", required = true, value_parser = paths::resolve_run_or_its_plan)]
     runs: Vec<PathBuf>,
     /// Write the report of a single run to this file. The default is report.html in each run's
     /// directory
@@ -27,16 +27,18 @@ pub(crate) struct ReportArgs {
 /// Regenerates the HTML pages and prints their paths.
 pub(crate) fn run(args: &ReportArgs) -> ExitCode {
     if args.out.is_some() && args.runs.len() > 1 {
-        return misused(&"--out can hold the report of only one run\nhelp: name a single run, or remove --out");
+        return report_usage_error(
+            &"--out can hold the report of only one run\nhelp: name a single run, or remove --out",
+        );
     }
     for path in &args.runs {
         let run = RunDirectory::open(path);
         if !plain_or_packed(&run.history()).exists() && !run.verdict().exists() {
-            return misused(&format!("{}: {}", path.display(), paths::not_a_run_error(path)));
+            return report_usage_error(&format!("{}: {}", path.display(), paths::not_a_run_error(path)));
         }
         let html = match page_of(&run) {
             Ok(html) => html,
-            Err(error) => return misused(&error),
+            Err(error) => return report_usage_error(&error),
         };
         let file = args.out.clone().unwrap_or_else(|| run.page());
         if let Err(error) = write_whole(&file, html.as_bytes()) {

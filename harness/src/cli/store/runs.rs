@@ -5,7 +5,7 @@ use std::process::ExitCode;
 use clap::Args;
 use hearsay_runs::{prune, stored};
 
-use crate::cli::output::{failed, misused, print, print_json};
+use crate::cli::output::{failed, print, print_json, report_usage_error};
 use crate::cli::paths::StoreArgs;
 
 /// The arguments of `hearsay runs`.
@@ -34,7 +34,7 @@ pub(crate) struct RunsArgs {
 pub(crate) fn run(args: &RunsArgs) -> ExitCode {
     let mut selected = match stored(args.store.path()) {
         Ok(all) => all,
-        Err(error) => return misused(&error),
+        Err(error) => return report_usage_error(&error),
     };
     selected.retain(|run| {
         args.campaign.as_ref().is_none_or(|name| *name == run.campaign) && (!args.failures || run.is_failure())

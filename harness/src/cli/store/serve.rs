@@ -5,7 +5,7 @@ use std::process::ExitCode;
 use clap::Args;
 use hearsay_runs::{RunsError, serve};
 
-use crate::cli::output::{announce, failed, misused};
+use crate::cli::output::{announce, failed, report_usage_error};
 use crate::cli::paths::StoreArgs;
 
 /// The arguments of `hearsay serve`.
@@ -26,7 +26,7 @@ pub(crate) fn run(args: &ServeArgs) -> ExitCode {
     };
     match serve(store, args.port, on_ready) {
         Ok(()) => ExitCode::SUCCESS,
-        Err(error @ (RunsError::ReadStore(..) | RunsError::Listen(..))) => misused(&error),
+        Err(error @ (RunsError::ReadStore(..) | RunsError::Listen(..))) => report_usage_error(&error),
         Err(error) => failed(&error),
     }
 }

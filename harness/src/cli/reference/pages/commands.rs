@@ -17,6 +17,7 @@ A build with `--features planted-bugs` also has the command `hearsay planted` an
 
 ";
 
+/// Renders the page.
 pub(super) fn page() -> String {
     let mut root = Cli::command();
     root.build();
@@ -32,7 +33,7 @@ pub(super) fn page() -> String {
     text += "## Global options\n\n";
     text += &arguments(root.get_arguments());
     for command in subcommands(&root) {
-        text += &section(command, "hearsay");
+        text += &render_command(command, "hearsay");
     }
     text
 }
@@ -43,7 +44,8 @@ fn subcommands(command: &Command) -> impl Iterator<Item = &Command> {
     command.get_subcommands().filter(|sub| !sub.is_hide_set() && !["help", "planted"].contains(&sub.get_name()))
 }
 
-fn section(command: &Command, parent: &str) -> String {
+/// Renders the section of a command and those of its subcommands.
+fn render_command(command: &Command, parent: &str) -> String {
     let name = format!("{parent} {}", command.get_name());
     let level = "#".repeat(name.split(' ').count());
     let mut text = format!("{level} {name}\n\n");
@@ -55,17 +57,18 @@ fn section(command: &Command, parent: &str) -> String {
     if let Some(notes) = command.get_after_long_help().or(command.get_after_help()) {
         text += &format!("```text\n{}\n```\n\n", notes.to_string().trim_end());
     }
-    subcommands(command).fold(text, |text, sub| text + &section(sub, &name))
+    subcommands(command).fold(text, |text, sub| text + &render_command(sub, &name))
 }
 
 fn arguments<'a>(all: impl Iterator<Item = &'a Arg>) -> String {
     let is_documented =
         |argument: &&Arg| !argument.is_hide_set() && !["help", "plant"].contains(&argument.get_id().as_str());
-    let rows: Vec<[String; 3]> = all.filter(is_documented).map(row).collect();
+    let rows: Vec<[String; 3]> = all.filter(is_documented).map(argument_row).collect();
     if rows.is_empty() { String::new() } else { table(["Argument", "Default", "Description"], rows) }
 }
 
-fn row(argument: &Arg) -> [String; 3] {
+/// Returns the name, default and description of an argument.
+fn argument_row(argument: &Arg) -> [String; 3] {
     let name = match (argument.get_short(), argument.get_long()) {
         (Some(short), Some(_)) => format!("`-{short}`, `{argument}`"),
         _ => format!("`{argument}`"),

@@ -56,12 +56,12 @@ expected verdicts. This is a complete campaign:
 
 /// Lists the keys that most workloads share once, and then the remaining keys of each workload.
 fn workload_sections(workloads: &[KeySpec]) -> String {
-    let has_mix = |workload: &&KeySpec| nested(workload).iter().any(|key| key.name == "mix");
+    let has_mix = |workload: &&KeySpec| nested_keys(workload).iter().any(|key| key.name == "mix");
     let is_common = |key: &KeySpec| {
         let is_same = |other: &KeySpec| format!("{key:?}") == format!("{other:?}");
-        workloads.iter().filter(has_mix).all(|workload| nested(workload).iter().any(is_same))
+        workloads.iter().filter(has_mix).all(|workload| nested_keys(workload).iter().any(is_same))
     };
-    let common: Vec<KeySpec> = nested(&workloads[0]).iter().copied().filter(is_common).collect();
+    let common: Vec<KeySpec> = nested_keys(&workloads[0]).iter().copied().filter(is_common).collect();
     let mut text = "## `workload`\n\n`workload` has exactly one key, which selects the workload.\n\n".to_owned();
     let summary =
         |workload: &KeySpec| [format!("[`{0}`](#workload{0})", workload.name), workload.description.to_owned()];
@@ -69,7 +69,7 @@ fn workload_sections(workloads: &[KeySpec]) -> String {
     text += "### Common workload keys\n\nAll workloads except `broadcast` and `options` have these keys.\n\n";
     text += &(key_table(&common) + &nested_sections(4, "workload.NAME.", &common));
     for workload in workloads {
-        let mut keys = nested(workload).to_vec();
+        let mut keys = nested_keys(workload).to_vec();
         let path = format!("workload.{}", workload.name);
         text += &format!("### `{path}`\n\n{}", workload.description);
         if has_mix(&workload) {
@@ -139,7 +139,7 @@ before it starts. `hearsay doctor` explains how to get access.
     let summary = |fault: &KeySpec| [format!("[`{0}`](#{0})", fault.name), sentence(fault.description)];
     text += &table(["Fault", "Effect"], FAULT_SPECS.iter().map(summary));
     for fault in FAULT_SPECS {
-        text += &format!("## `{}`\n\n{}\n\n{}", fault.name, sentence(fault.description), key_table(nested(fault)));
+        text += &format!("## `{}`\n\n{}\n\n{}", fault.name, sentence(fault.description), key_table(nested_keys(fault)));
         if fault.name == "partition" {
             let row = |shape: PartitionShape| {
                 [format!("`{shape}`"), shape.nodes_min().to_string(), sentence(shape.meaning())]
@@ -180,23 +180,25 @@ and start the YAML file with `# yaml-language-server: $schema={kind}.schema.json
 }
 
 /// The keys of the map that is the value of a key, or one form of its value.
-fn nested(key: &KeySpec) -> &'static [KeySpec] {
+fn nested_keys(key: &KeySpec) -> &'static [KeySpec] {
     match key.shape {
         Shape::Map(keys) | Shape::Either(&[.., Shape::Map(keys)]) => keys,
         _ => &[],
     }
 }
 
+/// Renders the keys of the map at `path` under a heading of this level, then its nested maps.
 fn section(level: usize, path: &str, keys: &[KeySpec]) -> String {
     let below = nested_sections(level + 1, &format!("{path}."), keys);
     format!("{} `{path}`\n\n{}{below}", "#".repeat(level), key_table(keys))
 }
 
 fn nested_sections(level: usize, prefix: &str, keys: &[KeySpec]) -> String {
-    let maps = keys.iter().filter(|key| !nested(key).is_empty());
-    maps.map(|key| section(level, &format!("{prefix}{}", key.name), nested(key))).collect()
+    let maps = keys.iter().filter(|key| !nested_keys(key).is_empty());
+    maps.map(|key| section(level, &format!("{prefix}{}", key.name), nested_keys(key))).collect()
 }
 
+/// Renders a table of keys with their types, defaults and descriptions.
 fn key_table(keys: &[KeySpec]) -> String {
     let row = |key: &KeySpec| {
         let default = match key.omitted {

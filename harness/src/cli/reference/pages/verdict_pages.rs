@@ -36,6 +36,7 @@ A subject does not report what its nodes store, so those checkers, `convergence`
     )
 }
 
+/// Returns a row per workload: its name, its default checkers, and those that run on request.
 fn workload_rows() -> Vec<[String; 3]> {
     let own_node = [
         ("`register`", "register", "keys: 1"),
