@@ -1,5 +1,8 @@
 //! Admission control: the checks on a request before anything is sent. They cover the key, the
 //! consistency levels and the limit on requests in flight.
+//! A consistency *level* sets how many replicas must answer. The *primary* replicas of a key are
+//! those that the ring assigns to it. A *fallback* is another node that substitutes for a primary
+//! replica that is down. A *hint* is a write that the coordinator stores for later delivery.
 
 use alloc::format;
 use alloc::vec::Vec;
@@ -15,7 +18,7 @@ use crate::ring::Token;
 
 /// The consistency levels that a request asks for.
 #[derive(Clone, Copy)]
-pub(super) struct Conditions {
+pub(super) struct RequestedLevels {
     pub(super) level: Level,
     /// The number of primary replicas that must answer (PR or PW).
     pub(super) primaries: Option<Level>,
@@ -36,7 +39,7 @@ pub(super) struct Admitted {
 
 /// The acknowledgements that a write waits for.
 #[derive(Clone, Copy, Debug)]
-pub(super) struct Needed {
+pub(super) struct RequiredAcks {
     /// The required number of acknowledgements from replicas and their fallbacks.
     pub(super) all: usize,
     /// The number of those acknowledgements that must come from primary replicas.
@@ -55,6 +58,7 @@ pub(super) struct ReachableReplicas {
 }
 
 impl ReachableReplicas {
+    /// Returns the number of nodes that the write can be sent to.
     pub(super) fn count(&self) -> usize {
         self.usable.len() + self.fallbacks.len()
     }
@@ -67,7 +71,7 @@ impl ReachableReplicas {
     }
 
     /// Returns the replicas that are down and have no fallback.
-    pub(super) fn unserved(&self) -> Vec<NodeId> {
+    pub(super) fn dead_without_fallback(&self) -> Vec<NodeId> {
         let is_served = |dead: &NodeId| self.fallbacks.iter().any(|fallback| fallback.owner == *dead);
         self.dead.iter().copied().filter(|dead| !is_served(dead)).collect()
     }
@@ -77,7 +81,7 @@ impl ReachableReplicas {
 pub(super) struct AdmittedWrite {
     pub(super) requester: Requester,
     pub(super) key: Key,
-    pub(super) needed: Needed,
+    pub(super) needed: RequiredAcks,
     pub(super) reach: ReachableReplicas,
 }
 
@@ -87,7 +91,7 @@ impl Coordinator {
         &mut self,
         cx: &mut Context<'_>,
         key: &Key,
-        conditions: Conditions,
+        conditions: RequestedLevels,
     ) -> Result<Admitted, ClientError> {
         let length = key.0.len();
         if !(1..=Key::LENGTH_MAX).contains(&length) {
@@ -96,7 +100,7 @@ impl Coordinator {
         }
         let token = Token::of_key(key);
         let replicas = cx.membership.ring().replicas_at(token).to_vec();
-        let Conditions { level, primaries, durable, is_write } = conditions;
+        let RequestedLevels { level, primaries, durable, is_write } = conditions;
         let needed = check_level(cx, level, is_write, "")?;
         let durable = durable.map_or(Ok(0), |level| check_level(cx, level, false, "durable "))?;
         let primaries = primaries.map_or(Ok(0), |level| check_level(cx, level, false, "primary "))?;
@@ -104,6 +108,7 @@ impl Coordinator {
         Ok(Admitted { token, replicas, needed: needed.max(durable).max(primaries), primaries })
     }
 
+    /// Returns an `Overloaded` error if the limit on requests in flight has been reached.
     pub(super) fn check_capacity(&mut self, cx: &mut Context<'_>) -> Result<(), ClientError> {
         if self.in_flight() < cx.node.config.requests_max as usize {
             return Ok(());

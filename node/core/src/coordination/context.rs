@@ -1,4 +1,8 @@
 //! The lower layers that coordination borrows while it handles one input.
+//!
+//! `lww` is the conflict policy in which the last write wins. `dcc` (dotted causal containers) is
+//! the conflict policy that retains concurrent values. A *dot* is the unique ID of a write. A
+//! *fallback* is a node that substitutes for an unreachable replica.
 
 use crate::api::io::Lane;
 use crate::api::peer::PeerMessage;

@@ -1,11 +1,15 @@
 //! The entry points of the coordination layer.
 //!
+//! `lww` is the conflict policy in which the last write wins. `dcc` (dotted causal containers) is
+//! the conflict policy that retains concurrent values. A *hint* is a write that a node stores for
+//! an unreachable replica. A *view* is one version of the member list.
+//!
 //! Each entry point selects the cluster's conflict policy and calls the code that is generic over
 //! it.
 
 use alloc::vec::Vec;
 
-use super::admission::Needed;
+use super::admission::RequiredAcks;
 use super::context::Context;
 use super::policy::{ClientWrite, DataMessage, Policy, by_policy};
 use super::serving::{serve_merge, serve_read, serve_scan, serve_write};
@@ -114,7 +118,7 @@ impl Coordinator {
                 self.on_read_reply::<Siblings>(cx, from, operation, answer)
             }
             CausalMessage::Forward { operation, key, value, seen, needed, primaries } => {
-                let needed = Needed { all: needed.into(), primaries: primaries.into(), any: false };
+                let needed = RequiredAcks { all: needed.into(), primaries: primaries.into(), any: false };
                 self.on_forward(cx, from, operation, key, value, seen, needed);
             }
             CausalMessage::StandInWrite { operation, owner, update: Update { key, container, dots } } => {
@@ -169,7 +173,7 @@ impl Coordinator {
     /// Retires the proxy actors of the previous view, and stores hints for its unfinished writes.
     pub(crate) fn on_view_change(&mut self, cx: &mut Context<'_>) {
         if cx.storage.is_dcc() {
-            self.proxy_actors.end_all();
+            self.proxy_actors.retire_all();
             self.hint_unfinished_writes(cx);
         }
     }

@@ -39,7 +39,7 @@ pub(super) fn choose_fallbacks(cx: &Context<'_>, key: &Key, replicas: &[NodeId])
     let successors = cx.membership.ring().walk(key).skip(replicas.len()).take(WALK_PER_REPLICA * replicas.len());
     // A pending owner receives the write anyway, and one acknowledgement cannot count for both
     // roles.
-    let pending = cx.membership.pending_for(key);
+    let pending = cx.membership.pending_owners(key);
     let mut free: Vec<NodeId> = successors.filter(|node| cx.is_usable(*node) && !pending.contains(node)).collect();
     // A leaving node would have to transfer the hint immediately.
     free.sort_by_key(|node| cx.membership.topology().phase(*node) == Some(Phase::Leaving));

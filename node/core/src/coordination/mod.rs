@@ -12,7 +12,10 @@
 //! | `serving` | The replica's side of reads, writes and scans |
 //! | `policy` | The differences between `lww` and `dcc` |
 //!
-//! The code is generic over [`Policy`], so both conflict policies share it.
+//! The code is generic over the conflict [`Policy`]. Under `lww` (last write wins), the state of a
+//! key is a [`Register`] with one timestamped value. Under `dcc` (dotted causal containers), the
+//! state is [`Siblings`], which retains concurrent values. A *hint* is a write that is stored for
+//! an unreachable replica, and a *view* is one version of the member list.
 //!
 //! Invariants:
 //! - A definite failure means that nothing was sent. A write returns `Refused`, `Unavailable` or
@@ -43,12 +46,12 @@ use alloc::vec::Vec;
 use rand_chacha::ChaCha8Rng;
 
 use self::policy::Policy;
-use self::read::digests::ReadWork;
+use self::read::digests::ReadState;
 use self::read::latency::Latencies;
-use self::scan::ScanWork;
+use self::scan::ScanState;
 use self::write::forwarding::answer_forwarded;
 use self::write::proxy_actors::ProxyActors;
-use self::write::{Unacknowledged, WriteWork};
+use self::write::{Unacknowledged, WriteState};
 use crate::api::client::ClientResponse;
 use crate::api::error::{ClientError, ClientErrorKind};
 use crate::api::io::RequestId;
@@ -65,7 +68,7 @@ use crate::storage::joinable::{Register, Siblings};
 pub(crate) const LWW_PAGE_BYTES: usize = Register::PAGE_BYTES;
 
 /// The result of starting a request. An error means that nothing was sent or applied.
-type Started = Result<(), ClientError>;
+type StartResult = Result<(), ClientError>;
 
 /// The party that waits for the result of an operation.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -88,13 +91,14 @@ struct Operation<P: Policy> {
     work: Work<P>,
 }
 
+/// The kind of a request in flight, and the state that is specific to that kind.
 #[derive(Debug)]
 enum Work<P: Policy> {
-    Read(ReadWork<P>),
-    Write(WriteWork<P>),
-    /// A write that was forwarded to this replica.
+    Read(ReadState<P>),
+    Write(WriteState<P>),
+    /// A write that this node forwarded to the given replica.
     Forwarded(NodeId),
-    Scan(ScanWork<P>),
+    Scan(ScanState<P>),
 }
 
 /// The requests in flight under one conflict policy.
@@ -135,10 +139,15 @@ impl<P: Policy> Requests<P> {
 /// The state of all requests that this node coordinates.
 #[derive(Debug)]
 pub(crate) struct Coordinator {
+    /// The requests in flight under `lww`.
     registers: Requests<Register>,
+    /// The requests in flight under `dcc`.
     siblings: Requests<Siblings>,
+    /// The identities under which this node writes when no replica is reachable.
     proxy_actors: ProxyActors,
+    /// The observed read latencies, which determine when to retry speculatively.
     latencies: Latencies,
+    /// The newest timestamp that this coordinator has assigned to a write.
     last_stamp: WallTime,
     /// Records and bytes that read repairs have sent to each replica, to this node included.
     repaired: NodeMap<(u64, u64)>,
@@ -196,7 +205,7 @@ impl Coordinator {
     }
 
     /// Returns the key and state of a read in flight.
-    fn read_in_flight<P: Policy>(&mut self, id: OperationId) -> Option<(&Key, &mut ReadWork<P>)> {
+    fn read_in_flight<P: Policy>(&mut self, id: OperationId) -> Option<(&Key, &mut ReadState<P>)> {
         let operation = P::requests_mut(self).operations.get_mut(&id)?;
         match &mut operation.work {
             Work::Read(read) => Some((&operation.key, read)),
@@ -204,7 +213,7 @@ impl Coordinator {
         }
     }
 
-    fn scan_in_flight<P: Policy>(&mut self, id: OperationId) -> Option<&mut ScanWork<P>> {
+    fn scan_in_flight<P: Policy>(&mut self, id: OperationId) -> Option<&mut ScanState<P>> {
         match &mut P::requests_mut(self).operations.get_mut(&id)?.work {
             Work::Scan(scan) => Some(scan),
             _ => None,
@@ -246,6 +255,7 @@ impl Coordinator {
         id
     }
 
+    /// Removes a request and cancels its timers, without sending a response.
     fn remove_operation<P: Policy>(&mut self, cx: &mut Context<'_>, id: OperationId) -> Option<Operation<P>> {
         let operation = P::requests_mut(self).operations.remove(&id)?;
         cx.node.timers.clear(operation.deadline, Timer::RequestTimeout(id));
@@ -273,9 +283,10 @@ impl Coordinator {
     /// Restarts the requests in flight with the replicas of the new view and a new deadline.
     fn restart_operations<P: Policy>(&mut self, cx: &mut Context<'_>) {
         // A forwarded write is not forwarded again, because its recipient may still execute it.
-        let is_here = |operation: &Operation<P>| !matches!(operation.work, Work::Forwarded(_));
+        let is_coordinated_here = |operation: &Operation<P>| !matches!(operation.work, Work::Forwarded(_));
         let operations = P::requests(self).operations.iter();
-        let ids: Vec<OperationId> = operations.filter(|(_, operation)| is_here(operation)).map(|(id, _)| *id).collect();
+        let ids: Vec<OperationId> =
+            operations.filter(|(_, operation)| is_coordinated_here(operation)).map(|(id, _)| *id).collect();
         for id in ids {
             let Some(Operation { requester, key, work, .. }) = self.remove_operation::<P>(cx, id) else { continue };
             cx.node.counters.ring_requests_again += 1;
@@ -325,7 +336,7 @@ impl Coordinator {
     fn on_write_ack<P: Policy>(&mut self, cx: &mut Context<'_>, from: NodeId, id: OperationId) {
         if let Some(owner) = cx.handoff.on_transfer_ack(cx.node, from, id) {
             // The writes that this node made for the owner are no longer stored here.
-            return self.proxy_actors.end(owner);
+            return self.proxy_actors.retire_for(owner);
         }
         match P::requests(self).work(id) {
             None => self.on_late_acknowledgement::<P>(cx, from, id),

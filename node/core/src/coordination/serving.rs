@@ -1,5 +1,10 @@
-//! The replica's side of reads, writes and scans. A node serves its own data, or acts as a fallback
-//! and serves the hints that it holds for an unreachable replica.
+//! The replica's side of reads, writes and scans, which a *coordinator* node sends on behalf of a
+//! client.
+//!
+//! A node normally serves its own data. If a request names an `owner`, the node acts as a
+//! *fallback* for that unreachable replica: it stores writes as *hints* for later delivery, and
+//! answers reads from those hints. The parameter `P` is the conflict policy, either `lww` (last
+//! write wins) or `dcc` (dotted causal containers).
 
 use alloc::vec::Vec;
 
@@ -34,8 +39,8 @@ pub(super) fn serve_write<P: Policy>(
     update: P::Update,
     in_flight: usize,
 ) {
-    let is_safe = if let Some(owner) = owner {
-        if !may_take_place_of(cx, owner, &key) || !P::is_possible_update(&update, cx, &key) {
+    let should_ack = if let Some(owner) = owner {
+        if !can_be_fallback_for(cx, owner, &key) || !P::is_valid_update(&update, cx, &key) {
             return cx.node.counters.note_invalid();
         }
         // If the hint queue is full, the write is not acknowledged and the coordinator continues
@@ -43,7 +48,7 @@ pub(super) fn serve_write<P: Policy>(
         cx.store_hint(owner, &key, update.into(), HintKind::Fallback) == HintOutcome::Kept
     } else {
         let is_owned = cx.storage.lww().table.owns(&key);
-        if is_out_of_place(cx, &key, is_owned) {
+        if reject_if_not_owned(cx, &key, is_owned) {
             return;
         }
         let is_dropped = planted!(cx.node.planted, DroppedButAcknowledged) && in_flight >= 4;
@@ -52,9 +57,9 @@ pub(super) fn serve_write<P: Policy>(
         }
         // Acknowledge even an outdated write. The newer state is durable before this output is
         // released.
-        acknowledges(cx, &key)
+        may_acknowledge(cx, &key)
     };
-    if is_safe {
+    if should_ack {
         send_data::<P>(cx, from, id, DataMessage::WriteAck);
     }
 }
@@ -69,7 +74,7 @@ pub(super) fn serve_read<P: Policy>(
     digest_only: bool,
 ) {
     let answer = if let Some(owner) = owner {
-        if !may_take_place_of(cx, owner, key) {
+        if !can_be_fallback_for(cx, owner, key) {
             return cx.node.counters.note_invalid();
         }
         cx.node.counters.stand_in_reads += 1;
@@ -77,8 +82,8 @@ pub(super) fn serve_read<P: Policy>(
         if digest_only { ReadAnswer::Digest(hinted.digest(key, cx.node.planted)) } else { ReadAnswer::Full(hinted) }
     } else {
         let token = Token::of_key(key);
-        let is_served = serves(cx, token);
-        if is_out_of_place(cx, key, is_served) {
+        let is_served = serves_token(cx, token);
+        if reject_if_not_owned(cx, key, is_served) {
             return;
         }
         if !cx.membership.can_serve_reads(key) {
@@ -103,22 +108,22 @@ pub(super) fn serve_merge<P: Policy>(
     id: OperationId,
     entries: Vec<(Key, P::Update)>,
 ) {
-    let (mut foreign, mut is_safe) = (Vec::new(), true);
+    let (mut rejected, mut should_ack) = (Vec::new(), true);
     for (index, (key, update)) in entries.into_iter().enumerate() {
         let is_owned = cx.storage.lww().table.owns(&key);
-        if !is_out_of_place(cx, &key, is_owned) {
-            // Scan repairs count like acknowledged writes. They exist only if pages include
-            // deletes.
-            is_safe &= !P::PAGES_INCLUDE_DELETES || acknowledges(cx, &key);
+        if !reject_if_not_owned(cx, &key, is_owned) {
+            // Scan repairs count like acknowledged writes, so they need a synchronized range too.
+            // Only a policy whose scan pages include deletes sends scan repairs.
+            should_ack &= !P::PAGES_INCLUDE_DELETES || may_acknowledge(cx, &key);
             if P::apply(cx, key, update) {
                 continue;
             }
             cx.node.counters.note_invalid();
         }
-        foreign.push(u32::try_from(index).expect("a frame holds fewer entries"));
+        rejected.push(u32::try_from(index).expect("a frame holds fewer entries"));
     }
-    if is_safe {
-        send_data::<P>(cx, from, id, DataMessage::MergeAck(foreign));
+    if should_ack {
+        send_data::<P>(cx, from, id, DataMessage::MergeAck(rejected));
     }
 }
 
@@ -163,7 +168,7 @@ pub(crate) fn local_scan(cx: &mut Context<'_>, after: Option<&Key>, limit: usize
 }
 
 /// Returns whether a key is invalid or not owned by this node, and counts the message if so.
-fn is_out_of_place(cx: &mut Context<'_>, key: &Key, is_owned: bool) -> bool {
+fn reject_if_not_owned(cx: &mut Context<'_>, key: &Key, is_owned: bool) -> bool {
     if !is_within_limits(key, None) {
         cx.node.counters.note_invalid();
     } else if !is_owned {
@@ -173,19 +178,19 @@ fn is_out_of_place(cx: &mut Context<'_>, key: &Key, is_owned: bool) -> bool {
 }
 
 /// Returns whether this node can act as a fallback for `owner` on this key.
-fn may_take_place_of(cx: &Context<'_>, owner: NodeId, key: &Key) -> bool {
+fn can_be_fallback_for(cx: &Context<'_>, owner: NodeId, key: &Key) -> bool {
     is_within_limits(key, None) && cx.membership.topology().held().is_replica(owner, key) && owner != cx.node.identity
 }
 
 /// Returns whether this node currently owns the token and may serve requests for it.
-pub(super) fn serves(cx: &Context<'_>, token: Token) -> bool {
+pub(super) fn serves_token(cx: &Context<'_>, token: Token) -> bool {
     let is_replica = || cx.membership.ring().replicas_at(token).contains(&cx.node.identity);
     cx.storage.lww().table.range_of(token).is_some() && (!cx.membership.topology().is_changing() || is_replica())
 }
 
 /// Returns whether an applied write may be acknowledged, which requires that the key's range is
 /// synchronized.
-fn acknowledges(cx: &mut Context<'_>, key: &Key) -> bool {
+fn may_acknowledge(cx: &mut Context<'_>, key: &Key) -> bool {
     if cx.membership.has_synced(key) || planted!(cx.node.planted, UnsureAcknowledges) {
         return true;
     }

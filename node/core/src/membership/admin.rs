@@ -1,4 +1,7 @@
 //! Administrative client requests: reporting on the ring, leaving it, and removing dead members.
+//! A member passes through these phases: `Joining`, `Entering`, `Normal`, `Leaving`, `Exiting` and
+//! `Left`. The `plan_` methods validate a request and return the new member map. They do not apply
+//! the map.
 
 use alloc::format;
 use alloc::string::String;
@@ -32,17 +35,17 @@ impl Membership {
         let pending = |range: &TokenRange| !self.topology.pending(Token(range.until)).is_empty();
         let change = &self.change;
         let comparing_with: Vec<NodeId> = change.comparing_with().into_iter().collect();
-        let total = change.comparisons as u64;
-        let settled = change.awaited.len() - self.awaited_members().count();
+        let comparisons_total = change.comparisons as u64;
+        let synced_members = change.awaited.len() - self.awaited_members().count();
         RingReport {
             node: self.identity,
             view: self.topology.view().0,
             members: self.topology.members().iter().map(member).collect(),
             ranges_pending: held.ranges().filter(pending).count() as u64,
-            ranges_unsure: change.unsure.len() as u64,
-            compared: (total.saturating_sub(comparing_with.len() as u64), total),
+            ranges_unsure: change.unsynced_ranges.len() as u64,
+            compared: (comparisons_total.saturating_sub(comparing_with.len() as u64), comparisons_total),
             comparing_with,
-            taken_over: (settled as u64, change.awaited.len() as u64),
+            taken_over: (synced_members as u64, change.awaited.len() as u64),
             kept_for: if self.is_leaving() { hint_owners.collect() } else { Vec::new() },
         }
     }
@@ -51,14 +54,15 @@ impl Membership {
     /// before it takes its next step out of the ring.
     pub(crate) fn awaited_members(&self) -> impl Iterator<Item = NodeId> + '_ {
         let change = &self.change;
-        change.awaited.iter().copied().filter(|node| change.seen.get(node) != Some(&true))
+        change.awaited.iter().copied().filter(|node| change.peers_in_view.get(node) != Some(&true))
     }
 
-    /// Returns the members in which this node has begun to leave, or the reason why it cannot leave.
+    /// Returns the member map in which this node has begun to leave, or the reason why it cannot
+    /// leave.
     pub(crate) fn plan_leave(&self, cx: &mut NodeContext) -> Result<MemberMap, ClientError> {
         let refusal = match self.own_phase() {
             Phase::Joining | Phase::Entering => Some(format!("{} is joining: wait until it is normal", self.identity)),
-            Phase::Normal => self.too_few_without(cx, self.identity),
+            Phase::Normal => self.too_few_members_message(cx, self.identity),
             // The node is already leaving or has left.
             Phase::Leaving | Phase::Exiting | Phase::Left => None,
         };
@@ -69,7 +73,8 @@ impl Membership {
         Ok(self.members_with(self.identity, next))
     }
 
-    /// Returns the members without the dead `node`, or the reason why it cannot be removed.
+    /// Returns the member map in which the dead `node` has left, or the reason why it cannot be
+    /// removed.
     pub(crate) fn plan_removal(&self, cx: &mut NodeContext, node: NodeId) -> Result<MemberMap, ClientError> {
         let refusal = match self.topology.phase(node) {
             None => Some(format!("{node} is not a member\nhelp: run `ring` to list the members")),
@@ -80,7 +85,7 @@ impl Membership {
             Some(_) if self.detector.liveness(node, cx.now.time) != Liveness::Dead => {
                 Some(format!("{node} is not marked down\nhelp: run `ring leave` on it, or stop it first"))
             }
-            Some(Phase::Normal | Phase::Leaving | Phase::Entering) => self.too_few_without(cx, node),
+            Some(Phase::Normal | Phase::Leaving | Phase::Entering) => self.too_few_members_message(cx, node),
             Some(Phase::Joining | Phase::Exiting) => None,
         };
         match refusal {
@@ -89,7 +94,9 @@ impl Membership {
         }
     }
 
-    fn too_few_without(&self, cx: &NodeContext, node: NodeId) -> Option<String> {
+    /// Returns an error message if fewer members than the replication factor would remain without
+    /// `node`.
+    fn too_few_members_message(&self, cx: &NodeContext, node: NodeId) -> Option<String> {
         let stays = |(other, member): &(&NodeId, &RingMember)| {
             **other != node && matches!(member.phase, Phase::Entering | Phase::Normal)
         };

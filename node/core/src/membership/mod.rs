@@ -1,5 +1,21 @@
-//! The membership layer: which nodes form the cluster, which of them are alive, and whether this node
-//! has the data of its ranges.
+//! The membership layer. It tracks which nodes form the cluster, which of them are alive, and
+//! whether this node has the data that it is responsible for.
+//!
+//! Keys are hashed onto a ring that is divided into *ranges*, and each range is replicated by
+//! several nodes, its *owners*. This module uses the following terms:
+//!
+//! - A *neighbor* is a node that shares at least one range with this node.
+//! - A *view* identifies one version of the member list. Each step of a join or leave creates a new
+//!   view.
+//! - A *link* is an open connection to a peer.
+//! - A *comparison* is a Merkle tree exchange that repairs all differences between two nodes.
+//! - A node is *catching up* after it starts with an empty disk, until it has finished a comparison
+//!   with every neighbor.
+//! - A range that the node gains in a view change is *unsynced* until the node has finished a
+//!   comparison with the range's other current and former owners.
+//!
+//! A node does not serve reads while it is catching up, and it does not serve reads of an unsynced
+//! range.
 //!
 //! [`failure_detector`] tracks the liveness of peers. [`view_change`] moves the node from one set of
 //! members to the next, and [`admin`] handles the client requests that start such a change. [`links`]
@@ -14,8 +30,8 @@ use alloc::collections::BTreeSet;
 use alloc::sync::Arc;
 use alloc::vec::Vec;
 
-use self::failure_detector::{FailureDetector, Liveness, Round, Traffic};
-use self::view_change::{RingChange, fingerprint_of};
+use self::failure_detector::{FailureDetector, HeartbeatActions, Liveness, Traffic};
+use self::view_change::{RingChange, view_fingerprint};
 use crate::api::io::{Event, Lane, Link, Send};
 use crate::api::peer::PeerMessage;
 use crate::api::status::PeerStatus;
@@ -30,34 +46,41 @@ use crate::storage::disk_format;
 #[derive(Debug)]
 #[repr(C)] // The fields that every input touches come first.
 pub(crate) struct Membership {
+    /// The ID of this node.
     identity: NodeId,
+    /// The members of the current view, and the ranges that each member stores.
     topology: Topology,
     detector: FailureDetector,
     /// The ring of the members that serve requests.
     ring: Arc<Ring>,
     /// The neighbors that this node must still compare its data with after a start with an empty disk.
     catching_up_from: BTreeSet<NodeId>,
+    /// This node's progress in the current view, including its unsynced ranges.
     change: RingChange,
-    /// Identifies the ring of the current view.
+    /// A hash of the current ring. It is stored on the disk when the node has caught up, so that a
+    /// restarted node can tell whether it caught up in this ring.
     ring_fingerprint: [u8; 32],
-    /// Identifies the ring of the configuration.
+    /// A hash of the ring that the configuration describes, before any join or leave.
     initial_fingerprint: [u8; 32],
 }
 
 impl Membership {
-    /// Creates the layer at boot. `is_new` means that the disk was empty, and `caught_up` that the
-    /// node has already compared its data with its neighbors in this ring.
+    /// Creates the layer at boot. `is_new` means that the disk was empty. `caught_up` means that
+    /// the disk records a finished comparison with every neighbor in the current ring.
     pub(crate) fn new(
         cx: &NodeContext,
         topology: Topology,
         initial_fingerprint: [u8; 32],
-        is_new: bool,
+        disk_was_empty: bool,
         caught_up: bool,
     ) -> Membership {
         let (identity, config, now) = (cx.identity, &cx.config, cx.now.time);
-        let is_founding = topology.view() == View::INITIAL;
+        let is_initial_view = topology.view() == View::INITIAL;
+        // `held` is the ring that lists every node that stores a range, including future and former
+        // owners. `natural`, below, is the ring of the owners that serve requests.
         let neighbors = topology.held().neighbours(identity);
         let (interval_ms, timeout_ms) = config.heartbeats_ms();
+        // In a full mesh, which small clusters use, every node keeps a link to every other node.
         let is_full_mesh = config.is_full_mesh(topology.members().len());
         let mut detector = if is_full_mesh {
             let others = topology.present().filter(|member| *member != identity);
@@ -68,17 +91,22 @@ impl Membership {
         if config.detection == Detection::Phi {
             detector = detector.with_phi(config.phi_threshold);
         }
-        if is_founding && is_new && !is_full_mesh {
+        if is_initial_view && disk_was_empty && !is_full_mesh {
             detector.await_higher_ids(identity);
         }
+        // Planted bugs are deliberate defects that test builds can enable.
         detector.planted = cx.planted;
         Membership {
             identity,
             detector,
             ring: topology.natural().clone(),
-            catching_up_from: if caught_up || !is_founding { BTreeSet::new() } else { neighbors.into_iter().collect() },
-            change: RingChange::of_boot(&topology, identity, !is_founding && !caught_up),
-            ring_fingerprint: fingerprint_of(&initial_fingerprint, topology.view()),
+            catching_up_from: if caught_up || !is_initial_view {
+                BTreeSet::new()
+            } else {
+                neighbors.into_iter().collect()
+            },
+            change: RingChange::at_boot(&topology, identity, !is_initial_view && !caught_up),
+            ring_fingerprint: view_fingerprint(&initial_fingerprint, topology.view()),
             initial_fingerprint,
             topology,
         }
@@ -93,6 +121,7 @@ impl Membership {
         &self.ring
     }
 
+    /// Returns the failure detector's current opinion of `peer`.
     pub(crate) fn liveness(&self, peer: NodeId, now: Time) -> Liveness {
         self.detector.liveness(peer, now)
     }
@@ -124,24 +153,25 @@ impl Membership {
         peers
     }
 
-    /// Records that a Merkle session with `peer` has finished.
+    /// Records that a comparison with `peer` has finished.
     pub(crate) fn on_compared(&mut self, peer: NodeId) {
         self.catching_up_from.remove(&peer);
         self.change.on_compared(peer);
     }
 
+    /// Returns this node's lifecycle phase, such as joining, normal or leaving.
     pub(super) fn own_phase(&self) -> Phase {
         self.topology.phase(self.identity).expect("a node is in its own map")
     }
 
     /// Returns whether this node has synchronized the key's range, or has always owned it.
     pub(crate) fn has_synced(&self, key: &Key) -> bool {
-        self.change.is_sure()
-            || !self.change.unsure.contains_key(&self.topology.held().range_at(Token::of_key(key)).id())
+        self.change.all_ranges_synced()
+            || !self.change.unsynced_ranges.contains_key(&self.topology.held().range_at(Token::of_key(key)).id())
     }
 
     /// Returns the nodes that will own the key but do not own it yet.
-    pub(crate) fn pending_for(&self, key: &Key) -> Vec<NodeId> {
+    pub(crate) fn pending_owners(&self, key: &Key) -> Vec<NodeId> {
         if self.topology.is_changing() { self.topology.pending(Token::of_key(key)) } else { Vec::new() }
     }
 
@@ -155,10 +185,11 @@ impl Membership {
         matches!(self.own_phase(), Phase::Leaving | Phase::Exiting)
     }
 
-    /// Whether this node answers replica reads.
+    /// Returns whether this node can serve reads of all its ranges: it has caught up, has no
+    /// unsynced range, and is past the first phase of joining.
     pub(crate) fn is_ready(&self) -> bool {
         self.catching_up_from.is_empty()
-            && self.change.is_sure()
+            && self.change.all_ranges_synced()
             && self.topology.phase(self.identity) != Some(Phase::Joining)
     }
 
@@ -169,9 +200,10 @@ impl Membership {
         cx.output.send.push(Send { to, lane, message });
     }
 
-    /// Sends the heartbeats that are due, and closes idle links unless `is_needed` returns true.
+    /// Sends the heartbeats that are due. Also closes the idle links, except those to peers for
+    /// which `is_needed` returns `true`.
     pub(crate) fn send_heartbeats(&mut self, cx: &mut NodeContext, is_needed: impl Fn(NodeId) -> bool) {
-        let Round { heartbeats, hang_up } =
+        let HeartbeatActions { heartbeats, hang_up } =
             self.detector.tick(cx.now.time, is_needed, &mut cx.counters, &mut cx.output.events);
         for peer in hang_up {
             cx.counters.links_given_up += 1;
@@ -184,7 +216,7 @@ impl Membership {
     }
 
     /// Records durably that this node has caught up, and logs the event.
-    pub(crate) fn note_caught_up(&mut self, cx: &mut NodeContext) {
+    pub(crate) fn record_caught_up(&mut self, cx: &mut NodeContext) {
         self.persist_caught_up(cx);
         cx.output.events.push(Event::CaughtUp);
     }

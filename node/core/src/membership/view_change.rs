@@ -1,6 +1,11 @@
-//! View changes. This module holds the member map, switches between views, tracks the
-//! synchronization of gained ranges, advances this node's own join or leave, and spreads the
-//! changes to peers.
+//! View changes. The *member map* lists each member and its phase of joining or leaving, and a
+//! *view* identifies one version of that map. This module switches between views, advances this
+//! node's own join or leave, and spreads the changes to peers.
+//!
+//! A node that gains a range of keys must compare its data with the range's other owners by a
+//! Merkle tree exchange. The range is *unsynced* until then. A node is *fully synced* when it has
+//! no comparison left to do in the current view. Messages call this state `settled`. A node's
+//! *natural* ranges are the ranges for which it serves requests.
 //!
 //! [`crate::ring::topology`] explains why the protocol is safe. This module adds these rules:
 //!
@@ -44,18 +49,18 @@ const NON_MEMBERS_MAX: usize = 1_024;
 #[derive(Debug, Default)]
 pub(super) struct RingChange {
     /// The owned ranges that are not synchronized yet, each with the peers still to compare with.
-    pub(super) unsure: BTreeMap<RangeId, BTreeSet<NodeId>>,
+    pub(super) unsynced_ranges: BTreeMap<RangeId, BTreeSet<NodeId>>,
     /// The peers still to compare with in order to fill the ranges that this node will own.
-    filling: BTreeSet<NodeId>,
+    fill_sources: BTreeSet<NodeId>,
     /// The total number of comparisons required in this view.
     pub(super) comparisons: usize,
-    /// The members that must be settled before this node takes its next step.
+    /// The members that must be fully synced before this leaving node advances to its next phase.
     pub(super) awaited: BTreeSet<NodeId>,
-    /// The peers known to be in this view, and whether each is settled.
-    pub(super) seen: NodeMap<bool>,
-    /// Whether this node has informed the joining and leaving nodes that it is settled. It reports
-    /// once and then only on ticks, because two such nodes would otherwise answer each other
-    /// forever.
+    /// The peers known to be in this view. The value is `true` if the peer is fully synced.
+    pub(super) peers_in_view: NodeMap<bool>,
+    /// Whether this node has informed the joining and leaving nodes that it is fully synced. It
+    /// reports once and then only on ticks, because two such nodes would otherwise answer each
+    /// other forever.
     has_reported_settled: bool,
     /// The time at which each peer was last sent the members of this view.
     members_sent_at: NodeMap<Time>,
@@ -64,32 +69,33 @@ pub(super) struct RingChange {
 }
 
 impl RingChange {
-    /// Creates the state at boot. If `unsure` is set, all of the node's natural ranges must be
-    /// synchronized.
-    pub(super) fn of_boot(topology: &Topology, identity: NodeId, unsure: bool) -> RingChange {
+    /// Creates the state at boot. If `needs_sync` is set, all ranges that the node serves start out
+    /// unsynced.
+    pub(super) fn at_boot(topology: &Topology, identity: NodeId, needs_sync: bool) -> RingChange {
         let mut change = RingChange::default();
-        if unsure {
+        if needs_sync {
             for range in topology.natural_ranges(identity) {
-                change.unsure.insert(range.id(), topology.sources(identity, range));
+                change.unsynced_ranges.insert(range.id(), topology.sources(identity, range));
             }
         }
         change.begin_view(topology, identity);
         change
     }
 
+    /// Resets the per-view state, and determines the comparisons that the new view requires.
     fn begin_view(&mut self, topology: &Topology, identity: NodeId) {
-        self.unsure.retain(|_, sources| !sources.is_empty());
-        self.filling = if topology.is_member(identity) { topology.fill_from(identity) } else { BTreeSet::new() };
+        self.unsynced_ranges.retain(|_, sources| !sources.is_empty());
+        self.fill_sources = if topology.is_member(identity) { topology.fill_from(identity) } else { BTreeSet::new() };
         self.awaited = topology.awaited(identity);
         self.has_reported_settled = false;
-        self.seen.clear();
+        self.peers_in_view.clear();
         self.members_sent_at.clear();
         self.comparisons = self.comparing_with().len();
     }
 
     /// Returns whether every owned range is synchronized.
-    pub(super) fn is_sure(&self) -> bool {
-        self.unsure.is_empty()
+    pub(super) fn all_ranges_synced(&self) -> bool {
+        self.unsynced_ranges.is_empty()
     }
 
     /// Returns whether `node` is linked but is not a member.
@@ -99,12 +105,13 @@ impl RingChange {
 
     /// Returns the peers that this node must still compare its data with.
     pub(super) fn comparing_with(&self) -> BTreeSet<NodeId> {
-        self.unsure.values().flatten().chain(&self.filling).copied().collect()
+        self.unsynced_ranges.values().flatten().chain(&self.fill_sources).copied().collect()
     }
 
+    /// Records a finished comparison with `peer`. A range is synced when no peer remains for it.
     pub(super) fn on_compared(&mut self, peer: NodeId) {
-        self.filling.remove(&peer);
-        self.unsure.retain(|_, sources| {
+        self.fill_sources.remove(&peer);
+        self.unsynced_ranges.retain(|_, sources| {
             sources.remove(&peer);
             !sources.is_empty()
         });
@@ -115,6 +122,7 @@ impl RingChange {
 pub(crate) struct ViewChange {
     /// The topology of the previous view.
     pub(crate) former: Topology,
+    /// Whether this node could serve reads of all its ranges before the change.
     was_ready: bool,
 }
 
@@ -129,16 +137,19 @@ pub(crate) enum MergedMembers {
 }
 
 impl Membership {
-    pub(super) fn is_settled(&self) -> bool {
-        self.catching_up_from.is_empty() && self.change.unsure.is_empty() && self.change.filling.is_empty()
+    /// Returns whether this node has no comparison left to do in the current view.
+    pub(super) fn is_fully_synced(&self) -> bool {
+        self.catching_up_from.is_empty()
+            && self.change.unsynced_ranges.is_empty()
+            && self.change.fill_sources.is_empty()
     }
 
     /// Returns whether this node has left and every live peer knows it, so that its process can
     /// exit.
     pub(crate) fn has_left(&self) -> bool {
-        let knows = |peer: NodeId| self.change.seen.contains_key(&peer);
+        let knows = |peer: NodeId| self.change.peers_in_view.contains_key(&peer);
         self.topology.phase(self.identity) == Some(Phase::Left)
-            && !self.change.seen.is_empty()
+            && !self.change.peers_in_view.is_empty()
             && self.detector.statuses().iter().all(|peer| !peer.alive || knows(peer.peer))
     }
 
@@ -165,20 +176,20 @@ impl Membership {
         let former = core::mem::replace(&mut self.topology, topology);
         let identity = self.identity;
         let was_ready = self.is_ready();
-        let mut unsure = BTreeMap::new();
+        let mut unsynced_ranges = BTreeMap::new();
         for range in self.topology.natural_ranges(identity) {
-            let was_sure = |old: &TokenRange| {
+            let was_synced = |old: &TokenRange| {
                 former.natural().replicas_at(Token(old.until)).contains(&identity)
-                    && !self.change.unsure.contains_key(&old.id())
+                    && !self.change.unsynced_ranges.contains_key(&old.id())
             };
-            if !former.overlapping(range).iter().all(was_sure) && !planted!(cx.planted, JoinServesUnsure) {
-                unsure.insert(range.id(), self.topology.sources(identity, range));
+            if !former.overlapping(range).iter().all(was_synced) && !planted!(cx.planted, JoinServesUnsure) {
+                unsynced_ranges.insert(range.id(), self.topology.sources(identity, range));
             }
         }
-        self.change.unsure = unsure;
+        self.change.unsynced_ranges = unsynced_ranges;
         self.change.begin_view(&self.topology, identity);
         self.ring = self.topology.natural().clone();
-        self.ring_fingerprint = fingerprint_of(&self.initial_fingerprint, self.topology.view());
+        self.ring_fingerprint = view_fingerprint(&self.initial_fingerprint, self.topology.view());
         cx.counters.ring_changes += 1;
         if self.topology.changing().count() > 1 {
             cx.counters.hit(CoverageProbe::TwoChanges);
@@ -219,6 +230,7 @@ impl Membership {
         cx.output.addresses.extend(others.map(|(node, member)| (*node, member.address.clone())));
     }
 
+    /// Returns a log message that lists the members whose phase differs from `former`.
     fn describe_change(&self, former: &Topology) -> String {
         let mut description = String::from("the ring changes:");
         for (node, member) in self.topology.members() {
@@ -231,15 +243,16 @@ impl Membership {
     }
 
     /// Informs the joining and leaving nodes, once per view, that this node has all its data.
-    pub(crate) fn report_settled(&mut self, cx: &mut NodeContext) {
-        if self.is_settled() && !core::mem::replace(&mut self.change.has_reported_settled, true) {
+    pub(crate) fn report_fully_synced(&mut self, cx: &mut NodeContext) {
+        if self.is_fully_synced() && !core::mem::replace(&mut self.change.has_reported_settled, true) {
             self.send_progress_to_changing(cx);
         }
     }
 
-    /// Returns the members after the next step of this node's join or leave, if that step is due.
+    /// Returns the member map in which this node has advanced to the next phase of its join or
+    /// leave, or `None` if it must wait.
     pub(crate) fn plan_next_step(&self, cx: &NodeContext, has_hints: bool) -> Option<MemberMap> {
-        let next = self.next_step(cx, has_hints)?;
+        let next = self.next_phase(cx, has_hints)?;
         let mut members = self.topology.members().clone();
         let own = members.get_mut(&self.identity).expect("a node is in its own map");
         own.phase = next;
@@ -250,12 +263,13 @@ impl Membership {
         Some(members)
     }
 
-    fn next_step(&self, cx: &NodeContext, has_hints: bool) -> Option<Phase> {
+    /// Returns the next phase of this node's join or leave, if the conditions for it are met.
+    fn next_phase(&self, cx: &NodeContext, has_hints: bool) -> Option<Phase> {
         let change = &self.change;
         let others = || self.topology.changing().filter(|(node, _)| *node != self.identity);
-        let busy = || others().any(|(_, phase)| matches!(phase, Phase::Entering | Phase::Exiting));
-        let all_settled = || {
-            let settled = |node: &NodeId| change.seen.get(node) == Some(&true);
+        let is_other_change_active = || others().any(|(_, phase)| matches!(phase, Phase::Entering | Phase::Exiting));
+        let all_synced = || {
+            let settled = |node: &NodeId| change.peers_in_view.get(node) == Some(&true);
             change.awaited.iter().all(settled) || planted!(cx.planted, LeavesTooEarly)
         };
         let replaced_is_dead = || {
@@ -268,12 +282,17 @@ impl Membership {
         // phase does not block other nodes from joining or leaving.
         let is_drained = !has_hints || planted!(cx.planted, LeavesWithKept);
         match self.own_phase() {
-            Phase::Joining if change.filling.is_empty() && !change.seen.is_empty() && !busy() && replaced_is_dead() => {
+            Phase::Joining
+                if change.fill_sources.is_empty()
+                    && !change.peers_in_view.is_empty()
+                    && !is_other_change_active()
+                    && replaced_is_dead() =>
+            {
                 Some(Phase::Entering)
             }
-            Phase::Entering if change.is_sure() => Some(Phase::Normal),
-            Phase::Leaving if all_settled() && !busy() && is_drained => Some(Phase::Exiting),
-            Phase::Exiting if all_settled() && is_drained => Some(Phase::Left),
+            Phase::Entering if change.all_ranges_synced() => Some(Phase::Normal),
+            Phase::Leaving if all_synced() && !is_other_change_active() && is_drained => Some(Phase::Exiting),
+            Phase::Exiting if all_synced() && is_drained => Some(Phase::Left),
             _ => None,
         }
     }
@@ -297,7 +316,8 @@ impl Membership {
     pub(crate) fn send_members_to_all(&mut self, cx: &mut NodeContext) {
         let unseen = |peer: &NodeId| {
             // A dead peer learns of the view when its link comes up.
-            !self.change.seen.contains_key(peer) && self.detector.liveness(*peer, cx.now.time) != Liveness::Dead
+            !self.change.peers_in_view.contains_key(peer)
+                && self.detector.liveness(*peer, cx.now.time) != Liveness::Dead
         };
         let peers: Vec<NodeId> = self.detector.statuses().iter().map(|peer| peer.peer).filter(unseen).collect();
         for peer in peers {
@@ -305,8 +325,9 @@ impl Membership {
         }
     }
 
+    /// Sends `peer` this node's view and whether this node is fully synced in it.
     pub(crate) fn send_progress(&mut self, cx: &mut NodeContext, peer: NodeId) {
-        let message = RingMessage::Seen { view: self.topology.view(), settled: self.is_settled() };
+        let message = RingMessage::Seen { view: self.topology.view(), settled: self.is_fully_synced() };
         self.send(cx, peer, Lane::Control, PeerMessage::Ring(message));
     }
 
@@ -378,17 +399,17 @@ impl Membership {
     }
 
     /// Returns whether `peer` has reported that it has all its data in the current view.
-    pub(crate) fn is_peer_settled(&self, peer: NodeId) -> bool {
-        self.change.seen.get(&peer) == Some(&true)
+    pub(crate) fn is_peer_fully_synced(&self, peer: NodeId) -> bool {
+        self.change.peers_in_view.get(&peer) == Some(&true)
     }
 
     /// Records that `peer` is in the current view. Returns whether this is its first such report.
     pub(crate) fn record_in_view(&mut self, peer: NodeId, settled: bool) -> bool {
-        self.change.seen.insert(peer, settled).is_none()
+        self.change.peers_in_view.insert(peer, settled).is_none()
     }
 }
 
 /// Returns the fingerprint of a ring, derived from the configured ring and the view.
-pub(crate) fn fingerprint_of(founders: &[u8; 32], view: View) -> [u8; 32] {
-    if view == View::INITIAL { *founders } else { hash_of(&[founders, &view.0.to_be_bytes()]) }
+pub(crate) fn view_fingerprint(initial_fingerprint: &[u8; 32], view: View) -> [u8; 32] {
+    if view == View::INITIAL { *initial_fingerprint } else { hash_of(&[initial_fingerprint, &view.0.to_be_bytes()]) }
 }

@@ -7,7 +7,12 @@
 //! | [`vector_exchange`] | Schedules the version-vector exchanges under `dcc` |
 //! | [`on_demand`] | Runs the repairs that clients request |
 //!
-//! [`Repair`] owns the last three. Hinted handoff has its own type, because coordination borrows it.
+//! [`Repair`] owns the state of the last three modules. Hinted handoff has its own type, because
+//! the coordination layer borrows it.
+//!
+//! The cluster's conflict policy is either `lww` (last write wins) or `dcc` (dotted causal
+//! containers, which retain concurrent values). A *session* is one complete Merkle comparison with
+//! a peer. A *view* is one version of the member list.
 
 pub(crate) mod handoff;
 pub mod merkle_exchange;
@@ -46,8 +51,9 @@ pub(crate) struct Context<'a> {
 #[derive(Debug)]
 pub(crate) struct Repair {
     merkle: AntiEntropy,
-    /// `None` under `lww`.
+    /// The state of the version-vector exchanges, or `None` under `lww`.
     vector: Option<Box<VectorExchange>>,
+    /// The clients' repair requests that are in progress.
     requests: Vec<RepairRequest>,
 }
 
@@ -156,6 +162,7 @@ impl Repair {
         }
     }
 
+    /// Cancels the Merkle session and the version-vector exchange with `peer`.
     fn abandon(&mut self, now: Time, peer: NodeId) {
         self.merkle.on_link_down(now, peer);
         if let Some(vector) = &mut self.vector {
@@ -163,6 +170,8 @@ impl Repair {
         }
     }
 
+    /// Reports each finished Merkle session to the membership layer, the version-vector exchange
+    /// and the clients' repair requests. Records when this node has caught up as a result.
     fn process_finished_sessions(&mut self, cx: &mut Context<'_>) {
         let was_ready = cx.membership.is_ready();
         for report in self.merkle.take_finished() {
@@ -176,7 +185,7 @@ impl Repair {
             }
         }
         if !was_ready && cx.membership.is_ready() {
-            cx.membership.note_caught_up(cx.node);
+            cx.membership.record_caught_up(cx.node);
         }
     }
 }

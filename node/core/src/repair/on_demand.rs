@@ -27,8 +27,11 @@ pub(crate) const REPAIR_TIMEOUT_MS: u64 = 600_000;
 pub(super) struct RepairRequest {
     request_id: RequestId,
     deadline: Time,
+    /// The neighbors whose comparisons have not finished.
     waiting: BTreeSet<NodeId>,
+    /// The neighbors that were skipped because they were not alive when the request arrived.
     left_out: Vec<NodeId>,
+    /// The reports of the finished comparisons.
     done: Vec<RepairReport>,
 }
 
@@ -38,7 +41,8 @@ impl RepairRequest {
         self.waiting.iter().copied()
     }
 
-    fn response(self) -> ClientResponse {
+    /// Builds the response. Its `left_out` field lists the skipped and unfinished neighbors.
+    fn into_response(self) -> ClientResponse {
         let mut left_out = self.left_out;
         left_out.extend(self.waiting);
         left_out.sort_unstable();
@@ -98,7 +102,7 @@ impl Repair {
             if self.requests.iter().all(|other| other.deadline != repair.deadline) {
                 cx.node.timers.clear(repair.deadline, Timer::Repair);
             }
-            cx.node.output.reply.push((repair.request_id, repair.response()));
+            cx.node.output.reply.push((repair.request_id, repair.into_response()));
         }
     }
 }

@@ -1,4 +1,9 @@
-//! Connects the Merkle exchange to the store of either conflict policy.
+//! Connects the Merkle exchange, which repairs differences between replicas, to the node's store.
+//!
+//! There is one implementation of [`SyncHost`] per conflict policy. Under `lww` (last write wins),
+//! a key has one timestamped version. Under `dcc` (dotted causal containers), a key has a container
+//! with all its concurrent values. `planted!` marks deliberate bugs that only test builds can
+//! enable.
 
 use alloc::vec::Vec;
 
@@ -38,8 +43,8 @@ impl<S> StoreAdapter<'_, S> {
         self.membership.send(self.node, to, Lane::Bulk, message);
     }
 
-    /// Requires a link, because a question to an unlinked peer may be dropped and would stall its
-    /// session until the timeout.
+    /// Returns whether `peer` is connected and responsive. A request to a peer without a connection
+    /// may be dropped, which would stall the exchange until its timeout.
     fn is_alive(&self, peer: NodeId) -> bool {
         self.membership.liveness(peer, self.node.now.time) == Liveness::Alive
     }
@@ -47,12 +52,15 @@ impl<S> StoreAdapter<'_, S> {
 
 impl SyncHost for StoreAdapter<'_, LwwStore> {
     type Stored = Version;
+    /// Merging two versions selects one of them and never produces a third.
     const JOINS: bool = false;
 
+    /// Returns the version to send to a peer, if the key is stored.
     fn outgoing(&self, key: &Key) -> Option<Version> {
         self.data.table.get(key).cloned()
     }
 
+    /// Stores a peer's version if it is valid and newer. Returns whether the store changed.
     fn merge(&mut self, key: Key, version: Version) -> bool {
         if !is_within_limits(&key, Some(&version)) || !self.data.table.owns(&key) {
             self.node.counters.note_invalid();
@@ -81,6 +89,7 @@ impl SyncHost for StoreAdapter<'_, LwwStore> {
 
 impl SyncHost for StoreAdapter<'_, CausalStore> {
     type Stored = Container;
+    /// Merging two containers can produce a container that neither side had.
     const JOINS: bool = true;
 
     /// Always returns a container. For an absent key, its causal context carries the deletes.
@@ -88,6 +97,7 @@ impl SyncHost for StoreAdapter<'_, CausalStore> {
         Some(self.data.get(key))
     }
 
+    /// Merges a peer's container into the store. Returns whether the store changed.
     fn merge(&mut self, key: Key, container: Container) -> bool {
         if planted!(self.data.table_ref().planted(), ExchangeMergesNothing) {
             return false;

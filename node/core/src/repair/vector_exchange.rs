@@ -1,5 +1,14 @@
-//! Schedules version-vector exchanges with the neighbors in turn, and falls back to a Merkle
-//! session when the dot log is insufficient.
+//! Schedules version-vector exchanges with the neighbors in round-robin order. They run only under
+//! the conflict policy `dcc` (dotted causal containers).
+//!
+//! Every write has a unique ID, called a *dot*. In an exchange, this node sends a summary of the
+//! dots that it has seen. The neighbor looks up the missing dots in its *dot log*, which maps
+//! recent dots to keys, and returns the data of those keys. If the log no longer has the dots, the
+//! nodes fall back to a full comparison by Merkle trees.
+//!
+//! After a membership change, this module also asks the other members whether they still hold hints
+//! (undelivered writes) for this node. `CausalStore::keepers` lists the members that have not
+//! confirmed that they hold none.
 
 use super::{Context, Repair};
 use crate::api::io::Lane;
@@ -48,11 +57,13 @@ impl Repair {
         if let Some(&peer) = free.clone().find(|node| *node > last_peer).or(free.next()) {
             // If a complete round did not bring the missing dots, another round will not either.
             if peer <= *last_peer && cx.storage.causal_mut().is_behind() {
-                exchanges.to_ask = neighbors;
+                exchanges.to_ask_for_vouch = neighbors;
             }
             *last_peer = peer;
             vector.start(cx, peer);
         }
+        // Garbage collection: drop redundant causal metadata, and log entries that all replicas
+        // have.
         let (store, durable) = (cx.storage.causal_mut(), &mut cx.node.output.durable);
         store.strip_step(durable);
         store.prune_step(durable);

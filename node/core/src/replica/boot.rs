@@ -1,4 +1,7 @@
 //! Starts a node, either empty, from its stored state, or as a newcomer to a running cluster.
+//! The *founders* are the members that the configuration lists. A *view* is one version of the
+//! member list. A node has *caught up* when it has compared its data with all nodes that share a
+//! key range with it. A *planted bug* is a deliberate defect that test builds can enable.
 
 use alloc::format;
 
@@ -17,7 +20,7 @@ use crate::context::timers::Timer;
 use crate::coordination::Coordinator;
 use crate::gossip::Gossip;
 use crate::membership::Membership;
-use crate::membership::view_change::fingerprint_of;
+use crate::membership::view_change::view_fingerprint;
 use crate::planted;
 use crate::planted::Planted;
 use crate::repair::Repair;
@@ -99,7 +102,7 @@ impl Replica {
         let config = &cluster.config;
         let mut content = recovery::decode(recovered, config.conflict)?;
         let topology = boot_topology(cluster, joining, identity, content.ring.as_ref())?;
-        let is_founding = topology.view() == View::INITIAL;
+        let is_initial_view = topology.view() == View::INITIAL;
         if planted!(planted, RestartForgetsTombstones) {
             content.data.retain(|(_, version)| version.value.is_some());
         }
@@ -108,7 +111,7 @@ impl Replica {
                 "the store belongs to {owner}, but this node is {identity}\nhelp: use the data directory of {identity}"
             )));
         }
-        let fingerprint = fingerprint_of(&cluster.fingerprint, topology.view());
+        let fingerprint = view_fingerprint(&cluster.fingerprint, topology.view());
         let caught_up = content.caught_up == Some(fingerprint) || planted!(planted, EmptyNodeAnswers);
         let (output, timers, counters) = Default::default();
         let mut node =
@@ -135,8 +138,8 @@ impl Replica {
         }
         let mut hints =
             HintQueues::new(config.hints_bytes_max, config.hint_window_ms, config.tombstone_grace_ms, planted);
-        for (owner, key, held) in content.hints {
-            hints.recover(owner, key, held);
+        for (owner, key, hint) in content.hints {
+            hints.recover(owner, key, hint);
         }
 
         if content.identity.is_some() && content.caught_up.is_none() {
@@ -145,10 +148,10 @@ impl Replica {
         if content.identity.is_none() {
             node.output.durable.puts.push(disk_format::identity_entry(identity));
         }
-        if content.ring.is_none() && !is_founding {
+        if content.ring.is_none() && !is_initial_view {
             node.output.durable.puts.push(disk_format::ring_entry(topology.members()));
         }
-        if content.caught_up.is_some() && !caught_up && is_founding {
+        if content.caught_up.is_some() && !caught_up && is_initial_view {
             node.counters.hit(CoverageProbe::BootWithOtherRing);
             let message = "members, vnodes or replication changed since this node caught up: it compares itself anew";
             node.output.events.push(Event::Warning(message.into()));
@@ -166,7 +169,7 @@ impl Replica {
         if !caught_up {
             replica.start_catching_up();
         }
-        if !is_founding {
+        if !is_initial_view {
             replica.membership.report_addresses(&mut replica.node);
             replica.request_pending_comparisons();
         }
@@ -178,17 +181,19 @@ impl Replica {
         Ok((replica, *output))
     }
 
+    /// Requests a Merkle comparison with every neighbor that this node must catch up from.
     fn start_catching_up(&mut self) {
         self.node.output.events.push(Event::CatchingUp);
         if self.membership.is_ready() {
             // No other node shares a range.
-            self.membership.note_caught_up(&mut self.node);
+            self.membership.record_caught_up(&mut self.node);
         }
         for peer in self.membership.catching_up_from().clone() {
             self.drive_repair(|repair, cx| repair.request_session(cx, peer));
         }
     }
 
+    /// Sets the periodic timers for heartbeats, expiry and version-vector exchanges.
     fn start_timers(&mut self, heartbeat_interval_ms: u64, seed: &[u8; 32]) {
         // The first heartbeats go out at once, so that the driver opens the links. Later heartbeats
         // have a random phase, so that nodes that start together do not send together.

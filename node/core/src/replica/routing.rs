@@ -1,4 +1,6 @@
 //! Routes each input to the layer that handles it.
+//!
+//! A *hint* is a write that a node stores for an unreachable replica.
 
 use alloc::format;
 use alloc::vec::Vec;
@@ -17,7 +19,7 @@ use crate::gossip::Gossip;
 use crate::gossip::dissemination::{Dissemination, DisseminationInput};
 use crate::planted;
 use crate::repair::Repair;
-use crate::repair::handoff::Turn;
+use crate::repair::handoff::DeliveryAction;
 use crate::ring::topology::{Phase, View};
 
 /// The time between two steps of the sweep for expired and unowned data.
@@ -219,15 +221,15 @@ impl Replica {
                 node.set_timer(SWEEP_INTERVAL_MS, Timer::Sweep);
             }
             Timer::HandOff(owner) => match self.handoff.on_timer(&mut self.node, &self.membership, owner) {
-                Turn::Wait => {}
-                Turn::Send(entries) => {
+                DeliveryAction::Wait => {}
+                DeliveryAction::Send(entries) => {
                     self.with_coordinator(|coordinator, cx| coordinator.deliver_hints(cx, owner, entries))
                 }
-                Turn::Away(entries, attempt) => {
+                DeliveryAction::OwnerUnreachable(entries, attempt) => {
                     self.with_coordinator(|coordinator, cx| coordinator.transfer_hints(cx, owner, entries, attempt))
                 }
                 // These hints may have been the last reason for a leaving node to stay.
-                Turn::Done => self.advance_ring_change(),
+                DeliveryAction::Done => self.advance_ring_change(),
             },
             Timer::Unacknowledged(id) => {
                 self.with_coordinator(|coordinator, cx| coordinator.on_unacknowledged_timer(cx, id))

@@ -1,4 +1,7 @@
 //! Status reports for operators and the harness. No protocol depends on them.
+//!
+//! `lww` is the conflict policy in which the last write wins. `dcc` (dotted causal containers) is
+//! the conflict policy that retains concurrent values.
 
 use alloc::boxed::Box;
 use alloc::collections::BTreeMap;

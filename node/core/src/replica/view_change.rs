@@ -1,5 +1,8 @@
 //! Takes all layers through a change of the members, in the required order.
 //!
+//! A *hint* is a write that a node stores for an unreachable replica. A *view* is one version of
+//! the member list.
+//!
 //! [`crate::membership::view_change`] decides when the view changes and lists the invariants.
 
 use super::Replica;
@@ -53,7 +56,7 @@ impl Replica {
         if !self.membership.topology().is_changing() {
             return;
         }
-        self.membership.report_settled(&mut self.node);
+        self.membership.report_fully_synced(&mut self.node);
         // At most two steps can be due at once, because each step resets the condition of the next.
         for _ in 0..2 {
             let has_hints = self.handoff.queues().pending().next().is_some();
@@ -73,6 +76,10 @@ impl Replica {
         self.drive_repair(|repair, cx| repair.request_fresh_session(cx, peer));
     }
 
+    /// Handles a membership message. `Seen` reports a peer's progress in a view. `AnythingKept`
+    /// asks
+    /// whether this node still holds hints for the sender, and `NothingKept` answers that none
+    /// remain.
     pub(super) fn on_ring_message(&mut self, from: NodeId, message: RingMessage) {
         let current = self.membership.topology().view();
         match message {
@@ -91,6 +98,7 @@ impl Replica {
         self.advance_ring_change();
     }
 
+    /// Merges a peer's member map, and replies with this node's map if the two still differ.
     fn on_peer_members(&mut self, from: NodeId, theirs: &MemberMap) {
         match self.membership.merge_peer_members(&mut self.node, theirs) {
             MergedMembers::Invalid => return,
@@ -98,13 +106,15 @@ impl Replica {
             MergedMembers::NewView(members) => self.switch_view(members),
         }
         if self.membership.has_view_of(theirs) {
-            self.on_peer_in_view(from, self.membership.is_peer_settled(from));
+            self.on_peer_in_view(from, self.membership.is_peer_fully_synced(from));
             self.membership.send_progress(&mut self.node, from);
         } else {
             self.membership.send_members(&mut self.node, from);
         }
     }
 
+    /// Records that `peer` has reached the current view. On its first report, resends the requests
+    /// that it ignored. `settled` means that the peer has finished synchronizing its data.
     fn on_peer_in_view(&mut self, peer: NodeId, settled: bool) {
         if !self.membership.record_in_view(peer, settled) {
             return;

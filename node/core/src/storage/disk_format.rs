@@ -1,6 +1,10 @@
 //! The layout of a replica's state on the disk. The driver treats the keys and values as opaque and
 //! returns them at boot.
 //!
+//! A *dot* is the unique ID of a write. A *container* holds the concurrent values of a key and a
+//! summary of the writes seen for it. A *hint* is a write that a node stores for an unreachable
+//! replica. A *fallback* is a node that substitutes for an unreachable replica.
+//!
 //! | store key | store value |
 //! |---|---|
 //! | `m` `identity` | the node this store belongs to, 2 bytes big endian |

@@ -1,5 +1,8 @@
 //! Values that can be *joined*, so that replicas converge regardless of the order of their updates.
 //!
+//! `lww` is the conflict policy in which the last write wins. `dcc` (dotted causal containers) is
+//! the conflict policy that retains concurrent values.
+//!
 //! A join is idempotent, commutative and associative, and the default value is its identity. The
 //! two conflict policies differ only in their join: the newer version of a [`Register`] wins
 //! (`lww`), and [`Siblings`] merge their causal contexts (`dcc`). [`crate::coordination::policy`]

@@ -1,5 +1,9 @@
 //! The data of one node, in memory and on its way to the disk.
 //!
+//! `lww` is the conflict policy in which the last write wins. `dcc` (dotted causal containers) is
+//! the conflict policy that retains concurrent values. A *hint* is a write that a node stores for
+//! an unreachable replica.
+//!
 //! [`lww`] and [`causal`] are the stores of the two conflict policies. Both keep their records in a
 //! [`table`] with one [`merkle`] tree per token range. [`hints`] holds writes for other nodes, and
 //! [`metadata`] holds the replicated cluster metadata.

@@ -1,4 +1,8 @@
 //! Decodes the contents of the disk at boot. [`super::disk_format`] describes the layout.
+//!
+//! `lww` is the conflict policy in which the last write wins. `dcc` (dotted causal containers) is
+//! the conflict policy that retains concurrent values. A *hint* is a write that a node stores for
+//! an unreachable replica.
 
 use alloc::format;
 use alloc::vec::Vec;

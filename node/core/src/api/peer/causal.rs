@@ -1,4 +1,10 @@
 //! The peer messages of the conflict policy `dcc` (dotted causal containers).
+//!
+//! `dcc` (dotted causal containers) is the conflict policy that retains concurrent values. A *dot*
+//! is the unique ID of a write. A *container* holds the concurrent values of a key and a summary of
+//! the writes seen for it. A *hint* is a write that a node stores for an unreachable replica. A
+//! *fallback* is a node that substitutes for an unreachable replica. A *view* is one version of the
+//! member list.
 
 use alloc::vec::Vec;
 

@@ -1,4 +1,9 @@
 //! The messages that nodes send to each other.
+//!
+//! `dcc` (dotted causal containers) is the conflict policy that retains concurrent values. A
+//! *container* holds the concurrent values of a key and a summary of the writes seen for it. A
+//! *hint* is a write that a node stores for an unreachable replica. A *fallback* is a node that
+//! substitutes for an unreachable replica. A *view* is one version of the member list.
 
 pub(crate) mod causal;
 pub(crate) mod dissemination;

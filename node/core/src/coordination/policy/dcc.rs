@@ -1,5 +1,8 @@
 //! The `dcc` conflict policy (dotted causal containers). Concurrent writes are stored as siblings,
 //! and a write with a causal context replaces the values that its client has read.
+//! A *dot* is the unique ID of a write. A *container* holds the current values of a key and the
+//! dots that it has seen, and a *join* merges two containers. R is the read quorum. A *hint* is an
+//! update that is stored for an unreachable replica, the hint's *owner*.
 //!
 //! ```text
 //! write  a replica creates a dot, sends the container to the others and counts acknowledgements
@@ -35,7 +38,7 @@ use crate::common::key_range::{KeyBound, KeyRange};
 use crate::common::types::{Key, Value, WallTime};
 use crate::coordination::admission::AdmittedWrite;
 use crate::coordination::context::Context;
-use crate::coordination::{Coordinator, Requests, Started};
+use crate::coordination::{Coordinator, Requests, StartResult};
 use crate::planted;
 use crate::planted::Planted;
 use crate::ring::Token;
@@ -55,13 +58,14 @@ impl Policy for Siblings {
     const PAGES_INCLUDE_DELETES: bool = false;
     const PAGE_BYTES: usize = 256 << 10;
 
+    /// Creates the write's dot on this node, or forwards the write to a replica that can create it.
     fn write(
         coordinator: &mut Coordinator,
         cx: &mut Context<'_>,
         write: AdmittedWrite,
         value: Option<Value>,
         context: &[u8],
-    ) -> Started {
+    ) -> StartResult {
         let seen = match CausalContext::decode(context, &write.key) {
             // A delete without a context removes every value that its coordinator has. Any other
             // write without a context replaces nothing.
@@ -72,7 +76,7 @@ impl Policy for Siblings {
         if write.reach.usable.is_empty() {
             coordinator.write_by_proxy(cx, write, value, seen)
         } else if cx.can_create_dots(&write.key) {
-            coordinator.write_here(cx, write, value, seen)
+            coordinator.write_locally(cx, write, value, seen)
         } else {
             coordinator.forward_write(cx, write, value, seen)
         }
@@ -109,15 +113,16 @@ impl Policy for Siblings {
     }
 
     fn hinted(cx: &Context<'_>, key: &Key) -> Siblings {
-        cx.handoff.queues().joined(key).map(|parcel| parcel.container).unwrap_or_default()
+        cx.handoff.queues().joined(key).map(|container_update| container_update.container).unwrap_or_default()
     }
 
-    fn is_possible(&self, cx: &Context<'_>, key: &Key) -> bool {
+    /// Returns whether the container is well formed and within the size limits.
+    fn is_valid_state(&self, cx: &Context<'_>, key: &Key) -> bool {
         self.is_whole(cx.storage.causal().authors(key)) && self.is_storable()
     }
 
-    fn is_possible_update(ContainerUpdate { container, dots }: &ContainerUpdate, cx: &Context<'_>, key: &Key) -> bool {
-        container.is_possible(cx, key) && dots.iter().all(|dot| dot.counter > 0 && container.accounts_for(*dot))
+    fn is_valid_update(ContainerUpdate { container, dots }: &ContainerUpdate, cx: &Context<'_>, key: &Key) -> bool {
+        container.is_valid_state(cx, key) && dots.iter().all(|dot| dot.counter > 0 && container.accounts_for(*dot))
     }
 
     fn into_update(self) -> ContainerUpdate {
@@ -133,34 +138,39 @@ impl Policy for Siblings {
         Some(HintContent::ContainerUpdate(hint))
     }
 
+    /// Prepares hints for delivery by joining each with this node's stored state of its key.
     fn hint_updates(cx: &Context<'_>, entries: &[(Key, HintContent)]) -> Vec<(Key, ContainerUpdate)> {
         let store = cx.storage.causal();
         let mut bytes: usize = entries.iter().map(|(key, content)| key.0.len() + content.payload_bytes()).sum();
         let update = |(key, content): &(Key, HintContent)| {
-            let mut parcel = content.parcel()?.clone();
+            let mut container_update = content.container_update()?.clone();
             if store.owns(key) && !planted!(cx.node.planted, HintWithoutContext) {
                 let stored = store.get(key);
                 bytes += stored.size();
                 if bytes <= MERGE_BYTES {
-                    parcel.join(&stored, &[]);
+                    container_update.join(&stored, &[]);
                 }
             }
-            Some((key.clone(), parcel))
+            Some((key.clone(), container_update))
         };
         entries.iter().filter_map(update).collect()
     }
 
+    /// Converts a message to the wire format. The `StandIn` messages go to a fallback node, which
+    /// substitutes for the unreachable replica `owner`.
     fn message(operation: OperationId, message: DataMessage<Siblings>) -> PeerMessage {
-        let update = |(key, parcel): (Key, ContainerUpdate)| parcel.into_update(key);
+        let update = |(key, container_update): (Key, ContainerUpdate)| container_update.into_update(key);
         PeerMessage::Causal(match message {
             DataMessage::Read(None, key, digest_only) => CausalMessage::Read { operation, key, digest_only },
             DataMessage::Read(Some(owner), key, digest_only) => {
                 CausalMessage::StandInRead { operation, owner, key, digest_only }
             }
             DataMessage::ReadReply(answer) => CausalMessage::ReadReply { operation, answer },
-            DataMessage::Write(None, key, parcel) => CausalMessage::Write { operation, update: update((key, parcel)) },
-            DataMessage::Write(Some(owner), key, parcel) => {
-                CausalMessage::StandInWrite { operation, owner, update: update((key, parcel)) }
+            DataMessage::Write(None, key, container_update) => {
+                CausalMessage::Write { operation, update: update((key, container_update)) }
+            }
+            DataMessage::Write(Some(owner), key, container_update) => {
+                CausalMessage::StandInWrite { operation, owner, update: update((key, container_update)) }
             }
             DataMessage::WriteAck => CausalMessage::WriteAck { operation },
             DataMessage::Merge(all) => {

@@ -1,5 +1,8 @@
 //! The `lww` conflict policy (last write wins). The coordinator timestamps each write with its wall
 //! clock, and the newest timestamp wins.
+//! A [`Version`] is a value or a delete with its timestamp. A [`Register`] is the state of one key:
+//! its newest version, if any. A *hint* is a version that is stored for an unreachable replica.
+//! `planted!` marks deliberate bugs that only test builds can enable.
 
 use alloc::collections::BTreeMap;
 use alloc::vec::Vec;
@@ -13,7 +16,7 @@ use crate::common::key_range::{KeyBound, KeyRange};
 use crate::common::types::{Key, Value, Version, is_within_limits};
 use crate::coordination::admission::AdmittedWrite;
 use crate::coordination::context::Context;
-use crate::coordination::{Coordinator, Requests, Started};
+use crate::coordination::{Coordinator, Requests, StartResult};
 use crate::planted;
 use crate::planted::Planted;
 use crate::ring::Token;
@@ -26,13 +29,14 @@ impl Policy for Register {
     const PAGES_INCLUDE_DELETES: bool = true;
     const PAGE_BYTES: usize = 512 << 10;
 
+    /// Timestamps the write and sends it to the replicas.
     fn write(
         coordinator: &mut Coordinator,
         cx: &mut Context<'_>,
         write: AdmittedWrite,
         value: Option<Value>,
         _: &[u8],
-    ) -> Started {
+    ) -> StartResult {
         let mut wall = cx.node.now.wall;
         if planted!(cx.node.planted, TieBrokenByArrival) {
             wall.0 -= wall.0 % 1_000_000;
@@ -44,7 +48,7 @@ impl Policy for Register {
         if stamp > cx.node.now.wall {
             cx.node.counters.hit(CoverageProbe::StampRaised);
         }
-        coordinator.spread::<Register>(cx, write, Version { stamp, value }, false)
+        coordinator.replicate::<Register>(cx, write, Version { stamp, value }, false)
     }
 
     fn written(update: &Version) -> ClientResponse {
@@ -80,11 +84,11 @@ impl Policy for Register {
         cx.handoff.queues().newest(key, cx.node.now.wall).cloned()
     }
 
-    fn is_possible(&self, _: &Context<'_>, key: &Key) -> bool {
+    fn is_valid_state(&self, _: &Context<'_>, key: &Key) -> bool {
         is_within_limits(key, self.as_ref())
     }
 
-    fn is_possible_update(update: &Version, _: &Context<'_>, key: &Key) -> bool {
+    fn is_valid_update(update: &Version, _: &Context<'_>, key: &Key) -> bool {
         is_within_limits(key, Some(update))
     }
 
@@ -93,13 +97,14 @@ impl Policy for Register {
     }
 
     fn apply(cx: &mut Context<'_>, key: Key, update: Version) -> bool {
-        let is_possible = is_within_limits(&key, Some(&update));
-        if is_possible {
+        let is_valid = is_within_limits(&key, Some(&update));
+        if is_valid {
             cx.merge_version(key, update);
         }
-        is_possible
+        is_valid
     }
 
+    /// Returns the hint to store for a replica that missed the update.
     fn hint(update: &Version, planted: Planted) -> Option<HintContent> {
         let is_skipped = planted!(planted, DeletesNotHinted) && update.value.is_none();
         (!is_skipped).then(|| HintContent::Version(update.clone()))
@@ -109,6 +114,8 @@ impl Policy for Register {
         entries.iter().filter_map(|(key, content)| Some((key.clone(), content.version()?.clone()))).collect()
     }
 
+    /// Converts a message to the wire format. The `StandIn` messages go to a fallback node, which
+    /// substitutes for the unreachable replica `owner`.
     fn message(operation: OperationId, message: DataMessage<Register>) -> PeerMessage {
         match message {
             DataMessage::Read(None, key, digest_only) => PeerMessage::Read { operation, key, digest_only },

@@ -1,5 +1,9 @@
-//! The conflict policies, which define how a write becomes a joinable value, where values are
-//! stored, and which messages carry them.
+//! The conflict policies, which define how concurrent writes to a key are resolved, where values
+//! are stored, and which messages carry them. The policies are `lww` (last write wins) and `dcc`
+//! (dotted causal containers, which retain concurrent values).
+//!
+//! To *join* two states of a key is to merge them in a way that does not depend on their order. A
+//! *hint* is an update that is stored for an unreachable replica, the hint's *owner*.
 //!
 //! Reads, writes, scans and hints are generic over the [`Policy`] trait.
 //! [`crate::storage::joinable`] defines the join.
@@ -12,7 +16,7 @@ use alloc::vec::Vec;
 use core::fmt::Debug;
 
 use super::context::Context;
-use super::{Coordinator, Requests, Started};
+use super::{Coordinator, Requests, StartResult};
 use crate::api::client::{ClientResponse, WriteOptions};
 use crate::api::io::Lane;
 use crate::api::peer::{OperationId, PeerMessage, ReadAnswer, ScanAnswer};
@@ -79,7 +83,7 @@ pub(super) trait Policy: Joinable + From<Self::Record> {
     /// The size limit of a page in bytes. The last entry may exceed it.
     const PAGE_BYTES: usize;
 
-    /// Turns an admitted write into an update and replicates it ([`Coordinator::spread`]).
+    /// Turns an admitted write into an update and replicates it ([`Coordinator::replicate`]).
     ///
     /// # Errors
     /// Returns an error only if nothing was applied or sent.
@@ -89,7 +93,7 @@ pub(super) trait Policy: Joinable + From<Self::Record> {
         write: AdmittedWrite,
         value: Option<Value>,
         context: &[u8],
-    ) -> Started;
+    ) -> StartResult;
     /// Returns the client's response to a successful write.
     fn written(update: &Self::Update) -> ClientResponse;
     /// Returns the client's response to a read.
@@ -108,9 +112,9 @@ pub(super) trait Policy: Joinable + From<Self::Record> {
     /// Returns the state of a key in the hints that this node holds.
     fn hinted(cx: &Context<'_>, key: &Key) -> Self;
     /// Returns whether a correct replica could have this state.
-    fn is_possible(&self, cx: &Context<'_>, key: &Key) -> bool;
+    fn is_valid_state(&self, cx: &Context<'_>, key: &Key) -> bool;
     /// Returns whether a correct replica could have sent this update.
-    fn is_possible_update(update: &Self::Update, cx: &Context<'_>, key: &Key) -> bool;
+    fn is_valid_update(update: &Self::Update, cx: &Context<'_>, key: &Key) -> bool;
     /// Returns the update that brings a replica up to this state.
     fn into_update(self) -> Self::Update;
     /// Joins an update into this node's store, which must own the key. Returns `false` if the

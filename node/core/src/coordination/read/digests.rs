@@ -1,8 +1,13 @@
 //! Digest reads: collects the answers to one read and decides the next step. This module has no
 //! side effects. The `read`, `repair` and `speculative_retry` modules act on its decisions.
 //!
-//! [`difference`] is the *merge listener*: it joins the answers for one key and reports how each
-//! replica differs from the join. Reads and scans share it.
+//! A read asks one replica for the *full* value and the others for a *digest* (hash) of it, until R
+//! replicas, the read quorum, have answered. If the answers disagree, the read fetches the full
+//! values and *joins* (merges) them. A *fallback* is a node that substitutes for an unreachable
+//! *primary* replica.
+//!
+//! [`difference`] joins the answers for one key and reports how each replica differs from the
+//! result. Cassandra calls this the merge listener. Reads and scans share it.
 
 use alloc::collections::BTreeSet;
 use alloc::format;
@@ -30,6 +35,7 @@ pub(in crate::coordination) enum Answer<V> {
 /// The progress of a blocking read repair.
 #[derive(Debug)]
 pub(in crate::coordination) struct Repair<V> {
+    /// The merged value that the replicas must store.
     pub(in crate::coordination) joined: V,
     /// The replicas that have stored the joined value durably.
     pub(in crate::coordination) holders: BTreeSet<NodeId>,
@@ -39,7 +45,8 @@ pub(in crate::coordination) struct Repair<V> {
 
 /// The state of a read in flight.
 #[derive(Debug)]
-pub(in crate::coordination) struct ReadWork<V> {
+pub(in crate::coordination) struct ReadState<V> {
+    /// The required number of answers (R).
     pub(in crate::coordination) needed: usize,
     /// The number of required answers that must come from primary replicas.
     pub(in crate::coordination) primaries: usize,
@@ -108,15 +115,15 @@ pub(in crate::coordination) fn difference<'a, V: Joinable + 'a>(
 }
 
 impl<V: Joinable> Difference<V> {
-    /// Returns the replicas that need a repair. If the join is an expired tombstone (`is_gone`), it
-    /// must not spread, so replicas that have nothing count as holders.
-    pub(in crate::coordination) fn lacking(&mut self, is_gone: bool) -> Vec<NodeId> {
+    /// Returns the replicas that need a repair. If the join is an expired tombstone (`is_expired`),
+    /// it must not spread, so replicas that have nothing count as holders.
+    pub(in crate::coordination) fn take_stale_replicas(&mut self, is_expired: bool) -> Vec<NodeId> {
         if self.joined == V::default() {
             return Vec::new(); // There is nothing to send.
         }
         let mut lacking = core::mem::take(&mut self.older);
         let absent = core::mem::take(&mut self.absent);
-        if is_gone {
+        if is_expired {
             self.holders.extend(absent)
         } else {
             lacking.extend(absent)
@@ -125,7 +132,7 @@ impl<V: Joinable> Difference<V> {
     }
 }
 
-impl<V: Joinable> ReadWork<V> {
+impl<V: Joinable> ReadState<V> {
     /// Records an answer. Returns `false` if the replica was not asked or has already answered.
     pub(in crate::coordination) fn note(&mut self, from: NodeId, answer: ReadAnswer<V>) -> bool {
         match (self.answers.get_mut(&from), &answer) {
@@ -139,34 +146,37 @@ impl<V: Joinable> ReadWork<V> {
 
     /// Decides the next step from the answers so far.
     pub(in crate::coordination) fn step(&mut self, key: &Key) -> Step<V> {
-        let fulls = self.fulls().count();
+        let full_answers = self.full_answers().count();
         let is_digest = |answer: &Answer<V>| matches!(answer, Answer::Given(ReadAnswer::Digest(_)));
-        let digests = self.nodes_that(is_digest).count();
-        let twice = usize::from(planted!(self.planted, SpeculativeCountsTwice) && self.retried && fulls > 0);
+        let digests = self.nodes_where(is_digest).count();
+        let double_counted =
+            usize::from(planted!(self.planted, SpeculativeCountsTwice) && self.retried && full_answers > 0);
         let is_full = |answer: &Answer<V>| matches!(answer, Answer::Given(ReadAnswer::Full(_)));
         if !self.merging {
             let has_answered = |answer: &Answer<V>| is_full(answer) || is_digest(answer);
-            if fulls + digests + twice < self.needed || self.primaries_that(has_answered) < self.primaries {
+            if full_answers + digests + double_counted < self.needed
+                || self.count_primaries_where(has_answered) < self.primaries
+            {
                 return Step::Wait;
             }
             let Some(first) = self.first_full() else {
                 // The replica asked for the value is silent or has not caught up.
                 let asked = self.answers.values().any(|answer| *answer == Answer::FullAsked);
-                return if asked { Step::Wait } else { self.ask_full(self.nodes_that(is_digest).take(1).collect()) };
+                return if asked { Step::Wait } else { self.ask_full(self.nodes_where(is_digest).take(1).collect()) };
             };
             if self.all_agree(key, first) || planted!(self.planted, DigestMismatchIgnored) {
                 return Step::Agreed(first.clone());
             }
             self.merging = true;
         }
-        if fulls + twice < self.needed || self.primaries_that(is_full) < self.primaries {
-            return if digests == 0 { Step::Wait } else { self.ask_full(self.nodes_that(is_digest).collect()) };
+        if full_answers + double_counted < self.needed || self.count_primaries_where(is_full) < self.primaries {
+            return if digests == 0 { Step::Wait } else { self.ask_full(self.nodes_where(is_digest).collect()) };
         }
-        Step::Merged(difference(self.fulls(), self.planted))
+        Step::Merged(difference(self.full_answers(), self.planted))
     }
 
     /// Returns the full answers in node order.
-    fn fulls(&self) -> impl Iterator<Item = (NodeId, &V)> + Clone {
+    fn full_answers(&self) -> impl Iterator<Item = (NodeId, &V)> + Clone {
         self.answers.iter().filter_map(|(node, answer)| match answer {
             Answer::Given(ReadAnswer::Full(value)) => Some((*node, value)),
             _ => None,
@@ -174,18 +184,19 @@ impl<V: Joinable> ReadWork<V> {
     }
 
     pub(in crate::coordination) fn first_full(&self) -> Option<&V> {
-        self.fulls().next().map(|(_, value)| value)
+        self.full_answers().next().map(|(_, value)| value)
     }
 
-    fn nodes_that(&self, predicate: impl Fn(&Answer<V>) -> bool) -> impl Iterator<Item = NodeId> {
+    fn nodes_where(&self, predicate: impl Fn(&Answer<V>) -> bool) -> impl Iterator<Item = NodeId> {
         self.answers.iter().filter(move |(_, answer)| predicate(answer)).map(|(node, _)| *node)
     }
 
     /// Counts the primary replicas whose answer matches the predicate.
-    fn primaries_that(&self, predicate: impl Fn(&Answer<V>) -> bool) -> usize {
-        self.nodes_that(predicate).filter(|node| !self.fallbacks.contains_key(node)).count()
+    fn count_primaries_where(&self, predicate: impl Fn(&Answer<V>) -> bool) -> usize {
+        self.nodes_where(predicate).filter(|node| !self.fallbacks.contains_key(node)).count()
     }
 
+    /// Returns whether every value and digest received so far matches `value`.
     fn all_agree(&self, key: &Key, value: &V) -> bool {
         let digest = LazyCell::new(|| value.digest(key, self.planted));
         self.answers.values().all(|answer| match answer {
@@ -195,6 +206,7 @@ impl<V: Joinable> ReadWork<V> {
         })
     }
 
+    /// Marks `nodes` as asked for the full value, and returns the step that asks them.
     fn ask_full(&mut self, nodes: Vec<NodeId>) -> Step<V> {
         self.answers.extend(nodes.iter().map(|node| (*node, Answer::FullAsked)));
         Step::AskFull(nodes)
@@ -208,14 +220,14 @@ impl<V: Joinable> ReadWork<V> {
 
     /// Counts the answers that have arrived or may still arrive. Replicas that are down may return
     /// before the deadline, but replicas that are catching up are excluded.
-    pub(in crate::coordination) fn hopeful(&self) -> usize {
+    pub(in crate::coordination) fn possible_answers(&self) -> usize {
         let catching_up = |answer: &Answer<V>| *answer == Answer::Given(ReadAnswer::CatchingUp);
-        self.answers.len() - self.nodes_that(catching_up).count() + self.uncontacted.len()
+        self.answers.len() - self.nodes_where(catching_up).count() + self.uncontacted.len()
     }
 
     /// Returns the contacted replicas that have not answered.
     pub(in crate::coordination) fn silent(&self) -> Vec<NodeId> {
-        self.nodes_that(|answer| matches!(answer, Answer::DigestAsked | Answer::FullAsked)).collect()
+        self.nodes_where(|answer| matches!(answer, Answer::DigestAsked | Answer::FullAsked)).collect()
     }
 
     /// Returns the options with which to restart this read.
@@ -230,7 +242,7 @@ impl<V: Joinable> ReadWork<V> {
             return format!("the replicas disagreed and {holders} of {} came to hold the newest version", self.needed);
         }
         let answered =
-            self.nodes_that(|answer| matches!(answer, Answer::Given(ReadAnswer::Digest(_) | ReadAnswer::Full(_))));
+            self.nodes_where(|answer| matches!(answer, Answer::Given(ReadAnswer::Digest(_) | ReadAnswer::Full(_))));
         format!("{} of {} replicas answered the read", answered.count(), self.needed)
     }
 }
@@ -262,8 +274,8 @@ mod tests {
         ReadAnswer::Digest(version_digest(&key(), Some(&version(stamp))))
     }
     /// Returns a read with R = 2 that asked A for the value and B for the digest.
-    fn work() -> ReadWork<Register> {
-        ReadWork {
+    fn work() -> ReadState<Register> {
+        ReadState {
             needed: 2,
             primaries: 0,
             fallbacks: NodeMap::new(),
@@ -277,7 +289,7 @@ mod tests {
     }
 
     /// Records each answer, and asserts that it is accepted and leads to the expected step.
-    fn check(work: &mut ReadWork<Register>, rows: Vec<(NodeId, ReadAnswer<Register>, Step<Register>)>) {
+    fn check(work: &mut ReadState<Register>, rows: Vec<(NodeId, ReadAnswer<Register>, Step<Register>)>) {
         for (line, (from, answer, expected)) in rows.into_iter().enumerate() {
             assert!(work.note(from, answer), "row {line}");
             assert_eq!(work.step(&key()), expected, "row {line}");
@@ -295,7 +307,7 @@ mod tests {
     #[test]
     fn a_fallback_replica_counts_toward_the_level_and_never_as_a_primary() {
         let with_fallback = || {
-            let mut work = ReadWork { primaries: 2, fallbacks: NodeMap::from_iter([(B, NodeId(4))]), ..work() };
+            let mut work = ReadState { primaries: 2, fallbacks: NodeMap::from_iter([(B, NodeId(4))]), ..work() };
             work.answers.insert(C, Answer::DigestAsked);
             work
         };
@@ -387,6 +399,6 @@ mod tests {
         b.write(&seen, by(B), None);
         let mut found = difference([(A, &a), (B, &b), (C, &c)].into_iter(), Planted::NONE);
         assert_eq!(found.joined.values(), a.values());
-        assert_eq!(found.lacking(false), [C]);
+        assert_eq!(found.take_stale_replicas(false), [C]);
     }
 }

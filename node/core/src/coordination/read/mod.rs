@@ -1,5 +1,8 @@
 //! Coordinating a read: one full read, R - 1 digest reads, and what follows when they do not agree.
 //!
+//! A *hint* is a write that a node stores for an unreachable replica. A *fallback* is a node that
+//! substitutes for an unreachable replica. A *view* is one version of the member list.
+//!
 //! ```text
 //! comparing --all R answers agree--------------------------------> answered
 //!     | mismatch: full reads from those that gave a digest            ^
@@ -32,17 +35,17 @@ use alloc::vec::Vec;
 
 use rand::seq::SliceRandom;
 
-use self::digests::{Answer, ReadWork, Step};
+use self::digests::{Answer, ReadState, Step};
 use super::admission::unavailable;
 use super::context::Context;
 use super::fallback::choose_fallbacks;
 use super::policy::{DataMessage, Policy, send_data};
-use super::{Coordinator, Operation, Requester, Started, Work};
+use super::{Coordinator, Operation, Requester, StartResult, Work};
 use crate::api::client::{ClientResponse, ReadOptions};
 use crate::api::peer::{OperationId, ReadAnswer};
 use crate::common::coverage::CoverageProbe;
 use crate::common::types::{Key, NodeId, NodeMap, Time};
-use crate::coordination::admission::{Admitted, Conditions};
+use crate::coordination::admission::{Admitted, RequestedLevels};
 use crate::membership::failure_detector::Liveness;
 use crate::planted;
 
@@ -68,7 +71,7 @@ impl Coordinator {
         options: ReadOptions,
     ) {
         let ReadOptions { level, primaries } = options;
-        let conditions = Conditions { level, primaries, durable: None, is_write: false };
+        let conditions = RequestedLevels { level, primaries, durable: None, is_write: false };
         let begun = self
             .admit(cx, &key, conditions)
             .and_then(|admitted| self.begin_read::<P>(cx, requester, key.clone(), options, admitted));
@@ -85,7 +88,7 @@ impl Coordinator {
         key: Key,
         options: ReadOptions,
         admitted: Admitted,
-    ) -> Started {
+    ) -> StartResult {
         let Admitted { token, replicas, needed, mut primaries } = admitted;
         if planted!(cx.node.planted, ReadPrimariesIgnored) {
             primaries = 0;
@@ -109,7 +112,7 @@ impl Coordinator {
             return Err(unavailable(cx, options.level, "", needed, usable + fallbacks.len()));
         }
         uncontacted.extend(fallbacks.iter().map(|fallback| fallback.node));
-        let mut work = ReadWork::<P> {
+        let mut work = ReadState::<P> {
             needed,
             primaries,
             fallbacks: fallbacks.into_iter().map(|fallback| (fallback.node, fallback.owner)).collect(),
@@ -172,7 +175,7 @@ impl Coordinator {
         let Some(Operation { key, work: Work::Read(_), .. }) = P::requests(self).operations.get(&id) else {
             return cx.node.counters.note_late(CoverageProbe::ReplyLate);
         };
-        if matches!(&answer, ReadAnswer::Full(value) if !value.is_possible(cx, key)) {
+        if matches!(&answer, ReadAnswer::Full(value) if !value.is_valid_state(cx, key)) {
             return cx.node.counters.note_invalid();
         }
         let (_, read) = self.read_in_flight::<P>(id).expect("looked up above");
@@ -225,7 +228,7 @@ impl Coordinator {
 
 /// Returns the best replica that has not been contacted. Primaries come before fallbacks, and nodes
 /// known to be alive come before nodes assumed to be. Dead nodes are excluded.
-pub(super) fn next_replica<P: Policy>(cx: &Context<'_>, read: &ReadWork<P>) -> Option<NodeId> {
+pub(super) fn next_replica<P: Policy>(cx: &Context<'_>, read: &ReadState<P>) -> Option<NodeId> {
     let liveness = |node: NodeId| match node == cx.node.identity {
         true => Liveness::Alive, // This node is a fallback.
         false => cx.membership.liveness(node, cx.node.now.time),

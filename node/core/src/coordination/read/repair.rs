@@ -34,7 +34,7 @@ impl Coordinator {
         if is_gone {
             cx.node.counters.hit(CoverageProbe::ExpiredNotSpread);
         }
-        let lacking = difference.lacking(is_gone && !planted!(cx.node.planted, ExpiredTombstoneSpread));
+        let lacking = difference.take_stale_replicas(is_gone && !planted!(cx.node.planted, ExpiredTombstoneSpread));
         let Difference { joined, holders, .. } = difference;
         if lacking.is_empty() {
             cx.node.counters.hit(CoverageProbe::MismatchGone);

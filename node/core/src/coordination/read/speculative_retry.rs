@@ -81,7 +81,7 @@ impl Coordinator {
         read.uncontacted.retain(|node| Some(*node) != next);
         read.answers.extend(asks.iter().map(|node| (*node, Answer::FullAsked)));
         read.retried = true;
-        let (needed, hopeful) = (read.needed, read.hopeful());
+        let (needed, hopeful) = (read.needed, read.possible_answers());
         cx.node.counters.speculative_reads += asks.len() as u64;
         if !asks.is_empty() {
             let is_further = next.is_some();

@@ -1,5 +1,7 @@
 //! Coordinating a scan: a quorum read of every key in a range, page by page.
 //!
+//! `dcc` (dotted causal containers) is the conflict policy that retains concurrent values.
+//!
 //! ```text
 //! reading --the page is full, or all is decided--> `none`, `async`, or R hold every value --> answered
 //!    ^ |                                               | `blocking`                              ^
@@ -31,12 +33,12 @@ use alloc::vec::Vec;
 use rand::seq::SliceRandom;
 
 use self::pages::ScanPages;
-use self::repair::{Lacking, ScanRepair};
+use self::repair::{ScanRepair, StaleKey};
 use super::admission::{check_level, unavailable};
 use super::context::Context;
 use super::policy::{DataMessage, Policy, send_data};
 use super::serving::{ROWS_MAX, scan_page};
-use super::{Coordinator, Requester, Started, Work};
+use super::{Coordinator, Requester, StartResult, Work};
 use crate::api::client::{ClientResponse, Level, ReadOptions};
 use crate::api::error::{ClientError, ClientErrorKind};
 use crate::api::peer::{OperationId, ScanAnswer};
@@ -54,18 +56,22 @@ const MEMBERS_MAX: usize = 256;
 
 /// The state of a scan in flight.
 #[derive(Debug)]
-pub(super) struct ScanWork<P: Policy> {
+pub(super) struct ScanState<P: Policy> {
     pub(super) pages: ScanPages<P>,
     level: Level,
+    /// The maximum number of rows to return.
     limit: usize,
+    /// The number of pages received so far.
     rounds: usize,
+    /// The size of the decided entries in bytes.
     bytes: usize,
     /// The result so far, as one read response per key.
     rows: BTreeMap<Key, ClientResponse>,
     /// The repairs that are needed, by key.
-    pub(super) lacking: BTreeMap<Key, Lacking<P>>,
+    pub(super) stale_keys: BTreeMap<Key, StaleKey<P>>,
     /// The keys that pages cannot decide and whose reads have not started.
     unread: Vec<Key>,
+    /// The keys whose individual reads are in flight.
     reading: BTreeSet<Key>,
     /// Whether a read is being started. An immediate answer is then only recorded.
     is_starting: bool,
@@ -73,7 +79,7 @@ pub(super) struct ScanWork<P: Policy> {
     pub(super) repair: Option<ScanRepair<P>>,
 }
 
-impl<P: Policy> ScanWork<P> {
+impl<P: Policy> ScanState<P> {
     fn is_full(&self) -> bool {
         self.rows.len() == self.limit || self.bytes > P::PAGE_BYTES
     }
@@ -106,6 +112,7 @@ impl Coordinator {
         }
     }
 
+    /// Validates a scan, chooses the nodes to contact and requests their first pages.
     fn begin_scan<P: Policy>(
         &mut self,
         cx: &mut Context<'_>,
@@ -113,7 +120,7 @@ impl Coordinator {
         range: KeyRange,
         limit: u32,
         level: Level,
-    ) -> Started {
+    ) -> StartResult {
         let needed = self.admit_scan(cx, &range, limit, level)?;
         let (lists, candidates) = (preference_lists(cx), self.scan_candidates(cx));
         let mut pages = ScanPages::<P>::new(range, needed, lists, cx.node.planted);
@@ -121,15 +128,15 @@ impl Coordinator {
             cx.node.counters.hit(CoverageProbe::ReadUnavailable);
             return Err(unavailable(cx, level, "of all ", needed, needed.saturating_sub(1)));
         };
-        let asks: Vec<(NodeId, KeyRange)> = chosen.into_iter().map(|node| (node, pages.contact(node))).collect();
-        let work = ScanWork {
+        let requests: Vec<(NodeId, KeyRange)> = chosen.into_iter().map(|node| (node, pages.contact(node))).collect();
+        let work = ScanState {
             pages,
             level,
             limit: limit.min(ROWS_MAX) as usize,
             rounds: 0,
             bytes: 0,
             rows: BTreeMap::new(),
-            lacking: BTreeMap::new(),
+            stale_keys: BTreeMap::new(),
             unread: Vec::new(),
             reading: BTreeSet::new(),
             is_starting: false,
@@ -137,7 +144,7 @@ impl Coordinator {
         };
         // A scan has no single key.
         let id = self.start_operation(cx, requester, Key(Vec::new()), Work::Scan(work));
-        self.ask_for_pages::<P>(cx, id, asks);
+        self.ask_for_pages::<P>(cx, id, requests);
         Ok(())
     }
 
@@ -180,9 +187,9 @@ impl Coordinator {
     }
 
     /// Requests a page from each node. This node's own page is recorded immediately.
-    fn ask_for_pages<P: Policy>(&mut self, cx: &mut Context<'_>, id: OperationId, asks: Vec<(NodeId, KeyRange)>) {
+    fn ask_for_pages<P: Policy>(&mut self, cx: &mut Context<'_>, id: OperationId, requests: Vec<(NodeId, KeyRange)>) {
         let mut own = None;
-        for (node, range) in asks {
+        for (node, range) in requests {
             if node == cx.node.identity {
                 own = Some((range.from.clone(), scan_page::<P>(cx, &range, ROWS_MAX)));
             } else {
@@ -190,7 +197,7 @@ impl Coordinator {
             }
         }
         if let Some((from, answer)) = own {
-            self.note_page::<P>(cx, cx.node.identity, id, &from, answer.into_values());
+            self.record_page::<P>(cx, cx.node.identity, id, &from, answer.into_values());
         }
     }
 
@@ -208,14 +215,16 @@ impl Coordinator {
         }
         let answer = answer.into_values::<P>();
         if let ScanAnswer::Page { entries, .. } = &answer
-            && !entries.iter().all(|(key, value)| value.is_possible(cx, key))
+            && !entries.iter().all(|(key, value)| value.is_valid_state(cx, key))
         {
             return cx.node.counters.note_invalid();
         }
-        self.note_page(cx, node, id, from, answer);
+        self.record_page(cx, node, id, from, answer);
     }
 
-    fn note_page<P: Policy>(
+    /// Records a node's page and advances the scan. If the node is still catching up on its data,
+    /// asks other nodes instead.
+    fn record_page<P: Policy>(
         &mut self,
         cx: &mut Context<'_>,
         node: NodeId,
@@ -253,8 +262,9 @@ impl Coordinator {
         );
         scan.bytes = bytes;
         for (key, mut difference) in decided {
-            let nodes =
-                difference.lacking(difference.joined.is_expired_tombstone(cx.node.now.wall, cx.storage.lww().grace_ns));
+            let nodes = difference.take_stale_replicas(
+                difference.joined.is_expired_tombstone(cx.node.now.wall, cx.storage.lww().grace_ns),
+            );
             if !nodes.is_empty() && !P::PAGES_INCLUDE_DELETES {
                 scan.unread.push(key);
                 continue;
@@ -266,24 +276,25 @@ impl Coordinator {
                 cx.node.counters.scan_tombstones += 1;
             }
             if !nodes.is_empty() {
-                scan.lacking.insert(key, Lacking { joined, holders, nodes });
+                scan.stale_keys.insert(key, StaleKey { joined, holders, nodes });
             }
         }
-        if scan.unread.is_empty() { self.end_or_ask_again::<P>(cx, id) } else { self.read_undecided::<P>(cx, id) }
+        if scan.unread.is_empty() { self.finish_or_request_more::<P>(cx, id) } else { self.read_undecided::<P>(cx, id) }
     }
 
     /// Completes the scan, or requests more pages if it needs more rows.
-    fn end_or_ask_again<P: Policy>(&mut self, cx: &mut Context<'_>, id: OperationId) {
+    fn finish_or_request_more<P: Policy>(&mut self, cx: &mut Context<'_>, id: OperationId) {
         let scan = self.scan_in_flight::<P>(id).expect("only for scans in flight");
-        let is_long = scan.rounds >= ROUNDS_MAX * scan.pages.contacted();
-        if scan.is_full() || is_long || scan.pages.next().is_none() {
+        let has_too_many_rounds = scan.rounds >= ROUNDS_MAX * scan.pages.contacted();
+        if scan.is_full() || has_too_many_rounds || scan.pages.next().is_none() {
             return self.repair_scan::<P>(cx, id);
         }
-        let asks = scan.pages.ask_again();
-        cx.node.counters.scan_pages_again += asks.len() as u64;
-        self.ask_for_pages::<P>(cx, id, asks);
+        let requests = scan.pages.ask_again();
+        cx.node.counters.scan_pages_again += requests.len() as u64;
+        self.ask_for_pages::<P>(cx, id, requests);
     }
 
+    /// Sends the collected rows to the client and ends the scan.
     pub(super) fn answer_scan<P: Policy>(&mut self, cx: &mut Context<'_>, id: OperationId) {
         let scan = self.scan_in_flight::<P>(id).expect("only for scans in flight");
         let response = P::rows(core::mem::take(&mut scan.rows), scan.pages.next());
@@ -313,7 +324,7 @@ impl Coordinator {
                 scan.is_starting = false;
             }
         }
-        // All may have been answered at once.
+        // All reads may have completed immediately.
         if self.scan_in_flight::<P>(id).is_some_and(|scan| scan.reading.is_empty()) {
             self.resume_after_reads::<P>(cx, id);
         }
@@ -349,26 +360,27 @@ impl Coordinator {
     /// out to be deleted.
     fn resume_after_reads<P: Policy>(&mut self, cx: &mut Context<'_>, id: OperationId) {
         let scan = self.scan_in_flight::<P>(id).expect("only for scans in flight");
-        if scan.is_full() { self.end_or_ask_again::<P>(cx, id) } else { self.advance_scan::<P>(cx, id) }
+        if scan.is_full() { self.finish_or_request_more::<P>(cx, id) } else { self.advance_scan::<P>(cx, id) }
     }
 
     /// Handles the retry timer of a scan.
     pub(super) fn on_scan_retry<P: Policy>(&mut self, cx: &mut Context<'_>, id: OperationId) {
         let scan = self.scan_in_flight::<P>(id).expect("only for scans in flight");
-        if scan.repair.is_some() { self.repair_silent::<P>(cx, id) } else { self.ask_further_nodes::<P>(cx, id) }
+        if scan.repair.is_some() { self.resend_scan_repairs::<P>(cx, id) } else { self.ask_further_nodes::<P>(cx, id) }
     }
 
     /// Requests a page from every reachable node that has not been contacted.
     fn ask_further_nodes<P: Policy>(&mut self, cx: &mut Context<'_>, id: OperationId) {
-        let in_reach = reachable_peers(cx);
+        let reachable = reachable_peers(cx);
         let scan = self.scan_in_flight::<P>(id).expect("only for scans in flight");
-        let further: Vec<NodeId> = in_reach.into_iter().filter(|node| !scan.pages.is_contacted(*node)).collect();
-        let asks: Vec<(NodeId, KeyRange)> = further.into_iter().map(|node| (node, scan.pages.contact(node))).collect();
-        cx.node.counters.speculative_reads += asks.len() as u64;
-        if !asks.is_empty() {
+        let further: Vec<NodeId> = reachable.into_iter().filter(|node| !scan.pages.is_contacted(*node)).collect();
+        let requests: Vec<(NodeId, KeyRange)> =
+            further.into_iter().map(|node| (node, scan.pages.contact(node))).collect();
+        cx.node.counters.speculative_reads += requests.len() as u64;
+        if !requests.is_empty() {
             cx.node.counters.hit(CoverageProbe::ReadWidened);
         }
-        self.ask_for_pages::<P>(cx, id, asks);
+        self.ask_for_pages::<P>(cx, id, requests);
     }
 }
 

@@ -1,4 +1,6 @@
-//! Merges the pages that replicas return for one scan. This module has no side effects.
+//! Merges the pages that replicas return for one scan of a key range. This module has no side
+//! effects. R is the read quorum, and a *preference list* is the list of replicas of one range of
+//! the ring.
 //!
 //! Each contacted node returns its entries from a start key up to its limit, including tombstones.
 //! The node then *covers* the range up to its last entry. A key is *decided* when R of its replicas
@@ -30,7 +32,7 @@ pub(in crate::coordination) enum Covered {
 
 impl Covered {
     /// Returns whether the key is covered.
-    fn reaches(&self, key: &Key) -> bool {
+    fn covers(&self, key: &Key) -> bool {
         match self {
             Covered::Below(bound) => key.0 < bound.0,
             Covered::All => true,
@@ -38,8 +40,9 @@ impl Covered {
     }
 }
 
+/// The scan's state for one contacted node.
 #[derive(Debug)]
-struct Pages<V> {
+struct NodePages<V> {
     /// The node's entries that are not decided yet.
     entries: BTreeMap<Key, V>,
     covered: Covered,
@@ -53,10 +56,11 @@ struct Pages<V> {
 #[derive(Debug)]
 pub(in crate::coordination) struct ScanPages<V> {
     range: KeyRange,
+    /// The required number of answers per key (R).
     needed: usize,
     /// The distinct preference lists of the ring.
     lists: BTreeSet<Vec<NodeId>>,
-    nodes: NodeMap<Pages<V>>,
+    nodes: NodeMap<NodePages<V>>,
     /// The part of the range that is decided.
     decided: Covered,
     planted: Planted,
@@ -78,10 +82,10 @@ impl<V: Joinable> ScanPages<V> {
     pub(in crate::coordination) fn choose(&self, candidates: &[NodeId]) -> Option<Vec<NodeId>> {
         let mut chosen: Vec<NodeId> = Vec::new();
         for list in &self.lists {
-            let had = list.iter().filter(|node| chosen.contains(node)).count();
+            let already_chosen = list.iter().filter(|node| chosen.contains(node)).count();
             let further = candidates.iter().filter(|node| list.contains(node) && !chosen.contains(node));
-            let further: Vec<NodeId> = further.take(self.needed.saturating_sub(had)).copied().collect();
-            if had + further.len() < self.needed {
+            let further: Vec<NodeId> = further.take(self.needed.saturating_sub(already_chosen)).copied().collect();
+            if already_chosen + further.len() < self.needed {
                 return None;
             }
             chosen.extend(further);
@@ -99,7 +103,7 @@ impl<V: Joinable> ScanPages<V> {
             Covered::Below(bound) => bound.clone(),
             Covered::All => self.range.from.clone(),
         };
-        let pages = Pages {
+        let pages = NodePages {
             entries: BTreeMap::new(),
             covered: Covered::Below(from.clone()),
             asked: Some(from.clone()),
@@ -123,10 +127,11 @@ impl<V: Joinable> ScanPages<V> {
                     return false;
                 }
                 let more = more && !planted!(self.planted, NoShortReadProtection);
+                // `KeyBound::behind` returns the first position after the key.
                 let last = entries.last().filter(|_| more).map(|(key, _)| KeyBound::behind(key));
                 pages.covered = last.map_or(Covered::All, Covered::Below);
                 // Drop the entries of a late page that other replicas have already decided.
-                pages.entries.extend(entries.into_iter().filter(|(key, _)| !self.decided.reaches(key)));
+                pages.entries.extend(entries.into_iter().filter(|(key, _)| !self.decided.covers(key)));
             }
         }
         pages.asked = None;
@@ -135,38 +140,38 @@ impl<V: Joinable> ScanPages<V> {
 
     /// Returns the first position that is not decided.
     fn frontier(&self) -> Covered {
-        let of_list = |list: &Vec<NodeId>| {
+        let coverage_of_list = |list: &Vec<NodeId>| {
             let answers = list.iter().filter_map(|node| self.nodes.get(node)).filter(|pages| !pages.catching_up);
             let mut covered: Vec<&Covered> = answers.map(|pages| &pages.covered).collect();
             covered.sort_unstable();
             // At least R nodes of the list cover the range up to the R-th highest bound.
-            let place = covered.len().checked_sub(self.needed);
-            place.map_or(self.decided.clone(), |place| covered[place].clone())
+            let index = covered.len().checked_sub(self.needed);
+            index.map_or(self.decided.clone(), |index| covered[index].clone())
         };
-        self.lists.iter().map(of_list).min().expect("a ring has ranges").max(self.decided.clone())
+        self.lists.iter().map(coverage_of_list).min().expect("a ring has ranges").max(self.decided.clone())
     }
 
     /// Decides the keys up to the frontier in order, by merging the answers of the replicas that
-    /// cover each key. Stops after the first key for which `enough` returns `true`.
+    /// cover each key. Stops after the first key for which `is_page_full` returns `true`.
     pub(in crate::coordination) fn decide(
         &mut self,
         replicas: impl Fn(&Key) -> Vec<NodeId>,
-        mut enough: impl FnMut(&Key, &Difference<V>) -> bool,
+        mut is_page_full: impl FnMut(&Key, &Difference<V>) -> bool,
     ) -> Vec<(Key, Difference<V>)> {
-        let nothing = V::default();
+        let absent = V::default();
         let mut frontier = self.frontier();
         let keys = self.nodes.values().flat_map(|pages| pages.entries.keys());
-        let keys: BTreeSet<Key> = keys.filter(|key| frontier.reaches(key)).cloned().collect();
+        let keys: BTreeSet<Key> = keys.filter(|key| frontier.covers(key)).cloned().collect();
         let mut all = Vec::new();
         for key in keys {
             let answers: Vec<(NodeId, &V)> = replicas(&key)
                 .into_iter()
                 .filter_map(|node| Some((node, self.nodes.get(&node)?)))
-                .filter(|(_, pages)| !pages.catching_up && pages.covered.reaches(&key))
-                .map(|(node, pages)| (node, pages.entries.get(&key).unwrap_or(&nothing)))
+                .filter(|(_, pages)| !pages.catching_up && pages.covered.covers(&key))
+                .map(|(node, pages)| (node, pages.entries.get(&key).unwrap_or(&absent)))
                 .collect();
             let difference = difference(answers.into_iter(), self.planted);
-            let stop = enough(&key, &difference);
+            let stop = is_page_full(&key, &difference);
             let behind = KeyBound::behind(&key);
             all.push((key, difference));
             if stop {
@@ -175,7 +180,7 @@ impl<V: Joinable> ScanPages<V> {
             }
         }
         for (_, pages) in &mut self.nodes {
-            pages.entries.retain(|key, _| !frontier.reaches(key));
+            pages.entries.retain(|key, _| !frontier.covers(key));
         }
         self.decided = frontier;
         all

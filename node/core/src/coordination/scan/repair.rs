@@ -17,7 +17,8 @@ use crate::coordination::policy::{DataMessage, Policy, send_data};
 
 /// A key on which replicas differ.
 #[derive(Debug)]
-pub(in crate::coordination) struct Lacking<P> {
+pub(in crate::coordination) struct StaleKey<P> {
+    /// The result of merging all replicas' answers for the key.
     pub(in crate::coordination) joined: P,
     /// The number of replicas that have the joined value.
     pub(in crate::coordination) holders: usize,
@@ -28,7 +29,9 @@ pub(in crate::coordination) struct Lacking<P> {
 /// The repairs of a scan that are in flight.
 #[derive(Debug)]
 pub(in crate::coordination) struct ScanRepair<P: Policy> {
+    /// The number of replicas that must hold each key.
     needed: usize,
+    /// The unacknowledged repairs, by replica.
     sent: NodeMap<Vec<(Key, P::Update)>>,
     /// The number of acknowledgements that each key still needs.
     missing: BTreeMap<Key, usize>,
@@ -48,12 +51,12 @@ impl Coordinator {
     /// Repairs the replicas of a complete page, according to the `read_repair` setting.
     pub(in crate::coordination) fn repair_scan<P: Policy>(&mut self, cx: &mut Context<'_>, id: OperationId) {
         let scan = self.scan_in_flight::<P>(id).expect("only for scans in flight");
-        let (lacking, needed) = (core::mem::take(&mut scan.lacking), scan.pages.needed());
-        if lacking.is_empty() || cx.node.config.read_repair == ReadRepair::None {
+        let (stale_keys, needed) = (core::mem::take(&mut scan.stale_keys), scan.pages.needed());
+        if stale_keys.is_empty() || cx.node.config.read_repair == ReadRepair::None {
             return self.answer_scan::<P>(cx, id);
         }
         let mut repair = ScanRepair::<P> { needed, sent: NodeMap::new(), missing: BTreeMap::new() };
-        for (key, Lacking { joined, mut holders, nodes }) in lacking {
+        for (key, StaleKey { joined, mut holders, nodes }) in stale_keys {
             let bytes = entry_bytes(&key, &joined) as u64;
             let update = joined.into_update();
             for node in nodes {
@@ -80,8 +83,8 @@ impl Coordinator {
         self.scan_in_flight::<P>(id).expect("looked up above").repair = Some(repair);
     }
 
-    /// Sends the repairs again that were not acknowledged.
-    pub(in crate::coordination) fn repair_silent<P: Policy>(&mut self, cx: &mut Context<'_>, id: OperationId) {
+    /// Resends the repairs that were not acknowledged.
+    pub(in crate::coordination) fn resend_scan_repairs<P: Policy>(&mut self, cx: &mut Context<'_>, id: OperationId) {
         let repair = self.scan_in_flight::<P>(id).and_then(|scan| scan.repair.as_ref());
         for (node, entries) in repair.map(|repair| repair.sent.clone()).unwrap_or_default() {
             if cx.is_usable(node) {
@@ -96,10 +99,10 @@ impl Coordinator {
         cx: &mut Context<'_>,
         from: NodeId,
         id: OperationId,
-        foreign: &[u32],
+        rejected: &[u32],
     ) {
-        if cx.handoff.on_acknowledged(cx.node, from, id, foreign) {
-            return self.proxy_actors.end(from);
+        if cx.handoff.on_acknowledged(cx.node, from, id, rejected) {
+            return self.proxy_actors.retire_for(from);
         }
         let Some(scan) = self.scan_in_flight::<P>(id) else {
             return cx.node.counters.note_late(CoverageProbe::AckLate);

@@ -1,4 +1,6 @@
-//! Write forwarding under `dcc`.
+//! Write forwarding under the conflict policy `dcc` (dotted causal containers), which retains
+//! concurrent values as *siblings*. A *dot* is the unique ID of a write, and a node's *clock*
+//! summarizes the dots that the node has seen.
 //!
 //! Every write needs a dot. A node may create one only if it is a replica of the key, has
 //! synchronized the key's range, and has a clock that covers the range. Any other node would not
@@ -23,36 +25,36 @@ use crate::api::peer::OperationId;
 use crate::api::peer::causal::CausalMessage;
 use crate::common::coverage::CoverageProbe;
 use crate::common::types::{Key, NodeId, Value, WallTime, is_within_limits};
-use crate::coordination::admission::{AdmittedWrite, Needed};
+use crate::coordination::admission::{AdmittedWrite, RequiredAcks};
 use crate::coordination::context::Context;
-use crate::coordination::serving::serves;
-use crate::coordination::{Coordinator, Requester, Started, Work};
+use crate::coordination::serving::serves_token;
+use crate::coordination::{Coordinator, Requester, StartResult, Work};
 use crate::ring::Token;
 use crate::storage::causal::VersionVector;
 use crate::storage::hints::content::ContainerUpdate;
 use crate::storage::joinable::Siblings;
 
-/// The causal context of a write. `None` stands for the complete state of the node that creates the
-/// dot.
+/// The causal context of a write: the dots whose values the write replaces. `None` stands for all
+/// dots of the key that the node creating the new dot has seen.
 pub(in crate::coordination) type Seen = Option<VersionVector>;
 
 impl Coordinator {
     /// Creates the dot for a write on this replica and replicates it. An error means that nothing
     /// was applied.
-    pub(in crate::coordination) fn write_here(
+    pub(in crate::coordination) fn write_locally(
         &mut self,
         cx: &mut Context<'_>,
         write: AdmittedWrite,
         value: Option<Value>,
         seen: Seen,
-    ) -> Started {
+    ) -> StartResult {
         let seen = seen.unwrap_or_else(|| cx.storage.causal().get(&write.key).vector().clone());
         if let Err(error) = cx.storage.causal().check_write(&write.key, &seen, value.as_ref()) {
             return Err(cx.node.counters.refuse(CoverageProbe::SiblingsRefused, format!("{error}")));
         }
         let update = cx.storage.causal_mut().write(&write.key, value, &seen, &mut cx.node.output.durable);
         cx.node.counters.writes_applied += 1;
-        self.spread::<Siblings>(cx, write, ContainerUpdate::from(update), true)
+        self.replicate::<Siblings>(cx, write, ContainerUpdate::from(update), true)
     }
 
     /// Forwards a write to a replica of the key.
@@ -62,10 +64,10 @@ impl Coordinator {
         write: AdmittedWrite,
         value: Option<Value>,
         seen: Seen,
-    ) -> Started {
+    ) -> StartResult {
         let AdmittedWrite { requester, key, needed, reach } = write;
         cx.node.counters.hit(CoverageProbe::WriteFromOutside);
-        let Some(to) = best_coordinator(cx, &key, reach.usable) else { return Err(no_dot_creator_error(cx)) };
+        let Some(to) = choose_forwarding_target(cx, &key, reach.usable) else { return Err(no_dot_creator_error(cx)) };
         let operation = self.start_operation::<Siblings>(cx, requester, key.clone(), Work::Forwarded(to));
         let count = |count| u8::try_from(count).expect("no more than the replicas of a key");
         let (needed, primaries) = (count(needed.all), count(needed.primaries));
@@ -82,14 +84,14 @@ impl Coordinator {
         key: Key,
         value: Option<Value>,
         seen: Seen,
-        needed: Needed,
+        needed: RequiredAcks,
     ) {
         let fits = value.as_ref().is_none_or(|value| value.0.len() <= Value::LENGTH_MAX);
         let can_be_met = needed.all > 0 && needed.all.max(needed.primaries) <= cx.membership.ring().copies();
         if !is_within_limits(&key, None) || !fits || !can_be_met {
             return cx.node.counters.note_invalid();
         }
-        if !serves(cx, Token::of_key(&key)) {
+        if !serves_token(cx, Token::of_key(&key)) {
             return cx.node.counters.note_not_owned();
         }
         let write = AdmittedWrite {
@@ -103,20 +105,21 @@ impl Coordinator {
         }
     }
 
+    /// Checks that this node can execute a forwarded write, and starts the write.
     fn begin_forwarded(
         &mut self,
         cx: &mut Context<'_>,
         write: AdmittedWrite,
         value: Option<Value>,
         seen: Seen,
-    ) -> Started {
+    ) -> StartResult {
         if !cx.can_create_dots(&write.key) {
             return Err(no_dot_creator_error(cx));
         }
         self.check_capacity(cx)?;
         let (level, primaries) = (Level::of(write.needed.all), Some(Level::of(write.needed.primaries)));
         check_reachable(cx, &write.reach, WriteOptions { level, primaries, durable: None }, write.needed)?;
-        self.write_here(cx, write, value, seen)
+        self.write_locally(cx, write, value, seen)
     }
 
     /// Handles the result of a write that this node forwarded.
@@ -154,7 +157,7 @@ pub(in crate::coordination) fn answer_forwarded(
 
 /// Chooses the replica to forward a write to. It prefers nodes known to be alive, then nodes that
 /// already served the key. Returns `None` if only this node is usable.
-fn best_coordinator(cx: &Context<'_>, key: &Key, usable: Vec<NodeId>) -> Option<NodeId> {
+fn choose_forwarding_target(cx: &Context<'_>, key: &Key, usable: Vec<NodeId>) -> Option<NodeId> {
     let token = Token::of_key(key);
     let others = usable.into_iter().filter(|node| *node != cx.node.identity);
     others.min_by_key(|node| {

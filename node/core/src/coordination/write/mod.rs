@@ -1,6 +1,9 @@
 //! Coordinates writes and deletes. The coordinator builds an update ([`Policy::write`]), sends it
 //! to every replica that is not marked down, and counts distinct acknowledgements.
 //!
+//! A *hint* is a write that a node stores for an unreachable replica. A *fallback* is a node that
+//! substitutes for an unreachable replica. A *view* is one version of the member list.
+//!
 //! If the coordinator is a replica, its own copy counts immediately. Outputs are released only
 //! after their durable parts are stored, so the client cannot see the response earlier.
 //!
@@ -23,11 +26,11 @@ use alloc::format;
 use alloc::string::String;
 use alloc::vec::Vec;
 
-use super::admission::{AdmittedWrite, Needed, ReachableReplicas, unavailable};
+use super::admission::{AdmittedWrite, ReachableReplicas, RequiredAcks, unavailable};
 use super::context::Context;
 use super::fallback::choose_fallbacks;
 use super::policy::{ClientWrite, DataMessage, Policy, send_data};
-use super::{Coordinator, Operation, Requester, Started, Work};
+use super::{Coordinator, Operation, Requester, StartResult, Work};
 use crate::api::client::{ClientResponse, Level, WriteOptions};
 use crate::api::error::{ClientError, ClientErrorKind};
 use crate::api::peer::OperationId;
@@ -35,7 +38,7 @@ use crate::common::coverage::CoverageProbe;
 use crate::common::types::{Key, NodeId, NodeMap, Time, Value, Version};
 use crate::config::Hints;
 use crate::context::timers::Timer;
-use crate::coordination::admission::Conditions;
+use crate::coordination::admission::RequestedLevels;
 use crate::planted;
 use crate::storage::hints::content::HintContent;
 use crate::storage::hints::queue::{HintKind, HintOutcome};
@@ -47,8 +50,8 @@ const UNACKNOWLEDGED_PER_REQUEST: usize = 4;
 
 /// The state of a write in flight.
 #[derive(Debug)]
-pub(super) struct WriteWork<P: Policy> {
-    needed: Needed,
+pub(super) struct WriteState<P: Policy> {
+    needed: RequiredAcks,
     /// Maps each recipient to the replica that it represents.
     asked: NodeMap<NodeId>,
     acknowledged: BTreeSet<NodeId>,
@@ -67,9 +70,9 @@ pub(super) struct Unacknowledged<P: Policy> {
     deadline: Time,
 }
 
-/// The effect of an acknowledgement on a write.
+/// The effect of an acknowledgement on a write in flight.
 #[derive(Debug, PartialEq, Eq)]
-enum Counted {
+enum AckOutcome {
     /// The level is reached.
     Reached,
     /// More acknowledgements are needed.
@@ -78,14 +81,15 @@ enum Counted {
     Unexpected,
 }
 
-impl<P: Policy> WriteWork<P> {
-    fn on_acknowledged(&mut self, from: NodeId) -> Counted {
+impl<P: Policy> WriteState<P> {
+    /// Counts an acknowledgement, and returns whether the write has reached its consistency level.
+    fn on_acknowledged(&mut self, from: NodeId) -> AckOutcome {
         if !self.asked.contains_key(&from) || !self.acknowledged.insert(from) {
-            return if self.pending.contains(&from) { Counted::Waiting } else { Counted::Unexpected };
+            return if self.pending.contains(&from) { AckOutcome::Waiting } else { AckOutcome::Unexpected };
         }
-        let own = self.acknowledged.iter().filter(|node| self.asked.get(node) == Some(node)).count();
-        let is_reached = self.acknowledged.len() >= self.needed.all && own >= self.needed.primaries;
-        if is_reached { Counted::Reached } else { Counted::Waiting }
+        let primary_acks = self.acknowledged.iter().filter(|node| self.asked.get(node) == Some(node)).count();
+        let is_reached = self.acknowledged.len() >= self.needed.all && primary_acks >= self.needed.primaries;
+        if is_reached { AckOutcome::Reached } else { AckOutcome::Waiting }
     }
 
     /// Maps each recipient that has not acknowledged to the replica that it represents.
@@ -135,23 +139,29 @@ impl Coordinator {
         }
     }
 
-    fn begin_write<P: Policy>(&mut self, cx: &mut Context<'_>, requester: Requester, write: ClientWrite) -> Started {
+    /// Validates a write, checks that enough replicas are reachable, and passes it to the policy.
+    fn begin_write<P: Policy>(
+        &mut self,
+        cx: &mut Context<'_>,
+        requester: Requester,
+        write: ClientWrite,
+    ) -> StartResult {
         let length = write.value.as_ref().map_or(0, |value| value.0.len());
         if length > Value::LENGTH_MAX {
             let message = format!("the value has {length} bytes: choose one of at most {} bytes", Value::LENGTH_MAX);
             return Err(cx.node.counters.refuse(CoverageProbe::SizeRefused, message));
         }
         let WriteOptions { level, primaries, durable } = write.options;
-        let admitted = self.admit(cx, &write.key, Conditions { level, primaries, durable, is_write: true })?;
+        let admitted = self.admit(cx, &write.key, RequestedLevels { level, primaries, durable, is_write: true })?;
         let any = level == Level::Any && primaries.is_none() && durable.is_none();
-        let mut needed = Needed { all: admitted.needed, primaries: admitted.primaries, any };
-        let reach = reach_among(cx, &write.key, &admitted.replicas);
+        let mut needed = RequiredAcks { all: admitted.needed, primaries: admitted.primaries, any };
+        let reach = classify_replicas(cx, &write.key, &admitted.replicas);
         if planted!(cx.node.planted, StandInCountsAsPrimary) {
             needed.primaries = 0;
         }
         let are_hints_counted = planted!(cx.node.planted, HintCounts) && cx.node.config.hints != Hints::None;
         if are_hints_counted || planted!(cx.node.planted, DeadReplicaCounts) {
-            needed.all = needed.all.saturating_sub(reach.unserved().len()).max(1);
+            needed.all = needed.all.saturating_sub(reach.dead_without_fallback().len()).max(1);
         }
         check_reachable(cx, &reach, write.options, needed)?;
         P::write(self, cx, AdmittedWrite { requester, key: write.key, needed, reach }, write.value, &write.context)
@@ -163,16 +173,16 @@ impl Coordinator {
     /// # Errors
     /// Returns an error if no node is reachable and no hint could be stored. Nothing was then
     /// stored or sent.
-    pub(super) fn spread<P: Policy>(
+    pub(super) fn replicate<P: Policy>(
         &mut self,
         cx: &mut Context<'_>,
         write: AdmittedWrite,
         update: P::Update,
         is_stored: bool,
-    ) -> Started {
+    ) -> StartResult {
         let AdmittedWrite { requester, key, needed, reach } = write;
         // Hints go into the same output as the write, so they are durable before the response.
-        let hinted = store_hints::<P>(cx, reach.unserved(), &key, &update);
+        let hinted = store_hints::<P>(cx, reach.dead_without_fallback(), &key, &update);
         let is_hinted = hinted > 0 || planted!(cx.node.planted, AnyWithoutHint);
         if reach.count() == 0 && !is_hinted {
             cx.node.counters.hit(CoverageProbe::WriteUnavailable);
@@ -188,13 +198,13 @@ impl Coordinator {
             cx.node.counters.hit(CoverageProbe::WriteFromOutside);
         }
         let (asked, acknowledged) = (reach.asked(), BTreeSet::new());
-        let mut pending = cx.membership.pending_for(&key);
+        let mut pending = cx.membership.pending_owners(&key);
         if planted!(cx.node.planted, PendingNotWritten) {
             pending.clear();
         }
         cx.node.counters.ring_pending_writes += pending.len() as u64;
-        let (to, also_to) = (asked.clone(), pending.clone());
-        let mut work = WriteWork::<P> { needed, asked, acknowledged, pending, update: update.clone() };
+        let (to, pending_owners) = (asked.clone(), pending.clone());
+        let mut work = WriteState::<P> { needed, asked, acknowledged, pending, update: update.clone() };
         if planted!(cx.node.planted, PendingCounts) {
             work.asked.extend(work.pending.drain(..).map(|node| (node, node)));
         }
@@ -202,16 +212,16 @@ impl Coordinator {
             work.acknowledged.insert(NodeId(0));
         }
         let id = self.start_operation(cx, requester, key.clone(), Work::Write(work));
-        let mut is_own_copy_safe = is_replica && cx.membership.has_synced(&key);
+        let mut own_copy_counts = is_replica && cx.membership.has_synced(&key);
         for (node, owner) in to {
             if node != cx.node.identity {
                 send_update::<P>(cx, id, node, owner, key.clone(), update.clone());
             } else if owner != node {
-                is_own_copy_safe =
+                own_copy_counts =
                     cx.store_hint(owner, &key, update.clone().into(), HintKind::Fallback) == HintOutcome::Kept;
             }
         }
-        for node in also_to {
+        for node in pending_owners {
             if node != cx.node.identity {
                 send_update::<P>(cx, id, node, node, key.clone(), update.clone());
             } else {
@@ -221,7 +231,7 @@ impl Coordinator {
         if is_replica && !is_stored {
             P::apply(cx, key, update);
         }
-        if is_own_copy_safe {
+        if own_copy_counts {
             self.on_write_ack::<P>(cx, cx.node.identity, id);
         }
         if needed.any && is_hinted && P::requests(self).work(id).is_some() {
@@ -238,11 +248,11 @@ impl Coordinator {
         cx: &mut Context<'_>,
         requester: Requester,
         key: Key,
-        write: WriteWork<P>,
+        write: WriteState<P>,
     ) {
-        let again =
+        let restarted =
             AdmittedWrite { requester, key: key.clone(), needed: write.needed, reach: reachable_replicas(cx, &key) };
-        if let Err(ClientError { message, .. }) = self.spread::<P>(cx, again, write.update, false) {
+        if let Err(ClientError { message, .. }) = self.replicate::<P>(cx, restarted, write.update, false) {
             let message =
                 format!("the members changed meanwhile (the write may still take effect), and then: {message}");
             let error = cx.node.counters.error(ClientErrorKind::Timeout, message);
@@ -346,13 +356,14 @@ impl Coordinator {
         }
     }
 
+    /// Counts an acknowledgement for a write in flight, and responds once the level is reached.
     pub(super) fn on_write_acknowledged<P: Policy>(&mut self, cx: &mut Context<'_>, from: NodeId, id: OperationId) {
         let operation = P::requests_mut(self).operations.get_mut(&id);
         let Some(Work::Write(write)) = operation.map(|operation| &mut operation.work) else { return };
         match write.on_acknowledged(from) {
-            Counted::Reached => self.answer_write::<P>(cx, id),
-            Counted::Waiting => {}
-            Counted::Unexpected => cx.node.counters.note_unexpected(CoverageProbe::AckUnexpected),
+            AckOutcome::Reached => self.answer_write::<P>(cx, id),
+            AckOutcome::Waiting => {}
+            AckOutcome::Unexpected => cx.node.counters.note_unexpected(CoverageProbe::AckUnexpected),
         }
     }
 
@@ -380,10 +391,11 @@ impl Coordinator {
 
 /// Returns the replicas and fallbacks that a write of `key` can reach.
 pub(super) fn reachable_replicas(cx: &Context<'_>, key: &Key) -> ReachableReplicas {
-    reach_among(cx, key, cx.membership.ring().replicas(key))
+    classify_replicas(cx, key, cx.membership.ring().replicas(key))
 }
 
-fn reach_among(cx: &Context<'_>, key: &Key, replicas: &[NodeId]) -> ReachableReplicas {
+/// Splits `replicas` into reachable and unreachable ones, and chooses fallbacks for the latter.
+fn classify_replicas(cx: &Context<'_>, key: &Key, replicas: &[NodeId]) -> ReachableReplicas {
     let (usable, dead) = replicas.iter().partition(|node| cx.is_usable(**node));
     ReachableReplicas { usable, dead, fallbacks: choose_fallbacks(cx, key, replicas) }
 }
@@ -393,8 +405,8 @@ pub(super) fn check_reachable(
     cx: &mut Context<'_>,
     reach: &ReachableReplicas,
     options: WriteOptions,
-    needed: Needed,
-) -> Started {
+    needed: RequiredAcks,
+) -> StartResult {
     let hint_suffices = needed.any && cx.node.config.hints == Hints::Coordinator;
     let error = if reach.usable.len() < needed.primaries {
         let level = options.primaries.unwrap_or(options.level);
@@ -445,31 +457,31 @@ mod tests {
     use crate::common::types::WallTime;
     use crate::storage::joinable::Register;
 
-    fn work(all: usize, primaries: usize, asked: &[(u16, u16)]) -> WriteWork<Register> {
+    fn work(all: usize, primaries: usize, asked: &[(u16, u16)]) -> WriteState<Register> {
         let asked = asked.iter().map(|&(node, owner)| (NodeId(node), NodeId(owner))).collect();
         let (acknowledged, pending) = (BTreeSet::new(), Vec::new());
         let update = Version { stamp: WallTime(1), value: None };
-        WriteWork { needed: Needed { all, primaries, any: false }, asked, acknowledged, pending, update }
+        WriteState { needed: RequiredAcks { all, primaries, any: false }, asked, acknowledged, pending, update }
     }
 
     #[test]
     fn each_asked_replica_counts_once_and_others_never() {
         let mut write = work(2, 0, &[(1, 1), (2, 2), (3, 3)]);
-        assert_eq!(write.on_acknowledged(NodeId(2)), Counted::Waiting);
-        assert_eq!(write.on_acknowledged(NodeId(2)), Counted::Unexpected);
-        assert_eq!(write.on_acknowledged(NodeId(9)), Counted::Unexpected);
-        assert_eq!(write.on_acknowledged(NodeId(1)), Counted::Reached);
+        assert_eq!(write.on_acknowledged(NodeId(2)), AckOutcome::Waiting);
+        assert_eq!(write.on_acknowledged(NodeId(2)), AckOutcome::Unexpected);
+        assert_eq!(write.on_acknowledged(NodeId(9)), AckOutcome::Unexpected);
+        assert_eq!(write.on_acknowledged(NodeId(1)), AckOutcome::Reached);
     }
 
     #[test]
     fn a_fallback_replica_counts_toward_w_and_not_toward_the_primaries() {
         let mut write = work(2, 0, &[(1, 1), (4, 2)]);
-        assert_eq!(write.on_acknowledged(NodeId(4)), Counted::Waiting);
-        assert_eq!(write.on_acknowledged(NodeId(1)), Counted::Reached);
+        assert_eq!(write.on_acknowledged(NodeId(4)), AckOutcome::Waiting);
+        assert_eq!(write.on_acknowledged(NodeId(1)), AckOutcome::Reached);
         let mut write = work(2, 2, &[(1, 1), (4, 2), (3, 3)]);
-        assert_eq!(write.on_acknowledged(NodeId(4)), Counted::Waiting);
-        assert_eq!(write.on_acknowledged(NodeId(1)), Counted::Waiting);
+        assert_eq!(write.on_acknowledged(NodeId(4)), AckOutcome::Waiting);
+        assert_eq!(write.on_acknowledged(NodeId(1)), AckOutcome::Waiting);
         assert_eq!(write.waiting(), NodeMap::from_iter([(NodeId(3), NodeId(3))]));
-        assert_eq!(write.on_acknowledged(NodeId(3)), Counted::Reached);
+        assert_eq!(write.on_acknowledged(NodeId(3)), AckOutcome::Reached);
     }
 }

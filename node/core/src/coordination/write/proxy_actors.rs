@@ -1,6 +1,14 @@
-//! Writes under `dcc` while no replica of the key is reachable. The coordinator creates the dot as
-//! a *proxy actor* and stores the container as a hint for every replica. This satisfies level
-//! `any`. With a sloppy quorum, fallbacks also receive the write and count toward the level.
+//! Writes under the conflict policy `dcc` (dotted causal containers) while no replica of the key is
+//! reachable.
+//!
+//! A *dot* identifies a write by its creator, the *actor*, and a counter. A *container* holds the
+//! concurrent values of a key (its *siblings*) and the dots that it has seen. A *preference list*
+//! is the list of a key's replicas.
+//!
+//! Normally a replica creates the dot. Here the coordinator creates it as a *proxy actor*, and
+//! stores the container as a hint (a write for later delivery) for every replica. This satisfies
+//! the consistency level `any`. With a sloppy quorum, fallback nodes also receive the write and
+//! count toward the level.
 //!
 //! Replicas fill the gaps in their clocks by asking each other about their dots. They never ask a
 //! non-replica, so its own dots would remain gaps forever. A proxy actor therefore has a separate
@@ -29,7 +37,7 @@ use crate::common::types::{NodeId, Value, WallTime};
 use crate::config::Hints;
 use crate::coordination::admission::AdmittedWrite;
 use crate::coordination::context::Context;
-use crate::coordination::{Coordinator, Started};
+use crate::coordination::{Coordinator, StartResult};
 use crate::planted;
 use crate::ring::topology::View;
 use crate::storage::causal::{ActorId, Dot, SIBLINGS_MAX};
@@ -53,27 +61,28 @@ pub(in crate::coordination) struct ProxyActors {
 impl ProxyActors {
     /// Returns the next dot for a preference list. The dot is used up only by
     /// [`ProxyActors::commit`].
-    fn next(&mut self, list: &[NodeId], identity: NodeId, incarnation: u64, view: View) -> Dot {
-        if let Some(last) = self.last_dots.get(list) {
+    fn next(&mut self, preference_list: &[NodeId], identity: NodeId, incarnation: u64, view: View) -> Dot {
+        if let Some(last) = self.last_dots.get(preference_list) {
             return Dot { counter: last.counter + 1, ..*last };
         }
         self.count += 1;
         let actor_key = [incarnation, self.count].map(u64::to_be_bytes);
         let hash = hash_of(&[b"hearsay guest", &identity.0.to_be_bytes(), actor_key.as_flattened()]);
-        Dot { actor: ActorId::proxy(list[0], view, u64::from_be_bytes(hash)), counter: 1 }
+        Dot { actor: ActorId::proxy(preference_list[0], view, u64::from_be_bytes(hash)), counter: 1 }
     }
 
-    fn commit(&mut self, list: &[NodeId], dot: Dot) {
-        self.last_dots.insert(list.to_vec(), dot);
+    /// Records that `dot` was used for a write.
+    fn commit(&mut self, preference_list: &[NodeId], dot: Dot) {
+        self.last_dots.insert(preference_list.to_vec(), dot);
     }
 
     /// Retires the actors whose lists contain `owner`, because hints for it have left this node.
-    pub(in crate::coordination) fn end(&mut self, owner: NodeId) {
-        self.last_dots.retain(|list, _| !list.contains(&owner));
+    pub(in crate::coordination) fn retire_for(&mut self, owner: NodeId) {
+        self.last_dots.retain(|preference_list, _| !preference_list.contains(&owner));
     }
 
     /// Retires all actors after a ring change.
-    pub(in crate::coordination) fn end_all(&mut self) {
+    pub(in crate::coordination) fn retire_all(&mut self) {
         self.last_dots.clear();
     }
 }
@@ -86,10 +95,10 @@ impl Coordinator {
         write: AdmittedWrite,
         value: Option<Value>,
         seen: Seen,
-    ) -> Started {
+    ) -> StartResult {
         // At level `any`, a local hint is sufficient.
         let hint_suffices = write.needed.any && cx.node.config.hints == Hints::Coordinator;
-        let list = cx.membership.ring().replicas(&write.key).to_vec();
+        let preference_list = cx.membership.ring().replicas(&write.key).to_vec();
         let mut update = cx.handoff.queues().joined(&write.key).unwrap_or_default();
         // A delete without a context removes every value that its coordinator has.
         let seen = seen.unwrap_or_else(|| update.container.vector().clone());
@@ -98,31 +107,31 @@ impl Coordinator {
         let bytes = bytes + value.as_ref().map_or(0, |value| value.0.len());
         let bytes_max = PAYLOAD_MAX / cx.membership.ring().members().count().max(1);
         if value.is_some() && (unseen().count() >= SIBLINGS_MAX || bytes > bytes_max) {
-            return Err(refuse_by_proxy(
+            return Err(proxy_write_error(
                 cx,
                 &format!("and for later it keeps {SIBLINGS_MAX} values of {bytes_max} bytes"),
             ));
         }
         let (identity, incarnation, view) = (cx.node.identity, cx.node.incarnation, cx.membership.topology().view());
-        let dot = self.proxy_actors.next(&list, identity, incarnation, view);
+        let dot = self.proxy_actors.next(&preference_list, identity, incarnation, view);
         let former: Vec<Dot> = update.container.dots().chain([dot]).collect();
         update.container.write(&seen, dot, value);
-        update.name(former);
+        update.add_valueless_dots(former);
         // Fallback copies are not subject to the hint window.
         let kind = if hint_suffices { HintKind::Hint } else { HintKind::Fallback };
         let mut stored = 0;
-        for owner in &list {
+        for owner in &preference_list {
             stored += usize::from(
                 cx.store_hint(*owner, &write.key, HintContent::ContainerUpdate(update.clone()), kind)
                     == HintOutcome::Kept,
             );
         }
         if stored == 0 && !planted!(cx.node.planted, AnyWithoutHint) {
-            return Err(refuse_by_proxy(cx, "and there is no room for a hint"));
+            return Err(proxy_write_error(cx, "and there is no room for a hint"));
         }
-        self.proxy_actors.commit(&list, dot);
+        self.proxy_actors.commit(&preference_list, dot);
         if !hint_suffices {
-            return self.spread::<Siblings>(cx, write, update, true);
+            return self.replicate::<Siblings>(cx, write, update, true);
         }
         cx.node.counters.writes_hinted_only += 1;
         self.answer(cx, write.requester, write.key, ClientResponse::Written { stamp: WallTime(0) });
@@ -130,7 +139,8 @@ impl Coordinator {
     }
 }
 
-fn refuse_by_proxy(cx: &mut Context<'_>, reason: &str) -> ClientError {
+/// Builds the `Unavailable` error for a write that a proxy actor cannot accept.
+fn proxy_write_error(cx: &mut Context<'_>, reason: &str) -> ClientError {
     cx.node.counters.hit(CoverageProbe::WriteUnavailable);
     let message = format!("{} can reach no replica of the key, {reason}: wait until one is back", cx.node.identity);
     cx.node.counters.error(ClientErrorKind::Unavailable, message)

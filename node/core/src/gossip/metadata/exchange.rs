@@ -1,4 +1,7 @@
 //! Anti-entropy between two metadata maps by an exchange of digests.
+//! The map stores *records* by name. Names are hashed into *buckets*, and the *root* is a hash of
+//! the
+//! entire map. A *page* lists the names and record hashes of one bucket or a part of it.
 //!
 //! ```text
 //!   A -ROOT-> B       if the roots are equal, the exchange ends (the idle cost)
@@ -52,7 +55,7 @@ impl MetadataMap {
             MetadataMessage::Buckets { hashes } if hashes.len() == BUCKETS => {
                 let differ: Vec<bool> = hashes.iter().zip(self.buckets()).map(|(one, other)| one != other).collect();
                 answer.replies =
-                    self.pages(&differ).into_iter().map(|pages| MetadataMessage::Pages { pages }).collect();
+                    self.list_buckets(&differ).into_iter().map(|pages| MetadataMessage::Pages { pages }).collect();
             }
             MetadataMessage::Buckets { .. } => answer.refused += 1,
             MetadataMessage::Pages { pages } => self.on_pages(&pages, &mut answer),
@@ -65,14 +68,14 @@ impl MetadataMap {
                     }
                 }
                 let found = wanted.into_iter().filter_map(|name| Some((name.clone(), self.get(&name)?.clone())));
-                answer.replies = self.messages(found.collect(), Vec::new());
+                answer.replies = self.split_into_messages(found.collect(), Vec::new());
             }
         }
         answer
     }
 
     /// Lists the contents of the wanted buckets, as one list of pages per message.
-    fn pages(&self, wanted: &[bool]) -> Vec<Vec<Page>> {
+    fn list_buckets(&self, wanted: &[bool]) -> Vec<Vec<Page>> {
         let (mut messages, mut pages, mut bytes) = (Vec::new(), Vec::new(), 0);
         for (bucket, names) in self.in_buckets(wanted) {
             let bucket = u8::try_from(bucket).expect("there are 256 buckets");
@@ -103,12 +106,15 @@ impl MetadataMap {
         messages
     }
 
+    /// Compares a peer's pages with this map. Replies with the records that the peer lacks or has
+    /// in
+    /// another version, and with the names of the records that this node wants.
     fn on_pages(&self, pages: &[Page], answer: &mut Answer) {
         let mut asked = alloc::vec![false; BUCKETS];
         for page in pages {
             asked[usize::from(page.bucket)] = true;
         }
-        let held = self.in_buckets(&asked);
+        let own_buckets = self.in_buckets(&asked);
         let (mut records, mut wanted) = (Vec::new(), Vec::new());
         for page in pages {
             for (name, hash) in &page.names {
@@ -120,7 +126,7 @@ impl MetadataMap {
                 page.after.as_ref().is_none_or(|after| name > after)
                     && page.until.as_ref().is_none_or(|until| name <= until)
             };
-            for (name, hash) in held[&usize::from(page.bucket)].iter().filter(|(name, _)| covered(name)) {
+            for (name, hash) in own_buckets[&usize::from(page.bucket)].iter().filter(|(name, _)| covered(name)) {
                 let listed = page.names.binary_search_by(|(listed, _)| listed.cmp(name));
                 if listed.is_ok_and(|index| page.names[index].1 == *hash) {
                     continue;
@@ -128,11 +134,11 @@ impl MetadataMap {
                 records.push(((*name).clone(), self.get(name).expect("it is held").clone()));
             }
         }
-        answer.replies = self.messages(records, wanted);
+        answer.replies = self.split_into_messages(records, wanted);
     }
 
     /// Splits records and wanted names into messages within the size limit.
-    pub(super) fn messages(&self, records: Vec<(Name, Record)>, wanted: Vec<Name>) -> Vec<MetadataMessage> {
+    pub(super) fn split_into_messages(&self, records: Vec<(Name, Record)>, wanted: Vec<Name>) -> Vec<MetadataMessage> {
         let mut messages = Vec::new();
         let mut last = Vec::new();
         for records in split(records, BYTES_MAX, |(name, record)| name.bytes() + record.bytes()) {

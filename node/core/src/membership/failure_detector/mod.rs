@@ -1,4 +1,5 @@
-//! A heartbeat failure detector. Its only purpose is to help choose replicas.
+//! A heartbeat failure detector. Its only purpose is to help a coordinator, the node that handles a
+//! client's request, choose replicas. A peer is *linked* while this node has a connection to it.
 //!
 //! ```text
 //!            link up                     silent for the timeout
@@ -55,7 +56,7 @@ use crate::planted::Planted;
 
 /// The interval between attempts to reach a neighbor that has no link.
 const PROBE_INTERVAL_MS: u64 = 1_000;
-/// How long a peer that is no neighbour stays dead after its link went down.
+/// The time for which a non-neighbor stays marked dead after its link went down.
 const DEAD_AFTER_LINK_DOWN_MS: u64 = 2_000;
 
 /// In a large cluster, the idle time after which a link to a non-neighbor is closed.
@@ -81,7 +82,7 @@ impl Traffic {
 
 /// The actions that are due when the heartbeat timer fires.
 #[derive(Debug, Default, PartialEq, Eq)]
-pub(crate) struct Round {
+pub(crate) struct HeartbeatActions {
     /// The peers to send a heartbeat to.
     pub(crate) heartbeats: Vec<NodeId>,
     /// The peers whose links should be closed.
@@ -99,25 +100,26 @@ pub(crate) enum Liveness {
     Dead,
 }
 
+/// The detector's state for one watched peer.
 #[derive(Debug, Default)]
 struct Peer {
-    /// Shares a range with this node.
+    /// Whether the peer shares a range with this node.
     is_neighbor: bool,
     linked: bool,
     /// Whether the peer is linked and has not timed out.
     alive: bool,
     /// The time of the peer's last message. Meaningful only while the peer is linked.
-    heard: Time,
+    last_heard_at: Time,
     /// The time of the first send without a link. Cleared when a link goes up or down.
-    tried: Option<Time>,
+    dialing_since: Option<Time>,
     /// The time at which the link went down or a connection attempt timed out.
-    failed: Option<Time>,
-    /// Last attempt to reach it without a link.
-    probed: Option<Time>,
+    failed_at: Option<Time>,
+    /// The time of the last attempt to reach the peer without a link.
+    last_probed_at: Option<Time>,
     /// The last reported state, so that each change is reported once.
     reported_up: Option<bool>,
-    /// When its link was last made or carried more than heartbeats.
-    used: Time,
+    /// The time at which the link came up or last carried a message other than a heartbeat.
+    last_used_at: Time,
     /// The time at which the peer was last sent a heartbeat. Used in large clusters.
     heartbeat_sent: Option<Time>,
     /// The heartbeat history for phi accrual. `None` with a fixed timeout.
@@ -171,7 +173,7 @@ impl FailureDetector {
     /// between pairs that dial each other.
     pub(crate) fn await_higher_ids(&mut self, identity: NodeId) {
         let until = self.last_tick.plus_ms(self.timeout_ms);
-        self.peers.range_mut(identity..).for_each(|(_, peer)| peer.probed = Some(until));
+        self.peers.range_mut(identity..).for_each(|(_, peer)| peer.last_probed_at = Some(until));
     }
 
     /// Switches the detector to phi accrual.
@@ -197,11 +199,11 @@ impl FailureDetector {
         let Some(peer) = self.peers.get(&peer) else {
             return if self.forgets_idle_peers { Liveness::Assumed } else { Liveness::Dead };
         };
-        match (peer.linked, peer.failed) {
+        match (peer.linked, peer.failed_at) {
             (true, _) if peer.alive => Liveness::Alive,
             (true, _) => Liveness::Dead,
             (false, None) => Liveness::Assumed,
-            (false, Some(failed)) if peer.is_neighbor || now.since_ms(failed) < DEAD_AFTER_LINK_DOWN_MS => {
+            (false, Some(failed_at)) if peer.is_neighbor || now.since_ms(failed_at) < DEAD_AFTER_LINK_DOWN_MS => {
                 Liveness::Dead
             }
             (false, Some(_)) => Liveness::Assumed,
@@ -209,7 +211,7 @@ impl FailureDetector {
     }
 
     /// Returns the state of the member `peer`, and starts watching it if necessary.
-    fn watched(&mut self, peer: NodeId) -> Option<&mut Peer> {
+    fn watch_peer(&mut self, peer: NodeId) -> Option<&mut Peer> {
         if self.forgets_idle_peers { Some(self.peers.entry(peer).or_default()) } else { self.peers.get_mut(&peer) }
     }
 
@@ -224,12 +226,12 @@ impl FailureDetector {
     ) {
         // An unwatched peer has no link that could be marked alive.
         let Some(state) = self.peers.get_mut(&peer) else { return };
-        state.heard = now;
+        state.last_heard_at = now;
         if traffic == Traffic::Heartbeat && self.phi_threshold.is_some() {
             state.arrivals.get_or_insert_default().on_heartbeat(now, self.interval_ms);
         }
         if traffic == Traffic::Use {
-            state.used = now;
+            state.last_used_at = now;
         }
         if planted!(self.planted, DeadForEver) && state.reported_up == Some(false) {
             return;
@@ -260,16 +262,16 @@ impl FailureDetector {
 
     /// Records that a message is being sent to the member `peer`.
     pub(crate) fn on_sent(&mut self, peer: NodeId, traffic: Traffic, now: Time) {
-        let Some(state) = self.watched(peer) else { return };
+        let Some(state) = self.watch_peer(peer) else { return };
         if traffic == Traffic::Use {
-            state.used = now;
+            state.last_used_at = now;
         }
-        if !state.linked && state.tried.is_none() {
-            state.tried = Some(now);
+        if !state.linked && state.dialing_since.is_none() {
+            state.dialing_since = Some(now);
         }
     }
 
-    /// The link to `peer`, another member, changed.
+    /// Records that the link to the member `peer` came up or went down.
     pub(crate) fn on_link(
         &mut self,
         peer: NodeId,
@@ -279,15 +281,15 @@ impl FailureDetector {
         events: &mut Vec<Event>,
     ) {
         let (forgets_idle_peers, planted, phi) = (self.forgets_idle_peers, self.planted, self.phi_threshold.is_some());
-        let Some(state) = self.watched(peer) else { return };
+        let Some(state) = self.watch_peer(peer) else { return };
         // The other end closes idle links, which is not a failure. Using half of the idle timeout
         // allows for messages in flight.
-        let unused = state.linked && now.since_ms(state.used) > IDLE_LINK_TIMEOUT_MS / 2;
+        let unused = state.linked && now.since_ms(state.last_used_at) > IDLE_LINK_TIMEOUT_MS / 2;
         if forgets_idle_peers && link == Link::Down && !state.is_neighbor && unused {
             self.peers.remove(&peer);
             return;
         }
-        state.tried = None;
+        state.dialing_since = None;
         match link {
             Link::Up if planted!(planted, DeadForEver) && state.reported_up == Some(false) => {
                 state.linked = true;
@@ -296,9 +298,9 @@ impl FailureDetector {
             Link::Up => {
                 state.linked = true;
                 state.alive = true;
-                state.heard = now;
-                state.used = now;
-                state.failed = None;
+                state.last_heard_at = now;
+                state.last_used_at = now;
+                state.failed_at = None;
                 if phi {
                     state.arrivals.get_or_insert_default().restart_interval(now);
                 }
@@ -306,7 +308,7 @@ impl FailureDetector {
             Link::Down => {
                 state.linked = false;
                 state.alive = false;
-                state.failed = Some(now);
+                state.failed_at = Some(now);
             }
         }
         report_change(peer, state, link == Link::Up, counters, events);
@@ -321,7 +323,7 @@ impl FailureDetector {
         is_needed: impl Fn(NodeId) -> bool,
         counters: &mut Counters,
         events: &mut Vec<Event>,
-    ) -> Round {
+    ) -> HeartbeatActions {
         // The threshold lies between the interval and the timeout, so that a slow machine is not
         // taken for a pause and a short pause is still detected.
         let own_pause = now.since_ms(self.last_tick) > self.interval_ms.midpoint(self.timeout_ms);
@@ -330,24 +332,27 @@ impl FailureDetector {
             counters.hit(CoverageProbe::OwnPause);
         }
         self.last_tick = now;
-        let mut round = Round::default();
+        let mut round = HeartbeatActions::default();
         for (id, peer) in &mut self.peers {
             if own_pause && peer.alive {
-                peer.heard = now;
+                peer.last_heard_at = now;
                 if self.phi_threshold.is_some() {
                     peer.arrivals.get_or_insert_default().restart_interval(now);
                 }
             }
-            if own_pause && peer.tried.is_some() {
-                peer.tried = Some(now);
+            if own_pause && peer.dialing_since.is_some() {
+                peer.dialing_since = Some(now);
             }
             if peer.linked {
-                if self.forgets_idle_peers && !peer.is_neighbor && now.since_ms(peer.used) > IDLE_LINK_TIMEOUT_MS {
+                if self.forgets_idle_peers
+                    && !peer.is_neighbor
+                    && now.since_ms(peer.last_used_at) > IDLE_LINK_TIMEOUT_MS
+                {
                     if !is_needed(*id) {
                         round.hang_up.push(*id);
                         continue;
                     }
-                    peer.used = now;
+                    peer.last_used_at = now;
                 }
                 let tolerated_silence_ms = match self.phi_threshold {
                     Some(threshold) => {
@@ -355,7 +360,7 @@ impl FailureDetector {
                     }
                     None => self.timeout_ms,
                 };
-                if peer.alive && now.since_ms(peer.heard) > tolerated_silence_ms {
+                if peer.alive && now.since_ms(peer.last_heard_at) > tolerated_silence_ms {
                     peer.alive = false;
                     counters.hit(CoverageProbe::SilentPeer);
                     report_change(*id, peer, false, counters, events);
@@ -370,14 +375,16 @@ impl FailureDetector {
                 round.heartbeats.push(*id);
                 continue;
             }
-            if peer.tried.is_some_and(|tried| now.since_ms(tried) > self.timeout_ms) {
-                peer.tried = None;
-                peer.failed = Some(now);
+            if peer.dialing_since.is_some_and(|dialing_since| now.since_ms(dialing_since) > self.timeout_ms) {
+                peer.dialing_since = None;
+                peer.failed_at = Some(now);
                 counters.hit(CoverageProbe::TryFailed);
                 report_change(*id, peer, false, counters, events);
             }
-            if peer.is_neighbor && peer.probed.is_none_or(|probed| now.since_ms(probed) >= PROBE_INTERVAL_MS) {
-                peer.probed = Some(now);
+            if peer.is_neighbor
+                && peer.last_probed_at.is_none_or(|last_probed_at| now.since_ms(last_probed_at) >= PROBE_INTERVAL_MS)
+            {
+                peer.last_probed_at = Some(now);
                 round.heartbeats.push(*id);
             }
         }
@@ -385,10 +392,11 @@ impl FailureDetector {
             self.peers.remove(id);
         }
         if self.forgets_idle_peers {
-            let failure_expired =
-                |failed: Option<Time>| failed.is_none_or(|failed| now.since_ms(failed) >= DEAD_AFTER_LINK_DOWN_MS);
+            let failure_expired = |failed_at: Option<Time>| {
+                failed_at.is_none_or(|failed_at| now.since_ms(failed_at) >= DEAD_AFTER_LINK_DOWN_MS)
+            };
             self.peers.retain(|_, peer| {
-                peer.is_neighbor || peer.linked || peer.tried.is_some() || !failure_expired(peer.failed)
+                peer.is_neighbor || peer.linked || peer.dialing_since.is_some() || !failure_expired(peer.failed_at)
             });
         }
         round

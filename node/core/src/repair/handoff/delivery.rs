@@ -1,8 +1,9 @@
 //! The state machine that delivers hints, with batching, rate limiting and backoff.
 //! [`super::placement`] connects it to the rest of the node.
 //!
-//! Each owner with pending hints gets delivery attempts, called turns, from [`Timer::HandOff`]. At
-//! most one batch per owner is in flight.
+//! A *hint* is a write that this node stores for an unreachable replica, the hint's *owner*. For
+//! each owner with pending hints, [`Timer::HandOff`] triggers delivery attempts. At most one batch
+//! per owner is in flight.
 
 use alloc::collections::BTreeMap;
 use alloc::vec::Vec;
@@ -28,40 +29,43 @@ const BACK_OFF_MAX_MS: u64 = 60_000;
 
 /// The result of a delivery attempt for one owner.
 #[derive(Debug, PartialEq, Eq)]
-pub(crate) enum Turn {
+pub(crate) enum DeliveryAction {
     /// There is nothing to send yet.
     Wait,
     /// Send these hints to the owner and call [`HintedHandoff::on_sent`].
     Send(Vec<(Key, HintContent)>),
     /// The owner is unreachable and these hints are pending. The number counts the consecutive
     /// failed attempts to transfer them to other members.
-    Away(Vec<(Key, HintContent)>, usize),
+    OwnerUnreachable(Vec<(Key, HintContent)>, usize),
     /// No hints remain for the owner.
     Done,
 }
 
+/// Hints that were sent to their owner in one message and are not acknowledged yet.
 #[derive(Debug)]
 struct Batch {
     operation: OperationId,
     entries: Vec<(Key, HintContent)>,
-    sent: Time,
+    sent_at: Time,
 }
 
+/// The state of the delivery to one owner.
 #[derive(Debug, Default)]
-struct Owner {
+struct DeliveryState {
     in_flight: Option<Batch>,
     /// The number of consecutive unacknowledged batches.
     failures: u32,
     /// The number of consecutive transfers to other members that did not complete.
-    refusals: usize,
-    next_turn: Option<Time>,
+    failed_transfers: usize,
+    /// The time for which the owner's timer is set.
+    next_attempt_at: Option<Time>,
 }
 
 /// The hints that a node stores for other nodes, and the state of their delivery.
 #[derive(Debug)]
 pub(crate) struct HintedHandoff {
     pub(super) queues: HintQueues,
-    owners: NodeMap<Owner>,
+    owners: NodeMap<DeliveryState>,
     /// The hints in flight to other members because this node is leaving.
     pub(super) transfers: BTreeMap<OperationId, Transfer>,
     /// Whether any transfer has succeeded in this view.
@@ -88,47 +92,48 @@ impl HintedHandoff {
         self.queues.set_window(config.hint_window_ms);
     }
 
-    /// Stores a hint and schedules its delivery. `at_once` skips the initial delay.
-    pub(super) fn keep(
+    /// Stores a hint and schedules its delivery. `immediately` skips the initial delay.
+    pub(super) fn enqueue(
         &mut self,
         cx: &mut NodeContext,
         owner: NodeId,
         key: &Key,
         (content, kind): (HintContent, HintKind),
-        at_once: bool,
+        immediately: bool,
     ) -> HintOutcome {
         let wall = cx.now.wall;
         let put = self.queues.put(owner, key, content, kind, wall, &mut cx.output.durable, &mut cx.counters);
         if put == HintOutcome::Kept && !self.owners.contains_key(&owner) {
-            self.next_turn_in(cx, owner, if at_once { 0 } else { POLL_INTERVAL_MS });
+            self.schedule_attempt(cx, owner, if immediately { 0 } else { POLL_INTERVAL_MS });
         }
         put
     }
 
     /// Restarts the delivery of all stored hints. Batches in flight are forgotten, because they
     /// were sent in another view.
-    pub(super) fn begin(&mut self, cx: &mut NodeContext) {
+    pub(super) fn restart_delivery(&mut self, cx: &mut NodeContext) {
         self.transfers.clear();
         for (owner, state) in core::mem::take(&mut self.owners) {
-            if let Some(at) = state.next_turn {
+            if let Some(at) = state.next_attempt_at {
                 cx.timers.clear(at, Timer::HandOff(owner));
             }
         }
         for owner in self.queues.pending().map(|(owner, ..)| owner).collect::<Vec<_>>() {
-            self.next_turn_in(cx, owner, POLL_INTERVAL_MS);
+            self.schedule_attempt(cx, owner, POLL_INTERVAL_MS);
         }
     }
 
-    pub(super) fn next_turn_in(&mut self, cx: &mut NodeContext, owner: NodeId, ms: u64) {
+    /// Sets the timer of `owner` to fire in `ms` milliseconds, replacing any earlier setting.
+    pub(super) fn schedule_attempt(&mut self, cx: &mut NodeContext, owner: NodeId, ms: u64) {
         let at = cx.now.time.plus_ms(ms);
-        if let Some(former) = self.owners.entry(owner).or_default().next_turn.replace(at) {
+        if let Some(former) = self.owners.entry(owner).or_default().next_attempt_at.replace(at) {
             cx.timers.clear(former, Timer::HandOff(owner));
         }
         cx.timers.set(at, Timer::HandOff(owner));
     }
 
-    /// Whether the last batch for an owner was not acknowledged.
-    pub(super) fn was_silent(&self, owner: NodeId) -> bool {
+    /// Returns whether the last batch for `owner` timed out without an acknowledgment.
+    pub(super) fn last_batch_timed_out(&self, owner: NodeId) -> bool {
         self.owners.get(&owner).is_some_and(|state| state.failures > 0)
     }
 
@@ -136,39 +141,43 @@ impl HintedHandoff {
     pub(crate) fn on_linked(&mut self, cx: &mut NodeContext, owner: NodeId) {
         self.queues.mark_reachable(owner);
         let Some(state) = self.owners.get(&owner).filter(|state| state.in_flight.is_none()) else { return };
-        // A link that comes up again and again must not undo the back-off.
+        // A link that reconnects repeatedly must not cancel the backoff.
         let wait_ms = if state.failures == 0 { 0 } else { cx.config.request_timeout_ms };
-        if state.next_turn.is_none_or(|at| at > cx.now.time.plus_ms(wait_ms)) {
-            self.next_turn_in(cx, owner, wait_ms);
+        if state.next_attempt_at.is_none_or(|at| at > cx.now.time.plus_ms(wait_ms)) {
+            self.schedule_attempt(cx, owner, wait_ms);
         }
     }
 
     /// Handles the timer of `owner`: either a batch has timed out, or the next batch may be sent.
-    pub(super) fn take_turn(&mut self, cx: &mut NodeContext, owner: NodeId, is_dead: bool) -> Turn {
-        let is_refused = self.give_up_transfers(owner);
-        let Some(state) = self.owners.get_mut(&owner) else { return Turn::Wait };
-        state.next_turn = None;
-        state.refusals = if is_refused { state.refusals + 1 } else { 0 };
-        let refusals = state.refusals;
+    pub(super) fn attempt_delivery(&mut self, cx: &mut NodeContext, owner: NodeId, is_dead: bool) -> DeliveryAction {
+        let has_transfer_failed = self.give_up_transfers(owner);
+        let Some(state) = self.owners.get_mut(&owner) else { return DeliveryAction::Wait };
+        state.next_attempt_at = None;
+        state.failed_transfers = if has_transfer_failed { state.failed_transfers + 1 } else { 0 };
+        let failed_transfers = state.failed_transfers;
         if state.in_flight.take().is_some() {
             state.failures += 1;
             cx.counters.hints_replay_timeouts += 1;
             let wait_ms = back_off_ms(cx.config.request_timeout_ms, state.failures);
-            self.next_turn_in(cx, owner, wait_ms);
-            return Turn::Wait;
+            self.schedule_attempt(cx, owner, wait_ms);
+            return DeliveryAction::Wait;
         }
         if self.queues.is_empty(owner) {
             self.owners.remove(&owner);
             self.queues.mark_reachable(owner);
-            return Turn::Done;
+            return DeliveryAction::Done;
         }
         let entries = self.queues.batch(owner, BATCH_RECORDS, BATCH_BYTES, cx.now.wall);
         if entries.is_empty() || is_dead {
             // The sweep removes expired hints.
-            self.next_turn_in(cx, owner, POLL_INTERVAL_MS);
-            return if entries.is_empty() { Turn::Wait } else { Turn::Away(entries, refusals) };
+            self.schedule_attempt(cx, owner, POLL_INTERVAL_MS);
+            return if entries.is_empty() {
+                DeliveryAction::Wait
+            } else {
+                DeliveryAction::OwnerUnreachable(entries, failed_transfers)
+            };
         }
-        Turn::Send(entries)
+        DeliveryAction::Send(entries)
     }
 
     /// Records a batch that was sent as `operation`.
@@ -184,20 +193,20 @@ impl HintedHandoff {
                 .iter()
                 .for_each(|(key, content)| drop(self.queues.remove(owner, key, content, &mut cx.output.durable)));
         }
-        let (sent, timeout_ms) = (cx.now.time, cx.config.request_timeout_ms);
-        self.next_turn_in(cx, owner, timeout_ms);
+        let (sent_at, timeout_ms) = (cx.now.time, cx.config.request_timeout_ms);
+        self.schedule_attempt(cx, owner, timeout_ms);
         let state = self.owners.get_mut(&owner).expect("it has a turn");
-        state.in_flight = Some(Batch { operation, entries, sent });
+        state.in_flight = Some(Batch { operation, entries, sent_at });
     }
 
-    /// Handles the acknowledgment of a batch. `foreign` lists the entries that the owner does not
+    /// Handles the acknowledgment of a batch. `rejected` lists the entries that the owner does not
     /// replicate. Returns whether the operation was the batch in flight.
     pub(crate) fn on_acknowledged(
         &mut self,
         cx: &mut NodeContext,
         owner: NodeId,
         operation: OperationId,
-        foreign: &[u32],
+        rejected: &[u32],
     ) -> bool {
         let Some(state) = self.owners.get_mut(&owner) else { return false };
         let Some(batch) = state.in_flight.take_if(|batch| batch.operation == operation) else { return false };
@@ -206,15 +215,15 @@ impl HintedHandoff {
         for (index, (key, content)) in batch.entries.iter().enumerate() {
             // A hint for a key that its owner does not replicate is dropped. Nodes with different
             // rings refuse each other, so no other node could receive it.
-            let is_foreign = foreign.iter().any(|foreign| *foreign as usize == index);
-            if self.queues.remove(owner, key, content, &mut cx.output.durable).is_some() && !is_foreign {
+            let is_rejected = rejected.iter().any(|rejected| *rejected as usize == index);
+            if self.queues.remove(owner, key, content, &mut cx.output.durable).is_some() && !is_rejected {
                 cx.counters.hints_replayed += 1;
             }
         }
         // The rate limit allots time to this batch, measured from when it was sent.
         let pace_ms = (batch.entries.len() as u64 * 1_000).div_ceil(u64::from(cx.config.hint_replay_per_s));
-        let passed_ms = cx.now.time.since_ms(batch.sent);
-        self.next_turn_in(cx, owner, pace_ms.saturating_sub(passed_ms));
+        let passed_ms = cx.now.time.since_ms(batch.sent_at);
+        self.schedule_attempt(cx, owner, pace_ms.saturating_sub(passed_ms));
         true
     }
 }
@@ -253,21 +262,21 @@ mod tests {
             call(&mut self.handoff, &mut self.node)
         }
 
-        fn keep(&mut self, name: u8) {
+        fn enqueue(&mut self, name: u8) {
             let version = Version { stamp: WallTime(1), value: Some(Value(Vec::new())) };
             let hint = (HintContent::Version(version), HintKind::Hint);
             assert_eq!(
-                self.with(|handoff, cx| handoff.keep(cx, OWNER, &Key([name].into()), hint, false)),
+                self.with(|handoff, cx| handoff.enqueue(cx, OWNER, &Key([name].into()), hint, false)),
                 HintOutcome::Kept
             );
         }
 
-        /// Advances to the owner's next turn. Returns its time and the number of hints sent.
-        fn turn(&mut self, is_dead: bool) -> (u64, Option<usize>) {
+        /// Advances to the next delivery attempt. Returns its time and the number of hints sent.
+        fn attempt(&mut self, is_dead: bool) -> (u64, Option<usize>) {
             self.ms = self.node.timers.next().expect("a turn").0 / MS;
             assert_eq!(self.node.timers.take_due(Time(self.ms * MS)), Some(Timer::HandOff(OWNER)));
-            let turn = self.with(|handoff, cx| handoff.take_turn(cx, OWNER, is_dead));
-            let Turn::Send(entries) = turn else { return (self.ms, None) };
+            let attempt = self.with(|handoff, cx| handoff.attempt_delivery(cx, OWNER, is_dead));
+            let DeliveryAction::Send(entries) = attempt else { return (self.ms, None) };
             let (count, id) = (entries.len(), OperationId(self.ms));
             self.with(|handoff, cx| handoff.on_sent(cx, OWNER, id, entries));
             (self.ms, Some(count))
@@ -277,26 +286,26 @@ mod tests {
     #[test]
     fn batch_is_sent_when_the_owner_returns_and_removed_when_acknowledged() {
         let mut fixture = Fixture::new();
-        (0..50).for_each(|name| fixture.keep(name));
-        assert_eq!(fixture.turn(true), (1_000, None));
-        assert_eq!(fixture.turn(false), (2_000, Some(50)));
+        (0..50).for_each(|name| fixture.enqueue(name));
+        assert_eq!(fixture.attempt(true), (1_000, None));
+        assert_eq!(fixture.attempt(false), (2_000, Some(50)));
         assert!(!fixture.with(|handoff, cx| handoff.on_acknowledged(cx, OWNER, OperationId(9), &[])), "another");
         assert!(fixture.with(|handoff, cx| handoff.on_acknowledged(cx, OWNER, OperationId(2_000), &[3])));
         assert_eq!(fixture.node.counters.hints_replayed, 49);
-        assert_eq!(fixture.turn(false), (2_500, None), "at the pace of 100 a second");
+        assert_eq!(fixture.attempt(false), (2_500, None), "at the pace of 100 a second");
         assert_eq!(fixture.node.timers.next(), None);
     }
 
     #[test]
     fn the_wait_doubles_while_nothing_is_acknowledged_and_a_new_link_shortens_it_once() {
         let mut fixture = Fixture::new();
-        fixture.keep(1);
+        fixture.enqueue(1);
         fixture.with(|handoff, cx| handoff.on_linked(cx, OWNER));
-        let turns: Vec<_> = (0..5).map(|_| fixture.turn(false)).collect();
-        assert_eq!(turns, [(0, Some(1)), (1_000, None), (3_000, Some(1)), (4_000, None), (8_000, Some(1))]);
-        fixture.turn(false);
+        let attempts: Vec<_> = (0..5).map(|_| fixture.attempt(false)).collect();
+        assert_eq!(attempts, [(0, Some(1)), (1_000, None), (3_000, Some(1)), (4_000, None), (8_000, Some(1))]);
+        fixture.attempt(false);
         fixture.with(|handoff, cx| handoff.on_linked(cx, OWNER));
-        assert_eq!(fixture.turn(false), (10_000, Some(1)));
+        assert_eq!(fixture.attempt(false), (10_000, Some(1)));
     }
 
     #[test]

@@ -1,4 +1,9 @@
-//! Hinted handoff: storing writes for unreachable replicas and delivering them later.
+//! Hinted handoff. When a replica is unreachable, another node stores the writes that the replica
+//! misses and delivers them when it returns. The replica that a stored write is meant for is called
+//! the write's *owner*. A node has one queue for each owner.
+//!
+//! `delivery` sends the queued writes in batches. `placement` chooses the queues for a write.
+//! `transfer` passes the queues of a leaving node to other members.
 //!
 //! ```text
 //! a replica is down or did not acknowledge in time     a fallback replica took the write
@@ -12,38 +17,59 @@
 //!                                +-------+
 //! ```
 //!
-//! The queue holds two kinds of record. A *hint* is stored by the coordinator of a write and counts
-//! only toward the level `any`. A *fallback copy* is stored by the next node on the ring on behalf
-//! of a replica. It counts toward W and serves reads. Both kinds are stored under their own key
-//! prefix and survive restarts.
+//! A queue holds two kinds of record, and both survive restarts:
 //!
-//! Invariants:
-//! - There is one record per owner and key: the greatest version, or under `dcc` the join of all
-//!   containers. The order of delivery is therefore irrelevant.
-//! - A record is removed only when it expires or its owner acknowledges that exact content as
-//!   durable.
-//! - A version lives no longer than a tombstone, measured from its timestamp, so it cannot
-//!   resurrect a deleted value. The limit is the smaller of the grace period at the time of storing
-//!   and the current one. A container never expires and cannot resurrect values (see `content`).
-//! - Each owner's queue is bounded in bytes. A full queue drops hints and refuses fallback copies,
-//!   but never fails a write.
-//! - At most one batch per owner is in flight, and the rate is limited.
+//! - A *hint* is stored by the coordinator, which is the node that received the client's write. A
+//!   hint satisfies only the weakest consistency level, `any`.
+//! - A *fallback copy* is stored by the next node on the ring in place of the unreachable replica.
+//!   It counts toward the write quorum, and the node serves reads from it.
 //!
-//! Source: *Database Internals*, chapter 12, "Hinted handoff" and "Sloppy quorums". The window and
-//! the time to live follow Cassandra, and the fallbacks follow Dynamo and Riak.
+//! The content of a record depends on the cluster's conflict policy. Under `lww` (last write wins),
+//! it is a *version*: a value or a delete, with a timestamp. Under `dcc` (dotted causal
+//! containers), it is a *container*: the concurrent values of a key and a summary of the writes
+//! that they replace.
 //!
-//! When the ring changes, records for nodes that no longer own the key move to the new owners'
-//! queues if those have capacity. Only a last copy moves into a full queue, so the node stores no
-//! more for it than before. A leaving node stays until its queues are empty, because the records
-//! would be lost with its process. It passes records for unreachable nodes to remaining members
-//! (see `transfer`).
+//! # Invariants
 //!
-//! Limitation: a fallback copy whose owner stays away for the entire grace period is dropped with a
-//! warning, like a hint.
+//! - There is one record per owner and key. A second write to the key is merged into that record:
+//!   the newer version wins, and containers are combined. The order of delivery is therefore
+//!   irrelevant.
+//! - A record is removed only when it expires or when its owner acknowledges that exactly this
+//!   content is durable.
+//! - A version expires when its timestamp is older than the tombstone grace period, which is the
+//!   time for which replicas remember a delete. A late delivery therefore cannot resurrect a
+//!   deleted value. If the grace period was changed after the version was stored, the shorter
+//!   period applies.
+//! - A container never expires, because its owner can recognize values that were deleted (see
+//!   `storage::hints::content`).
+//! - Each queue has a size limit in bytes. A full queue drops hints and refuses fallback copies,
+//!   but does not itself fail a write.
+//! - At most one batch per owner is in flight, and the delivery rate is limited.
+//!
+//! # Membership changes
+//!
+//! If an owner no longer replicates a key, its record moves to the queues of the key's new replicas
+//! that have free capacity. If this node would otherwise lose its only copy of the record, it puts
+//! the record into the shortest of those queues even when that queue is full. This does not
+//! increase the total size, because the record leaves its old queue.
+//!
+//! A leaving node keeps running until its queues are empty, because the records would be lost when
+//! it exits. It passes the records of unreachable owners to members that remain.
+//!
+//! # Limitation
+//!
+//! If an owner stays unreachable for the entire grace period, its fallback copies expire like
+//! hints, and the node logs a warning.
+//!
+//! # Sources
+//!
+//! *Database Internals*, chapter 12, "Hinted handoff" and "Sloppy quorums". The expiry of hints and
+//! the hint window (the time after which a node stops storing new hints for an unreachable owner)
+//! follow Cassandra. Fallback copies follow Dynamo and Riak.
 
 mod delivery;
 mod placement;
 mod transfer;
 
-pub(crate) use delivery::{HintedHandoff, Turn};
+pub(crate) use delivery::{DeliveryAction, HintedHandoff};
 pub(crate) use transfer::{Transfer, choose_hint_holder};

@@ -1,10 +1,14 @@
 //! Connects hinted handoff to the membership: chooses the recipients of hints, and reroutes hints
 //! when the ring changes.
+//! A *hint* is a write that this node stores for an unreachable replica, the hint's *owner*. The
+//! *holders* of a key are the nodes that store it, including its future and former replicas during
+//! a join or leave. `Topology::heirs` returns the holders that can still receive hints, and
+//! `Topology::will_take` tests whether a node is one of them.
 
 use alloc::format;
 use alloc::vec::Vec;
 
-use super::delivery::{HintedHandoff, Turn};
+use super::delivery::{DeliveryAction, HintedHandoff};
 use crate::api::io::{Event, Lane};
 use crate::api::peer::{PeerMessage, RingMessage};
 use crate::common::types::{Key, NodeId};
@@ -37,14 +41,17 @@ impl HintedHandoff {
         let heirs =
             if membership.topology().will_take(owner, key) { [owner].into() } else { membership.topology().heirs(key) };
         // A leaving node is waiting for its hints to be delivered, so it skips the initial delay.
-        let (identity, at_once) = (cx.identity, membership.is_leaving());
-        let heirs = heirs.into_iter().filter(|heir| *heir != identity);
-        let puts = heirs.map(|heir| self.keep(cx, heir, key, (content.clone(), kind), at_once));
+        let (identity, immediately) = (cx.identity, membership.is_leaving());
+        let heirs = heirs.into_iter().filter(|recipient| *recipient != identity);
+        let outcomes = heirs.map(|recipient| self.enqueue(cx, recipient, key, (content.clone(), kind), immediately));
         // The hint counts as stored only if it was stored for every recipient.
-        puts.reduce(|all, put| if all == HintOutcome::Kept { put } else { all }).unwrap_or(HintOutcome::Full)
+        outcomes
+            .reduce(|all, outcome| if all == HintOutcome::Kept { outcome } else { all })
+            .unwrap_or(HintOutcome::Full)
     }
 
-    /// Stores each update for at least one of its owners, regardless of the hint window.
+    /// Stores each update for at least one of its listed owners, even if the owners have been
+    /// unreachable for longer than the hint window, after which new hints are normally dropped.
     pub(crate) fn store_unconditionally(
         &mut self,
         cx: &mut NodeContext,
@@ -63,49 +70,50 @@ impl HintedHandoff {
     /// Moves the hints to the replicas of the new view, and restarts their delivery.
     pub(crate) fn on_view_change(&mut self, cx: &mut NodeContext, membership: &Membership, storage: &mut Storage) {
         self.has_transferred = false;
-        let to_all = storage.is_dcc();
-        self.reroute(cx, membership, storage, to_all);
+        let to_all_holders = storage.is_dcc();
+        self.reroute(cx, membership, storage, to_all_holders);
     }
 
     /// Moves hints whose owner no longer replicates the key to the current replicas, and restarts
-    /// delivery. With `to_all`, every hint goes to every holder of its key (see
+    /// delivery. With `to_all_holders`, every hint goes to every holder of its key (see
     /// `storage::causal::ring_changes`).
-    fn reroute(&mut self, cx: &mut NodeContext, membership: &Membership, storage: &mut Storage, to_all: bool) {
+    fn reroute(&mut self, cx: &mut NodeContext, membership: &Membership, storage: &mut Storage, to_all_holders: bool) {
         let topology = membership.topology();
         let heirs = |owner: NodeId, key: &Key| {
-            if !to_all && topology.will_take(owner, key) { [owner].into() } else { topology.heirs(key) }
+            if !to_all_holders && topology.will_take(owner, key) { [owner].into() } else { topology.heirs(key) }
         };
         let queues = &mut self.queues;
         let (own, moved) = queues.reassign(cx.identity, heirs, &mut cx.output.durable);
         queues.begin_view(topology.held());
         cx.counters.hints_rerouted += moved;
+        // Hints that are now meant for this node itself go directly into its store.
         for (key, content) in own {
             let (durable, counters) = (&mut cx.output.durable, &mut cx.counters);
             match content {
                 HintContent::Version(version) => {
                     storage.lww_mut().merge(cx.now.wall, key, version, durable, counters);
                 }
-                HintContent::ContainerUpdate(parcel) => {
-                    _ = storage.merge_update(parcel.into_update(key), durable, counters)
+                HintContent::ContainerUpdate(container_update) => {
+                    _ = storage.merge_update(container_update.into_update(key), durable, counters)
                 }
             }
         }
-        self.begin(cx);
+        self.restart_delivery(cx);
     }
 
     /// Decides what to do with the hints for `owner` when its timer fires. Only a leaving node gets
-    /// [`Turn::Away`].
-    pub(crate) fn on_timer(&mut self, cx: &mut NodeContext, membership: &Membership, owner: NodeId) -> Turn {
+    /// [`DeliveryAction::OwnerUnreachable`].
+    pub(crate) fn on_timer(&mut self, cx: &mut NodeContext, membership: &Membership, owner: NodeId) -> DeliveryAction {
         let is_dead = match membership.liveness(owner, cx.now.time) {
             Liveness::Alive => false,
             // A non-neighbor never stays marked down, so a leaving node treats an unacknowledged
             // batch as evidence that it is dead.
-            Liveness::Assumed => membership.is_leaving() && self.was_silent(owner),
+            Liveness::Assumed => membership.is_leaving() && self.last_batch_timed_out(owner),
             Liveness::Dead => true,
         };
-        match self.take_turn(cx, owner, is_dead) {
-            Turn::Away(..) if !membership.is_leaving() => Turn::Wait,
-            turn => turn,
+        match self.attempt_delivery(cx, owner, is_dead) {
+            DeliveryAction::OwnerUnreachable(..) if !membership.is_leaving() => DeliveryAction::Wait,
+            action => action,
         }
     }
 

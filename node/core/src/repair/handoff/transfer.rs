@@ -1,13 +1,15 @@
-//! Transfers the hints of a leaving node to other members while their owner is unreachable, so that
-//! the node does not have to wait. The new holder stores them as fallback copies and delivers them
-//! when the owner returns.
+//! Transfers the hints of a leaving node to other members. A *hint* is a write that is stored for
+//! an unreachable replica, the hint's *owner*. Without a transfer, the leaving node would have to
+//! wait for the owner to return. The new holder stores the hints as fallback copies and delivers
+//! them when the owner returns.
 //!
 //! Invariants:
 //! - A record is removed only when another member has acknowledged that exact content as durable. A
 //!   member that did not respond may have it too, which is harmless.
-//! - After a transfer, a node does not send [`RingMessage::NothingKept`] until the ring changes
-//!   again. The new holder may already have reported that it has no hints from before this view,
-//!   and it marks the record as old only in the next view.
+//! - After a transfer, a node does not report that it holds no hints ([`RingMessage::NothingKept`])
+//!   until the ring changes again. The new holder may already have reported that it has no hints
+//!   from before the current view (version of the member list), and it marks the record as old only
+//!   in the next view.
 //!
 //! Limitations:
 //! - The new holder computes the time to live from the current tombstone grace period, even if that
@@ -35,7 +37,9 @@ const WALK_PER_REPLICA: usize = 8;
 /// A hint in flight to another member.
 #[derive(Debug)]
 pub(crate) struct Transfer {
+    /// The unreachable replica that the hint is meant for.
     pub(crate) owner: NodeId,
+    /// The member that takes over the hint.
     pub(crate) to: NodeId,
     pub(crate) key: Key,
     pub(crate) content: HintContent,
@@ -73,7 +77,7 @@ impl HintedHandoff {
             cx.counters.hints_rerouted += 1;
         }
         if is_last {
-            self.next_turn_in(cx, owner, 0);
+            self.schedule_attempt(cx, owner, 0);
         }
         Some(owner)
     }

@@ -3,8 +3,10 @@
 //!
 //! Source: *Database Internals*, chapter 12; the Dynamo paper, section 4.7.
 //!
-//! The *initiator* holds the state of a session, and the *responder* is stateless (see
-//! [`SyncMessage`]). A request of the initiator is called a question. The initiator proceeds as
+//! A *session* is one complete comparison with a peer. The *initiator* holds the state of the
+//! session, and the *responder* is stateless (see [`SyncMessage`]). A request of the initiator is
+//! called a *question*. Sessions are either *scheduled* periodically or *requested* by another
+//! layer. The *host* ([`SyncHost`]) provides the store and the network. The initiator proceeds as
 //! follows:
 //!
 //! ```text
@@ -98,7 +100,7 @@ pub struct SessionReport {
     pub keys_received: u64,
     /// Questions asked.
     pub rounds: u64,
-    /// Whether it began after a request for it.
+    /// Whether the session began after a request for it.
     pub requested: bool,
 }
 
@@ -138,9 +140,9 @@ pub struct AntiEntropy {
     /// The ranges shared with each neighbor.
     shared: NodeMap<Vec<RangeId>>,
     sessions: NodeMap<Session>,
-    /// Peers that a session must be finished with, and when to try next.
+    /// The peers with a pending session request, and the time of the next attempt for each.
     requested: NodeMap<Time>,
-    /// When the schedule starts its next session; `None`: never.
+    /// The start time of the next scheduled session, or `None` if the schedule is disabled.
     scheduled_at: Option<Time>,
     interval_ms: u64,
     /// The peer that the schedule chose last.
@@ -249,21 +251,21 @@ impl AntiEntropy {
 
     /// Handles a message from a peer.
     pub fn on_sync<H: SyncHost>(&mut self, now: Time, from: NodeId, message: SyncMessage<H::Stored>, host: &mut H) {
-        let Some(ranges) = self.shared.get(&from) else { return self.ignore(CoverageProbe::SyncInvalid) };
+        let Some(ranges) = self.shared.get(&from) else { return self.count_ignored(CoverageProbe::SyncInvalid) };
         match message {
             SyncMessage::Nodes { .. } | SyncMessage::Leaves { .. } | SyncMessage::Values { .. } => {
                 match responder::answer(message, ranges, host, &mut self.counters) {
                     Some(answer) => host.send(from, answer),
-                    None => self.ignore(CoverageProbe::SyncInvalid),
+                    None => self.count_ignored(CoverageProbe::SyncInvalid),
                 }
             }
             SyncMessage::NodesDiffer { .. } | SyncMessage::LeavesReply { .. } | SyncMessage::ValuesAck { .. } => {
                 let session = self.sessions.get_mut(&from);
-                if session.is_some_and(|session| session.take_answer(message, host, &mut self.counters)) {
-                    self.pace(now, from);
-                    self.advance(now, from, host);
+                if session.is_some_and(|session| session.apply_answer(message, host, &mut self.counters)) {
+                    self.charge_rate_limit(now, from);
+                    self.advance_session(now, from, host);
                 } else {
-                    self.ignore(CoverageProbe::SyncAnswerLate);
+                    self.count_ignored(CoverageProbe::SyncAnswerLate);
                 }
             }
         }
@@ -279,12 +281,12 @@ impl AntiEntropy {
             let is_late = self.sessions.get(&peer).is_some_and(|session| session.deadline <= now);
             let probe = if is_late { CoverageProbe::SessionTimedOut } else { CoverageProbe::SessionPeerDead };
             self.counters.marks.hit(probe);
-            self.abandon(now, peer);
+            self.abandon_session(now, peer);
         }
         if self.paced_until <= now {
-            let held = self.sessions.iter().find(|(_, session)| session.held).map(|(&peer, _)| peer);
-            if let Some(peer) = held {
-                self.advance(now, peer, host);
+            let is_throttled = self.sessions.iter().find(|(_, session)| session.is_throttled).map(|(&peer, _)| peer);
+            if let Some(peer) = is_throttled {
+                self.advance_session(now, peer, host);
             }
         }
         self.start_requested(now, host);
@@ -303,8 +305,8 @@ impl AntiEntropy {
         // A request waits for a session's end, not for a time, if its peer is busy or all sessions are.
         let free = self.sessions.len() < SESSIONS_MAX;
         let waiting = self.requested.iter().filter(|(peer, _)| free && !self.sessions.contains_key(peer));
-        let held = self.sessions.values().any(|session| session.held).then_some(self.paced_until);
-        answers.chain(waiting.map(|(_, &time)| time)).chain(self.scheduled_at).chain(held).min()
+        let is_throttled = self.sessions.values().any(|session| session.is_throttled).then_some(self.paced_until);
+        answers.chain(waiting.map(|(_, &time)| time)).chain(self.scheduled_at).chain(is_throttled).min()
     }
 
     /// Abandons the session with `peer`, whose link was lost or which was marked down.
@@ -312,7 +314,7 @@ impl AntiEntropy {
         if self.sessions.contains_key(&peer) {
             self.counters.marks.hit(CoverageProbe::SessionLostLink);
         }
-        self.abandon(now, peer);
+        self.abandon_session(now, peer);
     }
 
     /// Sessions finished since the last call.
@@ -325,12 +327,14 @@ impl AntiEntropy {
         &self.counters
     }
 
-    fn ignore(&mut self, probe: CoverageProbe) {
+    /// Counts an ignored message. `marks` holds the hit counts of the coverage probes.
+    fn count_ignored(&mut self, probe: CoverageProbe) {
         self.counters.messages_ignored += 1;
         self.counters.marks.hit(probe);
     }
 
-    fn abandon(&mut self, now: Time, peer: NodeId) {
+    /// Ends the session with `peer` unfinished. A requested session is retried after a delay.
+    fn abandon_session(&mut self, now: Time, peer: NodeId) {
         if self.sessions.remove(&peer).is_some() {
             self.counters.sessions_abandoned += 1;
             if let Some(retry_at) = self.requested.get_mut(&peer) {
@@ -339,6 +343,7 @@ impl AntiEntropy {
         }
     }
 
+    /// Starts the requested sessions that are due, up to the limit on concurrent sessions.
     fn start_requested(&mut self, now: Time, host: &mut impl SyncHost) {
         let due: Vec<NodeId> = self.requested.iter().filter(|&(_, &time)| time <= now).map(|(&peer, _)| peer).collect();
         for peer in due {
@@ -351,7 +356,7 @@ impl AntiEntropy {
                 continue;
             }
             if host.alive(peer) {
-                self.start(now, peer, host);
+                self.start_session(now, peer, host);
             } else {
                 self.counters.marks.hit(CoverageProbe::RequestWaits);
                 self.requested.insert(peer, now.plus_ms(REQUEST_RETRY_MS));
@@ -359,6 +364,7 @@ impl AntiEntropy {
         }
     }
 
+    /// Starts a session with the next live neighbor, unless too many sessions are running.
     fn start_scheduled(&mut self, now: Time, host: &mut impl SyncHost) {
         if self.sessions.len() >= SCHEDULED_SESSIONS_MAX {
             self.counters.marks.hit(CoverageProbe::ScheduleBusy);
@@ -370,22 +376,22 @@ impl AntiEntropy {
         let mut peers = after_last.chain(self.shared.keys().take_while(|peer| **peer <= last)).copied();
         if let Some(peer) = peers.find(|&peer| !self.sessions.contains_key(&peer) && host.alive(peer)) {
             self.scheduled_last = Some(peer);
-            self.start(now, peer, host);
+            self.start_session(now, peer, host);
         } else {
             self.counters.marks.hit(CoverageProbe::ScheduleAlone);
         }
     }
 
-    fn start(&mut self, now: Time, peer: NodeId, host: &mut impl SyncHost) {
+    fn start_session(&mut self, now: Time, peer: NodeId, host: &mut impl SyncHost) {
         self.counters.sessions_started += 1;
         let session = Session::new(peer, self.shared[&peer].clone(), self.requested.contains_key(&peer));
         let before = self.sessions.insert(peer, session);
         assert!(before.is_none(), "two sessions with one peer");
-        self.advance(now, peer, host);
+        self.advance_session(now, peer, host);
     }
 
     /// Charges the payload of the last question and answer against the rate limit.
-    fn pace(&mut self, now: Time, peer: NodeId) {
+    fn charge_rate_limit(&mut self, now: Time, peer: NodeId) {
         let bytes = self.sessions.get_mut(&peer).map_or(0, |session| core::mem::take(&mut session.bytes_moved));
         let Some(cost_ns) = bytes.saturating_mul(1_000_000_000).checked_div(self.bytes_per_s) else { return };
         self.paced_until = Time(self.paced_until.max(now).0.saturating_add(cost_ns));
@@ -393,11 +399,11 @@ impl AntiEntropy {
 
     /// Sends the next question of a session or finishes the session. The rate limit may postpone
     /// this.
-    fn advance(&mut self, now: Time, peer: NodeId, host: &mut impl SyncHost) {
+    fn advance_session(&mut self, now: Time, peer: NodeId, host: &mut impl SyncHost) {
         let levels = self.levels;
         let session = self.sessions.get_mut(&peer).expect("only running sessions advance");
-        session.held = self.paced_until > now;
-        if session.held {
+        session.is_throttled = self.paced_until > now;
+        if session.is_throttled {
             self.counters.marks.hit(CoverageProbe::SessionPaced);
             session.deadline = self.paced_until.plus_ms(ANSWER_TIMEOUT_MS);
             return;

@@ -1,4 +1,7 @@
 //! The message size limits and leaf spans on which both sides of a Merkle exchange must agree.
+//! In a Merkle exchange, two replicas compare hash trees to find the keys on which they differ. A
+//! *question* is one request of the initiating replica. A *page* lists the keys of a *span*, which
+//! is a leaf of the tree or a part of a leaf. A *token* is a key's hashed position on the ring.
 //!
 //! Invariant: a message within these limits is smaller than two thirds of the frame limit. A
 //! received message that exceeds them is ignored.

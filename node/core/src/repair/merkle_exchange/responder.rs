@@ -1,5 +1,7 @@
-//! The stateless responder of a Merkle exchange, which answers each question from the current
-//! table.
+//! The stateless responder of a Merkle exchange, in which two replicas compare the hash trees of
+//! their shared key ranges. The other replica, the *initiator*, sends requests called *questions*,
+//! and the responder answers each from its current table. A *page* lists the initiator's keys,
+//! timestamps and digests for a *span*, which is a leaf or a part of a leaf.
 //!
 //! Invariant: a question is validated completely before it has any effect. An invalid question gets
 //! no answer.
@@ -28,12 +30,12 @@ pub(super) fn answer<H: SyncHost>(
 ) -> Option<SyncMessage<H::Stored>> {
     match message {
         SyncMessage::Nodes { question, nodes } => {
-            let differ = differing_nodes(&nodes, ranges, host.table())?;
+            let differ = find_differing_nodes(&nodes, ranges, host.table())?;
             Some(SyncMessage::NodesDiffer { question, differ })
         }
         SyncMessage::Leaves { question, pages } => {
             let checked = check_pages(&pages, ranges, host.table())?;
-            let LeavesAnswer { push, want, resume, tied } = compare(&checked, &*host);
+            let LeavesAnswer { push, want, resume, tied } = compare_pages(&checked, &*host);
             if resume.is_some() {
                 counters.marks.hit(CoverageProbe::LeavesReplyCut);
             }
@@ -44,19 +46,24 @@ pub(super) fn answer<H: SyncHost>(
             Some(SyncMessage::LeavesReply { question, push, want, resume })
         }
         SyncMessage::Values { question, entries } => {
-            take_values(entries, ranges, host, counters)?;
+            merge_values(entries, ranges, host, counters)?;
             Some(SyncMessage::ValuesAck { question })
         }
         SyncMessage::NodesDiffer { .. } | SyncMessage::LeavesReply { .. } | SyncMessage::ValuesAck { .. } => None,
     }
 }
 
-fn shares(ranges: &[RangeId], range: RangeId) -> bool {
+fn is_shared_range(ranges: &[RangeId], range: RangeId) -> bool {
     ranges.binary_search(&range).is_ok()
 }
 
-fn differing_nodes(nodes: &[(TreeNode, Hash)], ranges: &[RangeId], table: &mut Table<impl Record>) -> Option<Vec<u32>> {
-    if nodes.len() > NODES_MAX || !nodes.iter().all(|(node, _)| shares(ranges, RangeId(node.range))) {
+/// Returns the indexes of the tree nodes whose hashes differ here, or `None` if any is invalid.
+fn find_differing_nodes(
+    nodes: &[(TreeNode, Hash)],
+    ranges: &[RangeId],
+    table: &mut Table<impl Record>,
+) -> Option<Vec<u32>> {
+    if nodes.len() > NODES_MAX || !nodes.iter().all(|(node, _)| is_shared_range(ranges, RangeId(node.range))) {
         return None;
     }
     let mut differ = Vec::new();
@@ -75,6 +82,8 @@ struct CheckedPage<'a> {
     entries: Vec<(Token, &'a LeafEntry)>,
 }
 
+/// Validates the pages of a question. They must respect the size limits and belong to shared
+/// ranges, and their keys must be sorted and lie within their spans.
 fn check_pages<'a>(
     pages: &'a [LeafPage],
     ranges: &[RangeId],
@@ -85,7 +94,7 @@ fn check_pages<'a>(
         return None;
     }
     let check = |page: &'a LeafPage| {
-        let span = LeafSpan::of_page(page, table).filter(|span| shares(ranges, span.range))?;
+        let span = LeafSpan::of_page(page, table).filter(|span| is_shared_range(ranges, span.range))?;
         let tokens = table.token_range(span.range)?;
         let entries: Vec<(Token, &LeafEntry)> =
             page.entries.iter().map(|entry| (Token::of_key(&entry.key), entry)).collect();
@@ -97,16 +106,20 @@ fn check_pages<'a>(
     pages.iter().map(check).collect()
 }
 
+/// The result of comparing the initiator's pages with this node's table.
 struct LeavesAnswer<V> {
+    /// The records to send to the initiator.
     push: Vec<(Key, V)>,
+    /// The keys whose records the initiator should send.
     want: Vec<Key>,
+    /// The position at which the comparison stopped because the answer was full.
     resume: Option<Resume>,
     /// Whether some key was both pushed and requested because its timestamps were equal.
     tied: bool,
 }
 
 /// Compares the initiator's pages with the same spans here, until the answer is full.
-fn compare<'a, H: SyncHost>(pages: &[CheckedPage<'_>], host: &'a H) -> LeavesAnswer<H::Stored> {
+fn compare_pages<'a, H: SyncHost>(pages: &[CheckedPage<'_>], host: &'a H) -> LeavesAnswer<H::Stored> {
     let table = host.table_ref();
     let mut answer = LeavesAnswer { push: Vec::new(), want: Vec::new(), resume: None, tied: false };
     let mut pushed_bytes = 0;
@@ -172,14 +185,15 @@ fn compare<'a, H: SyncHost>(pages: &[CheckedPage<'_>], host: &'a H) -> LeavesAns
     answer
 }
 
-fn take_values<H: SyncHost>(
+/// Merges the records that the initiator sent. If any is invalid, merges none and returns `None`.
+fn merge_values<H: SyncHost>(
     entries: Vec<(Key, H::Stored)>,
     ranges: &[RangeId],
     host: &mut H,
     counters: &mut SyncCounters,
 ) -> Option<()> {
     let table = host.table();
-    let is_shared = |key: &Key| table.owned_range(key).is_some_and(|range| shares(ranges, range));
+    let is_shared = |key: &Key| table.owned_range(key).is_some_and(|range| is_shared_range(ranges, range));
     let valid = entries.iter().all(|(key, version)| is_storable(key, version) && is_shared(key));
     if entries.len() > VERSIONS_MAX || !valid {
         return None;

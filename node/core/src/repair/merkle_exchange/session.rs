@@ -1,5 +1,7 @@
-//! The initiator's state of one Merkle session: its position in the trees and the question in
-//! flight.
+//! The initiator's state of one Merkle session, in which two replicas compare the hash trees of
+//! their shared key ranges. A *question* is a request to the other replica, the *responder*. A
+//! *page* lists the keys and digests of a leaf or a part of a leaf. The state consists of the
+//! position in the trees and the question in flight.
 //!
 //! ```text
 //! next_question: values wanted? -> Values
@@ -7,9 +9,10 @@
 //!                differing nodes? -> Nodes (their descendants)
 //!                shared ranges left? -> Nodes (roots)
 //!                nothing -> finished
-//! take_answer:   NodesDiffer -> differing nodes, or leaves at the bottom
-//!                LeavesReply -> merge what was pushed; values wanted; the rest of cut pages again
-//!                ValuesAck   -> on
+//! apply_answer:  NodesDiffer -> queue the differing inner nodes and leaves
+//!                LeavesReply -> merge the received values; queue the wanted keys and the
+//!                               remainders of truncated pages
+//!                ValuesAck   -> continue
 //! ```
 //!
 //! The traversal is depth first, so a session stores at most one question's worth of nodes per
@@ -34,14 +37,14 @@ use crate::storage::table::{Record, Table, record_digest};
 /// A session that this node initiated.
 #[derive(Debug)]
 pub(super) struct Session {
-    /// When the question in flight counts as lost.
+    /// The time at which the question in flight times out.
     pub(super) deadline: Time,
     /// Whether a request waits for this session.
     pub(super) requested: bool,
     /// The statistics so far.
     pub(super) report: SessionReport,
     /// Whether the rate limit is delaying the next question.
-    pub(super) held: bool,
+    pub(super) is_throttled: bool,
     /// The payload bytes in both directions that have not been charged against the rate limit yet.
     pub(super) bytes_moved: u64,
     /// The shared ranges, ascending.
@@ -51,23 +54,24 @@ pub(super) struct Session {
     /// Inner nodes found to differ, the deepest last.
     nodes: Vec<TreeNode>,
     /// The uncompared remainders of the differing leaves.
-    leaves: VecDeque<LeafRest>,
+    leaves: VecDeque<LeafRemainder>,
     /// Keys that the responder wants.
     wanted: VecDeque<Key>,
     /// The question in flight and its number.
-    asked: Option<(u64, Asked)>,
+    asked: Option<(u64, PendingQuestion)>,
 }
 
 /// A leaf, without the keys up to `after` if some were compared already.
 #[derive(Debug)]
-struct LeafRest {
+struct LeafRemainder {
     range: RangeId,
     leaf: u32,
     after: Option<Key>,
 }
 
+/// The subject of the question in flight, which is needed to validate its answer.
 #[derive(Debug)]
-enum Asked {
+enum PendingQuestion {
     Nodes(Vec<TreeNode>),
     Leaves(Vec<LeafSpan>),
     Values,
@@ -87,7 +91,7 @@ impl Session {
             deadline: Time(0),
             requested,
             report: SessionReport::new(peer),
-            held: false,
+            is_throttled: false,
             bytes_moved: 0,
             ranges,
             ranges_asked: 0,
@@ -98,7 +102,8 @@ impl Session {
         }
     }
 
-    /// The next question; `question` is its number.
+    /// Builds the next question, with the number `question`, or reports that the session has
+    /// finished. `levels` is the number of tree levels to descend at once.
     pub(super) fn next_question<H: SyncHost>(
         &mut self,
         question: u64,
@@ -107,7 +112,7 @@ impl Session {
         counters: &mut SyncCounters,
     ) -> Next<H::Stored> {
         assert!(self.asked.is_none(), "a second question while one is in flight");
-        let entries = self.wanted_values(host, &mut counters.marks);
+        let entries = self.take_wanted_values(host, &mut counters.marks);
         let table = host.table();
         let (asked, message) = if !entries.is_empty() {
             if !self.wanted.is_empty() {
@@ -117,13 +122,13 @@ impl Session {
             self.bytes_moved += bytes as u64;
             counters.keys_sent += entries.len() as u64;
             self.report.keys_sent += entries.len() as u64;
-            (Asked::Values, SyncMessage::Values { question, entries })
+            (PendingQuestion::Values, SyncMessage::Values { question, entries })
         } else if !self.leaves.is_empty() && (self.leaves.len() >= LEAF_PAGES_MAX || self.nodes.is_empty()) {
-            let (spans, pages) = self.leaf_pages(table);
+            let (spans, pages) = self.take_leaf_pages(table);
             if spans.iter().any(|span| span.until.is_some()) {
                 counters.marks.hit(CoverageProbe::LeafInPages);
             }
-            (Asked::Leaves(spans), SyncMessage::Leaves { question, pages })
+            (PendingQuestion::Leaves(spans), SyncMessage::Leaves { question, pages })
         } else {
             let nodes = if self.nodes.is_empty() { self.roots() } else { self.descendants(table, levels) };
             if nodes.is_empty() {
@@ -134,7 +139,7 @@ impl Session {
                 (node, hash.expect("the walk stays inside the trees of owned ranges"))
             };
             let message = SyncMessage::Nodes { question, nodes: nodes.iter().copied().map(with_hash).collect() };
-            (Asked::Nodes(nodes), message)
+            (PendingQuestion::Nodes(nodes), message)
         };
         self.asked = Some((question, asked));
         self.report.rounds += 1;
@@ -143,26 +148,27 @@ impl Session {
 
     /// Applies an answer if it is valid and matches the question in flight, and returns whether it
     /// did. Any other answer changes nothing.
-    pub(super) fn take_answer<H: SyncHost>(
+    pub(super) fn apply_answer<H: SyncHost>(
         &mut self,
         message: SyncMessage<H::Stored>,
         host: &mut H,
         counters: &mut SyncCounters,
     ) -> bool {
         let taken = match (message, &self.asked) {
-            (SyncMessage::NodesDiffer { question, differ }, Some((awaited, Asked::Nodes(nodes))))
+            (SyncMessage::NodesDiffer { question, differ }, Some((awaited, PendingQuestion::Nodes(nodes))))
                 if question == *awaited =>
             {
                 let roots = nodes.iter().filter(|node| node.level == 0).count() as u64;
-                let nodes = differing(nodes, &differ);
+                let nodes = select_nodes(nodes, &differ);
                 nodes.map(|nodes| {
                     self.report.ranges_compared += roots;
-                    self.take_differing_nodes(nodes, host.table().depth(), counters);
+                    self.queue_differing_nodes(nodes, host.table().depth(), counters);
                 })
             }
-            (SyncMessage::LeavesReply { question, push, want, resume }, Some((awaited, Asked::Leaves(spans))))
-                if question == *awaited =>
-            {
+            (
+                SyncMessage::LeavesReply { question, push, want, resume },
+                Some((awaited, PendingQuestion::Leaves(spans))),
+            ) if question == *awaited => {
                 let valid = is_valid_reply(spans, &push, &want, resume.as_ref(), host.table());
                 let spans = valid.then(|| spans.clone());
                 spans.map(|spans| {
@@ -171,7 +177,7 @@ impl Session {
                     self.bytes_moved +=
                         push.iter().map(|(key, version)| version_size(key, version) as u64).sum::<u64>();
                     for (key, version) in push {
-                        let theirs = H::JOINS.then(|| (key.clone(), stored_form(&key, &version)));
+                        let theirs = H::JOINS.then(|| (key.clone(), digest_if_stored(&key, &version)));
                         counters.keys_applied += u64::from(host.merge(key, version));
                         // If the join differs from the responder's record, it must be sent back.
                         let more = theirs.filter(|(key, digest)| host.table_ref().digest(key) != *digest);
@@ -179,10 +185,12 @@ impl Session {
                     }
                     self.wanted.extend(want);
                     let stops = planted!(host.table_ref().planted(), MerklePageEndSkipped);
-                    self.take_compared_leaves(spans, resume, stops, counters);
+                    self.requeue_unfinished_leaves(spans, resume, stops, counters);
                 })
             }
-            (SyncMessage::ValuesAck { question }, Some((awaited, Asked::Values))) if question == *awaited => Some(()),
+            (SyncMessage::ValuesAck { question }, Some((awaited, PendingQuestion::Values))) if question == *awaited => {
+                Some(())
+            }
             _ => None,
         };
         if taken.is_some() {
@@ -193,7 +201,7 @@ impl Session {
 
     /// Takes as many of the requested versions as fit in a message, skipping those that no longer
     /// exist.
-    fn wanted_values<H: SyncHost>(&mut self, host: &H, marks: &mut CoverageCounts) -> Vec<(Key, H::Stored)> {
+    fn take_wanted_values<H: SyncHost>(&mut self, host: &H, marks: &mut CoverageCounts) -> Vec<(Key, H::Stored)> {
         let mut entries = Vec::new();
         let mut bytes = 0;
         while bytes < PAYLOAD_MAX && entries.len() < VERSIONS_MAX {
@@ -241,7 +249,7 @@ impl Session {
     }
 
     /// Returns the pages of as many leaves as fit in one question.
-    fn leaf_pages(&mut self, table: &Table<impl Record>) -> (Vec<LeafSpan>, Vec<LeafPage>) {
+    fn take_leaf_pages(&mut self, table: &Table<impl Record>) -> (Vec<LeafSpan>, Vec<LeafPage>) {
         let (mut spans, mut pages) = (Vec::new(), Vec::new());
         let (mut entries_left, mut bytes) = (LEAF_ENTRIES_MAX, 0);
         while pages.len() < LEAF_PAGES_MAX && entries_left > 0 && bytes < PAYLOAD_MAX {
@@ -270,20 +278,25 @@ impl Session {
         (spans, pages)
     }
 
-    fn take_differing_nodes(&mut self, nodes: Vec<TreeNode>, depth: u8, counters: &mut SyncCounters) {
+    /// Queues the differing tree nodes: leaves for a comparison of their keys, and inner nodes for
+    /// further descent.
+    fn queue_differing_nodes(&mut self, nodes: Vec<TreeNode>, depth: u8, counters: &mut SyncCounters) {
         let roots = nodes.iter().filter(|node| node.level == 0).count() as u64;
         self.report.ranges_differing += roots;
         counters.ranges_differing += roots;
         for node in nodes {
             if node.level == depth {
-                self.leaves.push_back(LeafRest { range: RangeId(node.range), leaf: node.position, after: None });
+                self.leaves.push_back(LeafRemainder { range: RangeId(node.range), leaf: node.position, after: None });
             } else {
                 self.nodes.push(node);
             }
         }
     }
 
-    fn take_compared_leaves(
+    /// Counts the leaves that were compared completely, and queues the remainders of the others.
+    /// `resume` is the position at which the responder truncated its answer. Only a planted bug
+    /// sets `stops_at_page_end`.
+    fn requeue_unfinished_leaves(
         &mut self,
         spans: Vec<LeafSpan>,
         resume: Option<Resume>,
@@ -303,18 +316,18 @@ impl Session {
                     continue;
                 }
             };
-            self.leaves.push_front(LeafRest { range, leaf, after });
+            self.leaves.push_front(LeafRemainder { range, leaf, after });
         }
     }
 }
 
 /// Returns the digest that a table would have for `key` if it stored exactly `record`.
-fn stored_form<V: Record>(key: &Key, record: &V) -> Digest {
+fn digest_if_stored<V: Record>(key: &Key, record: &V) -> Digest {
     record_digest(key, Some(record).filter(|record| !record.is_absent()))
 }
 
-/// The nodes at these positions; `None`: positions out of order or out of bounds.
-fn differing(nodes: &[TreeNode], positions: &[u32]) -> Option<Vec<TreeNode>> {
+/// Returns the nodes at `positions`, or `None` if the positions are out of order or out of bounds.
+fn select_nodes(nodes: &[TreeNode], positions: &[u32]) -> Option<Vec<TreeNode>> {
     if !positions.is_sorted_by(|a, b| a < b) {
         return None;
     }

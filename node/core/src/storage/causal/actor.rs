@@ -1,4 +1,6 @@
 //! Dots, which identify writes, and the actors that create them.
+//!
+//! A *dot* is the unique ID of a write. A *view* is one version of the member list.
 
 use core::fmt;
 

@@ -1,6 +1,8 @@
 //! The node clock, a bitmap version vector. For each actor, it has a base up to which every dot is
 //! accounted for, and a bitmap of individual dots above the base.
 //!
+//! A *dot* is the unique ID of a write.
+//!
 //! The bitmap is a sparse map of aligned 64-bit words. A gap costs no memory, and a dot far ahead
 //! of the base, which any peer may send, costs one word.
 //!

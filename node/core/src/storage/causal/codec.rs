@@ -1,4 +1,9 @@
 //! The disk layout of the causal store, in addition to the entries of `disk_format`.
+//! A *dot* identifies a write by its creator, the *actor*, and a counter. An actor is a node and an
+//! incarnation number (`life`). The *clock* lists the dots that the node has seen, the *dot log*
+//! maps
+//! recent dots to keys, and a *container* holds the values of one key. Postcard is the binary
+//! serialization format.
 //!
 //! | store key | store value |
 //! |---|---|
@@ -56,7 +61,7 @@ pub struct CausalContent {
 }
 
 impl CausalContent {
-    /// The clock with the dots of the log.
+    /// Returns the complete clock, which includes the dots of the log.
     pub fn whole_clock(&self) -> NodeClock {
         let mut clock = self.clock.clone();
         for dot in self.log.keys() {
@@ -69,9 +74,9 @@ impl CausalContent {
     /// store.
     pub fn take(&mut self, store_key: &[u8], store_value: &[u8]) -> Option<()> {
         if store_key == LIFE {
-            self.life = Some(number(store_value)?);
+            self.life = Some(decode_u64(store_value)?);
         } else if store_key == LOG_MARK {
-            self.log_mark = number(store_value)?;
+            self.log_mark = decode_u64(store_value)?;
         } else if store_key == SPOKEN_FOR {
             self.spoken_for = Some(postcard::from_bytes(store_value).ok()?);
         } else if store_key == RANGE_CLOCKS {
@@ -80,15 +85,15 @@ impl CausalContent {
             self.containers.push((key, decode_exact(store_value.strip_prefix(&[FORMAT])?)?));
         } else {
             let (&kind, rest) = store_key.split_first()?;
-            let (actor, rest) = actor(rest)?;
+            let (actor, rest) = decode_actor(rest)?;
             match (kind, rest) {
                 (CLOCK, []) => {
                     let clock: NodeClock = postcard::from_bytes(store_value).ok()?;
                     self.clock.join_entry(actor, &clock);
                 }
-                (COMPARED, []) => drop(self.compared.insert(actor, number(store_value)?)),
+                (COMPARED, []) => drop(self.compared.insert(actor, decode_u64(store_value)?)),
                 (LOG, counter) => {
-                    let counter = number(counter).filter(|counter| *counter > 0)?;
+                    let counter = decode_u64(counter).filter(|counter| *counter > 0)?;
                     let key = Key(store_value.to_vec());
                     ((1..=Key::LENGTH_MAX).contains(&key.0.len())).then_some(())?;
                     self.log.insert(Dot { actor, counter }, key);
@@ -127,12 +132,13 @@ fn actor_key(kind: u8, actor: ActorId) -> Vec<u8> {
     [&[kind][..], &actor.node.0.to_be_bytes(), &actor.life.to_be_bytes()].concat()
 }
 
-fn actor(bytes: &[u8]) -> Option<(ActorId, &[u8])> {
+/// Decodes an actor from the start of `bytes`, and returns it with the remaining bytes.
+fn decode_actor(bytes: &[u8]) -> Option<(ActorId, &[u8])> {
     let (node, rest) = bytes.split_first_chunk::<2>()?;
     let (life, rest) = rest.split_first_chunk::<8>()?;
     Some((ActorId { node: NodeId(u16::from_be_bytes(*node)), life: u64::from_be_bytes(*life) }, rest))
 }
 
-fn number(bytes: &[u8]) -> Option<u64> {
+fn decode_u64(bytes: &[u8]) -> Option<u64> {
     Some(u64::from_be_bytes(bytes.try_into().ok()?))
 }

@@ -1,4 +1,8 @@
-//! Dotted causal containers, which a replica stores for each key under `dcc`.
+//! Dotted causal containers, which a replica stores for each key under the conflict policy `dcc`.
+//!
+//! A *dot* identifies a write by its creator, the *actor*, and a counter. A container holds the
+//! key's current values with their dots, and a version *vector*. The *node clock* lists all dots
+//! that a node has seen, and an actor's *base* is the counter up to which that list has no gaps.
 //!
 //! The vector covers every dot of the key that the container has seen. A covered dot without a
 //! value has been overwritten. Joining therefore needs no tombstones: a value survives if both
@@ -26,6 +30,7 @@ pub struct Container {
     vector: VersionVector,
 }
 
+/// A deserialized container that has not been validated yet.
 #[derive(Deserialize)]
 struct RawContainer {
     values: Vec<(Dot, Value)>,
@@ -66,10 +71,10 @@ impl Container {
 
     /// Whether the dot is among the values, or known to be overwritten.
     pub fn accounts_for(&self, dot: Dot) -> bool {
-        self.vector.contains(dot) || self.dots().any(|held| held == dot)
+        self.vector.contains(dot) || self.dots().any(|value_dot| value_dot == dot)
     }
 
-    /// Bytes of the values together.
+    /// Returns the total size of the values in bytes.
     pub fn payload_bytes(&self) -> usize {
         self.values.iter().map(|(_, value)| value.0.len()).sum()
     }
@@ -77,7 +82,7 @@ impl Container {
     /// Applies a write that overwrites the values covered by `context`. A delete has no value, but
     /// it has a dot so that it can be replicated. The container must be filled.
     pub fn write(&mut self, context: &VersionVector, dot: Dot, value: Option<Value>) {
-        self.values.retain(|(held, _)| !context.contains(*held));
+        self.values.retain(|(value_dot, _)| !context.contains(*value_dot));
         self.vector.join(context);
         self.vector.raise(dot.actor, dot.counter);
         if let Some(value) = value {
@@ -87,9 +92,10 @@ impl Container {
 
     /// Merges another container of the same key. Both must be filled.
     pub fn join(&mut self, other: &Container) {
-        let unseen = |(dot, _): &&(Dot, Value)| !self.vector.contains(*dot) && !self.dots().any(|held| held == *dot);
+        let unseen =
+            |(dot, _): &&(Dot, Value)| !self.vector.contains(*dot) && !self.dots().any(|value_dot| value_dot == *dot);
         let unseen: Vec<(Dot, Value)> = other.values.iter().filter(unseen).cloned().collect();
-        self.values.retain(|(dot, _)| !other.vector.contains(*dot) || other.dots().any(|held| held == *dot));
+        self.values.retain(|(dot, _)| !other.vector.contains(*dot) || other.dots().any(|value_dot| value_dot == *dot));
         for (dot, value) in unseen {
             self.insert(dot, value);
         }
@@ -118,7 +124,7 @@ impl Container {
     }
 
     fn insert(&mut self, dot: Dot, value: Value) {
-        if let Err(index) = self.values.binary_search_by_key(&dot, |(held, _)| *held) {
+        if let Err(index) = self.values.binary_search_by_key(&dot, |(value_dot, _)| *value_dot) {
             self.values.insert(index, (dot, value));
         }
     }

@@ -1,6 +1,8 @@
 //! The causal context: opaque bytes that record the writes a client has seen of a key. The client
 //! receives it from a read and sends it with its next write.
 //!
+//! A *dot* is the unique ID of a write.
+//!
 //! | byte | |
 //! |---|---|
 //! | 0 | format, [`FORMAT`] |

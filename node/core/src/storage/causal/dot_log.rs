@@ -1,4 +1,6 @@
 //! The dot log, which maps each dot to its key while some replica of the key may lack the dot.
+//! A *dot* identifies a write by its creator, the *actor*, and a counter. A *clock* lists the dots
+//! that a node has seen, and an actor's *base* is the counter up to which that list has no gaps.
 //!
 //! The log is bounded. When it is full, it drops the lowest dots and records the drop. A node that
 //! lacks a dropped dot needs a full comparison by Merkle trees.
@@ -28,7 +30,7 @@ impl DotLog {
         DotLog { mark, mark_recovered: mark, ..DotLog::default() }
     }
 
-    /// Dots logged.
+    /// Returns the number of dots in the log.
     pub fn len(&self) -> usize {
         self.entries.len()
     }

@@ -1,4 +1,11 @@
 //! The exchange of bitmap version vectors, which repairs recent writes without comparing old data.
+//! A *dot* identifies a write by its creator, the *actor*, and a counter. A node's *clock* lists
+//! the
+//! dots that it has seen: per actor, all counters up to a *base* and a bitmap above it. The *dot
+//! log* maps recent dots to keys, and its *mark* counts the entries dropped because it was full. A
+//! *container* holds the values of a key and the dots seen for it. *Stripping* removes the dots
+//! that
+//! a clock covers, and *filling* restores them. To *claim* dots is to raise a base over them.
 //!
 //! ```text
 //! A -> B  Request: A's clock, and the mark of B's log at their last full comparison.
@@ -121,12 +128,14 @@ pub struct Reaction {
     pub outcome: Option<ExchangeOutcome>,
 }
 
-/// An exchange that this node asked for.
+/// An exchange that this node initiated and that is waiting for an answer.
 #[derive(Debug, Default)]
-struct Running {
+struct RunningExchange {
     question: u64,
     deadline: Time,
+    /// The responder's actor and log mark at the last full comparison.
     compared: Option<(ActorId, u64)>,
+    /// The dot after which the next page starts.
     after: Option<Dot>,
     /// The responder's actor, and the bases of its own and its proxies' dots at the first page.
     claim: Option<(ActorId, VersionVector)>,
@@ -135,9 +144,9 @@ struct Running {
 /// The exchanges of one node.
 #[derive(Debug)]
 pub struct Exchanges {
-    running: NodeMap<Running>,
+    running: NodeMap<RunningExchange>,
     /// Peers that are asked to vouch at the end of their next exchange.
-    pub(crate) to_ask: Vec<NodeId>,
+    pub(crate) to_ask_for_vouch: Vec<NodeId>,
     /// The peers that await a full comparison, each with its actor, earlier log mark and vouched
     /// clocks.
     to_compare: NodeMap<((ActorId, u64), RangeClocks)>,
@@ -150,8 +159,8 @@ impl Exchanges {
     /// Creates the state with no exchanges. `incarnation` distinguishes answers to earlier
     /// processes.
     pub fn new(incarnation: u64) -> Exchanges {
-        let (running, to_ask, to_compare, unconfirmed) = Default::default();
-        Exchanges { running, to_ask, to_compare, unconfirmed, question_next: first_number(&[], incarnation) }
+        let (running, to_ask_for_vouch, to_compare, unconfirmed) = Default::default();
+        Exchanges { running, to_ask_for_vouch, to_compare, unconfirmed, question_next: first_number(&[], incarnation) }
     }
 
     /// Discards all exchanges and unconfirmed comparisons, because the ring has changed.
@@ -161,7 +170,7 @@ impl Exchanges {
         self.unconfirmed.clear();
     }
 
-    /// Begins an exchange with a peer; `None`: one is running.
+    /// Starts an exchange with `peer` and returns its request, or `None` if one is already running.
     pub fn start(&mut self, now: Time, peer: NodeId, store: &CausalStore) -> Option<ExchangeMessage> {
         if self.running.contains_key(&peer) {
             return None;
@@ -169,7 +178,7 @@ impl Exchanges {
         let of_peer = |(actor, mark): (&ActorId, &u64)| (actor.node == peer).then_some((*actor, *mark));
         let stored = store.compared.iter().find_map(of_peer);
         let compared = self.unconfirmed.get(&peer).map(|(compared, _)| *compared).or(stored);
-        Some(self.ask(now, peer, Running { compared, ..Running::default() }, store))
+        Some(self.build_request(now, peer, RunningExchange { compared, ..RunningExchange::default() }, store))
     }
 
     /// Returns whether an exchange with `peer` is running.
@@ -239,10 +248,10 @@ impl Exchanges {
             ExchangeMessage::Vouch { question, actor, mark, clocks } => {
                 self.running.get(&from).filter(|running| running.question == question && actor.node == from)?;
                 let running = self.running.remove(&from)?;
-                self.confirm(actor, &running, store, durable);
+                self.confirm_comparison(actor, &running, store, durable);
                 self.to_compare.insert(from, ((actor, mark), clocks));
                 store.counters.exchanges_compared += 1;
-                Some(self.end(now, from, ExchangeOutcome::Compare, store))
+                Some(self.end_exchange(now, from, ExchangeOutcome::Compare, store))
             }
             ExchangeMessage::Page { question, actor, clock, updates, stripped, resume } => {
                 let mut running = {
@@ -257,8 +266,8 @@ impl Exchanges {
                 if !store.record_peer_clock(actor, &clock) {
                     return None;
                 }
-                if let Some(mark) = self.confirm(actor, &running, store, durable) {
-                    store.note_compared(actor, mark, durable);
+                if let Some(mark) = self.confirm_comparison(actor, &running, store, durable) {
+                    store.record_comparison(actor, mark, durable);
                 }
                 let own = |entry_actor: &ActorId| {
                     *entry_actor == actor || (entry_actor.node == from && entry_actor.is_proxy())
@@ -266,7 +275,7 @@ impl Exchanges {
                 let own_bases =
                     || clock.actors().filter(own).map(|entry_actor| (entry_actor, clock.base(entry_actor))).collect();
                 let (_, claim) = running.claim.get_or_insert_with(|| (actor, own_bases())).clone();
-                store.take_page(stripped.then_some(&clock), updates, durable)?;
+                store.apply_page(stripped.then_some(&clock), updates, durable)?;
                 if planted!(store.planted, ExchangeMergesAllEntries) {
                     store.claim_all(&clock, durable);
                 }
@@ -274,7 +283,7 @@ impl Exchanges {
                     && !planted!(store.planted, ExchangeClaimsFirstPage)
                 {
                     running.after = Some(after);
-                    let send = Some(self.ask(now, from, running, store));
+                    let send = Some(self.build_request(now, from, running, store));
                     return Some(Reaction { send, outcome: None });
                 }
                 claim.iter().for_each(|(entry_actor, base)| store.claim(entry_actor, base, durable));
@@ -282,37 +291,45 @@ impl Exchanges {
                 store.strip_step(durable);
                 store.prune_step(durable);
                 store.counters.exchanges_finished += 1;
-                Some(self.end(now, from, ExchangeOutcome::Finished, store))
+                Some(self.end_exchange(now, from, ExchangeOutcome::Finished, store))
             }
         }
     }
 
     /// Confirms a full comparison if the answer comes from the actor that was compared with, and
     /// adopts its vouched clocks. Returns the log mark from before the comparison.
-    fn confirm(
+    fn confirm_comparison(
         &mut self,
-        by: ActorId,
-        asked: &Running,
+        responder: ActorId,
+        asked: &RunningExchange,
         store: &mut CausalStore,
         durable: &mut WriteBatch,
     ) -> Option<u64> {
-        let ((entry_actor, mark), vouched) = self.unconfirmed.remove(&by.node)?;
-        (asked.compared == Some((entry_actor, mark)) && entry_actor == by)
+        let ((entry_actor, mark), vouched) = self.unconfirmed.remove(&responder.node)?;
+        (asked.compared == Some((entry_actor, mark)) && entry_actor == responder)
             .then(|| store.adopt(&vouched, durable))
             .map(|()| mark)
     }
 
-    fn end(&mut self, now: Time, peer: NodeId, outcome: ExchangeOutcome, store: &CausalStore) -> Reaction {
-        if !self.to_ask.contains(&peer) {
+    /// Ends an exchange with `outcome`, unless `peer` must still be asked to vouch for its clocks.
+    fn end_exchange(&mut self, now: Time, peer: NodeId, outcome: ExchangeOutcome, store: &CausalStore) -> Reaction {
+        if !self.to_ask_for_vouch.contains(&peer) {
             return Reaction { send: None, outcome: Some(outcome) };
         }
-        self.to_ask.retain(|other| *other != peer);
+        self.to_ask_for_vouch.retain(|other| *other != peer);
         self.to_compare.remove(&peer);
-        let running = Running { compared: Some((store.actor, 0)), ..Running::default() };
-        Reaction { send: Some(self.ask(now, peer, running, store)), outcome: None }
+        let running = RunningExchange { compared: Some((store.actor, 0)), ..RunningExchange::default() };
+        Reaction { send: Some(self.build_request(now, peer, running, store)), outcome: None }
     }
 
-    fn ask(&mut self, now: Time, peer: NodeId, mut running: Running, store: &CausalStore) -> ExchangeMessage {
+    /// Builds the next request of an exchange, and registers it as in flight.
+    fn build_request(
+        &mut self,
+        now: Time,
+        peer: NodeId,
+        mut running: RunningExchange,
+        store: &CausalStore,
+    ) -> ExchangeMessage {
         running.question = self.question_next;
         running.deadline = now.plus_ms(ANSWER_TIMEOUT_MS);
         self.question_next += 1;
@@ -370,7 +387,7 @@ impl CausalStore {
                 bytes += key.0.len() + container.payload_bytes();
                 (container, Vec::new())
             });
-            if container.dots().all(|held| held != dot) {
+            if container.dots().all(|value_dot| value_dot != dot) {
                 others.push(dot);
             }
         }
@@ -382,9 +399,14 @@ impl CausalStore {
 
     /// Fills the containers of a page with the clock that stripped them, and applies them. Returns
     /// `None` at the first invalid container, after applying the earlier ones.
-    fn take_page(&mut self, by: Option<&NodeClock>, updates: Vec<Update>, durable: &mut WriteBatch) -> Option<()> {
+    fn apply_page(
+        &mut self,
+        stripped_by: Option<&NodeClock>,
+        updates: Vec<Update>,
+        durable: &mut WriteBatch,
+    ) -> Option<()> {
         for mut update in updates {
-            if let Some(theirs) = by.filter(|_| !planted!(self.planted, StripWithoutFill)) {
+            if let Some(theirs) = stripped_by.filter(|_| !planted!(self.planted, StripWithoutFill)) {
                 update.container.fill(theirs, self.authors(&update.key));
             }
             self.counters.updates_received += 1;

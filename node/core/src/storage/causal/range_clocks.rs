@@ -1,5 +1,12 @@
 //! Range clocks, which record per token range the dots that a store has accounted for beyond its
 //! node clock.
+//! A *token* is a key's position on the ring. A *dot* identifies a write, and the *node clock*
+//! lists
+//! the dots that a node has seen. Its *base* is the counter up to which it has no gaps. A key's
+//! *container* holds its values and a *vector* of the dots seen for the key. *Stripping* removes
+//! the
+//! vector entries that a clock covers, and *filling* restores them. The container of a deleted key
+//! can be removed once its vector is empty.
 //!
 //! The base of a node clock applies to all keys, so it stops at a dot that only an absent member
 //! has or that was lost with a disk. Deletes whose vectors lie beyond that base would keep their
@@ -29,14 +36,15 @@ const ENTRIES_MAX: usize = 16_384;
 pub struct RangeClocks(Vec<(u64, VersionVector)>);
 
 impl RangeClocks {
-    fn at(&self, token: Token) -> Option<&VersionVector> {
+    /// Returns the vector that applies to `token`.
+    fn vector_at(&self, token: Token) -> Option<&VersionVector> {
         self.0[..self.0.partition_point(|(first, _)| *first <= token.0)].last().map(|(_, vector)| vector)
     }
 
     /// Returns the vector that applies to `key`.
-    pub(super) fn of(&self, key: &Key) -> Option<&VersionVector> {
+    pub(super) fn vector_for(&self, key: &Key) -> Option<&VersionVector> {
         // Most stores have no range clocks and can skip hashing the key.
-        if self.0.is_empty() { None } else { self.at(Token::of_key(key)) }
+        if self.0.is_empty() { None } else { self.vector_at(Token::of_key(key)) }
     }
 
     /// Returns the join of both range clocks, restricted to `tokens`.
@@ -47,7 +55,7 @@ impl RangeClocks {
         let joined = |token| {
             [self, other]
                 .into_iter()
-                .filter_map(move |clocks| clocks.at(token))
+                .filter_map(move |clocks| clocks.vector_at(token))
                 .flat_map(|token_vector| token_vector.iter())
         };
         let piece = |first| (first, joined(Token(first)).filter(|_| tokens.contains(Token(first))).collect());
@@ -61,8 +69,8 @@ impl CausalStore {
     /// Returns whether the node clock still lacks dots that deletes were waiting for at the
     /// previous call.
     pub(crate) fn is_behind(&mut self) -> bool {
-        let is_open = |(actor, counter)| !self.is_settled() || self.clock.base(actor) < counter;
-        let is_behind = self.awaited.iter().any(is_open);
+        let is_missing = |(actor, counter)| !self.is_settled() || self.clock.base(actor) < counter;
+        let is_behind = self.awaited.iter().any(is_missing);
         self.awaited = self.bare.values().take(super::store::STEP).flat_map(|bare| bare.vector().iter()).collect();
         is_behind
     }

@@ -1,4 +1,11 @@
 //! Keeps the causal store correct when the ring changes.
+//! A *dot* identifies a write by its creator, the *actor*, and a counter. The node's *clock* lists
+//! the dots that it has seen. A key's *container* holds its values and a *vector* of the dots seen
+//! for the key. Stored containers are *stripped* of the dots that the clock covers, and are
+//! *filled*
+//! with them when read. A *join* merges two containers. To *claim* dots is to add them to the clock
+//! in bulk. A *token* is a key's position on the ring, and a *view* is one version of the member
+//! list. A *hint* is a write stored for an unreachable replica, and `keepers` are hint holders.
 //!
 //! A clock contains a dot if the node has accounted for it *or did not replicate its key*. When a
 //! node gains a range, its clock therefore covers dots whose values it never had. An empty
@@ -79,19 +86,20 @@ pub struct Members {
     pub ever: Vec<NodeId>,
     /// The members that may hold hints for this node.
     pub keepers: BTreeSet<NodeId>,
-    /// Names the view.
+    /// The ID of this version of the member list.
     pub view: View,
 }
 
 /// The additional state of a store whose ring differs from the configured ring.
 #[derive(Debug)]
-pub(super) struct Changed {
+pub(super) struct ChangedRing {
     /// The members. `keepers` lists only those that may still hold hints from an earlier view.
     members: Members,
     /// The nodes that share a range with this node in this view.
     neighbours: BTreeSet<NodeId>,
     /// The tokens for which the clock is valid. `None` means all held tokens.
     spoken_for: Option<TokenSet>,
+    /// Whether all older hints have arrived and all neighbors were compared afterward.
     settled: bool,
 }
 
@@ -102,14 +110,14 @@ impl CausalStore {
             members.keepers.clear();
         }
         let neighbours = self.ring.neighbours(self.actor.node).into_iter().collect();
-        self.changed = Some(Changed { members, neighbours, spoken_for, settled: false });
+        self.changed = Some(ChangedRing { members, neighbours, spoken_for, settled: false });
         self.changed_mut().settled = self.has_compared_all();
         self
     }
 
     /// Switches to a new ring and its members. Keys that are no longer held are deleted from the
-    /// disk, unless `is_out` says that this node has left permanently.
-    pub fn move_to(&mut self, ring: Arc<Ring>, members: Members, is_out: bool, durable: &mut WriteBatch) {
+    /// disk, unless `has_left` says that this node has left permanently.
+    pub fn move_to(&mut self, ring: Arc<Ring>, members: Members, has_left: bool, durable: &mut WriteBatch) {
         let owned = ring.owned_token_ranges(self.actor.node);
         let held: TokenSet = owned.iter().copied().collect();
         let spoken_for = self.spoken_for().intersection(&held);
@@ -126,10 +134,10 @@ impl CausalStore {
             self.bare.remove(key);
             self.unstripped.remove(key);
         }
-        let foreign = |(dot, key): (Dot, &Key)| (!self.owns(key)).then_some(dot);
-        let dots: Vec<Dot> = self.log.iter_after(None).filter_map(foreign).collect();
-        self.forget(&dots, durable);
-        if !is_out {
+        let dot_if_unowned = |(dot, key): (Dot, &Key)| (!self.owns(key)).then_some(dot);
+        let dots: Vec<Dot> = self.log.iter_after(None).filter_map(dot_if_unowned).collect();
+        self.remove_from_log(&dots, durable);
+        if !has_left {
             durable.deletes.extend(dropped.iter().map(disk_format::data_key));
         }
 
@@ -138,7 +146,7 @@ impl CausalStore {
         (self.strip_after, self.prune_after) = (None, None);
         self.ring = ring;
         let neighbours = self.ring.neighbours(self.actor.node).into_iter().collect();
-        self.changed = Some(Changed { members, neighbours, spoken_for, settled: false });
+        self.changed = Some(ChangedRing { members, neighbours, spoken_for, settled: false });
         self.check_settled(durable);
     }
 
@@ -160,7 +168,8 @@ impl CausalStore {
         self.changed.as_ref().is_none_or(|changed| changed.spoken_for.is_none())
     }
 
-    /// Whether everything was compared with every neighbour since the ring last changed.
+    /// Returns whether this store was fully compared with every neighbor since the ring last
+    /// changed.
     pub fn is_settled(&self) -> bool {
         self.changed.as_ref().is_none_or(|changed| changed.settled)
     }
@@ -176,16 +185,16 @@ impl CausalStore {
         self.changed.iter().flat_map(|changed| changed.members.keepers.iter().copied()).collect()
     }
 
-    /// Records that `keeper` holds no hints for this node from an earlier view. The last such
+    /// Records that `hint_holder` holds no hints for this node from an earlier view. The last such
     /// report restarts the comparisons.
-    pub fn on_nothing_kept(&mut self, keeper: NodeId, durable: &mut WriteBatch) {
-        let Some(Changed { members: Members { keepers, .. }, .. }) = &mut self.changed else { return };
-        if keepers.remove(&keeper) && keepers.is_empty() {
+    pub fn on_nothing_kept(&mut self, hint_holder: NodeId, durable: &mut WriteBatch) {
+        let Some(ChangedRing { members: Members { keepers, .. }, .. }) = &mut self.changed else { return };
+        if keepers.remove(&hint_holder) && keepers.is_empty() {
             if !planted!(self.planted, KeptNewsNotCompared) {
                 self.forget_comparisons(durable);
             }
             // The fact is stored with the comparisons, because it stays valid as long as they do.
-            self.note_compared(self.actor, 0, durable);
+            self.record_comparison(self.actor, 0, durable);
         }
     }
 
@@ -217,30 +226,32 @@ impl CausalStore {
         }
     }
 
-    /// In a settled store, claims the dots in `named` whose actors create no dots for this node's
-    /// ranges.
-    pub(super) fn claim_non_replica_dots(&mut self, named: &VersionVector, durable: &mut WriteBatch) {
+    /// In a settled store, claims the dots in `mentioned` whose actors create no dots for this
+    /// node's ranges.
+    pub(super) fn claim_non_replica_dots(&mut self, mentioned: &VersionVector, durable: &mut WriteBatch) {
         let Some(changed) = self.changed.as_ref().filter(|changed| changed.settled) else { return };
         let can_create_dots = |actor: ActorId| {
             let shares_a_range = actor.node == self.actor.node || changed.neighbours.contains(&actor.node);
             shares_a_range && !actor.is_proxy_of_the_past(changed.members.view)
         };
-        let non_replicas: Vec<(ActorId, u64)> = named.iter().filter(|(actor, _)| !can_create_dots(*actor)).collect();
+        let non_replicas: Vec<(ActorId, u64)> =
+            mentioned.iter().filter(|(actor, _)| !can_create_dots(*actor)).collect();
         for (actor, counter) in non_replicas {
             self.claim(actor, counter, durable);
         }
     }
 
+    /// Returns whether no hints are awaited and every neighbor was fully compared in this view.
     fn has_compared_all(&self) -> bool {
         let compared = |node: &NodeId| self.compared.keys().any(|actor| actor.node == *node);
-        let has_all = |changed: &Changed| {
+        let has_all = |changed: &ChangedRing| {
             let waits = !changed.members.keepers.is_empty() && !planted!(self.planted, KeptNotAwaited);
             !waits && changed.neighbours.iter().all(compared)
         };
         self.changed.as_ref().is_none_or(has_all)
     }
 
-    fn changed_mut(&mut self) -> &mut Changed {
+    fn changed_mut(&mut self) -> &mut ChangedRing {
         self.changed.as_mut().expect("only called in a changed ring")
     }
 }

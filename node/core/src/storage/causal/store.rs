@@ -1,5 +1,13 @@
-//! The store of a replica under the policy `dcc`, which combines the containers, the node clock and
-//! the dot log.
+//! The store of a replica under the conflict policy `dcc` (dotted causal containers). It combines
+//! three parts:
+//!
+//! - The *node clock* lists the dots that this node has seen. A *dot* identifies a write by its
+//!   creator, the *actor*, and a counter.
+//! - Each key has a *container* with its concurrent values (*siblings*) and a *vector* of the dots
+//!   seen for the key. *Stripping* removes the vector entries that the clock covers, and *filling*
+//!   restores them.
+//! - The *dot log* maps recent dots to their keys, so that other replicas can fetch the writes that
+//!   they lack.
 //!
 //! `codec` describes the disk layout. A dot is persisted in either its log entry or its actor's
 //! clock entry. The stored clock is the union of both, so a write does not rewrite a clock entry.
@@ -20,7 +28,7 @@ use alloc::sync::Arc;
 use alloc::vec::Vec;
 
 use super::codec::CausalContent;
-use super::ring_changes::Changed;
+use super::ring_changes::ChangedRing;
 use super::{ActorId, Container, Dot, DotLog, NodeClock, RangeClocks, VersionVector, Watermarks, codec};
 use crate::common::counters::counters;
 use crate::common::types::{Key, NodeId, Value};
@@ -109,7 +117,7 @@ pub struct CausalStore {
     /// The ring that lists the holders of each key.
     pub(super) ring: Arc<Ring>,
     /// Present while the ring differs from the configured ring.
-    pub(super) changed: Option<Changed>,
+    pub(super) changed: Option<ChangedRing>,
     pub(super) planted: Planted,
     pub(super) clock: NodeClock,
     pub(super) range_clocks: RangeClocks,
@@ -117,6 +125,7 @@ pub struct CausalStore {
     pub(super) awaited: VersionVector,
     pub(super) log: DotLog,
     log_max: usize,
+    /// The last clock that each neighbor reported.
     pub(super) watermarks: Watermarks,
     /// The log mark of each neighbor's current actor at the last full comparison with it.
     pub(super) compared: BTreeMap<ActorId, u64>,
@@ -126,14 +135,16 @@ pub struct CausalStore {
     pub(super) bare: BTreeMap<Key, Container>,
     /// Keys whose stored vector is not empty.
     pub(super) unstripped: BTreeSet<Key>,
+    /// The position at which the next stripping step resumes.
     pub(super) strip_after: Option<Key>,
+    /// The position at which the next pruning step resumes.
     pub(super) prune_after: Option<Dot>,
     pub(super) counters: CausalCounters,
 }
 
 impl CausalStore {
     /// Opens the store of `node` from its disk content. If the disk is empty, this creates an actor
-    /// from `life`, which must not have been used before.
+    /// from the incarnation number `life`, which must not have been used before.
     pub fn open(
         node: NodeId,
         life: u64,
@@ -225,7 +236,7 @@ impl CausalStore {
         if !planted!(self.planted, StripWithoutFill) && self.speaks_for(key) {
             container.fill(&self.clock, self.authors(key));
         }
-        if let Some(vector) = self.range_clocks.of(key) {
+        if let Some(vector) = self.range_clocks.vector_for(key) {
             container.fill_by(vector.iter(), self.authors(key));
         }
         container
@@ -275,7 +286,7 @@ impl CausalStore {
             dots: if has_value { Vec::new() } else { [dot].into() },
         };
         self.put(key, container, durable);
-        self.bound_log(durable);
+        self.enforce_log_limit(durable);
         update
     }
 
@@ -283,7 +294,7 @@ impl CausalStore {
     /// is invalid and was ignored.
     pub fn apply(&mut self, update: Update, durable: &mut WriteBatch) -> Option<bool> {
         let Update { key, container, dots } = update;
-        if !self.is_possible(&key, &container, &dots) {
+        if !self.is_valid_update(&key, &container, &dots) {
             self.counters.updates_invalid += 1;
             return None;
         }
@@ -301,7 +312,7 @@ impl CausalStore {
         if changed {
             self.counters.updates_applied += 1;
             self.put(&key, joined, durable);
-            self.bound_log(durable);
+            self.enforce_log_limit(durable);
         } else {
             self.counters.updates_stale += 1;
         }
@@ -310,7 +321,7 @@ impl CausalStore {
 
     /// Returns whether a correct replica could have sent the update. It must not claim dots that
     /// were never created.
-    fn is_possible(&self, key: &Key, container: &Container, dots: &[Dot]) -> bool {
+    fn is_valid_update(&self, key: &Key, container: &Container, dots: &[Dot]) -> bool {
         if !(1..=Key::LENGTH_MAX).contains(&key.0.len()) || !self.owns(key) {
             return false;
         }
@@ -334,8 +345,8 @@ impl CausalStore {
         let keys: Vec<Key> = self.unstripped.range((begin, Bound::Unbounded)).take(STEP).cloned().collect();
         self.strip_after = keys.last().filter(|_| keys.len() == STEP).cloned();
         for key in keys {
-            let named = self.stored(&key).map(|container| container.vector().clone()).unwrap_or_default();
-            self.claim_non_replica_dots(&named, durable);
+            let mentioned = self.stored(&key).map(|container| container.vector().clone()).unwrap_or_default();
+            self.claim_non_replica_dots(&mentioned, durable);
             let container = self.get(&key);
             self.put(&key, container, durable);
         }
@@ -358,7 +369,7 @@ impl CausalStore {
         self.prune_after = dots.last().map(|(dot, _)| *dot).filter(|_| dots.len() == STEP);
         let pruned: Vec<Dot> = dots.into_iter().filter(|(_, all)| *all).map(|(dot, _)| dot).collect();
         self.counters.dots_pruned += pruned.len() as u64;
-        self.forget(&pruned, durable);
+        self.remove_from_log(&pruned, durable);
     }
 
     /// Accounts for every dot of `actor` up to `base`, after the neighbor has sent all updates for
@@ -371,7 +382,7 @@ impl CausalStore {
     }
 
     /// Records a full comparison with a neighbor that began when its log had `mark`.
-    pub(super) fn note_compared(&mut self, actor: ActorId, mark: u64, durable: &mut WriteBatch) {
+    pub(super) fn record_comparison(&mut self, actor: ActorId, mark: u64, durable: &mut WriteBatch) {
         // Keep only the current actor of each neighbor.
         let former: Vec<ActorId> =
             self.compared.keys().filter(|a| a.node == actor.node && **a != actor).copied().collect();
@@ -392,21 +403,21 @@ impl CausalStore {
         }
     }
 
-    /// Keeps the log within its bound.
-    fn bound_log(&mut self, durable: &mut WriteBatch) {
+    /// Drops entries from the dot log until it is within its size limit.
+    fn enforce_log_limit(&mut self, durable: &mut WriteBatch) {
         let mut dropped = Vec::new();
         while self.log.len() > self.log_max {
             dropped.extend(self.log.drop_first());
         }
         if !dropped.is_empty() {
             self.counters.dots_dropped += dropped.len() as u64;
-            self.forget(&dropped, durable);
+            self.remove_from_log(&dropped, durable);
             durable.put(codec::LOG_MARK.into(), self.log.mark().to_be_bytes().into());
         }
     }
 
     /// Removes log entries and persists their dots in the clock entries instead.
-    pub(super) fn forget(&mut self, dots: &[Dot], durable: &mut WriteBatch) {
+    pub(super) fn remove_from_log(&mut self, dots: &[Dot], durable: &mut WriteBatch) {
         let mut actors = BTreeSet::new();
         for dot in dots {
             self.log.remove(*dot);
@@ -418,6 +429,7 @@ impl CausalStore {
         }
     }
 
+    /// Returns the stripped container of `key`, with or without values.
     pub(super) fn stored(&self, key: &Key) -> Option<&Container> {
         self.table.get(key).or_else(|| self.bare.get(key))
     }
@@ -427,7 +439,7 @@ impl CausalStore {
         if self.speaks_for(key) {
             container.strip(&self.clock);
         }
-        if let Some(vector) = self.range_clocks.of(key) {
+        if let Some(vector) = self.range_clocks.vector_for(key) {
             container.strip_by(|actor| vector.get(actor));
         }
         if planted!(self.planted, EmptyContainerRemovedEarly) && container.values().is_empty() {
@@ -447,6 +459,7 @@ impl CausalStore {
         self.store_in_memory(key.clone(), container);
     }
 
+    /// Puts a stripped container into the collection where it belongs, without writing to the disk.
     fn store_in_memory(&mut self, key: Key, container: Container) {
         if container.vector().is_empty() {
             self.unstripped.remove(&key);

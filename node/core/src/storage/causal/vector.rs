@@ -1,5 +1,7 @@
 //! Version vectors, which cover each actor's dots up to a counter.
 //!
+//! A *dot* is the unique ID of a write.
+//!
 //! Invariant: entries are sorted by actor, no actor appears twice, and no counter is 0. Decoding
 //! checks this.
 

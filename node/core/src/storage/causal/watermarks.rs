@@ -1,5 +1,8 @@
 //! The watermark matrix, which holds the last reported clock of each neighbor. A row may lag behind
 //! the neighbor's real clock but is never ahead of it.
+//! A *clock* lists the writes that a node has seen, by their IDs (*dots*). An *actor* is one
+//! incarnation of a node's store. The *dot log* retains a write until all its replicas have seen
+//! it.
 //!
 //! The matrix is not persisted. After a restart, the node retains its dot log until the neighbors
 //! have reported again.

@@ -1,4 +1,6 @@
 //! The disk encoding of hints. [`crate::storage::disk_format`] describes the layout.
+//!
+//! A *hint* is a write that a node stores for an unreachable replica.
 
 use alloc::vec::Vec;
 

@@ -1,5 +1,9 @@
-//! The content of a hint: a version under `lww`, or a container with its causal context under
-//! `dcc`.
+//! The content of a hint, which is a write stored for an unreachable replica, the hint's *owner*.
+//!
+//! Under the conflict policy `lww` (last write wins), the content is a timestamped *version*. Under
+//! `dcc` (dotted causal containers), it is a *container*: the concurrent values of a key and the
+//! IDs (*dots*) of all writes that it has seen. A container is *filled* if it includes the dots
+//! that a store normally omits because its clock covers them.
 //!
 //! Versions expire, because an old version could resurrect a deleted value once its tombstone is
 //! gone. Containers need no expiry. The owner applies a container's value only if it has never
@@ -20,10 +24,12 @@ const DOTS_MAX: usize = 64;
 /// The maximum encoded size of a dot.
 const DOT_BYTES: usize = 23;
 
-/// A container for another replica, filled, and dots that it accounts for without their values.
+/// A filled container for another replica.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct ContainerUpdate {
     pub(crate) container: Container,
+    /// The dots of deletes and overwritten values, which the container has seen but has no value
+    /// for.
     pub(crate) dots: Vec<Dot>,
 }
 
@@ -41,14 +47,14 @@ impl ContainerUpdate {
     pub(crate) fn join(&mut self, container: &Container, dots: &[Dot]) {
         let all_dots: Vec<Dot> = self.container.dots().chain(container.dots()).chain(dots.iter().copied()).collect();
         self.container.join(container);
-        self.name(all_dots);
+        self.add_valueless_dots(all_dots);
     }
 
     /// Adds dots that the container accounts for, except those that it has values for.
-    pub(crate) fn name(&mut self, dots: Vec<Dot>) {
+    pub(crate) fn add_valueless_dots(&mut self, dots: Vec<Dot>) {
         let all_dots: BTreeSet<Dot> = self.dots.drain(..).chain(dots).collect();
-        let held: BTreeSet<Dot> = self.container.dots().collect();
-        self.dots = all_dots.difference(&held).copied().collect();
+        let dots_with_values: BTreeSet<Dot> = self.container.dots().collect();
+        self.dots = all_dots.difference(&dots_with_values).copied().collect();
         self.dots.drain(..self.dots.len().saturating_sub(DOTS_MAX));
     }
 
@@ -71,8 +77,8 @@ impl From<Version> for HintContent {
 }
 
 impl From<ContainerUpdate> for HintContent {
-    fn from(parcel: ContainerUpdate) -> HintContent {
-        HintContent::ContainerUpdate(parcel)
+    fn from(update: ContainerUpdate) -> HintContent {
+        HintContent::ContainerUpdate(update)
     }
 }
 
@@ -89,7 +95,7 @@ impl HintContent {
 
     /// Returns the start of the hint's time to live: the version's timestamp, but no later than
     /// `wall`.
-    pub(crate) fn born(&self, wall: WallTime) -> WallTime {
+    pub(crate) fn ttl_start(&self, wall: WallTime) -> WallTime {
         match self {
             HintContent::Version(version) => wall.min(version.stamp),
             HintContent::ContainerUpdate(_) => wall,
@@ -113,10 +119,10 @@ impl HintContent {
                 true
             }
             (
-                HintContent::ContainerUpdate(parcel),
+                HintContent::ContainerUpdate(update),
                 HintContent::ContainerUpdate(ContainerUpdate { container, dots }),
             ) => {
-                parcel.join(container, dots);
+                update.join(container, dots);
                 self != former
             }
             _ => unreachable!("a cluster has one conflict policy"),
@@ -132,10 +138,10 @@ impl HintContent {
     }
 
     /// The container, under `dcc`.
-    pub(crate) fn parcel(&self) -> Option<&ContainerUpdate> {
+    pub(crate) fn container_update(&self) -> Option<&ContainerUpdate> {
         match self {
             HintContent::Version(_) => None,
-            HintContent::ContainerUpdate(parcel) => Some(parcel),
+            HintContent::ContainerUpdate(update) => Some(update),
         }
     }
 }

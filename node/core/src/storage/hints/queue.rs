@@ -1,4 +1,10 @@
-//! The hint queues, one per owner. Every change is also added to a write batch.
+//! The hint queues. A *hint* is a write that this node stores for an unreachable replica, the
+//! hint's *owner*. There is one queue per owner, with one record per key. Every change is also
+//! added to a write batch, which makes it durable.
+//!
+//! The *hint window* is the time after which no new hints are stored for an unreachable owner. The
+//! *grace period* is the time for which replicas remember a delete, and it limits a hint's time to
+//! live.
 
 use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::vec::Vec;
@@ -30,7 +36,7 @@ pub(crate) enum HintKind {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct StoredHint {
     pub(crate) content: HintContent,
-    /// The start of the time to live: see [`HintContent::born`].
+    /// The start of the time to live (see [`HintContent::ttl_start`]).
     pub(crate) born: WallTime,
     /// The tombstone grace period at the time of storing.
     pub(crate) ttl_ms: u64,
@@ -64,6 +70,7 @@ pub(crate) enum HintOutcome {
     Expired,
 }
 
+/// The records for one owner.
 #[derive(Debug, Default)]
 struct Queue {
     held: BTreeMap<Key, StoredHint>,
@@ -73,16 +80,16 @@ struct Queue {
     /// The keys that were queued before the last ring change.
     former: BTreeSet<Key>,
     /// The nodes that hold any of those keys.
-    former_holders: BTreeSet<NodeId>,
+    earlier_view_holders: BTreeSet<NodeId>,
 }
 
 /// A record that is moving to the queues of other owners.
 struct Reassignment {
     key: Key,
     held: StoredHint,
-    heirs: Vec<NodeId>,
+    new_owners: Vec<NodeId>,
     /// Whether this is the node's only copy of the record.
-    is_last: bool,
+    is_only_copy: bool,
 }
 
 /// The hints that a node stores for all other nodes.
@@ -120,62 +127,65 @@ impl HintQueues {
         queue.held.insert(key, held);
     }
 
-    /// Moves each record to the owners that `heirs` returns for its current owner and key. Returns
-    /// the records that now belong to `identity`, and the number of moved records.
+    /// Moves each record to the owners that `new_owners` returns for its current owner and key.
+    /// Returns the records that now belong to `identity`, and the number of moved records.
     pub(crate) fn reassign(
         &mut self,
         identity: NodeId,
-        heirs: impl Fn(NodeId, &Key) -> Vec<NodeId>,
+        new_owners: impl Fn(NodeId, &Key) -> Vec<NodeId>,
         durable: &mut WriteBatch,
     ) -> (Vec<(Key, HintContent)>, u64) {
         let (mut own, mut moved) = (Vec::new(), Vec::new());
         for (owner, queue) in &mut self.queues {
             queue.held.retain(|key, held| {
-                let mut heirs = heirs(*owner, key);
-                let stays = heirs.contains(owner);
+                let mut new_owners = new_owners(*owner, key);
+                let stays = new_owners.contains(owner);
                 if !stays {
                     queue.bytes -= held.bytes(key);
                     durable.deletes.push(hint_key(*owner, key));
                 }
-                if heirs != [*owner] {
-                    let is_own = heirs.contains(&identity);
+                if new_owners != [*owner] {
+                    let is_own = new_owners.contains(&identity);
                     own.extend(is_own.then(|| (key.clone(), held.content.clone())));
-                    heirs.retain(|heir| ![identity, *owner].contains(heir));
+                    new_owners.retain(|new_owner| ![identity, *owner].contains(new_owner));
                     moved.push(Reassignment {
                         key: key.clone(),
                         held: held.clone(),
-                        heirs,
-                        is_last: !stays && !is_own,
+                        new_owners,
+                        is_only_copy: !stays && !is_own,
                     });
                 }
                 stays
             });
         }
         let count = moved.len() as u64;
-        self.adopt(moved, durable);
+        self.place_records(moved, durable);
         self.queues.retain(|_, queue| !queue.held.is_empty());
         (own, count)
     }
 
-    /// Stores each record durably for those of its new owners whose queues have capacity. Last
-    /// copies are placed first, each in the shortest queue. They are never refused, because a write
-    /// may have been acknowledged on their account.
-    fn adopt(&mut self, moves: Vec<Reassignment>, durable: &mut WriteBatch) {
+    /// Stores each record durably for those of its new owners whose queues have capacity. A record
+    /// of which this node has no other copy is placed first, in the shortest of its queues, even if
+    /// that queue is full. A write may have been acknowledged because of that record, so it must
+    /// not be lost.
+    fn place_records(&mut self, moves: Vec<Reassignment>, durable: &mut WriteBatch) {
         let mut puts = BTreeMap::new();
-        let mut keep = |queues: &mut HintQueues, heir: NodeId, Reassignment { key, held, .. }: &Reassignment| {
-            queues.recover(heir, key.clone(), held.clone());
-            puts.insert(hint_key(heir, key), hint_value(&queues.queues[&heir].held[key]));
-        };
-        let bytes = |queues: &HintQueues, heir: &NodeId| queues.queues.get(heir).map_or(0, |queue| queue.bytes);
-        for reassignment in moves.iter().filter(|reassignment| reassignment.is_last) {
-            if let Some(heir) = reassignment.heirs.iter().min_by_key(|heir| bytes(self, heir)) {
-                keep(self, *heir, reassignment);
+        let mut store_for =
+            |queues: &mut HintQueues, new_owner: NodeId, Reassignment { key, held, .. }: &Reassignment| {
+                queues.recover(new_owner, key.clone(), held.clone());
+                puts.insert(hint_key(new_owner, key), hint_value(&queues.queues[&new_owner].held[key]));
+            };
+        let bytes =
+            |queues: &HintQueues, new_owner: &NodeId| queues.queues.get(new_owner).map_or(0, |queue| queue.bytes);
+        for reassignment in moves.iter().filter(|reassignment| reassignment.is_only_copy) {
+            if let Some(new_owner) = reassignment.new_owners.iter().min_by_key(|new_owner| bytes(self, new_owner)) {
+                store_for(self, *new_owner, reassignment);
             }
         }
         for reassignment in &moves {
-            for heir in &reassignment.heirs {
-                if bytes(self, heir) + reassignment.held.bytes(&reassignment.key) <= self.bytes_max {
-                    keep(self, *heir, reassignment);
+            for new_owner in &reassignment.new_owners {
+                if bytes(self, new_owner) + reassignment.held.bytes(&reassignment.key) <= self.bytes_max {
+                    store_for(self, *new_owner, reassignment);
                 }
             }
         }
@@ -193,9 +203,10 @@ impl HintQueues {
     ) {
         let ttl_ms = self.grace_ms;
         let held =
-            |content: HintContent| StoredHint { born: content.born(wall), content, ttl_ms, kind: HintKind::Hint };
-        let reassignment = |(heirs, key, content)| Reassignment { key, held: held(content), heirs, is_last: true };
-        self.adopt(updates.into_iter().map(reassignment).collect(), durable);
+            |content: HintContent| StoredHint { born: content.ttl_start(wall), content, ttl_ms, kind: HintKind::Hint };
+        let reassignment =
+            |(new_owners, key, content)| Reassignment { key, held: held(content), new_owners, is_only_copy: true };
+        self.place_records(updates.into_iter().map(reassignment).collect(), durable);
     }
 
     /// Marks all current records as belonging to an earlier view. `ring` lists the holders in the
@@ -203,14 +214,14 @@ impl HintQueues {
     pub(crate) fn begin_view(&mut self, ring: &Ring) {
         for (_, queue) in &mut self.queues {
             queue.former = queue.held.keys().cloned().collect();
-            queue.former_holders = queue.former.iter().flat_map(|key| ring.replicas(key)).copied().collect();
+            queue.earlier_view_holders = queue.former.iter().flat_map(|key| ring.replicas(key)).copied().collect();
         }
     }
 
     /// Returns whether any queue may have a record from an earlier view for a key that `holder`
     /// holds.
     pub(crate) fn has_hints_from_earlier_view(&self, holder: NodeId) -> bool {
-        self.queues.values().any(|queue| !queue.former.is_empty() && queue.former_holders.contains(&holder))
+        self.queues.values().any(|queue| !queue.former.is_empty() && queue.earlier_view_holders.contains(&holder))
     }
 
     /// Stores a record durably for `owner`. The hint window does not apply to fallback copies,
@@ -226,7 +237,7 @@ impl HintQueues {
         durable: &mut WriteBatch,
         counters: &mut Counters,
     ) -> HintOutcome {
-        let born = content.born(wall);
+        let born = content.ttl_start(wall);
         let mut held = StoredHint { content, born, ttl_ms: self.grace_ms, kind };
         if self.is_expired(&held, wall) {
             counters.hints_expired += 1;
@@ -278,10 +289,12 @@ impl HintQueues {
     /// Returns the join of the containers of `key` in all queues, under `dcc`.
     pub(crate) fn joined(&self, key: &Key) -> Option<ContainerUpdate> {
         let held = self.queues.values().filter_map(|queue| queue.held.get(key));
-        held.filter_map(|held| held.content.parcel()).cloned().reduce(|mut all, ContainerUpdate { container, dots }| {
-            all.join(&container, &dots);
-            all
-        })
+        held.filter_map(|held| held.content.container_update()).cloned().reduce(
+            |mut all, ContainerUpdate { container, dots }| {
+                all.join(&container, &dots);
+                all
+            },
+        )
     }
 
     /// Returns the first unexpired records for `owner` in key order, within both limits. The first

@@ -187,5 +187,5 @@ fn records_are_split_into_as_few_lists_as_fit() {
         (Name::Option(alloc::format!("schema.t{number}")), Record::Option(option))
     };
     let (plane, _) = start(vec![]);
-    assert_eq!(plane.map().messages((0..100).map(option).collect(), vec![]).len(), 1);
+    assert_eq!(plane.map().split_into_messages((0..100).map(option).collect(), vec![]).len(), 1);
 }

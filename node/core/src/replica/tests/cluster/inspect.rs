@@ -108,7 +108,7 @@ impl TestCluster {
             RecoveredState { entries: alloc::vec![(store_key, value.clone())] },
             Conflict::Dcc,
         );
-        content.expect("own entry").hints.remove(0).2.content.parcel().cloned()
+        content.expect("own entry").hints.remove(0).2.content.container_update().cloned()
     }
 
     pub(super) fn newest_hint_on_disk(&self, node: NodeId, key: &Key) -> Option<Version> {

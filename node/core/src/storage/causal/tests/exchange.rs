@@ -294,7 +294,7 @@ fn an_exchange_vouches_for_the_peers_own_dots_and_those_of_its_proxies() {
 fn vouched_clocks_are_adopted_only_after_comparing_with_the_same_store() {
     for loses_its_disk in [false, true] {
         let (mut a, mut b) = compared(Planted::NONE);
-        a.exchanges.to_ask.push(B);
+        a.exchanges.to_ask_for_vouch.push(B);
         let request = a.exchanges.start(Time(0), B, &a.store).expect("none is running");
         let request = turn(&mut a, &mut b, request).1.send.expect("a further question");
         write(&mut b, 1);

@@ -242,7 +242,7 @@ impl Model {
         }
         self.act(from, |store, exchanges, _| {
             if store.is_behind() {
-                exchanges.to_ask.push(peer);
+                exchanges.to_ask_for_vouch.push(peer);
             }
             let request = exchanges.start(Time(0), peer, store);
             ((), request.into_iter().map(|message| (peer, Message::Exchange(message))).collect())
@@ -330,7 +330,7 @@ impl Model {
         let overwritten: BTreeSet<usize> =
             self.writes.iter().filter(|write| !write.void).flat_map(|write| write.seen.iter().copied()).collect();
         for (index, write) in self.writes.iter().enumerate().filter(|(_, write)| !write.void) {
-            let by_range = store.range_clocks.of(&write.key).is_some_and(|vector| vector.contains(write.dot));
+            let by_range = store.range_clocks.vector_for(&write.key).is_some_and(|vector| vector.contains(write.dot));
             let concerns = (store.clock().contains(write.dot) || by_range) && self.ring.is_replica(node, &write.key);
             if concerns && !write.deletes && !overwritten.contains(&index) {
                 let held = store.get(&write.key).dots().any(|dot| dot == write.dot);

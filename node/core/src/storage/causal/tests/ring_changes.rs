@@ -110,7 +110,7 @@ fn claims_wait_for_all_comparisons_and_then_cover_departed_nodes() {
         a.strip_step(durable);
         assert!(!a.is_settled());
         assert_eq!((a.clock().base(b), a.clock().base(c.actor()), a.bare_len()), (0, 0, 1));
-        a.note_compared(b, 0, durable);
+        a.record_comparison(b, 0, durable);
         a.claim(b, 7, durable);
         a.strip_step(durable);
         assert!(a.is_settled() && a.speaks_for(&of_others));
@@ -133,7 +133,8 @@ fn a_node_vouches_for_what_it_shares_and_its_clock_speaks_for() {
     let mut durable = WriteBatch::default();
     a.write(&own, None, &VersionVector::default(), &mut durable);
     save(&mut disk, durable);
-    let covers = |a: &CausalStore, peer, key| a.vouch(peer).of(key).is_some_and(|vector| vector.get(a.actor()) == 1);
+    let covers =
+        |a: &CausalStore, peer, key| a.vouch(peer).vector_for(key).is_some_and(|vector| vector.get(a.actor()) == 1);
     assert_eq!([B, C].map(|peer| covers(&a, peer, &own)), [true, false]);
     for a in without_c(a, &mut disk) {
         assert_eq!([&own, &gained].map(|key| covers(&a, B, key)), [true, false]);

@@ -94,7 +94,7 @@ fn comparison_with_a_new_actor_replaces_the_old_one() {
     let mut store = store(9);
     for (life, forgotten) in [(2, 0), (2, 0), (3, 1)] {
         let mut durable = WriteBatch::default();
-        store.note_compared(ActorId { node: B, life }, 0, &mut durable);
+        store.record_comparison(ActorId { node: B, life }, 0, &mut durable);
         assert_eq!(durable.deletes.len(), forgotten);
     }
 }
@@ -137,7 +137,9 @@ fn comparisons_count_only_after_the_last_hint_holder_reports() {
     let (mut store, durable) = (store(9), &mut WriteBatch::default());
     with_c(&mut store, &[B, C]);
     let compare_all = |store: &mut CausalStore| {
-        [B, C].into_iter().for_each(|node| store.note_compared(ActorId { node, life: 2 }, 0, &mut Default::default()));
+        [B, C]
+            .into_iter()
+            .for_each(|node| store.record_comparison(ActorId { node, life: 2 }, 0, &mut Default::default()));
         store.is_settled()
     };
     for keeper in [B, C] {
