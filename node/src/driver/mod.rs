@@ -1,4 +1,6 @@
-//! The driver: the event loop that passes inputs to the replica and executes its outputs.
+//! The driver: the event loop that passes inputs to the replica and executes its outputs. The
+//! *replica* is the node's protocol logic, a state machine without I/O. A *link* is the connection
+//! to a peer, and a *turn* is one batch of inputs that is taken from the inbox.
 //!
 //! ```text
 //! streams, links, timers -> inbox -> Replica::handle -> Output -> durable? -> sends, replies
@@ -64,14 +66,17 @@ pub(crate) struct Driver {
     clock: Clock,
     context: Arc<Context>,
     links: Links<quinn::Connection>,
+    /// The clients that are waiting for a response, by request.
     pending: BTreeMap<RequestId, Responder>,
     last_request: u64,
     committer: Committer,
+    /// The messages and responses that are waiting for the disk.
     unreleased: ReleaseQueue<Effects>,
     counters: Arc<Counters>,
     /// Messages handed to the links, by kind.
     sent: SentTraffic,
     drain_timeout: Duration,
+    /// Tracks the peers that report another process with this node's identity.
     contest: Contest,
     /// A peer's explanation, once it is established that another process has this node's identity.
     contested: Option<String>,
@@ -130,7 +135,7 @@ impl Driver {
     /// Returns an error if a commit fails or another process has this node's identity.
     pub(crate) async fn run(
         mut self,
-        booted: Output,
+        boot_output: Output,
         mut inbox: mpsc::Receiver<Arrival>,
         stop: impl Future<Output = ()>,
     ) -> Result<usize, DriverError> {
@@ -141,7 +146,7 @@ impl Driver {
         let mut timer_at = None;
         let mut turn = Vec::with_capacity(TURN_MAX);
         let mut full_turn = false;
-        self.apply_output(booted);
+        self.apply_output(boot_output);
         loop {
             self.committer.submit();
             self.release();
@@ -220,6 +225,7 @@ impl Driver {
         }
     }
 
+    /// Handles a client request, a peer message or a connection event from the inbox.
     fn handle_arrival(&mut self, arrival: Arrival) {
         match arrival {
             Arrival::Request { responder, .. } if self.context.stopping.load(Ordering::Relaxed) => {
@@ -237,7 +243,7 @@ impl Driver {
                 }
             }
             Arrival::Offer { offer, verdict } => {
-                self.decide(offer, verdict);
+                self.decide_offer(offer, verdict);
                 self.dial_next();
             }
             Arrival::DialFailed { peer, dial, why } => {
@@ -273,7 +279,7 @@ impl Driver {
     }
 
     /// Decides whether a connection becomes a link, and sends the decision to its task.
-    fn decide(&mut self, offer: Offer<quinn::Connection>, verdict: oneshot::Sender<Verdict<quinn::Connection>>) {
+    fn decide_offer(&mut self, offer: Offer<quinn::Connection>, verdict: oneshot::Sender<Verdict<quinn::Connection>>) {
         let peer = offer.peer;
         let (decision, changes) = self.links.offer(offer);
         self.report_link_changes(changes);
@@ -310,7 +316,7 @@ impl Driver {
                 ),
             }
         }
-        events.into_iter().for_each(log);
+        events.into_iter().for_each(log_event);
         // These links have long been idle, so no output that waits for the disk needs them.
         hang_up.into_iter().for_each(|peer| self.links.hang_up(peer));
         if !durable.is_empty() {
@@ -336,6 +342,8 @@ impl Driver {
         }
     }
 
+    /// Sends the messages and responses of one output. Adds the driver's counters to status
+    /// reports.
     fn release_effects(&mut self, effects: Effects) {
         let now = Instant::now();
         for Send { to, lane, message } in effects.send {
@@ -362,7 +370,7 @@ impl Driver {
     }
 }
 
-fn log(event: Event) {
+fn log_event(event: Event) {
     match event {
         Event::PeerUp(peer) => tracing::info!("{peer} is up"),
         Event::PeerDown(peer) => tracing::info!("{peer} is marked down"),

@@ -1,8 +1,13 @@
 //! Group commit: threads that make write batches durable while the driver continues.
 //!
-//! The driver appends batches and gets a ticket for each. While commits are in flight, new batches
-//! accumulate in the next group. Groups are numbered, and two threads take them in turn, so one
-//! group can be written and synced while the previous one is still in flight.
+//! The *driver*, which is the node's event loop, appends write batches and gets a ticket for each.
+//! While commits are in flight, new batches accumulate in the next *group*. Groups are numbered,
+//! and two threads take them alternately, so one group can be written and synced while the previous
+//! one is still in flight.
+//!
+//! A group is normally appended to a *journal* (write-ahead log), whose contents are later moved to
+//! the *table*, the main database file. A *segment* is the part of the journals between two such
+//! moves.
 //!
 //! Invariants:
 //! - Groups are reported as durable in order. A group whose sync finishes early waits for its
@@ -12,8 +17,8 @@
 //! - After a failed commit, no later group becomes durable. The driver must stop without releasing
 //!   the outputs that wait.
 //!
-//! A group contains the batches of one driver turn, or of several while both threads are busy.
-//! Measurements showed no gain from waiting for more batches.
+//! A group contains the batches of one iteration of the driver's loop, or of several iterations
+//! while both threads are busy. Measurements showed no gain from waiting for more batches.
 
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Condvar, Mutex, MutexGuard, PoisonError};
@@ -75,6 +80,7 @@ impl Ticket {
     }
 }
 
+/// The progress of the commits, which one mutex protects.
 #[derive(Debug, Default)]
 struct State {
     /// The group that is accumulating. The driver's limit on waiting outputs bounds its size.
@@ -84,11 +90,12 @@ struct State {
     /// The number of the first group that is not durable.
     durable_end: u64,
     /// The batch count of group `durable_end + 1`, if its sync finished first.
-    ahead: Option<usize>,
+    finished_early: Option<usize>,
     closing: bool,
     failed: bool,
 }
 
+/// The data that the driver and the commit threads share.
 #[derive(Debug)]
 struct Shared {
     state: Mutex<State>,
@@ -104,7 +111,7 @@ struct Shared {
 }
 
 /// Returns the index of the thread that commits group `number`.
-fn slot_of(number: u64) -> usize {
+fn thread_index(number: u64) -> usize {
     (number % IN_FLIGHT_MAX as u64) as usize
 }
 
@@ -116,9 +123,9 @@ fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
 #[derive(Debug)]
 pub(crate) struct Committer {
     shared: Arc<Shared>,
-    /// The batches of the driver's current turn. Submitting them together takes one lock and at
-    /// most one wake-up per turn.
-    turn: Group,
+    /// The batches of the driver's current iteration. Submitting them together takes one lock and
+    /// at most one wake-up per iteration.
+    unsubmitted: Group,
     last: Ticket,
     threads: Vec<JoinHandle<()>>,
 }
@@ -141,8 +148,12 @@ impl Committer {
             progress: Notify::new(),
             counters,
         });
-        let mut committer =
-            Committer { shared, turn: Group::default(), last: Ticket(0), threads: Vec::with_capacity(IN_FLIGHT_MAX) };
+        let mut committer = Committer {
+            shared,
+            unsubmitted: Group::default(),
+            last: Ticket(0),
+            threads: Vec::with_capacity(IN_FLIGHT_MAX),
+        };
         let disk = Arc::new(disk);
         for slot in 0..IN_FLIGHT_MAX {
             let (shared, disk) = (Arc::clone(&committer.shared), Arc::clone(&disk));
@@ -152,9 +163,9 @@ impl Committer {
         Ok(committer)
     }
 
-    /// Adds a batch to the current turn and returns its ticket.
+    /// Adds a batch to those of the current iteration and returns its ticket.
     pub(crate) fn append(&mut self, batch: &WriteBatch) -> Ticket {
-        self.turn.push(batch);
+        self.unsubmitted.push(batch);
         self.last = Ticket(self.last.0 + 1);
         self.last
     }
@@ -164,18 +175,18 @@ impl Committer {
         self.last
     }
 
-    /// Passes the batches of the current turn to the commit threads.
+    /// Passes the batches of the current iteration to the commit threads.
     pub(crate) fn submit(&mut self) {
-        if self.turn.len() == 0 {
+        if self.unsubmitted.len() == 0 {
             return;
         }
         let mut state = lock(&self.shared.state);
-        let wakes = state.group.len() == 0;
-        state.group.append(&mut self.turn);
+        let should_wake = state.group.len() == 0;
+        state.group.append(&mut self.unsubmitted);
         let turn = state.turn;
         drop(state);
-        if wakes {
-            self.shared.turns[slot_of(turn)].notify_one();
+        if should_wake {
+            self.shared.turns[thread_index(turn)].notify_one();
         }
     }
 
@@ -227,11 +238,12 @@ impl Shared {
     /// Waits for this thread's turn, moves the accumulated batches into `group` and returns its
     /// number. Returns `None` after a close or failure. This does not pass the turn on.
     fn next_group(&self, slot: usize, group: &mut Group) -> Option<u64> {
-        let waits = |state: &mut State| {
+        let must_wait = |state: &mut State| {
             let is_empty = state.group.len() == 0;
-            !state.failed && if is_empty { !state.closing } else { slot_of(state.turn) != slot }
+            !state.failed && if is_empty { !state.closing } else { thread_index(state.turn) != slot }
         };
-        let mut state = self.turns[slot].wait_while(lock(&self.state), waits).unwrap_or_else(PoisonError::into_inner);
+        let mut state =
+            self.turns[slot].wait_while(lock(&self.state), must_wait).unwrap_or_else(PoisonError::into_inner);
         if state.failed || state.group.len() == 0 {
             return None;
         }
@@ -243,33 +255,38 @@ impl Shared {
     fn pass_turn(&self) {
         let mut state = lock(&self.state);
         state.turn += 1;
-        let (turn, wakes) = (state.turn, state.group.len() > 0 || state.closing);
+        let (turn, should_wake) = (state.turn, state.group.len() > 0 || state.closing);
         drop(state);
-        if wakes {
-            self.turns[slot_of(turn)].notify_one();
+        if should_wake {
+            self.turns[thread_index(turn)].notify_one();
         }
     }
 
     /// Returns the first group that is not durable, or `None` after a failure. With
     /// `write_through`, first waits until all groups before that number are durable.
     fn durable_end(&self, write_through: Option<u64>) -> Option<u64> {
-        let waits = |state: &mut State| !state.failed && write_through.is_some_and(|number| state.durable_end < number);
-        let state = self.durable_before.wait_while(lock(&self.state), waits).unwrap_or_else(PoisonError::into_inner);
+        let must_wait =
+            |state: &mut State| !state.failed && write_through.is_some_and(|number| state.durable_end < number);
+        let state =
+            self.durable_before.wait_while(lock(&self.state), must_wait).unwrap_or_else(PoisonError::into_inner);
         (!state.failed).then_some(state.durable_end)
     }
 
     /// Records that a group is durable, and notifies the driver if all earlier groups are too.
     /// Returns the first group that is not durable.
-    fn done(&self, number: u64, batches: usize) -> u64 {
+    fn record_durable(&self, number: u64, batches: usize) -> u64 {
         let mut state = lock(&self.state);
         if number != state.durable_end {
-            assert!(number == state.durable_end + 1 && state.ahead.is_none(), "more than two groups are in flight");
-            state.ahead = Some(batches);
+            assert!(
+                number == state.durable_end + 1 && state.finished_early.is_none(),
+                "more than two groups are in flight"
+            );
+            state.finished_early = Some(batches);
             return state.durable_end;
         }
-        let ahead = state.ahead.take();
-        let released = batches + ahead.unwrap_or(0);
-        state.durable_end += 1 + u64::from(ahead.is_some());
+        let finished_early = state.finished_early.take();
+        let released = batches + finished_early.unwrap_or(0);
+        state.durable_end += 1 + u64::from(finished_early.is_some());
         let durable_end = state.durable_end;
         drop(state);
         self.durable_before.notify_one();
@@ -278,6 +295,7 @@ impl Shared {
         durable_end
     }
 
+    /// Records a failed commit, and wakes the commit threads and the driver so that they stop.
     fn fail(&self, error: StoreError) {
         lock(&self.failure).get_or_insert(error);
         lock(&self.state).failed = true;
@@ -299,6 +317,7 @@ fn request_short_slices() -> uapi::Result<()> {
     uapi::sched_setattr(0, &wanted, 0)
 }
 
+/// The body of the commit thread with index `slot`. Commits groups until a close or a failure.
 fn commit_loop(slot: usize, shared: &Shared, disk: &impl Disk) {
     #[cfg(target_os = "linux")]
     if let Err(error) = request_short_slices() {
@@ -313,7 +332,7 @@ fn commit_loop(slot: usize, shared: &Shared, disk: &impl Disk) {
         }
         shared.counters.store_commits.one();
         shared.counters.store_batches.many(group.len() as u64);
-        let durable_end = shared.done(number, group.len());
+        let durable_end = shared.record_durable(number, group.len());
         disk.note_durable(durable_end);
         group.clear();
     }

@@ -1,4 +1,6 @@
-//! A write-ahead journal of commit groups. Each group is durable before the next is appended.
+//! A write-ahead journal of commit groups. A *group* is a set of write batches that become durable
+//! together, and each group is durable before the next is appended. The *table* is the main
+//! database file (redb), to which a *checkpoint* moves the groups.
 //!
 //! The file is a header followed by a `wal-db` log with a checksum on every record. A record
 //! contains the group's number, the number of the first group that was not durable when it was
@@ -49,14 +51,14 @@ pub(crate) struct Journal {
 }
 
 impl Journal {
-    /// Opens or creates the file and discards a partly written last group. `bytes_max` is the limit
-    /// on [`record_bytes`] for any group.
+    /// Opens or creates the file and discards a partly written last group. `record_bytes_max` is
+    /// the limit on [`record_bytes`] for any group.
     ///
     /// # Errors
     /// Returns an error if I/O fails or the file is corrupted.
-    pub(crate) fn open(path: &Path, segment: u64, bytes_max: usize) -> Result<Journal> {
-        let bytes_max = u32::try_from(bytes_max).expect("far below 4 GiB");
-        let config = WalConfig::new().with_max_record_size(bytes_max).with_open_policy(OpenPolicy::Strict);
+    pub(crate) fn open(path: &Path, segment: u64, record_bytes_max: usize) -> Result<Journal> {
+        let record_bytes_max = u32::try_from(record_bytes_max).expect("far below 4 GiB");
+        let config = WalConfig::new().with_max_record_size(record_bytes_max).with_open_policy(OpenPolicy::Strict);
         let file = Arc::new(File::options().read(true).write(true).create(true).truncate(false).open(path)?);
         let mut header = [0; LOG_OFFSET];
         let bytes = file.metadata()?.len();
@@ -162,6 +164,7 @@ impl Segment {
         Segment { file: Arc::clone(file), mask, end: AtomicU64::new(end) }
     }
 
+    /// XORs `bytes`, which start at `offset` in the log, with the mask. A second call undoes this.
     fn mask(&self, offset: u64, bytes: &mut [u8]) {
         let mut mask = self.mask;
         mask.rotate_left((offset % Segment::MASK_BYTES as u64) as usize);

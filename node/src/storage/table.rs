@@ -1,4 +1,7 @@
 //! The store's table: a redb file with the value of every key, and the checkpoint position.
+//! Writes first go to a journal in numbered *groups*. A *checkpoint* moves them into this table,
+//! and
+//! the journal then starts a new *segment*.
 //!
 //! | table | key | value |
 //! |---|---|---|
@@ -58,16 +61,16 @@ impl Table {
 
     /// Reads and verifies the entire table. Returns `None` if nothing was ever committed.
     pub(crate) fn read(&self) -> Result<Option<Contents>, redb::Error> {
-        let reading = self.0.begin_read()?;
-        if reading.list_tables()?.next().is_none() {
+        let transaction = self.0.begin_read()?;
+        if transaction.list_tables()?.next().is_none() {
             return Ok(None);
         }
         let mut entries = BTreeMap::new();
-        let table = reading.open_table(ENTRIES).map_err(missing_table_error)?;
+        let table = transaction.open_table(ENTRIES).map_err(missing_table_error)?;
         for entry in table.iter()? {
             let (key, value) = entry?;
-            let (key, (sum, value)) = (key.value(), value.value());
-            if sum != entry_checksum(key, value) {
+            let (key, (stored_checksum, value)) = (key.value(), value.value());
+            if stored_checksum != entry_checksum(key, value) {
                 return Err(damaged(format_args!("checksum mismatch in entry {}", entries.len())));
             }
             entries.insert(key.to_vec(), value.to_vec());
@@ -75,9 +78,9 @@ impl Table {
         if entries.len() as u64 != table.len()? {
             return Err(damaged(format_args!("found {} of {} entries", entries.len(), table.len()?)));
         }
-        let meta = reading.open_table(META).map_err(missing_table_error)?;
+        let meta = transaction.open_table(META).map_err(missing_table_error)?;
         let number = |name, label| match meta.get(name)?.map(|entry| entry.value()) {
-            Some((sum, number)) if sum == checksum(&number.to_le_bytes()) => Ok(number),
+            Some((stored_checksum, number)) if stored_checksum == checksum(&number.to_le_bytes()) => Ok(number),
             Some(_) => Err(damaged(format_args!("checksum mismatch in the {label} number"))),
             None => Err(damaged(format_args!("the {label} number is missing"))),
         };
@@ -92,25 +95,25 @@ impl Table {
         next: u64,
         segment: u64,
     ) -> Result<(), redb::Error> {
-        let mut writing = self.0.begin_write()?;
-        writing.set_durability(Durability::Immediate)?;
-        let mut table = writing.open_table(ENTRIES)?;
-        for (done, (key, value)) in changes.into_iter().enumerate() {
+        let mut transaction = self.0.begin_write()?;
+        transaction.set_durability(Durability::Immediate)?;
+        let mut table = transaction.open_table(ENTRIES)?;
+        for (index, (key, value)) in changes.into_iter().enumerate() {
             match value {
                 Some(value) => drop(table.insert(key, (entry_checksum(key, value), value))?),
                 None => drop(table.remove(key)?),
             }
-            if done % CHANGES_PER_YIELD == 0 {
+            if index % CHANGES_PER_YIELD == 0 {
                 yield_cpu();
             }
         }
         drop(table);
-        let mut meta = writing.open_table(META)?;
+        let mut meta = transaction.open_table(META)?;
         for (name, number) in [(NEXT, next), (SEGMENT, segment)] {
             meta.insert(name, (checksum(&number.to_le_bytes()), number))?;
         }
         drop(meta);
-        Ok(writing.commit()?)
+        Ok(transaction.commit()?)
     }
 }
 
@@ -155,8 +158,8 @@ impl Table {
 
     /// Stores a next group number that does not match its checksum.
     pub(crate) fn forge_next(&self) {
-        let writing = self.0.begin_write().unwrap();
-        writing.open_table(META).unwrap().insert(NEXT, (checksum(b"of something else"), 7)).unwrap();
-        writing.commit().unwrap();
+        let transaction = self.0.begin_write().unwrap();
+        transaction.open_table(META).unwrap().insert(NEXT, (checksum(b"of something else"), 7)).unwrap();
+        transaction.commit().unwrap();
     }
 }

@@ -1,4 +1,10 @@
 //! The lifecycle of one connection between two nodes.
+//! Each side first sends a *hello* message that identifies it. The connection is then offered to
+//! the
+//! *driver*, the node's event loop, which decides whether it becomes the *link*: the one connection
+//! that the two nodes use. A link has three *lanes* (control, data and bulk), which are QUIC
+//! streams
+//! with different priorities.
 //!
 //! ```text
 //! dialer:   connect -> send hello -> check hello -> offer to the driver -> lanes -> lost
@@ -75,7 +81,7 @@ impl Refusal {
 
 /// Dials a peer and serves the link until it ends.
 pub(crate) async fn dial(context: Arc<Context>, order: DialOrder) {
-    match dialled(&context, order).await {
+    match establish_outgoing(&context, order).await {
         Ok(link) => link.run(&context).await,
         // The connection is a duplicate, and the offer has already informed the driver.
         Err(None) => {}
@@ -97,7 +103,9 @@ pub(crate) async fn dial(context: Arc<Context>, order: DialOrder) {
     }
 }
 
-async fn dialled(context: &Context, order: DialOrder) -> Result<Established, Option<Refusal>> {
+/// Connects to a peer and offers the connection to the driver. `Err(None)` means that the
+/// connection is a duplicate and that the driver already knows this.
+async fn establish_outgoing(context: &Context, order: DialOrder) -> Result<Established, Option<Refusal>> {
     let (connection, reader, writer, hello) = connect(context, order).await.map_err(Some)?;
     let offer = Offer {
         peer: order.peer,
@@ -115,6 +123,8 @@ async fn dialled(context: &Context, order: DialOrder) -> Result<Established, Opt
     Ok(Established { peer: order.peer, link, connection, reader, writer, queues })
 }
 
+/// Opens a connection, exchanges hello messages and validates the peer's hello. Returns the
+/// connection, the two streams of the control lane and the peer's hello.
 async fn connect(context: &Context, order: DialOrder) -> Result<(Connection, FrameReader, SendStream, Hello), Refusal> {
     let name = names::node_name(&context.hello.cluster, order.peer);
     let connecting = context
@@ -311,7 +321,7 @@ struct Established {
 
 /// The reason why a link ended.
 #[derive(Debug, thiserror::Error)]
-enum End {
+enum LinkEnd {
     #[error(transparent)]
     Connection(#[from] ConnectionError),
     #[error(transparent)]
@@ -327,31 +337,32 @@ enum End {
 }
 
 impl Established {
+    /// Reads and writes all lanes until the link ends, and then reports the loss to the driver.
     async fn run(self, context: &Context) {
         let Established { peer, link, connection, reader, mut writer, queues } = self;
         tracing::debug!("link to {peer} ({}) is {:?}", connection.remote_address(), Link::Up);
         let forward = |reader| forward(context, peer, link, reader);
-        let end: End = tokio::select! {
+        let end: LinkEnd = tokio::select! {
             error = connection.closed() => error.into(),
             end = forward(reader) => end,
             end = read_other_lanes(&connection, forward) => end,
             end = read_datagrams(context, peer, link, &connection) => end,
-            end = write(&mut writer, &queues[0]) => end,
+            end = write_queue(&mut writer, &queues[0]) => end,
             end = write_lane(&connection, &queues, 1) => end,
             end = write_lane(&connection, &queues, 2) => end,
         };
         match &end {
-            End::Frame(error) if error.is_violation() => {
+            LinkEnd::Frame(error) if error.is_violation() => {
                 error.count(&context.counters);
                 context.log_limiter.warn(format_args!("{peer} violated the protocol: {error}"));
                 connection.close(code::PROTOCOL, error.to_string().as_bytes());
             }
-            End::Stream => {
+            LinkEnd::Stream => {
                 context.counters.transport_streams_unexpected.one();
                 context.log_limiter.warn(format_args!("{peer} violated the protocol: {end}"));
                 connection.close(code::PROTOCOL, end.to_string().as_bytes());
             }
-            End::Datagram => {
+            LinkEnd::Datagram => {
                 context.counters.transport_datagrams_unexpected.one();
                 context.log_limiter.warn(format_args!("{peer} violated the protocol: {end}"));
                 connection.close(code::PROTOCOL, end.to_string().as_bytes());
@@ -366,12 +377,12 @@ impl Established {
 }
 
 /// Forwards every message on a stream to the driver.
-async fn forward(context: &Context, peer: NodeId, link: LinkId, mut reader: FrameReader) -> End {
+async fn forward(context: &Context, peer: NodeId, link: LinkId, mut reader: FrameReader) -> LinkEnd {
     loop {
         match reader.next::<PeerMessage>().await {
             Ok(message) => {
                 if context.inbox.send(Arrival::Message { peer, link, message }).await.is_err() {
-                    return End::Stopping;
+                    return LinkEnd::Stopping;
                 }
             }
             Err(error) => return error.into(),
@@ -380,7 +391,7 @@ async fn forward(context: &Context, peer: NodeId, link: LinkId, mut reader: Fram
 }
 
 /// Forwards every datagram to the driver.
-async fn read_datagrams(context: &Context, peer: NodeId, link: LinkId, connection: &Connection) -> End {
+async fn read_datagrams(context: &Context, peer: NodeId, link: LinkId, connection: &Connection) -> LinkEnd {
     loop {
         let datagram = match connection.read_datagram().await {
             Ok(datagram) => datagram,
@@ -392,18 +403,21 @@ async fn read_datagrams(context: &Context, peer: NodeId, link: LinkId, connectio
         };
         context.counters.transport_datagrams_received.one();
         if context.inbox.send(Arrival::Message { peer, link, message }).await.is_err() {
-            return End::Stopping;
+            return LinkEnd::Stopping;
         }
     }
 }
 
-fn decode_datagram(datagram: &[u8]) -> Result<PeerMessage, End> {
+fn decode_datagram(datagram: &[u8]) -> Result<PeerMessage, LinkEnd> {
     let message: PeerMessage = codec::decode(datagram).map_err(FrameError::Codec)?;
-    if message.may_be_lost() { Ok(message) } else { Err(End::Datagram) }
+    if message.may_be_lost() { Ok(message) } else { Err(LinkEnd::Datagram) }
 }
 
 /// Accepts and reads the data and bulk lanes, in whichever order the peer opens them.
-async fn read_other_lanes<F: Future<Output = End>>(connection: &Connection, forward: impl Fn(FrameReader) -> F) -> End {
+async fn read_other_lanes<F: Future<Output = LinkEnd>>(
+    connection: &Connection,
+    forward: impl Fn(FrameReader) -> F,
+) -> LinkEnd {
     let (first, first_lane) = match accept_lane(connection, 0).await {
         Ok(accepted) => accepted,
         Err(end) => return end,
@@ -420,18 +434,20 @@ async fn read_other_lanes<F: Future<Output = End>>(connection: &Connection, forw
     }
 }
 
-async fn accept_lane(connection: &Connection, taken: u8) -> Result<(FrameReader, u8), End> {
+/// Accepts the peer's next stream and returns it with its lane index. The lane must not be the
+/// control lane or the lane `taken`, which is already open.
+async fn accept_lane(connection: &Connection, taken: u8) -> Result<(FrameReader, u8), LinkEnd> {
     let mut reader = FrameReader::new(connection.accept_uni().await?);
     let lane = reader.lane_byte().await?;
     if lane == 0 || lane == taken || usize::from(lane) >= LANES.len() {
-        return Err(End::Stream);
+        return Err(LinkEnd::Stream);
     }
     Ok((reader, lane))
 }
 
 /// Opens a lane's stream on first use and writes to it. Most pairs in a large cluster never use the
 /// bulk lane.
-async fn write_lane(connection: &Connection, queues: &Queues, lane: usize) -> End {
+async fn write_lane(connection: &Connection, queues: &Queues, lane: usize) -> LinkEnd {
     assert_eq!(lane_index(LANES[lane]), lane);
     let mut bytes = vec![lane as u8];
     bytes.append(&mut queues[lane].take().await);
@@ -444,10 +460,11 @@ async fn write_lane(connection: &Connection, queues: &Queues, lane: usize) -> En
         return error.into();
     }
     drop(bytes);
-    write(&mut writer, &queues[lane]).await
+    write_queue(&mut writer, &queues[lane]).await
 }
 
-async fn write(writer: &mut SendStream, queue: &LaneQueue) -> End {
+/// Writes the frames of `queue` to a stream until a write fails.
+async fn write_queue(writer: &mut SendStream, queue: &LaneQueue) -> LinkEnd {
     loop {
         let bytes = queue.take().await;
         if let Err(error) = writer.write_all(&bytes).await {

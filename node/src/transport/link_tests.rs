@@ -44,7 +44,7 @@ fn a_probe_distinguishes_a_live_process_from_a_dead_one() {
         let queues = Arc::new(LANES.map(LaneQueue::new));
         let mut writer = connection.open_uni().await.unwrap();
         let incumbent = Incumbent { link: LinkId::for_test(1), from, connection, queues: Arc::clone(&queues) };
-        tokio::spawn(async move { write(&mut writer, &queues[0]).await });
+        tokio::spawn(async move { write_queue(&mut writer, &queues[0]).await });
         for _ in 0..3 {
             assert!(responds_to_probe(&incumbent).await);
         }
@@ -110,6 +110,6 @@ fn datagrams_are_sent_only_if_the_peer_supports_them_and_they_fit() {
 #[test]
 fn a_reliable_message_in_a_datagram_is_rejected() {
     let message = PeerMessage::WriteAck { operation: hearsay_core::message::OperationId(1) };
-    assert!(matches!(decode_datagram(&codec::encode(&message)), Err(End::Datagram)));
-    assert!(matches!(decode_datagram(&[]), Err(End::Frame(error)) if error.is_violation()));
+    assert!(matches!(decode_datagram(&codec::encode(&message)), Err(LinkEnd::Datagram)));
+    assert!(matches!(decode_datagram(&[]), Err(LinkEnd::Frame(error)) if error.is_violation()));
 }

@@ -1,4 +1,8 @@
 //! The table of links to other members, with their connections and send queues.
+//! A *link* is the one connection that two nodes use between them. A *dial* is an attempt to open a
+//! connection. After the nodes have exchanged their opening *hello* messages, the connection is
+//! *offered* as the link. An offer is *contested* if another process with the same node ID is
+//! already linked. The *driver* is the node's event loop.
 //!
 //! It executes the decisions of the link state machine in [`hearsay_core::links`]. The driver owns
 //! it, so all link changes happen in one place and in order with the messages.
@@ -31,7 +35,7 @@ impl LinkId {
     }
 }
 
-/// The three queues of a link.
+/// The send queues of a link, one for each lane (traffic class).
 pub(crate) type Queues = Arc<[LaneQueue; 3]>;
 
 /// The result of trying to send a frame as a datagram.
@@ -127,7 +131,7 @@ struct Peer<C> {
 /// The links to all other members.
 #[derive(Debug)]
 pub(crate) struct Links<C> {
-    own: NodeId,
+    own_id: NodeId,
     peers: BTreeMap<NodeId, Peer<C>>,
     states: links::Links<LinkId>,
     /// The instant that is time zero for `states`.
@@ -141,7 +145,7 @@ fn new_queues() -> Queues {
 }
 
 impl<C> Peer<C> {
-    fn at(address: SocketAddr) -> Peer<C> {
+    fn new(address: SocketAddr) -> Peer<C> {
         Peer { address, queues: None, connection: None }
     }
 
@@ -164,20 +168,21 @@ impl<C> Peer<C> {
 }
 
 impl<C: Clone + LinkConnection> Links<C> {
-    pub(crate) fn new(own: NodeId, members: &BTreeMap<NodeId, SocketAddr>, counters: Arc<Counters>) -> Links<C> {
-        let others = members.iter().filter(|(id, _)| **id != own);
-        let peers = others.map(|(id, address)| (*id, Peer::at(*address))).collect();
-        Links { own, peers, states: links::Links::default(), start: Instant::now(), last_id: 0, counters }
+    pub(crate) fn new(own_id: NodeId, members: &BTreeMap<NodeId, SocketAddr>, counters: Arc<Counters>) -> Links<C> {
+        let others = members.iter().filter(|(id, _)| **id != own_id);
+        let peers = others.map(|(id, address)| (*id, Peer::new(*address))).collect();
+        Links { own_id, peers, states: links::Links::default(), start: Instant::now(), last_id: 0, counters }
     }
 
     /// Records the address of a member that the configuration does not list.
     pub(crate) fn learn(&mut self, id: NodeId, address: SocketAddr) {
-        if id != self.own {
-            self.peers.entry(id).or_insert_with(|| Peer::at(address)).address = address;
+        if id != self.own_id {
+            self.peers.entry(id).or_insert_with(|| Peer::new(address)).address = address;
         }
     }
 
-    fn time(&self, now: Instant) -> Time {
+    /// Converts an instant to the time scale of the link state machine.
+    fn to_link_time(&self, now: Instant) -> Time {
         let since_start = now.saturating_duration_since(self.start);
         Time(u64::try_from(since_start.as_nanos()).unwrap_or(u64::MAX))
     }
@@ -190,7 +195,7 @@ impl<C: Clone + LinkConnection> Links<C> {
     /// Queues a frame, or drops and counts it. If the peer has no link, a dial is returned here or
     /// later by [`Links::next_dial`].
     pub(crate) fn send(&mut self, now: Instant, to: NodeId, lane: Lane, frame: &[u8]) -> Option<DialOrder> {
-        let now = self.time(now);
+        let now = self.to_link_time(now);
         let Some(peer) = self.peers.get_mut(&to) else {
             // This member is known from gossip, but its address is not yet known.
             self.counters.transport_dropped_unlinked.one();
@@ -240,14 +245,14 @@ impl<C: Clone + LinkConnection> Links<C> {
         let Offer { peer: id, incarnation, from, silent, dial, connection } = offer;
         let link = dial.unwrap_or_else(|| self.new_id());
         // A joining node has no configured address, so use the address that it connects from.
-        let peer = self.peers.entry(id).or_insert_with(|| Peer::at(from));
+        let peer = self.peers.entry(id).or_insert_with(|| Peer::new(from));
         let verdict = if dial.is_some() {
             match self.states.answered(id, link, incarnation, from) {
                 true => links::Verdict::Link { former: None },
                 false => links::Verdict::Duplicate { probe: None },
             }
         } else {
-            let (dialler, acceptor, known_at) = (id, self.own, peer.address);
+            let (dialler, acceptor, known_at) = (id, self.own_id, peer.address);
             self.states.offered(links::Offer {
                 dialler,
                 acceptor,
@@ -295,7 +300,7 @@ impl<C: Clone + LinkConnection> Links<C> {
         dial: LinkId,
         duplicate: bool,
     ) -> Option<LinkChange> {
-        let now = self.time(now);
+        let now = self.to_link_time(now);
         if duplicate {
             self.states.refused(now, id, dial);
             return None;
