@@ -179,7 +179,8 @@ pub struct Gossip {
     pub flawed: bool,
 }
 
-/// The log of dots that other replicas may lack.
+/// The size of a node's dot log. A dot identifies one write, and the log holds the dots that other
+/// replicas may lack.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct DotLog {
     /// The number of dots in the log.
@@ -225,7 +226,7 @@ pub struct FinalEntry {
 
 /// The nanoseconds that one position of a recording represents in a [`History`]. The scale lets a
 /// position be recovered from the time that an explanation prints.
-const POSITION: u64 = 1_000_000;
+const NANOS_PER_POSITION: u64 = 1_000_000;
 
 impl Registers {
     /// Like [`Registers::to_history`], but maps text values to numbers starting at [`TEXT_VALUES`].
@@ -238,7 +239,7 @@ impl Registers {
             ));
         }
         // A process that continues after an indeterminate operation starts a new session.
-        let unit = if self.clock == Clock::Positions { POSITION } else { 1 };
+        let unit = if self.clock == Clock::Positions { NANOS_PER_POSITION } else { 1 };
         let mut process_of = vec![None; self.sessions as usize];
         let mut used_processes = std::collections::BTreeSet::new();
         let operations = self.ops.iter().map(|op| {

@@ -1,4 +1,8 @@
 //! Widens the time bounds of operations to allow for a known error between client clocks.
+//!
+//! The *tight* bound assumes at least the true real-time order, so a model that holds under it
+//! definitely holds. The *loose* bound assumes at most the true order, so a violation under it is
+//! definite.
 
 use std::collections::BTreeMap;
 
@@ -23,6 +27,7 @@ pub(crate) fn format_duration(nanoseconds: u64) -> String {
     format!("{} {name}", nanoseconds as f64 / unit)
 }
 
+/// Explains that a clock error needs timestamps. `error` is the formatted duration.
 pub(crate) fn no_timestamps_message(error: &str) -> String {
     format!(
         "A clock error of {error} cannot be applied to a history without timestamps. Omit `--clock-error` if the \
@@ -30,6 +35,7 @@ pub(crate) fn no_timestamps_message(error: &str) -> String {
     )
 }
 
+/// Explains that a violation depends on synchronized clocks. `error` is the formatted duration.
 pub(crate) fn clock_dependent_message(error: &str) -> String {
     format!(
         "This is a violation if the client clocks are synchronized, but it may not be one if they differ by up \
@@ -94,7 +100,7 @@ pub(crate) fn with_bound(case: &Case, bound: Bound, clock_error: u64) -> Case {
     if let Some(recording) = &mut case.recording {
         (recording.reading.bound, recording.reading.clock_error) = (bound, clock_error);
     }
-    widen(&mut case.history, bound, clock_error);
+    widen_history(&mut case.history, bound, clock_error);
     if let Some(registers) = &mut case.registers {
         widen_registers(registers, bound, clock_error);
     }
@@ -102,8 +108,8 @@ pub(crate) fn with_bound(case: &Case, bound: Bound, clock_error: u64) -> Case {
 }
 
 /// Applies a [`Bound`] to a [`History`] by delaying each completion by the clock error.
-fn widen(history: &mut History, bound: Bound, clock_error: u64) {
-    let mut next = BTreeMap::new();
+fn widen_history(history: &mut History, bound: Bound, clock_error: u64) {
+    let mut next_invocations = BTreeMap::new();
     for (at, operation) in history.operations.iter_mut().enumerate().rev() {
         let end = operation.completed.map(|completed| completed.saturating_add(clock_error));
         let process = operation.process;
@@ -113,19 +119,20 @@ fn widen(history: &mut History, bound: Bound, clock_error: u64) {
                 end
             }
             Bound::Late => end,
-            _ => end.map(|end| end.min(next.get(&process).copied().unwrap_or(OPEN))),
+            _ => end.map(|end| end.min(next_invocations.get(&process).copied().unwrap_or(OPEN))),
         };
-        next.insert(process, operation.invoked);
+        next_invocations.insert(process, operation.invoked);
     }
 }
 
+/// Applies a [`Bound`] to the compact form of register operations, like [`widen_history`].
 fn widen_registers(registers: &mut Registers, bound: Bound, clock_error: u64) {
     if registers.clock != Clock::Nanoseconds {
         return;
     }
-    let mut next = vec![OPEN; registers.sessions as usize];
+    let mut next_invocations = vec![OPEN; registers.sessions as usize];
     for (at, op) in registers.ops.iter_mut().enumerate().rev() {
-        let limit = std::mem::replace(&mut next[op.session as usize], op.invoked);
+        let limit = std::mem::replace(&mut next_invocations[op.session as usize], op.invoked);
         if op.completed != OPEN {
             let end = op.completed.saturating_add(clock_error);
             op.completed = if bound == Bound::Tight { end.min(limit) } else { end };

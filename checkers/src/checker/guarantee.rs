@@ -1,4 +1,7 @@
 //! The guarantees that register models make, and counts of the operations that test them.
+//!
+//! A *session* is the sequence of operations of one client. A *version* is the state of a register
+//! that one write or delete produced.
 
 /// Counts of the reads that could have violated each guarantee.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]

@@ -1,5 +1,5 @@
-//! Checks a recording key by key, and formats operations for explanations. The models of data types
-//! other than registers share this code.
+//! Checks a recording (a history with arbitrary operations and values) key by key, and formats
+//! operations for explanations. The models of data types other than registers share this code.
 //!
 //! As in Jepsen's independent tests, a recording with keys ([`Recording::split_keys`]) is violated
 //! if any key is violated, otherwise unknown if any key is unknown, and otherwise holds. An idle
@@ -17,7 +17,7 @@ use crate::verdict::reason::Reason;
 use crate::verdict::{Judgement, Verdict};
 
 /// The maximum number of elements that a message lists. The rest are counted.
-const NAMED_MAX: usize = 5;
+const LISTED_ELEMENTS_MAX: usize = 5;
 
 /// The evidence entry with which a model marks a key as idle. A key whose operations the model
 /// cannot parse is not idle.
@@ -76,7 +76,7 @@ pub(crate) fn check_each_key_filtered(
     let (idle, checked): (Vec<_>, Vec<_>) = key_verdicts.partition(|(_, is_idle, _)| *is_idle);
     let (idle_keys, key_verdicts) = if checked.is_empty() { (0, idle) } else { (idle.len() as u64, checked) };
     let mut verdict =
-        combine(verdict, key_verdicts.into_iter().map(|(key, _, key_verdict)| (key, key_verdict)).collect());
+        merge_key_verdicts(verdict, key_verdicts.into_iter().map(|(key, _, key_verdict)| (key, key_verdict)).collect());
     if idle_keys > 0 {
         verdict.count(IDLE_KEYS, idle_keys);
         let keys = counted(idle_keys, "key");
@@ -88,7 +88,7 @@ pub(crate) fn check_each_key_filtered(
 }
 
 /// Merges per-key verdicts. The explanation comes from the first key with the worst result.
-fn combine(mut verdict: Verdict, key_verdicts: Vec<(Option<&Datum>, Verdict)>) -> Verdict {
+fn merge_key_verdicts(mut verdict: Verdict, key_verdicts: Vec<(Option<&Datum>, Verdict)>) -> Verdict {
     let count =
         |judgement| key_verdicts.iter().filter(|(_, key_verdict)| key_verdict.judgement == judgement).count() as u64;
     let (violated, unknown) = (count(Judgement::Violated), count(Judgement::Unknown));
@@ -164,7 +164,7 @@ pub(crate) fn operation_label(operation: &RecordedOperation<'_>) -> String {
 /// Formats a list such as `1, 2, 3 and 4 more`.
 pub(crate) fn abbreviated_list<'d>(elements: impl IntoIterator<Item = &'d Datum>) -> String {
     let mut elements = elements.into_iter();
-    let named: Vec<String> = elements.by_ref().take(NAMED_MAX).map(ToString::to_string).collect();
+    let named: Vec<String> = elements.by_ref().take(LISTED_ELEMENTS_MAX).map(ToString::to_string).collect();
     match elements.count() {
         0 => text::listed(&named),
         more => format!("{} and {more} more", named.join(", ")),

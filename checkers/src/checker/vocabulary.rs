@@ -94,6 +94,7 @@ impl Vocabulary {
         problems.into_iter().map(|(at, problem)| Mismatch { operation: operations[at], problem }).collect()
     }
 
+    /// Returns the reason why an operation does not match its signature, if it does not.
     fn problem(&self, operation: &RecordedOperation<'_>) -> Option<Problem> {
         let Some(signature) = self.signatures.iter().find(|signature| (signature.matches)(operation)) else {
             return Some(Problem::Function);
@@ -170,8 +171,8 @@ impl Mismatch<'_> {
         }
     }
 
-    /// `line 7`, or `op 6` if the history does not come from a file.
-    pub(crate) fn place(&self) -> String {
+    /// Formats the location as `line 7`, or as `op 6` if the history does not come from a file.
+    pub(crate) fn location(&self) -> String {
         match self.record() {
             Record { line: 0, index, .. } => format!("op {index}"),
             Record { line, .. } => format!("line {line}"),
@@ -191,11 +192,13 @@ impl Mismatch<'_> {
         }
     }
 
+    /// Converts the mismatch to its public form.
     pub(crate) fn misfit(&self, model: &'static str) -> Misfit {
         Misfit { model, line: self.record().line, reason: self.reason() }
     }
 }
 
+/// Formats a value for a message, truncated to [`QUOTED_MAX`] characters.
 fn quoted(value: &Datum) -> String {
     let text = value.to_string();
     match text.char_indices().nth(QUOTED_MAX) {

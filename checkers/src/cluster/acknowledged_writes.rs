@@ -13,7 +13,7 @@
 
 use std::collections::BTreeMap;
 
-use super::final_state::{FinalKey, Lost, final_keys, survival};
+use super::final_state::{FinalKey, LostChange, final_keys, find_lost_changes};
 use crate::checker::case::Case;
 use crate::checker::{Checker, Domain, TimeOrder};
 use crate::history::by_key::by_key;
@@ -36,11 +36,14 @@ pub(crate) const CHECKER: Checker = Checker {
 
 /// The values that the final state or a final read shows for a key.
 struct Observation {
-    held: Vec<Option<u64>>,
+    /// The distinct values. `None` means that the key is absent or deleted.
+    values: Vec<Option<u64>>,
     description: String,
+    /// The final read, if the observation comes from a single read.
     operation: Option<OpIndex>,
 }
 
+/// Compares the final values of every key with the key's acknowledged writes and deletes.
 fn check(case: &Case, options: &CheckOptions) -> Verdict {
     let mut verdict = Verdict::new(CHECKER.name);
     verdict.assumptions.push(if options.real_time_writes {
@@ -59,18 +62,18 @@ fn check(case: &Case, options: &CheckOptions) -> Verdict {
     let (writes, deletes) = (acknowledged(Function::Write), acknowledged(Function::Delete));
     verdict.count("acknowledged_writes", writes);
     verdict.count("acknowledged_deletes", deletes);
-    let final_from = case.phases.iter().find(|phase| phase.name == "final-reads").map(|phase| phase.from);
+    let final_reads_start = case.phases.iter().find(|phase| phase.name == "final-reads").map(|phase| phase.from);
     let final_reads: Vec<&Operation> = case
         .history
         .operations
         .iter()
         .filter(|operation| operation.f == Function::Read && operation.outcome == Outcome::Ok)
-        .filter(|operation| final_from.is_some_and(|from| operation.invoked >= from))
+        .filter(|operation| final_reads_start.is_some_and(|from| operation.invoked >= from))
         .collect();
     verdict.count("final_reads", final_reads.len() as u64);
-    let mut final_reads_of: BTreeMap<&str, Vec<&Operation>> = BTreeMap::new();
+    let mut final_reads_by_key: BTreeMap<&str, Vec<&Operation>> = BTreeMap::new();
     for read in &final_reads {
-        final_reads_of.entry(&read.key).or_default().push(read);
+        final_reads_by_key.entry(&read.key).or_default().push(read);
     }
     match &case.final_state {
         Some(state) if !state.unreachable.is_empty() => {
@@ -95,31 +98,31 @@ fn check(case: &Case, options: &CheckOptions) -> Verdict {
 
     let histories = by_key(&case.history);
     let (mut checked, mut lost_writes, mut superseded, mut ambiguity) = (0_u64, 0, 0, None);
-    let mut first_loss: Option<(Lost, Observation)> = None;
+    let mut first_loss: Option<(LostChange, Observation)> = None;
     for key in &final_keys(case, &histories) {
         let Some(history) = key.history else { continue };
         if let Some(message) = history.duplicate_message() {
             ambiguity.get_or_insert(message);
             continue;
         }
-        let observations = observations(case, key, final_reads_of.get(key.key).map_or(&[], Vec::as_slice));
+        let observations = collect_observations(case, key, final_reads_by_key.get(key.key).map_or(&[], Vec::as_slice));
         checked += u64::from(!observations.is_empty());
-        let (mut lost_here, mut kinds_here) = (0, Vec::new());
+        let (mut lost_on_key, mut kinds_on_key) = (0, Vec::new());
         for (at, observation) in observations.into_iter().enumerate() {
-            let survival = survival(history, &observation.held, options.real_time_writes);
-            if survival.lost.len() as u64 > lost_here {
-                lost_here = survival.lost.len() as u64;
-                kinds_here = survival.lost.iter().map(|lost| lost.kind).collect();
+            let report = find_lost_changes(history, &observation.values, options.real_time_writes);
+            if report.lost.len() as u64 > lost_on_key {
+                lost_on_key = report.lost.len() as u64;
+                kinds_on_key = report.lost.iter().map(|lost| lost.kind).collect();
             }
             if at == 0 {
-                superseded += survival.superseded;
+                superseded += report.superseded;
             }
-            if let (None, Some(lost)) = (&first_loss, survival.lost.into_iter().next()) {
+            if let (None, Some(lost)) = (&first_loss, report.lost.into_iter().next()) {
                 first_loss = Some((lost, observation));
             }
         }
-        lost_writes += lost_here;
-        kinds_here.into_iter().for_each(|kind| verdict.found(kind, 1));
+        lost_writes += lost_on_key;
+        kinds_on_key.into_iter().for_each(|kind| verdict.found(kind, 1));
     }
     verdict.count("keys_judged", checked);
     verdict.count("lost", lost_writes);
@@ -152,31 +155,32 @@ fn check(case: &Case, options: &CheckOptions) -> Verdict {
     verdict.because(Judgement::Holds, message)
 }
 
-fn observations(case: &Case, key: &FinalKey<'_>, final_reads: &[&Operation]) -> Vec<Observation> {
+/// Returns the observations of a key's final values. Each is checked separately.
+fn collect_observations(case: &Case, key: &FinalKey<'_>, final_reads: &[&Operation]) -> Vec<Observation> {
     let reads = final_reads.iter();
     let mut observations = Vec::new();
     let Some(state) = &case.final_state else {
-        let mut held: Vec<Option<u64>> = reads.map(|read| read.value).collect();
-        held.sort_unstable();
-        held.dedup();
-        if !held.is_empty() {
-            let description: Vec<String> = held.iter().map(|held| format_value(*held)).collect();
+        let mut values: Vec<Option<u64>> = reads.map(|read| read.value).collect();
+        values.sort_unstable();
+        values.dedup();
+        if !values.is_empty() {
+            let description: Vec<String> = values.iter().map(|values| format_value(*values)).collect();
             let description = format!("the final reads returned {}", listed(&description));
-            observations.push(Observation { held, description, operation: None });
+            observations.push(Observation { values, description, operation: None });
         }
         return observations;
     };
-    let mut held: Vec<Option<u64>> = key.entries.iter().map(|entry| entry.value).collect();
-    if (held.len() as u64) < state.replication {
+    let mut values: Vec<Option<u64>> = key.entries.iter().map(|entry| entry.value).collect();
+    if (values.len() as u64) < state.replication {
         // A replica has no entry: it never had the key, or its tombstone was garbage-collected.
-        held.push(None);
+        values.push(None);
     }
-    held.sort_unstable();
-    held.dedup();
-    observations.push(Observation { held, description: key.holders(), operation: None });
+    values.sort_unstable();
+    values.dedup();
+    observations.push(Observation { values, description: key.describe_holders(), operation: None });
     if state.converged_after.is_some() {
         observations.extend(reads.map(|read| Observation {
-            held: vec![read.value],
+            values: vec![read.value],
             description: format!(
                 "a final read by {} returned {} ({})",
                 read.process,

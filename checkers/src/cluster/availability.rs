@@ -30,26 +30,29 @@ pub(crate) const CHECKER: Checker = Checker {
 /// The phases in which no fault is active.
 const FAULT_FREE_PHASES: [&str; 3] = ["warmup", "healed", "final-reads"];
 
+/// Computes the statistics, records them as evidence, and compares them with the limits.
 fn check(case: &Case, options: &CheckOptions) -> Verdict {
     let bounds = &options.availability;
     let mut verdict = Verdict::new(CHECKER.name);
-    let operations = &operations_of(case);
+    let operations = &collect_operations(case);
     let mut total = Stats::default();
     let mut by_phase: BTreeMap<&str, Stats> = BTreeMap::new();
-    let mut others: BTreeMap<(&str, &str), Stats> = BTreeMap::new();
+    let mut by_node_or_function: BTreeMap<(&str, &str), Stats> = BTreeMap::new();
     for operation in operations {
         total.add(operation);
         if let Some(phase) = phase_of(&case.phases, operation.invoked) {
             by_phase.entry(&phase.name).or_default().add(operation);
         }
         if let Some(node) = operation.node {
-            others.entry(("node", node)).or_default().add(operation);
+            by_node_or_function.entry(("node", node)).or_default().add(operation);
         }
-        others.entry(("function", operation.f)).or_default().add(operation);
+        by_node_or_function.entry(("function", operation.f)).or_default().add(operation);
     }
-    total.write(&mut verdict, "all");
-    by_phase.iter_mut().for_each(|(phase, share)| share.write(&mut verdict, &format!("phase.{phase}")));
-    others.iter_mut().for_each(|((dimension, name), share)| share.write(&mut verdict, &format!("{dimension}.{name}")));
+    total.record_evidence(&mut verdict, "all");
+    by_phase.iter_mut().for_each(|(phase, share)| share.record_evidence(&mut verdict, &format!("phase.{phase}")));
+    by_node_or_function
+        .iter_mut()
+        .for_each(|((dimension, name), share)| share.record_evidence(&mut verdict, &format!("{dimension}.{name}")));
     let outage = longest_outage(case, operations);
     if let Some((_, length)) = outage {
         verdict.measure("longest_outage_ms", length as f64 / 1e6);
@@ -72,7 +75,7 @@ fn check(case: &Case, options: &CheckOptions) -> Verdict {
         } else {
             bounds.success_share_faults_min
         };
-        if let (Some(minimum), true) = (minimum, share.begun() >= bounds.operations_min) {
+        if let (Some(minimum), true) = (minimum, share.total_count() >= bounds.operations_min) {
             checked += 1;
             if share.share() < minimum {
                 violations
@@ -84,7 +87,7 @@ fn check(case: &Case, options: &CheckOptions) -> Verdict {
     if let Some((from, length)) = outage {
         let text = format!("{} ms, starting at {}", length / 1_000_000, text::format_seconds(from));
         summary.push(format!("The longest outage (time without a successful operation) lasted {text}."));
-        if let (Some(maximum), true) = (bounds.outage_ms_max, total.begun() >= bounds.operations_min) {
+        if let (Some(maximum), true) = (bounds.outage_ms_max, total.total_count() >= bounds.operations_min) {
             checked += 1;
             if length > maximum.saturating_mul(1_000_000) {
                 violations.push(format!("The longest outage exceeds the limit of {maximum} ms."));
@@ -109,6 +112,7 @@ fn check(case: &Case, options: &CheckOptions) -> Verdict {
 
 /// An operation on any data type. Times are in nanoseconds.
 struct Operation<'c> {
+    /// The operation's name, such as `read`.
     f: &'c str,
     node: Option<&'c str>,
     invoked: u64,
@@ -118,7 +122,8 @@ struct Operation<'c> {
     outcome: Outcome,
 }
 
-fn operations_of(case: &Case) -> Vec<Operation<'_>> {
+/// Returns the register operations of the case, or its recorded operations if it has none.
+fn collect_operations(case: &Case) -> Vec<Operation<'_>> {
     let registers = case.history.operations.iter().map(|op| Operation {
         f: op.f.as_str(),
         node: op.node.as_deref(),
@@ -192,12 +197,12 @@ impl Stats {
         self.latencies.extend(operation.acknowledged.map(|end| end - operation.invoked));
     }
 
-    fn begun(&self) -> u64 {
+    fn total_count(&self) -> u64 {
         self.ok + self.fail + self.info
     }
 
     fn share(&self) -> f64 {
-        self.ok as f64 / self.begun() as f64
+        self.ok as f64 / self.total_count() as f64
     }
 
     /// Returns a percentile by the nearest-rank method. The latencies must be sorted.
@@ -207,8 +212,12 @@ impl Stats {
     }
 
     fn describe(&self) -> String {
-        let successes =
-            format!("{} of {} succeeded ({})", self.ok, counted(self.begun(), "operation"), percent(self.share()));
+        let successes = format!(
+            "{} of {} succeeded ({})",
+            self.ok,
+            counted(self.total_count(), "operation"),
+            percent(self.share())
+        );
         match (self.percentile_ms(50), self.percentile_ms(99)) {
             (Some(p50), Some(p99)) => format!("{successes}, latency p50 {p50:.1} ms, p99 {p99:.1} ms"),
             _ => successes,
@@ -216,12 +225,12 @@ impl Stats {
     }
 
     /// Sorts the latencies and records the statistics as evidence.
-    fn write(&mut self, verdict: &mut Verdict, name: &str) {
+    fn record_evidence(&mut self, verdict: &mut Verdict, name: &str) {
         self.latencies.sort_unstable();
         verdict.count(format!("{name}.ok"), self.ok);
         verdict.count(format!("{name}.fail"), self.fail);
         verdict.count(format!("{name}.info"), self.info);
-        if self.begun() > 0 {
+        if self.total_count() > 0 {
             verdict.measure(format!("{name}.success_share"), self.share());
         }
         for percent in [50, 99] {

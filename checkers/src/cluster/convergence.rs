@@ -7,7 +7,7 @@
 //! requires. Replicas that differ violate liveness. A wrong value violates safety and takes
 //! precedence.
 
-use super::final_state::{FinalKey, final_keys, survival};
+use super::final_state::{FinalKey, final_keys, find_lost_changes};
 use crate::checker::case::{Case, FinalState};
 use crate::checker::{Checker, Domain, TimeOrder};
 use crate::history::by_key::{Origin, by_key};
@@ -28,8 +28,9 @@ pub(crate) const CHECKER: Checker = Checker {
 };
 
 /// The maximum number of keys that an explanation lists. The rest are counted.
-const NAMED_MAX: usize = 5;
+const LISTED_KEYS_MAX: usize = 5;
 
+/// Checks the stored values of every key, and then whether the replicas converged in time.
 fn check(case: &Case, options: &CheckOptions) -> Verdict {
     let mut verdict = Verdict::new(CHECKER.name);
     let Some(state) = &case.final_state else {
@@ -48,21 +49,21 @@ fn check(case: &Case, options: &CheckOptions) -> Verdict {
         if let Some(pair) = key.entries.windows(2).find(|pair| pair[0].node == pair[1].node) {
             duplicate_entry.get_or_insert_with(|| format!("{} is listed twice for key {}.", pair[0].node, key.key));
         }
-        let equal = is_equal(key, state, options);
+        let equal = replicas_agree(key, state, options);
         if !equal {
             differing.push(key);
         }
-        if let Some((kind, sentences)) = impossible_value(key) {
-            wrong.push((kind, sentences, Vec::new()));
+        if let Some((kind, explanation)) = find_impossible_value(key) {
+            wrong.push((kind, explanation, Vec::new()));
         } else if let (true, true, Some(history)) =
             (equal, all_reachable, key.history.filter(|key| key.duplicate.is_none()))
         {
-            let held = key.entries.first().and_then(|entry| entry.value);
-            let survival = survival(history, &[held], options.real_time_writes);
-            if let Some(lost) = survival.lost.first() {
-                let mut sentences = lost.explain_stored(&key.holders());
-                sentences.push(format!("The replicas of {} therefore converged on an overwritten value.", key.key));
-                wrong.push((lost.kind, sentences, lost.operations.clone()));
+            let stored_value = key.entries.first().and_then(|entry| entry.value);
+            let report = find_lost_changes(history, &[stored_value], options.real_time_writes);
+            if let Some(lost) = report.lost.first() {
+                let mut explanation = lost.explain_stored(&key.describe_holders());
+                explanation.push(format!("The replicas of {} therefore converged on an overwritten value.", key.key));
+                wrong.push((lost.kind, explanation, lost.operations.clone()));
             }
         }
     }
@@ -76,10 +77,10 @@ fn check(case: &Case, options: &CheckOptions) -> Verdict {
     }
     let violations = (wrong.len() + differing.len()) as u64;
     wrong.iter().for_each(|(kind, ..)| verdict.found(kind, 1));
-    if let Some((_, sentences, operations)) = wrong.into_iter().next() {
+    if let Some((_, explanation, operations)) = wrong.into_iter().next() {
         verdict.violations = violations;
         verdict.judgement = Judgement::Violated;
-        verdict.explanation = sentences;
+        verdict.explanation = explanation;
         operations.into_iter().for_each(|operation| verdict.involve(operation));
         return verdict;
     }
@@ -90,8 +91,11 @@ fn check(case: &Case, options: &CheckOptions) -> Verdict {
     if let Some(message) = duplicate_entry {
         return verdict.unknown(Reason::Malformed, format!("The recorded final state is invalid: {message}"));
     }
-    let differ = differing.iter().take(NAMED_MAX).map(|key| format!("Key {}: {}.", key.key, describe(key, state)));
-    let more = differing.len().saturating_sub(NAMED_MAX) as u64;
+    let differ = differing
+        .iter()
+        .take(LISTED_KEYS_MAX)
+        .map(|key| format!("Key {}: {}.", key.key, describe_replicas(key, state)));
+    let more = differing.len().saturating_sub(LISTED_KEYS_MAX) as u64;
     let more = (more > 0).then(|| format!("The replicas also differ on {}.", counted(more, "more key")));
     match state.converged_after {
         None => {
@@ -138,7 +142,9 @@ fn check(case: &Case, options: &CheckOptions) -> Verdict {
     }
 }
 
-fn is_equal(key: &FinalKey<'_>, state: &FinalState, options: &CheckOptions) -> bool {
+/// Whether the key has the required number of replicas and all have the same value. If tombstones
+/// are garbage-collected, a deleted key may have fewer replicas.
+fn replicas_agree(key: &FinalKey<'_>, state: &FinalState, options: &CheckOptions) -> bool {
     let Some(first) = key.entries.first() else { return true };
     let same = key.entries.iter().all(|entry| entry.value == first.value);
     let enough = key.entries.len() as u64 == state.replication;
@@ -147,8 +153,9 @@ fn is_equal(key: &FinalKey<'_>, state: &FinalState, options: &CheckOptions) -> b
     same && (enough || collected)
 }
 
-fn describe(key: &FinalKey<'_>, state: &FinalState) -> String {
-    let holders = key.holders();
+/// Describes the values of a key's replicas, and their number if it is wrong.
+fn describe_replicas(key: &FinalKey<'_>, state: &FinalState) -> String {
+    let holders = key.describe_holders();
     if key.entries.len() as u64 == state.replication {
         return holders;
     }
@@ -157,20 +164,23 @@ fn describe(key: &FinalKey<'_>, state: &FinalState) -> String {
 
 /// Finds a stored value that no successful write can explain. Returns the kind of violation and its
 /// explanation.
-fn impossible_value(key: &FinalKey<'_>) -> Option<(&'static str, Vec<String>)> {
+fn find_impossible_value(key: &FinalKey<'_>) -> Option<(&'static str, Vec<String>)> {
     key.entries.iter().filter(|entry| entry.content.is_none()).find_map(|entry| {
-        let held = entry.value?;
-        let claim = format!("Key {}: {} holds {held} in the final state.", key.key, entry.node);
-        let (kind, reason) = match key.history.map_or(Origin::Unwritten, |history| history.origin(held, u64::MAX)) {
-            Origin::Written(_) | Origin::LaterWrite(_) => return None,
-            Origin::FailedWrite(write) => {
-                let write = key.history?.operation(write);
-                let failed =
-                    format!("The only write of {held}, by {} ({}), definitely failed.", write.process, write.index);
-                ("failed-write-kept", failed)
-            }
-            Origin::Unwritten => ("unwritten-value", format!("No client wrote {held} to {}.", key.key)),
-        };
+        let stored_value = entry.value?;
+        let claim = format!("Key {}: {} holds {stored_value} in the final state.", key.key, entry.node);
+        let (kind, reason) =
+            match key.history.map_or(Origin::Unwritten, |history| history.origin(stored_value, u64::MAX)) {
+                Origin::Written(_) | Origin::LaterWrite(_) => return None,
+                Origin::FailedWrite(write) => {
+                    let write = key.history?.operation(write);
+                    let failed = format!(
+                        "The only write of {stored_value}, by {} ({}), definitely failed.",
+                        write.process, write.index
+                    );
+                    ("failed-write-kept", failed)
+                }
+                Origin::Unwritten => ("unwritten-value", format!("No client wrote {stored_value} to {}.", key.key)),
+            };
         Some((kind, vec![claim, reason]))
     })
 }

@@ -2,9 +2,12 @@
 //! not only when they are full (Gonçalves et al., *DottedDB*, 2017). After the workload stops and
 //! the replicas converge, the logs must be almost empty.
 //!
+//! A *dot* identifies one write by its node and a counter. A node's *dot log* maps dots to keys, so
+//! that the node can tell which keys another replica is missing.
+//!
 //! A log is a violation if it exceeds its limit, or if it still holds more than one in
-//! [`RETAINED_DIVISOR`] of the dots that its process created or received. Dots of earlier processes
-//! are not counted. If there are no dots, the verdict is unknown.
+//! [`RETAINED_DIVISOR`] of the dots that the node's current process created or received. Dots from
+//! before the last restart are not counted. If there are no dots, the verdict is unknown.
 
 use crate::checker::case::Case;
 use crate::checker::{Checker, Domain, TimeOrder};
@@ -32,11 +35,11 @@ const ALWAYS_ALLOWED: u64 = 20;
 fn check(case: &Case, _options: &CheckOptions) -> Verdict {
     let mut verdict = Verdict::new(CHECKER.name);
     let nodes = case.final_state.iter().flat_map(|state| &state.nodes);
-    let (mut seen, mut left, mut dropped) = (0_u64, 0, 0);
+    let (mut seen, mut remaining, mut dropped) = (0_u64, 0, 0);
     for node in nodes {
         let Some(log) = &node.dot_log else { continue };
         seen += log.seen;
-        left += log.dots;
+        remaining += log.dots;
         dropped += log.dropped;
         let problem = if log.dots > log.limit {
             format!("which exceeds the limit of {}", log.limit)
@@ -50,7 +53,7 @@ fn check(case: &Case, _options: &CheckOptions) -> Verdict {
         verdict.explanation.push(format!("{} has {dots} in its dot log at the end of the run, {problem}.", node.node));
     }
     verdict.count("dots_seen", seen);
-    verdict.count("dots_left", left);
+    verdict.count("dots_left", remaining);
     verdict.count("dots_dropped", dropped);
     if verdict.violations > 0 {
         verdict.found("log-too-long", verdict.violations);
@@ -61,6 +64,7 @@ fn check(case: &Case, _options: &CheckOptions) -> Verdict {
         return verdict.unknown(Reason::TooLittle, "No node reported any dots, so there is nothing to check.");
     }
     let at_limit = if dropped > 0 { format!("; {dropped} were dropped because a log was full") } else { String::new() };
-    let message = format!("The nodes saw {seen} dots, and their dot logs hold {left} at the end of the run{at_limit}.");
+    let message =
+        format!("The nodes saw {seen} dots, and their dot logs hold {remaining} at the end of the run{at_limit}.");
     verdict.because(Judgement::Holds, message)
 }

@@ -47,6 +47,7 @@ const COSTS: [Cost; 6] = [
     ("left", "leftover table entries", |g| g.left, |b| b.left_percent),
 ];
 
+/// Sums each counter over all nodes and compares it with its limit.
 fn check(case: &Case, options: &CheckOptions) -> Verdict {
     let mut verdict = Verdict::new(CHECKER.name);
     let nodes = || case.final_state.iter().flat_map(|state| &state.nodes);
@@ -72,22 +73,22 @@ fn check(case: &Case, options: &CheckOptions) -> Verdict {
             continue;
         }
         let share = count as f64 * 100.0 / delivered as f64;
-        let sentence = format!("{count} {description}, {share:.1} per 100 deliveries");
+        let cost_text = format!("{count} {description}, {share:.1} per 100 deliveries");
         if share > f64::from(percent) {
             verdict.violations += 1;
             verdict.found(&format!("too-many-{name}"), 1);
-            verdict.explanation.push(format!("The nodes reported {sentence}; the campaign's limit is {percent}."));
+            verdict.explanation.push(format!("The nodes reported {cost_text}; the campaign's limit is {percent}."));
         } else {
-            within_limits.push(format!("{sentence} (limit {percent})"));
+            within_limits.push(format!("{cost_text} (limit {percent})"));
         }
     }
     if verdict.violations > 0 {
         verdict.judgement = Judgement::Violated;
         return verdict;
     }
-    let silent: Vec<&str> = nodes().filter(|node| node.gossip.is_none()).map(|node| node.node.as_str()).collect();
-    if counters.is_empty() || !silent.is_empty() {
-        let missing = if silent.is_empty() { "any node".to_owned() } else { text::listed(&silent) };
+    let unreported: Vec<&str> = nodes().filter(|node| node.gossip.is_none()).map(|node| node.node.as_str()).collect();
+    if counters.is_empty() || !unreported.is_empty() {
+        let missing = if unreported.is_empty() { "any node".to_owned() } else { text::listed(&unreported) };
         return verdict.unknown(Reason::NotObserved, format!("No gossip counters were collected from {missing}."));
     }
     if delivered < DELIVERED_MIN {

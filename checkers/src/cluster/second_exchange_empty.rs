@@ -36,6 +36,7 @@ fn check(case: &Case, _options: &CheckOptions) -> Verdict {
         };
         peers += second.peers;
         ranges += second.ranges_compared;
+        // `left_out` counts the neighbors that the exchange skipped.
         if second.left_out > 0 {
             incomplete.push(node.node.as_str());
         }

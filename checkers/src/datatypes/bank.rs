@@ -104,7 +104,7 @@ fn applies(workload: &Workload<'_>) -> bool {
 }
 
 fn check(case: &Case, options: &CheckOptions) -> Verdict {
-    per_key::check_each_key(CHECKER.name, case, |operations, verdict| check_one(operations, verdict, &options.data))
+    per_key::check_each_key(CHECKER.name, case, |operations, verdict| check_key(operations, verdict, &options.data))
 }
 
 const KINDS: [&str; 4] = ["unexpected-account", "missing-balance", "wrong-total", "negative-balance"];
@@ -156,7 +156,7 @@ pub(crate) fn are_named_balances(value: &Datum) -> bool {
     value.entries().is_some_and(|entries| !entries.is_empty() && entries.iter().all(is_balance))
 }
 
-fn check_one(operations: &[RecordedOperation<'_>], mut verdict: Verdict, options: &DataOptions) -> Verdict {
+fn check_key(operations: &[RecordedOperation<'_>], mut verdict: Verdict, options: &DataOptions) -> Verdict {
     let ok_reads = operations.iter().filter(|operation| is_read(operation.f()) && operation.is_ok());
     let mut reads: Vec<(&RecordedOperation<'_>, Balances<'_>)> = Vec::new();
     for read in ok_reads.filter(|read| !read.value().is_nil()) {

@@ -21,10 +21,10 @@ pub(crate) const CHECKER: Checker = Checker {
 };
 
 fn check(case: &Case, _options: &CheckOptions) -> Verdict {
-    per_key::check_each_key(CHECKER.name, case, check_one)
+    per_key::check_each_key(CHECKER.name, case, check_key)
 }
 
-fn check_one(operations: &[RecordedOperation<'_>], mut verdict: Verdict) -> Verdict {
+fn check_key(operations: &[RecordedOperation<'_>], mut verdict: Verdict) -> Verdict {
     let answered: Vec<_> = operations.iter().filter(|operation| operation.f() == "echo" && operation.is_ok()).collect();
     let mismatched: Vec<_> = answered.iter().filter(|echo| echo.value() != echo.argument()).collect();
     verdict.count("acknowledged", answered.len() as u64);

@@ -31,10 +31,10 @@ pub(crate) static OPERATIONS: Vocabulary =
     Vocabulary::of(&[Signature { matches: |op| op.f() == "generate", argument: Shape::Nothing, result: Shape::Value }]);
 
 fn check(case: &Case, _options: &CheckOptions) -> Verdict {
-    per_key::check_each_key(CHECKER.name, case, check_one)
+    per_key::check_each_key(CHECKER.name, case, check_key)
 }
 
-fn check_one(operations: &[RecordedOperation<'_>], mut verdict: Verdict) -> Verdict {
+fn check_key(operations: &[RecordedOperation<'_>], mut verdict: Verdict) -> Verdict {
     let generates = || operations.iter().filter(|operation| operation.f() == "generate");
     let mut first: BTreeMap<&Datum, &RecordedOperation<'_>> = BTreeMap::new();
     let mut again: BTreeMap<&Datum, Vec<&RecordedOperation<'_>>> = BTreeMap::new();

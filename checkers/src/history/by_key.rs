@@ -45,17 +45,17 @@ pub(crate) fn by_key(history: &History) -> Vec<KeyHistory<'_>> {
     let operations = history.operations.as_slice();
     assert!(u32::try_from(operations.len()).is_ok(), "a history of 2^32 operations or more is not supported");
     let mut keys: Vec<KeyHistory<'_>> = Vec::new();
-    let mut places: BTreeMap<&str, usize> = BTreeMap::new();
+    let mut key_indices: BTreeMap<&str, usize> = BTreeMap::new();
     // A small cache indexed by key hash. With few keys, it avoids nearly every map lookup.
     let mut recent = [usize::MAX; 256];
     let register_operations = operations.iter().enumerate().filter(|(_, operation)| operation.f.is_of_register());
     for (position, operation) in register_operations {
         let name = operation.key.as_str();
         let hash = name.bytes().fold(0_u8, |hash, byte| hash.wrapping_mul(31).wrapping_add(byte));
-        let place = &mut recent[usize::from(hash)];
-        if keys.get(*place).is_none_or(|key| key.key != name) {
-            *place = *places.entry(name).or_insert(keys.len());
-            if *place == keys.len() {
+        let key_index = &mut recent[usize::from(hash)];
+        if keys.get(*key_index).is_none_or(|key| key.key != name) {
+            *key_index = *key_indices.entry(name).or_insert(keys.len());
+            if *key_index == keys.len() {
                 keys.push(KeyHistory {
                     key: name,
                     operations,
@@ -67,7 +67,7 @@ pub(crate) fn by_key(history: &History) -> Vec<KeyHistory<'_>> {
                 });
             }
         }
-        let key = &mut keys[*place];
+        let key = &mut keys[*key_index];
         match (operation.f, operation.outcome) {
             (Function::Write, Outcome::Fail) => &mut key.failed_writes,
             (Function::Write, _) => &mut key.writes,
@@ -143,19 +143,19 @@ impl<'h> KeyHistory<'h> {
     /// For each entry of [`KeyHistory::writes`], returns the time by which the write definitely
     /// took effect and the operation that proves it: the write itself or a read of its value. The
     /// time is in nanoseconds, or `u64::MAX` if it is unknown.
-    pub(crate) fn settled_writes(&self) -> Vec<(u64, u32)> {
+    pub(crate) fn write_visibility_times(&self) -> Vec<(u64, u32)> {
         let acknowledged = |write: &u32| (self.operation(*write).acknowledged().unwrap_or(u64::MAX), *write);
-        let mut settled: Vec<(u64, u32)> = self.writes.iter().map(acknowledged).collect();
+        let mut visibility: Vec<(u64, u32)> = self.writes.iter().map(acknowledged).collect();
         for read in &self.reads {
             let operation = self.operation(*read);
             let seen = operation.completed.expect("reads that are ok are complete");
             if let Some(value) = operation.value
                 && let Origin::Written(at) = self.origin_for(operation, value)
-                && seen < settled[at as usize].0
+                && seen < visibility[at as usize].0
             {
-                settled[at as usize] = (seen, *read);
+                visibility[at as usize] = (seen, *read);
             }
         }
-        settled
+        visibility
     }
 }

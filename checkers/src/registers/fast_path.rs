@@ -1,8 +1,9 @@
 //! A fast path to `holds`: a linearizable register also satisfies every weaker model.
 //!
-//! Zones ([`crate::registers::zones`]) prove linearizability without building a version graph. This
-//! applies to compact histories with unique values and without ambiguous or impossible reads. If
-//! the proof fails, the full check decides and explains.
+//! The zone test ([`crate::registers::zones`]) proves linearizability by comparing the time
+//! intervals in which each written value was in use, without building a version graph. It applies
+//! to compact histories with unique values and without ambiguous or impossible reads. If the proof
+//! fails, the full check decides and explains.
 
 use super::reads_from::{Graph, INITIAL, Node, UNKNOWN};
 use super::zones::zones_by_key;
@@ -39,7 +40,7 @@ pub(crate) fn holds(verdict: Verdict, guarantee: Guarantee, registers: &Register
 /// A linearization is a valid view for every session, so all session models then hold, regardless
 /// of the number of sessions.
 pub(crate) fn has_one_order(graph: &Graph<'_>) -> bool {
-    if graph.registers.clock == Clock::Nothing || graph.doubled.is_some() || !graph.impossible.is_empty() {
+    if graph.registers.clock == Clock::Nothing || graph.duplicate_writes.is_some() || !graph.impossible.is_empty() {
         return false;
     }
     // Tied times count as ordered here, because they are within a session. That is stricter than
@@ -76,12 +77,12 @@ pub(crate) fn holding_verdict(mut verdict: Verdict, counts: &Counts) -> Verdict 
         verdict.count(name, 0);
     }
     verdict.count("reads_of_some_delete", 0);
-    let sentence = format!(
+    let message = format!(
         "Checked {} of {}: {possibly_stale} could have been stale (0 during or shortly after a fault), and none was.",
         counted(reads, "read"),
         counted(keys, "key"),
     );
-    verdict.because(Judgement::Holds, sentence)
+    verdict.because(Judgement::Holds, message)
 }
 
 /// Counts the reads that could have been stale. Such a read follows an operation that saw or wrote
@@ -100,7 +101,7 @@ fn possibly_stale(graph: &Graph<'_>, guarantee: Guarantee) -> u64 {
         let op = graph.op(at as u32);
         *first = (*first).min(if op.outcome == Outcome::Ok { op.completed } else { OPEN });
     }
-    let newer = |at: usize| {
+    let is_newer_version = |at: usize| {
         let node = graph.nodes[at];
         let is_version = node.version != INITIAL && node.version != UNKNOWN;
         is_version && graph.op(node.version).invoked > first_acknowledged[node.key as usize]
@@ -112,7 +113,7 @@ fn possibly_stale(graph: &Graph<'_>, guarantee: Guarantee) -> u64 {
     let hash = |session_key: (u32, u32)| hash_pair(u64::from(session_key.0), u64::from(session_key.1));
     if guarantee.real_time {
         for (at, node) in graph.nodes.iter().enumerate() {
-            if binds(node.is_read) && newer(at) {
+            if binds(node.is_read) && is_newer_version(at) {
                 let newer_seen_at = &mut newer_seen_at[node.key as usize];
                 *newer_seen_at = (*newer_seen_at).min(graph.op(at as u32).completed);
             }
@@ -125,7 +126,7 @@ fn possibly_stale(graph: &Graph<'_>, guarantee: Guarantee) -> u64 {
             let in_session = || table.find(hash(session_key), |entry| seen[entry as usize] == session_key).is_some();
             count += u64::from(graph.op(at as u32).invoked > newer_seen_at[node.key as usize] || in_session());
         }
-        if binds(node.is_read) && newer(at) && graph.op(at as u32).completed != OPEN {
+        if binds(node.is_read) && is_newer_version(at) && graph.op(at as u32).completed != OPEN {
             let new = seen.len() as u32;
             let entry = table.find_or_insert(
                 hash(session_key),

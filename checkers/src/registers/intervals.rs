@@ -27,6 +27,7 @@ struct Changes<'h> {
     by_end: Vec<(u64, u32)>,
     /// For each prefix of `by_end`, the latest invocation time and its change.
     latest: Vec<(u64, u32)>,
+    /// The invocation times of the changes, sorted.
     by_begin: Vec<u64>,
     /// The value and invocation time of each change, sorted. The last two fields are the latest
     /// completion among that value's changes so far, and the index of that change.
@@ -68,6 +69,7 @@ impl<'h> Changes<'h> {
         completed_count.checked_sub(1).map(|last| &self.ops[self.latest[last].1 as usize])
     }
 
+    /// Whether any write or delete is concurrent with the read.
     fn overlaps(&self, read: &RegisterOp) -> bool {
         let begun = self.by_begin.partition_point(|begin| *begin <= read.completed);
         let completed_count = self.by_end.partition_point(|(end, _)| *end < read.invoked);
@@ -85,7 +87,7 @@ impl<'h> Changes<'h> {
         // A write that starts as the read completes is concurrent with it, unless it is a later
         // operation of the same session.
         let tied = self.by_value_and_start
-            [self.by_value_and_start.partition_point(|place| *place < (value, read.completed, 0))..]
+            [self.by_value_and_start.partition_point(|entry| *entry < (value, read.completed, 0))..]
             .iter()
             .take_while(|(written_value, begin, _)| (*written_value, *begin) == (value, read.completed))
             .map(|(_, _, at)| &self.ops[*at as usize])
@@ -181,14 +183,16 @@ pub(crate) fn check_intervals(
         };
         return verdict.unknown(Reason::NothingToJudge, reason);
     }
-    let sentence = format!(
+    let message = format!(
         "Checked {} of {}: {possibly_stale} could have been stale, and none was.",
         counted(checked, "read"),
         counted(registers.keys.len() as u64, "key"),
     );
-    verdict.because(Judgement::Holds, sentence)
+    verdict.because(Judgement::Holds, message)
 }
 
+/// Explains an invalid read. `returned` is the write of the value that it returned, and `missed`
+/// is the later write that it should have seen.
 fn explain(
     verdict: &mut Verdict,
     registers: &Registers,

@@ -30,8 +30,11 @@ pub(crate) struct Node {
 /// A read that is invalid regardless of order. The fields are indices in [`Registers::ops`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Impossible {
+    /// No client wrote the value.
     ThinAir { read: u32 },
+    /// The write of the value definitely failed.
     FailedWrite { read: u32, write: u32 },
+    /// The write of the value began after the read.
     LaterWrite { read: u32, write: u32 },
 }
 
@@ -52,7 +55,7 @@ pub(crate) struct Graph<'h> {
     pub(crate) impossible: Vec<Impossible>,
     /// The indices of two writes of the same value to the same key, which make reads-from
     /// ambiguous.
-    pub(crate) doubled: Option<(u32, u32)>,
+    pub(crate) duplicate_writes: Option<(u32, u32)>,
     /// The number of `null` reads that are not checked.
     pub(crate) unknown_reads: u64,
     pub(crate) reads: u64,
@@ -61,7 +64,7 @@ pub(crate) struct Graph<'h> {
 impl<'h> Graph<'h> {
     /// Explains why reads cannot be matched to writes, if some value was written twice to one key.
     pub(crate) fn duplicate_write_message(&self) -> Option<String> {
-        let (first, second) = self.doubled?;
+        let (first, second) = self.duplicate_writes?;
         let (first, second) = (&self.registers.ops[first as usize], &self.registers.ops[second as usize]);
         Some(format!(
             "Key {}: {} was written twice ({} and {}), so a read cannot be matched to its write. This model \
@@ -73,11 +76,18 @@ impl<'h> Graph<'h> {
         ))
     }
 
+    /// Creates a node for each operation, and links each read to the write of its value.
     pub(crate) fn new(registers: &'h Registers) -> Graph<'h> {
         let ops = &registers.ops;
-        let mut graph =
-            Graph { registers, nodes: Vec::new(), impossible: Vec::new(), doubled: None, unknown_reads: 0, reads: 0 };
-        let writes = Writes::new(registers, &mut graph.doubled);
+        let mut graph = Graph {
+            registers,
+            nodes: Vec::new(),
+            impossible: Vec::new(),
+            duplicate_writes: None,
+            unknown_reads: 0,
+            reads: 0,
+        };
+        let writes = Writes::new(registers, &mut graph.duplicate_writes);
         let mut deleted = vec![false; registers.keys.len()];
         for op in ops.iter().filter(|op| op.f == Function::Delete && op.is_change()) {
             deleted[op.key as usize] = true;
@@ -146,8 +156,8 @@ pub(crate) struct Writes<'h> {
 
 impl<'h> Writes<'h> {
     /// Indexes the writes, preferring a write that may have taken effect over one that failed.
-    /// Stores the first duplicate pair in `doubled`.
-    pub(crate) fn new(registers: &'h Registers, doubled: &mut Option<(u32, u32)>) -> Writes<'h> {
+    /// Stores the first duplicate pair in `duplicate_writes`.
+    pub(crate) fn new(registers: &'h Registers, duplicate_writes: &mut Option<(u32, u32)>) -> Writes<'h> {
         let ops = &registers.ops;
         let is_write = |op: &&RegisterOp| op.f == Function::Write;
         let mut table = Table::with_capacity(ops.iter().filter(is_write).count());
@@ -159,8 +169,8 @@ impl<'h> Writes<'h> {
                 let is_match = |other: u32| (ops[other as usize].key, ops[other as usize].value) == (op.key, op.value);
                 let hash_of = |other: u32| hash(&ops[other as usize]);
                 let existing = table.find_or_insert(hash(op), position as u32, is_match, hash_of);
-                if existing != position as u32 && !failed && doubled.is_none() {
-                    *doubled = Some((existing, position as u32));
+                if existing != position as u32 && !failed && duplicate_writes.is_none() {
+                    *duplicate_writes = Some((existing, position as u32));
                 }
             }
         }

@@ -20,8 +20,10 @@ const NEVER: i64 = i64::MAX / 4;
 /// The time bounds of one version.
 #[derive(Clone, Copy, Debug)]
 struct Zone {
+    /// The earliest completion time of the write or a read.
     first_end: i64,
-    written: i64,
+    /// The invocation time of the write.
+    write_begin: i64,
     /// The latest invocation time of a read.
     last_read: i64,
     /// Whether the version certainly exists, because it was read or acknowledged.
@@ -31,7 +33,7 @@ struct Zone {
 impl Zone {
     /// Returns the latest invocation time if reads start `delta` earlier.
     fn last_begin(&self, delta: i64) -> i64 {
-        self.written.max(self.last_read.saturating_sub(delta))
+        self.write_begin.max(self.last_read.saturating_sub(delta))
     }
 }
 
@@ -50,14 +52,19 @@ pub(crate) fn zones_by_key(registers: &Registers, nodes: &[Node], impossible: &[
     let mut zone_of = vec![NONE; nodes.len()];
     let mut by_key: Vec<Zones> = (0..registers.keys.len())
         .map(|_| Zones {
-            zones: vec![Zone { first_end: BEFORE_ALL, written: BEFORE_ALL, last_read: BEFORE_ALL, took_effect: true }],
+            zones: vec![Zone {
+                first_end: BEFORE_ALL,
+                write_begin: BEFORE_ALL,
+                last_read: BEFORE_ALL,
+                took_effect: true,
+            }],
         })
         .collect();
     for (at, node) in nodes.iter().enumerate().filter(|(_, node)| !node.is_read) {
         let zones = &mut by_key[node.key as usize].zones;
         zone_of[at] = zones.len() as u32;
         let (begin, end) = (time(op(node).invoked), time(op(node).completed));
-        zones.push(Zone { first_end: end, written: begin, last_read: BEFORE_ALL, took_effect: end != NEVER });
+        zones.push(Zone { first_end: end, write_begin: begin, last_read: BEFORE_ALL, took_effect: end != NEVER });
     }
     for node in nodes.iter().filter(|node| node.is_read && node.version != UNKNOWN) {
         let zones = &mut by_key[node.key as usize].zones;
@@ -77,16 +84,18 @@ pub(crate) fn zones_by_key(registers: &Registers, nodes: &[Node], impossible: &[
 impl Zones {
     /// Returns true if no two versions must precede each other when reads start `delta` earlier.
     pub(crate) fn is_atomic(&self, delta: u64) -> bool {
-        self.fits(i64::try_from(delta).unwrap_or(NEVER), 0)
+        self.has_no_conflict(i64::try_from(delta).unwrap_or(NEVER), 0)
     }
 
     /// Returns true if no two versions must precede each other, even when tied times count as
     /// ordered.
     pub(crate) fn is_strictly_atomic(&self) -> bool {
-        self.fits(0, 1)
+        self.has_no_conflict(0, 1)
     }
 
-    fn fits(&self, delta: i64, tie_margin: i64) -> bool {
+    /// Returns true if no two zones must precede each other when reads start `delta` earlier. A
+    /// `tie_margin` of 1 makes equal times count as ordered.
+    fn has_no_conflict(&self, delta: i64, tie_margin: i64) -> bool {
         // Track the two latest invocation times among the predecessors seen so far.
         let mut latest = (i64::MIN, usize::MAX);
         let mut second = i64::MIN;

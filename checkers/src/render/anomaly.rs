@@ -20,7 +20,8 @@ use crate::verdict::options::CheckOptions;
 
 /// The width of a character, in pixels.
 const CHAR_WIDTH: f64 = 8.0;
-const BOX: f64 = 40.0;
+/// The height of a transaction's box, in pixels.
+const BOX_HEIGHT: f64 = 40.0;
 /// The space between two boxes, which holds an arrow's label.
 const GAP: f64 = 56.0;
 /// The maximum number of characters in a line.
@@ -39,38 +40,38 @@ pub(crate) fn title(finding: &Finding) -> String {
 
 /// Renders the transactions of an anomaly and the edges between them.
 pub(crate) fn anomaly_panel(history: &TransactionHistory, finding: &Finding) -> Panel {
-    let short = |text: String| shortened(&text, CHARS_MAX);
-    let boxes: Vec<String> = finding.transactions.iter().map(|id| short(transaction_text(history, *id))).collect();
+    let truncate = |text: String| shortened(&text, CHARS_MAX);
+    let boxes: Vec<String> = finding.transactions.iter().map(|id| truncate(transaction_text(history, *id))).collect();
     let reasons: Vec<String> =
-        finding.edges.iter().map(|edge| short(format!("{}: {}", edge.label, edge.reason))).collect();
+        finding.edges.iter().map(|edge| truncate(format!("{}: {}", edge.label, edge.reason))).collect();
     let is_cycle = boxes.len() > 1 && reasons.len() == boxes.len();
     // The text below the boxes explains the closing edge, or the anomaly if it is not a cycle.
     let (below, gap) = match reasons.last().filter(|_| is_cycle) {
         Some(last) => (vec![last.clone()], GAP),
-        None => (finding.sentences.iter().skip(boxes.len()).cloned().map(short).collect(), GAP / 4.0),
+        None => (finding.sentences.iter().skip(boxes.len()).cloned().map(truncate).collect(), GAP / 4.0),
     };
     let width_of =
         |texts: &[String]| texts.iter().map(|text| text.chars().count()).max().unwrap_or(0) as f64 * CHAR_WIDTH;
     let between = &reasons[..reasons.len().saturating_sub(1)];
-    let inner = width_of(&boxes).max(width_of(between) + 3.0 * CHAR_WIDTH) + 2.0 * CHAR_WIDTH;
-    let top = |at: usize| MARGIN / 2.0 + at as f64 * (BOX + gap);
-    let (right, side, first) = (MARGIN + inner, MARGIN + inner + 48.0, top(0) + BOX / 2.0);
+    let box_width = width_of(&boxes).max(width_of(between) + 3.0 * CHAR_WIDTH) + 2.0 * CHAR_WIDTH;
+    let top = |at: usize| MARGIN / 2.0 + at as f64 * (BOX_HEIGHT + gap);
+    let (right, side, first) = (MARGIN + box_width, MARGIN + box_width + 48.0, top(0) + BOX_HEIGHT / 2.0);
     let end = top(boxes.len()) - gap + 2.0 * LINE;
     let body = html! {
         g font-family="monospace" {
             @for (at, label) in boxes.iter().enumerate() {
-                rect x=(MARGIN) y=(top(at)) width=(inner) height=(BOX) rx="5" fill="#f4f4f0" stroke="#444444" {}
-                text x=(MARGIN + CHAR_WIDTH) y=(top(at) + BOX / 2.0 + 5.0) { (label) }
+                rect x=(MARGIN) y=(top(at)) width=(box_width) height=(BOX_HEIGHT) rx="5" fill="#f4f4f0" stroke="#444444" {}
+                text x=(MARGIN + CHAR_WIDTH) y=(top(at) + BOX_HEIGHT / 2.0 + 5.0) { (label) }
             }
             @for (at, (edge, reason)) in finding.edges.iter().zip(&reasons).enumerate() {
                 @let color = color(edge.label);
                 @if at + 1 < boxes.len() {
-                    @let (x, from, to) = (MARGIN + 2.0 * CHAR_WIDTH, top(at) + BOX, top(at + 1));
+                    @let (x, from, to) = (MARGIN + 2.0 * CHAR_WIDTH, top(at) + BOX_HEIGHT, top(at + 1));
                     (arrow(format_args!("M{x} {from}"), (x, from), (x, to), color, None))
                     text x=(x + 2.0 * CHAR_WIDTH) y=(f64::midpoint(from, to) + 4.0) fill=(color) { (reason) }
                 } @else if is_cycle {
                     // The closing edge runs up the right side, with rounded corners.
-                    @let last = top(at) + BOX / 2.0;
+                    @let last = top(at) + BOX_HEIGHT / 2.0;
                     @let (turn, below, above) = (side - 10.0, last - 10.0, first + 10.0);
                     @let route = format!("M{right} {last}H{turn}Q{side} {last} {side} {below}V{above}Q{side} {first} {turn} {first}");
                     (arrow(route, (turn, first), (right, first), color, None))
@@ -95,7 +96,7 @@ fn color(label: &str) -> &'static str {
 }
 
 /// Returns the title and panel of the anomaly that violates a level, if there is one.
-pub(crate) fn broken_panel(case: &Case, level: Level, options: &CheckOptions) -> Option<(String, Panel)> {
+pub(crate) fn violation_panel(case: &Case, level: Level, options: &CheckOptions) -> Option<(String, Panel)> {
     let history = transactions(case).ok()?;
     let checker = LevelChecker::new(&history, &options.transactions);
     let broken_by = check_with_exemptions(&checker, level, options).verdict.broken_by?;

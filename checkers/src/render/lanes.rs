@@ -9,21 +9,22 @@ use hearsay_support::svg::{FAINT, INK, LETTER, MARGIN, Panel, SOFT, WRONG, px, s
 use maud::html;
 
 use super::faults::Bands;
-use super::operations::{Moment, OperationText, RenderedOperations, Span};
+use super::operations::{EventTime, OperationText, RenderedOperations, Span};
 use crate::checker::case::Case;
 use crate::history::event::{OpIndex, Outcome, ProcessId};
 use crate::selection::relabel::Relabeler;
 use crate::util::text;
 
+/// The width of the column of process names, in pixels.
 const GUTTER: f64 = 130.0;
-const LANE: f64 = 50.0;
+const LANE_HEIGHT: f64 = 50.0;
 /// The target width of the diagram, in pixels.
 const WIDTH: f64 = 900.0;
 /// The minimum and maximum width of a step. Steps shrink as their number grows.
 const STEP: (f64, f64) = (16.0, 60.0);
 /// The character widths of the two label fonts.
-const SMALL: f64 = LETTER * 12.0 / 13.0;
-const SMALLEST: f64 = LETTER * 10.0 / 13.0;
+const LABEL_CHAR_WIDTH: f64 = LETTER * 12.0 / 13.0;
+const NOTE_CHAR_WIDTH: f64 = LETTER * 10.0 / 13.0;
 const NAME_LETTERS_MAX: usize = 16;
 /// The maximum length of a bar's label.
 const LETTERS_MAX: usize = 32;
@@ -31,13 +32,14 @@ const LETTERS_MAX: usize = 32;
 const TIP_LETTERS_MAX: usize = 600;
 
 /// The operations to highlight.
-pub(super) struct Marks {
+pub(super) struct Highlights {
     /// The operations of the counterexample.
     pub(super) named: Vec<OpIndex>,
     /// The rank of each operation in a witness order.
     pub(super) order: BTreeMap<OpIndex, usize>,
 }
 
+/// One operation in its swimlane.
 struct Bar {
     span: Span,
     lane: usize,
@@ -46,7 +48,7 @@ struct Bar {
     /// The label below the bar: the operation's index and outcome.
     note: String,
     /// The full text and error, if a label was truncated.
-    tip: Option<String>,
+    tooltip: Option<String>,
 }
 
 impl Bar {
@@ -59,14 +61,14 @@ impl Bar {
         let error = error.map_or_else(String::new, |error| format!(": {error}"));
         let (text, note) = (text, format!("{}{ending}{error}", span.index));
         let (short_text, short_note) = (shortened(&text, LETTERS_MAX), shortened(&note, LETTERS_MAX));
-        let tip =
+        let tooltip =
             (short_text != text || short_note != note).then(|| shortened(&format!("{text}\n{note}"), TIP_LETTERS_MAX));
-        Bar { span, lane, text: short_text, note: short_note, tip }
+        Bar { span, lane, text: short_text, note: short_note, tooltip }
     }
 
     fn width(&self) -> f64 {
         let letters = |text: &str| text.chars().count() as f64 + 1.5;
-        (letters(&self.text) * SMALL).max(letters(&self.note) * SMALLEST)
+        (letters(&self.text) * LABEL_CHAR_WIDTH).max(letters(&self.note) * NOTE_CHAR_WIDTH)
     }
 }
 
@@ -76,14 +78,17 @@ type Event = (u64, bool);
 
 /// The horizontal position of each event, from left to right.
 struct Axis {
+    /// Each event with its time, if known, and its x coordinate.
     events: Vec<(Event, Option<u64>, f64)>,
+    /// The minimum distance between two events, in pixels.
     step: f64,
     right: f64,
 }
 
 impl Axis {
+    /// Places the starts and ends of the bars from left to right, leaving space for their labels.
     fn of(bars: &[Bar]) -> Axis {
-        let event = |moment: Moment, is_end| ((moment.order, is_end), moment.time);
+        let event = |moment: EventTime, is_end| ((moment.order, is_end), moment.time);
         let begun = bars.iter().map(|bar| event(bar.span.began, false));
         let ended = bars.iter().filter_map(|bar| bar.span.ended.map(|ended| event(ended, true)));
         let mut sorted: Vec<(Event, Option<u64>)> = begun.chain(ended).collect();
@@ -93,7 +98,7 @@ impl Axis {
         let step = (WIDTH / (sorted.len() as f64 + 1.0)).clamp(STEP.0, STEP.1);
         let mut free_from: BTreeMap<usize, f64> = BTreeMap::new();
         let mut x = GUTTER;
-        let place = |(event, time): (Event, Option<u64>)| {
+        let place_event = |(event, time): (Event, Option<u64>)| {
             x += step;
             let begin_here = || bars.iter().filter(|bar| event == (bar.span.began.order, false));
             x = begin_here().filter_map(|bar| free_from.get(&bar.lane)).copied().fold(x, f64::max);
@@ -102,7 +107,7 @@ impl Axis {
             }
             (event, time, x)
         };
-        let events: Vec<_> = sorted.into_iter().map(place).collect();
+        let events: Vec<_> = sorted.into_iter().map(place_event).collect();
         let right = free_from.into_values().fold(x + 1.5 * step, f64::max);
         Axis { events, step, right }
     }
@@ -123,7 +128,9 @@ impl Axis {
         let mut ticks: Vec<(f64, String)> = Vec::new();
         for (_, time, x) in &self.events {
             let Some(label) = time.map(text::format_seconds) else { continue };
-            let fits = |(last, text): &(f64, String)| *x > last + SMALL * (text.len() as f64 + 1.0) && *text != label;
+            let fits = |(last, text): &(f64, String)| {
+                *x > last + LABEL_CHAR_WIDTH * (text.len() as f64 + 1.0) && *text != label
+            };
             if ticks.last().is_none_or(fits) {
                 ticks.push((*x, label));
             }
@@ -138,7 +145,7 @@ pub(super) fn lanes(
     checker: &str,
     operations: &RenderedOperations<'_>,
     shown: &[usize],
-    marks: &Marks,
+    highlights: &Highlights,
 ) -> Panel {
     let mut processes: Vec<ProcessId> = Vec::new();
     let bar = |at: &usize| {
@@ -156,35 +163,35 @@ pub(super) fn lanes(
     let active = case.faults.iter().filter(|fault| fault.from <= last && fault.to >= first);
     let bands = Bands::new(active, |time| axis.x_between(time));
     let top = bands.height() + 20.0;
-    let bottom = top + LANE * processes.len() as f64;
+    let bottom = top + LANE_HEIGHT * processes.len() as f64;
     let mut names = Relabeler::new(case, checker);
     let names: Vec<String> = processes.iter().map(|process| names.names(&process.to_string())).collect();
-    let points = points(&bars, &axis, marks);
+    let points = points(&bars, &axis, highlights);
     let body = html! {
-        (bands.draw(0.0, bottom))
+        (bands.render(0.0, bottom))
         @for (x, label) in axis.ticks() {
             rect x=(px(x)) y=(top - 14.0) width="1" height=(bottom - top + 14.0) fill=(FAINT) {}
             text x=(px(x + 3.0)) y=(top - 4.0) font-size="11" fill=(SOFT) { (label) }
         }
         @for (lane, name) in names.iter().enumerate() {
-            @let y = top + LANE * lane as f64 + 30.0;
+            @let y = top + LANE_HEIGHT * lane as f64 + 30.0;
             text x=(MARGIN) y=(y + 5.0) { (shortened(name, NAME_LETTERS_MAX)) }
             rect x=(GUTTER) y=(y) width=(px(axis.right - GUTTER)) height="1" fill=(FAINT) {}
         }
         @for (at, (bar, point)) in bars.iter().zip(points).enumerate() {
-            @let y = top + LANE * bar.lane as f64 + 30.0;
+            @let y = top + LANE_HEIGHT * bar.lane as f64 + 30.0;
             @let x = axis.x_of((bar.span.began.order, false));
             // End the bar where the process's next operation begins, even if their times are equal.
             @let next = bars[at + 1..].iter().find(|next| next.lane == bar.lane && bar.span.ended.is_some());
             @let next = next.map_or(axis.right, |next| axis.x_of((next.span.began.order, false)));
             @let to = bar.span.ended.map_or(axis.right, |ended| axis.x_of((ended.order, true))).min(next);
-            @let is_named = marks.named.contains(&bar.span.index);
+            @let is_highlighted = highlights.named.contains(&bar.span.index);
             @let is_ok = bar.span.outcome == Outcome::Ok;
-            rect x=(px(x)) y=(y - 6.0) width=(px(to - x)) height="12" rx="3" fill=(if is_named { "#fde0dc" } else { "#e3e9ec" })
-                stroke=(if is_named { WRONG } else { SOFT }) stroke-dasharray=[(!is_ok).then_some("5 3")] {}
+            rect x=(px(x)) y=(y - 6.0) width=(px(to - x)) height="12" rx="3" fill=(if is_highlighted { "#fde0dc" } else { "#e3e9ec" })
+                stroke=(if is_highlighted { WRONG } else { SOFT }) stroke-dasharray=[(!is_ok).then_some("5 3")] {}
             text x=(px(x)) y=(y - 10.0) font-size="12" fill=(INK) {
                 (bar.text)
-                @if let Some(tip) = &bar.tip { title { (tip) } }
+                @if let Some(tooltip) = &bar.tooltip { title { (tooltip) } }
             }
             text x=(px(x)) y=(y + 17.0) font-size="10" fill=(SOFT) { (bar.note) }
             @if let Some((x, number)) = point {
@@ -198,10 +205,10 @@ pub(super) fn lanes(
 
 /// Returns each operation's linearization point and rank. A point lies within its bar and, where
 /// possible, right of the previous point.
-fn points(bars: &[Bar], axis: &Axis, marks: &Marks) -> Vec<Option<(f64, usize)>> {
+fn points(bars: &[Bar], axis: &Axis, highlights: &Highlights) -> Vec<Option<(f64, usize)>> {
     let mut points = vec![None; bars.len()];
     let mut ordered: Vec<(usize, usize)> =
-        bars.iter().enumerate().filter_map(|(at, bar)| Some((*marks.order.get(&bar.span.index)?, at))).collect();
+        bars.iter().enumerate().filter_map(|(at, bar)| Some((*highlights.order.get(&bar.span.index)?, at))).collect();
     ordered.sort_unstable();
     let mut reached = 0.0_f64;
     for (number, at) in ordered {

@@ -52,18 +52,19 @@ impl Lattice {
     /// Renders the lattice as SVG. Stronger models are above weaker ones. Models that hold are
     /// green, and violated models are red.
     pub fn to_svg(&self) -> String {
-        let place = |model: &str| POSITIONS.iter().find(|(name, ..)| *name == model).expect("every model has a place");
-        let lowest = self.standings.iter().map(|standing| place(standing.model).2).fold(0.0, f64::max);
+        let position_of =
+            |model: &str| POSITIONS.iter().find(|(name, ..)| *name == model).expect("every model has a place");
+        let lowest = self.standings.iter().map(|standing| position_of(standing.model).2).fold(0.0, f64::max);
         let is_of_registers = self.standings.iter().any(|standing| standing.model == "linearizable");
         let family = if is_of_registers { "Register consistency models" } else { "Transaction isolation levels" };
         let highlighted = [self.strongest(), self.weakest_broken()].concat();
         let body = html! {
             @for (stronger, weaker) in self.implications() {
-                @let ((_, x1, y1), (_, x2, y2)) = (place(stronger), place(weaker));
+                @let ((_, x1, y1), (_, x2, y2)) = (position_of(stronger), position_of(weaker));
                 path d={ "M" (x1) " " (y1 + 18.0) "L" (x2) " " (y2 - 18.0) } stroke="#b0bec5" stroke-width="1.5" {}
             }
             @for standing in &self.standings {
-                @let (_, x, y) = place(standing.model);
+                @let (_, x, y) = position_of(standing.model);
                 @let (fill, line) = colors(standing.judgement);
                 @let width = standing.model.len() as f64 * LETTER + 22.0;
                 rect x=(x - width / 2.0) y=(y - 18.0) width=(width) height="36" rx="7" fill=(fill) stroke=(line)

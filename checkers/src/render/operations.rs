@@ -16,14 +16,14 @@ pub(super) struct Span {
     pub(super) index: OpIndex,
     pub(super) process: ProcessId,
     pub(super) outcome: Outcome,
-    pub(super) began: Moment,
+    pub(super) began: EventTime,
     /// The end, or `None` if the operation is indeterminate.
-    pub(super) ended: Option<Moment>,
+    pub(super) ended: Option<EventTime>,
 }
 
 /// The start or end of an operation.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) struct Moment {
+pub(super) struct EventTime {
     /// The sort key: nanoseconds, or a position in the recording.
     pub(super) order: u64,
     /// The nanoseconds since the start of the history, if the time was recorded.
@@ -60,9 +60,10 @@ impl<'c> RenderedOperations<'c> {
         (self.label)(at)
     }
 
+    /// Builds the view of a recording, a history with arbitrary operations and values.
     fn recorded(case: &'c Case, operations: Vec<RecordedOperation<'c>>) -> RenderedOperations<'c> {
         let start = time_origin(case, &case.history);
-        let moment = |position: u32, time: Option<u64>| Moment {
+        let moment = |position: u32, time: Option<u64>| EventTime {
             order: u64::from(position),
             time: time.map(|time| time.saturating_sub(start)),
         };
@@ -91,11 +92,12 @@ impl<'c> RenderedOperations<'c> {
         RenderedOperations { spans, label: Box::new(label) }
     }
 
+    /// Builds the view of a history of transactions.
     fn transactions(history: TransactionHistory) -> RenderedOperations<'c> {
         let span = |(id, transaction): (TransactionId, &Transaction)| {
             // Without a real-time order, give each transaction its own instant.
             let is_timed = history.is_timed();
-            let moment = |order| Moment { order: if is_timed { order } else { u64::from(id.0) }, time: None };
+            let moment = |order| EventTime { order: if is_timed { order } else { u64::from(id.0) }, time: None };
             Span {
                 index: transaction.index,
                 process: transaction.process,
@@ -109,13 +111,14 @@ impl<'c> RenderedOperations<'c> {
         RenderedOperations { spans, label: Box::new(move |at| OperationText { text: text(at), error: None }) }
     }
 
+    /// Builds the view of register operations. Returns `None` if their values are not numbers.
     fn registers(case: &'c Case) -> Option<RenderedOperations<'c>> {
         let history = case
             .named_history()
             .ok()
             .filter(|_| case.registers.as_ref().is_none_or(|registers| registers.values.is_none()))?;
         let start = time_origin(case, &history);
-        let moment = |time: u64| Moment { order: time, time: Some(time.saturating_sub(start)) };
+        let moment = |time: u64| EventTime { order: time, time: Some(time.saturating_sub(start)) };
         let span = |operation: &Operation| Span {
             index: operation.index,
             process: operation.process,

@@ -12,17 +12,18 @@ use crate::checker::case::FaultWindow;
 use crate::history::event::Outcome;
 
 const WIDTH: f64 = 1_000.0;
-const STEPS: usize = 250;
+/// The number of histogram buckets.
+const BUCKETS: usize = 250;
 const HEIGHT: f64 = 36.0;
-const UNSUCCESSFUL: &str = "#c2560c";
+const UNSUCCESSFUL_COLOR: &str = "#c2560c";
 
 /// Renders the overview, or returns `None` if the history has no times. `shown` has the indices of
-/// the operations in the detail view, and `is_named` selects those to highlight.
+/// the operations in the detail view, and `is_highlighted` selects those to highlight.
 pub(super) fn overview(
     operations: &RenderedOperations<'_>,
     faults: &[FaultWindow],
     shown: &[usize],
-    is_named: impl Fn(&Span) -> bool,
+    is_highlighted: impl Fn(&Span) -> bool,
 ) -> Option<Panel> {
     let times = |span: &Span| [span.began.time, span.ended.and_then(|ended| ended.time)];
     let last = operations.spans.iter().flat_map(times).flatten().chain(faults.iter().map(|fault| fault.to)).max()?;
@@ -37,11 +38,11 @@ pub(super) fn overview(
     let duration = (last - first).max(1) as f64;
     let x_of = |time: u64| MARGIN + WIDTH * time.saturating_sub(first) as f64 / duration;
 
-    let mut counts = vec![(0_u32, 0_u32); STEPS];
+    let mut counts = vec![(0_u32, 0_u32); BUCKETS];
     for span in &operations.spans {
         let Some(time) = span.began.time else { continue };
-        let step = (STEPS as f64 * time.saturating_sub(first) as f64 / duration) as usize;
-        let (all, unsuccessful) = &mut counts[step.min(STEPS - 1)];
+        let step = (BUCKETS as f64 * time.saturating_sub(first) as f64 / duration) as usize;
+        let (all, unsuccessful) = &mut counts[step.min(BUCKETS - 1)];
         *all += 1;
         *unsuccessful += u32::from(span.outcome != Outcome::Ok);
     }
@@ -51,7 +52,7 @@ pub(super) fn overview(
     let peak = counts.iter().map(|(all, _)| *all).max().unwrap_or(0).max(1);
     let path = |count_of: fn(&(u32, u32)) -> u32| {
         let mut path = String::new();
-        let step = WIDTH / STEPS as f64;
+        let step = WIDTH / BUCKETS as f64;
         for (at, count) in counts.iter().map(count_of).enumerate().filter(|(_, count)| *count > 0) {
             let height_px = px(1.0 + (HEIGHT - 5.0) * f64::from(count) / f64::from(peak));
             write!(path, "M{} {base}v-{height_px}h{step}v{height_px}", MARGIN + step * at as f64)
@@ -62,11 +63,11 @@ pub(super) fn overview(
     let began = |at: &usize| operations.spans[*at].began.time;
     let (from, to) = (shown.iter().filter_map(began).min()?, shown.iter().filter_map(began).max()?);
     let body = html! {
-        (bands.draw(0.0, base))
+        (bands.render(0.0, base))
         path d=(path(|(all, _)| *all)) fill="#7d98ad" {}
-        path d=(path(|(_, unsuccessful)| *unsuccessful)) fill=(UNSUCCESSFUL) {}
+        path d=(path(|(_, unsuccessful)| *unsuccessful)) fill=(UNSUCCESSFUL_COLOR) {}
         rect x=(px(x_of(from) - 2.0)) y=(top) width=(px(x_of(to) - x_of(from) + 4.0)) height=(HEIGHT) fill="none" stroke=(SOFT) {}
-        @for span in shown.iter().map(|at| &operations.spans[*at]).filter(|span| is_named(span)) {
+        @for span in shown.iter().map(|at| &operations.spans[*at]).filter(|span| is_highlighted(span)) {
             @if let Some(time) = span.began.time { rect x=(px(x_of(time) - 1.0)) y=(top) width="2" height=(HEIGHT) fill=(WRONG) {} }
         }
         rect x=(MARGIN) y=(base) width=(WIDTH) height="1" fill=(SOFT) {}

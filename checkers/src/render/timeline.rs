@@ -8,8 +8,8 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use hearsay_support::svg::{Panel, heading, picture};
 
-use super::anomaly::broken_panel;
-use super::lanes::{Marks, lanes};
+use super::anomaly::violation_panel;
+use super::lanes::{Highlights, lanes};
 use super::operations::{RenderedOperations, Span};
 use super::overview::overview;
 use crate::checker::case::Case;
@@ -41,7 +41,7 @@ pub fn violation_svg(case: &Case, verdict: &Verdict, options: &CheckOptions) -> 
     let Some(level) = Level::ALL.into_iter().find(|level| level.name() == verdict.checker) else {
         return timeline_svg(case, verdict);
     };
-    let (anomaly, cycle) = broken_panel(case, level, options)?;
+    let (anomaly, cycle) = violation_panel(case, level, options)?;
     let mut panels = vec![heading(&title(verdict), &[anomaly]), cycle];
     panels.extend(
         RenderedOperations::of(case).and_then(|rendered| timeline(case, &rendered, verdict)).into_iter().flatten(),
@@ -78,7 +78,7 @@ fn timeline(case: &Case, rendered: &RenderedOperations<'_>, verdict: &Verdict) -
             shown.extend(before.into_iter().chain(after));
         }
     }
-    let marks = Marks { named: verdict.operations.clone(), order: BTreeMap::new() };
+    let marks = Highlights { named: verdict.operations.clone(), order: BTreeMap::new() };
     (!shown.is_empty()).then(|| panels(case, &verdict.checker, rendered, &Vec::from_iter(shown), &marks))
 }
 
@@ -95,7 +95,13 @@ fn untimed(rendered: &RenderedOperations<'_>) -> Option<String> {
 }
 
 /// Renders the swimlanes, below an overview if the history is long or has faults.
-fn panels(case: &Case, checker: &str, rendered: &RenderedOperations<'_>, shown: &[usize], marks: &Marks) -> Vec<Panel> {
+fn panels(
+    case: &Case,
+    checker: &str,
+    rendered: &RenderedOperations<'_>,
+    shown: &[usize],
+    marks: &Highlights,
+) -> Vec<Panel> {
     let is_named = |span: &Span| marks.named.contains(&span.index);
     let is_large = rendered.spans.len() > SHOWN_MAX || !case.faults.is_empty();
     let above = if is_large { overview(rendered, &case.faults, shown, is_named) } else { None };
@@ -144,7 +150,7 @@ fn history_svg(case: &Case, verdicts: &[Verdict], options: &CheckOptions) -> Opt
         [only] => title(only),
         _ => format!("{} operations: {} models hold", rendered.spans.len(), with(Judgement::Holds).count()),
     };
-    let marks = Marks { named, order: order(&rendered, &shown, orders) };
+    let marks = Highlights { named, order: order(&rendered, &shown, orders) };
     let mut all = vec![heading(&title, &sentences)];
     all.extend(panels(case, first.map_or("", |first| &first.checker), &rendered, &shown, &marks));
     Some(picture(&title, &all))

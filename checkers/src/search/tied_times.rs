@@ -38,19 +38,21 @@ impl TiedCalls {
     /// Takes the session, invocation time and completion time of each call, in history order.
     /// Returns `None` if no session has tied calls.
     pub(crate) fn new(calls: &[(u64, u64, Option<u64>)]) -> Option<TiedCalls> {
+        // For each session, its last completed call: the index, the completion time, and the rank
+        // of that completion within its instant.
         let mut last = std::collections::BTreeMap::<u64, (u32, u64, u64)>::new();
         let mut before = Vec::with_capacity(calls.len());
-        let mut moments = Vec::with_capacity(calls.len());
+        let mut sort_keys = Vec::with_capacity(calls.len());
         for (at, (session, began, ended)) in (0_u32..).zip(calls) {
-            let touched = last.get(session).filter(|(_, end, _)| end == began);
-            before.push(touched.map(|(call, ..)| *call));
+            let tied_predecessor = last.get(session).filter(|(_, end, _)| end == began);
+            before.push(tied_predecessor.map(|(call, ..)| *call));
             // Within one instant, order untied invocations first, then completions, then the
             // invocations that follow those completions, and so on.
-            let place = touched.map_or(0, |(.., place)| place + 1);
-            let end_place = if *ended == Some(*began) { place } else { 0 };
-            moments.push(((*began, 2 * place), ended.map(|ended| (ended, 2 * end_place + 1))));
+            let rank = tied_predecessor.map_or(0, |(.., rank)| rank + 1);
+            let end_rank = if *ended == Some(*began) { rank } else { 0 };
+            sort_keys.push(((*began, 2 * rank), ended.map(|ended| (ended, 2 * end_rank + 1))));
             if let Some(ended) = ended {
-                last.insert(*session, (at, *ended, end_place));
+                last.insert(*session, (at, *ended, end_rank));
             } else {
                 last.remove(session);
             }
@@ -59,11 +61,11 @@ impl TiedCalls {
             return None;
         }
         let mut all: Vec<(u64, u64)> =
-            moments.iter().flat_map(|(began, ended)| [Some(*began), *ended]).flatten().collect();
+            sort_keys.iter().flat_map(|(began, ended)| [Some(*began), *ended]).flatten().collect();
         all.sort_unstable();
         all.dedup();
-        let place = |moment: (u64, u64)| all.binary_search(&moment).expect("every moment is in") as u64;
-        let separated = moments.iter().map(|(began, ended)| (place(*began), ended.map(place))).collect();
+        let position_of = |moment: (u64, u64)| all.binary_search(&moment).expect("every moment is in") as u64;
+        let separated = sort_keys.iter().map(|(began, ended)| (position_of(*began), ended.map(position_of))).collect();
         Some(TiedCalls { before, separated })
     }
 
@@ -116,7 +118,7 @@ where
     }
     let orders = ExhaustiveSearch { model, initial, calls, before: &tied_calls.before, budget: limits.budget };
     let everything = vec![true; calls.len()];
-    match orders.exist(&everything) {
+    match orders.has_valid_order(&everything) {
         Some(true) => TiedResult::Ended(Ended::Linearizable),
         Some(false) => {
             let (failed, needed) = orders.minimize(everything);
@@ -144,7 +146,7 @@ struct ExhaustiveSearch<'o, M: SequentialModel> {
 impl<M: SequentialModel> ExhaustiveSearch<'_, M> {
     /// Returns whether the chosen calls have a valid order, or `None` if the search exceeds its
     /// limits.
-    fn exist(&self, chosen: &[bool]) -> Option<bool> {
+    fn has_valid_order(&self, chosen: &[bool]) -> Option<bool> {
         if self.calls.len() > CALLS_MAX || self.budget.is_over() {
             return None;
         }
@@ -173,9 +175,9 @@ impl<M: SequentialModel> ExhaustiveSearch<'_, M> {
         let mut seen: BTreeSet<(u128, usize)> = BTreeSet::new();
         let mut open: Vec<(u128, usize, M::State)> = Vec::new();
         for state in self.initial {
-            let place = (excluded, number(state.clone()));
-            if seen.insert(place) {
-                open.push((place.0, place.1, state.clone()));
+            let node = (excluded, number(state.clone()));
+            if seen.insert(node) {
+                open.push((node.0, node.1, state.clone()));
             }
         }
         let mut visited = 0_usize;
@@ -189,9 +191,9 @@ impl<M: SequentialModel> ExhaustiveSearch<'_, M> {
             }
             for at in (0..self.calls.len()).filter(|at| done & bit(*at) == 0 && earlier[*at] & !done == 0) {
                 let Some(after) = self.model.step(&state, &self.calls[at].call) else { continue };
-                let place = (done | bit(at), number(after.clone()));
-                if seen.insert(place) {
-                    open.push((place.0, place.1, after));
+                let node = (done | bit(at), number(after.clone()));
+                if seen.insert(node) {
+                    open.push((node.0, node.1, after));
                 }
             }
         }
@@ -201,7 +203,7 @@ impl<M: SequentialModel> ExhaustiveSearch<'_, M> {
     /// Minimizes a set of calls that has no valid order. Returns the last remaining call to
     /// complete, and the completed calls that remain.
     fn minimize(&self, mut chosen: Vec<bool>) -> (usize, Vec<usize>) {
-        let has_no_order = |chosen: &[bool]| self.exist(chosen) == Some(false);
+        let has_no_order = |chosen: &[bool]| self.has_valid_order(chosen) == Some(false);
         let mut by_end: Vec<usize> = (0..self.calls.len()).filter(|at| self.calls[*at].ended.is_some()).collect();
         by_end.sort_by_cached_key(|at| self.calls[*at].ended);
         // Observations can be removed freely. A change must stay if a remaining call may have

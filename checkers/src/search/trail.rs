@@ -1,12 +1,8 @@
 //! Records the calls that each configuration applied, and reconstructs a linearization from them.
 //!
-//! The search does not apply reads or unobserved overwrites explicitly, so a trail omits them.
-//! Reconstruction inserts a read where the state matches it, and an unobserved overwrite just
-//! before another overwrite. Each call thereby gets a point within its interval, so the order
-//! respects real time.
-//!
-//! Memory use is linear in the number of calls. The configurations of a frontier share most of
-//! their trails, and unreachable steps are collected periodically.
+//! A *configuration* is one candidate state of the linearizability search, and the *frontier* is
+//! the set of current configurations. The *trail* of a configuration is the sequence of calls that
+//! led to it.
 
 use super::frontier::{Called, Effect, SequentialModel};
 
@@ -29,6 +25,7 @@ struct Step {
 #[derive(Debug, Default)]
 pub(crate) struct Trails {
     taken: Vec<Step>,
+    /// The number of steps that survived the last garbage collection.
     retained: usize,
 }
 
@@ -46,32 +43,32 @@ impl Trails {
             return;
         }
         let ends: Vec<&mut u32> = ends.collect();
-        let mut number = vec![EMPTY_TRAIL; self.taken.len()];
+        let mut new_index = vec![EMPTY_TRAIL; self.taken.len()];
         for end in &ends {
             let mut at = **end;
-            while at != EMPTY_TRAIL && number[at as usize] == EMPTY_TRAIL {
-                number[at as usize] = 0;
+            while at != EMPTY_TRAIL && new_index[at as usize] == EMPTY_TRAIL {
+                new_index[at as usize] = 0;
                 at = self.taken[at as usize].before;
             }
         }
         // A step's predecessor has a lower index, so it is already renumbered.
         let mut retained = 0;
         for at in 0..self.taken.len() {
-            if number[at] == EMPTY_TRAIL {
+            if new_index[at] == EMPTY_TRAIL {
                 continue;
             }
             let mut taken = self.taken[at];
             if taken.before != EMPTY_TRAIL {
-                taken.before = number[taken.before as usize];
+                taken.before = new_index[taken.before as usize];
             }
             self.taken[retained] = taken;
-            number[at] = retained as u32;
+            new_index[at] = retained as u32;
             retained += 1;
         }
         self.taken.truncate(retained);
         self.retained = retained;
         for end in ends.into_iter().filter(|end| **end != EMPTY_TRAIL) {
-            *end = number[*end as usize];
+            *end = new_index[*end as usize];
         }
     }
 
@@ -105,8 +102,8 @@ pub(crate) fn order<M: SequentialModel>(
     let mut waiting: Vec<u32> = Vec::new();
     let mut state = initial.clone();
     let mut order = Vec::with_capacity(calls.len());
-    for place in 0..=trail.len() {
-        let next = trail.get(place);
+    for position in 0..=trail.len() {
+        let next = trail.get(position);
         let until = next.map_or(u64::MAX, |(_, now)| *now);
         while let Some(call) = others.next_if(|call| calls[*call as usize].began <= until) {
             waiting.push(call);

@@ -1,4 +1,6 @@
-//! Builds and validates the operation order that a search reports.
+//! Builds and validates the *witness* that a linearizability search reports: an order of the calls
+//! on one object that explains their results. If no such order exists, the witness omits some
+//! calls.
 
 use super::frontier::{Called, Effect, Ended, Explored, Limits, SearchHints, SequentialModel, explore};
 use super::objects::Object;
@@ -17,6 +19,7 @@ pub(crate) struct Order {
 }
 
 impl Order {
+    /// Converts the order to its public form, whose `left_out` field lists the omitted calls.
     pub(crate) fn of<C>(mut self, object: &Object<C>) -> Linearization {
         self.omitted.sort_unstable();
         let index = |calls: Vec<u32>| calls.into_iter().map(|at| object.labels[at as usize].index).collect();
@@ -60,11 +63,12 @@ where
     M::Call: Clone,
 {
     // Searches without the `excluded` calls, and also skips calls that turn out to be impossible.
-    let without = |excluded: &[u32]| -> Option<Order> {
+    let search_without = |excluded: &[u32]| -> Option<Order> {
         let is_in = |at: &u32| !excluded.contains(at);
         let positions: Vec<u32> = (0..calls.len() as u32).filter(is_in).collect();
         let chosen: Vec<Called<M::Call>> = positions.iter().map(|at| calls[*at as usize].clone()).collect();
-        let hints = SearchHints { width: WIDTH, records_order: true, skips_misfits: true, ..SearchHints::default() };
+        let hints =
+            SearchHints { width: FRONTIER_WIDTH, records_order: true, skips_misfits: true, ..SearchHints::default() };
         let found = explore(model, std::slice::from_ref(initial), &chosen, Limits { budget }, hints);
         let original_index = |at: &u32| positions[*at as usize];
         let omitted = found.omitted.iter().map(original_index).chain(excluded.iter().copied()).collect();
@@ -72,7 +76,7 @@ where
             .then(|| Order { order: found.order.iter().map(original_index).collect(), omitted })
     };
     let mut excluded: Vec<u32> = Vec::new();
-    let mut best = without(&excluded)?;
+    let mut best = search_without(&excluded)?;
     let mut tried_calls = 0;
     // Focus on the first impossible call, because the later ones may have the same cause.
     while best.omitted.len() > excluded.len() + 1
@@ -97,7 +101,7 @@ where
             }
             let tried: Vec<u32> = excluded.iter().copied().chain([change]).collect();
             let fewest = better.as_ref().map_or(best.omitted.len(), |(_, order): &(_, Order)| order.omitted.len());
-            if let Some(order) = without(&tried).filter(|order| order.omitted.len() < fewest) {
+            if let Some(order) = search_without(&tried).filter(|order| order.omitted.len() < fewest) {
                 better = Some((tried, order));
             }
         }
@@ -108,7 +112,7 @@ where
 }
 
 /// The frontier width of the search for a linearizable subset, which is heuristic anyway.
-const WIDTH: usize = 1_024;
+const FRONTIER_WIDTH: usize = 1_024;
 
 impl Orders {
     /// Validates and records the linearization of an object.

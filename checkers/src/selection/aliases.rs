@@ -38,19 +38,21 @@ const ALIASES: [(&str, &str); 20] = [
     ("g2", "adya-g2"),
 ];
 
-/// An isolation level that is decided through its neighbors.
-struct Bounded {
+/// An isolation level without its own checker. It is decided by checking a weaker and a stronger
+/// level.
+struct BoundedLevel {
     name: &'static str,
+    /// The level's name in Adya's thesis, such as `PL-CS`.
     adya_name: Option<&'static str>,
     weaker: Level,
     stronger: Level,
 }
 
-const fn bounded(name: &'static str, adya_name: Option<&'static str>, weaker: Level, stronger: Level) -> Bounded {
-    Bounded { name, adya_name, weaker, stronger }
+const fn bounded(name: &'static str, adya_name: Option<&'static str>, weaker: Level, stronger: Level) -> BoundedLevel {
+    BoundedLevel { name, adya_name, weaker, stronger }
 }
 
-const BOUNDED: [Bounded; 11] = [
+const BOUNDED_LEVELS: [BoundedLevel; 11] = [
     bounded("monotonic-atomic-view", None, Level::ReadCommitted, Level::ReadAtomic),
     bounded("cursor-stability", Some("PL-CS"), Level::ReadCommitted, Level::ConsistentView),
     bounded("monotonic-view", Some("PL-2L"), Level::ReadCommitted, Level::ConsistentView),
@@ -74,7 +76,7 @@ const BOUNDED: [Bounded; 11] = [
     bounded("strong-read-committed", Some("strong-PL-2"), Level::ReadCommitted, Level::StrongSnapshotIsolation),
 ];
 
-const BOUNDED_CHECKERS: &[Checker; BOUNDED.len()] = &[
+const BOUNDED_CHECKERS: &[Checker; BOUNDED_LEVELS.len()] = &[
     checker::<0>(),
     checker::<1>(),
     checker::<2>(),
@@ -88,19 +90,21 @@ const BOUNDED_CHECKERS: &[Checker; BOUNDED.len()] = &[
     checker::<10>(),
 ];
 
+/// Builds the checker for the level at index `AT` of [`BOUNDED_LEVELS`].
 const fn checker<const AT: usize>() -> Checker {
     Checker {
-        name: BOUNDED[AT].name,
+        name: BOUNDED_LEVELS[AT].name,
         meaning: "An isolation level that is decided through a weaker and a stronger level.",
         source: "Kingsbury and Alvaro, Elle, 2020",
         domain: Domain::Transactions,
         // The two neighbors handle uncertain clocks and missing sessions themselves.
         order: TimeOrder::Any,
-        check: |case, options| check(&BOUNDED[AT], case, options),
+        check: |case, options| check(&BOUNDED_LEVELS[AT], case, options),
     }
 }
 
-fn check(level: &Bounded, case: &Case, options: &CheckOptions) -> Verdict {
+/// Derives the verdict for a level from the verdicts of its stronger and weaker neighbors.
+fn check(level: &BoundedLevel, case: &Case, options: &CheckOptions) -> Verdict {
     let check_level = |neighbor: Level| {
         let checker = registry::find(neighbor.name()).expect("every level has a checker");
         Verdict { checker: level.name.to_owned(), ..uncertain_order::check_model(checker, case, options) }
@@ -121,37 +125,38 @@ fn check(level: &Bounded, case: &Case, options: &CheckOptions) -> Verdict {
     if forbids_lost_updates && stronger.kinds.iter().any(|found| found.kind == "lost-update") {
         return stronger;
     }
-    let sentence = format!(
+    let message = format!(
         "Hearsay decides {name} only through its neighbors. The stronger level {stronger_name} is violated, but no \
          violation of the weaker level {weaker_name} was found. Use `--model {stronger_name}` to see the anomaly."
     );
-    Verdict::new(name).unknown(Reason::Undecided, sentence)
+    Verdict::new(name).unknown(Reason::Undecided, message)
 }
 
 /// Whether `name` equals `known`, ignoring case and a keyword's leading colon.
-fn spells(name: &str, known: &str) -> bool {
+fn matches_name(name: &str, known: &str) -> bool {
     name.strip_prefix(':').unwrap_or(name).eq_ignore_ascii_case(known)
 }
 
 /// Returns the checker for a name that is not in the registry.
 pub(crate) fn find(name: &str) -> Option<&'static Checker> {
-    let is_named =
-        |level: &Bounded| spells(name, level.name) || level.adya_name.is_some_and(|adya_name| spells(name, adya_name));
-    if let Some(at) = BOUNDED.iter().position(is_named) {
+    let is_named = |level: &BoundedLevel| {
+        matches_name(name, level.name) || level.adya_name.is_some_and(|adya_name| matches_name(name, adya_name))
+    };
+    if let Some(at) = BOUNDED_LEVELS.iter().position(is_named) {
         return Some(&BOUNDED_CHECKERS[at]);
     }
-    let model = ALIASES.iter().find(|(alias, _)| spells(name, alias)).map_or(name, |(_, model)| model);
-    checkers().iter().find(|checker| spells(model, checker.name))
+    let model = ALIASES.iter().find(|(alias, _)| matches_name(name, alias)).map_or(name, |(_, model)| model);
+    checkers().iter().find(|checker| matches_name(model, checker.name))
 }
 
 /// Returns the names to suggest after a misspelling.
 pub(crate) fn names() -> impl Iterator<Item = &'static str> {
-    ALIASES.iter().map(|(alias, _)| *alias).chain(BOUNDED.iter().map(|level| level.name))
+    ALIASES.iter().map(|(alias, _)| *alias).chain(BOUNDED_LEVELS.iter().map(|level| level.name))
 }
 
 /// If `name` is an alias, returns a sentence that says which model was checked.
 pub(crate) fn note(name: &str) -> Option<String> {
-    let (alias, model) = ALIASES.iter().find(|(alias, _)| spells(name, alias))?;
+    let (alias, model) = ALIASES.iter().find(|(alias, _)| matches_name(name, alias))?;
     Some(match *alias {
         "repeatable-read" | "PL-2.99" => format!(
             "`{alias}` is checked as `{model}`: in Adya's definition, which Elle uses, they differ only in predicate \
@@ -176,7 +181,7 @@ pub(crate) fn note(name: &str) -> Option<String> {
 /// ```
 pub fn model_aliases() -> Vec<(&'static str, String)> {
     let mut all: Vec<_> = ALIASES.iter().map(|(alias, model)| (*alias, format!("`{model}`"))).collect();
-    for level in &BOUNDED {
+    for level in &BOUNDED_LEVELS {
         let (weaker, stronger) = (level.weaker.name(), level.stronger.name());
         all.push((level.name, format!("holds if `{stronger}` holds, violated if `{weaker}` is violated")));
         all.extend(level.adya_name.map(|name| (name, format!("`{}`", level.name))));

@@ -1,9 +1,10 @@
-//! Selects the models for a recording.
+//! Selects the models that apply to a recording (a history that was imported from a file).
 //!
-//! Each model recognizes its workload by characteristic functions and values ([`Domain`]). A
-//! recording that no other model recognizes is a candidate for the register models. A candidate is
-//! selected only if every client operation fits its vocabulary ([`crate::checker::vocabulary`]) or
-//! can be skipped ([`crate::selection::unrecognized`]).
+//! Each model recognizes its workload by characteristic functions and values ([`Domain`]), which
+//! makes it a *candidate*. A recording that no other model recognizes is a candidate for the
+//! register models. A candidate is selected only if every client operation either fits its
+//! *vocabulary*, the set of operations that it understands ([`crate::checker::vocabulary`]), or can
+//! be skipped ([`crate::selection::unrecognized`]).
 
 use std::borrow::Cow;
 
@@ -23,7 +24,7 @@ use crate::transactions::level::Level;
 use crate::verdict::options::CheckOptions;
 
 /// Whether the name is a register model that can check an imported history.
-pub(crate) fn is_of_registers(model: &str) -> bool {
+pub(crate) fn is_importable_register_model(model: &str) -> bool {
     find_register_model(model).is_some() && model != staleness::CHECKER.name
 }
 
@@ -53,10 +54,11 @@ pub fn applicable(recording: &Recording) -> Vec<&'static str> {
     select(recording, &[])
 }
 
+/// Returns the candidates whose vocabulary covers every operation that cannot be skipped.
 fn select(recording: &Recording, ignored: &[String]) -> Vec<&'static str> {
     // If the records cannot be paired, every candidate reports that error as its verdict.
     let operations = recording.operations().unwrap_or_default().all;
-    let mut names = candidates(&essential(recording, &operations, ignored));
+    let mut names = candidates(&without_incidental_operations(recording, &operations, ignored));
     // Consecutive candidates usually share a vocabulary.
     let mut previous: Option<(&Vocabulary, bool)> = None;
     names.retain(|name| {
@@ -72,7 +74,7 @@ fn select(recording: &Recording, ignored: &[String]) -> Vec<&'static str> {
 }
 
 /// Returns the recording without the operations that say nothing about the workload.
-fn essential<'r>(
+fn without_incidental_operations<'r>(
     recording: &'r Recording,
     operations: &[RecordedOperation<'r>],
     ignored: &[String],
@@ -101,7 +103,7 @@ pub fn closest_model(recording: &Recording) -> Option<Misfit> {
         return None;
     }
     let operations = recording.operations().ok()?.all;
-    let recognized = candidates(&essential(recording, &operations, &[]));
+    let recognized = candidates(&without_incidental_operations(recording, &operations, &[]));
     // These represent all register models, all isolation levels and all locks.
     let representatives =
         [linearizable::CHECKER.name, Level::StrictSerializable.name(), "mutex"].into_iter().filter_map(find);
@@ -119,25 +121,25 @@ pub fn closest_model(recording: &Recording) -> Option<Misfit> {
 
 /// Whether a [`Domain::Exclusive`] model applies to the recording.
 pub(crate) fn is_claimed(recording: &Recording) -> bool {
-    Workload::of(recording).claimed().is_some()
+    Workload::of(recording).exclusive_model().is_some()
 }
 
 /// Returns the models that recognize the workload, before their vocabularies are compared with it.
 fn candidates(recording: &Recording) -> Vec<&'static str> {
     let workload = Workload::of(recording);
-    let claimed = workload.claimed();
-    let is_eligible = |checker: &&Checker| match (claimed, checker.domain) {
+    let exclusive_model = workload.exclusive_model();
+    let is_eligible = |checker: &&Checker| match (exclusive_model, checker.domain) {
         (Some((exclusive, compatible_models)), _) => {
             checker.name == exclusive || compatible_models.contains(&checker.name)
         }
         (None, Domain::Exclusive { .. }) => false,
         (None, _) => true,
     };
-    let recognized = checkers().iter().filter(is_eligible).filter(|checker| workload.is_about(checker));
+    let recognized = checkers().iter().filter(is_eligible).filter(|checker| workload.is_recognized_by(checker));
     let names: Vec<&str> = recognized.map(|checker| checker.name).collect();
-    let is_of_register =
+    let is_register_function =
         |f: &str| register_function(f).is_some() || is_read(f) || matches!(f, "append" | "cas" | "compare-and-set");
-    if !names.is_empty() || !workload.has_only(is_of_register) {
+    if !names.is_empty() || !workload.has_only(is_register_function) {
         return names;
     }
     let is_plain = workload.has_only(|f| matches!(f, "read" | "final-read" | "write" | "delete"))
@@ -147,7 +149,8 @@ fn candidates(recording: &Recording) -> Vec<&'static str> {
 }
 
 impl<'r> Workload<'r> {
-    fn is_about(&self, checker: &Checker) -> bool {
+    /// Whether the model recognizes this workload.
+    fn is_recognized_by(&self, checker: &Checker) -> bool {
         match checker.domain {
             Domain::Data(is_about) | Domain::Exclusive { applies: is_about, .. } => is_about(self),
             Domain::Transactions => self.has_transactions(),
@@ -157,7 +160,7 @@ impl<'r> Workload<'r> {
 
     /// Returns the exclusive model that applies to the recording, and the models compatible with
     /// it.
-    fn claimed(&self) -> Option<(&'static str, &'static [&'static str])> {
+    fn exclusive_model(&self) -> Option<(&'static str, &'static [&'static str])> {
         checkers().iter().find_map(|checker| match checker.domain {
             Domain::Exclusive { applies: is_about, compatible: compatible_models } if is_about(self) => {
                 Some((checker.name, compatible_models))

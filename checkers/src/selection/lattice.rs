@@ -87,23 +87,23 @@ pub fn strongest(case: &Case, options: &CheckOptions) -> Lattice {
 /// deadline.
 pub fn strongest_by(case: &Case, options: impl Fn() -> CheckOptions) -> Lattice {
     let prepared = PreparedCase::of(case);
-    let check_one = |model: &'static str| {
+    let check_model = |model: &'static str| {
         let mut options = options();
         options.real_time_writes |= model == "linearizable";
         let verdict = prepared.check(find(model).expect("every model has a checker"), &options);
         Standing { model, judgement: verdict.judgement, follows_from: None, verdict: Some(verdict) }
     };
     let (models, implied): (Vec<_>, Vec<_>) = models_of(case).into_iter().unzip();
-    let top = check_one(models[0]);
+    let strongest_result = check_model(models[0]);
     let common = options();
-    let all_follow =
-        top.judgement == Judgement::Holds && models[1..].iter().all(|model| !is_conditional(models[0], model, &common));
-    let mut standings = vec![top];
+    let all_follow = strongest_result.judgement == Judgement::Holds
+        && models[1..].iter().all(|model| !is_conditional(models[0], model, &common));
+    let mut standings = vec![strongest_result];
     for &model in &models[1..] {
         standings.push(if all_follow {
             Standing { model, judgement: Judgement::Holds, follows_from: Some(models[0]), verdict: None }
         } else {
-            check_one(model)
+            check_model(model)
         });
     }
     let mut lattice = Lattice { standings, implied };
@@ -134,7 +134,7 @@ impl Lattice {
             let mut implied = self.implied[at].clone();
             implied.retain(|weaker| {
                 judgement == Judgement::Violated
-                    || self.of(weaker) != Judgement::Violated
+                    || self.judgement_of(weaker) != Judgement::Violated
                     || !is_conditional(model, weaker, options)
             });
             self.implied[at] = implied;
@@ -145,11 +145,12 @@ impl Lattice {
     /// `holds` to weaker models whose result is unknown.
     fn propagate(&mut self) {
         for at in (0..self.standings.len()).rev() {
-            let violated = self.implied[at].iter().copied().find(|weaker| self.of(weaker) == Judgement::Violated);
+            let violated =
+                self.implied[at].iter().copied().find(|weaker| self.judgement_of(weaker) == Judgement::Violated);
             if let Some(weaker) = violated
                 && self.standings[at].judgement != Judgement::Violated
             {
-                self.conclude(at, Judgement::Violated, weaker);
+                self.set_inferred(at, Judgement::Violated, weaker);
             }
         }
         for stronger in 0..self.standings.len() {
@@ -159,18 +160,20 @@ impl Lattice {
             for at in 0..self.standings.len() {
                 let follows = self.implied[stronger].contains(&self.standings[at].model);
                 if follows && self.standings[at].judgement == Judgement::Unknown {
-                    self.conclude(at, Judgement::Holds, self.standings[stronger].model);
+                    self.set_inferred(at, Judgement::Holds, self.standings[stronger].model);
                 }
             }
         }
     }
 
-    fn conclude(&mut self, at: usize, judgement: Judgement, from: &'static str) {
+    /// Sets the result at index `at`, and records the model from which it was inferred.
+    fn set_inferred(&mut self, at: usize, judgement: Judgement, from: &'static str) {
         self.standings[at].judgement = judgement;
         self.standings[at].follows_from = Some(from);
     }
 
-    fn of(&self, model: &str) -> Judgement {
+    /// Returns the result for a model.
+    fn judgement_of(&self, model: &str) -> Judgement {
         let standing = self.standings.iter().find(|standing| standing.model == model);
         standing.expect("every model is judged").judgement
     }
@@ -178,7 +181,7 @@ impl Lattice {
     /// Returns one verdict per model, in the order of [`Lattice::standings`]. An inferred verdict
     /// names its source.
     pub fn verdicts(&self) -> Vec<Verdict> {
-        let of = |model: &str| self.standings.iter().find(|standing| standing.model == model);
+        let find_standing = |model: &str| self.standings.iter().find(|standing| standing.model == model);
         let verdict = |standing: &Standing| {
             let own = standing.verdict.clone().unwrap_or_else(|| Verdict::new(standing.model));
             let Some(from) = standing.follows_from else { return own };
@@ -188,7 +191,7 @@ impl Lattice {
             };
             let (mut operations, mut kinds, mut violations) = (Vec::new(), Vec::new(), 0);
             if standing.judgement == Judgement::Violated
-                && let Some(violated) = of(from).and_then(|from| from.verdict.as_ref())
+                && let Some(violated) = find_standing(from).and_then(|from| from.verdict.as_ref())
             {
                 (operations, kinds, violations) =
                     (violated.operations.clone(), violated.kinds.clone(), violated.violations);
@@ -218,17 +221,19 @@ impl Lattice {
     /// Returns the models that hold and are not implied by a stronger model that holds.
     pub fn strongest(&self) -> Vec<&'static str> {
         let implied = |model: &str| {
-            self.implications().any(|(stronger, weaker)| weaker == model && self.of(stronger) == Judgement::Holds)
+            self.implications()
+                .any(|(stronger, weaker)| weaker == model && self.judgement_of(stronger) == Judgement::Holds)
         };
-        self.with(Judgement::Holds).filter(|model| !implied(model)).collect()
+        self.models_with(Judgement::Holds).filter(|model| !implied(model)).collect()
     }
 
     /// Returns the violated models that imply no weaker violated model.
     pub fn weakest_broken(&self) -> Vec<&'static str> {
         let follows = |model: &str| {
-            self.implications().any(|(stronger, weaker)| stronger == model && self.of(weaker) == Judgement::Violated)
+            self.implications()
+                .any(|(stronger, weaker)| stronger == model && self.judgement_of(weaker) == Judgement::Violated)
         };
-        self.with(Judgement::Violated).filter(|model| !follows(model)).collect()
+        self.models_with(Judgement::Violated).filter(|model| !follows(model)).collect()
     }
 
     /// Returns the model with the smallest counterexample among the weakest violated models.
@@ -241,7 +246,8 @@ impl Lattice {
         self.weakest_broken().into_iter().min_by_key(size)
     }
 
-    fn with(&self, judgement: Judgement) -> impl Iterator<Item = &'static str> + '_ {
+    /// Returns the models that have the given result.
+    fn models_with(&self, judgement: Judgement) -> impl Iterator<Item = &'static str> + '_ {
         self.standings.iter().filter(move |standing| standing.judgement == judgement).map(|standing| standing.model)
     }
 

@@ -1,6 +1,7 @@
-//! Finds witness orders. For a linearizable history, this is an order of all operations on each
-//! key. Otherwise it is an order of most operations, with a list of those that do not fit
-//! (Porcupine's partial linearizations).
+//! Finds witness orders: sequences of operations that explain a history. For a linearizable
+//! history, this is an order of all operations on each key. Otherwise it is an order of most
+//! operations, with a list of those that do not fit (Porcupine's partial linearizations). The
+//! public field `left_out` holds that list.
 //!
 //! A partial order is long but not necessarily the longest. The search proceeds in time order and
 //! omits each call whose result is impossible. It then tries omitting a few of the changes before
@@ -92,12 +93,12 @@ fn registers(case: &Case, options: &CheckOptions) -> Vec<Linearization> {
     let budget = &options.budget;
     let found = parallel::map(&objects, options.threads, |object| {
         let order = match &object.calls {
-            Calls::Text { calls, .. } => text(calls, budget)?,
+            Calls::Text { calls, .. } => append_order(calls, budget)?,
             Calls::Register { calls, values, tied_calls, .. } => {
                 let separated = tied_calls.as_ref().map(|tied_calls| tied_calls.separated_calls(calls));
                 // If no read returned nil, the register may have started at 0.
                 let zero = values.iter().position(|value| *value == Datum::Int(0)).filter(|_| !any_nil);
-                register(separated.as_ref().unwrap_or(calls), zero.map(|zero| zero as u32), budget)?
+                register_order(separated.as_ref().unwrap_or(calls), zero.map(|zero| zero as u32), budget)?
             }
         };
         Some(order.of(object))
@@ -105,19 +106,22 @@ fn registers(case: &Case, options: &CheckOptions) -> Vec<Linearization> {
     found.into_iter().flatten().collect()
 }
 
-fn text(calls: &[Called<AppendCall>], budget: &Budget) -> Option<Order> {
-    let order = any_order(&AppendModel, &"".into(), calls, budget)?;
+/// Returns an order of the calls on an append-only string.
+fn append_order(calls: &[Called<AppendCall>], budget: &Budget) -> Option<Order> {
+    let order = search_order(&AppendModel, &"".into(), calls, budget)?;
     order.confirm(&AppendModel, &"".into(), calls);
     Some(order)
 }
 
-fn register(calls: &[Called<RegisterCall>], zero: Option<u32>, budget: &Budget) -> Option<Order> {
+/// Returns an order of the calls on a register. Values are interned, and the number 0 stands for
+/// nil. `zero` is the number of the integer 0, if the register may have started with that value.
+fn register_order(calls: &[Called<RegisterCall>], zero: Option<u32>, budget: &Budget) -> Option<Order> {
     let (mut initial, mut order) = match witness::order(calls) {
         Some(order) => (0, Order { order, omitted: Vec::new() }),
-        None => (0, any_order(&CasRegister, &0, calls, budget)?),
+        None => (0, search_order(&CasRegister, &0, calls, budget)?),
     };
     if let Some(zero) = zero.filter(|_| !order.omitted.is_empty())
-        && let Some(other) = any_order(&CasRegister, &zero, calls, budget)
+        && let Some(other) = search_order(&CasRegister, &zero, calls, budget)
         && other.omitted.len() < order.omitted.len()
     {
         (initial, order) = (zero, other);
@@ -128,7 +132,7 @@ fn register(calls: &[Called<RegisterCall>], zero: Option<u32>, budget: &Budget) 
 
 /// Returns an order of all calls, or else a long partial one. Returns `None` if the budget runs
 /// out.
-fn any_order<M: SequentialModel>(
+fn search_order<M: SequentialModel>(
     model: &M,
     initial: &M::State,
     calls: &[Called<M::Call>],

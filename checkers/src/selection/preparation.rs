@@ -1,8 +1,9 @@
 //! Prepares an imported recording for a model, and adjusts the verdict afterwards.
 //!
-//! The model sees only the operations that fit its vocabulary ([`crate::checker::vocabulary`]);
-//! [`crate::selection::unrecognized`] accounts for the others. Register models also get reads of
-//! nil in the intended meaning ([`crate::selection::nil_reads`]).
+//! A *recording* is a history with arbitrary operations and values. The model sees only the
+//! operations that fit its *vocabulary*, the set of operations that it understands
+//! ([`crate::checker::vocabulary`]); [`crate::selection::unrecognized`] accounts for the others.
+//! Register models also get reads of nil in the intended meaning ([`crate::selection::nil_reads`]).
 //!
 //! The history of a run is passed on unchanged. Its campaign chose the workload and the models
 //! together, so an unexpected result is a fault of the system under test and not a sign of another
@@ -38,29 +39,31 @@ pub(crate) struct PreparedCase<'c> {
     first: OnceCell<Prepared<'c>>,
 }
 
-/// A recording divided by a vocabulary.
+/// A recording split into the operations that fit a vocabulary and those that do not.
 struct Prepared<'c> {
     vocabulary: &'static Vocabulary,
     unfit: Vec<Mismatch<'c>>,
     /// The case that the model gets, if it differs from the original.
-    rest: Option<Case>,
+    filtered: Option<Case>,
 }
 
 impl<'c> Prepared<'c> {
+    /// Removes the operations that do not fit. For register models, also renames final reads to
+    /// `read`.
     fn new(recording: &'c Recording, vocabulary: &'static Vocabulary) -> Prepared<'c> {
         // If the records cannot be paired, the model reports that error itself.
         let operations = recording.operations().unwrap_or_default().all;
         let unfit = vocabulary.mismatches(&operations);
-        let renames = std::ptr::eq(vocabulary, &linearizable::OPERATIONS)
+        let renames_final_reads = std::ptr::eq(vocabulary, &linearizable::OPERATIONS)
             && operations.iter().any(|operation| is_final_read(operation.f()));
-        let rest = (renames || !unfit.is_empty()).then(|| {
-            let mut rest = vocabulary::without_operations(recording, unfit.iter().map(|unfit| unfit.operation));
-            for record in rest.records.iter_mut().filter(|record| renames && is_final_read(&record.f)) {
+        let filtered = (renames_final_reads || !unfit.is_empty()).then(|| {
+            let mut filtered = vocabulary::without_operations(recording, unfit.iter().map(|unfit| unfit.operation));
+            for record in filtered.records.iter_mut().filter(|record| renames_final_reads && is_final_read(&record.f)) {
                 record.f = "read".into();
             }
-            Case { recording: Some(rest), ..Case::default() }
+            Case { recording: Some(filtered), ..Case::default() }
         });
-        Prepared { vocabulary, unfit, rest }
+        Prepared { vocabulary, unfit, filtered }
     }
 }
 
@@ -75,20 +78,20 @@ fn upgrade_vacuous(mut verdict: Verdict, recording: &Recording) -> Verdict {
     let seen = recording.client_records().filter(observed).count() as u64;
     if seen > 0 && !recording.no_real_time && has_nothing_to_judge(&verdict) {
         let seen = counted(seen, "operation");
-        let sentence =
+        let message =
             format!("{seen} observed a value, and one order explains every result. No read could have been stale.");
         verdict.explanation.clear();
-        verdict = verdict.because(Judgement::Holds, sentence);
+        verdict = verdict.because(Judgement::Holds, message);
     }
     verdict
 }
 
 /// Returns the recording as the register models see it.
 pub(crate) fn as_registers<'r>(recording: &'r Recording, options: &CheckOptions) -> Cow<'r, Recording> {
-    let rest = Prepared::new(recording, &linearizable::OPERATIONS).rest.and_then(|case| case.recording);
-    let rest = rest.map_or(Cow::Borrowed(recording), Cow::Owned);
-    let nil = options.nil_reads.unwrap_or_else(|| nil_reads::default_for_recording(&rest));
-    if nil == NilReads::Unknown { Cow::Owned(nil_reads::as_unknown(&rest)) } else { rest }
+    let filtered = Prepared::new(recording, &linearizable::OPERATIONS).filtered.and_then(|case| case.recording);
+    let filtered = filtered.map_or(Cow::Borrowed(recording), Cow::Owned);
+    let nil = options.nil_reads.unwrap_or_else(|| nil_reads::default_for_recording(&filtered));
+    if nil == NilReads::Unknown { Cow::Owned(nil_reads::as_unknown(&filtered)) } else { filtered }
 }
 
 impl<'c> PreparedCase<'c> {
@@ -99,9 +102,10 @@ impl<'c> PreparedCase<'c> {
 
     /// Returns the case as the first model that was checked saw it.
     pub(crate) fn case(&self) -> &Case {
-        self.first.get().and_then(|prepared| prepared.rest.as_ref()).unwrap_or(self.case)
+        self.first.get().and_then(|prepared| prepared.filtered.as_ref()).unwrap_or(self.case)
     }
 
+    /// Checks the operations that fit the model, and then accounts for those that do not.
     pub(crate) fn check(&self, checker: &Checker, options: &CheckOptions) -> Verdict {
         let is_run = !self.case.phases.is_empty();
         let Some((recording, vocabulary)) = self.recording.zip(vocabularies::of(checker)).filter(|_| !is_run) else {
@@ -109,11 +113,13 @@ impl<'c> PreparedCase<'c> {
         };
         let first = self.first.get_or_init(|| Prepared::new(recording, vocabulary));
         let other = (!std::ptr::eq(first.vocabulary, vocabulary)).then(|| Prepared::new(recording, vocabulary));
-        let Prepared { unfit, rest, .. } = other.as_ref().unwrap_or(first);
-        let verdict = self.check_case(checker, rest.as_ref().unwrap_or(self.case), options);
-        unrecognized::settle(verdict, checker, (recording, vocabulary), unfit, options)
+        let Prepared { unfit, filtered, .. } = other.as_ref().unwrap_or(first);
+        let verdict = self.check_case(checker, filtered.as_ref().unwrap_or(self.case), options);
+        unrecognized::account_for_mismatches(verdict, checker, (recording, vocabulary), unfit, options)
     }
 
+    /// Runs the model. For a register model, also applies the rules for nil reads and for
+    /// registers that start at 0.
     fn check_case(&self, checker: &Checker, case: &Case, options: &CheckOptions) -> Verdict {
         if checker.register_properties().is_none() {
             return uncertain_order::check_model(checker, case, options);
@@ -124,9 +130,9 @@ impl<'c> PreparedCase<'c> {
         if is_linearizable {
             verdict = upgrade_vacuous(verdict, recording);
         }
-        if applicable::is_of_registers(checker.name) && begins_as_zero(recording) {
+        if applicable::is_importable_register_model(checker.name) && begins_as_zero(recording) {
             if !is_linearizable && verdict.judgement == Judgement::Violated {
-                verdict = unless_initial_zero_explains(verdict, case, options);
+                verdict = recheck_with_initial_zero(verdict, case, options);
             }
             verdict.assume(INITIAL_ZERO_ASSUMPTION);
         }
@@ -134,10 +140,11 @@ impl<'c> PreparedCase<'c> {
     }
 }
 
-/// If registers start at 0 and a client also writes 0, the weaker models attribute a read of 0 to
-/// that write, although it may have returned the initial value. `linearizable` considers both, and
-/// it implies every weaker model.
-fn unless_initial_zero_explains(violated: Verdict, case: &Case, options: &CheckOptions) -> Verdict {
+/// Rechecks a violation of a weaker register model, and returns `holds` if the history is
+/// linearizable. If registers start at 0 and a client also writes 0, the weaker models attribute a
+/// read of 0 to that write, although it may have returned the initial value. The `linearizable`
+/// model considers both possibilities, and it implies every weaker model.
+fn recheck_with_initial_zero(violated: Verdict, case: &Case, options: &CheckOptions) -> Verdict {
     let writes_zero = |record: &Record| is_write(&record.f) && record.value == Datum::Int(0);
     if !case.recording.as_ref().is_some_and(|recording| recording.client_records().any(writes_zero)) {
         return violated;

@@ -19,6 +19,7 @@ pub struct RegisterModel {
 /// All register models, starting with the session guarantees.
 pub const REGISTER_MODELS: &[RegisterModel] = &models::<{ count() }>();
 
+/// Counts the register models in the registry.
 const fn count() -> usize {
     let (mut at, mut count) = (0, 0);
     while at < CHECKERS.len() {
@@ -28,6 +29,7 @@ const fn count() -> usize {
     count
 }
 
+/// Copies the name and properties of each register model from the registry.
 const fn models<const COUNT: usize>() -> [RegisterModel; COUNT] {
     let mut models = [RegisterModel { name: "", by_key: false, one_pass: false, unasked: false }; COUNT];
     let (mut at, mut next) = (0, 0);

@@ -17,12 +17,12 @@ use crate::verdict::Verdict;
 
 /// The meaning of the times that a model printed.
 #[derive(Clone, Copy, Debug)]
-enum Times {
+enum TimeMeaning {
     Nanoseconds,
     /// Positions in the recording.
     Positions,
     /// The times are meaningless. Use the time of the next operation that the sentence names.
-    Nothing,
+    Removed,
     /// The times come from a history whose completions were delayed by a clock error.
     Widened,
 }
@@ -33,7 +33,9 @@ pub(crate) struct Relabeler<'c> {
     /// The original history, before its times were widened or removed.
     history: &'c History,
     operations: Option<Vec<RecordedOperation<'c>>>,
-    times: Times,
+    /// The meaning of the times in the explanations.
+    times: TimeMeaning,
+    /// The time to show as zero, in nanoseconds.
     start: u64,
 }
 
@@ -55,28 +57,32 @@ impl<'c> Relabeler<'c> {
     pub(crate) fn new(case: &'c Case, checker: &str) -> Relabeler<'c> {
         let recorded = case.recording.is_some() && case.history.operations.is_empty();
         let positions = case.registers.as_ref().map_or(recorded, |registers| registers.clock == Clock::Positions);
-        let times =
-            if positions && find_register_model(checker).is_some() { Times::Positions } else { Times::Nanoseconds };
+        let times = if positions && find_register_model(checker).is_some() {
+            TimeMeaning::Positions
+        } else {
+            TimeMeaning::Nanoseconds
+        };
         Relabeler { case, history: &case.history, operations: None, times, start: 0 }
     }
 
     /// Declares that the case was derived from `history` by delaying completions, and possibly by
     /// giving each operation its own process.
     pub(crate) fn with_widened_times(self, history: &'c History) -> Relabeler<'c> {
-        let times = if history.operations.is_empty() { self.times } else { Times::Widened };
+        let times = if history.operations.is_empty() { self.times } else { TimeMeaning::Widened };
         Relabeler { history, times, ..self }
     }
 
     /// Declares that the case was derived from `history` by removing its times.
     pub(crate) fn with_removed_times(self, history: &'c History) -> Relabeler<'c> {
-        Relabeler { history, times: Times::Nothing, ..self }
+        Relabeler { history, times: TimeMeaning::Removed, ..self }
     }
 
     /// Rewrites the explanation of a verdict.
     pub(crate) fn verdict(mut self, verdict: &mut Verdict) {
         let is_time = |letters: &[u8]| letters[0].is_ascii_digit() && letters[1..] == *b" s";
-        let is_coded = |sentence: &String| sentence.contains("rocess ") || sentence.as_bytes().windows(3).any(is_time);
-        if verdict.explanation.iter().any(is_coded) {
+        let needs_rewrite =
+            |sentence: &String| sentence.contains("rocess ") || sentence.as_bytes().windows(3).any(is_time);
+        if verdict.explanation.iter().any(needs_rewrite) {
             self.start = time_origin(self.case, self.history);
             for sentence in &mut verdict.explanation {
                 let named = self.names(sentence);
@@ -91,6 +97,7 @@ impl<'c> Relabeler<'c> {
         }
     }
 
+    /// Returns the operations of the recording, which are paired on first use.
     fn operations(&mut self) -> &[RecordedOperation<'c>] {
         let case = self.case;
         self.operations.get_or_insert_with(|| {
@@ -100,7 +107,7 @@ impl<'c> Relabeler<'c> {
     }
 
     /// Returns the display name of a client.
-    fn name(&mut self, mut process: ProcessId) -> String {
+    fn display_name(&mut self, mut process: ProcessId) -> String {
         if let Some(session) = process.0.checked_sub(SESSION_PROCESS_BASE)
             && let Ok(registers) = self.case.registers()
             && let Some(op) = registers.ops.iter().find(|op| u64::from(op.session) == session)
@@ -110,8 +117,8 @@ impl<'c> Relabeler<'c> {
         let Some(code) = process.0.checked_sub(SYNTHETIC_PROCESS_BASE) else { return process.to_string() };
         if !self.history.operations.is_empty() {
             let operation = usize::try_from(code).ok().and_then(|code| self.history.operations.get(code));
-            let is_coded = matches!(self.times, Times::Widened);
-            return operation.filter(|_| is_coded).map_or(process, |operation| operation.process).to_string();
+            let needs_rewrite = matches!(self.times, TimeMeaning::Widened);
+            return operation.filter(|_| needs_rewrite).map_or(process, |operation| operation.process).to_string();
         }
         let found = self.operations().iter().find(|operation| operation.client() == process);
         found.map_or_else(|| process.to_string(), |operation| operation.process().to_string())
@@ -126,7 +133,7 @@ impl<'c> Relabeler<'c> {
             let end = digits.find(|character: char| !character.is_ascii_digit()).unwrap_or(digits.len());
             match digits[..end].parse() {
                 Ok(number) if number >= SYNTHETIC_PROCESS_BASE && rest[..at].ends_with(['p', 'P']) => {
-                    let name = self.name(ProcessId(number));
+                    let name = self.display_name(ProcessId(number));
                     rewritten.push_str(&rest[..at - 1]);
                     // A name keeps its case, even at the start of a sentence.
                     let is_first = rest[..at].ends_with('P') && (name == "a client" || name.starts_with("process "));
@@ -139,19 +146,20 @@ impl<'c> Relabeler<'c> {
         rewritten + rest
     }
 
-    fn times(&mut self, sentence: &str, named: &[OpIndex]) -> String {
-        if matches!(self.times, Times::Nanoseconds) && self.start == 0 {
+    /// Rewrites every time in a sentence. `involved` has the operations that the verdict cites.
+    fn times(&mut self, sentence: &str, involved: &[OpIndex]) -> String {
+        if matches!(self.times, TimeMeaning::Nanoseconds) && self.start == 0 {
             return sentence.to_owned();
         }
-        let words: Vec<&str> = sentence.split(' ').collect();
+        let tokens: Vec<&str> = sentence.split(' ').collect();
         let mut rewritten = String::with_capacity(sentence.len());
         let mut at = 0;
-        while at < words.len() {
+        while at < tokens.len() {
             // Match `12.301 s`, optionally followed by punctuation.
-            let end = words.get(at + 1).and_then(|unit| unit.strip_prefix('s'));
+            let end = tokens.get(at + 1).and_then(|unit| unit.strip_prefix('s'));
             let end = end.filter(|end| end.chars().all(|character| matches!(character, ',' | '.' | ';' | ':' | ')')));
-            let time = end.and_then(|_| milliseconds(words[at]));
-            let time = time.and_then(|milliseconds| self.time(milliseconds, &words[at + 2..], named));
+            let time = end.and_then(|_| parse_milliseconds(tokens[at]));
+            let time = time.and_then(|milliseconds| self.replace_time(milliseconds, &tokens[at + 2..], involved));
             if at > 0 {
                 rewritten.push(' ');
             }
@@ -162,7 +170,7 @@ impl<'c> Relabeler<'c> {
                     at += 2;
                 }
                 _ => {
-                    rewritten.push_str(words[at]);
+                    rewritten.push_str(tokens[at]);
                     at += 1;
                 }
             }
@@ -172,48 +180,50 @@ impl<'c> Relabeler<'c> {
 
     /// Returns the replacement for a time, or `None` to keep it. `rest` has the words that follow
     /// it.
-    fn time(&mut self, milliseconds: u64, rest: &[&str], named: &[OpIndex]) -> Option<String> {
+    fn replace_time(&mut self, milliseconds: u64, rest: &[&str], involved: &[OpIndex]) -> Option<String> {
         let start = self.start;
-        let since = |time: u64| text::format_seconds(time.saturating_sub(start));
+        let format_relative = |time: u64| text::format_seconds(time.saturating_sub(start));
         match self.times {
-            Times::Nanoseconds => (start > 0).then(|| since(milliseconds * 1_000_000)),
-            Times::Positions => Some(self.position(milliseconds)),
-            Times::Widened => {
+            TimeMeaning::Nanoseconds => (start > 0).then(|| format_relative(milliseconds * 1_000_000)),
+            TimeMeaning::Positions => Some(self.describe_position(milliseconds)),
+            TimeMeaning::Widened => {
                 let is_match = |time: u64| time / 1_000_000 == milliseconds;
                 let later = self.case.history.operations.iter().zip(&self.history.operations);
-                let mut later = later.filter(|(_, operation)| named.contains(&operation.index));
+                let mut later = later.filter(|(_, operation)| involved.contains(&operation.index));
                 let ended = later.find(|(later, _)| later.completed.is_some_and(is_match) && !is_match(later.invoked));
-                Some(since(ended.and_then(|(_, operation)| operation.completed).unwrap_or(milliseconds * 1_000_000)))
+                Some(format_relative(
+                    ended.and_then(|(_, operation)| operation.completed).unwrap_or(milliseconds * 1_000_000),
+                ))
             }
-            Times::Nothing => {
+            TimeMeaning::Removed => {
                 let at = rest.iter().position(|word| *word == "(op")?;
                 let index = rest.get(at + 1)?.trim_end_matches(|character: char| !character.is_ascii_digit());
                 let index = OpIndex(index.parse().ok()?);
                 let has_index = |operation: &&Operation| operation.index == index;
                 if let Some(operation) = self.history.operations.iter().find(has_index) {
-                    return Some(since(operation.completed.unwrap_or(operation.invoked)));
+                    return Some(format_relative(operation.completed.unwrap_or(operation.invoked)));
                 }
                 let operation = self.operations().iter().find(|operation| operation.index() == index)?;
-                Some(place(operation, false, start))
+                Some(format_event_time(operation, false, start))
             }
         }
     }
 
     /// Describes the start or end of an operation at this position.
-    fn position(&mut self, position: u64) -> String {
+    fn describe_position(&mut self, position: u64) -> String {
         let start = self.start;
         let is_match = |at: u32| u64::from(at) == position;
         let is_at_position =
             |operation: &&RecordedOperation<'_>| is_match(operation.began) || operation.ended.is_some_and(is_match);
         match self.operations().iter().find(is_at_position) {
-            Some(operation) => place(operation, is_match(operation.began), start),
+            Some(operation) => format_event_time(operation, is_match(operation.began), start),
             None => format!("record {}", position + 1),
         }
     }
 }
 
 /// Formats the start or end time of an operation, or its line if it has no time.
-fn place(operation: &RecordedOperation<'_>, begins: bool, start: u64) -> String {
+fn format_event_time(operation: &RecordedOperation<'_>, begins: bool, start: u64) -> String {
     let (time, record) = match operation.completion {
         Some(completion) if !begins => (operation.ended_at().or(completion.time), completion),
         _ => (operation.invoked_at(), operation.invocation),
@@ -226,7 +236,7 @@ fn place(operation: &RecordedOperation<'_>, begins: bool, start: u64) -> String 
 }
 
 /// Parses seconds such as `12.301` into milliseconds.
-fn milliseconds(text: &str) -> Option<u64> {
+fn parse_milliseconds(text: &str) -> Option<u64> {
     let (seconds, decimals) = text.split_once('.').filter(|(_, decimals)| decimals.len() == 3)?;
     seconds.parse::<u64>().ok()?.checked_mul(1_000)?.checked_add(decimals.parse().ok()?)
 }

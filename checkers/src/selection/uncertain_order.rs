@@ -1,15 +1,17 @@
 //! Checks a history whose real-time order or sessions are not fully known.
 //!
-//! Clocks may differ by up to [`CheckOptions::clock_error`], records may have equal times, and a
-//! completion without a process may match several invocations. A verdict must not depend on these
-//! unknowns, so the history is checked under bounds ([`Bound`]):
+//! A *session* is the sequence of operations of one client. Clocks may differ by up to
+//! [`CheckOptions::clock_error`], records may have equal times, and a completion without a process
+//! may match several invocations. A verdict must not depend on these unknowns, so the history is
+//! checked under bounds ([`Bound`]) on the true real-time order:
 //!
-//! 1. The tight bound has at least the true order. If the model holds under it, it holds.
-//! 2. The loose bound has at most the true order, and no sessions. A violation under it is
-//!    definite. So is a violation with delayed completions, for a model that derives sessions from
-//!    processes instead of times.
+//! 1. The tight bound orders at least the pairs of operations that were truly ordered. If the model
+//!    holds under this bound, it definitely holds.
+//! 2. The loose bound orders at most those pairs, and has no sessions. A violation under this bound
+//!    is definite. For a model that derives sessions from processes instead of times, a violation
+//!    with delayed completions is definite too.
 //! 3. Without any order between processes, only sessions remain. A violation of a session model is
-//!    then definite, and also violates every model that implies it.
+//!    then definite, and also violates every model that implies the session model.
 //!
 //! Otherwise the verdict is `unknown`. A session model never holds if some operation has no
 //! process.
@@ -31,7 +33,7 @@ use crate::verdict::reason::Reason;
 use crate::verdict::{Judgement, Verdict};
 
 /// The strongest model that is implied by this one and needs no order between processes.
-fn without_real_time(checker: &Checker) -> Option<&'static Checker> {
+fn implied_session_model(checker: &Checker) -> Option<&'static Checker> {
     match checker.order {
         TimeOrder::Sessions => find(checker.name),
         TimeOrder::Known { in_sessions } => in_sessions.and_then(find),
@@ -41,7 +43,7 @@ fn without_real_time(checker: &Checker) -> Option<&'static Checker> {
 
 /// Whether this is a session model that orders versions. Such a model requires times, so an untimed
 /// history is given to it with all times equal.
-fn is_by_version(checker: &Checker) -> bool {
+fn orders_versions(checker: &Checker) -> bool {
     let has_guarantee = checker.register_properties().is_some_and(|model| model.guarantee.is_some());
     checker.order == TimeOrder::Sessions && has_guarantee
 }
@@ -51,12 +53,12 @@ pub(crate) fn check_model(checker: &Checker, case: &Case, options: &CheckOptions
     let recording = case.recording.as_ref();
     let is_recorded = case.history.operations.is_empty() && case.registers.is_none() && case.transactions.is_none();
     if let Some(recording) = recording.filter(|_| is_recorded && checker.order == TimeOrder::Sessions)
-        && let Some(verdict) = without_sessions(checker, case, recording, options)
+        && let Some(verdict) = check_with_missing_processes(checker, case, recording, options)
     {
         return verdict;
     }
     if recording.is_some_and(|recording| is_recorded && recording.no_real_time) {
-        if is_by_version(checker) {
+        if orders_versions(checker) {
             return check_sessions(checker, case, options);
         }
         if checker.order == TimeOrder::Needed {
@@ -66,7 +68,7 @@ pub(crate) fn check_model(checker: &Checker, case: &Case, options: &CheckOptions
     }
     let has_order = checker.order != TimeOrder::Any;
     if options.clock_error > 0 && has_order {
-        return with_clock_error(checker, case, options);
+        return check_with_clock_error(checker, case, options);
     }
     let verdict = check(checker, case, options);
     if verdict.judgement != Judgement::Violated || !has_order || !is_recorded {
@@ -99,7 +101,12 @@ fn check(checker: &Checker, case: &Case, options: &CheckOptions) -> Verdict {
 }
 
 /// Returns the verdict of a session model if some operation has no process, and `None` otherwise.
-fn without_sessions(checker: &Checker, case: &Case, recording: &Recording, options: &CheckOptions) -> Option<Verdict> {
+fn check_with_missing_processes(
+    checker: &Checker,
+    case: &Case,
+    recording: &Recording,
+    options: &CheckOptions,
+) -> Option<Verdict> {
     if recording.has_sessions() {
         return None;
     }
@@ -126,14 +133,15 @@ fn without_sessions(checker: &Checker, case: &Case, recording: &Recording, optio
 
 /// Checks a session model without any order between processes.
 fn check_sessions(checker: &Checker, case: &Case, options: &CheckOptions) -> Verdict {
-    let untimed = untimed(case, checker);
+    let untimed = without_times(case, checker);
     let options = CheckOptions { real_time_writes: false, ..options.clone() };
     let mut verdict = (checker.check)(&untimed, &options);
     Relabeler::new(&untimed, checker.name).with_removed_times(&case.history).verdict(&mut verdict);
     verdict
 }
 
-fn with_clock_error(checker: &Checker, case: &Case, options: &CheckOptions) -> Verdict {
+/// Checks a case under the tight bound for the clock error, and confirms any violation.
+fn check_with_clock_error(checker: &Checker, case: &Case, options: &CheckOptions) -> Verdict {
     let error = format_duration(options.clock_error);
     let is_untimed = |recording: &Recording| !recording.no_real_time && !recording.has_times();
     let is_recorded = case.history.operations.is_empty() && case.registers.is_none() && case.transactions.is_none();
@@ -170,11 +178,13 @@ fn confirm_violation(
         if loose.judgement == Judgement::Violated {
             return loose;
         }
-        if let Some(late) = late(checker, case, options).filter(|late| late.judgement == Judgement::Violated) {
+        if let Some(late) =
+            check_with_late_completions(checker, case, options).filter(|late| late.judgement == Judgement::Violated)
+        {
             return late;
         }
     }
-    if let Some(weaker) = without_real_time(checker)
+    if let Some(weaker) = implied_session_model(checker)
         && case.recording.as_ref().is_none_or(Recording::has_sessions)
     {
         let mut verdict = check_sessions(weaker, case, options);
@@ -188,7 +198,7 @@ fn confirm_violation(
 
 /// Checks under [`Bound::Late`]. Returns `None` unless the model derives session order from
 /// processes instead of times.
-fn late(checker: &Checker, case: &Case, options: &CheckOptions) -> Option<Verdict> {
+fn check_with_late_completions(checker: &Checker, case: &Case, options: &CheckOptions) -> Option<Verdict> {
     if !case.recording.as_ref().is_none_or(Recording::has_sessions) {
         return None;
     }
@@ -203,8 +213,8 @@ fn late(checker: &Checker, case: &Case, options: &CheckOptions) -> Option<Verdic
 }
 
 /// Returns a copy of the case without any order between processes.
-fn untimed(case: &Case, checker: &Checker) -> Case {
-    let use_equal_times = is_by_version(checker);
+fn without_times(case: &Case, checker: &Checker) -> Case {
+    let use_equal_times = orders_versions(checker);
     let registers = (use_equal_times || case.registers.is_some() || !case.history.operations.is_empty())
         .then(|| case.registers().ok())
         .flatten();
@@ -225,6 +235,7 @@ fn untimed(case: &Case, checker: &Checker) -> Case {
     }
 }
 
+/// Runs the checker on a copy of the case that is adjusted to `bound`, and relabels the result.
 fn check_bounded(checker: &Checker, case: &Case, bound: Bound, options: &CheckOptions) -> Verdict {
     let bounded = with_bound(case, bound, options.clock_error);
     let mut verdict = (checker.check)(&bounded, options);

@@ -1,5 +1,5 @@
-//! Decides what a verdict is worth when some operations did not fit the model
-//! ([`crate::checker::vocabulary`]).
+//! Adjusts a verdict when some operations did not fit the model's vocabulary, the set of operations
+//! that it understands ([`crate::checker::vocabulary`]).
 //!
 //! An operation of an unknown function is *skipped* if it cannot matter: it failed, its name says
 //! that it neither changes nor reads data, or the user says so
@@ -39,40 +39,40 @@ pub(crate) fn is_incidental(operation: &RecordedOperation<'_>, ignored: &[String
     let is_common = || matches!(operation.f(), "read" | "write" | "cas" | "txn");
     is_ignorable(operation)
         || is_ignored(operation, ignored)
-        || (operation.outcome == Outcome::Fail && !is_common() && !is_known(operation))
+        || (operation.outcome == Outcome::Fail && !is_common() && !is_known_to_any_model(operation))
 }
 
 /// Whether any model knows the function of the operation.
-fn is_known(operation: &RecordedOperation<'_>) -> bool {
+fn is_known_to_any_model(operation: &RecordedOperation<'_>) -> bool {
     checkers().iter().filter_map(vocabularies::of).any(|vocabulary| vocabulary.knows(operation))
 }
 
-/// Turns the verdict on the operations that fit into a verdict on all `operations`.
-pub(crate) fn settle(
+/// Turns the verdict on the operations that fit into a verdict on the entire recording.
+pub(crate) fn account_for_mismatches(
     mut verdict: Verdict,
     checker: &Checker,
     (recording, vocabulary): (&Recording, &Vocabulary),
     unfit: &[Mismatch<'_>],
     options: &CheckOptions,
 ) -> Verdict {
-    let (skipped, unsure): (Vec<&Mismatch<'_>>, Vec<_>) =
+    let (skipped, unchecked): (Vec<&Mismatch<'_>>, Vec<_>) =
         unfit.iter().partition(|unfit| is_skipped(unfit, &options.ignored_functions));
     for Mismatch { operation, .. } in skipped {
         if is_ignored(operation, &options.ignored_functions) {
             verdict.assume(format!("`{}` does not affect the data, as `--ignore` specifies.", operation.f()));
         }
     }
-    let Some(first) = unsure.first() else { return verdict };
+    let Some(first) = unchecked.first() else { return verdict };
     let operations = recording.operations().unwrap_or_default().all;
-    let (place, reason) = (first.place(), first.reason());
+    let (place, reason) = (first.location(), first.reason());
     let is_violated = verdict.judgement == Judgement::Violated;
     let has_order = !recording.no_real_time && options.clock_error == 0;
-    if is_violated && has_order && !may_explain(&verdict, checker, vocabulary, &operations, &unsure) {
+    if is_violated && has_order && !may_explain(&verdict, checker, vocabulary, &operations, &unchecked) {
         verdict
             .assume(format!("{} was not checked, but it cannot explain the violation: {reason}.", capitalized(&place)));
         return verdict;
     }
-    let all = match unsure.len() as u64 {
+    let all = match unchecked.len() as u64 {
         1 => String::new(),
         count => format!(" In total, {count} operations do not fit."),
     };
@@ -86,7 +86,7 @@ pub(crate) fn settle(
     let why = if fits_nothing { Reason::NotApplicable } else { Reason::Ambiguous };
     let mut unknown = Verdict::new(&verdict.checker)
         .unknown(why, format!("{} does not fit: {reason}.{all}{help}", capitalized(&place)));
-    unknown.count("operations_not_understood", unsure.len() as u64);
+    unknown.count("operations_not_understood", unchecked.len() as u64);
     if is_violated {
         unknown.explanation.push("The remaining operations alone would violate the model:".to_owned());
         unknown.explanation.extend(verdict.explanation);
@@ -94,27 +94,27 @@ pub(crate) fn settle(
     unknown
 }
 
-/// Whether one of the `unsure` operations might explain the violation.
+/// Whether one of the `unchecked` operations might explain the violation.
 fn may_explain(
     verdict: &Verdict,
     checker: &Checker,
     vocabulary: &Vocabulary,
     operations: &[RecordedOperation<'_>],
-    unsure: &[&Mismatch<'_>],
+    unchecked: &[&Mismatch<'_>],
 ) -> bool {
     let involved: Vec<&RecordedOperation<'_>> =
         operations.iter().filter(|operation| verdict.operations.contains(&operation.index())).collect();
     // An unexpected value, or a function of another model, suggests a different workload, in which
     // the violation may be legal.
     let is_other_workload = |unfit: &&Mismatch<'_>| match unfit.problem {
-        Problem::Function => is_known(&unfit.operation),
+        Problem::Function => is_known_to_any_model(&unfit.operation),
         _ => !matches!(checker.domain, Domain::Transactions),
     };
-    if involved.is_empty() || vocabulary.depends_on_end || unsure.iter().any(is_other_workload) {
+    if involved.is_empty() || vocabulary.depends_on_end || unchecked.iter().any(is_other_workload) {
         return true;
     }
     let is_self_contained = is_self_contained(checker.name, &involved);
-    unsure.iter().any(|Mismatch { operation, .. }| {
+    unchecked.iter().any(|Mismatch { operation, .. }| {
         let is_later = involved.iter().all(|other| other.ended.is_some_and(|ended| ended < operation.began));
         let is_earlier = operation.ended.is_some_and(|ended| involved.iter().all(|other| ended < other.began));
         !(is_later || (is_earlier && is_self_contained))

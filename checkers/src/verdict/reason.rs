@@ -1,8 +1,11 @@
-//! The machine-readable reason for an `unknown` verdict.
+//! The machine-readable reason for an `unknown` verdict. A verdict is the result of checking a
+//! history against a consistency model, and it is `unknown` if the check could neither confirm nor
+//! refute the model.
 //!
-//! Code must branch on the [`Reason`], never on the explanation, whose wording may change. A
-//! verdict stores its reason in its evidence, as a count of 1 under [`Reason::name`], so stored
-//! verdicts include it. Verdicts from older releases may have none.
+//! Code must branch on the [`Reason`], never on the verdict's explanation, whose wording may
+//! change. A verdict's *evidence* is a list of named numbers. The reason is stored there as the
+//! number 1 under [`Reason::name`], so serialized verdicts include it. Verdicts from older releases
+//! may have no reason.
 
 /// The reason why a verdict is unknown.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -12,9 +15,11 @@ pub enum Reason {
     NothingToJudge,
     /// The model requires a real-time order, and the history has none.
     NoRealTime,
-    /// The model requires sessions, and the history does not assign operations to them.
+    /// The model requires sessions (the sequence of operations of each client), and the history
+    /// does not say which client performed each operation.
     NoSessions,
-    /// The model does not support these values. `linearizable` accepts any value and implies it.
+    /// The model does not support the kind of values in the history. The `linearizable` model
+    /// accepts any values, and a linearizable history also satisfies this model.
     OtherValues,
     /// Too few operations could have violated the model.
     TooLittle,
@@ -24,12 +29,12 @@ pub enum Reason {
     NotObserved,
     /// The history is inconsistent or cannot be parsed.
     Malformed,
-    /// The verdict depends on which operation produced a result, or on what an operation did, and
-    /// that is unknown.
+    /// The history does not show which operation produced a result, or what an operation did, and
+    /// the verdict depends on that.
     Ambiguous,
     /// The verdict depends on an order that is unknown, because clocks differ or times are equal.
     Order,
-    /// The check reached its step limit.
+    /// The check reached its limit on the number of search steps.
     Steps,
     /// The check reached its time limit.
     Time,
@@ -87,8 +92,8 @@ impl Reason {
         Reason::ALL.into_iter().find(|reason| reason.name() == name)
     }
 
-    /// Whether the history could not have violated the model, so that the verdict does not weaken
-    /// those of other models.
+    /// Whether the reason means that the history could not have violated the model. Such an unknown
+    /// verdict does not weaken the verdicts of other models.
     pub(crate) fn is_vacuous(self) -> bool {
         matches!(self, Reason::NothingToJudge | Reason::NoRealTime | Reason::NoSessions | Reason::OtherValues)
     }
@@ -102,7 +107,7 @@ pub(crate) struct Inconclusive {
 }
 
 impl Inconclusive {
-    pub(crate) fn new(reason: Reason, sentence: impl Into<String>) -> Inconclusive {
-        Inconclusive { reason, message: sentence.into() }
+    pub(crate) fn new(reason: Reason, message: impl Into<String>) -> Inconclusive {
+        Inconclusive { reason, message: message.into() }
     }
 }

@@ -58,10 +58,10 @@ fn key_of<'r>(key: Option<&'r Datum>, value: &'r Datum) -> Option<&'r Datum> {
 }
 
 fn check(case: &Case, _options: &CheckOptions) -> Verdict {
-    per_key::check_each_key(CHECKER.name, case, check_one)
+    per_key::check_each_key(CHECKER.name, case, check_key)
 }
 
-fn check_one(operations: &[RecordedOperation<'_>], mut verdict: Verdict) -> Verdict {
+fn check_key(operations: &[RecordedOperation<'_>], mut verdict: Verdict) -> Verdict {
     let mut by_key: BTreeMap<&Datum, Vec<&RecordedOperation<'_>>> = BTreeMap::new();
     for insert in operations {
         if let Some(key) = key_of(insert.key(), insert.argument()) {

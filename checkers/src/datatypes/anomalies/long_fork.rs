@@ -38,13 +38,13 @@ pub(crate) static OPERATIONS: Vocabulary = Vocabulary::of(&[Signature {
 }]);
 
 fn check(case: &Case, _options: &CheckOptions) -> Verdict {
-    per_key::check_each_key(CHECKER.name, case, check_one)
+    per_key::check_each_key(CHECKER.name, case, check_key)
 }
 
 /// The keys and values that one read returned, sorted by key. `nil` means not written yet.
 type State<'d> = Vec<(&'d Datum, &'d Datum)>;
 
-fn check_one(operations: &[RecordedOperation<'_>], mut verdict: Verdict) -> Verdict {
+fn check_key(operations: &[RecordedOperation<'_>], mut verdict: Verdict) -> Verdict {
     let mut groups: BTreeMap<Vec<&Datum>, BTreeMap<State<'_>, &RecordedOperation<'_>>> = BTreeMap::new();
     let mut written: BTreeMap<&Datum, &RecordedOperation<'_>> = BTreeMap::new();
     let (mut reads, mut others) = (0_u64, 0_u64);

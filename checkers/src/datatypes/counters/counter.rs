@@ -58,14 +58,15 @@ fn applies(workload: &Workload<'_>) -> bool {
     workload.has_any(|f| sign(f).is_some())
 }
 
+/// Checks the results of increments if they return any, and otherwise the bounds of each read.
 fn check(case: &Case, options: &CheckOptions) -> Verdict {
-    let by_bounds = || per_key::check_each_key(CHECKER.name, case, check_one);
+    let check_bounds = || per_key::check_each_key(CHECKER.name, case, check_key);
     let Some(Ok(operations)) = case.recording.as_ref().map(|recording| recording.operations()) else {
-        return by_bounds();
+        return check_bounds();
     };
     let results = increments::results(&operations.all);
     if results.is_empty() {
-        return by_bounds();
+        return check_bounds();
     }
     let is_constant = results.len() > 1 && results.iter().all(|result| *result == results[0]);
     let verdict = increments::check(case, &operations.all, &results, options);
@@ -73,27 +74,28 @@ fn check(case: &Case, options: &CheckOptions) -> Verdict {
         return verdict;
     }
     // A result that never varies may be a status code or a row count.
-    match by_bounds() {
+    match check_bounds() {
         bounds if bounds.judgement == Judgement::Violated => bounds,
-        _ => increments::ambiguous(verdict, "The result is a status code."),
+        _ => increments::downgrade_to_ambiguous(verdict, "The result is a status code."),
     }
 }
 
-/// An event at one position of the recording.
-enum Step {
+/// The start or end of an add (with its amount) or of a read (with its index among the reads).
+enum Event {
     AddBegins(i64),
     AddEnds(i64),
     ReadBegins(usize),
     ReadEnds(usize),
 }
 
-/// Sums of increments and decrements.
+/// Running totals of the increments and decrements that have started and that were acknowledged.
+/// The totals of decrements are negative.
 #[derive(Clone, Copy, Default)]
 struct Sums {
-    begun_up: i128,
-    begun_down: i128,
-    done_up: i128,
-    done_down: i128,
+    started_increments: i128,
+    started_decrements: i128,
+    acknowledged_increments: i128,
+    acknowledged_decrements: i128,
 }
 
 /// Returns 1 for a function that increments the counter and -1 for one that decrements it.
@@ -111,8 +113,10 @@ pub(crate) fn change(f: &str, argument: &Datum) -> Option<i64> {
     sign(f)?.checked_mul(argument.as_int().or(argument.is_nil().then_some(1))?)
 }
 
-fn check_one(operations: &[RecordedOperation<'_>], mut verdict: Verdict) -> Verdict {
-    let mut steps: Vec<(u32, u8, Step)> = Vec::new();
+/// Checks the reads of one key against their bounds, in one pass over the events in time order.
+fn check_key(operations: &[RecordedOperation<'_>], mut verdict: Verdict) -> Verdict {
+    // Each entry has a position in the history, a tie-breaking rank, and the event.
+    let mut events: Vec<(u32, u8, Event)> = Vec::new();
     let mut reads: Vec<(&RecordedOperation<'_>, i128)> = Vec::new();
     let (mut adds, mut acknowledged) = (0_u64, 0_u64);
     for operation in operations {
@@ -130,8 +134,8 @@ fn check_one(operations: &[RecordedOperation<'_>], mut verdict: Verdict) -> Verd
                 };
                 acknowledged += 1;
                 let ended = operation.ended.expect("an operation that is ok has ended");
-                steps.push((operation.began, 1, Step::ReadBegins(reads.len())));
-                steps.push((ended, 1, Step::ReadEnds(reads.len())));
+                events.push((operation.began, 1, Event::ReadBegins(reads.len())));
+                events.push((ended, 1, Event::ReadEnds(reads.len())));
                 reads.push((operation, i128::from(value)));
                 continue;
             }
@@ -150,28 +154,29 @@ fn check_one(operations: &[RecordedOperation<'_>], mut verdict: Verdict) -> Verd
         }
         adds += 1;
         // At equal positions, order the events so that the read's bounds are widest.
-        steps.push((operation.began, 0, Step::AddBegins(amount)));
+        events.push((operation.began, 0, Event::AddBegins(amount)));
         if operation.is_ok() {
             acknowledged += 1;
-            steps.push((operation.ended.expect("an operation that is ok has ended"), 2, Step::AddEnds(amount)));
+            events.push((operation.ended.expect("an operation that is ok has ended"), 2, Event::AddEnds(amount)));
         }
     }
-    steps.sort_by_cached_key(|(position, order, _)| (u64::from(*position), u64::from(*order)));
+    events.sort_by_cached_key(|(position, order, _)| (u64::from(*position), u64::from(*order)));
     let mut sums = Sums::default();
     let mut sums_at_start = vec![Sums::default(); reads.len()];
+    // Each entry has the index of a read, its lower bound and its upper bound.
     let mut out_of_bounds: Vec<(usize, i128, i128)> = Vec::new();
     let mut widest = 0;
-    for (_, _, step) in steps {
-        match step {
-            Step::AddBegins(amount) if amount >= 0 => sums.begun_up += i128::from(amount),
-            Step::AddBegins(amount) => sums.begun_down += i128::from(amount),
-            Step::AddEnds(amount) if amount >= 0 => sums.done_up += i128::from(amount),
-            Step::AddEnds(amount) => sums.done_down += i128::from(amount),
-            Step::ReadBegins(at) => sums_at_start[at] = sums,
-            Step::ReadEnds(at) => {
+    for (_, _, event) in events {
+        match event {
+            Event::AddBegins(amount) if amount >= 0 => sums.started_increments += i128::from(amount),
+            Event::AddBegins(amount) => sums.started_decrements += i128::from(amount),
+            Event::AddEnds(amount) if amount >= 0 => sums.acknowledged_increments += i128::from(amount),
+            Event::AddEnds(amount) => sums.acknowledged_decrements += i128::from(amount),
+            Event::ReadBegins(at) => sums_at_start[at] = sums,
+            Event::ReadEnds(at) => {
                 let value = reads[at].1;
-                let lowest = sums_at_start[at].done_up + sums.begun_down;
-                let highest = sums.begun_up + sums_at_start[at].done_down;
+                let lowest = sums_at_start[at].acknowledged_increments + sums.started_decrements;
+                let highest = sums.started_increments + sums_at_start[at].acknowledged_decrements;
                 widest = widest.max(highest - lowest);
                 if value < lowest || value > highest {
                     out_of_bounds.push((at, lowest, highest));

@@ -4,8 +4,9 @@
 //! counter with the value 0 on the first increment. A history is violated only if it is violated
 //! under all of these conventions.
 //!
-//! If every increment adds 1, each result identifies a position in the order of increments, and the
-//! check takes O(n log n). Other amounts use the linearizability search.
+//! If every increment adds 1, each result identifies the operation's *position* in the order of
+//! increments: the result 5 belongs to the fifth increment, or to a read between the fifth and the
+//! sixth. That check takes O(n log n) time. Other amounts use the linearizability search.
 
 use std::collections::BTreeMap;
 
@@ -24,22 +25,26 @@ use crate::verdict::{Judgement, Verdict};
 /// A convention for the results of increments.
 #[derive(Clone, Copy)]
 struct Convention {
+    /// The value of the counter before the first increment.
     initial: i128,
+    /// Whether an increment returns the value before it instead of the value after it.
     returns_previous: bool,
+    /// A sentence that states the convention in a verdict.
     description: &'static str,
 }
 
-const NEW: Convention =
+const RETURNS_NEW_VALUE: Convention =
     Convention { initial: 0, returns_previous: false, description: "Each increment returns the new value." };
-const PREVIOUS: Convention =
+const RETURNS_PREVIOUS_VALUE: Convention =
     Convention { initial: 0, returns_previous: true, description: "Each increment returns the previous value." };
-const CREATES: Convention = Convention {
+const FIRST_INCREMENT_CREATES: Convention = Convention {
     initial: -1,
     returns_previous: false,
     description: "The first increment creates the counter with the value 0.",
 };
 
-/// Returns the results of the increments, or nothing if they only repeat their arguments.
+/// Returns the results of the increments and decrements. The list is empty if every result merely
+/// echoes its argument.
 pub(crate) fn results(operations: &[RecordedOperation<'_>]) -> Vec<i64> {
     let changes = || operations.iter().filter(|operation| change(operation.f(), operation.argument()).is_some());
     let is_informative = |operation: &RecordedOperation<'_>| {
@@ -51,19 +56,20 @@ pub(crate) fn results(operations: &[RecordedOperation<'_>]) -> Vec<i64> {
     changes().filter_map(|operation| operation.result()?.as_int()).collect()
 }
 
-/// Checks a history in which the increments returned `results`.
+/// Checks a history in which the increments returned `results`. The usual convention is tried
+/// first, and the other two only if the history violates it.
 pub(crate) fn check(
     case: &Case,
     operations: &[RecordedOperation<'_>],
     results: &[i64],
     options: &CheckOptions,
 ) -> Verdict {
-    let is_simple = operations.iter().all(|operation| {
+    let all_add_one = operations.iter().all(|operation| {
         change(operation.f(), operation.argument())
             .is_none_or(|amount| amount == 1 && operation.result().is_none_or(|result| result.as_int().is_some()))
     });
-    let under = |convention: Convention| {
-        let mut verdict = if is_simple {
+    let check_with_convention = |convention: Convention| {
+        let mut verdict = if all_add_one {
             per_key::check_each_key(CHECKER.name, case, |operations, verdict| {
                 check_by_position(operations, verdict, convention)
             })
@@ -73,35 +79,37 @@ pub(crate) fn check(
         verdict.assume(convention.description);
         verdict
     };
-    let verdict = under(NEW);
+    let verdict = check_with_convention(RETURNS_NEW_VALUE);
     if verdict.judgement != Judgement::Violated {
         return verdict;
     }
-    let (previous, creates) = (under(PREVIOUS), under(CREATES));
+    let (previous, creates) =
+        (check_with_convention(RETURNS_PREVIOUS_VALUE), check_with_convention(FIRST_INCREMENT_CREATES));
     let starts_at_zero = results.contains(&0);
     if previous.judgement == Judgement::Holds && starts_at_zero {
         return previous;
     }
-    let others = [(PREVIOUS, &previous), (CREATES, &creates)];
+    let others = [(RETURNS_PREVIOUS_VALUE, &previous), (FIRST_INCREMENT_CREATES, &creates)];
     let possible = others.into_iter().find(|(_, other)| other.judgement != Judgement::Violated);
     match possible {
-        Some((convention, _)) => ambiguous(verdict, convention.description),
+        Some((convention, _)) => downgrade_to_ambiguous(verdict, convention.description),
         None if starts_at_zero && previous.violations < verdict.violations => previous,
         None => verdict,
     }
 }
 
 /// Turns a violation into an unknown verdict, because the sentence `alternative` might explain it.
-pub(crate) fn ambiguous(violated: Verdict, alternative: &str) -> Verdict {
-    let sentence = format!(
+pub(crate) fn downgrade_to_ambiguous(violated: Verdict, alternative: &str) -> Verdict {
+    let message = format!(
         "The verdict depends on what the result of an increment means. One possibility is this: {alternative} \
          If increments return the new value instead, the model is violated:"
     );
-    let mut verdict = Verdict::new(&violated.checker).unknown(Reason::Ambiguous, sentence);
+    let mut verdict = Verdict::new(&violated.checker).unknown(Reason::Ambiguous, message);
     verdict.explanation.extend(violated.explanation);
     verdict
 }
 
+// The sequential specification for the linearizability search. The state is the counter's value.
 impl Model for Convention {
     type State = i128;
 
@@ -109,6 +117,7 @@ impl Model for Convention {
         self.initial
     }
 
+    /// Returns the value after the call, or `None` if the call's result is impossible.
     fn step(&self, before: &i128, call: &Call) -> Option<i128> {
         let after = before + i128::from(change(&call.f, &call.argument).unwrap_or(0));
         let expected = if self.returns_previous { *before } else { after };
@@ -126,7 +135,7 @@ impl Model for Convention {
 struct Observation<'o, 'r> {
     /// The number of increments up to and including the operation.
     count: i128,
-    /// A read comes after the increment with the same count.
+    /// Whether the operation is a read. A read is ordered after the increment with the same count.
     is_read: bool,
     operation: &'o RecordedOperation<'r>,
 }
@@ -142,8 +151,11 @@ impl Observation<'_, '_> {
     }
 }
 
+/// Checks the operations on one key, all of whose increments add 1.
+///
 /// The history is linearizable if no two increments have the same position, positions follow real
-/// time, and enough indeterminate increments started early enough to fill the gaps.
+/// time, and enough indeterminate increments (those with an unknown outcome) started early enough
+/// to fill the positions that no acknowledged increment returned.
 fn check_by_position(operations: &[RecordedOperation<'_>], mut verdict: Verdict, convention: Convention) -> Verdict {
     let is_increment = |operation: &RecordedOperation<'_>| change(operation.f(), operation.argument()).is_some();
     let observations = operations.iter().filter_map(|operation| {
@@ -158,43 +170,47 @@ fn check_by_position(operations: &[RecordedOperation<'_>], mut verdict: Verdict,
     let mut indeterminate: Vec<u32> = indeterminate.map(|operation| operation.began).collect();
     indeterminate.sort_unstable();
     let mut increments: BTreeMap<i128, Observation<'_, '_>> = BTreeMap::new();
-    let mut found: Vec<(&str, Vec<Observation<'_, '_>>, &str)> = Vec::new();
+    // Each entry has the kind of violation, the operations involved, and an explanation.
+    let mut violations: Vec<(&str, Vec<Observation<'_, '_>>, &str)> = Vec::new();
     for increment in observations.iter().filter(|observation| !observation.is_read) {
         if let Some(other) = increments.insert(increment.count, *increment) {
-            found.push(("lost-update", vec![other, *increment], "Two increments cannot return the same value."));
+            violations.push(("lost-update", vec![other, *increment], "Two increments cannot return the same value."));
         }
     }
     let counts: Vec<i128> = increments.into_keys().collect();
     let mut by_end = observations.clone();
     by_end.sort_by_key(|observation| observation.operation.ended);
     let mut by_end = by_end.into_iter().peekable();
+    // The highest position among the operations that completed before the current one began.
     let mut highest: Option<Observation<'_, '_>> = None;
     for observation in &observations {
         let RecordedOperation { began, ended, .. } = *observation.operation;
         while let Some(completed) = by_end.next_if(|other| other.operation.ended < Some(began)) {
             highest = highest.into_iter().chain([completed]).max_by_key(Observation::position);
         }
-        let gaps = observation.count - counts.partition_point(|count| *count <= observation.count) as i128;
+        let unfilled_positions =
+            observation.count - counts.partition_point(|count| *count <= observation.count) as i128;
         if observation.count < i128::from(!observation.is_read) {
-            found.push(("too-low", vec![*observation], "The value is too low for a counter that starts at 0."));
+            violations.push(("too-low", vec![*observation], "The value is too low for a counter that starts at 0."));
         } else if let Some(earlier) = highest.filter(|earlier| earlier.position() > observation.position()) {
-            let why = "The first operation completed before the second started, so the second value is too low.";
-            found.push(("too-low", vec![earlier, *observation], why));
-        } else if gaps > indeterminate.partition_point(|start| Some(*start) <= ended) as i128 {
-            let why = "The value is too high: the other increments do not account for all the values below it.";
-            found.push(("too-high", vec![*observation], why));
+            let explanation =
+                "The first operation completed before the second started, so the second value is too low.";
+            violations.push(("too-low", vec![earlier, *observation], explanation));
+        } else if unfilled_positions > indeterminate.partition_point(|start| Some(*start) <= ended) as i128 {
+            let explanation = "The value is too high: the other increments do not account for all the values below it.";
+            violations.push(("too-high", vec![*observation], explanation));
         }
     }
     verdict.count("adds", (counts.len() + indeterminate.len()) as u64);
     verdict.count("reads", observations.iter().filter(|observation| observation.is_read).count() as u64);
-    verdict.violations = found.len() as u64;
-    found.iter().for_each(|(kind, ..)| verdict.found(kind, 1));
-    if let Some((_, involved, why)) = found.first() {
+    verdict.violations = violations.len() as u64;
+    violations.iter().for_each(|(kind, ..)| verdict.found(kind, 1));
+    if let Some((_, involved, explanation)) = violations.first() {
         for observation in involved {
             verdict.involve(observation.operation.index());
             verdict.explanation.push(observation.describe());
         }
-        return verdict.because(Judgement::Violated, *why);
+        return verdict.because(Judgement::Violated, *explanation);
     }
     if observations.is_empty() {
         verdict.count(per_key::IDLE_KEYS, 1);

@@ -9,7 +9,7 @@
 //!   with `:message` and `:hops`.
 //! - `read` lists every message that the node has delivered since it started. It does not
 //!   contribute to latency.
-//! - `crash` lists the nodes that are not correct in `:value`.
+//! - `crash` lists in `:value` the nodes that crashed. All other nodes are *correct*.
 //!
 //! A node name may include its process, as in `n3#2`. Each process then counts as a separate node,
 //! and a publish to `n3` belongs to the process that acknowledged it. The properties are:
@@ -51,7 +51,7 @@ pub(crate) const CHECKER: Checker = Checker {
 fn check(case: &Case, _options: &CheckOptions) -> Verdict {
     let verdict = Verdict::new(CHECKER.name);
     match &case.recording {
-        Some(recording) => Broadcast::of(recording).verdict_of(verdict),
+        Some(recording) => Broadcast::from_recording(recording).check_properties(verdict),
         None => verdict.unknown(
             Reason::NotApplicable,
             "This model needs a history of general operations and values, and the input has none.",
@@ -69,6 +69,7 @@ struct Message<'r> {
     origin: String,
 }
 
+/// The publishes, deliveries and crashes of a history.
 #[derive(Default)]
 struct Broadcast<'r> {
     messages: BTreeMap<&'r Datum, Message<'r>>,
@@ -76,8 +77,11 @@ struct Broadcast<'r> {
     deliveries: BTreeMap<&'r Datum, BTreeMap<String, (usize, &'r Record)>>,
     nodes: BTreeSet<String>,
     crashed: BTreeSet<String>,
-    twice: Vec<(&'r Datum, &'r Record, &'r Record)>,
+    /// Duplicate deliveries: the message, its first delivery and the repeated delivery.
+    duplicates: Vec<(&'r Datum, &'r Record, &'r Record)>,
+    /// The total number of deliveries.
     delivered: u64,
+    /// The highest hop count with which each message was delivered.
     hops: BTreeMap<&'r Datum, i64>,
 }
 
@@ -91,17 +95,18 @@ fn node_of(record: &Record) -> String {
 }
 
 /// The messages of a delivery, each with its hops.
-fn messages_of(value: &Datum) -> Vec<(&Datum, Option<i64>)> {
+fn parse_messages(value: &Datum) -> Vec<(&Datum, Option<i64>)> {
     match (value.get("message"), value.items()) {
         (Some(message), _) => vec![(message, value.get("hops").and_then(Datum::as_int))],
-        (None, Some(items)) => items.iter().flat_map(messages_of).collect(),
+        (None, Some(items)) => items.iter().flat_map(parse_messages).collect(),
         (None, None) if value.is_nil() => Vec::new(),
         (None, None) => vec![(value, None)],
     }
 }
 
 impl<'r> Broadcast<'r> {
-    fn of(recording: &'r Recording) -> Broadcast<'r> {
+    /// Collects the events of a recording in one pass.
+    fn from_recording(recording: &'r Recording) -> Broadcast<'r> {
         let mut all = Broadcast::default();
         for (position, record) in recording.records.iter().enumerate() {
             match (record.f.as_ref(), record.kind) {
@@ -120,8 +125,8 @@ impl<'r> Broadcast<'r> {
                         }
                     }
                 }
-                ("deliver", EventType::Ok) => all.deliver(position, record),
-                ("read", EventType::Ok) if record.value.items().is_some() => all.deliver(position, record),
+                ("deliver", EventType::Ok) => all.record_deliveries(position, record),
+                ("read", EventType::Ok) if record.value.items().is_some() => all.record_deliveries(position, record),
                 ("crash" | "kill", _) => {
                     let nodes = record.value.items().unwrap_or(std::slice::from_ref(&record.value));
                     all.crashed.extend(nodes.iter().filter_map(Datum::as_name).map(str::to_owned));
@@ -136,13 +141,14 @@ impl<'r> Broadcast<'r> {
         all
     }
 
-    fn deliver(&mut self, position: usize, record: &'r Record) {
+    /// Records the delivery of every message that a `deliver` or `read` record lists.
+    fn record_deliveries(&mut self, position: usize, record: &'r Record) {
         let node = node_of(record);
-        for (message, hops) in messages_of(&record.value) {
+        for (message, hops) in parse_messages(&record.value) {
             self.delivered += 1;
             let deliverers = self.deliveries.entry(message).or_default();
             match deliverers.get(&node) {
-                Some((_, before)) => self.twice.push((message, before, record)),
+                Some((_, before)) => self.duplicates.push((message, before, record)),
                 None => {
                     deliverers.insert(node.clone(), (position, record));
                 }
@@ -155,8 +161,10 @@ impl<'r> Broadcast<'r> {
         self.nodes.insert(node);
     }
 
-    fn verdict_of(&self, mut verdict: Verdict) -> Verdict {
+    /// Checks the four properties, and records counts and latencies as evidence.
+    fn check_properties(&self, mut verdict: Verdict) -> Verdict {
         let correct: Vec<&String> = self.nodes.difference(&self.crashed).collect();
+        // Deliveries without an earlier publish. The flag is true if the publish came later.
         let mut created: Vec<(&Datum, &Record, bool)> = Vec::new();
         let mut latencies = Vec::new();
         for (message, deliverers) in &self.deliveries {
@@ -171,15 +179,15 @@ impl<'r> Broadcast<'r> {
             }
         }
         // A correct node must deliver its own acknowledged messages, and any that another node did.
-        let (mut invalid, mut disagreed) = (Vec::new(), Vec::new());
+        let (mut validity_violations, mut agreement_violations) = (Vec::new(), Vec::new());
         let no_deliveries = BTreeMap::new();
         for (message, published) in &self.messages {
             let deliverers = self.deliveries.get(message).unwrap_or(&no_deliveries);
             for node in correct.iter().filter(|node| !deliverers.contains_key(node.as_str())) {
                 if published.acknowledged && ***node == published.origin {
-                    invalid.push((*message, *node));
+                    validity_violations.push((*message, *node));
                 } else if !deliverers.is_empty() {
-                    disagreed.push((*message, *node));
+                    agreement_violations.push((*message, *node));
                 }
             }
         }
@@ -192,10 +200,10 @@ impl<'r> Broadcast<'r> {
         verdict.count("correct_nodes", correct.len() as u64);
         verdict.count("deliveries", self.delivered);
         verdict.count("delivered_everywhere", everywhere.count() as u64);
-        verdict.count("duplicates", self.twice.len() as u64);
+        verdict.count("duplicates", self.duplicates.len() as u64);
         verdict.count("created", created.len() as u64);
-        verdict.count("missing_at_origin", invalid.len() as u64);
-        verdict.count("missing", disagreed.len() as u64);
+        verdict.count("missing_at_origin", validity_violations.len() as u64);
+        verdict.count("missing", agreement_violations.len() as u64);
         per_key::record_distribution(&mut verdict, "latency", latencies);
         if let Some(last_hop) = self.hops.values().max() {
             verdict.measure("last_hop_mean", self.hops.values().sum::<i64>() as f64 / self.hops.len() as f64);
@@ -209,8 +217,8 @@ impl<'r> Broadcast<'r> {
             let index = record.op_index();
             verdict.explanation.push(format!("Node {} delivered {message} ({index}), {why}.", node_of(record)));
         }
-        if let Some((message, before, record)) = self.twice.first() {
-            verdict.found("duplicate", self.twice.len() as u64);
+        if let Some((message, before, record)) = self.duplicates.first() {
+            verdict.found("duplicate", self.duplicates.len() as u64);
             verdict.involve(before.op_index());
             verdict.involve(record.op_index());
             let (first, second) = (before.op_index(), record.op_index());
@@ -218,8 +226,10 @@ impl<'r> Broadcast<'r> {
                 .explanation
                 .push(format!("Node {} delivered {message} twice ({first} and {second}).", node_of(record)));
         }
-        let safe = verdict.kinds.is_empty();
-        for (kind, missing, origin) in [("missing-at-origin", &invalid, true), ("missing", &disagreed, false)] {
+        let safety_holds = verdict.kinds.is_empty();
+        for (kind, missing, origin) in
+            [("missing-at-origin", &validity_violations, true), ("missing", &agreement_violations, false)]
+        {
             let Some((message, node)) = missing.first() else { continue };
             verdict.found(kind, missing.len() as u64);
             verdict.involve(self.messages[message].publish.op_index());
@@ -232,7 +242,7 @@ impl<'r> Broadcast<'r> {
         }
         verdict.violations = verdict.kinds.iter().map(|kind| kind.count).sum();
         if verdict.violations > 0 {
-            verdict.liveness = safe;
+            verdict.liveness = safety_holds;
             verdict.judgement = Judgement::Violated;
             return verdict;
         }

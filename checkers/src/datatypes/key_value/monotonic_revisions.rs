@@ -29,10 +29,11 @@ pub(crate) const CHECKER: Checker = Checker {
 };
 
 fn check(case: &Case, _options: &CheckOptions) -> Verdict {
-    per_key::check_each_key_filtered(CHECKER.name, case, |f| f == "revision", &check_one)
+    per_key::check_each_key_filtered(CHECKER.name, case, |f| f == "revision", &check_key)
 }
 
-fn check_one(operations: &[RecordedOperation<'_>], mut verdict: Verdict) -> Verdict {
+/// Compares each revision with the highest revision that was returned before its request began.
+fn check_key(operations: &[RecordedOperation<'_>], mut verdict: Verdict) -> Verdict {
     let mut revisions = Vec::new();
     for operation in operations.iter().filter(|operation| operation.is_ok()) {
         let Some(revision) = operation.value().as_int() else {
@@ -50,20 +51,20 @@ fn check_one(operations: &[RecordedOperation<'_>], mut verdict: Verdict) -> Verd
     let mut by_end = revisions.clone();
     by_end.sort_by_cached_key(|(_, operation)| operation.ended.map(u64::from));
     let mut by_end = by_end.into_iter().peekable();
-    let (mut highest, mut first, mut at_risk) = (None, None, 0);
+    let (mut highest, mut first_violation, mut constrained_requests) = (None, None, 0);
     for (revision, operation) in revisions {
         while let Some(completed) = by_end.next_if(|(_, other)| other.ended < Some(operation.began)) {
             highest = highest.into_iter().chain([completed]).max_by_key(|(revision, _)| *revision);
         }
         let Some(before) = highest.filter(|(highest, _)| *highest > lowest) else { continue };
-        at_risk += 1;
+        constrained_requests += 1;
         if revision < before.0 {
             verdict.violations += 1;
-            first.get_or_insert([before, (revision, operation)]);
+            first_violation.get_or_insert([before, (revision, operation)]);
         }
     }
-    verdict.count("revisions_at_risk", at_risk);
-    if let Some(both @ [(from, _), (to, _)]) = first {
+    verdict.count("revisions_at_risk", constrained_requests);
+    if let Some(both @ [(from, _), (to, _)]) = first_violation {
         verdict.found("revision-went-back", verdict.violations);
         for (revision, operation) in both {
             verdict.involve(operation.index());
@@ -76,7 +77,7 @@ fn check_one(operations: &[RecordedOperation<'_>], mut verdict: Verdict) -> Verd
         );
         return verdict.because(Judgement::Violated, message);
     }
-    match at_risk {
+    match constrained_requests {
         0 => verdict.unknown(
             Reason::NothingToJudge,
             "No request for the revision began after an increase had been observed, so a decrease could not be \
@@ -84,7 +85,10 @@ fn check_one(operations: &[RecordedOperation<'_>], mut verdict: Verdict) -> Verd
         ),
         _ => verdict.because(
             Judgement::Holds,
-            format!("{} could have returned a decreased revision, and none did.", counted(at_risk, "request")),
+            format!(
+                "{} could have returned a decreased revision, and none did.",
+                counted(constrained_requests, "request")
+            ),
         ),
     }
 }

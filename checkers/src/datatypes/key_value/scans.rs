@@ -14,9 +14,10 @@
 //! - *Unwritten*: no client had written the value.
 //! - Rows that are out of order, repeated, outside the range or beyond the limit.
 //!
-//! The model relies on the real-time order of changes, which it takes from the order of the
-//! recording. With siblings, older values may survive newer changes, so no row is stale or
-//! resurrected. Missing rows are still violations.
+//! The model relies on the real-time order of changes (writes and deletes), which it takes from the
+//! order of the recording. A store with *siblings* retains concurrent values of a key, so an older
+//! value may survive a newer change. No row of such a store is stale or resurrected, but missing
+//! rows are still violations.
 
 use std::collections::BTreeMap;
 
@@ -68,6 +69,7 @@ struct Violation<'o, 'r> {
     description: String,
 }
 
+/// Groups the changes by key, and checks every successful scan against the keys in its range.
 fn check(case: &Case, options: &CheckOptions) -> Verdict {
     let mut verdict = Verdict::new(CHECKER.name);
     let Some(recording) = &case.recording else {
@@ -93,7 +95,7 @@ fn check(case: &Case, options: &CheckOptions) -> Verdict {
             .assumptions
             .push("A write that was acknowledged before another write began is the older of the two.".to_owned());
     }
-    let mut registers: BTreeMap<&str, Vec<Change<'_, '_>>> = BTreeMap::new();
+    let mut changes_by_key: BTreeMap<&str, Vec<Change<'_, '_>>> = BTreeMap::new();
     for operation in &operations {
         let Some(key) = operation.key().and_then(Datum::as_name) else { continue };
         let value = match operation.f() {
@@ -102,13 +104,13 @@ fn check(case: &Case, options: &CheckOptions) -> Verdict {
             "delete" => None,
             _ => continue,
         };
-        registers.entry(key).or_default().push(Change { operation, value });
+        changes_by_key.entry(key).or_default().push(Change { operation, value });
     }
     let scans = operations.iter().filter(|operation| operation.f() == "scan" && operation.is_ok());
-    let (mut checked, mut row_count, mut absent, mut full) = (0_u64, 0_u64, 0_u64, 0_u64);
+    let (mut checked, mut row_count, mut absent, mut scans_at_limit) = (0_u64, 0_u64, 0_u64, 0_u64);
     let mut violations = Vec::new();
     for scan in scans {
-        let (Some(prefix), Some(rows)) = (scan.key().and_then(Datum::as_name), rows_of(scan)) else {
+        let (Some(prefix), Some(rows)) = (scan.key().and_then(Datum::as_name), parse_rows(scan)) else {
             let reason = format!(
                 "{} returned {}, but this model expects a scan to have a key prefix and to return a list of [key \
                  value] rows.",
@@ -119,16 +121,16 @@ fn check(case: &Case, options: &CheckOptions) -> Verdict {
         };
         let limit = scan.argument().as_int().and_then(|limit| usize::try_from(limit).ok()).unwrap_or(usize::MAX);
         checked += 1;
-        full += u64::from(rows.len() >= limit);
-        violations.extend(misplaced(scan, prefix, limit, &rows));
-        let until = if rows.len() >= limit { rows.last().map(|(key, _)| *key) } else { None };
-        let in_range = registers.range(prefix..).take_while(|(key, _)| key.starts_with(prefix));
-        let in_range = in_range.filter(|(key, _)| until.is_none_or(|until| **key <= until));
+        scans_at_limit += u64::from(rows.len() >= limit);
+        violations.extend(check_row_structure(scan, prefix, limit, &rows));
+        let last_key = if rows.len() >= limit { rows.last().map(|(key, _)| *key) } else { None };
+        let in_range = changes_by_key.range(prefix..).take_while(|(key, _)| key.starts_with(prefix));
+        let in_range = in_range.filter(|(key, _)| last_key.is_none_or(|last_key| **key <= last_key));
         let returned: BTreeMap<&str, &Datum> = rows.iter().copied().collect();
         for (key, changes) in in_range {
             let ended = scan.ended.expect("a scan that is ok has ended");
             match returned.get(key) {
-                Some(value) => violations.extend(wrong_value(scan, key, value, changes, (ended, options.siblings))),
+                Some(value) => violations.extend(check_row_value(scan, key, value, changes, (ended, options.siblings))),
                 None => {
                     let live = changes.iter().filter(|change| change.value.is_some());
                     let mut live = live.filter(|write| {
@@ -149,15 +151,17 @@ fn check(case: &Case, options: &CheckOptions) -> Verdict {
             }
         }
         row_count += returned.len() as u64;
-        violations.extend(rows.iter().filter(|(key, _)| !registers.contains_key(key)).map(|(key, value)| Violation {
-            kind: "unwritten",
-            scan,
-            change: None,
-            description: format!("returned {key} = {value}, but no client wrote {key}"),
+        violations.extend(rows.iter().filter(|(key, _)| !changes_by_key.contains_key(key)).map(|(key, value)| {
+            Violation {
+                kind: "unwritten",
+                scan,
+                change: None,
+                description: format!("returned {key} = {value}, but no client wrote {key}"),
+            }
         }));
     }
     verdict.count("scans", checked);
-    verdict.count("scans_up_to_limit", full);
+    verdict.count("scans_up_to_limit", scans_at_limit);
     verdict.count("rows", row_count);
     verdict.count("rows_away", absent);
     verdict.violations = violations.len() as u64;
@@ -182,16 +186,16 @@ fn check(case: &Case, options: &CheckOptions) -> Verdict {
         );
     }
     let none = if options.siblings { "none was missing" } else { "none was missing, stale or previously deleted" };
-    let sentence = format!(
-        "Checked {} ({full} reached the row limit) with {}: {none}.",
+    let message = format!(
+        "Checked {} ({scans_at_limit} reached the row limit) with {}: {none}.",
         counted(checked, "scan"),
         counted(row_count, "row"),
     );
-    verdict.because(Judgement::Holds, sentence)
+    verdict.because(Judgement::Holds, message)
 }
 
 /// Parses a scan's result as keys and values.
-fn rows_of<'r>(scan: &RecordedOperation<'r>) -> Option<Vec<(&'r str, &'r Datum)>> {
+fn parse_rows<'r>(scan: &RecordedOperation<'r>) -> Option<Vec<(&'r str, &'r Datum)>> {
     let row = |row: &'r Datum| match row.as_list()? {
         [key, value] => Some((key.as_name()?, value)),
         _ => None,
@@ -200,7 +204,7 @@ fn rows_of<'r>(scan: &RecordedOperation<'r>) -> Option<Vec<(&'r str, &'r Datum)>
 }
 
 /// Checks the number, order and prefix of a scan's rows.
-fn misplaced<'o, 'r>(
+fn check_row_structure<'o, 'r>(
     scan: &'o RecordedOperation<'r>,
     prefix: &str,
     limit: usize,
@@ -224,7 +228,7 @@ fn misplaced<'o, 'r>(
 }
 
 /// Returns a violation if the key cannot have had this value during the scan.
-fn wrong_value<'o, 'r>(
+fn check_row_value<'o, 'r>(
     scan: &'o RecordedOperation<'r>,
     key: &str,
     value: &Datum,
@@ -242,12 +246,13 @@ fn wrong_value<'o, 'r>(
     let newer = changes
         .iter()
         .find(|change| change.is_acknowledged_before(scan.began) && written.ended_before(change.operation.began))?;
-    let gone = newer.value.is_none();
-    let (kind, verb) = if gone { ("resurrected", "deleted") } else { ("stale", "overwritten") };
+    let is_delete = newer.value.is_none();
+    let (kind, verb) = if is_delete { ("resurrected", "deleted") } else { ("stale", "overwritten") };
     let description = format!("returned {key} = {value}, which was {verb} before the scan began");
     Some(Violation { kind, scan, change: Some(newer.operation), description })
 }
 
+/// Adds a violation's operations and their descriptions to the verdict.
 fn explain(verdict: &mut Verdict, violation: &Violation<'_, '_>) {
     if let Some(change) = violation.change {
         verdict.involve(change.index());

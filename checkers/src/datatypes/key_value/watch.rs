@@ -7,11 +7,11 @@
 //! in which each process's observations are contiguous, and in which a write that completed or was
 //! seen before another began comes first.
 //!
-//! Values that were seen consecutively are adjacent in the order, so the observations form runs in
-//! which each value has one successor. An acknowledged write that no watch saw is a run of its own.
-//! The runs can be ordered unless two of them each have a write that completed before a write of
-//! the other began. A longer cycle of runs always contains such a pair: the run whose first write
-//! completed first, and its predecessor. The check therefore takes O(n log n).
+//! Values that were seen consecutively are adjacent in the order, so the observations form *runs*:
+//! chains of writes in which each has one successor. An acknowledged write that no watch saw is a
+//! run of its own. The runs can be ordered unless two of them each have a write that completed
+//! before a write of the other began. A longer cycle of runs always contains such a pair: the run
+//! whose first write completed first, and its predecessor. The check therefore takes O(n log n).
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -39,7 +39,7 @@ pub(crate) const CHECKER: Checker = Checker {
 };
 
 /// The maximum number of steps of a cycle that an explanation lists.
-const NAMED_MAX: usize = 4;
+const LISTED_LINKS_MAX: usize = 4;
 /// The end position of an operation that never ended.
 const NEVER: u32 = u32::MAX;
 
@@ -48,7 +48,7 @@ fn is_watch(f: &str) -> bool {
 }
 
 fn check(case: &Case, _options: &CheckOptions) -> Verdict {
-    per_key::check_each_key(CHECKER.name, case, check_one)
+    per_key::check_each_key(CHECKER.name, case, check_key)
 }
 
 /// A change of the key: a write that took effect, or may have.
@@ -60,14 +60,15 @@ struct Change<'o, 'r> {
     ended: u32,
     is_seen: bool,
     /// The change that was seen immediately after this one. `previous` is the reverse link.
-    next: Option<Step<'o, 'r>>,
-    previous: Option<Step<'o, 'r>>,
+    next: Option<Link<'o, 'r>>,
+    previous: Option<Link<'o, 'r>>,
     /// The latest final watch that saw no change after this one.
-    last_of: Option<&'o RecordedOperation<'r>>,
+    final_watch: Option<&'o RecordedOperation<'r>>,
 }
 
+/// An observation by `watch` that the change with the index `other` is adjacent to a given change.
 #[derive(Clone, Copy)]
-struct Step<'o, 'r> {
+struct Link<'o, 'r> {
     other: u32,
     watch: &'o RecordedOperation<'r>,
 }
@@ -75,32 +76,39 @@ struct Step<'o, 'r> {
 /// Two watches that disagree about the successor or predecessor of a change.
 struct Fork<'o, 'r> {
     change: u32,
+    /// Whether the watches disagree about the successor rather than the predecessor.
     is_after: bool,
-    steps: [Step<'o, 'r>; 2],
+    links: [Link<'o, 'r>; 2],
 }
 
+/// The changes of one key, linked in the order in which the watches saw them.
 struct Changes<'o, 'r> {
     all: Vec<Change<'o, 'r>>,
     /// Which changes each process saw.
     seen_by: BTreeSet<(ProcessId, u32)>,
     forks: Vec<Fork<'o, 'r>>,
-    steps: u64,
+    /// The number of times that a process saw one change after another.
+    links: u64,
 }
 
 /// A violation: its kind, its explanation and the operations involved.
 type Violation<'o, 'r> = (&'static str, Vec<String>, Vec<&'o RecordedOperation<'r>>);
 
-fn check_one(operations: &[RecordedOperation<'_>], mut verdict: Verdict) -> Verdict {
+/// Links the writes of one key in the order in which watches saw them, and checks that order.
+fn check_key(operations: &[RecordedOperation<'_>], mut verdict: Verdict) -> Verdict {
     let may_take_effect = |operation: &&RecordedOperation<'_>| operation.outcome != Outcome::Fail;
-    let is = |operation: &RecordedOperation<'_>, f| register_function(operation.f()) == Some(f);
-    if let Some(delete) = operations.iter().filter(may_take_effect).find(|operation| is(operation, Function::Delete)) {
+    let has_function = |operation: &RecordedOperation<'_>, f| register_function(operation.f()) == Some(f);
+    if let Some(delete) =
+        operations.iter().filter(may_take_effect).find(|operation| has_function(operation, Function::Delete))
+    {
         let reason =
             format!("{} deleted the key, but this model supports only writes.", capitalized(&operation_label(delete)));
         return verdict.unknown(Reason::NotApplicable, reason);
     }
     let mut all: Vec<Change<'_, '_>> = Vec::new();
     let mut numbers: BTreeMap<&Datum, u32> = BTreeMap::new();
-    for write in operations.iter().filter(may_take_effect).filter(|operation| is(operation, Function::Write)) {
+    for write in operations.iter().filter(may_take_effect).filter(|operation| has_function(operation, Function::Write))
+    {
         if let Some(before) = numbers.insert(write.argument(), all.len() as u32) {
             let first = all[before as usize].write.expect("only writes have been added so far");
             let reason = format!(
@@ -120,7 +128,7 @@ fn check_one(operations: &[RecordedOperation<'_>], mut verdict: Verdict) -> Verd
     let is_known =
         |operation: &RecordedOperation<'_>| is_watch(operation.f()) || register_function(operation.f()).is_some();
     let are_all_known = writes > 0 && operations.iter().all(is_known);
-    let mut changes = Changes { all, seen_by: BTreeSet::new(), forks: Vec::new(), steps: 0 };
+    let mut changes = Changes { all, seen_by: BTreeSet::new(), forks: Vec::new(), links: 0 };
     let mut violations: Vec<Violation<'_, '_>> = Vec::new();
     let mut last_seen: BTreeMap<ProcessId, u32> = BTreeMap::new();
     let mut watches = 0;
@@ -139,7 +147,7 @@ fn check_one(operations: &[RecordedOperation<'_>], mut verdict: Verdict) -> Verd
             let at = match numbers.get(seen) {
                 Some(at) => *at,
                 None if are_all_known => {
-                    violations.push(unwritten(operations, watch, seen));
+                    violations.push(explain_unwritten(operations, watch, seen));
                     last_seen.remove(&process);
                     continue;
                 }
@@ -169,13 +177,13 @@ fn check_one(operations: &[RecordedOperation<'_>], mut verdict: Verdict) -> Verd
                 continue;
             }
             if let Some(before) = last_seen.insert(process, at) {
-                changes.follow(before, at, watch);
+                changes.link_changes(before, at, watch);
             }
         }
         if let Some(last) = last_seen.get(&process).filter(|_| watch.f() == "final-watch") {
-            let last_of = &mut changes.all[*last as usize].last_of;
-            if last_of.is_none_or(|other| other.began < watch.began) {
-                *last_of = Some(watch);
+            let final_watch = &mut changes.all[*last as usize].final_watch;
+            if final_watch.is_none_or(|other| other.began < watch.began) {
+                *final_watch = Some(watch);
             }
         }
     }
@@ -184,22 +192,22 @@ fn check_one(operations: &[RecordedOperation<'_>], mut verdict: Verdict) -> Verd
     verdict.count("writes", writes);
     verdict.count("watches", watches);
     verdict.count("changes_seen", seen);
-    verdict.count("steps_seen", changes.steps);
+    verdict.count("steps_seen", changes.links);
     verdict.assume("Each watch resumes where the previous watch of the same process ended.");
     violations.extend(changes.forks.iter().map(|fork| changes.explain_fork(fork)));
     if violations.is_empty() {
-        violations = changes.out_of_order();
+        violations = changes.find_order_violations();
     }
-    if let Some((kind, sentences, involved)) = violations.first() {
+    if let Some((kind, explanation, involved)) = violations.first() {
         verdict.violations = violations.len() as u64;
         verdict.found(kind, 0);
         violations.iter().for_each(|(kind, ..)| verdict.found(kind, 1));
-        verdict.explanation.extend(sentences.iter().cloned());
+        verdict.explanation.extend(explanation.iter().cloned());
         involved.iter().for_each(|operation| verdict.involve(operation.index()));
         verdict.judgement = Judgement::Violated;
         return verdict;
     }
-    if changes.steps == 0 {
+    if changes.links == 0 {
         verdict.count(per_key::IDLE_KEYS, 1);
         return verdict.unknown(Reason::NothingToJudge, "No process saw two changes, so there is no order to check.");
     }
@@ -209,7 +217,7 @@ fn check_one(operations: &[RecordedOperation<'_>], mut verdict: Verdict) -> Verd
 }
 
 /// Describes a value that was seen but definitely not written.
-fn unwritten<'o, 'r>(
+fn explain_unwritten<'o, 'r>(
     operations: &'o [RecordedOperation<'r>],
     watch: &'o RecordedOperation<'r>,
     seen: &Datum,
@@ -227,7 +235,7 @@ fn unwritten<'o, 'r>(
 
 impl<'o, 'r> Change<'o, 'r> {
     fn new(value: &'r Datum, write: Option<&'o RecordedOperation<'r>>, began: u32, ended: u32) -> Change<'o, 'r> {
-        Change { value, write, began, ended, is_seen: false, next: None, previous: None, last_of: None }
+        Change { value, write, began, ended, is_seen: false, next: None, previous: None, final_watch: None }
     }
 }
 
@@ -235,7 +243,7 @@ impl<'o, 'r> Change<'o, 'r> {
 #[derive(Clone, Copy)]
 struct Run {
     /// The earliest end in the run, and the index of that change.
-    over: (u32, u32),
+    earliest_end: (u32, u32),
     /// The latest start of a write or of a final watch that ended in the run, and the change's
     /// index.
     began: (u32, u32),
@@ -245,19 +253,19 @@ struct Run {
 
 impl<'o, 'r> Changes<'o, 'r> {
     /// Records that a watch saw `after` immediately after `before`.
-    fn follow(&mut self, before: u32, after: u32, watch: &'o RecordedOperation<'r>) {
-        self.steps += 1;
+    fn link_changes(&mut self, before: u32, after: u32, watch: &'o RecordedOperation<'r>) {
+        self.links += 1;
         for (change, other, is_after) in [(before, after, true), (after, before, false)] {
             let of_change = &mut self.all[change as usize];
             let known = if is_after { &mut of_change.next } else { &mut of_change.previous };
-            let step = Step { other, watch };
+            let link = Link { other, watch };
             match known {
                 Some(known) if known.other != other => {
-                    self.forks.push(Fork { change, is_after, steps: [*known, step] });
+                    self.forks.push(Fork { change, is_after, links: [*known, link] });
                     return;
                 }
                 Some(_) => {}
-                None => *known = Some(step),
+                None => *known = Some(link),
             }
         }
     }
@@ -266,36 +274,37 @@ impl<'o, 'r> Changes<'o, 'r> {
         self.all[change as usize].value
     }
 
+    /// Describes two watches that saw different neighbors of the same change.
     fn explain_fork(&self, fork: &Fork<'o, 'r>) -> Violation<'o, 'r> {
         let side = if fork.is_after { "after" } else { "before" };
-        let saw = |step: &Step<'o, 'r>| {
-            let (who, other) = (capitalized(&operation_label(step.watch)), self.value(step.other));
+        let saw = |link: &Link<'o, 'r>| {
+            let (who, other) = (capitalized(&operation_label(link.watch)), self.value(link.other));
             format!("{who} saw {other} immediately {side} {}.", self.value(fork.change))
         };
-        let mut sentences: Vec<String> = fork.steps.iter().map(saw).collect();
-        let [first, second] = fork.steps;
-        let has_both = |one: Step<'o, 'r>, other: Step<'o, 'r>| {
+        let mut explanation: Vec<String> = fork.links.iter().map(saw).collect();
+        let [first, second] = fork.links;
+        let has_both = |one: Link<'o, 'r>, other: Link<'o, 'r>| {
             self.seen_by.contains(&(one.watch.client(), other.other)).then_some((other, one))
         };
         let missed = has_both(first, second).or_else(|| has_both(second, first));
         let kind = match missed {
             Some((short, complete)) => {
                 let (who, value) = (short.watch.process(), self.value(complete.other));
-                sentences.push(capitalized(&format!(
+                explanation.push(capitalized(&format!(
                     "{who} therefore missed {value} at that point: the other process saw both values."
                 )));
                 "missed-change"
             }
             None => {
-                sentences.push("No single order of the changes explains both watches.".to_owned());
+                explanation.push("No single order of the changes explains both watches.".to_owned());
                 "other-order"
             }
         };
-        (kind, sentences, vec![first.watch, second.watch])
+        (kind, explanation, vec![first.watch, second.watch])
     }
 
     /// Finds ordering violations, given that no change has two successors or predecessors.
-    fn out_of_order(&self) -> Vec<Violation<'o, 'r>> {
+    fn find_order_violations(&self) -> Vec<Violation<'o, 'r>> {
         let mut is_placed = vec![false; self.all.len()];
         let mut runs: Vec<Run> = Vec::new();
         let mut violations = Vec::new();
@@ -305,7 +314,7 @@ impl<'o, 'r> Changes<'o, 'r> {
             if !change.is_seen && change.ended == NEVER {
                 continue;
             }
-            let mut run = Run { over: (change.ended, head), began: (change.began, head), is_watch: false };
+            let mut run = Run { earliest_end: (change.ended, head), began: (change.began, head), is_watch: false };
             let mut next = Some(head);
             while let Some(at) = next {
                 let change = &self.all[at as usize];
@@ -313,14 +322,14 @@ impl<'o, 'r> Changes<'o, 'r> {
                 if change.ended < run.began.0 {
                     violations.push(self.explain_late(run, at));
                 }
-                run.over = run.over.min((change.ended, at));
+                run.earliest_end = run.earliest_end.min((change.ended, at));
                 if change.began > run.began.0 {
                     (run.began, run.is_watch) = ((change.began, at), false);
                 }
-                if let Some(watch) = change.last_of.filter(|watch| watch.began > run.began.0) {
+                if let Some(watch) = change.final_watch.filter(|watch| watch.began > run.began.0) {
                     (run.began, run.is_watch) = ((watch.began, at), true);
                 }
-                next = change.next.map(|step| step.other);
+                next = change.next.map(|link| link.other);
             }
             runs.push(run);
         }
@@ -328,7 +337,7 @@ impl<'o, 'r> Changes<'o, 'r> {
             violations.push(self.explain_cycle(first as u32));
         }
         if violations.is_empty() {
-            violations = self.interleaved(&mut runs);
+            violations = self.find_interleaved_runs(&mut runs);
         }
         violations
     }
@@ -336,23 +345,23 @@ impl<'o, 'r> Changes<'o, 'r> {
     /// Describes a change that ended before an earlier member of its run began.
     fn explain_late(&self, run: Run, late: u32) -> Violation<'o, 'r> {
         let (change, value) = (&self.all[late as usize], self.value(late));
-        let step = change.previous.expect("the first of a run is not late");
+        let link = change.previous.expect("the first of a run is not late");
         let (began, by) = self.describe_start(run);
         let kind = if run.is_watch { "missed-change" } else { "other-order" };
         let saw = format!(
             "{} saw {value} immediately after {}.",
-            capitalized(&operation_label(step.watch)),
-            self.value(step.other)
+            capitalized(&operation_label(link.watch)),
+            self.value(link.other)
         );
-        let over = format!("But the write of {value} had taken effect before {began}.");
-        (kind, vec![saw, over], [Some(step.watch), change.write, by].into_iter().flatten().collect())
+        let earliest_end = format!("But the write of {value} had taken effect before {began}.");
+        (kind, vec![saw, earliest_end], [Some(link.watch), change.write, by].into_iter().flatten().collect())
     }
 
     /// Returns a clause that describes the latest start in a run, and the operation.
     fn describe_start(&self, run: Run) -> (String, Option<&'o RecordedOperation<'r>>) {
         let change = &self.all[run.began.1 as usize];
         if run.is_watch {
-            let watch = change.last_of.expect("it began last");
+            let watch = change.final_watch.expect("it began last");
             return (
                 format!("{} began a final watch whose last value was {}", operation_label(watch), change.value),
                 Some(watch),
@@ -362,65 +371,69 @@ impl<'o, 'r> Changes<'o, 'r> {
         (format!("{write} began to write {}", change.value), change.write)
     }
 
+    /// Describes a cycle of observations that starts at the change with the index `first`.
     fn explain_cycle(&self, first: u32) -> Violation<'o, 'r> {
-        let (mut sentences, mut involved, mut at) = (Vec::new(), Vec::new(), first);
-        while let Some(step) = self.all[at as usize].next {
-            if sentences.len() == NAMED_MAX {
-                sentences.push("The remaining steps are not shown.".to_owned());
+        let (mut explanation, mut involved, mut at) = (Vec::new(), Vec::new(), first);
+        while let Some(link) = self.all[at as usize].next {
+            if explanation.len() == LISTED_LINKS_MAX {
+                explanation.push("The remaining steps are not shown.".to_owned());
                 break;
             }
-            let (who, after) = (capitalized(&operation_label(step.watch)), self.value(step.other));
-            sentences.push(format!("{who} saw {after} immediately after {}.", self.value(at)));
-            involved.push(step.watch);
-            at = step.other;
+            let (who, after) = (capitalized(&operation_label(link.watch)), self.value(link.other));
+            explanation.push(format!("{who} saw {after} immediately after {}.", self.value(at)));
+            involved.push(link.watch);
+            at = link.other;
             if at == first {
                 break;
             }
         }
-        sentences.push(format!(
+        explanation.push(format!(
             "These observations form a cycle in which {} must precede itself, so no valid order of the changes \
              exists.",
             self.value(first)
         ));
-        ("other-order", sentences, involved)
+        ("other-order", explanation, involved)
     }
 
     /// Finds pairs of runs that cannot be ordered, because a write of one falls inside the other.
-    fn interleaved(&self, runs: &mut [Run]) -> Vec<Violation<'o, 'r>> {
+    fn find_interleaved_runs(&self, runs: &mut [Run]) -> Vec<Violation<'o, 'r>> {
         runs.sort_unstable_by_key(|run| std::cmp::Reverse(run.began));
         // For each prefix of the runs, sorted by latest start, the two runs that ended first.
-        let mut first_over: Vec<[Option<usize>; 2]> = Vec::with_capacity(runs.len());
-        let mut two = [None, None];
+        let mut earliest_ending: Vec<[Option<usize>; 2]> = Vec::with_capacity(runs.len());
+        let mut earliest_two = [None, None];
         for at in 0..runs.len() {
-            let is_first = |known: Option<usize>| known.is_none_or(|known| runs[at].over < runs[known].over);
-            if is_first(two[0]) {
-                two = [Some(at), two[0]];
-            } else if is_first(two[1]) {
-                two[1] = Some(at);
+            let is_first =
+                |known: Option<usize>| known.is_none_or(|known| runs[at].earliest_end < runs[known].earliest_end);
+            if is_first(earliest_two[0]) {
+                earliest_two = [Some(at), earliest_two[0]];
+            } else if is_first(earliest_two[1]) {
+                earliest_two[1] = Some(at);
             }
-            first_over.push(two);
+            earliest_ending.push(earliest_two);
         }
         let mut violations = Vec::new();
         for (at, run) in runs.iter().enumerate() {
-            let later = runs.partition_point(|other| other.began.0 > run.over.0);
-            let Some(two) = later.checked_sub(1).map(|last| first_over[last]) else { continue };
-            let Some(around) = two.into_iter().flatten().find(|other| *other != at).map(|other| runs[other]) else {
+            let later = runs.partition_point(|other| other.began.0 > run.earliest_end.0);
+            let Some(earliest_two) = later.checked_sub(1).map(|last| earliest_ending[last]) else { continue };
+            let Some(around) = earliest_two.into_iter().flatten().find(|other| *other != at).map(|other| runs[other])
+            else {
                 continue;
             };
             // If two runs conflict with each other, report the pair only once.
-            let is_reported = run.over.0 >= run.began.0 || around.over < run.over;
-            if around.over.0 < run.began.0 && is_reported {
+            let is_reported = run.earliest_end.0 >= run.began.0 || around.earliest_end < run.earliest_end;
+            if around.earliest_end.0 < run.began.0 && is_reported {
                 violations.push(self.explain_interleaved(around, *run));
             }
         }
         violations
     }
 
+    /// Describes a change of `run` that must lie within the run `around`, whose watches missed it.
     fn explain_interleaved(&self, around: Run, run: Run) -> Violation<'o, 'r> {
-        let (missed, first) = (run.over.1, around.over.1);
+        let (missed, first) = (run.earliest_end.1, around.earliest_end.1);
         let (began, by) = self.describe_start(run);
         let (ended, until) = self.describe_start(around);
-        let sentences = vec![
+        let explanation = vec![
             format!("The write of {} had taken effect before {began}.", self.value(first)),
             format!("The write of {} had taken effect before {ended}.", self.value(missed)),
             format!(
@@ -428,8 +441,8 @@ impl<'o, 'r> Changes<'o, 'r> {
                 self.value(missed)
             ),
         ];
-        let steps = [self.all[first as usize].next, self.all[around.began.1 as usize].previous];
-        let watches = steps.into_iter().flatten().map(|step| step.watch);
-        ("missed-change", sentences, [by, until].into_iter().flatten().chain(watches).collect())
+        let links = [self.all[first as usize].next, self.all[around.began.1 as usize].previous];
+        let watches = links.into_iter().flatten().map(|link| link.watch);
+        ("missed-change", explanation, [by, until].into_iter().flatten().chain(watches).collect())
     }
 }

@@ -1,8 +1,12 @@
 //! Checks lock operations and explains violations. Mutexes, reentrant mutexes and semaphores share
 //! this code.
+//!
+//! An *owner* is the client that acquires and releases a lock. A fast interval analysis
+//! ([`analyze`]) decides most histories, and a linearizability search decides the rest. An
+//! operation is *indeterminate* if it is unknown whether it took effect.
 
-use super::holders::{Flaw, Found, Holder, Rules, analyze};
-use super::operations::{LockOperations, ValueRole, by_lock, lock_operations};
+use super::holders::{Analysis, Holder, Rules, Violation, analyze};
+use super::operations::{LockOperations, ValueRole, key_by_lock, lock_operations};
 use super::search::search;
 use crate::checker::case::Case;
 use crate::checker::per_key;
@@ -23,16 +27,16 @@ pub(super) fn check_locks(
     options: &CheckOptions,
     rules: impl Fn(&[RecordedOperation<'_>], &LockOperations<'_, '_>, &mut Verdict) -> Result<Rules, String>,
 ) -> Verdict {
-    each_lock(name, case, |operations, lock_ops, mut verdict| {
+    check_each_lock(name, case, |operations, lock_ops, mut verdict| {
         let acquires = lock_ops.all.iter().filter(|op| op.acquires && op.ended().is_some()).count() as u64;
-        let open = lock_ops.all.iter().filter(|op| op.ended().is_none()).count() as u64;
+        let indeterminate = lock_ops.all.iter().filter(|op| op.ended().is_none()).count() as u64;
         verdict.count("acquires", acquires);
         verdict.count("releases", lock_ops.all.iter().filter(|op| !op.acquires && op.ended().is_some()).count() as u64);
-        verdict.count("indeterminate", open);
+        verdict.count("indeterminate", indeterminate);
         verdict
             .count("failed", operations.iter().filter(|operation| operation.outcome == Outcome::Fail).count() as u64);
         verdict.count("owners", lock_ops.owners.len() as u64);
-        if !lock_ops.are_named {
+        if !lock_ops.has_named_owners {
             verdict.assumptions.push("Each process is a separate owner.".to_owned());
         }
         let rules = match rules(operations, lock_ops, &mut verdict) {
@@ -44,7 +48,7 @@ pub(super) fn check_locks(
 }
 
 /// Calls `check` with the operations on each lock of a case.
-pub(super) fn each_lock(
+pub(super) fn check_each_lock(
     name: &str,
     case: &Case,
     check: impl Fn(&[RecordedOperation<'_>], &LockOperations<'_, '_>, Verdict) -> Verdict,
@@ -60,12 +64,14 @@ pub(super) fn each_lock(
             check(operations, &lock_operations(operations, value_role), verdict)
         })
     };
-    match by_lock(recording, value_role) {
+    match key_by_lock(recording, value_role) {
         std::borrow::Cow::Borrowed(_) => check_case(case),
         std::borrow::Cow::Owned(recording) => check_case(&Case { recording: Some(recording), ..Case::default() }),
     }
 }
 
+/// Checks the operations on one lock, first by interval analysis and then, if that is inconclusive,
+/// by searching for a valid order.
 fn check_lock(
     lock_ops: &LockOperations<'_, '_>,
     rules: Rules,
@@ -73,14 +79,15 @@ fn check_lock(
     options: &CheckOptions,
 ) -> Verdict {
     let acquires = lock_ops.all.iter().filter(|op| op.acquires && op.ended().is_some()).count() as u64;
-    let mut found = analyze(lock_ops, rules);
-    // Permits of no named owner are not bound to the process that acquired them.
-    let is_shared = !rules.is_exclusive && !lock_ops.are_named;
-    if found.is_unsure || (is_shared && !found.flaws.is_empty()) {
+    let mut analysis = analyze(lock_ops, rules);
+    // If the history names no owners, a semaphore's permits are not bound to the process that
+    // acquired them.
+    let is_shared = !rules.is_exclusive && !lock_ops.has_named_owners;
+    if analysis.needs_search || (is_shared && !analysis.examples.is_empty()) {
         // Releasing another process's permit is valid if permits have no owner.
-        let is_explained = !(found.flaws.is_empty() || is_shared && has_release_by_non_holder(&found));
+        let is_explained = !(analysis.examples.is_empty() || is_shared && has_release_by_non_holder(&analysis));
         match search(lock_ops, rules, is_shared, &options.budget) {
-            Ended::Linearizable => found = Found { flaws: Vec::new(), violations: 0, ..found },
+            Ended::Linearizable => analysis = Analysis { examples: Vec::new(), violations: 0, ..analysis },
             Ended::Impossible(_) if is_explained => {}
             Ended::Impossible(failed) => {
                 let failed = &lock_ops.all[failed];
@@ -99,17 +106,20 @@ fn check_lock(
             Ended::Unknown(why) => return verdict.inconclusive(why),
         }
     }
-    verdict.count("held_max", found.held_max);
-    let mut unclear = None;
-    for flaw in &found.flaws {
-        let reason =
-            if let Flaw::NotHeld { release } = flaw { possible_continuation(lock_ops, *release) } else { None };
+    verdict.count("held_max", analysis.held_max);
+    let mut ambiguity = None;
+    for violation in &analysis.examples {
+        let reason = if let Violation::NotHeld { release } = violation {
+            possible_continuation(lock_ops, *release)
+        } else {
+            None
+        };
         match reason {
-            Some(reason) => drop(unclear.get_or_insert(reason)),
-            None => return explain(lock_ops, flaw, rules, found.violations, verdict),
+            Some(reason) => drop(ambiguity.get_or_insert(reason)),
+            None => return explain(lock_ops, violation, rules, analysis.violations, verdict),
         }
     }
-    if let Some(reason) = unclear {
+    if let Some(reason) = ambiguity {
         return verdict.unknown(Reason::Ambiguous, reason);
     }
     if acquires < 2 {
@@ -117,24 +127,24 @@ fn check_lock(
         return verdict.unknown(Reason::TooLittle, "Fewer than two acquires succeeded, so no conflict was possible.");
     }
     let (acquires, owners) = (counted(acquires, "acquire"), counted(lock_ops.owners.len() as u64, "owner"));
-    let never = match (rules.is_exclusive, rules.permits) {
+    let summary = match (rules.is_exclusive, rules.permits) {
         (true, _) => "no two owners held the lock at the same time".to_owned(),
         (false, permits) => {
-            format!("at most {} of {} were held at the same time", found.held_max, counted(permits, "permit"))
+            format!("at most {} of {} were held at the same time", analysis.held_max, counted(permits, "permit"))
         }
     };
-    verdict.because(Judgement::Holds, format!("Checked {acquires} by {owners}: {never}."))
+    verdict.because(Judgement::Holds, format!("Checked {acquires} by {owners}: {summary}."))
 }
 
-fn has_release_by_non_holder(found: &Found) -> bool {
-    found.flaws.iter().any(|flaw| matches!(flaw, Flaw::NotHeld { .. }))
+fn has_release_by_non_holder(analysis: &Analysis) -> bool {
+    analysis.examples.iter().any(|violation| matches!(violation, Violation::NotHeld { .. }))
 }
 
 /// Returns an explanation if a release by a process that held nothing may still be valid, because
 /// the process may be an earlier client that continued under a new number.
 fn possible_continuation(lock_ops: &LockOperations<'_, '_>, release: usize) -> Option<String> {
     let by = &lock_ops.all[release];
-    if lock_ops.are_named || !matches!(by.operation.process(), Process::Client(_)) {
+    if lock_ops.has_named_owners || !matches!(by.operation.process(), Process::Client(_)) {
         return None;
     }
     let first = lock_ops.all.iter().find(|op| op.owner == by.owner)?.began();
@@ -153,15 +163,19 @@ fn possible_continuation(lock_ops: &LockOperations<'_, '_>, release: usize) -> O
 }
 
 /// Formats an operation's owner as `process 3` or `"alice" (process 3)`.
-fn name(lock_ops: &LockOperations<'_, '_>, op: usize) -> String {
+fn format_owner(lock_ops: &LockOperations<'_, '_>, op: usize) -> String {
     let op = &lock_ops.all[op];
     let process = op.operation.process();
     let owner = &lock_ops.owners[op.owner as usize];
-    if lock_ops.are_named && *process != Process::Unnamed { format!("{owner} ({process})") } else { owner.clone() }
+    if lock_ops.has_named_owners && *process != Process::Unnamed {
+        format!("{owner} ({process})")
+    } else {
+        owner.clone()
+    }
 }
 
 /// Formats a time such as `since 1.200 s (op 3)` or `since op 3`.
-fn moment(preposition: &str, time: Option<u64>, operation: &RecordedOperation<'_>) -> String {
+fn format_time(preposition: &str, time: Option<u64>, operation: &RecordedOperation<'_>) -> String {
     let index = operation.index();
     time.map_or_else(
         || format!("{preposition} {index}"),
@@ -171,82 +185,85 @@ fn moment(preposition: &str, time: Option<u64>, operation: &RecordedOperation<'_
 
 /// Formats a duration. The unit is spelled out because [`crate::selection::relabel`] treats `1.200
 /// s` as a timestamp and subtracts the start of the history from it.
-fn duration(nanoseconds: u64) -> String {
+fn format_duration(nanoseconds: u64) -> String {
     format!("{}.{:03} seconds", nanoseconds / 1_000_000_000, nanoseconds / 1_000_000 % 1_000)
 }
 
+/// Marks the verdict as violated and explains one violation. `violations` is the total number.
 fn explain(
     lock_ops: &LockOperations<'_, '_>,
-    flaw: &Flaw,
+    violation: &Violation,
     rules: Rules,
     violations: u64,
     mut verdict: Verdict,
 ) -> Verdict {
     verdict.violations = violations;
     let operation = |op: usize| lock_ops.all[op].operation;
-    match flaw {
-        Flaw::Taken { by, holders } => {
+    match violation {
+        Violation::OverLimit { by, holders } => {
             verdict.found(if rules.is_exclusive { "two-holders" } else { "too-many-permits" }, violations);
-            for holder in holders.iter().take(NAMED_MAX) {
+            for holder in holders.iter().take(LISTED_HOLDERS_MAX) {
                 verdict.involve(operation(holder.since).index());
-                verdict.explanation.push(held(lock_ops, holder, rules));
+                verdict.explanation.push(describe_hold(lock_ops, holder, rules));
             }
-            if holders.len() > NAMED_MAX {
+            if holders.len() > LISTED_HOLDERS_MAX {
                 verdict
                     .explanation
-                    .push(format!("Further holders are not shown ({} more).", holders.len() - NAMED_MAX));
+                    .push(format!("Further holders are not shown ({} more).", holders.len() - LISTED_HOLDERS_MAX));
             }
             let acquire = operation(*by);
             verdict.involve(acquire.index());
-            let who = capitalized(&name(lock_ops, *by));
+            let who = capitalized(&format_owner(lock_ops, *by));
             let resource = match (rules.is_exclusive, lock_ops.all[*by].permits) {
                 (true, _) => "the lock".to_owned(),
                 (false, permits) => format!("{permits} more"),
             };
-            let when = moment("at", acquire.ended_at(), acquire).replace("at op", "in op");
+            let when = format_time("at", acquire.ended_at(), acquire).replace("at op", "in op");
             let since = holders.iter().filter_map(|holder| operation(holder.since).ended_at()).max();
             let later = match (since, acquire.ended_at()) {
-                (Some(since), Some(got)) if got > since => {
-                    format!(", {} after the previous acquire", duration(got - since))
+                (Some(since), Some(acquired_at)) if acquired_at > since => {
+                    format!(", {} after the previous acquire", format_duration(acquired_at - since))
                 }
                 _ => String::new(),
             };
-            let there = if rules.is_exclusive {
+            let limit_clause = if rules.is_exclusive {
                 String::new()
             } else {
                 format!(", although the semaphore has only {}", rules.permits)
             };
-            verdict
-                .because(Judgement::Violated, format!("{who} nevertheless acquired {resource} {when}{later}{there}."))
+            verdict.because(
+                Judgement::Violated,
+                format!("{who} nevertheless acquired {resource} {when}{later}{limit_clause}."),
+            )
         }
-        Flaw::Twice { since, again } => {
+        Violation::AcquiredTwice { since, again } => {
             verdict.found("acquired-twice", violations);
             let (first, second) = (operation(*since), operation(*again));
             verdict.involve(first.index());
             verdict.involve(second.index());
-            let who = capitalized(&name(lock_ops, *since));
-            let since = moment("since", first.ended_at(), first);
+            let who = capitalized(&format_owner(lock_ops, *since));
+            let since = format_time("since", first.ended_at(), first);
             verdict.explanation.push(format!("{who} had held the lock {since}."));
-            let when = moment("at", second.ended_at(), second).replace("at op", "in op");
+            let when = format_time("at", second.ended_at(), second).replace("at op", "in op");
             let reason = format!(
                 "The same owner acquired the lock again {when} without releasing it, which only a reentrant lock \
                  allows."
             );
             verdict.because(Judgement::Violated, reason)
         }
-        Flaw::NotHeld { release } => {
+        Violation::NotHeld { release } => {
             verdict.found("not-held", violations);
             let by = operation(*release);
             verdict.involve(by.index());
-            let who = capitalized(&name(lock_ops, *release));
-            let when = moment("at", by.invoked_at(), by).replace("at op", "in op");
+            let who = capitalized(&format_owner(lock_ops, *release));
+            let when = format_time("at", by.invoked_at(), by).replace("at op", "in op");
             let mut before =
                 lock_ops.all[..*release].iter().rev().filter(|op| op.owner == lock_ops.all[*release].owner);
             let resource = if rules.is_exclusive { "the lock" } else { "permits" };
             let last = match before.find(|op| op.ended().is_some()) {
                 Some(last) if !last.acquires => {
                     verdict.involve(last.operation.index());
-                    let when = moment("at", last.operation.ended_at(), last.operation).replace("at op", "in op");
+                    let when = format_time("at", last.operation.ended_at(), last.operation).replace("at op", "in op");
                     format!("That owner had already released {resource} {when} and had not acquired {resource} again.")
                 }
                 _ => format!("That owner had not acquired {resource}, or released more than it had acquired."),
@@ -258,16 +275,20 @@ fn explain(
 }
 
 /// The maximum number of holders that an explanation lists.
-const NAMED_MAX: usize = 4;
+const LISTED_HOLDERS_MAX: usize = 4;
 
-fn held(lock_ops: &LockOperations<'_, '_>, holder: &Holder, rules: Rules) -> String {
-    let who = capitalized(&name(lock_ops, holder.since));
+/// Describes the period in which one owner held the lock or permits.
+fn describe_hold(lock_ops: &LockOperations<'_, '_>, holder: &Holder, rules: Rules) -> String {
+    let who = capitalized(&format_owner(lock_ops, holder.since));
     let operation = |op: usize| lock_ops.all[op].operation;
     let since = operation(holder.since);
     let resource = if rules.is_exclusive { "the lock".to_owned() } else { counted(holder.held, "permit") };
     let Some(until) = holder.until.map(operation) else {
-        return format!("{who} held {resource} {} onward, with no release.", moment("from", since.ended_at(), since));
+        return format!(
+            "{who} held {resource} {} onward, with no release.",
+            format_time("from", since.ended_at(), since)
+        );
     };
-    let times = [moment("from", since.ended_at(), since), moment("to", until.invoked_at(), until)];
+    let times = [format_time("from", since.ended_at(), since), format_time("to", until.invoked_at(), until)];
     format!("{who} held {resource} {}.", listed(&times).replace(" and to", " to"))
 }

@@ -9,8 +9,8 @@
 //! [`crate::datatypes::locks::mutex`] treats them as violations. The verdict is unknown if fewer
 //! than two acquires returned a token.
 
-use super::check::each_lock;
-use super::holders::{Flaw, Rules, analyze};
+use super::check::check_each_lock;
+use super::holders::{Rules, Violation, analyze};
 use super::operations::{self, LockOperation, LockOperations};
 use crate::checker::case::Case;
 use crate::checker::workload::Workload;
@@ -37,10 +37,11 @@ fn applies(workload: &Workload<'_>) -> bool {
 }
 
 fn check(case: &Case, _options: &CheckOptions) -> Verdict {
-    each_lock(CHECKER.name, case, |_, lock_ops, verdict| check_one(lock_ops, verdict))
+    check_each_lock(CHECKER.name, case, |_, lock_ops, verdict| check_key(lock_ops, verdict))
 }
 
-fn check_one(lock_ops: &LockOperations<'_, '_>, mut verdict: Verdict) -> Verdict {
+/// Checks the tokens of one lock: first for duplicates, then for decreases in real-time order.
+fn check_key(lock_ops: &LockOperations<'_, '_>, mut verdict: Verdict) -> Verdict {
     // `granted` is in invocation order, and `ended` indexes it in completion order.
     let granted: Vec<(&LockOperation<'_, '_>, i64)> =
         lock_ops.all.iter().filter_map(|op| Some((op, op.token?))).collect();
@@ -58,6 +59,7 @@ fn check_one(lock_ops: &LockOperations<'_, '_>, mut verdict: Verdict) -> Verdict
         let next = ends.partition_point(|end| Some(*end) <= before.ended());
         ends.get(next).is_some_and(|end| *end < after.began())
     };
+    // Each entry has the kind of violation and the indices of two acquires in `granted`.
     let mut violations: Vec<(&'static str, usize, usize)> = Vec::new();
     let mut by_token: Vec<usize> = (0..granted.len()).collect();
     by_token.sort_by_key(|at| (granted[*at].1, granted[*at].0.ended()));
@@ -89,7 +91,7 @@ fn check_one(lock_ops: &LockOperations<'_, '_>, mut verdict: Verdict) -> Verdict
         let describe = |at: &usize| {
             let (op, token) = granted[*at];
             let owner = &lock_ops.owners[op.owner as usize];
-            let whose = if lock_ops.are_named { format!(" for {owner}") } else { String::new() };
+            let whose = if lock_ops.has_named_owners { format!(" for {owner}") } else { String::new() };
             format!(
                 "{} acquired the lock{whose} with token {token}",
                 capitalized(&per_key::operation_label(op.operation))
@@ -111,17 +113,19 @@ fn check_one(lock_ops: &LockOperations<'_, '_>, mut verdict: Verdict) -> Verdict
             "Fewer than two acquires returned a fencing token, so there is nothing to compare.",
         );
     }
-    let held = analyze(lock_ops, Rules { is_exclusive: true, is_reentrant: true, permits: 1 });
-    let taken = if held.is_unsure || held.flaws.iter().any(|flaw| !matches!(flaw, Flaw::Taken { .. })) {
+    let analysis = analyze(lock_ops, Rules { is_exclusive: true, is_reentrant: true, permits: 1 });
+    let acquired_while_held = if analysis.needs_search
+        || analysis.examples.iter().any(|violation| !matches!(violation, Violation::OverLimit { .. }))
+    {
         0
     } else {
-        held.violations
+        analysis.violations
     };
-    verdict.count("taken", taken);
+    verdict.count("taken", acquired_while_held);
     let mut summary = format!("Checked {}: the fencing tokens increase", counted(granted.len() as u64, "acquire"));
-    if taken > 0 {
+    if acquired_while_held > 0 {
         summary += &format!(
-            ". In {taken} of them, another owner still held the lock. Fencing tokens make that safe; use the \
+            ". In {acquired_while_held} of them, another owner still held the lock. Fencing tokens make that safe; use the \
              `mutex` model to check mutual exclusion"
         );
     }

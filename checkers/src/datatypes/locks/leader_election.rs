@@ -12,7 +12,7 @@
 
 use std::collections::BTreeMap;
 
-use super::operations::{self, entry, matches_name};
+use super::operations::{self, find_field, matches_name};
 use crate::checker::case::Case;
 use crate::checker::workload::Workload;
 use crate::checker::{Checker, Domain, TimeOrder, per_key};
@@ -36,9 +36,9 @@ pub(crate) const CHECKER: Checker = Checker {
 };
 
 /// Functions with which a node declares itself the leader.
-const BECOMES: [&str; 4] = ["becomeleader", "becameleader", "becomemaster", "becomeprimary"];
+const BECOME_LEADER_FUNCTIONS: [&str; 4] = ["becomeleader", "becameleader", "becomemaster", "becomeprimary"];
 /// Functions that return the current leader.
-const QUERIES: [&str; 14] = [
+const QUERY_FUNCTIONS: [&str; 14] = [
     "elect",
     "elected",
     "leader",
@@ -54,8 +54,10 @@ const QUERIES: [&str; 14] = [
     "election",
     "read",
 ];
-const LEADER: [&str; 4] = ["leader", "leaderid", "master", "primary"];
-const TERM: [&str; 6] = ["term", "epoch", "ballot", "view", "generation", "raftterm"];
+/// Names of fields that identify the leader.
+const LEADER_FIELDS: [&str; 4] = ["leader", "leaderid", "master", "primary"];
+/// Names of fields that hold the term.
+const TERM_FIELDS: [&str; 6] = ["term", "epoch", "ballot", "view", "generation", "raftterm"];
 
 fn applies(workload: &Workload<'_>) -> bool {
     let recording = workload.recording;
@@ -64,35 +66,39 @@ fn applies(workload: &Workload<'_>) -> bool {
 }
 
 fn check(case: &Case, _options: &CheckOptions) -> Verdict {
-    per_key::check_each_key(CHECKER.name, case, check_one)
+    per_key::check_each_key(CHECKER.name, case, check_key)
 }
 
-fn becomes(f: &str) -> bool {
-    BECOMES.iter().any(|name| matches_name(f, name))
+fn is_become_leader_function(f: &str) -> bool {
+    BECOME_LEADER_FUNCTIONS.iter().any(|name| matches_name(f, name))
 }
 
 /// Whether a recording has only leader functions, and reports a leader with its term.
 fn reports_terms(recording: &Recording) -> bool {
     let is_known = |f: &str| {
         let ends = matches_name(f, "stepdown") || matches_name(f, "resign");
-        ends || becomes(f) || QUERIES.iter().any(|name| matches_name(f, name))
+        ends || is_become_leader_function(f) || QUERY_FUNCTIONS.iter().any(|name| matches_name(f, name))
     };
     // Most other histories fail this test within a few records.
     if !recording.client_records().all(|record| is_known(&record.f)) {
         return false;
     }
-    let in_map = |value: &Datum| entry(value, &TERM).is_some() && (entry(value, &LEADER).is_some() || leads(value));
+    let in_map = |value: &Datum| {
+        find_field(value, &TERM_FIELDS).is_some()
+            && (find_field(value, &LEADER_FIELDS).is_some() || has_leader_role(value))
+    };
     let is_report = |value: &Datum, f: &str| {
         in_map(value)
-            || (becomes(f) && (value.as_int().is_some() || entry(value, &TERM).is_some()))
-            || (!matches_name(f, "read") && pair(value).is_some())
+            || (is_become_leader_function(f) && (value.as_int().is_some() || find_field(value, &TERM_FIELDS).is_some()))
+            || (!matches_name(f, "read") && parse_term_and_leader(value).is_some())
     };
     recording.client_records().any(|record| record.kind != EventType::Fail && is_report(&record.value, &record.f))
 }
 
 /// Whether a map has a leader field, even a nil one.
 fn names_a_leader(value: &Datum) -> bool {
-    let is_leader = |key: &Datum| key.as_name().is_some_and(|key| LEADER.iter().any(|name| matches_name(key, name)));
+    let is_leader =
+        |key: &Datum| key.as_name().is_some_and(|key| LEADER_FIELDS.iter().any(|name| matches_name(key, name)));
     value.entries().is_some_and(|entries| entries.iter().any(|(key, _)| is_leader(key)))
 }
 
@@ -103,7 +109,7 @@ pub(super) fn is_leader_function(f: &str) -> bool {
 
 /// Whether a field names a leader, its term or its role.
 pub(super) fn is_field(name: &str) -> bool {
-    LEADER.iter().chain(&TERM).chain(&["role"]).any(|known| matches_name(name, known))
+    LEADER_FIELDS.iter().chain(&TERM_FIELDS).chain(&["role"]).any(|known| matches_name(name, known))
 }
 
 /// Whether the names of all functions in a recording refer to leaders.
@@ -113,13 +119,13 @@ fn has_only_leader_functions(recording: &Recording) -> bool {
 }
 
 /// Whether a map declares that its node is the leader.
-fn leads(value: &Datum) -> bool {
-    let role = entry(value, &["role", "state"]).and_then(Datum::as_name);
+fn has_leader_role(value: &Datum) -> bool {
+    let role = find_field(value, &["role", "state"]).and_then(Datum::as_name);
     role.is_some_and(|role| matches_name(role, "leader") || matches_name(role, "stateleader"))
 }
 
 /// Parses `[leader term]` or `[term leader]`.
-fn pair(value: &Datum) -> Option<(i64, &Datum)> {
+fn parse_term_and_leader(value: &Datum) -> Option<(i64, &Datum)> {
     match value.as_list()? {
         [leader, Datum::Int(term), ..] if leader.as_name().is_some() => Some((*term, leader)),
         [Datum::Int(term), leader] if leader.as_name().is_some() => Some((*term, leader)),
@@ -134,10 +140,12 @@ struct Report<'o, 'r> {
     leader: String,
     /// Whether the leader is identified by the reporting process instead of a node name.
     is_process: bool,
+    /// The operation that made the report.
     by: &'o RecordedOperation<'r>,
 }
 
-fn report<'o, 'r>(operation: &'o RecordedOperation<'r>) -> Option<Report<'o, 'r>> {
+/// Extracts the leader and term that an operation reports, if it reports both.
+fn parse_report<'o, 'r>(operation: &'o RecordedOperation<'r>) -> Option<Report<'o, 'r>> {
     // A logged event has no invocation, and its value is taken as fact.
     let is_event = operation.outcome == Outcome::Info
         && operation.completion.is_some_and(|completion| std::ptr::eq(completion, operation.invocation));
@@ -150,20 +158,20 @@ fn report<'o, 'r>(operation: &'o RecordedOperation<'r>) -> Option<Report<'o, 'r>
         let leader = leader.as_name().map_or_else(|| leader.to_string(), str::to_owned);
         Report { term, leader, is_process: false, by: operation }
     };
-    if let Some(term_and_leader) = pair(value) {
+    if let Some(term_and_leader) = parse_term_and_leader(value) {
         return Some(report_of(term_and_leader));
     }
-    let term = entry(value, &TERM).or(Some(value)).and_then(Datum::as_int)?;
-    if let Some(leader) = entry(value, &LEADER) {
+    let term = find_field(value, &TERM_FIELDS).or(Some(value)).and_then(Datum::as_int)?;
+    if let Some(leader) = find_field(value, &LEADER_FIELDS) {
         return Some(report_of((term, leader)));
     }
-    if leads(value)
-        && let Some(node) = entry(value, &["node", "id", "name"])
+    if has_leader_role(value)
+        && let Some(node) = find_field(value, &["node", "id", "name"])
     {
         return Some(report_of((term, node)));
     }
     // A report with a nil leader field does not declare the reporter to be the leader.
-    if !(becomes(operation.f()) || leads(value)) || names_a_leader(value) {
+    if !(is_become_leader_function(operation.f()) || has_leader_role(value)) || names_a_leader(value) {
         return None;
     }
     let node = operation.completion.and_then(|record| record.node.as_deref()).or(operation.invocation.node.as_deref());
@@ -175,42 +183,43 @@ fn report<'o, 'r>(operation: &'o RecordedOperation<'r>) -> Option<Report<'o, 'r>
     Some(Report { term, leader, is_process: node.is_none(), by: operation })
 }
 
-fn check_one(operations: &[RecordedOperation<'_>], mut verdict: Verdict) -> Verdict {
-    let mut reports: Vec<Report<'_, '_>> = operations.iter().filter_map(report).collect();
+/// Checks that all reports of each term name the same leader.
+fn check_key(operations: &[RecordedOperation<'_>], mut verdict: Verdict) -> Verdict {
+    let mut reports: Vec<Report<'_, '_>> = operations.iter().filter_map(parse_report).collect();
     // Processes cannot be matched to nodes, so use only node names if there are any.
     if reports.iter().any(|report| !report.is_process) {
         reports.retain(|report| !report.is_process);
     }
-    let mut first: BTreeMap<i64, &Report<'_, '_>> = BTreeMap::new();
+    let mut first_reports: BTreeMap<i64, &Report<'_, '_>> = BTreeMap::new();
     let mut last_term: BTreeMap<&Process, i64> = BTreeMap::new();
-    let mut second: BTreeMap<i64, &Report<'_, '_>> = BTreeMap::new();
-    let (mut again, mut falling) = (0_u64, 0_u64);
+    let mut conflicting_reports: BTreeMap<i64, &Report<'_, '_>> = BTreeMap::new();
+    let (mut agreeing_reports, mut term_decreases) = (0_u64, 0_u64);
     for report in &reports {
-        let known = first.entry(report.term).or_insert(report);
+        let known = first_reports.entry(report.term).or_insert(report);
         if known.leader != report.leader {
-            second.entry(report.term).or_insert(report);
+            conflicting_reports.entry(report.term).or_insert(report);
         } else if !std::ptr::eq(*known, report) {
-            again += 1;
+            agreeing_reports += 1;
         }
         let before = last_term.insert(report.by.process(), report.term);
-        falling += u64::from(before.is_some_and(|before| before > report.term));
+        term_decreases += u64::from(before.is_some_and(|before| before > report.term));
     }
     verdict.count("testimonies", reports.len() as u64);
-    verdict.count("terms", first.len() as u64);
-    verdict.count("falling_terms", falling);
-    verdict.violations = second.len() as u64;
-    if let Some((term, other)) = second.first_key_value() {
-        verdict.found("two-leaders", second.len() as u64);
-        for report in [first[term], *other] {
+    verdict.count("terms", first_reports.len() as u64);
+    verdict.count("falling_terms", term_decreases);
+    verdict.violations = conflicting_reports.len() as u64;
+    if let Some((term, other)) = conflicting_reports.first_key_value() {
+        verdict.found("two-leaders", conflicting_reports.len() as u64);
+        for report in [first_reports[term], *other] {
             verdict.involve(report.by.index());
             let who = capitalized(&per_key::operation_label(report.by));
             verdict.explanation.push(format!("{who} reported {} as the leader of term {term}.", report.leader));
         }
-        let terms: Vec<Datum> = second.keys().map(|term| Datum::Int(*term)).collect();
+        let terms: Vec<Datum> = conflicting_reports.keys().map(|term| Datum::Int(*term)).collect();
         let terms = per_key::abbreviated_list(&terms);
         return verdict.because(Judgement::Violated, format!("Terms with more than one leader: {terms}."));
     }
-    if first.len() < 2 && again == 0 {
+    if first_reports.len() < 2 && agreeing_reports == 0 {
         if reports.is_empty() {
             verdict.count(per_key::IDLE_KEYS, 1);
         }
@@ -219,14 +228,14 @@ fn check_one(operations: &[RecordedOperation<'_>], mut verdict: Verdict) -> Verd
             "Fewer than two operations reported a leader and its term, so there is nothing to compare.",
         );
     }
-    let terms = counted(first.len() as u64, "term");
-    let mut sentence = format!("Checked {} leader reports covering {terms}: no term had two leaders", reports.len());
-    if falling > 0 {
-        sentence += &format!(
+    let terms = counted(first_reports.len() as u64, "term");
+    let mut message = format!("Checked {} leader reports covering {terms}: no term had two leaders", reports.len());
+    if term_decreases > 0 {
+        message += &format!(
             ". In {}, a process saw an older term than before, which is allowed because it may have asked a \
              lagging node",
-            counted(falling, "report")
+            counted(term_decreases, "report")
         );
     }
-    verdict.because(Judgement::Holds, sentence + ".")
+    verdict.because(Judgement::Holds, message + ".")
 }

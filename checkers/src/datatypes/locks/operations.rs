@@ -2,9 +2,10 @@
 //!
 //! Functions have names such as `acquire`, `release`, `lock`, `try-lock` and `unlock`. A value is
 //! nil, a name, a number of permits, or a map such as `{:client "c1", :fence 5, :uid ".."}`
-//! (Jepsen's Hazelcast tests) or `{:owner "A", :token 1}`. The owner comes from a map, else from a
-//! plain value, else from the process. The meaning of plain values ([`ValueRole`]) is inferred from
-//! their use:
+//! (Jepsen's Hazelcast tests) or `{:owner "A", :token 1}`. The *owner* is the client that holds the
+//! lock. It is taken from a map if there is one, otherwise from a *plain value* (a name or an
+//! integer), and otherwise it is the process. The meaning of plain values ([`ValueRole`]) is
+//! inferred from their use:
 //!
 //! - They are owners if each process has its own name, or if there is only one process. A client
 //!   that continues after an indeterminate operation keeps its name.
@@ -25,7 +26,7 @@ use crate::history::recording::datum::Datum;
 use crate::history::recording::pairing::RecordedOperation;
 use crate::history::recording::{Process, Record, Recording};
 
-const ACQUIRES: [&str; 13] = [
+const ACQUIRE_FUNCTIONS: [&str; 13] = [
     "acquire",
     "lock",
     "trylock",
@@ -41,7 +42,7 @@ const ACQUIRES: [&str; 13] = [
     "becomeleader",
     "takeleadership",
 ];
-const RELEASES: [&str; 11] = [
+const RELEASE_FUNCTIONS: [&str; 11] = [
     "release",
     "unlock",
     "releaselock",
@@ -55,13 +56,13 @@ const RELEASES: [&str; 11] = [
     "giveupleadership",
 ];
 /// Functions that may occur in a lock history and are ignored.
-const OTHERS: [&str; 7] = ["renew", "extend", "refresh", "keepalive", "heartbeat", "init", "create"];
+const IGNORED_FUNCTIONS: [&str; 7] = ["renew", "extend", "refresh", "keepalive", "heartbeat", "init", "create"];
 
-const OWNER: [&str; 5] = ["client", "owner", "holder", "session", "ownerid"];
-const LOCK: [&str; 4] = ["lock", "resource", "lockname", "key"];
-const TOKEN: [&str; 4] = ["fence", "token", "fencingtoken", "fencetoken"];
-const PERMITS: [&str; 2] = ["permits", "count"];
-const SUCCESS: [&str; 6] = ["acquired", "released", "success", "ok", "locked", "granted"];
+const OWNER_FIELDS: [&str; 5] = ["client", "owner", "holder", "session", "ownerid"];
+const LOCK_FIELDS: [&str; 4] = ["lock", "resource", "lockname", "key"];
+const TOKEN_FIELDS: [&str; 4] = ["fence", "token", "fencingtoken", "fencetoken"];
+const PERMIT_FIELDS: [&str; 2] = ["permits", "count"];
+const SUCCESS_FIELDS: [&str; 6] = ["acquired", "released", "success", "ok", "locked", "granted"];
 /// Results with which an acquire reports that it did not get the lock.
 const REFUSALS: [&str; 5] = ["busy", "denied", "refused", "notacquired", "timeout"];
 
@@ -78,7 +79,7 @@ fn is_one_of(f: &str, names: &[&str]) -> bool {
 
 /// Whether a field holds an owner, a lock, a token or a number of permits.
 pub(super) fn is_field(name: &str) -> bool {
-    [&OWNER[..], &LOCK, &TOKEN, &PERMITS].iter().any(|names| is_one_of(name, names))
+    [&OWNER_FIELDS[..], &LOCK_FIELDS, &TOKEN_FIELDS, &PERMIT_FIELDS].iter().any(|names| is_one_of(name, names))
 }
 
 /// Returns true for an acquire, false for a release, and `None` for any other function.
@@ -86,22 +87,22 @@ pub(super) fn acquires(f: &str) -> Option<bool> {
     match f {
         "acquire" => Some(true),
         "release" => Some(false),
-        _ if is_one_of(f, &ACQUIRES) => Some(true),
-        _ if is_one_of(f, &RELEASES) => Some(false),
+        _ if is_one_of(f, &ACQUIRE_FUNCTIONS) => Some(true),
+        _ if is_one_of(f, &RELEASE_FUNCTIONS) => Some(false),
         _ => None,
     }
 }
 
 /// Whether a recording consists only of lock operations.
 pub(super) fn applies(recording: &Recording) -> bool {
-    let is_known = |f: &str| acquires(f).is_some() || is_one_of(f, &OTHERS);
+    let is_known = |f: &str| acquires(f).is_some() || is_one_of(f, &IGNORED_FUNCTIONS);
     // Most other histories fail this test at their first record.
     recording.client_records().all(|record| is_known(&record.f))
         && recording.client_records().any(|record| acquires(&record.f) == Some(true))
 }
 
 /// The entry of a map that has one of these names.
-pub(super) fn entry<'d>(value: &'d Datum, names: &[&str]) -> Option<&'d Datum> {
+pub(super) fn find_field<'d>(value: &'d Datum, names: &[&str]) -> Option<&'d Datum> {
     let is_named = |key: &Datum| key.as_name().is_some_and(|key| is_one_of(key, names));
     let found = value.entries()?.iter().find(|(key, _)| is_named(key));
     found.map(|(_, value)| value).filter(|value| !value.is_nil())
@@ -121,7 +122,7 @@ pub(super) enum ValueRole {
 }
 
 /// Returns the value if it is a name or an integer.
-fn plain(value: &Datum) -> Option<&Datum> {
+fn as_plain_value(value: &Datum) -> Option<&Datum> {
     (value.as_int().is_some() || value.as_name().is_some()).then_some(value)
 }
 
@@ -129,9 +130,10 @@ impl ValueRole {
     /// Infers the meaning of a recording's plain values.
     pub(super) fn of(recording: &Recording) -> ValueRole {
         let mut uses: BTreeMap<&Datum, Uses<'_>> = BTreeMap::new();
-        let mut names_of: BTreeMap<&Process, &Datum> = BTreeMap::new();
+        let mut first_values: BTreeMap<&Process, &Datum> = BTreeMap::new();
         let mut retired: BTreeSet<&Process> = BTreeSet::new();
-        let (mut shared, mut several, mut again) = (false, false, false);
+        let (mut processes_share_value, mut process_uses_several_values, mut value_acquired_twice) =
+            (false, false, false);
         let (mut calls_lock, mut all_numbers, mut has_owners, mut has_ids) = (false, true, false, false);
         for record in recording.client_records() {
             let Some(acquires) = acquires(&record.f) else { continue };
@@ -139,18 +141,18 @@ impl ValueRole {
                 retired.insert(&record.process);
             }
             if record.kind != EventType::Invoke {
-                has_owners |= entry(&record.value, &OWNER).is_some();
-                has_ids |= entry(&record.value, &["uid", "requestid"]).is_some();
+                has_owners |= find_field(&record.value, &OWNER_FIELDS).is_some();
+                has_ids |= find_field(&record.value, &["uid", "requestid"]).is_some();
                 continue;
             }
-            let Some(value) = plain(&record.value) else { continue };
+            let Some(value) = as_plain_value(&record.value) else { continue };
             all_numbers &= value.as_int().is_some();
             calls_lock |= matches_name(&record.f, "lock") || matches_name(&record.f, "unlock");
-            several |= *names_of.entry(&record.process).or_insert(value) != value;
+            process_uses_several_values |= *first_values.entry(&record.process).or_insert(value) != value;
             let usage = uses.entry(value).or_insert(Uses { last: &record.process, acquires: false, releases: false });
-            shared |= usage.last != &record.process && !retired.contains(usage.last);
+            processes_share_value |= usage.last != &record.process && !retired.contains(usage.last);
             usage.last = &record.process;
-            again |= acquires && usage.acquires;
+            value_acquired_twice |= acquires && usage.acquires;
             usage.acquires |= acquires;
             usage.releases |= !acquires;
         }
@@ -159,12 +161,12 @@ impl ValueRole {
         }
         let released = uses.values().any(|usage| usage.releases);
         let are_request_ids = released && !uses.values().any(|usage| usage.acquires && usage.releases);
-        let value_role = match (shared, several) {
+        let value_role = match (processes_share_value, process_uses_several_values) {
             (false, false) => ValueRole::Owners,
-            _ if all_numbers && shared && !calls_lock => ValueRole::Permits,
+            _ if all_numbers && processes_share_value && !calls_lock => ValueRole::Permits,
             _ if are_request_ids => ValueRole::Nothing,
-            (false, true) if names_of.len() == 1 => ValueRole::Owners,
-            (false, true) if !again => ValueRole::Nothing,
+            (false, true) if first_values.len() == 1 => ValueRole::Owners,
+            (false, true) if !value_acquired_twice => ValueRole::Nothing,
             _ => ValueRole::Locks,
         };
         match value_role {
@@ -179,23 +181,27 @@ impl ValueRole {
 
 /// How a plain value is used.
 struct Uses<'r> {
+    /// The last process that used the value.
     last: &'r Process,
     acquires: bool,
     releases: bool,
 }
 
 /// Returns the recording with lock names as keys, if its values name locks.
-pub(super) fn by_lock(recording: &Recording, value_role: ValueRole) -> Cow<'_, Recording> {
+pub(super) fn key_by_lock(recording: &Recording, value_role: ValueRole) -> Cow<'_, Recording> {
     // Take the lock from the argument. A result may name something else, such as the key that etcd
     // creates for the holder.
     let has_invocations = recording.client_records().any(|record| record.kind == EventType::Invoke);
     let lock = |record: &Record| {
-        let asks = record.kind == EventType::Invoke || !has_invocations;
-        let in_map = entry(&record.value, &LOCK);
-        in_map.or_else(|| plain(&record.value).filter(|_| value_role == ValueRole::Locks)).filter(|_| asks).cloned()
+        let is_request = record.kind == EventType::Invoke || !has_invocations;
+        let in_map = find_field(&record.value, &LOCK_FIELDS);
+        in_map
+            .or_else(|| as_plain_value(&record.value).filter(|_| value_role == ValueRole::Locks))
+            .filter(|_| is_request)
+            .cloned()
     };
-    let asks = |record: &&Record| record.key.is_none() && acquires(&record.f).is_some();
-    if !recording.client_records().filter(asks).any(|record| lock(record).is_some()) {
+    let is_request = |record: &&Record| record.key.is_none() && acquires(&record.f).is_some();
+    if !recording.client_records().filter(is_request).any(|record| lock(record).is_some()) {
         return Cow::Borrowed(recording);
     }
     let mut recording = recording.clone();
@@ -238,7 +244,7 @@ pub(super) struct LockOperations<'o, 'r> {
     /// The display name of each owner.
     pub(super) owners: Vec<String>,
     /// Whether owners are named, rather than taken to be the processes.
-    pub(super) are_named: bool,
+    pub(super) has_named_owners: bool,
 }
 
 /// Whether a successful operation's result reports a refusal.
@@ -248,19 +254,22 @@ fn is_refused(operation: &RecordedOperation<'_>) -> bool {
     operation.result().is_some_and(|result| {
         is_no(result)
             || (is_refusal(result) && result != operation.argument())
-            || entry(result, &SUCCESS).is_some_and(is_no)
+            || find_field(result, &SUCCESS_FIELDS).is_some_and(is_no)
     })
 }
 
+/// Returns the owner that an operation's result or argument names, if any.
 fn owner<'r>(operation: &RecordedOperation<'r>, value_role: ValueRole) -> Option<&'r Datum> {
-    let in_map = operation.completion.and_then(|record| entry(&record.value, &OWNER));
-    let in_map = in_map.or_else(|| entry(operation.argument(), &OWNER));
-    in_map.or_else(|| plain(operation.argument()).filter(|_| value_role == ValueRole::Owners))
+    let in_map = operation.completion.and_then(|record| find_field(&record.value, &OWNER_FIELDS));
+    let in_map = in_map.or_else(|| find_field(operation.argument(), &OWNER_FIELDS));
+    in_map.or_else(|| as_plain_value(operation.argument()).filter(|_| value_role == ValueRole::Owners))
 }
 
+/// Returns the number of permits that an operation acquires or releases. The default is 1.
 fn permits(operation: &RecordedOperation<'_>, value_role: ValueRole) -> u64 {
-    let in_map = entry(operation.argument(), &PERMITS).or_else(|| entry(operation.result()?, &PERMITS));
-    let permits = in_map.or_else(|| plain(operation.argument()).filter(|_| value_role == ValueRole::Permits));
+    let in_map =
+        find_field(operation.argument(), &PERMIT_FIELDS).or_else(|| find_field(operation.result()?, &PERMIT_FIELDS));
+    let permits = in_map.or_else(|| as_plain_value(operation.argument()).filter(|_| value_role == ValueRole::Permits));
     permits.and_then(Datum::as_int).and_then(|permits| u64::try_from(permits).ok()).unwrap_or(1)
 }
 
@@ -270,7 +279,8 @@ fn number(operation: &RecordedOperation<'_>) -> Option<i64> {
     result.as_int().filter(|_| operation.argument() != result)
 }
 
-/// Whether all such results are 0 or 1, and therefore mean no or yes.
+/// Whether all integer results that differ from their arguments are 0 or 1, and therefore mean
+/// failure or success.
 fn are_booleans(operations: &[RecordedOperation<'_>]) -> bool {
     operations.iter().filter_map(number).all(|number| number == 0 || number == 1)
 }
@@ -279,8 +289,8 @@ fn are_booleans(operations: &[RecordedOperation<'_>]) -> bool {
 /// not a token.
 fn token(operation: &RecordedOperation<'_>, are_booleans: bool) -> Option<i64> {
     let result = operation.result()?;
-    match entry(result, &TOKEN) {
-        Some(token) => token.as_int().filter(|token| *token > 0 || entry(result, &["fence"]).is_none()),
+    match find_field(result, &TOKEN_FIELDS) {
+        Some(token) => token.as_int().filter(|token| *token > 0 || find_field(result, &["fence"]).is_none()),
         None => number(operation).filter(|_| !are_booleans),
     }
 }
@@ -289,11 +299,13 @@ fn token(operation: &RecordedOperation<'_>, are_booleans: bool) -> Option<i64> {
 pub(super) fn has_tokens(recording: &Recording) -> bool {
     let Ok(operations) = recording.operations() else { return false };
     let are_booleans = are_booleans(&operations.all);
-    let got = operations.all.iter().filter(|operation| acquires(operation.f()) == Some(true));
-    let tokens: Vec<i64> = got.clone().filter_map(|operation| token(operation, are_booleans)).collect();
-    let falling = tokens.windows(2).filter(|pair| pair[0] > pair[1]).count();
-    let are_named = got.filter_map(RecordedOperation::result).any(|result| entry(result, &TOKEN).is_some());
-    !tokens.is_empty() && (are_named || tokens.len() < IDS_MIN || falling * 4 < tokens.len())
+    let acquire_operations = operations.all.iter().filter(|operation| acquires(operation.f()) == Some(true));
+    let tokens: Vec<i64> = acquire_operations.clone().filter_map(|operation| token(operation, are_booleans)).collect();
+    let decreases = tokens.windows(2).filter(|pair| pair[0] > pair[1]).count();
+    let has_token_field = acquire_operations
+        .filter_map(RecordedOperation::result)
+        .any(|result| find_field(result, &TOKEN_FIELDS).is_some());
+    !tokens.is_empty() && (has_token_field || tokens.len() < IDS_MIN || decreases * 4 < tokens.len())
 }
 
 /// The minimum number of results needed to distinguish tokens from IDs.
@@ -311,13 +323,13 @@ pub(super) fn lock_operations<'o, 'r>(
             next_owner.insert(operation.process(), owner);
         }
     }
-    let are_named = !next_owner.is_empty();
+    let has_named_owners = !next_owner.is_empty();
     let are_booleans = are_booleans(operations);
     let returned_zero = |operation: &RecordedOperation<'_>| are_booleans && number(operation) == Some(0);
-    let mut lock_ops = LockOperations { are_named, ..LockOperations::default() };
+    let mut lock_ops = LockOperations { has_named_owners, ..LockOperations::default() };
     let mut numbers: BTreeMap<(Option<&Datum>, Option<&Process>), u32> = BTreeMap::new();
     for operation in operations {
-        if are_named && let Some(owner) = owner(operation, value_role) {
+        if has_named_owners && let Some(owner) = owner(operation, value_role) {
             next_owner.insert(operation.process(), owner);
         }
         let Some(acquires) = acquires(operation.f()) else { continue };

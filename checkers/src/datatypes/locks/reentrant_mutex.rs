@@ -4,7 +4,7 @@
 
 use super::check::check_locks;
 use super::holders::Rules;
-use super::operations::{self, ValueRole, by_lock, lock_operations};
+use super::operations::{self, ValueRole, key_by_lock, lock_operations};
 use crate::checker::case::Case;
 use crate::checker::workload::Workload;
 use crate::checker::{Checker, Domain, TimeOrder};
@@ -33,20 +33,22 @@ fn check(case: &Case, options: &CheckOptions) -> Verdict {
 
 /// Whether an owner acquired a lock again before it began to release it.
 fn has_reentry(recording: &Recording) -> bool {
-    let named = ValueRole::of(recording);
-    let recording = by_lock(recording, named);
+    let value_role = ValueRole::of(recording);
+    let recording = key_by_lock(recording, value_role);
     let Ok(operations) = recording.operations() else { return false };
     let mut operations_by_lock = std::collections::BTreeMap::new();
     for operation in operations.all {
         operations_by_lock.entry(operation.key().cloned()).or_insert_with(Vec::new).push(operation);
     }
     operations_by_lock.values().any(|operations| {
-        let lock_ops = lock_operations(operations, named);
+        let lock_ops = lock_operations(operations, value_role);
         let mut holds = vec![false; lock_ops.owners.len()];
-        lock_ops.all.iter().filter(|op| *op.operation.process() != Process::Unnamed || lock_ops.are_named).any(|op| {
-            let is_sure = op.acquires && op.ended().is_some();
-            let before = std::mem::replace(&mut holds[op.owner as usize], is_sure);
-            before && is_sure
-        })
+        lock_ops.all.iter().filter(|op| *op.operation.process() != Process::Unnamed || lock_ops.has_named_owners).any(
+            |op| {
+                let is_successful_acquire = op.acquires && op.ended().is_some();
+                let already_held = std::mem::replace(&mut holds[op.owner as usize], is_successful_acquire);
+                already_held && is_successful_acquire
+            },
+        )
     })
 }

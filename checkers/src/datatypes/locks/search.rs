@@ -7,12 +7,14 @@ use crate::search::frontier::{Called, Effect, Ended, Limits, SearchHints, Sequen
 use crate::verdict::budget::Budget;
 use crate::verdict::reason::Inconclusive;
 
+/// The sequential specification of a lock or semaphore, against which the search tests orders.
 struct Lock {
     rules: Rules,
     /// Whether any process may release permits that another acquired.
     is_shared: bool,
 }
 
+/// An acquire or release of `permits` permits by an owner (a client).
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 struct LockCall {
     acquires: bool,
@@ -25,27 +27,28 @@ impl SequentialModel for Lock {
     type State = Vec<(u32, u64)>;
     type Call = LockCall;
 
+    /// Returns the state after a call, or `None` if the call cannot succeed in the given state.
     fn step(&self, held: &Self::State, call: &LockCall) -> Option<Self::State> {
         let owner = if self.is_shared { 0 } else { call.owner };
-        let place = held.binary_search_by_key(&owner, |(owner, _)| *owner);
-        let has = place.map_or(0, |at| held[at].1);
-        let now = if call.acquires {
+        let owner_index = held.binary_search_by_key(&owner, |(owner, _)| *owner);
+        let held_before = owner_index.map_or(0, |at| held[at].1);
+        let held_after = if call.acquires {
             let others = held.iter().filter(|(other, _)| *other != owner).map(|(_, held)| held).sum::<u64>();
-            let fits = match (self.rules.is_exclusive, self.rules.is_reentrant) {
+            let is_available = match (self.rules.is_exclusive, self.rules.is_reentrant) {
                 (true, true) => others == 0,
-                (true, false) => others + has == 0,
-                (false, _) => others + has + call.permits <= self.rules.permits,
+                (true, false) => others + held_before == 0,
+                (false, _) => others + held_before + call.permits <= self.rules.permits,
             };
-            fits.then_some(has + call.permits)?
+            is_available.then_some(held_before + call.permits)?
         } else {
-            has.checked_sub(call.permits)?
+            held_before.checked_sub(call.permits)?
         };
         let mut held = held.clone();
-        match (place, now) {
+        match (owner_index, held_after) {
             (Ok(at), 0) => drop(held.remove(at)),
-            (Ok(at), _) => held[at].1 = now,
+            (Ok(at), _) => held[at].1 = held_after,
             (Err(_), 0) => {}
-            (Err(at), _) => held.insert(at, (owner, now)),
+            (Err(at), _) => held.insert(at, (owner, held_after)),
         }
         Some(held)
     }
@@ -83,10 +86,10 @@ pub(super) fn search(
         let owner = if is_shared { 0 } else { op.owner as usize };
         !op.acquires || op.ended().is_some() || op.began() < last_release[owner]
     };
-    let chosen: Vec<usize> = (0..lock_ops.all.len()).filter(|at| is_relevant(&&lock_ops.all[*at])).collect();
-    let calls: Vec<Called<LockCall>> = chosen.iter().map(|at| called(&lock_ops.all[*at])).collect();
+    let relevant: Vec<usize> = (0..lock_ops.all.len()).filter(|at| is_relevant(&&lock_ops.all[*at])).collect();
+    let calls: Vec<Called<LockCall>> = relevant.iter().map(|at| called(&lock_ops.all[*at])).collect();
     match explore(&Lock { rules, is_shared }, &[Vec::new()], &calls, Limits { budget }, SearchHints::default()).ended {
-        Ended::Impossible(failed) => Ended::Impossible(chosen[failed]),
+        Ended::Impossible(failed) => Ended::Impossible(relevant[failed]),
         other => other,
     }
 }

@@ -10,7 +10,7 @@
 
 use super::check::check_locks;
 use super::holders::{Rules, analyze};
-use super::operations::{self, LockOperations, ValueRole, acquires, entry, matches_name};
+use super::operations::{self, LockOperations, ValueRole, acquires, find_field, matches_name};
 use crate::checker::case::Case;
 use crate::checker::workload::Workload;
 use crate::checker::{Checker, Domain, TimeOrder};
@@ -63,13 +63,13 @@ fn declared_permits(recording: &Recording) -> Option<u64> {
     let mut records = recording
         .client_records()
         .filter(|record| matches_name(&record.f, "init") || matches_name(&record.f, "create"));
-    let declared = |value: &Datum| entry(value, &["permits", "count"]).unwrap_or(value).as_int();
+    let declared = |value: &Datum| find_field(value, &["permits", "count"]).unwrap_or(value).as_int();
     records.find_map(|record| declared(&record.value)).and_then(|permits| u64::try_from(permits).ok())
 }
 
 /// Whether a recording declares a number of permits, or acquires permits explicitly.
 fn has_permits(recording: &Recording) -> bool {
-    let counts = |value: &Datum| entry(value, &["permits"]).is_some();
+    let counts = |value: &Datum| find_field(value, &["permits"]).is_some();
     let named = |f: &str| acquires(f).is_some() && f.to_ascii_lowercase().contains("permit");
     declared_permits(recording).is_some()
         || ValueRole::of(recording) == ValueRole::Permits

@@ -5,18 +5,23 @@
 //! was acknowledged before another began, strict serializability orders them, so any read that
 //! contains the second must contain the first. This is true regardless of when the read began.
 //!
-//! - An element that only indeterminate or failed writes added is never required.
-//! - If such an element is seen, it does require earlier ones, because no write takes effect before
-//!   it begins. Of several writes of an element, the first that did not fail counts, which requires
-//!   the least.
-//! - A read that is merely stale is allowed; [`crate::datatypes::sets::set_full`] measures that.
+//! - A read never has to contain an element whose writes all failed or are indeterminate (their
+//!   outcome is unknown).
+//! - A read that does contain such an element must still contain the elements that were
+//!   acknowledged before its write began, because no write takes effect before it begins.
+//! - If an element was written several times, the check uses the start of the earliest write that
+//!   did not fail. That choice places the fewest requirements on a read.
+//! - A read that is merely stale is allowed; [`crate::datatypes::sets::set_full`] measures
+//!   staleness.
 //!
-//! Each element of each read is looked up once, and compared with the number of acknowledgments
-//! before the latest write that the read contains. Only the explained read is searched for its
-//! missing element. Removals are not supported. The verdict is unknown if no read contained a write
-//! that began after another was acknowledged.
+//! For each read, the check finds the latest start among the writes of the elements that the read
+//! returned. Every element that was acknowledged before that start is *required*. The read is a
+//! violation if it contains fewer required elements than exist. Counting takes one lookup per
+//! element, and only the first violating read is searched to name a missing element.
+//!
+//! Removals are not supported. The verdict is unknown if no read had any required element.
 
-use super::intern::Numbered;
+use super::intern::ValueInterner;
 use crate::checker::case::Case;
 use crate::checker::workload::Workload;
 use crate::checker::{Checker, Domain, TimeOrder, per_key};
@@ -54,33 +59,34 @@ fn applies(workload: &Workload<'_>) -> bool {
     let ok_reads = |record: &&Record| record.kind == EventType::Ok && !writes(&record.f);
     let reads =
         || recording.client_records().filter(ok_reads).map(|record| &record.value).filter(|value| !value.is_nil());
-    // For most register histories, the first read decides this.
+    // Most register histories are rejected here at their first read, which is not a collection.
     if reads().next().is_none() || reads().any(|read| read.items().is_none()) {
         return false;
     }
-    let mut written = Numbered::default();
-    let mut collections = false;
+    let mut written = ValueInterner::default();
+    let mut writes_collections = false;
     let invoked = |record: &&Record| record.kind == EventType::Invoke && writes(&record.f);
     for record in recording.client_records().filter(invoked) {
-        collections |= record.value.items().is_some();
+        writes_collections |= record.value.items().is_some();
         written.number(&record.value);
     }
-    // A register of collections returns a written value. Here the result's elements must be.
-    let has = |item: &Datum| written.find(item).is_some();
+    // Exclude registers that store collections: a read of such a register returns one written
+    // value. In this workload, the elements of a read's result are the written values.
+    let was_written = |item: &Datum| written.find(item).is_some();
     let mut elements = reads().filter_map(Datum::items).flatten().peekable();
-    !reads().any(has) && if elements.peek().is_none() { !collections } else { elements.any(has) }
+    !reads().any(was_written) && if elements.peek().is_none() { !writes_collections } else { elements.any(was_written) }
 }
 
 fn check(case: &Case, _options: &CheckOptions) -> Verdict {
-    per_key::check_each_key(CHECKER.name, case, check_one)
+    per_key::check_each_key(CHECKER.name, case, check_key)
 }
 
-/// Whether a function writes one element.
+/// Whether the operation name `f` denotes a write of one element.
 pub(super) fn writes(f: &str) -> bool {
     matches!(f, "write" | "add" | "append" | "insert")
 }
 
-/// Whether a function removes or replaces elements.
+/// Whether the operation name `f` denotes the removal or replacement of elements.
 fn removes(f: &str) -> bool {
     matches!(f, "remove" | "delete" | "clear" | "pop" | "truncate" | "cas" | "update")
 }
@@ -89,24 +95,27 @@ fn removes(f: &str) -> bool {
 struct Element<'o, 'r> {
     /// The first write that may have added the element.
     write: &'o RecordedOperation<'r>,
-    /// The first acknowledged write, with the position of its acknowledgment.
+    /// The write that was acknowledged first, with the position of that acknowledgment in the
+    /// history.
     acknowledged: Option<(u32, &'o RecordedOperation<'r>)>,
 }
 
-fn elements<'o, 'r>(
+/// Groups the writes by element and assigns each element a number in `numbers`. Returns the
+/// elements, indexed by that number, and the total number of writes.
+fn group_writes_by_element<'o, 'r>(
     operations: &'o [RecordedOperation<'r>],
-    numbers: &mut Numbered<'r>,
+    numbers: &mut ValueInterner<'r>,
 ) -> (Vec<Element<'o, 'r>>, u64) {
     let mut elements: Vec<Element<'o, 'r>> = Vec::new();
     let mut write_count = 0;
     // The operations are in invocation order.
     for write in operations.iter().filter(|operation| writes(operation.f())) {
         write_count += 1;
-        let at = numbers.number(write.argument()) as usize;
-        if at == elements.len() {
+        let element_number = numbers.number(write.argument()) as usize;
+        if element_number == elements.len() {
             elements.push(Element { write, acknowledged: None });
         }
-        let element = &mut elements[at];
+        let element = &mut elements[element_number];
         if element.write.outcome == Outcome::Fail && write.outcome != Outcome::Fail {
             element.write = write;
         }
@@ -119,25 +128,28 @@ fn elements<'o, 'r>(
     (elements, write_count)
 }
 
-fn check_one(operations: &[RecordedOperation<'_>], mut verdict: Verdict) -> Verdict {
+/// Checks the operations on one key and records the result in `verdict`.
+fn check_key(operations: &[RecordedOperation<'_>], mut verdict: Verdict) -> Verdict {
     if let Some(removal) = operations.iter().find(|operation| removes(operation.f())) {
-        let (who, f) = (capitalized(&per_key::operation_label(removal)), removal.f());
+        let (label, f) = (capitalized(&per_key::operation_label(removal)), removal.f());
         let reason =
-            format!("{who} called `{f}`, but this model applies only if elements are never removed or replaced.");
+            format!("{label} called `{f}`, but this model applies only if elements are never removed or replaced.");
         return verdict.unknown(Reason::NotApplicable, reason);
     }
-    let mut numbers = Numbered::default();
-    let (elements, writes) = elements(operations, &mut numbers);
+    let mut numbers = ValueInterner::default();
+    let (elements, writes) = group_writes_by_element(operations, &mut numbers);
+    // The position of each element's first acknowledgment, and the element's number.
     let mut acknowledged: Vec<(u32, u32)> = elements
         .iter()
         .zip(0..)
         .filter_map(|(element, number)| element.acknowledged.map(|(ended, _)| (ended, number)))
         .collect();
     acknowledged.sort_unstable();
-    // Mark each element with the last read that contained it, to avoid clearing between reads.
-    let mut shown = vec![0_usize; elements.len()];
-    let mut in_read: Vec<u32> = Vec::new();
-    let (mut reads, mut constrained, mut violating, mut missing) = (0_usize, 0_u64, 0_u64, 0_u64);
+    // For each element, the ordinal of the last read that contained it. Storing an ordinal instead
+    // of a flag avoids clearing the vector between reads.
+    let mut last_read_containing = vec![0_usize; elements.len()];
+    let mut elements_read: Vec<u32> = Vec::new();
+    let (mut reads, mut constrained_reads, mut violating_reads, mut missing) = (0_usize, 0_u64, 0_u64, 0_u64);
     let mut counterexample: Option<Counterexample<'_, '_>> = None;
     for read in operations.iter().filter(|operation| matches!(operation.f(), "read" | "get") && operation.is_ok()) {
         let Some(items) = read.value().items() else {
@@ -152,24 +164,31 @@ fn check_one(operations: &[RecordedOperation<'_>], mut verdict: Verdict) -> Verd
             return verdict.unknown(Reason::Malformed, reason);
         };
         reads += 1;
-        in_read.clear();
+        elements_read.clear();
         for number in items.iter().filter_map(|item| numbers.find(item)) {
-            if std::mem::replace(&mut shown[number as usize], reads) != reads {
-                in_read.push(number);
+            if std::mem::replace(&mut last_read_containing[number as usize], reads) != reads {
+                elements_read.push(number);
             }
         }
-        let Some(last) = in_read.iter().map(|number| elements[*number as usize].write.began).max() else { continue };
-        let due = acknowledged.partition_point(|(ended, _)| *ended < last);
-        let is_due = |number: &&u32| elements[**number as usize].acknowledged.is_some_and(|(ended, _)| ended < last);
-        let lacking = due - in_read.iter().filter(is_due).count();
-        constrained += u64::from(due > 0);
-        violating += u64::from(lacking > 0);
-        missing += lacking as u64;
-        if lacking > 0 && counterexample.is_none() {
-            let earlier = acknowledged[..due].iter().find(|(_, number)| shown[*number as usize] != reads);
+        let Some(latest_write_start) = elements_read.iter().map(|number| elements[*number as usize].write.began).max()
+        else {
+            continue;
+        };
+        let required_count = acknowledged.partition_point(|(ended, _)| *ended < latest_write_start);
+        let is_required = |number: &&u32| {
+            elements[**number as usize].acknowledged.is_some_and(|(ended, _)| ended < latest_write_start)
+        };
+        let missing_count = required_count - elements_read.iter().filter(is_required).count();
+        constrained_reads += u64::from(required_count > 0);
+        violating_reads += u64::from(missing_count > 0);
+        missing += missing_count as u64;
+        if missing_count > 0 && counterexample.is_none() {
+            let earlier = acknowledged[..required_count]
+                .iter()
+                .find(|(_, number)| last_read_containing[*number as usize] != reads);
             let (ended, earlier) = *earlier.expect("a read that lacks an element lacks one of those that are due");
             let began = |number: &u32| elements[*number as usize].write.began;
-            let later = in_read.iter().copied().filter(|number| began(number) > ended).min_by_key(began);
+            let later = elements_read.iter().copied().filter(|number| began(number) > ended).min_by_key(began);
             let later = later.expect("the last one to begin did so after the acknowledgement");
             let write = elements[earlier as usize].acknowledged.expect("only those are due").1;
             counterexample = Some(Counterexample { read, earlier: write, later: elements[later as usize].write });
@@ -178,25 +197,25 @@ fn check_one(operations: &[RecordedOperation<'_>], mut verdict: Verdict) -> Verd
     verdict.count("writes", writes);
     verdict.count("acknowledged", acknowledged.len() as u64);
     verdict.count("reads", reads as u64);
-    verdict.count("reads_of_later_writes", constrained);
+    verdict.count("reads_of_later_writes", constrained_reads);
     verdict.count("missing", missing);
     verdict.assumptions.push(
         "A write that was acknowledged before another write began is the older of the two, and elements are \
          never removed."
             .into(),
     );
-    verdict.violations = violating;
+    verdict.violations = violating_reads;
     if let Some(counterexample) = counterexample {
-        verdict.found(KIND, violating);
+        verdict.found(KIND, violating_reads);
         counterexample.explain(&mut verdict);
-        if violating > 1 {
-            let others = counted(violating, "read");
+        if violating_reads > 1 {
+            let others = counted(violating_reads, "read");
             verdict.explanation.push(format!("In total, {others} saw a later write but missed an earlier one."));
         }
         verdict.judgement = Judgement::Violated;
         return verdict;
     }
-    if constrained == 0 {
+    if constrained_reads == 0 {
         if acknowledged.is_empty() {
             verdict.count(per_key::IDLE_KEYS, 1);
         }
@@ -208,14 +227,14 @@ fn check_one(operations: &[RecordedOperation<'_>], mut verdict: Verdict) -> Verd
         return verdict.unknown(Reason::NothingToJudge, reason);
     }
     let reads = counted(reads as u64, "read");
-    let sentence = format!(
+    let message = format!(
         "Checked {reads}: every read that saw a write also saw all writes that were acknowledged before that \
          write began."
     );
-    verdict.because(Judgement::Holds, sentence)
+    verdict.because(Judgement::Holds, message)
 }
 
-/// Two writes, and a read that shows only the later one.
+/// Two writes that are ordered in real time, and a read that contains only the later write.
 struct Counterexample<'o, 'r> {
     read: &'o RecordedOperation<'r>,
     earlier: &'o RecordedOperation<'r>,
@@ -223,6 +242,7 @@ struct Counterexample<'o, 'r> {
 }
 
 impl Counterexample<'_, '_> {
+    /// Adds the three operations and a description of each to the verdict.
     fn explain(&self, verdict: &mut Verdict) {
         let value = |write: &RecordedOperation<'_>| -> Datum { write.argument().clone() };
         let (earlier, later) = (value(self.earlier), value(self.later));

@@ -1,11 +1,15 @@
-//! Detects operations that polled each other's messages in a cycle, or polled a message from the
-//! future (Elle's G1c, with real time).
+//! Detects dependency cycles in the history of a Kafka-style log (Elle's G1c anomaly, extended with
+//! real time). Either operations polled each other's messages, or an operation polled a message
+//! whose send had not yet begun.
 //!
-//! An operation polls a message after the sender commits and before it commits itself. Commit times
-//! must therefore increase along sender-to-poller edges, and lie within their operations. Such
-//! times exist if the edges have no cycle and no operation ends before the latest start among its
-//! predecessors. One topological sort checks both (Kahn, *Topological sorting of large networks*,
-//! 1962). A message that several operations sent creates no edge.
+//! A *step* is one client operation, identified by its index in `Messages::steps`. The steps form a
+//! graph with an edge from the sender of each message to each step that polled it.
+//!
+//! A message is polled after its sender commits and before the polling step commits. Commit times
+//! must therefore increase along every edge, and each must lie between the start and the end of its
+//! step. Such times exist if the graph has no cycle and no step ends before one of its direct or
+//! indirect predecessors starts. One topological sort checks both conditions (Kahn, *Topological
+//! sorting of large networks*, 1962). A message that several steps sent creates no edge.
 
 use std::collections::BTreeSet;
 
@@ -17,14 +21,15 @@ use crate::history::event::Outcome;
 pub(super) struct PollCycle {
     /// The indices of the steps.
     pub(super) steps: Vec<usize>,
-    /// For each step, the message that the next step polled from it, or `None` for a real-time
-    /// edge.
+    /// For each step, the message that the next step polled from it. `None` means that the step
+    /// completed before the next step began.
     pub(super) messages: Vec<Option<u32>>,
-    /// The number of operations that end too early, plus one if there is any cycle of polls alone.
+    /// The number of steps that ended before a predecessor started, plus one if the poll edges
+    /// alone form a cycle.
     pub(super) count: u64,
 }
 
-/// `from` sent the message, `to` polled it.
+/// A dependency between two steps: step `from` sent `message`, and step `to` polled it.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 struct Edge {
     from: usize,
@@ -32,32 +37,33 @@ struct Edge {
     message: u32,
 }
 
-/// Returns a short cycle, if there is one.
-pub(super) fn find(messages: &Messages<'_, '_>, order: &Order) -> Option<PollCycle> {
-    let edges = edges(messages, order);
-    let leaving = |from: usize| &edges[edges.partition_point(|edge| edge.from < from)..];
-    let leaving = |from: usize| leaving(from).iter().take_while(move |edge| edge.from == from);
+/// Returns a short dependency cycle, if there is one. A cycle of poll edges is preferred to a cycle
+/// that needs a real-time edge.
+pub(super) fn find_cycle(messages: &Messages<'_, '_>, order: &Order) -> Option<PollCycle> {
+    let edges = build_edges(messages, order);
+    let outgoing_edges = |from: usize| &edges[edges.partition_point(|edge| edge.from < from)..];
+    let outgoing_edges = |from: usize| outgoing_edges(from).iter().take_while(move |edge| edge.from == from);
     let steps = messages.steps.len();
     let mut in_degree = vec![0_u32; steps];
     edges.iter().for_each(|edge| in_degree[edge.to] += 1);
     // For each step, the latest start among it and its predecessors, and the edge that leads there.
     let began = |step: usize| messages.steps[step].operation.began;
-    let mut after: Vec<(u32, Option<Edge>)> = (0..steps).map(|step| (began(step), None)).collect();
+    let mut latest_start: Vec<(u32, Option<Edge>)> = (0..steps).map(|step| (began(step), None)).collect();
     let mut ready: Vec<usize> = (0..steps).filter(|step| in_degree[*step] == 0).collect();
-    let (mut early, mut best): (u64, Option<Vec<Edge>>) = (0, None);
+    let (mut ended_too_early, mut shortest_path): (u64, Option<Vec<Edge>>) = (0, None);
     while let Some(step) = ready.pop() {
-        if messages.steps[step].operation.ended.is_some_and(|ended| ended < after[step].0) {
-            early += 1;
-            let path = path_to(step, &after);
-            if best.as_ref().is_none_or(|best| path.len() < best.len()) {
-                best = Some(path);
+        if messages.steps[step].operation.ended.is_some_and(|ended| ended < latest_start[step].0) {
+            ended_too_early += 1;
+            let path = path_from_latest_start(step, &latest_start);
+            if shortest_path.as_ref().is_none_or(|shortest_path| path.len() < shortest_path.len()) {
+                shortest_path = Some(path);
             }
             // Reset the bound so that successors are checked independently of this violation.
-            after[step] = (began(step), None);
+            latest_start[step] = (began(step), None);
         }
-        for edge in leaving(step) {
-            if after[step].0 > after[edge.to].0 {
-                after[edge.to] = (after[step].0, Some(*edge));
+        for edge in outgoing_edges(step) {
+            if latest_start[step].0 > latest_start[edge.to].0 {
+                latest_start[edge.to] = (latest_start[step].0, Some(*edge));
             }
             in_degree[edge.to] -= 1;
             if in_degree[edge.to] == 0 {
@@ -65,10 +71,10 @@ pub(super) fn find(messages: &Messages<'_, '_>, order: &Order) -> Option<PollCyc
             }
         }
     }
-    let poll_cycle = poll_cycle(&edges, &in_degree);
-    let count = early + u64::from(poll_cycle.is_some());
+    let poll_cycle = find_poll_cycle(&edges, &in_degree);
+    let count = ended_too_early + u64::from(poll_cycle.is_some());
     let is_poll_cycle = poll_cycle.is_some();
-    let path = poll_cycle.or(best)?;
+    let path = poll_cycle.or(shortest_path)?;
     let mut steps: Vec<usize> = path.iter().map(|edge| edge.from).collect();
     let mut messages: Vec<Option<u32>> = path.iter().map(|edge| Some(edge.message)).collect();
     if !is_poll_cycle {
@@ -79,21 +85,22 @@ pub(super) fn find(messages: &Messages<'_, '_>, order: &Order) -> Option<PollCyc
 }
 
 /// Returns the sorted sender-to-poller edges, one per pair of steps.
-fn edges(messages: &Messages<'_, '_>, order: &Order) -> Vec<Edge> {
+fn build_edges(messages: &Messages<'_, '_>, order: &Order) -> Vec<Edge> {
     const NO_SENDER: usize = usize::MAX;
-    const SEVERAL: usize = usize::MAX - 1;
+    // Sentinel values in `senders`, which maps each message to the step that sent it.
+    const SEVERAL_SENDERS: usize = usize::MAX - 1;
     let mut senders = vec![NO_SENDER; order.statuses.len()];
     for (at, step) in messages.steps.iter().enumerate().filter(|(_, step)| step.operation.outcome != Outcome::Fail) {
         for occurrence in messages.occurrences_of(step).iter().filter(|occurrence| occurrence.is_send) {
             let sender = &mut senders[occurrence.message as usize];
-            *sender = if *sender == NO_SENDER || *sender == at { at } else { SEVERAL };
+            *sender = if *sender == NO_SENDER || *sender == at { at } else { SEVERAL_SENDERS };
         }
     }
     let mut edges = Vec::new();
     for (to, step) in messages.steps.iter().enumerate() {
         for occurrence in messages.occurrences_of(step).iter().filter(|occurrence| !occurrence.is_send) {
             let from = senders[occurrence.message as usize];
-            if from < SEVERAL && from != to {
+            if from < SEVERAL_SENDERS && from != to {
                 edges.push(Edge { from, to, message: occurrence.message });
             }
         }
@@ -104,10 +111,10 @@ fn edges(messages: &Messages<'_, '_>, order: &Order) -> Vec<Edge> {
 }
 
 /// Returns the path from the predecessor with the latest start to this step.
-fn path_to(step: usize, after: &[(u32, Option<Edge>)]) -> Vec<Edge> {
+fn path_from_latest_start(step: usize, latest_start: &[(u32, Option<Edge>)]) -> Vec<Edge> {
     let mut path = Vec::new();
     let mut at = step;
-    while let Some(edge) = after[at].1 {
+    while let Some(edge) = latest_start[at].1 {
         path.push(edge);
         at = edge.from;
     }
@@ -115,29 +122,31 @@ fn path_to(step: usize, after: &[(u32, Option<Edge>)]) -> Vec<Edge> {
     path
 }
 
-/// Finds a cycle among the steps that the topological sort left, preferring one of length two.
-fn poll_cycle(edges: &[Edge], in_degree: &[u32]) -> Option<Vec<Edge>> {
+/// Finds a cycle among the steps that the topological sort could not order, which are those with a
+/// nonzero `in_degree`. A cycle of length two is preferred.
+fn find_poll_cycle(edges: &[Edge], in_degree: &[u32]) -> Option<Vec<Edge>> {
     let remaining: Vec<Edge> =
         edges.iter().copied().filter(|edge| in_degree[edge.from] > 0 && in_degree[edge.to] > 0).collect();
-    let between =
+    let find_edge =
         |from: usize, to: usize| remaining.binary_search_by_key(&(from, to), |edge| (edge.from, edge.to)).ok();
-    if let Some((edge, back)) = remaining.iter().find_map(|edge| Some((*edge, remaining[between(edge.to, edge.from)?])))
+    if let Some((edge, back)) =
+        remaining.iter().find_map(|edge| Some((*edge, remaining[find_edge(edge.to, edge.from)?])))
     {
         return Some(vec![edge, back]);
     }
     // Every remaining step has a remaining predecessor, so walking backwards reaches a cycle.
-    let mut before = vec![None; in_degree.len()];
-    remaining.iter().for_each(|edge| before[edge.to] = Some(*edge));
+    let mut incoming_edge = vec![None; in_degree.len()];
+    remaining.iter().for_each(|edge| incoming_edge[edge.to] = Some(*edge));
     let (mut path, mut seen): (Vec<Edge>, BTreeSet<usize>) = (Vec::new(), BTreeSet::new());
     let mut at = remaining.first()?.to;
     while seen.insert(at) {
-        let edge = before[at]?;
+        let edge = incoming_edge[at]?;
         path.push(edge);
         at = edge.from;
     }
     // The walk may have started outside the cycle.
-    let begins = path.iter().position(|edge| edge.to == at)?;
-    path.drain(..begins);
+    let cycle_start = path.iter().position(|edge| edge.to == at)?;
+    path.drain(..cycle_start);
     path.reverse();
     Some(path)
 }

@@ -10,13 +10,16 @@ use crate::util::hash::{Table, hash_pair};
 
 /// Assigns consecutive numbers to distinct values.
 #[derive(Default)]
-pub(super) struct Numbered<'d> {
+pub(super) struct ValueInterner<'d> {
+    /// The distinct values, indexed by their numbers.
     data: Vec<&'d Datum>,
+    /// The hash of each value in `data`.
     hashes: Vec<u64>,
+    /// A hash table of indices into `data`.
     table: Table,
 }
 
-impl<'d> Numbered<'d> {
+impl<'d> ValueInterner<'d> {
     /// Returns the number of a value, and assigns one if it is new.
     pub(super) fn number(&mut self, datum: &'d Datum) -> u32 {
         let (data, hashes, hash) = (&self.data, &self.hashes, hash_of(datum));
@@ -30,13 +33,13 @@ impl<'d> Numbered<'d> {
         number
     }
 
-    /// The number of a datum, if it has one.
+    /// Returns the number of a value, if one was assigned.
     pub(super) fn find(&self, datum: &Datum) -> Option<u32> {
         let hash = hash_of(datum);
         self.table.find(hash, |index| self.hashes[index as usize] == hash && self.data[index as usize] == datum)
     }
 
-    /// The datum of a number.
+    /// Returns the value with the given number.
     pub(super) fn datum(&self, number: u32) -> &'d Datum {
         self.data[number as usize]
     }

@@ -9,8 +9,8 @@
 //! | `G1a` | A message was polled although its send failed. |
 //! | `unexpected` | A message was polled but never sent. |
 //! | `precommitted-read` | An operation polled its own uncommitted message. |
-//! | `int-nonmonotonic-poll`, `int-poll-skip` | One operation went back or skipped a message. |
-//! | `nonmonotonic-poll`, `poll-skip` | A process did so between two operations. |
+//! | `int-nonmonotonic-poll`, `int-poll-skip` | The polls of one operation went back or skipped. |
+//! | `nonmonotonic-poll`, `poll-skip` | Consecutive polls of a process went back or skipped. |
 //! | `int-nonmonotonic-send`, `nonmonotonic-send` | Sends were stored out of order. |
 //! | `G1c` | Operations polled from each other, or from the future. |
 //! | `unseen` | A final poll from the start missed an acknowledged message. |
@@ -25,16 +25,21 @@
 //! Jepsen's checker aborts with an error instead of reporting `unexpected`. Messages below the
 //! first sent offset are assumed to predate the test.
 //!
-//! [`crate::datatypes::logs::offsets`] determines commits and positions, and
-//! [`crate::datatypes::logs::sessions`] checks per-process order. The verdict is unknown if no
-//! message appears in two operations, or if an operation cannot be parsed.
+//! A *step* is one parsed client operation, and an *occurrence* is one message that a step sent or
+//! polled. Messages and keys are identified by numbers. A *slot* is a message at an offset of a
+//! key, and its *rank* is the number of known offsets below it on that key. A *jump* is a pair of
+//! messages that a client handled consecutively but that are not consecutive in the log.
+//!
+//! [`crate::datatypes::logs::offsets`] determines which messages committed and their slots, and
+//! [`crate::datatypes::logs::sessions`] finds the jumps. The verdict is unknown if no message
+//! appears in two operations, or if an operation cannot be parsed.
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::cycles::{self, PollCycle};
 use super::messages::{self, Action, Messages, Occurrence, Start, Step};
 use super::offsets::{Order, Slot, Status};
-use super::sessions::{Found, Jump, Sessions};
+use super::sessions::{Jump, JumpTally, Sessions};
 use crate::checker::case::Case;
 use crate::checker::workload::Workload;
 use crate::checker::{Checker, Domain, TimeOrder, per_key};
@@ -68,23 +73,27 @@ fn applies(workload: &Workload<'_>) -> bool {
         }
     }
     if any(|f| matches!(f, "poll" | "consume" | "fetch")) {
-        let mut polled =
-            recording.client_records().filter(|record| record.kind == EventType::Ok && messages::polls(&record.f));
-        return any(messages::sends) && polled.any(|record| messages::shows_offsets(&record.value));
+        let mut polled = recording
+            .client_records()
+            .filter(|record| record.kind == EventType::Ok && messages::is_poll_function(&record.f));
+        return any(messages::is_send_function) && polled.any(|record| messages::poll_has_offsets(&record.value));
     }
-    if !any(messages::sends) || !workload.has_only(|f| messages::sends(f) || f == "read") {
+    if !any(messages::is_send_function) || !workload.has_only(|f| messages::is_send_function(f) || f == "read") {
         return false;
     }
     let Ok(operations) = recording.operations() else { return false };
-    let mut appended =
-        operations.all.iter().filter(|operation| messages::sends(operation.f()) && operation.is_ok()).peekable();
-    let shows =
-        || recording.client_records().any(|record| &*record.f == "read" && messages::shows_offsets(&record.value));
+    let mut appended = operations
+        .all
+        .iter()
+        .filter(|operation| messages::is_send_function(operation.f()) && operation.is_ok())
+        .peekable();
+    let reads_have_offsets =
+        || recording.client_records().any(|record| &*record.f == "read" && messages::poll_has_offsets(&record.value));
     let is_number =
         |append: &RecordedOperation<'_>| matches!(append.value(), Datum::Int(_)) && append.value() != append.argument();
     appended.peek().is_some()
         && (appended.clone().all(|append| messages::has_offset(append.argument(), append.value()))
-            || (appended.all(is_number) && shows()))
+            || (appended.all(is_number) && reads_have_offsets()))
 }
 
 fn check(case: &Case, _options: &CheckOptions) -> Verdict {
@@ -99,30 +108,33 @@ fn check(case: &Case, _options: &CheckOptions) -> Verdict {
     }
 }
 
+/// Searches the parsed history for every kind of anomaly and records the result in `verdict`.
 fn check_log(messages: &Messages<'_, '_>, mut verdict: Verdict) -> Verdict {
     let order = Order::new(messages);
     let log = Log { messages, order: &order };
     let sessions = Sessions::new(messages, &order);
-    let by_topic = messages.steps.iter().any(|step| matches!(step.action, Action::Assign { by_topic: true, .. }));
-    let (unseen, is_awaited) = log.unseen();
+    let is_subscription =
+        messages.steps.iter().any(|step| matches!(step.action, Action::Assign { is_subscription: true, .. }));
+    let (unseen, unseen_is_violation) = log.find_unseen_messages();
+    // Each row has the kind of anomaly, its findings, and whether they count as violations.
     let findings = [
-        ("inconsistent-offsets", log.inconsistent_offsets(), true),
-        ("lost-write", log.lost_writes(), true),
-        ("duplicate", log.duplicates(), true),
-        ("G1a", log.aborted_reads(), true),
-        ("unexpected", log.unexpected(), true),
-        ("precommitted-read", log.precommitted_reads(), true),
-        ("int-nonmonotonic-poll", log.jumps(&sessions.polls_within.back, "polled"), true),
-        ("int-poll-skip", log.jumps(&sessions.polls_within.skip, "polled"), true),
-        ("nonmonotonic-poll", log.jumps(&sessions.polls.back, "polled"), !by_topic),
-        ("poll-skip", log.jumps(&sessions.polls.skip, "polled"), !by_topic),
-        ("int-nonmonotonic-send", log.jumps(&sessions.sends_within.back, "sent"), true),
-        ("nonmonotonic-send", log.jumps(&sessions.sends.back, "sent"), true),
-        ("G1c", log.cycles_found(), true),
-        ("int-send-skip", log.jumps(&sessions.sends_within.skip, "sent"), false),
-        ("unseen", unseen, is_awaited),
+        ("inconsistent-offsets", log.find_inconsistent_offsets(), true),
+        ("lost-write", log.find_lost_writes(), true),
+        ("duplicate", log.find_duplicates(), true),
+        ("G1a", log.find_aborted_reads(), true),
+        ("unexpected", log.find_unexpected_messages(), true),
+        ("precommitted-read", log.find_precommitted_reads(), true),
+        ("int-nonmonotonic-poll", log.explain_jumps(&sessions.polls_within.back, "polled"), true),
+        ("int-poll-skip", log.explain_jumps(&sessions.polls_within.skip, "polled"), true),
+        ("nonmonotonic-poll", log.explain_jumps(&sessions.polls.back, "polled"), !is_subscription),
+        ("poll-skip", log.explain_jumps(&sessions.polls.skip, "polled"), !is_subscription),
+        ("int-nonmonotonic-send", log.explain_jumps(&sessions.sends_within.back, "sent"), true),
+        ("nonmonotonic-send", log.explain_jumps(&sessions.sends.back, "sent"), true),
+        ("G1c", log.find_cycles(), true),
+        ("int-send-skip", log.explain_jumps(&sessions.sends_within.skip, "sent"), false),
+        ("unseen", unseen, unseen_is_violation),
     ];
-    log.evidence(&mut verdict);
+    log.record_evidence(&mut verdict);
     verdict.assumptions.push("Consumers start at the beginning of a log unless a poll specifies an offset.".to_owned());
     let mut allowed = Vec::new();
     for (kind, findings, is_violation) in findings {
@@ -133,7 +145,7 @@ fn check_log(messages: &Messages<'_, '_>, mut verdict: Verdict) -> Verdict {
                 verdict.found(kind, findings.count);
                 example.steps.iter().for_each(|step| verdict.involve(messages.steps[*step].operation.index()));
                 let all = if findings.count > 1 { format!(" ({} occurrences)", findings.count) } else { String::new() };
-                verdict.explanation.push(format!("{kind}{all}: {}", example.sentence));
+                verdict.explanation.push(format!("{kind}{all}: {}", example.explanation));
             }
             _ if findings.count > 0 => allowed.push(format!("{kind} ({})", findings.count)),
             _ => {}
@@ -145,7 +157,7 @@ fn check_log(messages: &Messages<'_, '_>, mut verdict: Verdict) -> Verdict {
         verdict.liveness = verdict.kinds.iter().all(|kind| kind.kind == "unseen");
         return verdict;
     }
-    let (polled, compared) = (log.count(|status| status.polled), log.moved_twice());
+    let (polled, compared) = (log.count(|status| status.polled), log.count_messages_in_several_steps());
     let mut verdict = match (polled, compared) {
         (0, _) => verdict.unknown(Reason::TooLittle, "No message was polled, so there is nothing to check."),
         (_, 0) => verdict.unknown(
@@ -173,21 +185,24 @@ struct Findings {
 
 /// The explanation of one finding, and the steps involved.
 struct Example {
-    sentence: String,
+    explanation: String,
     steps: Vec<usize>,
 }
 
+/// A parsed history with the order of its messages. Each `find_*` method detects one anomaly.
 struct Log<'l, 'o, 'r> {
     messages: &'l Messages<'o, 'r>,
     order: &'l Order,
 }
 
 impl Log<'_, '_, '_> {
+    /// Counts the messages whose status matches `predicate`.
     fn count(&self, predicate: impl Fn(&Status) -> bool) -> u64 {
         self.order.statuses.iter().filter(|status| predicate(status)).count() as u64
     }
 
-    fn evidence(&self, verdict: &mut Verdict) {
+    /// Records the numbers of keys and messages as evidence.
+    fn record_evidence(&self, verdict: &mut Verdict) {
         verdict.count("keys", self.messages.keys() as u64);
         verdict.count("messages", self.messages.all.len() as u64);
         verdict.count("acknowledged", self.count(|status| status.sent));
@@ -195,7 +210,7 @@ impl Log<'_, '_, '_> {
     }
 
     /// Counts the messages that appear in at least two operations.
-    fn moved_twice(&self) -> u64 {
+    fn count_messages_in_several_steps(&self) -> u64 {
         let mut first = vec![usize::MAX; self.messages.all.len()];
         let mut twice = BTreeSet::new();
         for (at, step) in self.messages.steps.iter().enumerate() {
@@ -212,14 +227,14 @@ impl Log<'_, '_, '_> {
     }
 
     /// Counts the messages that match `predicate`, and explains the first.
-    fn matching(&self, predicate: impl Fn(u32) -> bool, example: impl Fn(u32) -> Example) -> Findings {
+    fn find_messages(&self, predicate: impl Fn(u32) -> bool, example: impl Fn(u32) -> Example) -> Findings {
         let mut all = (0..self.messages.all.len() as u32).filter(|message| predicate(*message));
         let first = all.next();
         Findings { count: first.map_or(0, |_| 1 + all.count() as u64), example: first.map(example) }
     }
 
     /// Returns the index of the first step that sent or polled a message matching the predicate.
-    fn witness(&self, is_match: impl Fn(&Step<'_, '_>, &Occurrence) -> bool) -> Option<usize> {
+    fn find_step(&self, is_match: impl Fn(&Step<'_, '_>, &Occurrence) -> bool) -> Option<usize> {
         let steps = self.messages.steps.iter();
         steps
             .enumerate()
@@ -227,12 +242,13 @@ impl Log<'_, '_, '_> {
             .map(|(at, _)| at)
     }
 
+    /// Returns a label for a step, such as `process 0 (op 3)`.
     fn label(&self, step: usize) -> String {
         per_key::operation_label(self.messages.steps[step].operation)
     }
 
     /// Formats a slot as `c at offset 3`.
-    fn at(&self, slot: &Slot) -> String {
+    fn format_slot(&self, slot: &Slot) -> String {
         format!("{} at offset {}", self.messages.value(slot.message), slot.offset)
     }
 
@@ -241,56 +257,67 @@ impl Log<'_, '_, '_> {
     fn describe_slot(&self, slot: &Slot) -> (String, Option<usize>) {
         let is_match =
             |occurrence: &Occurrence| occurrence.message == slot.message && occurrence.offset == Some(slot.offset);
-        let sent = self.witness(|step, occurrence| {
+        let sent = self.find_step(|step, occurrence| {
             occurrence.is_send && step.operation.outcome != Outcome::Fail && is_match(occurrence)
         });
-        let step = sent.or_else(|| self.witness(|_, occurrence| is_match(occurrence)));
+        let step = sent.or_else(|| self.find_step(|_, occurrence| is_match(occurrence)));
         let action = if sent.is_some() { "sent" } else { "polled" };
         let label = step.map_or_else(String::new, |step| self.label(step));
-        (format!("{label} {action} {}", self.at(slot)), step)
+        (format!("{label} {action} {}", self.format_slot(slot)), step)
     }
 
-    fn inconsistent_offsets(&self) -> Findings {
+    /// Finds offsets that hold more than one message.
+    fn find_inconsistent_offsets(&self) -> Findings {
         let same = |a: &Slot, b: &Slot| (a.key, a.offset) == (b.key, b.offset);
         let mut several = self.order.slots.chunk_by(same).filter(|slots| slots.len() > 1);
         let Some(first) = several.next() else { return Findings::default() };
-        let ((one, by), (other, by_other)) = (self.describe_slot(&first[0]), self.describe_slot(&first[1]));
-        let key = self.messages.of_key(first[0].key);
-        let sentence = format!("Offset {}{key} holds {} messages: {one}, and {other}.", first[0].offset, first.len());
-        let example = Example { sentence, steps: by.into_iter().chain(by_other).collect() };
+        let ((first_description, first_step), (second_description, second_step)) =
+            (self.describe_slot(&first[0]), self.describe_slot(&first[1]));
+        let key = self.messages.format_key_suffix(first[0].key);
+        let explanation = format!(
+            "Offset {}{key} holds {} messages: {first_description}, and {second_description}.",
+            first[0].offset,
+            first.len()
+        );
+        let example = Example { explanation, steps: first_step.into_iter().chain(second_step).collect() };
         Findings { count: 1 + several.count() as u64, example: Some(example) }
     }
 
-    fn duplicates(&self) -> Findings {
-        self.matching(
+    /// Finds messages that appear at more offsets than they were sent.
+    fn find_duplicates(&self) -> Findings {
+        self.find_messages(
             |message| {
                 let sends = self.order.statuses[message as usize].sends;
                 self.order.slots_of(message).is_some_and(|(.., count)| count > sends.max(1))
             },
             |message| {
                 let (first, last, count) = self.order.slots_of(message).expect("it has several");
-                let ((one, by), (other, by_other)) = (self.describe_slot(first), self.describe_slot(last));
-                let (value, key) = (self.messages.value(message), self.messages.of_key(first.key));
-                let sentence = format!("Message {value}{key} appears at {count} offsets: {one}, and {other}.");
-                Example { sentence, steps: by.into_iter().chain(by_other).collect() }
+                let ((first_description, first_step), (second_description, second_step)) =
+                    (self.describe_slot(first), self.describe_slot(last));
+                let (value, key) = (self.messages.value(message), self.messages.format_key_suffix(first.key));
+                let explanation = format!(
+                    "Message {value}{key} appears at {count} offsets: {first_description}, and {second_description}."
+                );
+                Example { explanation, steps: first_step.into_iter().chain(second_step).collect() }
             },
         )
     }
 
-    /// Returns, for each key, the first slot of the farthest polled message. Keys on which polls
-    /// chose their offsets have none, because such polls may skip messages.
-    fn farthest(&self) -> Vec<Option<&Slot>> {
+    /// Returns, for each key, the first slot of the polled message that is farthest into the log.
+    /// The entry is `None` if a poll of the key chose its own start offset, because such a poll may
+    /// skip messages.
+    fn farthest_polled_slots(&self) -> Vec<Option<&Slot>> {
         let mut farthest: Vec<Option<&Slot>> = vec![None; self.messages.keys()];
         for (status, message) in self.order.statuses.iter().zip(0..) {
             if let (true, Some((first, ..))) = (status.polled, self.order.slots_of(message)) {
-                let of_key = &mut farthest[first.key as usize];
-                if of_key.is_none_or(|known| known.place < first.place) {
-                    *of_key = Some(first);
+                let farthest_on_key = &mut farthest[first.key as usize];
+                if farthest_on_key.is_none_or(|current| current.rank < first.rank) {
+                    *farthest_on_key = Some(first);
                 }
             }
         }
         for step in &self.messages.steps {
-            if matches!(step.action, Action::Move(Start::Asked(_) | Start::Chosen)) {
+            if matches!(step.action, Action::SendOrPoll(Start::Offset(_) | Start::NonNumeric)) {
                 for occurrence in self.messages.occurrences_of(step) {
                     farthest[self.messages.key_of(occurrence.message) as usize] = None;
                 }
@@ -299,90 +326,96 @@ impl Log<'_, '_, '_> {
         farthest
     }
 
-    fn lost_writes(&self) -> Findings {
-        let farthest = self.farthest();
-        let passed = |message: u32| {
+    /// Finds committed messages that were never polled although a later message of their key was.
+    fn find_lost_writes(&self) -> Findings {
+        let farthest = self.farthest_polled_slots();
+        let later_polled_slot = |message: u32| {
             let (_, last, _) = self.order.slots_of(message)?;
-            farthest[last.key as usize].filter(|farthest| last.place <= farthest.place)
+            farthest[last.key as usize].filter(|farthest| last.rank <= farthest.rank)
         };
-        self.matching(
+        self.find_messages(
             |message| {
                 let status = &self.order.statuses[message as usize];
-                status.committed && !status.polled && passed(message).is_some()
+                status.committed && !status.polled && later_polled_slot(message).is_some()
             },
             |message| {
                 let (_, last, _) = self.order.slots_of(message).expect("it has a place");
-                let beyond = passed(message).expect("a consumer polled a later message");
+                let later_slot = later_polled_slot(message).expect("a consumer polled a later message");
                 let sent = |step: &Step<'_, '_>, occurrence: &Occurrence| {
                     occurrence.is_send && occurrence.message == message && step.operation.outcome != Outcome::Fail
                 };
                 let polled = |step: &Step<'_, '_>, occurrence: &Occurrence| {
-                    !occurrence.is_send && occurrence.message == beyond.message && step.operation.is_ok()
+                    !occurrence.is_send && occurrence.message == later_slot.message && step.operation.is_ok()
                 };
-                let sender = self.witness(sent).expect("a committed message was sent");
-                let reader = self.witness(polled).expect("it was polled");
-                let sentence = format!(
+                let sender = self.find_step(sent).expect("a committed message was sent");
+                let reader = self.find_step(polled).expect("it was polled");
+                let explanation = format!(
                     "{} sent {}{}, but no consumer polled it, although {} polled {}.",
                     capitalized(&self.label(sender)),
-                    self.at(last),
-                    self.messages.of_key(last.key),
+                    self.format_slot(last),
+                    self.messages.format_key_suffix(last.key),
                     self.label(reader),
-                    self.at(beyond)
+                    self.format_slot(later_slot)
                 );
-                Example { sentence, steps: vec![sender, reader] }
+                Example { explanation, steps: vec![sender, reader] }
             },
         )
     }
 
     /// Returns a clause such as `Process 1 (op 3) polled 2 on key x`, and the step, for the first
     /// successful poll of a message.
-    fn reader(&self, message: u32) -> (String, usize) {
+    fn describe_first_poll(&self, message: u32) -> (String, usize) {
         let polled = |step: &Step<'_, '_>, occurrence: &Occurrence| {
             !occurrence.is_send && occurrence.message == message && step.operation.is_ok()
         };
-        let step = self.witness(polled).expect("it was polled");
-        let key = self.messages.of_key(self.messages.key_of(message));
+        let step = self.find_step(polled).expect("it was polled");
+        let key = self.messages.format_key_suffix(self.messages.key_of(message));
         (format!("{} polled {}{key}", capitalized(&self.label(step)), self.messages.value(message)), step)
     }
 
-    fn aborted_reads(&self) -> Findings {
+    /// Finds messages that were polled although all their sends failed (G1a).
+    fn find_aborted_reads(&self) -> Findings {
         let is_aborted = |message: u32| {
             let status = &self.order.statuses[message as usize];
             status.polled && status.failed && !status.sent && !status.maybe_sent
         };
-        self.matching(is_aborted, |message| {
-            let (polled, reader) = self.reader(message);
+        self.find_messages(is_aborted, |message| {
+            let (polled, reader) = self.describe_first_poll(message);
             let sender = self
-                .witness(|_, occurrence| occurrence.is_send && occurrence.message == message)
+                .find_step(|_, occurrence| occurrence.is_send && occurrence.message == message)
                 .expect("its send failed");
-            let sentence = format!("{polled}, but the send of that message by {} had failed.", self.label(sender));
-            Example { sentence, steps: vec![sender, reader] }
+            let explanation = format!("{polled}, but the send of that message by {} had failed.", self.label(sender));
+            Example { explanation, steps: vec![sender, reader] }
         })
     }
 
-    fn unexpected(&self) -> Findings {
+    /// Finds messages that were polled but never sent.
+    fn find_unexpected_messages(&self) -> Findings {
         // The lowest offset of a sent message on each key. Lower offsets predate the test.
-        let mut begins: Vec<Option<i64>> = vec![None; self.messages.keys()];
+        let mut first_sent_offsets: Vec<Option<i64>> = vec![None; self.messages.keys()];
         let is_sent = |message: u32| {
             let status = &self.order.statuses[message as usize];
             status.sent || status.maybe_sent || status.failed
         };
         for slot in self.order.slots.iter().filter(|slot| is_sent(slot.message)) {
-            begins[slot.key as usize].get_or_insert(slot.offset);
+            first_sent_offsets[slot.key as usize].get_or_insert(slot.offset);
         }
         let is_unexpected = |message: u32| {
             let slot = self.order.slots_of(message);
             self.order.statuses[message as usize].polled
                 && !is_sent(message)
-                && slot.is_some_and(|(_, last, _)| begins[last.key as usize].is_some_and(|begin| last.offset >= begin))
+                && slot.is_some_and(|(_, last, _)| {
+                    first_sent_offsets[last.key as usize].is_some_and(|begin| last.offset >= begin)
+                })
         };
-        self.matching(is_unexpected, |message| {
-            let (polled, reader) = self.reader(message);
-            Example { sentence: format!("{polled}, which was never sent."), steps: vec![reader] }
+        self.find_messages(is_unexpected, |message| {
+            let (polled, reader) = self.describe_first_poll(message);
+            Example { explanation: format!("{polled}, which was never sent."), steps: vec![reader] }
         })
     }
 
-    fn precommitted_reads(&self) -> Findings {
+    /// Finds operations that polled a message that they had sent but not yet committed.
+    fn find_precommitted_reads(&self) -> Findings {
         let mut found = Findings::default();
         for (at, step) in self.messages.steps.iter().enumerate() {
             let occurrences = self.messages.occurrences_of(step);
@@ -398,25 +431,28 @@ impl Log<'_, '_, '_> {
             if let Some(own) = occurrences.iter().find(is_own) {
                 found.count += 1;
                 found.example.get_or_insert_with(|| {
-                    let (value, key) =
-                        (self.messages.value(own.message), self.messages.of_key(self.messages.key_of(own.message)));
+                    let (value, key) = (
+                        self.messages.value(own.message),
+                        self.messages.format_key_suffix(self.messages.key_of(own.message)),
+                    );
                     let label = capitalized(&self.label(at));
-                    let sentence = format!(
+                    let explanation = format!(
                         "{label} polled {value}{key}, which the same operation had sent but not yet committed."
                     );
-                    Example { sentence, steps: vec![at] }
+                    Example { explanation, steps: vec![at] }
                 });
             }
         }
         found
     }
 
-    /// Finds acknowledged messages that were never polled. If a final reader should have seen some
-    /// of them, returns only those, and true.
-    fn unseen(&self) -> (Findings, bool) {
+    /// Finds acknowledged messages that were never polled. The boolean is true if the findings are
+    /// violations: a consumer that rewound and polled to the end should have received them. In that
+    /// case, the findings include only the messages that such a consumer missed.
+    fn find_unseen_messages(&self) -> (Findings, bool) {
         let all = Findings { count: self.count(|status| status.sent && !status.polled), example: None };
-        let last_readers = self.last_readers();
-        if all.count == 0 || last_readers.is_empty() {
+        let final_rewinds_by_key = self.final_rewinds_by_key();
+        if all.count == 0 || final_rewinds_by_key.is_empty() {
             return (all, false);
         }
         // The first acknowledged sender of each message.
@@ -427,46 +463,46 @@ impl Log<'_, '_, '_> {
             }
         }
         let missed_by = |message: u32| {
-            let reader = *last_readers.get(&self.messages.key_of(message))?;
+            let reader = *final_rewinds_by_key.get(&self.messages.key_of(message))?;
             let sender = senders[message as usize].filter(|_| !self.order.statuses[message as usize].polled)?;
             let operation = |step: usize| self.messages.steps[step].operation;
             (operation(sender).ended < Some(operation(reader).began)).then_some((sender, reader))
         };
-        let missed = self.matching(
+        let missed = self.find_messages(
             |message| missed_by(message).is_some(),
             |message| {
                 let (sender, reader) = missed_by(message).expect("it was missed");
-                let sentence = format!(
+                let explanation = format!(
                     "{} sent {}{}. Later, {} rewound to the beginning and polled to the end of the log, but \
                      never received that message.",
                     capitalized(&self.label(sender)),
                     self.messages.value(message),
-                    self.messages.of_key(self.messages.key_of(message)),
+                    self.messages.format_key_suffix(self.messages.key_of(message)),
                     self.label(reader)
                 );
-                Example { sentence, steps: vec![sender, reader] }
+                Example { explanation, steps: vec![sender, reader] }
             },
         );
         if missed.count == 0 { (all, false) } else { (missed, true) }
     }
 
     /// Returns, for each key, the last rewind by a process that then polled to the end of the log.
-    fn last_readers(&self) -> BTreeMap<u32, usize> {
+    fn final_rewinds_by_key(&self) -> BTreeMap<u32, usize> {
         // A consumer that has just started may return nothing although the log has messages.
         const EMPTY_POLLS_MIN: usize = 3;
         // For each process: the step that rewound, whether the process received a message since
         // then, and the number of empty polls since its last message.
-        let mut began: BTreeMap<&Process, (usize, bool, usize)> = BTreeMap::new();
+        let mut rewinds_by_process: BTreeMap<&Process, (usize, bool, usize)> = BTreeMap::new();
         for (at, step) in self.messages.steps.iter().enumerate().filter(|(_, step)| step.operation.is_ok()) {
             match &step.action {
                 Action::Assign { rewinds: true, .. } => {
-                    began.insert(step.operation.process(), (at, false, 0));
+                    rewinds_by_process.insert(step.operation.process(), (at, false, 0));
                 }
                 Action::Assign { .. } | Action::Crash => {
-                    began.remove(step.operation.process());
+                    rewinds_by_process.remove(step.operation.process());
                 }
-                Action::Move(_) => {
-                    if let Some((_, polled, empty_polls)) = began.get_mut(step.operation.process()) {
+                Action::SendOrPoll(_) => {
+                    if let Some((_, polled, empty_polls)) = rewinds_by_process.get_mut(step.operation.process()) {
                         *empty_polls = if step.occurrences.is_empty() { *empty_polls + 1 } else { 0 };
                         *polled |= !step.occurrences.is_empty();
                     }
@@ -474,7 +510,9 @@ impl Log<'_, '_, '_> {
             }
         }
         let mut readers = BTreeMap::new();
-        let done = began.into_values().filter(|&(_, polled, empty)| empty >= if polled { 1 } else { EMPTY_POLLS_MIN });
+        let done = rewinds_by_process
+            .into_values()
+            .filter(|&(_, polled, empty)| empty >= if polled { 1 } else { EMPTY_POLLS_MIN });
         let mut done: Vec<usize> = done.map(|(at, ..)| at).collect();
         done.sort_unstable();
         for at in done {
@@ -485,8 +523,9 @@ impl Log<'_, '_, '_> {
         readers
     }
 
-    fn cycles_found(&self) -> Findings {
-        let Some(PollCycle { steps, messages, count }) = cycles::find(self.messages, self.order) else {
+    /// Finds cycles of dependencies between senders and pollers (G1c).
+    fn find_cycles(&self) -> Findings {
+        let Some(PollCycle { steps, messages, count }) = cycles::find_cycle(self.messages, self.order) else {
             return Findings::default();
         };
         let polled = |at: usize| {
@@ -494,30 +533,30 @@ impl Log<'_, '_, '_> {
             match messages[at] {
                 Some(message) => {
                     let (value, key) = (self.messages.value(message), self.messages.key_of(message));
-                    let (key, label) = (self.messages.of_key(key), self.label(next));
+                    let (key, label) = (self.messages.format_key_suffix(key), self.label(next));
                     format!("{label} polled {value}{key}, which {} sent", self.label(steps[at]))
                 }
                 None => format!("{} completed before {} began", self.label(steps[at]), self.label(next)),
             }
         };
         let all: Vec<String> = (0..steps.len()).map(polled).collect();
-        let sentence =
+        let explanation =
             format!("{}. These dependencies form a cycle, so no valid order exists.", capitalized(&all.join("; ")));
-        Findings { count, example: Some(Example { sentence, steps }) }
+        Findings { count, example: Some(Example { explanation, steps }) }
     }
 
-    /// Explains consecutive messages of an operation or process that went backwards or skipped one.
-    fn jumps(&self, found: &Found, action: &str) -> Findings {
+    /// Converts jumps into findings. `action` is the verb for the explanation, `polled` or `sent`.
+    fn explain_jumps(&self, found: &JumpTally, action: &str) -> Findings {
         let example = |jump: &Jump| {
             let (first, then) = jump.steps;
             let index = self.messages.steps[then].operation.index();
             let next = if first == then { String::new() } else { format!(" ({index})") };
-            let (label, key) = (capitalized(&self.label(first)), self.messages.of_key(jump.before.key));
+            let (label, key) = (capitalized(&self.label(first)), self.messages.format_key_suffix(jump.before.key));
             let between = self.order.between(&jump.before, &jump.after);
-            let passed = between.map_or_else(String::new, |slot| format!(", skipping {}", self.at(slot)));
-            let (before, after) = (self.at(&jump.before), self.at(&jump.after));
-            let sentence = format!("{label} {action} {before}{key}, then {action} {after}{next}{passed}.");
-            Example { sentence, steps: if first == then { vec![first] } else { vec![first, then] } }
+            let skipped = between.map_or_else(String::new, |slot| format!(", skipping {}", self.format_slot(slot)));
+            let (before, after) = (self.format_slot(&jump.before), self.format_slot(&jump.after));
+            let explanation = format!("{label} {action} {before}{key}, then {action} {after}{next}{skipped}.");
+            Example { explanation, steps: if first == then { vec![first] } else { vec![first, then] } }
         };
         Findings { count: found.count, example: found.first.as_ref().map(example) }
     }

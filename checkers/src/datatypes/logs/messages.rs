@@ -15,7 +15,7 @@
 use std::collections::BTreeMap;
 use std::ops::Range;
 
-use super::intern::Numbered;
+use super::intern::ValueInterner;
 use crate::checker::per_key;
 use crate::history::recording::Process;
 use crate::history::recording::datum::Datum;
@@ -27,7 +27,7 @@ use crate::util::text::capitalized;
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Occurrence {
     pub(super) is_send: bool,
-    /// Number of the message.
+    /// The number that identifies the message, an index into [`Messages::all`].
     pub(super) message: u32,
     /// The offset, if the history has one.
     pub(super) offset: Option<i64>,
@@ -41,21 +41,21 @@ pub(super) enum Start {
     /// The poll returns the entire log.
     Beginning,
     /// The poll starts at this offset.
-    Asked(i64),
+    Offset(i64),
     /// The poll starts at a requested position that is not a number.
-    Chosen,
+    NonNumeric,
 }
 
 /// The effect of an operation.
 #[derive(Debug)]
 pub(super) enum Action {
     /// The operation sent or polled messages.
-    Move(Start),
+    SendOrPoll(Start),
     /// The process polls exactly these keys from now on.
     Assign {
         keys: Vec<u32>,
         /// Whether this is a subscription, whose keys the system may reassign at any time.
-        by_topic: bool,
+        is_subscription: bool,
         /// Whether the process restarts at the beginning of each log.
         rewinds: bool,
     },
@@ -63,11 +63,11 @@ pub(super) enum Action {
     Crash,
 }
 
-/// One operation.
+/// One parsed client operation.
 pub(super) struct Step<'o, 'r> {
     pub(super) operation: &'o RecordedOperation<'r>,
     pub(super) action: Action,
-    /// The operation's range in [`Messages::moved`], in program order.
+    /// The operation's range in [`Messages::occurrences`], in program order.
     pub(super) occurrences: Range<usize>,
     /// The keys that were assigned or revoked during the operation.
     pub(super) rebalanced: Vec<u32>,
@@ -78,39 +78,40 @@ pub(super) struct Step<'o, 'r> {
 pub(super) struct Messages<'o, 'r> {
     pub(super) steps: Vec<Step<'o, 'r>>,
     pub(super) occurrences: Vec<Occurrence>,
-    /// Key and value of each message.
+    /// The key number and value number of each distinct message.
     pub(super) all: Vec<(u32, u32)>,
+    /// A hash table of indices into `all`.
     table: Table,
     keys: Interner,
-    values: Numbered<'r>,
+    values: ValueInterner<'r>,
 }
 
 /// Whether a function sends one message.
-pub(super) fn sends(f: &str) -> bool {
+pub(super) fn is_send_function(f: &str) -> bool {
     matches!(f, "send" | "append" | "produce")
 }
 
 /// Whether a function polls.
-pub(super) fn polls(f: &str) -> bool {
+pub(super) fn is_poll_function(f: &str) -> bool {
     matches!(f, "poll" | "consume" | "fetch" | "read")
 }
 
 /// Whether a send's result unambiguously contains an offset: `[3 v]` or `{:offset 3}` for `v`.
 pub(super) fn has_offset(argument: &Datum, result: &Datum) -> bool {
     let is_pair = result != argument
-        && result.as_list().is_some_and(|pair| matches!(pair, [Datum::Int(_), it] if it == argument));
+        && result.as_list().is_some_and(|pair| matches!(pair, [Datum::Int(_), value] if value == argument));
     is_pair || result.get("offset").is_some_and(|offset| offset.as_int().is_some())
 }
 
 /// Whether a poll's result begins with a message and its offset.
-pub(super) fn shows_offsets(result: &Datum) -> bool {
+pub(super) fn poll_has_offsets(result: &Datum) -> bool {
     let is_message = |item: &Datum| match item {
         Datum::List(pair) => matches!(pair.as_slice(), [Datum::Int(_), _]),
         item => item.get("offset").is_some_and(|offset| offset.as_int().is_some()),
     };
     let first = |list: &Datum| list.as_list().and_then(<[Datum]>::first).is_some_and(is_message);
     let is_one = result.entries().is_some() && is_message(result);
-    is_one || first(result) || result.entries().into_iter().flatten().any(|(_, of_key)| first(of_key))
+    is_one || first(result) || result.entries().into_iter().flatten().any(|(_, key_messages)| first(key_messages))
 }
 
 /// The micro-operations of a value, if it is a list of sends and polls.
@@ -124,10 +125,10 @@ impl<'o, 'r> Messages<'o, 'r> {
     /// Parses all operations. An error describes the first one that is invalid.
     pub(super) fn read(operations: &'o [RecordedOperation<'r>]) -> Result<Messages<'o, 'r>, String> {
         let mut messages = Messages::default();
-        let pairs = are_pairs(operations);
+        let keyed_sends = sends_are_keyed(operations);
         for operation in operations {
             let from = messages.occurrences.len();
-            let Some(action) = messages.operation(operation, pairs).map_err(|problem| {
+            let Some(action) = messages.parse_operation(operation, keyed_sends).map_err(|problem| {
                 let line = operation.completion.unwrap_or(operation.invocation).line;
                 let line = if line == 0 { String::new() } else { format!(", line {line}") };
                 format!("{}{line}: {problem}.", capitalized(&per_key::operation_label(operation)))
@@ -135,11 +136,11 @@ impl<'o, 'r> Messages<'o, 'r> {
             else {
                 continue;
             };
-            let rebalanced = messages.rebalanced(operation);
+            let rebalanced = messages.parse_rebalanced_keys(operation);
             let occurrences = from..messages.occurrences.len();
             messages.steps.push(Step { operation, action, occurrences, rebalanced });
         }
-        messages.settle_starts();
+        messages.resolve_poll_starts();
         Ok(messages)
     }
 
@@ -154,7 +155,7 @@ impl<'o, 'r> Messages<'o, 'r> {
     }
 
     /// Formats ` on key x`, or an empty string for a log without a key.
-    pub(super) fn of_key(&self, key: u32) -> String {
+    pub(super) fn format_key_suffix(&self, key: u32) -> String {
         match &*self.keys.texts()[key as usize] {
             "" => String::new(),
             key => format!(" on key {key}"),
@@ -171,6 +172,7 @@ impl<'o, 'r> Messages<'o, 'r> {
         self.keys.texts().len()
     }
 
+    /// Returns the number of a key, and assigns one if the key is new. `None` is the unnamed log.
     fn key(&mut self, key: Option<&Datum>) -> u32 {
         match key {
             None => self.keys.number(""),
@@ -181,6 +183,7 @@ impl<'o, 'r> Messages<'o, 'r> {
         }
     }
 
+    /// Records that the current operation sent or polled a message.
     fn add(&mut self, is_send: bool, key: u32, offset: Option<i64>, value: &'r Datum) {
         let message = (key, self.values.number(value));
         let (all, new) = (&self.all, self.all.len() as u32);
@@ -193,7 +196,13 @@ impl<'o, 'r> Messages<'o, 'r> {
         self.occurrences.push(Occurrence { is_send, message: number, offset });
     }
 
-    fn operation(&mut self, operation: &RecordedOperation<'r>, pairs: bool) -> Result<Option<Action>, String> {
+    /// Parses one operation and records its messages. Returns `None` if the model ignores the
+    /// operation. `keyed_sends` is true if the argument of a send is a `[key value]` pair.
+    fn parse_operation(
+        &mut self,
+        operation: &RecordedOperation<'r>,
+        keyed_sends: bool,
+    ) -> Result<Option<Action>, String> {
         let argument = operation.argument();
         // Failed and indeterminate results count too: a poll must never see uncommitted data.
         let result = operation.completion.map_or(argument, |record| &record.value);
@@ -205,7 +214,7 @@ impl<'o, 'r> Messages<'o, 'r> {
                 let details = operation.invocation.details.as_deref();
                 let rewinds = details.and_then(|details| details.get("seek-to-beginning?"));
                 let rewinds = rewinds.is_some_and(|rewinds| *rewinds == Datum::Bool(true));
-                Ok(Some(Action::Assign { keys, by_topic: operation.f() == "subscribe", rewinds }))
+                Ok(Some(Action::Assign { keys, is_subscription: operation.f() == "subscribe", rewinds }))
             }
             "crash" => Ok(Some(Action::Crash)),
             f => {
@@ -218,37 +227,38 @@ impl<'o, 'r> Messages<'o, 'r> {
                 }
                 if let Some(all) = micro_operations(result).or(invoked) {
                     for (at, item) in all.iter().enumerate() {
-                        self.micro_operation(item, invoked.and_then(|argument| argument.get(at)))?;
+                        self.parse_micro_operation(item, invoked.and_then(|argument| argument.get(at)))?;
                     }
-                    return Ok(Some(Action::Move(Start::Cursor)));
+                    return Ok(Some(Action::SendOrPoll(Start::Cursor)));
                 }
-                if sends(f) && !matches!(result, Datum::List(items) if items.is_empty()) {
-                    self.send(operation, result, pairs)?;
-                    return Ok(Some(Action::Move(Start::Cursor)));
+                if is_send_function(f) && !matches!(result, Datum::List(items) if items.is_empty()) {
+                    self.parse_send(operation, result, keyed_sends)?;
+                    return Ok(Some(Action::SendOrPoll(Start::Cursor)));
                 }
-                if !polls(f) && !matches!(f, "txn" | "send") {
+                if !is_poll_function(f) && !matches!(f, "txn" | "send") {
                     return Ok(None);
                 }
                 if operation.is_ok() {
                     let key = operation.key().map(|key| self.key(Some(key)));
-                    self.polled(key, result)?;
+                    self.parse_poll_result(key, result)?;
                 }
-                Ok(Some(Action::Move(match argument {
+                Ok(Some(Action::SendOrPoll(match argument {
                     Datum::Nil if matches!(f, "read" | "fetch") => Start::Beginning,
-                    Datum::Int(offset) => Start::Asked(*offset),
+                    Datum::Int(offset) => Start::Offset(*offset),
                     Datum::Nil | Datum::List(_) => Start::Cursor,
-                    _ => Start::Chosen,
+                    _ => Start::NonNumeric,
                 })))
             }
         }
     }
 
-    fn micro_operation(&mut self, item: &'r Datum, argument: Option<&'r Datum>) -> Result<(), String> {
+    /// Parses one send or poll of a transaction. `argument` is the micro-operation as invoked.
+    fn parse_micro_operation(&mut self, item: &'r Datum, argument: Option<&'r Datum>) -> Result<(), String> {
         match item.as_list().unwrap_or_default() {
             [f, key, result] if f.as_name() == Some("send") => {
                 let argument = argument.and_then(Datum::as_list).and_then(|argument| argument.get(2));
                 let (offset, value) = match (argument == Some(result), result) {
-                    (false, Datum::List(pair)) if pair.len() == 2 => (offset_of(&pair[0])?, &pair[1]),
+                    (false, Datum::List(pair)) if pair.len() == 2 => (parse_offset(&pair[0])?, &pair[1]),
                     _ => (None, result),
                 };
                 let key = self.key(Some(key));
@@ -256,7 +266,7 @@ impl<'o, 'r> Messages<'o, 'r> {
                 Ok(())
             }
             [f] if f.as_name() == Some("poll") => Ok(()),
-            [f, polled] if f.as_name() == Some("poll") => self.polled(None, polled),
+            [f, result] if f.as_name() == Some("poll") => self.parse_poll_result(None, result),
             _ => Err(format!(
                 "invalid micro-operation {item}; expected [:send key value] or [:poll {{key [[offset value] \
                  ..]}}]"
@@ -266,9 +276,14 @@ impl<'o, 'r> Messages<'o, 'r> {
 
     /// Parses a single send, whose result is an offset, a copy of the argument or an
     /// acknowledgment.
-    fn send(&mut self, operation: &RecordedOperation<'r>, result: &'r Datum, pairs: bool) -> Result<(), String> {
+    fn parse_send(
+        &mut self,
+        operation: &RecordedOperation<'r>,
+        result: &'r Datum,
+        keyed_sends: bool,
+    ) -> Result<(), String> {
         let (mut key, mut argument, mut result) = (operation.key(), operation.argument(), result);
-        if let (true, Some([log_key, value])) = (pairs, argument.as_list()) {
+        if let (true, Some([log_key, value])) = (keyed_sends, argument.as_list()) {
             result = match result.as_list() {
                 Some([same, rest]) if same == log_key => rest,
                 _ => result,
@@ -278,8 +293,8 @@ impl<'o, 'r> Messages<'o, 'r> {
         let offset = match result {
             _ if result == argument || !operation.is_ok() => None,
             Datum::Int(offset) => Some(*offset),
-            Datum::Map(_) => result.get("offset").map_or(Ok(None), offset_of)?,
-            Datum::List(pair) if pair.len() == 2 && pair[1] == *argument => offset_of(&pair[0])?,
+            Datum::Map(_) => result.get("offset").map_or(Ok(None), parse_offset)?,
+            Datum::List(pair) if pair.len() == 2 && pair[1] == *argument => parse_offset(&pair[0])?,
             Datum::List(_) => {
                 return Err(format!("the send of {argument} returned {result}; expected [offset {argument}]"));
             }
@@ -291,24 +306,25 @@ impl<'o, 'r> Messages<'o, 'r> {
     }
 
     /// Parses a poll's result: messages by key, or the messages of one log.
-    fn polled(&mut self, key: Option<u32>, result: &'r Datum) -> Result<(), String> {
+    fn parse_poll_result(&mut self, key: Option<u32>, result: &'r Datum) -> Result<(), String> {
         let by_key = result.entries().filter(|_| result.get("offset").is_none_or(|offset| offset.as_int().is_none()));
         if let Some(entries) = by_key {
             for (log_key, messages) in entries {
                 let key = self.key(Some(log_key));
-                self.polled_of(key, messages)?;
+                self.parse_polled_messages(key, messages)?;
             }
             return Ok(());
         }
         let key = key.unwrap_or_else(|| self.key(None));
         match result {
-            Datum::Map(_) => self.polled_of(key, result),
-            Datum::List(_) | Datum::Nil => self.polled_of(key, result),
+            Datum::Map(_) => self.parse_polled_messages(key, result),
+            Datum::List(_) | Datum::Nil => self.parse_polled_messages(key, result),
             other => Err(format!("the poll returned {other}; expected [[offset value] ..]")),
         }
     }
 
-    fn polled_of(&mut self, key: u32, result: &'r Datum) -> Result<(), String> {
+    /// Parses the messages that a poll returned for one key.
+    fn parse_polled_messages(&mut self, key: u32, result: &'r Datum) -> Result<(), String> {
         let messages = match result {
             Datum::Nil => return Ok(()),
             Datum::List(messages) => messages.as_slice(),
@@ -316,10 +332,10 @@ impl<'o, 'r> Messages<'o, 'r> {
         };
         for message in messages {
             match (message, message.get("offset"), message.get("value")) {
-                (Datum::List(pair), ..) if pair.len() == 2 => self.add(false, key, offset_of(&pair[0])?, &pair[1]),
+                (Datum::List(pair), ..) if pair.len() == 2 => self.add(false, key, parse_offset(&pair[0])?, &pair[1]),
                 (_, Some(offset), Some(value)) => {
                     let key = message.get("key").map_or(key, |log_key| self.key(Some(log_key)));
-                    self.add(false, key, offset_of(offset)?, value);
+                    self.add(false, key, parse_offset(offset)?, value);
                 }
                 _ => return Err(format!("the poll returned the entry {message}; expected [offset value]")),
             }
@@ -329,7 +345,7 @@ impl<'o, 'r> Messages<'o, 'r> {
 
     /// Returns the keys in the rebalance log, where Jepsen's clients record assignments and
     /// revocations.
-    fn rebalanced(&mut self, operation: &RecordedOperation<'r>) -> Vec<u32> {
+    fn parse_rebalanced_keys(&mut self, operation: &RecordedOperation<'r>) -> Vec<u32> {
         let details = operation.completion.and_then(|record| record.details.as_deref());
         let Some(events) = details.and_then(|details| details.get("rebalance-log")).and_then(Datum::items) else {
             return Vec::new();
@@ -341,26 +357,27 @@ impl<'o, 'r> Messages<'o, 'r> {
     /// Decides whether the numeric arguments of polls are start offsets. They are only if no poll
     /// returns a lower offset, and polls with the same argument begin with the same message.
     /// Otherwise they are limits or timeouts.
-    fn settle_starts(&mut self) {
-        let mut firsts: BTreeMap<(i64, u32), Option<i64>> = BTreeMap::new();
+    fn resolve_poll_starts(&mut self) {
+        let mut first_offsets: BTreeMap<(i64, u32), Option<i64>> = BTreeMap::new();
         let are_starts = self.steps.iter().all(|step| match step.action {
-            Action::Move(Start::Asked(start)) => self.occurrences_of(step).first().is_none_or(|first| {
-                let of_start = firsts.entry((start, self.key_of(first.message))).or_insert(first.offset);
-                first.offset >= Some(start) && *of_start == first.offset
+            Action::SendOrPoll(Start::Offset(start)) => self.occurrences_of(step).first().is_none_or(|first| {
+                let expected_offset = first_offsets.entry((start, self.key_of(first.message))).or_insert(first.offset);
+                first.offset >= Some(start) && *expected_offset == first.offset
             }),
             _ => true,
         });
         if !are_starts {
             for step in &mut self.steps {
-                if matches!(step.action, Action::Move(Start::Asked(_))) {
-                    step.action = Action::Move(Start::Cursor);
+                if matches!(step.action, Action::SendOrPoll(Start::Offset(_))) {
+                    step.action = Action::SendOrPoll(Start::Cursor);
                 }
             }
         }
     }
 }
 
-fn offset_of(offset: &Datum) -> Result<Option<i64>, String> {
+/// Parses an offset, which is an integer or nil.
+fn parse_offset(offset: &Datum) -> Result<Option<i64>, String> {
     match offset {
         Datum::Nil => Ok(None),
         Datum::Int(offset) => Ok(Some(*offset)),
@@ -369,14 +386,14 @@ fn offset_of(offset: &Datum) -> Result<Option<i64>, String> {
 }
 
 /// Whether every single send has a `[key value]` argument, and polls return messages by key.
-fn are_pairs(operations: &[RecordedOperation<'_>]) -> bool {
-    let mut argument = operations.iter().filter(|operation| sends(operation.f())).peekable();
+fn sends_are_keyed(operations: &[RecordedOperation<'_>]) -> bool {
+    let mut argument = operations.iter().filter(|operation| is_send_function(operation.f())).peekable();
     let is_pair = |operation: &RecordedOperation<'_>| {
         let pair = operation.argument().as_list();
         operation.key().is_none() && pair.is_some_and(|pair| pair.len() == 2 && pair[0].as_list().is_none())
     };
     let by_key = |operation: &RecordedOperation<'_>| {
-        polls(operation.f()) && operation.result().is_some_and(|result| result.entries().is_some())
+        is_poll_function(operation.f()) && operation.result().is_some_and(|result| result.entries().is_some())
     };
     argument.peek().is_some() && argument.all(is_pair) && operations.iter().any(by_key)
 }

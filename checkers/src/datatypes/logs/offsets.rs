@@ -1,9 +1,10 @@
 //! Orders each key's messages by the offsets that sends and polls reported.
 //!
 //! Offsets may have gaps, because transactions write invisible markers. Messages are therefore
-//! compared by *place*: the number of known offsets below them on their key. A send places its
-//! messages if it succeeded, or if it is indeterminate and a successful poll returned one of them,
-//! which shows that it committed. A poll places its results regardless of its outcome.
+//! compared by *rank*: the number of known offsets below them on their key. The offsets that a send
+//! reported are used if the send succeeded, or if it is indeterminate and a successful poll
+//! returned one of its messages, which shows that it committed. The offsets that a poll reported
+//! are used regardless of its outcome.
 
 use super::messages::{Messages, Occurrence, Step};
 use crate::history::event::Outcome;
@@ -32,7 +33,7 @@ pub(super) struct Slot {
     pub(super) offset: i64,
     pub(super) message: u32,
     /// The number of known offsets below this one on the same key.
-    pub(super) place: u32,
+    pub(super) rank: u32,
 }
 
 /// The order of all messages.
@@ -46,6 +47,7 @@ pub(super) struct Order {
 }
 
 impl Order {
+    /// Determines the status and the slots of every message from the parsed operations (steps).
     pub(super) fn new(messages: &Messages<'_, '_>) -> Order {
         let mut statuses = vec![Status::default(); messages.all.len()];
         for step in &messages.steps {
@@ -72,7 +74,7 @@ impl Order {
                     key,
                     offset,
                     message: occurrence.message,
-                    place: 0,
+                    rank: 0,
                 }));
             }
         }
@@ -81,7 +83,7 @@ impl Order {
         let mut ranges = vec![(0, 0, 0); messages.all.len()];
         for at in 0..slots.len() {
             if at > 0 && slots[at].key == slots[at - 1].key {
-                slots[at].place = slots[at - 1].place + u32::from(slots[at].offset != slots[at - 1].offset);
+                slots[at].rank = slots[at - 1].rank + u32::from(slots[at].offset != slots[at - 1].offset);
             }
             let (first, last, count) = &mut ranges[slots[at].message as usize];
             (*first, *last, *count) = (if *count == 0 { at as u32 } else { *first }, at as u32, *count + 1);
@@ -89,7 +91,7 @@ impl Order {
         Order { statuses, slots, ranges }
     }
 
-    /// The slots of a message that come first and last, and how many there are.
+    /// Returns the first slot, the last slot and the number of slots of a message.
     pub(super) fn slots_of(&self, message: u32) -> Option<(&Slot, &Slot, u32)> {
         let (first, last, count) = self.ranges[message as usize];
         (count > 0).then(|| (&self.slots[first as usize], &self.slots[last as usize], count))
@@ -97,7 +99,7 @@ impl Order {
 
     /// Returns the slot at which an operation sent or polled a message. Without an offset, returns
     /// the message's slot if it has exactly one.
-    pub(super) fn place_of(&self, messages: &Messages<'_, '_>, occurrence: &Occurrence) -> Option<&Slot> {
+    pub(super) fn slot_of_occurrence(&self, messages: &Messages<'_, '_>, occurrence: &Occurrence) -> Option<&Slot> {
         let (first, _, count) = self.slots_of(occurrence.message)?;
         let Some(offset) = occurrence.offset else { return (count == 1).then_some(first) };
         let key = messages.key_of(occurrence.message);
@@ -108,8 +110,8 @@ impl Order {
 
     /// Returns a message that lies strictly between two slots of a key.
     pub(super) fn between(&self, before: &Slot, after: &Slot) -> Option<&Slot> {
-        let at = self.slots.partition_point(|slot| (slot.key, slot.place) <= (before.key, before.place));
-        self.slots.get(at).filter(|slot| (slot.key, slot.place) < (after.key, after.place))
+        let at = self.slots.partition_point(|slot| (slot.key, slot.rank) <= (before.key, before.rank));
+        self.slots.get(at).filter(|slot| (slot.key, slot.rank) < (after.key, after.rank))
     }
 }
 

@@ -25,12 +25,12 @@ pub(super) struct Jump {
 
 /// The number of jumps of one kind, and the first of them.
 #[derive(Clone, Copy, Debug, Default)]
-pub(super) struct Found {
+pub(super) struct JumpTally {
     pub(super) count: u64,
     pub(super) first: Option<Jump>,
 }
 
-impl Found {
+impl JumpTally {
     fn add(&mut self, found: Jump) {
         self.count += 1;
         self.first.get_or_insert(found);
@@ -40,17 +40,18 @@ impl Found {
 /// The backward jumps and the skips of one kind of operation.
 #[derive(Clone, Copy, Debug, Default)]
 pub(super) struct Jumps {
-    pub(super) back: Found,
-    pub(super) skip: Found,
+    pub(super) back: JumpTally,
+    pub(super) skip: JumpTally,
 }
 
 impl Jumps {
+    /// Records a jump unless `after` directly follows `before` in the log.
     fn compare(&mut self, steps: (usize, usize), before: Option<&Slot>, after: Option<&Slot>) {
         let (Some(before), Some(after)) = (before, after) else { return };
         let found = Jump { steps, before: *before, after: *after };
-        if after.place <= before.place {
+        if after.rank <= before.rank {
             self.back.add(found);
-        } else if after.place > before.place + 1 {
+        } else if after.rank > before.rank + 1 {
             self.skip.add(found);
         }
     }
@@ -59,9 +60,13 @@ impl Jumps {
 /// All jumps of a history.
 #[derive(Clone, Copy, Debug, Default)]
 pub(super) struct Sessions {
+    /// Jumps between the polled messages of one operation.
     pub(super) polls_within: Jumps,
+    /// Jumps between the sent messages of one operation.
     pub(super) sends_within: Jumps,
+    /// Jumps between consecutive polls of a process.
     pub(super) polls: Jumps,
+    /// Jumps between consecutive sends of a process.
     pub(super) sends: Jumps,
 }
 
@@ -69,10 +74,11 @@ pub(super) struct Sessions {
 type Cursors<'r> = BTreeMap<(&'r Process, u32), (usize, Slot)>;
 
 impl Sessions {
+    /// Finds all jumps in one pass over the operations (steps).
     pub(super) fn new<'r>(messages: &Messages<'_, 'r>, order: &Order) -> Sessions {
         let mut found = Sessions::default();
         let (mut polled, mut sent): (Cursors<'r>, Cursors<'r>) = (BTreeMap::new(), BTreeMap::new());
-        for (at, step) in messages.steps.iter().enumerate() {
+        for (step_index, step) in messages.steps.iter().enumerate() {
             let process = step.operation.process();
             match &step.action {
                 Action::Crash => {
@@ -84,20 +90,20 @@ impl Sessions {
                     retain_cursors(&mut sent, process, |key| keys.contains(&key));
                 }
                 Action::Assign { .. } => {}
-                Action::Move(from) => {
-                    let polls = found.check_operation(messages, order, at, step, false);
-                    let sends = found.check_operation(messages, order, at, step, true);
+                Action::SendOrPoll(from) => {
+                    let polls = found.check_operation(messages, order, step_index, step, false);
+                    let sends = found.check_operation(messages, order, step_index, step, true);
                     if !is_session(process) {
                         continue;
                     }
                     if *from == Start::Cursor {
-                        advance(&mut found.polls, &mut polled, at, step, &polls);
+                        advance_cursors(&mut found.polls, &mut polled, step_index, step, &polls);
                         if step.operation.outcome == Outcome::Info {
                             retain_cursors(&mut polled, process, |_| false);
                         }
                     }
                     if step.operation.outcome != Outcome::Fail {
-                        advance(&mut found.sends, &mut sent, at, step, &sends);
+                        advance_cursors(&mut found.sends, &mut sent, step_index, step, &sends);
                     }
                 }
             }
@@ -110,56 +116,56 @@ impl Sessions {
         &mut self,
         messages: &Messages<'_, '_>,
         order: &Order,
-        at: usize,
+        step_index: usize,
         step: &Step<'_, '_>,
         is_send: bool,
     ) -> BTreeMap<u32, (Option<Slot>, Option<Slot>)> {
         let jumps = if is_send { &mut self.sends_within } else { &mut self.polls_within };
-        let mut ends: BTreeMap<u32, (Option<Slot>, Option<Slot>)> = BTreeMap::new();
+        let mut first_and_last_slots: BTreeMap<u32, (Option<Slot>, Option<Slot>)> = BTreeMap::new();
         let of_kind = |occurrence: &&Occurrence| occurrence.is_send == is_send;
         for occurrence in messages.occurrences_of(step).iter().filter(of_kind) {
             let key = messages.key_of(occurrence.message);
-            let slot = order.place_of(messages, occurrence).copied();
-            let Some((_, last)) = ends.get_mut(&key) else {
-                ends.insert(key, (slot, slot));
+            let slot = order.slot_of_occurrence(messages, occurrence).copied();
+            let Some((_, last)) = first_and_last_slots.get_mut(&key) else {
+                first_and_last_slots.insert(key, (slot, slot));
                 continue;
             };
             if is_send || !step.rebalanced.contains(&key) {
-                jumps.compare((at, at), last.as_ref(), slot.as_ref());
+                jumps.compare((step_index, step_index), last.as_ref(), slot.as_ref());
             }
             *last = slot;
         }
-        ends
+        first_and_last_slots
     }
 }
 
 /// Compares an operation's first slots with its process's cursors, and advances the cursors.
-fn advance<'r>(
+fn advance_cursors<'r>(
     jumps: &mut Jumps,
     cursors: &mut Cursors<'r>,
-    at: usize,
+    step_index: usize,
     step: &Step<'_, 'r>,
-    ends: &BTreeMap<u32, (Option<Slot>, Option<Slot>)>,
+    first_and_last_slots: &BTreeMap<u32, (Option<Slot>, Option<Slot>)>,
 ) {
     let process = step.operation.process();
-    for (key, (first, last)) in ends {
+    for (key, (first, last)) in first_and_last_slots {
         let before = cursors.get(&(process, *key)).filter(|_| !step.rebalanced.contains(key));
         if let Some((before, slot)) = before {
-            jumps.compare((*before, at), Some(slot), first.as_ref());
+            jumps.compare((*before, step_index), Some(slot), first.as_ref());
         }
         if step.operation.is_ok() {
             match last {
-                Some(last) => cursors.insert((process, *key), (at, *last)),
+                Some(last) => cursors.insert((process, *key), (step_index, *last)),
                 None => cursors.remove(&(process, *key)),
             };
         }
     }
 }
 
-/// Removes the process's cursors for the keys that `keeps` rejects.
-fn retain_cursors<'r>(cursors: &mut Cursors<'r>, process: &'r Process, keeps: impl Fn(u32) -> bool) {
+/// Removes the process's cursors for the keys that `should_retain` rejects.
+fn retain_cursors<'r>(cursors: &mut Cursors<'r>, process: &'r Process, should_retain: impl Fn(u32) -> bool) {
     let process_keys = cursors.range((process, 0)..=(process, u32::MAX)).map(|((_, key), _)| *key);
-    let forgotten: Vec<u32> = process_keys.filter(|key| !keeps(*key)).collect();
+    let forgotten: Vec<u32> = process_keys.filter(|key| !should_retain(*key)).collect();
     for key in forgotten {
         cursors.remove(&(process, key));
     }

@@ -1,7 +1,8 @@
 //! Unions of time intervals, and minimal chains of intervals that cover a range.
 //!
-//! Times are positions in a recording. A *gap* is a moment between two positions that no span
-//! covers.
+//! Times are positions in a recorded history, and a *span* is an interval from a start to an end. A
+//! *gap* is a moment between two positions that no span covers. The queue and stack models use gaps
+//! to find the moments at which a container may have been empty.
 
 use std::collections::BTreeMap;
 

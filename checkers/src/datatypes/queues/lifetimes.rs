@@ -1,4 +1,5 @@
-//! Tracks the lifetime of each element in a container: its insertion, peeks and removal.
+//! Tracks the lifetime of each element in a container (a stack or a priority queue): its insertion,
+//! peeks and removal. An operation is *indeterminate* if it is unknown whether it took effect.
 //!
 //! An element is *definitely inside* from the earliest end to the latest start of its operations.
 //! An element whose insertion is indeterminate and that was never observed is treated as never
@@ -49,10 +50,12 @@ impl Lifetime<'_, '_> {
     }
 }
 
+/// Returns the position at which an operation began.
 pub(super) fn begin(operation: &RecordedOperation<'_>) -> u64 {
     u64::from(operation.began)
 }
 
+/// Returns the position at which an operation ended, or [`NEVER`] if it is indeterminate.
 pub(super) fn end(operation: &RecordedOperation<'_>) -> u64 {
     operation.ended.map_or(NEVER, u64::from)
 }
@@ -65,7 +68,7 @@ pub(super) struct Elements<'o, 'r> {
     /// The removals and peeks that found the container empty.
     pub(super) found_empty: Vec<&'o RecordedOperation<'r>>,
     /// The indeterminate removals. Each may have taken one element.
-    pub(super) open: Vec<&'o RecordedOperation<'r>>,
+    pub(super) indeterminate_removals: Vec<&'o RecordedOperation<'r>>,
     /// An element that was inserted more than once, if there is one.
     pub(super) repeated: Option<&'r Datum>,
     /// Whether some removal could not be matched to one of several equal elements.
@@ -75,8 +78,9 @@ pub(super) struct Elements<'o, 'r> {
     pub(super) peeks: u64,
 }
 
-/// A violation that is impossible for any kind of container.
-pub(super) struct Impossible<'o, 'r> {
+/// A violation that does not depend on the kind of container, such as the removal of an element
+/// that was never inserted.
+pub(super) struct ElementViolation<'o, 'r> {
     kind: &'static str,
     element: &'r Datum,
     operations: Vec<&'o RecordedOperation<'r>>,
@@ -96,11 +100,11 @@ pub(super) fn elements<'o, 'r>(
     name_inserted: impl Fn(&'r Datum) -> &'r Datum,
     name_removed: impl Fn(&'r Datum) -> &'r Datum,
     newest_first: bool,
-) -> Result<Elements<'o, 'r>, Impossible<'o, 'r>> {
+) -> Result<Elements<'o, 'r>, ElementViolation<'o, 'r>> {
     let mut elements = Elements::default();
     let mut by_name: BTreeMap<&Datum, Vec<usize>> = BTreeMap::new();
-    let happened = || operations.iter().filter(|operation| operation.outcome != Outcome::Fail);
-    for inserted in happened().filter(|operation| classify(operation.f()) == Some(ElementOperation::Insert)) {
+    let not_failed = || operations.iter().filter(|operation| operation.outcome != Outcome::Fail);
+    for inserted in not_failed().filter(|operation| classify(operation.f()) == Some(ElementOperation::Insert)) {
         let name = name_inserted(inserted.argument());
         let known = by_name.entry(name).or_default();
         if !known.is_empty() {
@@ -114,11 +118,11 @@ pub(super) fn elements<'o, 'r>(
             .sort_by_cached_key(|at| (end(elements.lifetimes[*at].inserted), begin(elements.lifetimes[*at].inserted)));
     }
     let mut removals: BTreeMap<&Datum, Vec<&RecordedOperation<'_>>> = BTreeMap::new();
-    for operation in happened() {
+    for operation in not_failed() {
         let Some(kind) = classify(operation.f()).filter(|kind| *kind != ElementOperation::Insert) else { continue };
         let Some(result) = operation.result() else {
             if kind == ElementOperation::Remove {
-                elements.open.push(operation);
+                elements.indeterminate_removals.push(operation);
             }
             continue;
         };
@@ -128,7 +132,7 @@ pub(super) fn elements<'o, 'r>(
         }
         let name = name_removed(result);
         let Some(lifetimes) = by_name.get(name) else {
-            return Err(Impossible { kind: "unexpected", element: result, operations: vec![operation] });
+            return Err(ElementViolation { kind: "unexpected", element: result, operations: vec![operation] });
         };
         let first = lifetimes
             .iter()
@@ -137,7 +141,7 @@ pub(super) fn elements<'o, 'r>(
             .expect("the list is not empty");
         let inserted = elements.lifetimes[first].inserted;
         if begin(inserted) > end(operation) {
-            return Err(Impossible { kind: "too-early", element: result, operations: vec![operation, inserted] });
+            return Err(ElementViolation { kind: "too-early", element: result, operations: vec![operation, inserted] });
         }
         if kind == ElementOperation::Peek {
             elements.peeks += 1;
@@ -149,10 +153,10 @@ pub(super) fn elements<'o, 'r>(
     }
     for (name, removals) in removals {
         let lifetimes = &by_name[name];
-        if let Some(operations) = too_many(&elements.lifetimes, lifetimes, &removals) {
-            return Err(Impossible { kind: "duplicated", element: removals[0].value(), operations });
+        if let Some(operations) = find_excess_removals(&elements.lifetimes, lifetimes, &removals) {
+            return Err(ElementViolation { kind: "duplicated", element: removals[0].value(), operations });
         }
-        elements.is_unmatched |= !match_equals(&mut elements.lifetimes, lifetimes, &removals, newest_first);
+        elements.is_unmatched |= !match_equal_elements(&mut elements.lifetimes, lifetimes, &removals, newest_first);
     }
     let is_seen = |lifetime: &Lifetime<'_, '_>| lifetime.removed.is_some() || !lifetime.peeks.is_empty();
     elements.lifetimes.retain(|lifetime| lifetime.inserted.is_ok() || is_seen(lifetime));
@@ -160,7 +164,7 @@ pub(super) fn elements<'o, 'r>(
 }
 
 /// Returns the offending removals if a value was removed more often than its insertion had begun.
-fn too_many<'o, 'r>(
+fn find_excess_removals<'o, 'r>(
     all: &[Lifetime<'o, 'r>],
     lifetimes: &[usize],
     removals: &[&'o RecordedOperation<'r>],
@@ -175,25 +179,25 @@ fn too_many<'o, 'r>(
 }
 
 /// Matches each removal to one of several equal elements. Returns false if one has no match.
-fn match_equals<'o, 'r>(
+fn match_equal_elements<'o, 'r>(
     all: &mut [Lifetime<'o, 'r>],
     lifetimes: &[usize],
     removals: &[&'o RecordedOperation<'r>],
     newest_first: bool,
 ) -> bool {
-    // A union-find that maps each place to the nearest place at or before it whose element is still
-    // inside. Places start at 1, and 0 means none.
+    // A union-find that maps each position in `lifetimes` to the nearest position at or before it
+    // whose element is still inside. Positions start at 1, and 0 means none.
     let mut before: Vec<usize> = (0..=lifetimes.len()).collect();
     let mut oldest = 0;
     for removal in removals {
         let fits =
             |at: &usize| all[lifetimes[*at]].removed.is_none() && begin(all[lifetimes[*at]].inserted) < end(removal);
-        let mut place = lifetimes.partition_point(|at| end(all[*at].inserted) < begin(removal));
-        while newest_first && before[place] != place {
-            before[place] = before[before[place]];
-            place = before[place];
+        let mut position = lifetimes.partition_point(|at| end(all[*at].inserted) < begin(removal));
+        while newest_first && before[position] != position {
+            before[position] = before[before[position]];
+            position = before[position];
         }
-        let newest = if newest_first { place.checked_sub(1) } else { None };
+        let newest = if newest_first { position.checked_sub(1) } else { None };
         while oldest < lifetimes.len() && all[lifetimes[oldest]].removed.is_some() {
             oldest += 1;
         }
@@ -208,14 +212,14 @@ fn match_equals<'o, 'r>(
 impl Elements<'_, '_> {
     /// Assigns indeterminate removals to elements that must have been removed. `overdue` has pairs
     /// of a deadline and a lifetime index. Returns false if there are not enough removals.
-    pub(super) fn take(&mut self, mut overdue: Vec<(u64, usize)>) -> bool {
+    pub(super) fn assign_indeterminate_removals(&mut self, mut overdue: Vec<(u64, usize)>) -> bool {
         overdue.sort_unstable();
-        let mut open: Vec<u64> = self.open.iter().map(|removal| begin(removal)).collect();
+        let mut open: Vec<u64> = self.indeterminate_removals.iter().map(|removal| begin(removal)).collect();
         open.sort_unstable();
         let mut enough = true;
         let mut open = open.into_iter().peekable();
-        for (out_by, lifetime) in overdue {
-            match open.next_if(|began| *began < out_by) {
+        for (deadline, lifetime) in overdue {
+            match open.next_if(|began| *began < deadline) {
                 Some(began) => self.lifetimes[lifetime].removal = (began, NEVER),
                 None => enough = false,
             }
@@ -223,10 +227,10 @@ impl Elements<'_, '_> {
         enough
     }
 
-    /// Lets the earliest indeterminate removal take every remaining element. A violation that
-    /// survives this is definite.
-    pub(super) fn take_all(&mut self) {
-        let Some(first) = self.open.iter().map(|removal| begin(removal)).min() else { return };
+    /// Assumes that the earliest indeterminate removal took every remaining element. A violation
+    /// that remains under this lenient assumption is definite.
+    pub(super) fn assume_all_removed(&mut self) {
+        let Some(first) = self.indeterminate_removals.iter().map(|removal| begin(removal)).min() else { return };
         self.lifetimes
             .iter_mut()
             .filter(|lifetime| lifetime.removed.is_none())
@@ -236,7 +240,11 @@ impl Elements<'_, '_> {
 
 /// Returns a minimal subset for which the monotonic predicate `fail` is true. Returns `None` if the
 /// time runs out or the subset is too large.
-pub(super) fn fewest(all: Vec<usize>, budget: &Budget, fail: impl Fn(&[usize]) -> bool) -> Option<Vec<usize>> {
+pub(super) fn find_minimal_subset(
+    all: Vec<usize>,
+    budget: &Budget,
+    fail: impl Fn(&[usize]) -> bool,
+) -> Option<Vec<usize>> {
     let (mut needed, mut others): (Vec<usize>, Vec<usize>) = (Vec::new(), all);
     while !fail(&needed) {
         // Find the shortest prefix of `others` that fails with `needed`. Its last element is
@@ -248,7 +256,7 @@ pub(super) fn fewest(all: Vec<usize>, budget: &Budget, fail: impl Fn(&[usize]) -
         }
         let (mut too_few, mut enough) = (enough / 2, enough);
         while too_few + 1 < enough {
-            if budget.is_over() || needed.len() >= CORE_MAX {
+            if budget.is_over() || needed.len() >= LISTED_ELEMENTS_MAX {
                 return None;
             }
             let middle = too_few.midpoint(enough);
@@ -261,11 +269,11 @@ pub(super) fn fewest(all: Vec<usize>, budget: &Budget, fail: impl Fn(&[usize]) -
 }
 
 /// The maximum number of elements that an explanation lists.
-const CORE_MAX: usize = 8;
+const LISTED_ELEMENTS_MAX: usize = 8;
 
-impl Impossible<'_, '_> {
+impl ElementViolation<'_, '_> {
     pub(super) fn explain(self, mut verdict: Verdict) -> Verdict {
-        let Impossible { kind, element, operations } = self;
+        let ElementViolation { kind, element, operations } = self;
         verdict.violations = 1;
         verdict.found(kind, 1);
         for operation in &operations {
@@ -302,7 +310,7 @@ pub(super) fn explain_blockers(
     verdict: &mut Verdict,
 ) {
     let blocking = chain(spans, begin(operation), end(operation));
-    for at in blocking.iter().take(CORE_MAX) {
+    for at in blocking.iter().take(LISTED_ELEMENTS_MAX) {
         let Lifetime { inserted, removed, .. } = &lifetimes[*at];
         verdict.involve(inserted.index());
         let taken = removed.map_or_else(|| "no completed operation".to_owned(), per_key::operation_label);
@@ -312,10 +320,11 @@ pub(super) fn explain_blockers(
         let (who, element) = (capitalized(&per_key::operation_label(inserted)), inserted.argument());
         verdict.explanation.push(format!("{who} inserted {element}; {taken} removed it."));
     }
-    if blocking.len() > CORE_MAX {
-        verdict
-            .explanation
-            .push(format!("Further overlapping elements are not shown ({} more).", blocking.len() - CORE_MAX));
+    if blocking.len() > LISTED_ELEMENTS_MAX {
+        verdict.explanation.push(format!(
+            "Further overlapping elements are not shown ({} more).",
+            blocking.len() - LISTED_ELEMENTS_MAX
+        ));
     }
 }
 

@@ -1,10 +1,11 @@
 //! Checks that a history is linearizable as a priority queue.
 //!
-//! A removal is valid if there is a moment during it at which no element of higher priority is
-//! definitely inside. These moments can be chosen independently: a valid history stays valid if all
-//! operations on some elements are removed, so the queue of higher-priority elements can be empty
-//! whenever none is definitely inside. The check is therefore exact and near-linear. The same rule
-//! applies to peeks and to removals that find the queue empty.
+//! An element is *definitely inside* the queue from the end of its insertion to the start of its
+//! removal. A removal is valid if there is a moment during it at which no element of higher
+//! priority is definitely inside. These moments can be chosen independently: a valid history stays
+//! valid if all operations on some elements are removed, so the queue of higher-priority elements
+//! can be empty whenever none is definitely inside. The check is therefore exact and near-linear.
+//! The same rule applies to peeks and to removals that find the queue empty.
 //!
 //! The priority is the value itself, the first item of `[priority value]`, or `:priority` in a map.
 //! The smallest comes first, unless a function name ends in `max`. Equal priorities come in any
@@ -19,7 +20,7 @@ use super::interval_cover::Cover;
 use super::lifetimes::{
     self, ElementOperation, Elements, Lifetime, begin, elements, end, explain_blockers, explain_not_empty, means_empty,
 };
-use super::stack::{FOR_SEARCH, searched};
+use super::stack::{NEEDS_SEARCH, search_if_needed};
 use crate::checker::case::Case;
 use crate::checker::workload::Workload;
 use crate::checker::{Checker, Domain, TimeOrder, per_key};
@@ -53,10 +54,10 @@ fn check(case: &Case, options: &CheckOptions) -> Verdict {
         return Verdict::new(CHECKER.name)
             .unknown(Reason::NoRealTime, "The history has no real-time order, which this model requires.");
     }
-    let form = Form::of(recording);
+    let form = ElementFormat::of(recording);
     let verdict =
-        per_key::check_each_key(CHECKER.name, case, |operations, verdict| check_one(operations, verdict, form));
-    searched(verdict, || match Queue::of(recording, form) {
+        per_key::check_each_key(CHECKER.name, case, |operations, verdict| check_key(operations, verdict, form));
+    search_if_needed(verdict, || match Queue::of(recording, form) {
         Some(queue) => check_as_recorded(CHECKER.name, &queue, case, options),
         None => Verdict::new(CHECKER.name).unknown(
             Reason::Ambiguous,
@@ -71,6 +72,7 @@ fn normalized(f: &str) -> String {
     f.chars().filter(char::is_ascii_alphanumeric).map(|letter| letter.to_ascii_lowercase()).collect()
 }
 
+/// Returns the effect of the operation named `f`, or `None` if it is not a queue operation.
 fn classify(f: &str) -> Option<ElementOperation> {
     match f {
         "insert" | "add" | "push" | "enqueue" | "offer" => return Some(ElementOperation::Insert),
@@ -98,17 +100,17 @@ fn applies(workload: &Workload<'_>) -> bool {
     if !has(ElementOperation::Insert) || !has(ElementOperation::Remove) {
         return false;
     }
-    let names_end =
+    let names_min_or_max =
         |f: &&str| classify(f) == Some(ElementOperation::Remove) && !matches!(*f, "pop" | "dequeue" | "poll");
     let inserts = |record: &&Record| classify(&record.f) == Some(ElementOperation::Insert);
-    functions.iter().any(names_end)
+    functions.iter().any(names_min_or_max)
         || (functions.contains(&"insert") && functions.contains(&"pop"))
         || workload.recording.client_records().filter(inserts).any(|record| record.value.get("priority").is_some())
 }
 
 /// The representation of a queue's elements.
 #[derive(Clone, Copy, Debug)]
-struct Form {
+struct ElementFormat {
     /// Elements are pairs of a priority and a value, or maps with a priority.
     has_priorities: bool,
     /// Removals return the value without its priority.
@@ -118,7 +120,7 @@ struct Form {
 }
 
 /// Splits an element into its priority and value, if it has both.
-fn parts(element: &Datum) -> Option<(&Datum, &Datum)> {
+fn split_priority(element: &Datum) -> Option<(&Datum, &Datum)> {
     if let Some(priority) = element.get("priority") {
         return Some((priority, element.get("value").unwrap_or(element)));
     }
@@ -128,27 +130,33 @@ fn parts(element: &Datum) -> Option<(&Datum, &Datum)> {
     }
 }
 
-impl Form {
-    fn of(recording: &Recording) -> Form {
+impl ElementFormat {
+    /// Infers the representation from the inserted and removed values.
+    fn of(recording: &Recording) -> ElementFormat {
         let of = |wanted: ElementOperation, kind: EventType| {
             let records = recording.client_records();
             records
                 .filter(move |record| record.kind == kind && classify(&record.f) == Some(wanted))
                 .map(|record| &record.value)
         };
-        let has_priorities = of(ElementOperation::Insert, EventType::Invoke).all(|value| parts(value).is_some());
+        let has_priorities =
+            of(ElementOperation::Insert, EventType::Invoke).all(|value| split_priority(value).is_some());
         let mut removed = of(ElementOperation::Remove, EventType::Ok).filter(|value| !means_empty(value));
         let is_max = per_key::function_names(recording).iter().any(|f| normalized(f).ends_with("max"));
-        Form { has_priorities, returns_value: has_priorities && removed.any(|value| parts(value).is_none()), is_max }
+        ElementFormat {
+            has_priorities,
+            returns_value: has_priorities && removed.any(|value| split_priority(value).is_none()),
+            is_max,
+        }
     }
 
     fn priority(self, element: &Datum) -> &Datum {
-        parts(element).filter(|_| self.has_priorities).map_or(element, |(priority, _)| priority)
+        split_priority(element).filter(|_| self.has_priorities).map_or(element, |(priority, _)| priority)
     }
 
     /// Returns the part of an element that identifies it.
     fn name(self, element: &Datum) -> &Datum {
-        parts(element).filter(|_| self.returns_value).map_or(element, |(_, value)| value)
+        split_priority(element).filter(|_| self.returns_value).map_or(element, |(_, value)| value)
     }
 
     /// Returns the rank of each element's priority. Rank 0 is removed first.
@@ -181,7 +189,8 @@ impl Form {
     }
 }
 
-fn check_one(operations: &[RecordedOperation<'_>], mut verdict: Verdict, form: Form) -> Verdict {
+/// Checks one queue by interval analysis, or marks the verdict as needing the search.
+fn check_key(operations: &[RecordedOperation<'_>], mut verdict: Verdict, form: ElementFormat) -> Verdict {
     let name = |element| form.name(element);
     let mut elements = match elements(operations, classify, name, name, false) {
         Ok(elements) => elements,
@@ -190,7 +199,7 @@ fn check_one(operations: &[RecordedOperation<'_>], mut verdict: Verdict, form: F
     verdict.count("inserted", elements.lifetimes.len() as u64);
     verdict.count("removed", elements.removed);
     verdict.count("found_empty", elements.found_empty.len() as u64);
-    verdict.count("indeterminate_removals", elements.open.len() as u64);
+    verdict.count("indeterminate_removals", elements.indeterminate_removals.len() as u64);
     if elements.removed + elements.peeks + elements.found_empty.len() as u64 == 0 {
         verdict.count(per_key::IDLE_KEYS, 1);
         return verdict.unknown(Reason::TooLittle, "No removal or peek completed, so there is nothing to check.");
@@ -199,9 +208,9 @@ fn check_one(operations: &[RecordedOperation<'_>], mut verdict: Verdict, form: F
     verdict.assumptions.push(format!("The element with the {first} priority is removed first."));
     let inserted: Vec<&Datum> = elements.lifetimes.iter().map(|lifetime| lifetime.inserted.argument()).collect();
     let ranks = form.ranks(&inserted);
-    let was_enough = elements.open.is_empty() || {
+    let had_enough_removals = elements.indeterminate_removals.is_empty() || {
         let overdue = overdue(&elements, &ranks);
-        elements.take(overdue)
+        elements.assign_indeterminate_removals(overdue)
     };
     let violations = violations(&elements, &ranks);
     // A peek at one of several equal elements may have seen any of them.
@@ -214,18 +223,20 @@ fn check_one(operations: &[RecordedOperation<'_>], mut verdict: Verdict, form: F
     // With equal elements, an indeterminate removal may have taken one that was matched to another.
     let is_certain = match &elements.repeated {
         _ if is_unclear => false,
-        Some(_) => elements.open.is_empty() && violations.iter().any(|violation| violation.is_sure),
-        None if elements.open.is_empty() || !was_enough => true,
+        Some(_) => {
+            elements.indeterminate_removals.is_empty() && violations.iter().any(|violation| violation.is_definite)
+        }
+        None if elements.indeterminate_removals.is_empty() || !had_enough_removals => true,
         None => {
             let mut lenient = elements.clone();
-            lenient.take_all();
+            lenient.assume_all_removed();
             !self::violations(&lenient, &ranks).is_empty()
         }
     };
     if is_certain {
         return explain(&elements, &ranks, &violations, form, verdict);
     }
-    verdict.count(FOR_SEARCH, 1);
+    verdict.count(NEEDS_SEARCH, 1);
     let why = match elements.repeated {
         Some(element) => format!("{element} was inserted more than once"),
         None => "indeterminate removals could have taken any of several elements".to_owned(),
@@ -237,14 +248,14 @@ fn check_one(operations: &[RecordedOperation<'_>], mut verdict: Verdict, form: F
 fn overdue(elements: &Elements<'_, '_>, ranks: &[usize]) -> Vec<(u64, usize)> {
     let lifetimes = &elements.lifetimes;
     let removed: Vec<usize> = (0..lifetimes.len()).filter(|at| lifetimes[*at].removed.is_some()).collect();
-    let out_by = |at: usize| {
+    let deadline = |at: usize| {
         let ended = end(lifetimes[at].inserted);
         let after = removed.iter().filter(|other| ranks[**other] > ranks[at] && ended < lifetimes[**other].removal.0);
         let empty = elements.found_empty.iter().filter(|removal| ended < begin(removal)).map(|removal| end(removal));
         after.map(|other| lifetimes[*other].removal.1).chain(empty).min()
     };
     let left = (0..lifetimes.len()).filter(|at| lifetimes[*at].removed.is_none());
-    left.filter_map(|at| Some((out_by(at)?, at))).collect()
+    left.filter_map(|at| Some((deadline(at)?, at))).collect()
 }
 
 /// An operation whose result is impossible.
@@ -253,9 +264,11 @@ struct Violation<'o, 'r> {
     lifetime: Option<usize>,
     operation: &'o RecordedOperation<'r>,
     /// Whether the violation stands regardless of which equal element was removed.
-    is_sure: bool,
+    is_definite: bool,
 }
 
+/// Finds the removals and peeks with impossible results. Elements are visited in priority order,
+/// so that `cover` holds the times at which an element of higher priority is definitely inside.
 fn violations<'o, 'r>(elements: &Elements<'o, 'r>, ranks: &[usize]) -> Vec<Violation<'o, 'r>> {
     let lifetimes = &elements.lifetimes;
     let mut in_order: Vec<usize> = (0..lifetimes.len()).collect();
@@ -265,18 +278,18 @@ fn violations<'o, 'r>(elements: &Elements<'o, 'r>, ranks: &[usize]) -> Vec<Viola
     for equals in in_order.chunk_by(|a, b| ranks[*a] == ranks[*b]) {
         for at in equals {
             let Lifetime { inserted, removed, removal, peeks } = &lifetimes[*at];
-            let gone_by = cover.last_gap(removal.0.max(begin(inserted)), removal.1);
+            let latest_removal_time = cover.last_gap(removal.0.max(begin(inserted)), removal.1);
             let mut violation = |operation: &'o RecordedOperation<'r>| {
-                let is_sure = cover.first_gap(begin(operation), end(operation)).is_none();
-                violations.push(Violation { lifetime: Some(*at), operation, is_sure });
+                let is_definite = cover.first_gap(begin(operation), end(operation)).is_none();
+                violations.push(Violation { lifetime: Some(*at), operation, is_definite });
             };
-            if let Some(removed) = removed.filter(|_| gone_by.is_none()) {
+            if let Some(removed) = removed.filter(|_| latest_removal_time.is_none()) {
                 violation(removed);
                 continue;
             }
             for peek in peeks {
                 let seen = cover.first_gap(begin(peek).max(begin(inserted)), end(peek));
-                let is_gone = removal.0 != lifetimes::NEVER && seen >= gone_by;
+                let is_gone = removal.0 != lifetimes::NEVER && seen >= latest_removal_time;
                 if seen.is_none() || is_gone {
                     violation(peek);
                 }
@@ -286,23 +299,24 @@ fn violations<'o, 'r>(elements: &Elements<'o, 'r>, ranks: &[usize]) -> Vec<Viola
     }
     for found in &elements.found_empty {
         if cover.first_gap(begin(found), end(found)).is_none() {
-            violations.push(Violation { lifetime: None, operation: found, is_sure: true });
+            violations.push(Violation { lifetime: None, operation: found, is_definite: true });
         }
     }
     violations.sort_by_cached_key(|violation| end(violation.operation));
     violations
 }
 
+/// Marks the verdict as violated and explains one violation, preferably a definite one.
 fn explain(
     elements: &Elements<'_, '_>,
     ranks: &[usize],
     violations: &[Violation<'_, '_>],
-    form: Form,
+    form: ElementFormat,
     mut verdict: Verdict,
 ) -> Verdict {
     let lifetimes = &elements.lifetimes;
     let Violation { lifetime, operation, .. } =
-        violations.iter().find(|violation| violation.is_sure).unwrap_or(&violations[0]);
+        violations.iter().find(|violation| violation.is_definite).unwrap_or(&violations[0]);
     let not_first = violations.iter().filter(|violation| violation.lifetime.is_some()).count() as u64;
     let mut kinds = [("not-first", not_first), ("not-empty", violations.len() as u64 - not_first)];
     if lifetime.is_none() {
@@ -327,14 +341,14 @@ fn explain(
 
 /// The sequential priority queue that the linearizability search uses.
 struct Queue {
-    form: Form,
+    form: ElementFormat,
     /// The rank and number of each element, by its identity.
     elements: BTreeMap<Datum, (usize, u32)>,
 }
 
 impl Queue {
     /// Returns `None` if the history has both equal priorities and indeterminate removals.
-    fn of(recording: &Recording, form: Form) -> Option<Queue> {
+    fn of(recording: &Recording, form: ElementFormat) -> Option<Queue> {
         let operations = recording.operations().ok()?.all;
         let inserts = operations.iter().filter(|operation| classify(operation.f()) == Some(ElementOperation::Insert));
         let inserted: BTreeMap<&Datum, &Datum> =
@@ -343,16 +357,16 @@ impl Queue {
         let mut distinct_ranks = ranks.clone();
         distinct_ranks.sort_unstable();
         distinct_ranks.dedup();
-        let is_open = |operation: &RecordedOperation<'_>| {
+        let is_indeterminate_removal = |operation: &RecordedOperation<'_>| {
             classify(operation.f()) == Some(ElementOperation::Remove) && operation.outcome == Outcome::Info
         };
-        if distinct_ranks.len() < ranks.len() && operations.iter().any(is_open) {
+        if distinct_ranks.len() < ranks.len() && operations.iter().any(is_indeterminate_removal) {
             return None;
         }
         let numbered = inserted.keys().zip(ranks).zip(0..);
         Some(Queue {
             form,
-            elements: numbered.map(|((name, place), number)| ((*name).clone(), (place, number))).collect(),
+            elements: numbered.map(|((name, rank), number)| ((*name).clone(), (rank, number))).collect(),
         })
     }
 }

@@ -54,7 +54,7 @@ pub(crate) fn applies(workload: &Workload<'_>) -> bool {
 }
 
 fn check(case: &Case, _options: &CheckOptions) -> Verdict {
-    per_key::check_each_key(CHECKER.name, case, check_one)
+    per_key::check_each_key(CHECKER.name, case, check_key)
 }
 
 /// Returns the elements that an operation dequeued.
@@ -67,24 +67,27 @@ pub(crate) fn dequeued<'r>(operation: &RecordedOperation<'r>) -> &'r [Datum] {
     }
 }
 
-fn check_one(operations: &[RecordedOperation<'_>], mut verdict: Verdict) -> Verdict {
-    let mut steps: Vec<(u32, bool, &RecordedOperation<'_>)> = Vec::new();
+/// Replays the enqueues and dequeues of one queue and checks each dequeued element.
+fn check_key(operations: &[RecordedOperation<'_>], mut verdict: Verdict) -> Verdict {
+    // Each entry has the position at which an operation takes effect, and whether it dequeues.
+    let mut events: Vec<(u32, bool, &RecordedOperation<'_>)> = Vec::new();
     for operation in operations {
         match operation.f() {
-            "enqueue" if operation.outcome != Outcome::Fail => steps.push((operation.began, false, operation)),
+            "enqueue" if operation.outcome != Outcome::Fail => events.push((operation.began, false, operation)),
             _ if !dequeued(operation).is_empty() => {
-                steps.push((operation.ended.expect("an operation that is ok has ended"), true, operation));
+                events.push((operation.ended.expect("an operation that is ok has ended"), true, operation));
             }
             _ => {}
         }
     }
-    steps.sort_by_cached_key(|(position, takes, _)| (u64::from(*position), u64::from(*takes)));
+    events.sort_by_cached_key(|(position, is_dequeue, _)| (u64::from(*position), u64::from(*is_dequeue)));
     let mut queued: BTreeMap<&Datum, u64> = BTreeMap::new();
-    let mut taken_by: BTreeMap<&Datum, &RecordedOperation<'_>> = BTreeMap::new();
+    let mut last_dequeues: BTreeMap<&Datum, &RecordedOperation<'_>> = BTreeMap::new();
     let (mut enqueues, mut dequeues) = (0_u64, 0_u64);
+    // Each entry has an element, its invalid dequeue, and its previous dequeue if there was one.
     let mut violations: Vec<(&Datum, &RecordedOperation<'_>, Option<&RecordedOperation<'_>>)> = Vec::new();
-    for (_, takes, operation) in &steps {
-        if !takes {
+    for (_, is_dequeue, operation) in &events {
+        if !is_dequeue {
             enqueues += 1;
             *queued.entry(operation.argument()).or_default() += 1;
             continue;
@@ -93,16 +96,16 @@ fn check_one(operations: &[RecordedOperation<'_>], mut verdict: Verdict) -> Verd
             dequeues += 1;
             match queued.get_mut(element) {
                 Some(count @ 1..) => *count -= 1,
-                _ => violations.push((element, operation, taken_by.get(element).copied())),
+                _ => violations.push((element, operation, last_dequeues.get(element).copied())),
             }
-            taken_by.insert(element, operation);
+            last_dequeues.insert(element, operation);
         }
     }
     verdict.count("enqueues", enqueues);
     verdict.count("dequeues", dequeues);
     verdict.count("left", queued.values().sum());
     verdict.violations = violations.len() as u64;
-    let Some((element, operation, before)) = violations.first() else {
+    let Some((element, operation, previous_dequeue)) = violations.first() else {
         if dequeues == 0 {
             return verdict.unknown(Reason::NothingToJudge, "Nothing was dequeued.");
         }
@@ -112,21 +115,23 @@ fn check_one(operations: &[RecordedOperation<'_>], mut verdict: Verdict) -> Verd
             format!("Checked {dequeues}: each returned an element that had been enqueued."),
         );
     };
-    let twice = violations.iter().filter(|(_, _, before)| before.is_some()).count() as u64;
+    let twice = violations.iter().filter(|(_, _, previous_dequeue)| previous_dequeue.is_some()).count() as u64;
     let mut kinds = [("duplicated", twice), ("unexpected", violations.len() as u64 - twice)];
-    if before.is_none() {
+    if previous_dequeue.is_none() {
         kinds.reverse();
     }
     kinds.into_iter().filter(|(_, count)| *count > 0).for_each(|(kind, count)| verdict.found(kind, count));
-    if let Some(before) = before {
-        verdict.involve(before.index());
-        verdict.explanation.push(format!("{} dequeued {element}.", capitalized(&per_key::operation_label(before))));
+    if let Some(previous_dequeue) = previous_dequeue {
+        verdict.involve(previous_dequeue.index());
+        verdict
+            .explanation
+            .push(format!("{} dequeued {element}.", capitalized(&per_key::operation_label(previous_dequeue))));
     }
     verdict.involve(operation.index());
     verdict.explanation.push(format!("{} dequeued {element}.", capitalized(&per_key::operation_label(operation))));
-    let sentence = match before {
+    let message = match previous_dequeue {
         Some(_) => "The element was dequeued more often than it was enqueued.",
         None => "No client had started to enqueue the element, except in operations that failed.",
     };
-    verdict.because(Judgement::Violated, sentence)
+    verdict.because(Judgement::Violated, message)
 }

@@ -2,20 +2,20 @@
 
 /// A segment tree with point updates and range-minimum queries.
 #[derive(Clone, Debug)]
-pub(super) struct Smallest {
+pub(super) struct MinTree {
     /// The root is at index 1, and the leaves are the second half.
     nodes: Vec<u64>,
 }
 
-impl Smallest {
-    pub(super) fn new(numbers: impl ExactSizeIterator<Item = u64>) -> Smallest {
+impl MinTree {
+    pub(super) fn new(numbers: impl ExactSizeIterator<Item = u64>) -> MinTree {
         let size = numbers.len().next_power_of_two();
         let mut nodes = vec![u64::MAX; 2 * size];
         numbers.enumerate().for_each(|(at, number)| nodes[size + at] = number);
         for at in (1..size).rev() {
             nodes[at] = nodes[2 * at].min(nodes[2 * at + 1]);
         }
-        Smallest { nodes }
+        MinTree { nodes }
     }
 
     pub(super) fn set(&mut self, position: usize, number: u64) {
@@ -28,7 +28,7 @@ impl Smallest {
     }
 
     /// Returns the minimum in the inclusive range, and its position.
-    pub(super) fn of(&self, first: usize, last: usize) -> (u64, usize) {
+    pub(super) fn range_minimum(&self, first: usize, last: usize) -> (u64, usize) {
         let size = self.nodes.len() / 2;
         let (mut from, mut to) = (size + first, size + last + 1);
         let mut best = size + first;
@@ -53,25 +53,27 @@ impl Smallest {
 
 /// A segment tree of counts with range updates.
 #[derive(Clone, Debug)]
-pub(super) struct Counts {
+pub(super) struct CountTree {
     /// For each node, the amount added to its entire range, and the range's minimum including that.
     nodes: Vec<(i64, i64)>,
 }
 
-impl Counts {
+impl CountTree {
     /// Creates a tree in which every count is zero.
-    pub(super) fn new(positions: usize) -> Counts {
-        Counts { nodes: vec![(0, 0); 2 * positions.next_power_of_two()] }
+    pub(super) fn new(positions: usize) -> CountTree {
+        CountTree { nodes: vec![(0, 0); 2 * positions.next_power_of_two()] }
     }
 
     /// Adds `number` to every count in the inclusive range.
     pub(super) fn add(&mut self, first: usize, last: usize, number: i64) {
         if first <= last {
-            self.add_below(1, 0, self.nodes.len() / 2, (first, last + 1), number);
+            self.add_in_subtree(1, 0, self.nodes.len() / 2, (first, last + 1), number);
         }
     }
 
-    fn add_below(&mut self, node: usize, from: usize, to: usize, (first, end): (usize, usize), number: i64) {
+    /// Adds `number` to the counts in `first..end`, in the subtree of `node`, which spans
+    /// `from..to`.
+    fn add_in_subtree(&mut self, node: usize, from: usize, to: usize, (first, end): (usize, usize), number: i64) {
         if end <= from || to <= first {
             return;
         }
@@ -81,32 +83,34 @@ impl Counts {
             return;
         }
         let middle = from.midpoint(to);
-        self.add_below(2 * node, from, middle, (first, end), number);
-        self.add_below(2 * node + 1, middle, to, (first, end), number);
+        self.add_in_subtree(2 * node, from, middle, (first, end), number);
+        self.add_in_subtree(2 * node + 1, middle, to, (first, end), number);
         self.nodes[node].1 = self.nodes[node].0 + self.nodes[2 * node].1.min(self.nodes[2 * node + 1].1);
     }
 
     /// Returns a position in the inclusive range whose count is zero. No count may be negative.
-    pub(super) fn zero(&self, first: usize, last: usize) -> Option<usize> {
-        if first > last { None } else { self.zero_below(1, 0, self.nodes.len() / 2, (first, last + 1), 0) }
+    pub(super) fn find_zero(&self, first: usize, last: usize) -> Option<usize> {
+        if first > last { None } else { self.find_zero_in_subtree(1, 0, self.nodes.len() / 2, (first, last + 1), 0) }
     }
 
-    fn zero_below(
+    /// Finds a zero count in `first..end`, in the subtree of `node`, which spans `from..to`.
+    /// `ancestor_sum` is the total amount that was added to the node's ancestors.
+    fn find_zero_in_subtree(
         &self,
         node: usize,
         from: usize,
         to: usize,
         (first, end): (usize, usize),
-        above: i64,
+        ancestor_sum: i64,
     ) -> Option<usize> {
-        if end <= from || to <= first || self.nodes[node].1 + above > 0 {
+        if end <= from || to <= first || self.nodes[node].1 + ancestor_sum > 0 {
             return None;
         }
         if to - from == 1 {
             return Some(from);
         }
-        let (middle, above) = (from.midpoint(to), above + self.nodes[node].0);
-        let left = self.zero_below(2 * node, from, middle, (first, end), above);
-        left.or_else(|| self.zero_below(2 * node + 1, middle, to, (first, end), above))
+        let (middle, ancestor_sum) = (from.midpoint(to), ancestor_sum + self.nodes[node].0);
+        let left = self.find_zero_in_subtree(2 * node, from, middle, (first, end), ancestor_sum);
+        left.or_else(|| self.find_zero_in_subtree(2 * node + 1, middle, to, (first, end), ancestor_sum))
     }
 }

@@ -1,19 +1,20 @@
 //! Checks that a history is linearizable as a stack.
 //!
-//! Unique elements are decided exactly and in near-linear time by
-//! [`crate::datatypes::queues::nesting`]. A pop that finds the stack empty needs a moment at which
-//! no element is definitely inside. Indeterminate pops are assigned to elements that must have been
-//! removed by some time. The remaining cases (equal elements, peeks, other indeterminate pops) use
-//! the linearizability search within its budget, and the verdict says so. The verdict is unknown if
-//! no pop or peek completed.
+//! Histories with unique elements are decided exactly and in near-linear time by
+//! [`crate::datatypes::queues::nesting`]. An element is *definitely inside* the stack from the end
+//! of its push to the start of its pop. A pop that finds the stack empty needs a moment at which no
+//! element is definitely inside. Indeterminate pops (those with an unknown outcome) are assigned to
+//! elements that must have been removed by some time. The remaining cases (equal elements, peeks,
+//! other indeterminate pops) use the linearizability search within its budget, and the verdict says
+//! so. The verdict is unknown if no pop or peek completed.
 
 use std::collections::BTreeMap;
 
 use super::interval_cover::Cover;
 use super::lifetimes::{
-    ElementOperation, Elements, Lifetime, begin, elements, end, explain_not_empty, fewest, means_empty,
+    ElementOperation, Elements, Lifetime, begin, elements, end, explain_not_empty, find_minimal_subset, means_empty,
 };
-use super::nesting::{Nested, is_nested};
+use super::nesting::{PushPopTimes, is_nested};
 use crate::checker::case::Case;
 use crate::checker::workload::Workload;
 use crate::checker::{Checker, Domain, TimeOrder, per_key};
@@ -40,7 +41,7 @@ pub(crate) const CHECKER: Checker = Checker {
 };
 
 /// The evidence entry that marks a key that only the search can decide.
-pub(super) const FOR_SEARCH: &str = "left_to_the_search";
+pub(super) const NEEDS_SEARCH: &str = "left_to_the_search";
 
 fn check(case: &Case, options: &CheckOptions) -> Verdict {
     if case.recording.as_ref().is_some_and(|recording| recording.no_real_time) {
@@ -48,14 +49,14 @@ fn check(case: &Case, options: &CheckOptions) -> Verdict {
             .unknown(Reason::NoRealTime, "The history has no real-time order, which this model requires.");
     }
     let verdict = per_key::check_each_key(CHECKER.name, case, |operations, verdict| {
-        check_one(operations, verdict, &options.budget)
+        check_key(operations, verdict, &options.budget)
     });
-    searched(verdict, || check_as_recorded(CHECKER.name, &Stack::of(case), case, options))
+    search_if_needed(verdict, || check_as_recorded(CHECKER.name, &Stack::of(case), case, options))
 }
 
-/// Runs the search if the verdict is marked with [`FOR_SEARCH`].
-pub(super) fn searched(verdict: Verdict, search: impl FnOnce() -> Verdict) -> Verdict {
-    if verdict.judgement != Judgement::Unknown || !verdict.evidence.contains_key(FOR_SEARCH) {
+/// Runs the search if the verdict is marked with [`NEEDS_SEARCH`].
+pub(super) fn search_if_needed(verdict: Verdict, search: impl FnOnce() -> Verdict) -> Verdict {
+    if verdict.judgement != Judgement::Unknown || !verdict.evidence.contains_key(NEEDS_SEARCH) {
         return verdict;
     }
     // Keep only the reason for the search. The later sentences describe the unknown verdict.
@@ -85,7 +86,8 @@ fn classify(f: &str) -> Option<ElementOperation> {
     }
 }
 
-fn check_one(operations: &[RecordedOperation<'_>], mut verdict: Verdict, budget: &Budget) -> Verdict {
+/// Checks one stack by interval analysis, or marks the verdict as needing the search.
+fn check_key(operations: &[RecordedOperation<'_>], mut verdict: Verdict, budget: &Budget) -> Verdict {
     let mut elements = match elements(operations, classify, |value| value, |value| value, true) {
         Ok(elements) => elements,
         Err(impossible) => return impossible.explain(verdict),
@@ -93,14 +95,14 @@ fn check_one(operations: &[RecordedOperation<'_>], mut verdict: Verdict, budget:
     verdict.count("pushes", elements.lifetimes.len() as u64);
     verdict.count("pops", elements.removed);
     verdict.count("found_empty", elements.found_empty.len() as u64);
-    verdict.count("indeterminate_pops", elements.open.len() as u64);
+    verdict.count("indeterminate_pops", elements.indeterminate_removals.len() as u64);
     if elements.removed + elements.peeks + elements.found_empty.len() as u64 == 0 {
         verdict.count(per_key::IDLE_KEYS, 1);
         return verdict.unknown(Reason::TooLittle, "No pop or peek completed, so there is nothing to check.");
     }
-    let was_enough = elements.open.is_empty() || {
+    let had_enough_pops = elements.indeterminate_removals.is_empty() || {
         let overdue = overdue(&elements);
-        elements.take(overdue)
+        elements.assign_indeterminate_removals(overdue)
     };
     let violation = violation(&elements);
     let is_certain = elements.repeated.is_none();
@@ -110,9 +112,9 @@ fn check_one(operations: &[RecordedOperation<'_>], mut verdict: Verdict, budget:
             return verdict
                 .because(Judgement::Holds, format!("Checked {pops}: the history is linearizable as a stack."));
         }
-        Some(violation) if is_certain && was_enough && !elements.open.is_empty() => {
+        Some(violation) if is_certain && had_enough_pops && !elements.indeterminate_removals.is_empty() => {
             let mut lenient = elements.clone();
-            lenient.take_all();
+            lenient.assume_all_removed();
             if self::violation(&lenient).is_some() {
                 return explain(&elements, violation, verdict, budget);
             }
@@ -120,7 +122,7 @@ fn check_one(operations: &[RecordedOperation<'_>], mut verdict: Verdict, budget:
         Some(violation) if is_certain => return explain(&elements, violation, verdict, budget),
         _ => {}
     }
-    verdict.count(FOR_SEARCH, 1);
+    verdict.count(NEEDS_SEARCH, 1);
     let why = match elements.repeated {
         Some(element) => format!("{element} was pushed more than once"),
         None if elements.peeks > 0 => "the history contains peeks".to_owned(),
@@ -134,27 +136,29 @@ fn check_one(operations: &[RecordedOperation<'_>], mut verdict: Verdict, budget:
 fn overdue(elements: &Elements<'_, '_>) -> Vec<(u64, usize)> {
     let lifetimes = &elements.lifetimes;
     let popped: Vec<&Lifetime<'_, '_>> = lifetimes.iter().filter(|lifetime| lifetime.removed.is_some()).collect();
-    let left = lifetimes.iter().enumerate().filter(|(_, lifetime)| lifetime.removed.is_none());
-    let out_by = |lifetime: &Lifetime<'_, '_>| {
+    let remaining = lifetimes.iter().enumerate().filter(|(_, lifetime)| lifetime.removed.is_none());
+    let deadline = |lifetime: &Lifetime<'_, '_>| {
         let (began, ended) = (begin(lifetime.inserted), end(lifetime.inserted));
-        let under = popped.iter().filter(|other| end(other.inserted) < began && ended < other.removal.0);
+        let popped_below = popped.iter().filter(|other| end(other.inserted) < began && ended < other.removal.0);
         let empty = elements.found_empty.iter().filter(|pop| ended < begin(pop)).map(|pop| end(pop));
-        under.map(|other| other.removal.1).chain(empty).min()
+        popped_below.map(|other| other.removal.1).chain(empty).min()
     };
-    left.filter_map(|(at, lifetime)| Some((out_by(lifetime)?, at))).collect()
+    remaining.filter_map(|(at, lifetime)| Some((deadline(lifetime)?, at))).collect()
 }
 
 /// The reason why no valid order exists.
 enum Violation {
     /// The operation at this index of `found_empty` cannot have found the stack empty.
     NotEmpty(usize),
+    /// The lifetimes of the elements cannot be nested in last-in, first-out order.
     NotNested,
 }
 
-fn nested(lifetime: &Lifetime<'_, '_>) -> Option<Nested> {
-    Some(Nested { first: begin(lifetime.inserted), inside: lifetime.inside()?, last: lifetime.removal.1 })
+fn push_pop_times(lifetime: &Lifetime<'_, '_>) -> Option<PushPopTimes> {
+    Some(PushPopTimes { first: begin(lifetime.inserted), inside: lifetime.inside()?, last: lifetime.removal.1 })
 }
 
+/// Checks the operations that found the stack empty, and then the nesting of the lifetimes.
 fn violation(elements: &Elements<'_, '_>) -> Option<Violation> {
     if !elements.found_empty.is_empty() {
         let mut cover = Cover::default();
@@ -164,10 +168,11 @@ fn violation(elements: &Elements<'_, '_>) -> Option<Violation> {
             return Some(Violation::NotEmpty(at));
         }
     }
-    let all: Vec<Nested> = elements.lifetimes.iter().filter_map(nested).collect();
+    let all: Vec<PushPopTimes> = elements.lifetimes.iter().filter_map(push_pop_times).collect();
     (!is_nested(&all)).then_some(Violation::NotNested)
 }
 
+/// Marks the verdict as violated and explains it with a minimal set of elements.
 fn explain(elements: &Elements<'_, '_>, violation: Violation, mut verdict: Verdict, budget: &Budget) -> Verdict {
     verdict.violations = 1;
     let lifetimes = &elements.lifetimes;
@@ -179,9 +184,10 @@ fn explain(elements: &Elements<'_, '_>, violation: Violation, mut verdict: Verdi
     verdict.found("not-on-top", 1);
     let mut all: Vec<usize> = (0..lifetimes.len()).filter(|at| lifetimes[*at].inside().is_some()).collect();
     all.sort_by_cached_key(|at| (lifetimes[*at].removal.0, *at));
-    let fail =
-        |chosen: &[usize]| !is_nested(&chosen.iter().filter_map(|at| nested(&lifetimes[*at])).collect::<Vec<_>>());
-    let Some(mut needed) = fewest(all, budget, fail) else {
+    let fail = |chosen: &[usize]| {
+        !is_nested(&chosen.iter().filter_map(|at| push_pop_times(&lifetimes[*at])).collect::<Vec<_>>())
+    };
+    let Some(mut needed) = find_minimal_subset(all, budget, fail) else {
         return verdict.because(
             Judgement::Violated,
             "In every order that respects real time, some pop returns an element that is not on top of the \

@@ -42,7 +42,7 @@ fn check(case: &Case, _options: &CheckOptions) -> Verdict {
     // If the history never shows an empty queue, the user who chose this model vouches that it was
     // drained.
     let shows_draining = case.recording.as_ref().is_some_and(is_drained);
-    per_key::check_each_key(CHECKER.name, case, |operations, verdict| check_one(operations, verdict, shows_draining))
+    per_key::check_each_key(CHECKER.name, case, |operations, verdict| check_key(operations, verdict, shows_draining))
 }
 
 /// Whether the history drains a queue, or finds one empty after its last acknowledged enqueue.
@@ -77,20 +77,24 @@ fn last_found_empty(operations: &[RecordedOperation<'_>]) -> Option<u32> {
     operations.iter().filter(found_empty).map(|operation| operation.began).max()
 }
 
+/// The numbers of enqueues and dequeues of one value.
 #[derive(Default)]
 struct Element<'o, 'r> {
     attempts: u64,
     acknowledged: u64,
     /// Acknowledged enqueues that completed early enough for the element to be dequeued.
-    due: u64,
+    must_be_dequeued: u64,
     dequeued: u64,
+    /// The operation that an explanation cites: an acknowledged enqueue, or an unexpected dequeue.
     first: Option<&'o RecordedOperation<'r>>,
 }
 
-fn check_one(operations: &[RecordedOperation<'_>], mut verdict: Verdict, shows_draining: bool) -> Verdict {
+/// Counts the lost, unexpected, recovered and duplicated elements of one queue. `shows_draining` is
+/// true if the history shows when a queue was empty.
+fn check_key(operations: &[RecordedOperation<'_>], mut verdict: Verdict, shows_draining: bool) -> Verdict {
     let emptied = last_found_empty(operations);
     let mut elements: BTreeMap<&Datum, Element<'_, '_>> = BTreeMap::new();
-    let (mut open_dequeues, mut open_drain) = (0_u64, false);
+    let (mut indeterminate_dequeues, mut has_indeterminate_drain) = (0_u64, false);
     for operation in operations {
         match (operation.f(), operation.outcome) {
             ("enqueue", outcome) => {
@@ -98,12 +102,12 @@ fn check_one(operations: &[RecordedOperation<'_>], mut verdict: Verdict, shows_d
                 element.attempts += 1;
                 if outcome == Outcome::Ok {
                     element.acknowledged += 1;
-                    element.due += u64::from(!shows_draining || operation.ended < emptied);
+                    element.must_be_dequeued += u64::from(!shows_draining || operation.ended < emptied);
                     element.first.get_or_insert(operation);
                 }
             }
-            ("dequeue", Outcome::Info) => open_dequeues += 1,
-            ("drain", Outcome::Info) => open_drain = true,
+            ("dequeue", Outcome::Info) => indeterminate_dequeues += 1,
+            ("drain", Outcome::Info) => has_indeterminate_drain = true,
             _ => {}
         }
         for value in dequeued(operation) {
@@ -115,8 +119,8 @@ fn check_one(operations: &[RecordedOperation<'_>], mut verdict: Verdict, shows_d
         }
     }
     let sum = |count: fn(&Element<'_, '_>) -> u64| elements.values().map(count).sum::<u64>();
-    let (attempts, acknowledged, taken) = (sum(|e| e.attempts), sum(|e| e.acknowledged), sum(|e| e.dequeued));
-    let lost = sum(|e| e.due.saturating_sub(e.dequeued));
+    let (attempts, acknowledged, dequeue_count) = (sum(|e| e.attempts), sum(|e| e.acknowledged), sum(|e| e.dequeued));
+    let lost = sum(|e| e.must_be_dequeued.saturating_sub(e.dequeued));
     let remaining = sum(|e| e.acknowledged.saturating_sub(e.dequeued)) - lost;
     let unexpected = sum(|e| if e.attempts == 0 { e.dequeued } else { 0 });
     let duplicated = sum(|e| if e.attempts == 0 { 0 } else { e.dequeued.saturating_sub(e.attempts) });
@@ -124,17 +128,17 @@ fn check_one(operations: &[RecordedOperation<'_>], mut verdict: Verdict, shows_d
     for (name, count) in [
         ("enqueues", attempts),
         ("acknowledged", acknowledged),
-        ("dequeues", taken),
+        ("dequeues", dequeue_count),
         ("lost", lost),
         ("unexpected", unexpected),
         ("duplicated", duplicated),
         ("recovered", recovered),
-        ("indeterminate_dequeues", open_dequeues),
+        ("indeterminate_dequeues", indeterminate_dequeues),
     ] {
         verdict.count(name, count);
     }
-    let lost_elements = || elements.iter().filter(|(_, element)| element.due > element.dequeued);
-    let is_definitely_lost = lost > 0 && !open_drain && lost > open_dequeues;
+    let lost_elements = || elements.iter().filter(|(_, element)| element.must_be_dequeued > element.dequeued);
+    let is_definitely_lost = lost > 0 && !has_indeterminate_drain && lost > indeterminate_dequeues;
     if is_definitely_lost && let Some((element, Element { first: Some(enqueue), .. })) = lost_elements().next() {
         verdict.found("lost", lost);
         verdict.violations += lost;
@@ -162,10 +166,13 @@ fn check_one(operations: &[RecordedOperation<'_>], mut verdict: Verdict, shows_d
     }
     if lost > 0 {
         let lost = format!("Clients never dequeued {}", counted(lost, "acknowledged element"));
-        let reason = if open_drain {
+        let reason = if has_indeterminate_drain {
             format!("{lost}, but an indeterminate drain may account for the loss.")
         } else {
-            format!("{lost}, but {} may account for the loss.", counted(open_dequeues, "indeterminate dequeue"))
+            format!(
+                "{lost}, but {} may account for the loss.",
+                counted(indeterminate_dequeues, "indeterminate dequeue")
+            )
         };
         return verdict.unknown(Reason::Ambiguous, reason);
     }
@@ -174,7 +181,7 @@ fn check_one(operations: &[RecordedOperation<'_>], mut verdict: Verdict, shows_d
         let reason = format!("{remaining} may still be in the queue, which was not drained after the last enqueue.");
         return verdict.unknown(Reason::NotObserved, reason);
     }
-    if acknowledged == 0 || taken == 0 {
+    if acknowledged == 0 || dequeue_count == 0 {
         return verdict
             .unknown(Reason::NothingToJudge, "The history has no acknowledged enqueue or no successful dequeue.");
     }

@@ -45,21 +45,22 @@ pub(crate) const CHECKER: Checker = Checker {
 const SUMS_MAX: usize = 10_000;
 
 fn check(case: &Case, _options: &CheckOptions) -> Verdict {
-    per_key::check_each_key(CHECKER.name, case, check_one)
+    per_key::check_each_key(CHECKER.name, case, check_key)
 }
 
 /// The last read of each node, by its name.
-type Last<'o, 'r> = BTreeMap<String, &'o RecordedOperation<'r>>;
+type FinalReads<'o, 'r> = BTreeMap<String, &'o RecordedOperation<'r>>;
 
-fn check_one(operations: &[RecordedOperation<'_>], mut verdict: Verdict) -> Verdict {
+/// Finds the final read of each node for one key, and checks them as a set or as a counter.
+fn check_key(operations: &[RecordedOperation<'_>], mut verdict: Verdict) -> Verdict {
     let is_add = |operation: &&RecordedOperation<'_>| matches!(operation.f(), "add" | "broadcast");
     let adds: Vec<&RecordedOperation<'_>> = operations.iter().filter(is_add).collect();
     let acknowledged: Vec<_> = adds.iter().copied().filter(|add| add.is_ok()).collect();
-    let quiet_from = acknowledged.iter().filter_map(|add| add.ended).max().unwrap_or(0);
+    let last_add_end = acknowledged.iter().filter_map(|add| add.ended).max().unwrap_or(0);
     let reads = || operations.iter().filter(|operation| is_read(operation.f()) && operation.is_ok());
-    let mut last: Last<'_, '_> = BTreeMap::new();
+    let mut last: FinalReads<'_, '_> = BTreeMap::new();
     // The operations are in invocation order.
-    for read in reads().filter(|read| read.began > quiet_from) {
+    for read in reads().filter(|read| read.began > last_add_end) {
         let node = read.invocation.node.as_ref().map_or_else(|| read.process().to_string(), ToString::to_string);
         last.insert(node, read);
     }
@@ -89,7 +90,7 @@ fn check_one(operations: &[RecordedOperation<'_>], mut verdict: Verdict) -> Verd
             verdict.unknown(Reason::Malformed, reason)
         }
     };
-    let final_reads = operations.iter().filter(|operation| is_read(operation.f()) && operation.began > quiet_from);
+    let final_reads = operations.iter().filter(|operation| is_read(operation.f()) && operation.began > last_add_end);
     let mut nodes = final_reads.filter_map(|read| read.invocation.node.as_ref().map(ToString::to_string));
     match nodes.find(|node| !last.contains_key(node)) {
         Some(silent) if verdict.judgement == Judgement::Holds => verdict.unknown(
@@ -100,14 +101,15 @@ fn check_one(operations: &[RecordedOperation<'_>], mut verdict: Verdict) -> Verd
     }
 }
 
+/// Checks the final reads of a set for lost, missing, duplicated and unexpected elements.
 fn check_set<'o, 'r: 'o>(
     adds: &[&'o RecordedOperation<'r>],
     reads: impl Iterator<Item = &'o RecordedOperation<'r>>,
-    last: &Last<'o, 'r>,
+    last: &FinalReads<'o, 'r>,
     mut verdict: Verdict,
 ) -> Verdict {
     let by_element: BTreeMap<&Datum, &RecordedOperation<'_>> = adds.iter().map(|add| (add.argument(), *add)).collect();
-    let held: Vec<(&str, &RecordedOperation<'_>, BTreeSet<&Datum>)> = last
+    let contents: Vec<(&str, &RecordedOperation<'_>, BTreeSet<&Datum>)> = last
         .iter()
         .map(|(node, read)| (node.as_str(), *read, read.value().items().unwrap_or_default().iter().collect()))
         .collect();
@@ -118,21 +120,25 @@ fn check_set<'o, 'r: 'o>(
         .flat_map(|read| read.value().items().unwrap_or_default())
         .filter(|element| by_element.contains_key(element));
     let acknowledged = adds.iter().filter(|add| add.is_ok()).map(|add| add.argument());
-    let known: BTreeSet<&Datum> = acknowledged.chain(seen).collect();
+    let required: BTreeSet<&Datum> = acknowledged.chain(seen).collect();
 
-    let lacks = |element: &Datum| held.iter().filter(move |(_, _, held)| !held.contains(element)).count();
-    let (lost, missing): (Vec<&Datum>, Vec<&Datum>) =
-        known.iter().copied().filter(|element| lacks(element) > 0).partition(|element| lacks(element) == held.len());
-    let unexpected: BTreeSet<&Datum> = held
+    let count_nodes_without =
+        |element: &Datum| contents.iter().filter(move |(_, _, contents)| !contents.contains(element)).count();
+    let (lost, missing): (Vec<&Datum>, Vec<&Datum>) = required
         .iter()
-        .flat_map(|(_, _, held)| held.iter().copied())
+        .copied()
+        .filter(|element| count_nodes_without(element) > 0)
+        .partition(|element| count_nodes_without(element) == contents.len());
+    let unexpected: BTreeSet<&Datum> = contents
+        .iter()
+        .flat_map(|(_, _, contents)| contents.iter().copied())
         .filter(|element| !by_element.contains_key(element))
         .collect();
-    let again = |read: &RecordedOperation<'r>| {
+    let repeated_elements = |read: &RecordedOperation<'r>| {
         let mut seen = BTreeSet::new();
         read.value().items().unwrap_or_default().iter().filter(move |element| !seen.insert(*element))
     };
-    let twice: BTreeSet<&Datum> = last.values().flat_map(|read| again(read)).collect();
+    let duplicated: BTreeSet<&Datum> = last.values().flat_map(|read| repeated_elements(read)).collect();
 
     let explain_add = |verdict: &mut Verdict, element: &Datum| {
         let add = by_element[element];
@@ -152,11 +158,11 @@ fn check_set<'o, 'r: 'o>(
             per_key::abbreviated_list(lost.iter().copied())
         ));
     }
-    if !twice.is_empty() {
-        verdict.found("duplicated", twice.len() as u64);
+    if !duplicated.is_empty() {
+        verdict.found("duplicated", duplicated.len() as u64);
         verdict.explanation.push(format!(
             "Elements that appear more than once in a node's final read: {}.",
-            per_key::abbreviated_list(twice)
+            per_key::abbreviated_list(duplicated)
         ));
     }
     if !unexpected.is_empty() {
@@ -170,7 +176,8 @@ fn check_set<'o, 'r: 'o>(
     if let Some(element) = missing.first() {
         verdict.found("missing", missing.len() as u64);
         explain_add(&mut verdict, element);
-        let (with, without): (Vec<_>, Vec<_>) = held.iter().partition(|(_, _, held)| held.contains(element));
+        let (with, without): (Vec<_>, Vec<_>) =
+            contents.iter().partition(|(_, _, contents)| contents.contains(element));
         for (_, read, _) in [with.first(), without.first()].into_iter().flatten() {
             verdict.involve(read.index());
         }
@@ -181,8 +188,8 @@ fn check_set<'o, 'r: 'o>(
         verdict
             .explanation
             .push(format!("In the final reads, that element is present at {with} but missing at {without}."));
-        for (node, _, held) in &held {
-            let lacking: Vec<&Datum> = missing.iter().copied().filter(|element| !held.contains(element)).collect();
+        for (node, _, contents) in &contents {
+            let lacking: Vec<&Datum> = missing.iter().copied().filter(|element| !contents.contains(element)).collect();
             if !lacking.is_empty() {
                 verdict.explanation.push(format!("{node} is missing {}.", per_key::abbreviated_list(lacking)));
             }
@@ -194,14 +201,16 @@ fn check_set<'o, 'r: 'o>(
         return verdict;
     }
     verdict.liveness = false;
-    let (elements, nodes) = (counted(known.len() as u64, "element"), counted(held.len() as u64, "node"));
+    let (elements, nodes) = (counted(required.len() as u64, "element"), counted(contents.len() as u64, "node"));
     verdict.because(
         Judgement::Holds,
         format!("The final reads at {nodes} contain every expected element exactly once ({elements})."),
     )
 }
 
-fn check_counter(adds: &[&RecordedOperation<'_>], last: &Last<'_, '_>, mut verdict: Verdict) -> Verdict {
+/// Checks that each final read of a counter is the sum of all acknowledged adds and of some subset
+/// of the indeterminate adds.
+fn check_counter(adds: &[&RecordedOperation<'_>], last: &FinalReads<'_, '_>, mut verdict: Verdict) -> Verdict {
     let amount = |add: &RecordedOperation<'_>| add.argument().as_int().map(i128::from);
     if let Some(add) = adds.iter().find(|add| amount(add).is_none()) {
         let reason = format!(
@@ -211,21 +220,22 @@ fn check_counter(adds: &[&RecordedOperation<'_>], last: &Last<'_, '_>, mut verdi
         );
         return verdict.unknown(Reason::Malformed, reason);
     }
-    let of = |outcome| adds.iter().filter(move |add| add.outcome == outcome).filter_map(|add| amount(add));
-    let acknowledged_sum: i128 = of(Outcome::Ok).sum();
-    let (mut least, mut greatest, mut sums) = (acknowledged_sum, acknowledged_sum, BTreeSet::from([acknowledged_sum]));
-    for amount in of(Outcome::Info) {
-        (least, greatest) = (least + amount.min(0), greatest + amount.max(0));
+    let amounts_with_outcome =
+        |outcome| adds.iter().filter(move |add| add.outcome == outcome).filter_map(|add| amount(add));
+    let acknowledged_sum: i128 = amounts_with_outcome(Outcome::Ok).sum();
+    let (mut min_sum, mut max_sum, mut sums) = (acknowledged_sum, acknowledged_sum, BTreeSet::from([acknowledged_sum]));
+    for amount in amounts_with_outcome(Outcome::Info) {
+        (min_sum, max_sum) = (min_sum + amount.min(0), max_sum + amount.max(0));
         if sums.len() <= SUMS_MAX {
             sums.extend(sums.iter().map(|sum| sum + amount).collect::<Vec<_>>());
         }
     }
     let is_possible =
-        |sum: i128| if sums.len() > SUMS_MAX { (least..=greatest).contains(&sum) } else { sums.contains(&sum) };
+        |sum: i128| if sums.len() > SUMS_MAX { (min_sum..=max_sum).contains(&sum) } else { sums.contains(&sum) };
     let read = |read: &RecordedOperation<'_>| i128::from(read.value().as_int().unwrap_or_default());
     let impossible_reads: Vec<_> = last.iter().filter(|(_, operation)| !is_possible(read(operation))).collect();
     let expected =
-        if least == greatest { acknowledged_sum.to_string() } else { format!("between {least} and {greatest}") };
+        if min_sum == max_sum { acknowledged_sum.to_string() } else { format!("between {min_sum} and {max_sum}") };
     verdict.violations = impossible_reads.len() as u64;
     let Some((node, first)) = impossible_reads.first() else {
         let (nodes, adds) = (counted(last.len() as u64, "node"), counted(adds.len() as u64, "add"));
@@ -239,10 +249,13 @@ fn check_counter(adds: &[&RecordedOperation<'_>], last: &Last<'_, '_>, mut verdi
     let numbers: BTreeSet<i128> = last.values().map(|operation| read(operation)).collect();
     verdict.liveness = numbers.len() > 1;
     verdict.explanation.push(format!("The expected total of the adds is {expected}."));
-    let why = |alone| if adds.iter().any(|add| amount(add) < Some(0)) { "lost or counted twice" } else { alone };
+    let likely_cause =
+        |alone| if adds.iter().any(|add| amount(add) < Some(0)) { "lost or counted twice" } else { alone };
     let explanation = match read(first) {
-        sum if sum < least => format!("which is {} too low: adds were {}", least - sum, why("lost")),
-        sum if sum > greatest => format!("which is {} too high: adds were {}", sum - greatest, why("counted twice")),
+        sum if sum < min_sum => format!("which is {} too low: adds were {}", min_sum - sum, likely_cause("lost")),
+        sum if sum > max_sum => {
+            format!("which is {} too high: adds were {}", sum - max_sum, likely_cause("counted twice"))
+        }
         _ => "which no combination of the adds can produce".to_owned(),
     };
     let others = match impossible_reads.len() {

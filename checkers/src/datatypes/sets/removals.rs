@@ -55,7 +55,7 @@ pub(crate) fn applies(workload: &Workload<'_>) -> bool {
 }
 
 fn check(case: &Case, _options: &CheckOptions) -> Verdict {
-    per_key::check_each_key(CHECKER.name, case, check_one)
+    per_key::check_each_key(CHECKER.name, case, check_key)
 }
 
 /// The operations on one element.
@@ -65,7 +65,7 @@ struct Element<'o, 'r> {
     /// The earliest removal that may have taken effect.
     removal: Option<&'o RecordedOperation<'r>>,
     /// The removal that was acknowledged first.
-    removed: Option<&'o RecordedOperation<'r>>,
+    acknowledged_removal: Option<&'o RecordedOperation<'r>>,
 }
 
 /// A kind of violation for one element in one read.
@@ -76,7 +76,8 @@ enum Violation {
     Unexpected,
 }
 
-fn check_one(operations: &[RecordedOperation<'_>], mut verdict: Verdict) -> Verdict {
+/// Checks every read of one set against the adds and removals of each element.
+fn check_key(operations: &[RecordedOperation<'_>], mut verdict: Verdict) -> Verdict {
     let mut elements: BTreeMap<&Datum, Element<'_, '_>> = BTreeMap::new();
     let mut removals = 0_u64;
     for operation in operations {
@@ -87,8 +88,9 @@ fn check_one(operations: &[RecordedOperation<'_>], mut verdict: Verdict) -> Verd
             for element in operation.argument().items().unwrap_or_default() {
                 let element = elements.entry(element).or_default();
                 element.removal.get_or_insert(operation);
-                if operation.is_ok() && element.removed.is_none_or(|before| operation.ended < before.ended) {
-                    element.removed = Some(operation);
+                if operation.is_ok() && element.acknowledged_removal.is_none_or(|before| operation.ended < before.ended)
+                {
+                    element.acknowledged_removal = Some(operation);
                 }
             }
         }
@@ -100,18 +102,18 @@ fn check_one(operations: &[RecordedOperation<'_>], mut verdict: Verdict) -> Verd
     for (read, items) in &reads {
         let ended = read.ended.unwrap_or(u32::MAX);
         for (&element, state) in &elements {
-            let held = items.contains(element);
-            let gone = state.removed.is_some_and(|removal| removal.ended < Some(read.began));
+            let is_present = items.contains(element);
+            let must_be_absent = state.acknowledged_removal.is_some_and(|removal| removal.ended < Some(read.began));
             let added = state.add.is_some_and(|add| add.is_ok() && add.ended < Some(read.began));
-            let may_be_gone = state.removal.is_some_and(|removal| removal.began < ended);
-            if gone {
-                correctly_absent += u64::from(!held);
-                if held {
+            let may_be_removed = state.removal.is_some_and(|removal| removal.began < ended);
+            if must_be_absent {
+                correctly_absent += u64::from(!is_present);
+                if is_present {
                     violations.push((Violation::Resurrected, element, read));
                 }
-            } else if added && !may_be_gone {
-                correctly_present += u64::from(held);
-                if !held {
+            } else if added && !may_be_removed {
+                correctly_present += u64::from(is_present);
+                if !is_present {
                     violations.push((Violation::Lost, element, read));
                 }
             }
@@ -152,12 +154,13 @@ fn check_one(operations: &[RecordedOperation<'_>], mut verdict: Verdict) -> Verd
         );
     }
     let reads = counted(reads.len() as u64, "read");
-    let sentence = format!(
+    let message = format!(
         "Checked {reads}: removed elements were correctly absent {correctly_absent} times, and other elements correctly present {correctly_present} times."
     );
-    verdict.because(Judgement::Holds, sentence)
+    verdict.because(Judgement::Holds, message)
 }
 
+/// Explains one violation by citing the element's add, its removal and the read.
 fn explain(
     verdict: &mut Verdict,
     violation: Violation,
@@ -177,7 +180,9 @@ fn explain(
             .explanation
             .push(format!("{} added {element}{add_outcome}.", capitalized(&per_key::operation_label(add))));
     }
-    if let Some(removal) = state.and_then(|state| state.removed).filter(|_| violation == Violation::Resurrected) {
+    if let Some(removal) =
+        state.and_then(|state| state.acknowledged_removal).filter(|_| violation == Violation::Resurrected)
+    {
         verdict.involve(removal.index());
         let who = capitalized(&per_key::operation_label(removal));
         verdict.explanation.push(format!("{who} removed the element, and the removal was acknowledged."));

@@ -104,7 +104,7 @@ pub(crate) fn applies(workload: &Workload<'_>) -> bool {
 }
 
 fn check(case: &Case, _options: &CheckOptions) -> Verdict {
-    per_key::check_each_key(CHECKER.name, case, check_one)
+    per_key::check_each_key(CHECKER.name, case, check_key)
 }
 
 /// Whether an operation adds an element. Writes count, because reads return all written values.
@@ -121,7 +121,8 @@ fn certainty(operation: &RecordedOperation<'_>) -> u8 {
     }
 }
 
-fn check_one(operations: &[RecordedOperation<'_>], verdict: Verdict) -> Verdict {
+/// Checks the reads of one set that are marked as final, and its last read.
+fn check_key(operations: &[RecordedOperation<'_>], verdict: Verdict) -> Verdict {
     let reads = || operations.iter().filter(|operation| is_read(operation.f()) && operation.is_ok());
     let Some(last) = reads().max_by_key(|read| read.ended) else {
         return verdict.unknown(Reason::NothingToJudge, "The set was never read.");
@@ -132,6 +133,7 @@ fn check_one(operations: &[RecordedOperation<'_>], verdict: Verdict) -> Verdict 
     violated.unwrap_or_else(|| check_read(operations, last, verdict))
 }
 
+/// Compares one read with the adds, and reports lost, unexpected and revived elements.
 fn check_read(operations: &[RecordedOperation<'_>], read: &RecordedOperation<'_>, mut verdict: Verdict) -> Verdict {
     let reader = format!("The final read, by {},", per_key::operation_label(read));
     let Some(elements) = read.value().items() else {
@@ -154,7 +156,7 @@ fn check_read(operations: &[RecordedOperation<'_>], read: &RecordedOperation<'_>
         .iter()
         .filter(|(element, add)| add.is_ok() && add.ended < Some(read.began) && !found.contains_key(*element))
         .collect();
-    let before = adds.values().filter(|add| add.is_ok() && add.ended < Some(read.began)).count();
+    let required_count = adds.values().filter(|add| add.is_ok() && add.ended < Some(read.began)).count();
     let unexpected: Vec<&Datum> = found.keys().copied().filter(|element| !adds.contains_key(element)).collect();
     let present = |outcome: Outcome| {
         adds.iter().filter(|(element, add)| add.outcome == outcome && found.contains_key(*element)).count() as u64
@@ -201,7 +203,7 @@ fn check_read(operations: &[RecordedOperation<'_>], read: &RecordedOperation<'_>
     if verdict.violations > 0 {
         return verdict.because(Judgement::Violated, format!("{reader} {}.", problems.join(" and ")));
     }
-    if before == 0 {
+    if required_count == 0 {
         if acknowledged == 0 {
             verdict.count(per_key::IDLE_KEYS, 1);
         }
@@ -210,7 +212,7 @@ fn check_read(operations: &[RecordedOperation<'_>], read: &RecordedOperation<'_>
     }
     let mut summary = format!(
         "{reader} contains {} acknowledged before it started{}, and no unexpected element.",
-        if before == 1 { "the 1 element".to_owned() } else { format!("all {before} elements") },
+        if required_count == 1 { "the 1 element".to_owned() } else { format!("all {required_count} elements") },
         if recovered > 0 { format!(", {recovered} from indeterminate adds") } else { String::new() }
     );
     if duplicated > 0 {

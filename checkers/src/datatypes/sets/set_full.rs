@@ -47,31 +47,35 @@ pub(crate) const CHECKER: Checker = Checker {
 fn check(case: &Case, options: &CheckOptions) -> Verdict {
     let format = case.recording.as_ref().and_then(|recording| recording.format);
     let is_jepsen_format = matches!(format, Some(Format::Edn | Format::Log));
-    let expects = Expects {
+    let requirements = Requirements {
         linearizable: options.data.set_linearizable,
         only_added: options.data.set_full_unexpected.unwrap_or(!is_jepsen_format),
     };
-    per_key::check_each_key(CHECKER.name, case, |operations, verdict| check_one(operations, verdict, expects))
+    per_key::check_each_key(CHECKER.name, case, |operations, verdict| check_key(operations, verdict, requirements))
 }
 
 /// The optional requirements of the check.
 #[derive(Clone, Copy)]
-struct Expects {
+struct Requirements {
+    /// Whether a stale element is a violation.
     linearizable: bool,
     /// Whether reading an element that was never added is a violation.
     only_added: bool,
 }
 
+/// The adds and reads of one element.
 #[derive(Default)]
 struct Element<'o, 'r> {
     add: Option<&'o RecordedOperation<'r>>,
     /// The position and time at which the element became known.
     known: Option<(u32, Option<u64>)>,
+    /// The last read that contained the element.
     last_present: Option<&'o RecordedOperation<'r>>,
+    /// The last read that lacked the element.
     last_absent: Option<&'o RecordedOperation<'r>>,
     /// The number of the last read that contained the element. `times` counts its occurrences
     /// there.
-    seen: usize,
+    last_read_number: usize,
     times: u64,
     /// The number of writes, each of which may have appended another copy to a list.
     writes: u64,
@@ -80,7 +84,8 @@ struct Element<'o, 'r> {
 }
 
 impl<'o, 'r> Element<'o, 'r> {
-    fn known_at(&mut self, position: Option<u32>, time: Option<u64>) {
+    /// Records that the element was known at this point, unless it was known earlier.
+    fn record_known(&mut self, position: Option<u32>, time: Option<u64>) {
         if let Some(position) = position
             && self.known.is_none_or(|(known, _)| position < known)
         {
@@ -88,14 +93,17 @@ impl<'o, 'r> Element<'o, 'r> {
         }
     }
 
+    /// Returns the milliseconds from when the element became known to the start of the read
+    /// `until`.
     fn latency(&self, until: Option<&RecordedOperation<'_>>) -> Option<f64> {
         let (_, known) = self.known?;
         until.map_or(Some(0.0), |until| per_key::ms_between(known, until.invoked_at()))
     }
 }
 
-fn check_one(operations: &[RecordedOperation<'_>], mut verdict: Verdict, expects: Expects) -> Verdict {
-    let Expects { linearizable, only_added } = expects;
+/// Follows each element of one set through all reads and classifies it.
+fn check_key(operations: &[RecordedOperation<'_>], mut verdict: Verdict, requirements: Requirements) -> Verdict {
+    let Requirements { linearizable, only_added } = requirements;
     let mut elements: BTreeMap<&Datum, usize> = BTreeMap::new();
     let mut states: Vec<Element<'_, '_>> = Vec::new();
     let mut values: Vec<&Datum> = Vec::new();
@@ -109,7 +117,7 @@ fn check_one(operations: &[RecordedOperation<'_>], mut verdict: Verdict, expects
         states[at].may_exist |= add.outcome != Outcome::Fail;
         states[at].writes += u64::from(!matches!(add.f(), "add" | "broadcast"));
         if add.is_ok() {
-            states[at].known_at(add.ended, add.ended_at());
+            states[at].record_known(add.ended, add.ended_at());
         }
     }
     let reads: Vec<(&RecordedOperation<'_>, &[Datum])> = operations
@@ -128,7 +136,7 @@ fn check_one(operations: &[RecordedOperation<'_>], mut verdict: Verdict, expects
                 continue;
             };
             let state = &mut states[at];
-            if std::mem::replace(&mut state.seen, number) == number {
+            if std::mem::replace(&mut state.last_read_number, number) == number {
                 state.times += 1;
                 let maximum = duplicated.get(item).map_or(1, |(_, times)| *times);
                 if state.times > maximum.max(state.writes) {
@@ -138,14 +146,14 @@ fn check_one(operations: &[RecordedOperation<'_>], mut verdict: Verdict, expects
             }
             state.times = 1;
             state.last_present = Some(read);
-            state.known_at(read.ended, read.ended_at());
+            state.record_known(read.ended, read.ended_at());
         }
-        for state in states.iter_mut().filter(|state| state.seen != number) {
+        for state in states.iter_mut().filter(|state| state.last_read_number != number) {
             state.last_absent = Some(read);
         }
     }
     let began = |read: Option<&RecordedOperation<'_>>| read.map(|read| read.began);
-    let (mut stable, mut lost, mut stale, mut never) = (0_u64, Vec::new(), Vec::new(), 0_u64);
+    let (mut stable, mut lost, mut stale, mut never_read) = (0_u64, Vec::new(), Vec::new(), 0_u64);
     let (mut stable_latencies, mut lost_latencies) = (Vec::new(), Vec::new());
     for (at, state) in states.iter().enumerate() {
         let (present, absent) = (began(state.last_present), began(state.last_absent));
@@ -159,14 +167,14 @@ fn check_one(operations: &[RecordedOperation<'_>], mut verdict: Verdict, expects
             lost_latencies.extend(state.latency(state.last_present));
             lost.push(at);
         } else {
-            never += 1;
+            never_read += 1;
         }
     }
     verdict.count("elements", states.len() as u64);
     verdict.count("reads", reads.len() as u64);
     verdict.count("stable", stable);
     verdict.count("lost", lost.len() as u64);
-    verdict.count("never_read", never);
+    verdict.count("never_read", never_read);
     verdict.count("stale", stale.len() as u64);
     verdict.count("duplicated", duplicated.len() as u64);
     verdict.count("unexpected", unexpected.len() as u64);
@@ -276,7 +284,7 @@ fn check_one(operations: &[RecordedOperation<'_>], mut verdict: Verdict, expects
     let latencies = match (latency("stable_latency_p50_ms"), latency("stable_latency_max_ms")) {
         // The history has no times.
         (_, 0.0) => String::new(),
-        (half, all) => format!(" (median time until stable {half:.0} ms, maximum {all:.0} ms)"),
+        (median, all) => format!(" (median time until stable {median:.0} ms, maximum {all:.0} ms)"),
     };
     let staleness = match stale.len() {
         0 => String::new(),
@@ -284,6 +292,6 @@ fn check_one(operations: &[RecordedOperation<'_>], mut verdict: Verdict, expects
     };
     let reads = counted(reads.len() as u64, "read");
     let elements = counted(states.len() as u64, "element");
-    let sentence = format!("Checked {reads}: {stable} of {elements} stable at the end, and none lost{staleness}.");
-    verdict.because(Judgement::Holds, sentence)
+    let message = format!("Checked {reads}: {stable} of {elements} stable at the end, and none lost{staleness}.");
+    verdict.because(Judgement::Holds, message)
 }

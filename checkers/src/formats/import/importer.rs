@@ -337,7 +337,7 @@ fn skipped_function_notes(recording: &Recording) -> Vec<String> {
     let note = |name: &str| {
         let mut skipped = operations.iter().filter(|operation| operation.f() == name && is_ignorable(operation));
         let first = Mismatch { operation: *skipped.next()?, problem: Problem::Function };
-        let (place, count) = (capitalized(&first.place()), counted(1 + skipped.count() as u64, "operation"));
+        let (place, count) = (capitalized(&first.location()), counted(1 + skipped.count() as u64, "operation"));
         Some(format!("{place}: `{name}` ({count}) is skipped, because its name says that it does not affect the data."))
     };
     names.into_iter().filter_map(note).collect()

@@ -25,7 +25,7 @@ type Request<'r> = (&'r str, Option<&'r Datum>, &'r Datum);
 struct Group<'r> {
     request: Request<'r>,
     /// The position and invocation line of each operation, oldest first.
-    open: VecDeque<(u32, u32)>,
+    in_flight: VecDeque<(u32, u32)>,
     /// The position in the recording since which at least one of them has been in flight.
     earliest: u32,
     /// Whether some operation completed between two of their invocations.
@@ -37,16 +37,17 @@ struct Group<'r> {
 pub(super) struct Unnamed<'r> {
     groups: Vec<Group<'r>>,
     /// The index in `groups` for each request. `free` lists the unused indices.
-    places: BTreeMap<Request<'r>, usize>,
+    group_indices: BTreeMap<Request<'r>, usize>,
     free: Vec<usize>,
     /// Position of the last completion of any process.
     pub(super) last_ended: u32,
+    /// Whether any invocation without a process has been seen.
     pub(super) any_begun: bool,
 }
 
 /// The operation that a completion belongs to.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Ends {
+pub(super) enum CompletionMatch {
     /// A single operation. If the match is ambiguous, `earliest` is its earliest possible start.
     One { operation: u32, earliest: Option<u32> },
     /// One of several operations, which all stay in flight.
@@ -61,15 +62,16 @@ impl<'r> Unnamed<'r> {
         self.last_ended = position;
     }
 
+    /// Records the invocation of the operation with the index `operation`.
     pub(super) fn begin(&mut self, record: &'r Record, operation: u32, position: u32) {
         self.any_begun = true;
         let request = (record.f.as_ref(), record.key.as_ref(), &record.value);
-        let place = *self.places.entry(request).or_insert_with(|| {
-            let new = Group { request, open: VecDeque::new(), earliest: position, staggered: false };
+        let group_index = *self.group_indices.entry(request).or_insert_with(|| {
+            let new = Group { request, in_flight: VecDeque::new(), earliest: position, staggered: false };
             match self.free.pop() {
-                Some(place) => {
-                    self.groups[place] = new;
-                    place
+                Some(group_index) => {
+                    self.groups[group_index] = new;
+                    group_index
                 }
                 None => {
                     self.groups.push(new);
@@ -77,54 +79,61 @@ impl<'r> Unnamed<'r> {
                 }
             }
         });
-        let group = &mut self.groups[place];
+        let group = &mut self.groups[group_index];
         group.staggered |= self.last_ended > group.earliest;
-        group.open.push_back((operation, record.line));
+        group.in_flight.push_back((operation, record.line));
     }
 
     /// Finds the operation that a record completes.
     ///
     /// # Errors
     /// Returns an error if a successful completion matches several different invocations.
-    pub(super) fn end(&mut self, record: &Record) -> Result<Ends, PairingError> {
-        let place = match self.exact_match(record) {
-            Some(place) => place,
+    pub(super) fn end(&mut self, record: &Record) -> Result<CompletionMatch, PairingError> {
+        let group_index = match self.exact_match(record) {
+            Some(group_index) => group_index,
             None => {
                 let is_candidate = |(f, key, _): &Request<'_>| {
                     *f == record.f.as_ref() && (record.key.is_none() || key.is_none() || *key == record.key.as_ref())
                 };
-                let candidates: Vec<usize> =
-                    self.places.iter().filter(|(request, _)| is_candidate(request)).map(|(_, place)| *place).collect();
-                let fits = |place: &usize| fits(self.groups[*place].request.2, &record.value);
+                let candidates: Vec<usize> = self
+                    .group_indices
+                    .iter()
+                    .filter(|(request, _)| is_candidate(request))
+                    .map(|(_, group_index)| *group_index)
+                    .collect();
+                let fits = |group_index: &usize| fits(self.groups[*group_index].request.2, &record.value);
                 let fitting: Vec<usize> = candidates.iter().copied().filter(fits).collect();
                 match (fitting.as_slice(), candidates.as_slice()) {
                     ([only], _) | ([], [only]) => *only,
-                    (_, []) => return Ok(Ends::Nothing),
-                    _ if record.kind != EventType::Ok => return Ok(Ends::Any),
-                    ([], several) | (several, _) => return Err(self.several(record, several)),
+                    (_, []) => return Ok(CompletionMatch::Nothing),
+                    _ if record.kind != EventType::Ok => return Ok(CompletionMatch::Any),
+                    ([], several) | (several, _) => return Err(self.ambiguity_error(record, several)),
                 }
             }
         };
-        let group = &mut self.groups[place];
-        let (operation, _) = group.open.pop_front().expect("what is kept has an open operation");
+        let group = &mut self.groups[group_index];
+        let (operation, _) = group.in_flight.pop_front().expect("what is kept has an open operation");
         let earliest = group.staggered.then_some(group.earliest);
-        if group.open.is_empty() {
-            self.places.remove(&group.request);
-            self.free.push(place);
+        if group.in_flight.is_empty() {
+            self.group_indices.remove(&group.request);
+            self.free.push(group_index);
         }
-        Ok(Ends::One { operation, earliest })
+        Ok(CompletionMatch::One { operation, earliest })
     }
 
     /// Returns the index of the group whose request exactly matches the completion.
     fn exact_match(&self, record: &Record) -> Option<usize> {
-        let places: &BTreeMap<Request<'_>, usize> = &self.places;
-        let find = |value: &Datum| places.get(&(record.f.as_ref(), record.key.as_ref(), value)).copied();
+        let group_indices: &BTreeMap<Request<'_>, usize> = &self.group_indices;
+        let find = |value: &Datum| group_indices.get(&(record.f.as_ref(), record.key.as_ref(), value)).copied();
         find(&record.value).or_else(|| find(&Datum::Nil)).or_else(|| find(&without_results(&record.value)))
     }
 
-    fn several(&self, record: &Record, several: &[usize]) -> PairingError {
-        let mut lines: Vec<u32> =
-            several.iter().flat_map(|place| self.groups[*place].open.iter().map(|(_, line)| *line)).collect();
+    /// Builds the error for a completion that matches the invocations of several groups.
+    fn ambiguity_error(&self, record: &Record, groups: &[usize]) -> PairingError {
+        let mut lines: Vec<u32> = groups
+            .iter()
+            .flat_map(|group_index| self.groups[*group_index].in_flight.iter().map(|(_, line)| *line))
+            .collect();
         lines.sort_unstable();
         let count = lines.len();
         let lines: Vec<String> = lines.iter().take(4).map(ToString::to_string).collect();

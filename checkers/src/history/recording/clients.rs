@@ -24,8 +24,8 @@ pub(crate) struct Clients(BTreeSet<Text>);
 
 impl Clients {
     pub(crate) fn of(records: &[Record]) -> Clients {
-        let is_other = |record: &Record| matches!(&record.process, Process::Named(name) if !is_nemesis(name));
-        if records.iter().any(is_other) { names(records) } else { Clients::default() }
+        let has_other_name = |record: &Record| matches!(&record.process, Process::Named(name) if !is_nemesis(name));
+        if records.iter().any(has_other_name) { names(records) } else { Clients::default() }
     }
 
     /// Whether the records of the process are operations on the system.
@@ -68,6 +68,7 @@ pub(crate) fn is_nemesis(name: &str) -> bool {
     name.get(..7).is_some_and(|beginning| beginning.eq_ignore_ascii_case("nemesis"))
 }
 
+/// Collects the names of the processes that invoke or complete operations and are not nodes.
 fn names(records: &[Record]) -> Clients {
     let (mut clients, mut nodes) = (BTreeSet::new(), BTreeSet::new());
     for record in records {
@@ -85,13 +86,14 @@ fn names(records: &[Record]) -> Clients {
 /// A map from named and numbered processes to values.
 #[derive(Debug)]
 pub(crate) struct ByProcess<'r, T> {
-    small: Vec<T>,
+    /// The values of processes whose number is below [`DENSE_MAX`], indexed by that number.
+    dense: Vec<T>,
     others: BTreeMap<&'r Process, T>,
 }
 
 impl<T> Default for ByProcess<'_, T> {
     fn default() -> Self {
-        ByProcess { small: Vec::new(), others: BTreeMap::new() }
+        ByProcess { dense: Vec::new(), others: BTreeMap::new() }
     }
 }
 
@@ -102,10 +104,10 @@ impl<'r, T: Default> ByProcess<'r, T> {
             Process::Unnamed => None,
             Process::Client(number) if *number < DENSE_MAX => {
                 let number = *number as usize;
-                if self.small.len() <= number {
-                    self.small.resize_with(number + 1, T::default);
+                if self.dense.len() <= number {
+                    self.dense.resize_with(number + 1, T::default);
                 }
-                Some(&mut self.small[number])
+                Some(&mut self.dense[number])
             }
             process => Some(self.others.entry(process).or_default()),
         }

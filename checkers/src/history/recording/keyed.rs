@@ -22,20 +22,20 @@ pub(crate) struct KeyedDetector {
     /// Some record cannot belong to a keyed history.
     ruled_out: bool,
     /// There was an invocation.
-    begun: bool,
+    saw_invocation: bool,
     /// Some record names its key: it is `[key nil]`, a compare-and-set `[key [old new]]`, or a
     /// tuple.
     names_key: bool,
     /// Some update has a pair as its argument.
-    changes: bool,
+    updates_have_pairs: bool,
     /// Some result has no key.
-    bare: bool,
+    has_bare_result: bool,
     /// A pair was returned.
-    returns: bool,
+    returns_pairs: bool,
 }
 
 /// Whether the function is an update, whose completion only repeats its argument.
-fn is_change(f: &str) -> bool {
+fn is_update(f: &str) -> bool {
     matches!(f, "write" | "w" | "put" | "add" | "append" | "remove" | "delete" | "d" | "enqueue") || is_cas(f)
 }
 
@@ -49,19 +49,20 @@ impl KeyedDetector {
         self.ruled_out |= record.key.is_some();
         match record.kind {
             EventType::Invoke => {
-                self.begun = true;
-                self.see_argument(record);
+                self.saw_invocation = true;
+                self.examine_argument(record);
             }
             // A file may omit the invocations.
-            EventType::Ok if is_change(&record.f) && !self.begun => self.see_argument(record),
-            EventType::Ok if !is_change(&record.f) => self.see_result(&record.value),
+            EventType::Ok if is_update(&record.f) && !self.saw_invocation => self.examine_argument(record),
+            EventType::Ok if !is_update(&record.f) => self.examine_result(&record.value),
             EventType::Ok | EventType::Fail | EventType::Info => {}
         }
         !self.ruled_out
     }
 
-    fn see_argument(&mut self, record: &Record) {
-        let Some((key, value)) = pair_of(&record.value) else {
+    /// Updates the evidence with the argument of an operation.
+    fn examine_argument(&mut self, record: &Record) {
+        let Some((key, value)) = as_key_value(&record.value) else {
             self.ruled_out |= !record.value.is_nil();
             return;
         };
@@ -70,33 +71,34 @@ impl KeyedDetector {
             // Micro-operations of a transaction, or a register of lists.
             self.ruled_out = true;
         } else if is_cas(&record.f) {
-            let is_of_key = value.as_list().is_some_and(|both| both.len() == 2);
-            self.names_key |= is_of_key;
-            self.ruled_out |= !is_of_key;
+            let is_keyed_cas = value.as_list().is_some_and(|both| both.len() == 2);
+            self.names_key |= is_keyed_cas;
+            self.ruled_out |= !is_keyed_cas;
         } else {
             self.names_key |= is_tuple || is_read_argument(value) || is_transaction(value);
-            self.changes |= is_change(&record.f);
+            self.updates_have_pairs |= is_update(&record.f);
         }
     }
 
-    fn see_result(&mut self, value: &Datum) {
+    /// Updates the evidence with the result of a read.
+    fn examine_result(&mut self, value: &Datum) {
         match value {
-            Datum::Nil => self.bare = true,
-            value if pair_of(value).is_some() => self.returns = true,
+            Datum::Nil => self.has_bare_result = true,
+            value if as_key_value(value).is_some() => self.returns_pairs = true,
             // A read that names its key may return a bare scalar, but a collection rules out keys.
             Datum::List(_) | Datum::Set(_) | Datum::Map(_) | Datum::Tagged(..) => self.ruled_out = true,
-            _ => self.bare = true,
+            _ => self.has_bare_result = true,
         }
     }
 
     /// Whether the history is keyed. Call this after all records have been examined.
     pub(crate) fn are_keyed(self) -> bool {
-        !self.ruled_out && (self.names_key || (self.changes && !self.returns && !self.bare))
+        !self.ruled_out && (self.names_key || (self.updates_have_pairs && !self.returns_pairs && !self.has_bare_result))
     }
 
     /// Returns a note if the values might be key-value pairs but are not treated as such.
     pub(crate) fn doubt(self) -> Option<String> {
-        let is_possible = !self.ruled_out && !self.are_keyed() && self.changes && self.returns;
+        let is_possible = !self.ruled_out && !self.are_keyed() && self.updates_have_pairs && self.returns_pairs;
         is_possible.then(|| {
             "Writes and reads have pairs as values, but no read names a key in its invocation, so the pairs count as values \
              of one register. `--keyed yes` treats them as [key value] pairs."
@@ -112,7 +114,7 @@ fn is_transaction(value: &Datum) -> bool {
 }
 
 /// Returns the key and value of a pair in one of the shapes in the module documentation.
-fn pair_of(value: &Datum) -> Option<(&Datum, &Datum)> {
+fn as_key_value(value: &Datum) -> Option<(&Datum, &Datum)> {
     match value {
         Datum::List(items) => match items.as_slice() {
             [key, value] => Some((key, value)),
@@ -128,7 +130,7 @@ fn pair_of(value: &Datum) -> Option<(&Datum, &Datum)> {
             }
             _ => None,
         },
-        Datum::Tagged(tag, value) if is_tuple(tag) => pair_of(value),
+        Datum::Tagged(tag, value) if is_tuple(tag) => as_key_value(value),
         _ => None,
     }
 }
@@ -144,7 +146,7 @@ pub(super) fn split_pair(value: Datum) -> Result<(Datum, Datum), Datum> {
             let value = items.pop().unwrap_or(Datum::Nil);
             Ok((items.pop().unwrap_or(Datum::Nil), value))
         }
-        other => match pair_of(&other) {
+        other => match as_key_value(&other) {
             Some((key, value)) => Ok((key.clone(), value.clone())),
             None => Err(other),
         },

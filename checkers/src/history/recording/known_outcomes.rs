@@ -23,7 +23,7 @@ use crate::history::event::{EventType, Outcome};
 use crate::util::text::counted;
 
 /// Functions whose result differs from their argument.
-const HAVE_RESULTS: [&str; 12] =
+const FUNCTIONS_WITH_RESULTS: [&str; 12] =
     ["read", "r", "get", "scan", "dequeue", "drain", "poll", "pop", "peek", "take", "generate", "send"];
 
 /// A line of known outcomes that is invalid or contradicts the recording.
@@ -102,12 +102,12 @@ impl Recording {
                 return Err(error);
             }
         };
-        let took = positions.values().filter(|took_effect| **took_effect).count() as u64;
+        let effective_count = positions.values().filter(|took_effect| **took_effect).count() as u64;
         let description = counted(positions.len() as u64, "operation");
         if !positions.is_empty() {
             self.notes.push(format!(
-                "--known gives the outcome of {description} that failed or stayed indeterminate: {took} took effect, and {} did not.",
-                positions.len() as u64 - took
+                "--known gives the outcome of {description} that failed or stayed indeterminate: {effective_count} took effect, and {} did not.",
+                positions.len() as u64 - effective_count
             ));
         }
         self.reading.known = positions;
@@ -121,7 +121,8 @@ impl Recording {
         let by_index: BTreeMap<u64, &RecordedOperation<'_>> =
             operations.all.iter().map(|operation| (operation.index().0, operation)).collect();
         let invocations = (0..).zip(&self.records).filter(|(_, record)| record.kind == EventType::Invoke);
-        let places: BTreeMap<u64, u32> = invocations.map(|(position, record)| (record.index, position)).collect();
+        let positions_by_index: BTreeMap<u64, u32> =
+            invocations.map(|(position, record)| (record.index, position)).collect();
         let mut positions = BTreeMap::new();
         let mut lines: Vec<_> = known.operations.iter().collect();
         lines.sort_by_cached_key(|(_, (_, line))| *line);
@@ -150,16 +151,16 @@ impl Recording {
                     "op {number} took effect, because line {end} of the history acknowledges it\nhelp: remove this line"
                 ));
             }
-            if let Some(place) = places.get(number).filter(|_| !operation.is_ok()) {
-                positions.insert(*place, took_effect);
+            if let Some(invocation_position) = positions_by_index.get(number).filter(|_| !operation.is_ok()) {
+                positions.insert(*invocation_position, took_effect);
             }
         }
         Ok(positions)
     }
 }
 
-/// Applies the known outcomes to operations in invocation order. `codes` is the number of client
-/// codes in use.
+/// Applies the known outcomes to operations in invocation order. `codes` is the number of synthetic
+/// client numbers in use. A formerly indeterminate operation gets a new one.
 pub(super) fn apply<'r>(all: &mut [RecordedOperation<'r>], records: &'r [Record], reading: &Reading, mut codes: u32) {
     let have_results: BTreeSet<&str> = all
         .iter()
@@ -168,11 +169,11 @@ pub(super) fn apply<'r>(all: &mut [RecordedOperation<'r>], records: &'r [Record]
                 && writes_only(operation.argument()).is_none()
         })
         .map(|operation| operation.f())
-        .chain(HAVE_RESULTS)
+        .chain(FUNCTIONS_WITH_RESULTS)
         .collect();
     for operation in all.iter_mut().filter(|operation| operation.invocation.kind == EventType::Invoke) {
         let Some(took_effect) = reading.known.get(&operation.began) else { continue };
-        let is_open = operation.outcome == Outcome::Info;
+        let was_indeterminate = operation.outcome == Outcome::Info;
         if *took_effect {
             if !writes_only(operation.argument()).unwrap_or_else(|| !have_results.contains(operation.f())) {
                 // The operation did not fail, but its result is unknown.
@@ -184,7 +185,7 @@ pub(super) fn apply<'r>(all: &mut [RecordedOperation<'r>], records: &'r [Record]
         } else {
             operation.outcome = Outcome::Fail;
         }
-        if is_open {
+        if was_indeterminate {
             // Its process continued, so the operation is no longer part of that session.
             operation.ended = Some(records.len() as u32);
             codes += 1;

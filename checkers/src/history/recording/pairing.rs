@@ -10,7 +10,7 @@ use std::collections::BTreeMap;
 
 use thiserror::Error;
 
-use super::anonymous::{Ends, Unnamed};
+use super::anonymous::{CompletionMatch, Unnamed};
 use super::clients::{ByProcess, LazyClients, SYNTHETIC_PROCESS_BASE};
 use super::datum::{Datum, Text};
 use super::interpretation::Bound;
@@ -103,7 +103,7 @@ impl<'r> RecordedOperation<'r> {
         self.completion.filter(|_| self.outcome == Outcome::Ok).map(|record| &record.value)
     }
 
-    /// The result if it is ok, else the argument.
+    /// Returns the result if the operation succeeded, and otherwise the argument.
     pub fn value(&self) -> &'r Datum {
         self.result().unwrap_or(&self.invocation.value)
     }
@@ -128,11 +128,12 @@ impl<'r> RecordedOperation<'r> {
 
 /// The state of one process during pairing.
 #[derive(Debug, Default)]
-struct State {
+struct ProcessState {
     /// The index of the operation in flight.
     open: Option<u32>,
     /// Position in the recording of the last completion.
     last_ended: u32,
+    /// Whether the last operation of the process was indeterminate.
     retired: bool,
     /// See [`RecordedOperation::code`].
     code: u32,
@@ -142,13 +143,17 @@ struct State {
 #[derive(Default)]
 struct Pairing<'r> {
     all: Vec<RecordedOperation<'r>>,
+    /// The number of synthetic client numbers that have been assigned.
     codes: u32,
+    /// The number of times that a process continued after an indeterminate operation.
     reused: u64,
     without_invocation: u64,
+    /// The line of the first completion that could match several invocations.
     first_ambiguous: Option<u32>,
 }
 
 impl<'r> Pairing<'r> {
+    /// Assigns a new synthetic client number.
     fn code(&mut self) -> u32 {
         self.codes += 1;
         self.codes
@@ -169,6 +174,7 @@ impl<'r> Pairing<'r> {
         self.all.len() as u32 - 1
     }
 
+    /// Completes the operation at index `at` with the record at `position`.
     fn end(&mut self, at: u32, record: &'r Record, position: u32) -> Result<(), PairingError> {
         let operation = &mut self.all[at as usize];
         if operation.invocation.f != record.f {
@@ -193,7 +199,7 @@ impl<'r> Pairing<'r> {
     }
 
     /// Takes a record without a process whose index identifies its operation.
-    fn by_index(
+    fn pair_by_index(
         &mut self,
         record: &'r Record,
         position: u32,
@@ -224,17 +230,17 @@ impl<'r> Pairing<'r> {
             return Ok(());
         }
         let at = match open.end(record)? {
-            Ends::One { operation, earliest } => {
+            CompletionMatch::One { operation, earliest } => {
                 if let Some(earliest) = earliest {
                     self.all[operation as usize].earliest = earliest;
                     self.first_ambiguous.get_or_insert(record.line);
                 }
                 operation
             }
-            Ends::Any => return Ok(()),
+            CompletionMatch::Any => return Ok(()),
             // This may be an annotation, such as a fault.
-            Ends::Nothing if record.kind == EventType::Info => return Ok(()),
-            Ends::Nothing => {
+            CompletionMatch::Nothing if record.kind == EventType::Info => return Ok(()),
+            CompletionMatch::Nothing => {
                 self.without_invocation += 1;
                 // If the file has only completions, treat them as sequential.
                 let began = if open.any_begun { 0 } else { open.last_ended };
@@ -246,19 +252,20 @@ impl<'r> Pairing<'r> {
     }
 }
 
+/// Pairs all client records in one pass, then applies known outcomes and time bounds.
 pub(super) fn pair(recording: &Recording) -> Result<Operations<'_>, PairingError> {
     let records = recording.records.as_slice();
     assert!(u32::try_from(records.len()).is_ok(), "a recording of 2^32 records or more is not supported");
     let mut pairing = Pairing { all: Vec::with_capacity(records.len() / 2 + 1), ..Pairing::default() };
     let clients = LazyClients::new(records);
-    let mut states: ByProcess<'_, State> = ByProcess::default();
+    let mut states: ByProcess<'_, ProcessState> = ByProcess::default();
     let mut unnamed = Unnamed::default();
     let mut open_by_index = BTreeMap::new();
     for (position, record) in records.iter().enumerate().filter(|(_, record)| clients.has(&record.process)) {
         let position = position as u32;
         let Some(state) = states.of(&record.process) else {
             if recording.reading.paired_by_index {
-                pairing.by_index(record, position, &mut open_by_index)?;
+                pairing.pair_by_index(record, position, &mut open_by_index)?;
                 continue;
             }
             pairing.unnamed(record, position, &mut unnamed)?;
@@ -273,7 +280,7 @@ pub(super) fn pair(recording: &Recording) -> Result<Operations<'_>, PairingError
         if record.kind == EventType::Invoke {
             if let Some(open) = state.open {
                 let open = pairing.all[open as usize].invocation;
-                return Err(PairingError { line: record.line, problem: overlap(record, open) });
+                return Err(PairingError { line: record.line, problem: overlap_message(record, open) });
             }
             pairing.reused += u64::from(std::mem::take(&mut state.retired));
             state.open = Some(pairing.begin(record, position, state.code));
@@ -320,11 +327,12 @@ fn with_article(f: &str) -> String {
     format!("{article} {f}")
 }
 
-fn overlap(record: &Record, open: &Record) -> String {
+fn overlap_message(record: &Record, open: &Record) -> String {
     let (process, f) = (&record.process, &record.f);
     format!("{process} starts {} while its {} from line {} is still in flight", with_article(f), open.f, open.line)
 }
 
+/// Describes the assumptions that pairing made.
 fn notes(all: &[RecordedOperation<'_>], reused: u64, without_invocation: u64) -> Vec<String> {
     let mut notes = Vec::new();
     let open = all.iter().filter(|operation| operation.completion.is_none()).count();

@@ -17,7 +17,7 @@ use crate::history::event::ProcessId;
 
 /// The sort key of a start or end: the time, whether it follows starts at that time, and a
 /// tie-breaker.
-type Moment = (u64, bool, u64);
+type EventKey = (u64, bool, u64);
 
 /// Moves the starts and ends of the operations according to the bound. The operations must be in
 /// invocation order.
@@ -37,32 +37,33 @@ pub(super) fn apply(all: &mut [RecordedOperation<'_>], records: &[Record], readi
         return;
     }
     let time_of = |position: u32| records.get(position as usize).map_or(u64::MAX, |record| record.time.unwrap_or(0));
-    let mut moments: Vec<(Moment, u32, bool)> = Vec::with_capacity(all.len() * 2);
+    // Each entry has a sort key, the index of its operation, and whether it is the end.
+    let mut events: Vec<(EventKey, u32, bool)> = Vec::with_capacity(all.len() * 2);
     // The start of each client's next operation.
-    let mut next: BTreeMap<ProcessId, Moment> = BTreeMap::new();
+    let mut next_starts: BTreeMap<ProcessId, EventKey> = BTreeMap::new();
     for (at, operation) in all.iter().enumerate().rev() {
         let number = at as u64 * 2;
         let mut began = time_of(if is_loose { operation.earliest } else { operation.began });
-        let following = if is_loose { None } else { next.get(&operation.client()).copied() };
-        if let Some((time, ..)) = following {
+        let next_start = if is_loose { None } else { next_starts.get(&operation.client()).copied() };
+        if let Some((time, ..)) = next_start {
             // If the clock went backwards, process order takes precedence.
             began = began.min(time);
         }
-        moments.push(((began, false, number + 1), at as u32, false));
+        events.push(((began, false, number + 1), at as u32, false));
         if let Some(ended) = operation.ended {
             let ended = time_of(ended).max(began).saturating_add(reading.clock_error);
-            let mut moment = (ended, true, number);
-            if let Some((time, after, number)) = following {
-                moment = moment.min((time, after, number - 1));
+            let mut end_key = (ended, true, number);
+            if let Some((time, after, number)) = next_start {
+                end_key = end_key.min((time, after, number - 1));
             }
-            moments.push((moment, at as u32, true));
+            events.push((end_key, at as u32, true));
         }
         if !is_loose {
-            next.insert(operation.client(), (began, false, number + 1));
+            next_starts.insert(operation.client(), (began, false, number + 1));
         }
     }
-    moments.sort_unstable();
-    for (position, (_, at, is_end)) in (0..).zip(moments) {
+    events.sort_unstable();
+    for (position, (_, at, is_end)) in (0..).zip(events) {
         let operation = &mut all[at as usize];
         if is_end { operation.ended = Some(position) } else { operation.began = position }
     }

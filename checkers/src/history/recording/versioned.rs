@@ -1,9 +1,15 @@
 //! Detects and splits `[version value]` pairs, which Jepsen's etcd register workload uses.
 //!
-//! A write is invoked with `[nil value]` and a read with `[nil nil]`. The completion has the
-//! version that the system assigned, or nil. A key-value pair differs because its key is known at
-//! invocation. Values are split only if every invocation has this form, some operation is a read or
-//! returns a version, and every update returns its argument unchanged.
+//! In that workload, a write is invoked with `[nil value]` and a read with `[nil nil]`. The
+//! completion contains the version that the system assigned, or nil. These pairs can be
+//! distinguished from `[key value]` pairs, because a key is already known at invocation and a
+//! version is not.
+//!
+//! The values of a recording (an imported history) are split only if all of these conditions hold:
+//!
+//! - Every invocation has the form described above.
+//! - Some operation is a read or returns a version.
+//! - Every successful update returns the value with which it was invoked.
 
 use std::collections::BTreeMap;
 
@@ -11,8 +17,9 @@ use super::datum::Datum;
 use super::{Process, Record, Recording};
 use crate::history::event::EventType;
 
-/// Splits a pair whose first element can be a version.
-fn halves(value: &Datum) -> Option<(Option<u64>, &Datum)> {
+/// Splits `[version value]` into its two parts. Returns `None` unless the datum is a pair whose
+/// first element is nil or a nonnegative integer.
+fn split_version_and_value(value: &Datum) -> Option<(Option<u64>, &Datum)> {
     match value.as_list()? {
         [Datum::Nil, value] => Some((None, value)),
         [Datum::Int(version), value] if *version >= 0 => Some((Some(version.cast_unsigned()), value)),
@@ -24,47 +31,50 @@ fn is_read(record: &Record) -> bool {
     matches!(&*record.f, "read" | "r" | "get")
 }
 
-/// Whether all values are `[version value]` pairs.
-fn are_versioned(recording: &Recording) -> bool {
-    let mut arguments: BTreeMap<&Process, &Datum> = BTreeMap::new();
-    let mut any = false;
+/// Whether the recording meets the conditions for splitting that the module documentation lists.
+fn has_versioned_values(recording: &Recording) -> bool {
+    // The value with which each process invoked its pending operation.
+    let mut pending_arguments: BTreeMap<&Process, &Datum> = BTreeMap::new();
+    let mut has_version_evidence = false;
     for record in recording.client_records() {
-        let is_known = is_read(record) || matches!(&*record.f, "write" | "w" | "put" | "cas" | "compare-and-set");
-        let halves = halves(&record.value);
+        let is_register_operation =
+            is_read(record) || matches!(&*record.f, "write" | "w" | "put" | "cas" | "compare-and-set");
+        let pair = split_version_and_value(&record.value);
         match record.kind {
-            _ if !is_known || record.version.is_some() => return false,
-            EventType::Invoke => match halves {
+            _ if !is_register_operation || record.version.is_some() => return false,
+            EventType::Invoke => match pair {
                 Some((None, value)) if !is_read(record) || value.is_nil() => {
-                    // An unversioned read would be invoked with a single nil.
-                    any |= is_read(record);
-                    arguments.insert(&record.process, value)
+                    // A read invoked with `[nil nil]` is evidence of versions, because an
+                    // unversioned read would be invoked with a single nil.
+                    has_version_evidence |= is_read(record);
+                    pending_arguments.insert(&record.process, value)
                 }
                 _ => return false,
             },
             EventType::Ok => {
-                let Some((version, value)) = halves else { return false };
-                let Some(argument) = arguments.remove(&record.process) else { return false };
+                let Some((version, value)) = pair else { return false };
+                let Some(argument) = pending_arguments.remove(&record.process) else { return false };
                 if !is_read(record) && argument != value {
                     return false;
                 }
-                any |= version.is_some();
+                has_version_evidence |= version.is_some();
                 None
             }
-            EventType::Fail | EventType::Info => arguments.remove(&record.process),
+            EventType::Fail | EventType::Info => pending_arguments.remove(&record.process),
         };
     }
-    any
+    has_version_evidence
 }
 
 impl Recording {
     /// Splits the values if they are definitely `[version value]` pairs, moves each version to
     /// [`Record::version`] and adds a note. Returns whether they were split.
     pub fn split_versions(&mut self) -> bool {
-        if !are_versioned(self) {
+        if !has_versioned_values(self) {
             return false;
         }
         for record in self.records.iter_mut().filter(|record| record.process.is_client()) {
-            let Some((version, _)) = halves(&record.value) else { continue };
+            let Some((version, _)) = split_version_and_value(&record.value) else { continue };
             record.version = version;
             if let Datum::List(pair) = &mut record.value {
                 record.value = pair.pop().unwrap_or(Datum::Nil);

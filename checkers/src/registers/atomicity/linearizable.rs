@@ -35,7 +35,7 @@ use crate::history::recording::datum::Datum;
 use crate::history::recording::pairing::RecordedOperation;
 use crate::history::registers::from_recording::{begins_as_zero, register_function};
 use crate::registers::versions::check::check_guarantee;
-use crate::registers::versions::deletes::are_explained;
+use crate::registers::versions::deletes::explains_reads_by_time_order;
 use crate::registers::versions::graph::VersionGraph;
 use crate::search::check::{check_duplicate_writes, check_recording, confirm_by_search};
 use crate::verdict::options::CheckOptions;
@@ -208,7 +208,7 @@ fn confirm_null_reads(history: &History, options: &CheckOptions, verdict: Verdic
         };
         first.is_some()
             && key.reads.iter().any(may_follow_delete)
-            && !are_explained(&VersionGraph::new(key, GUARANTEE, true), GUARANTEE, true)
+            && !explains_reads_by_time_order(&VersionGraph::new(key, GUARANTEE, true), GUARANTEE, true)
     });
     let ambiguous_keys: BTreeSet<&str> = ambiguous_keys.map(|key| key.key).collect();
     if ambiguous_keys.is_empty() {

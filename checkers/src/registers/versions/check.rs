@@ -1,5 +1,6 @@
 //! Checks a guarantee by looking for a cycle in the version graph of each key
-//! ([`crate::registers::versions::graph`]).
+//! ([`crate::registers::versions::graph`]). The graph has a node for each *version*, the state that
+//! one write or delete produced, and an edge wherever one version must precede another.
 //!
 //! Every edge is a constraint on the version order, so a cycle proves a violation. An acyclic graph
 //! proves the guarantee once ambiguous `null` reads have been matched to deletes. Monotonic reads,
@@ -8,7 +9,7 @@
 
 use hearsay_support::parallel;
 
-use super::deletes::{are_explained, are_explained_by_moves};
+use super::deletes::{explains_reads_by_moving_deletes, explains_reads_by_time_order};
 use super::explanation::{Explanation, explain_cycle, explain_finding};
 use super::graph::{Node, Version, VersionGraph};
 use crate::checker::case::{Case, FaultWindow};
@@ -57,9 +58,9 @@ pub(crate) fn check_guarantee(checker: &str, guarantee: Guarantee, case: &Case, 
     if let Some(registers) = &case.registers
         && case.history.operations.is_empty()
         && case.faults.is_empty()
-        && let Some(held) = fast_path::holds(verdict.clone(), guarantee, registers)
+        && let Some(fast_verdict) = fast_path::holds(verdict.clone(), guarantee, registers)
     {
-        return held;
+        return fast_verdict;
     }
     let near_faults = NearFaults::new(&case.faults, options.fault_aftermath);
     let mut counts = Counts::default();
@@ -91,7 +92,7 @@ pub(crate) fn check_guarantee(checker: &str, guarantee: Guarantee, case: &Case, 
             best = Some((length, explanation));
         }
     }
-    counts.write(&mut verdict);
+    counts.record_evidence(&mut verdict);
     found.into_iter().filter(|(_, count)| *count > 0).for_each(|(kind, count)| verdict.found(kind, count));
     if let Some((_, explanation)) = best {
         verdict.judgement = Judgement::Violated;
@@ -105,8 +106,8 @@ pub(crate) fn check_guarantee(checker: &str, guarantee: Guarantee, case: &Case, 
         (SessionGuarantee::OwnWrites, _) => "its session had written",
         (SessionGuarantee::Everything, _) => "any client had written or read",
     };
-    if let Some(sentence) = unknown_reasons.into_iter().next() {
-        return verdict.unknown(Reason::Ambiguous, sentence);
+    if let Some(message) = unknown_reasons.into_iter().next() {
+        return verdict.unknown(Reason::Ambiguous, message);
     }
     if counts.possibly_stale == 0 {
         let reason = format!(
@@ -116,20 +117,21 @@ pub(crate) fn check_guarantee(checker: &str, guarantee: Guarantee, case: &Case, 
         );
         return verdict.unknown(Reason::NothingToJudge, reason);
     }
-    let sentence = format!(
+    let message = format!(
         "Checked {} of {}: {} could have been stale ({} during or shortly after a fault), and none was.",
         counted(counts.reads, "read"),
         counted(counts.keys, "key"),
         counts.possibly_stale,
         counts.possibly_stale_near_faults
     );
-    verdict.because(Judgement::Holds, sentence)
+    verdict.because(Judgement::Holds, message)
 }
 
 /// The result for one key.
 struct KeyResult {
     counts: Counts,
     violations: u64,
+    /// The number of violations of each kind.
     kinds: Vec<(&'static str, u64)>,
     /// The length, kind and explanation of the shortest violation.
     best: Option<(usize, &'static str, Explanation)>,
@@ -145,12 +147,12 @@ fn check_key(
     near_faults: &NearFaults,
 ) -> Result<KeyResult, String> {
     let real_time_writes = options.real_time_writes;
-    if let Some(sentence) = key.duplicate_message() {
+    if let Some(message) = key.duplicate_message() {
         // The linearizability checker passes such keys to the search itself.
         let is_searched = guarantee.session == SessionGuarantee::Everything && guarantee.real_time;
-        let unique = if is_searched { History::default() } else { without_repeated(key) };
+        let unique = if is_searched { History::default() } else { without_repeated_values(key) };
         let unique_result = by_key(&unique).first().map(|key| check_key(key, guarantee, options, near_faults));
-        return unique_result.and_then(Result::ok).filter(|key_result| key_result.violations > 0).ok_or(sentence);
+        return unique_result.and_then(Result::ok).filter(|key_result| key_result.violations > 0).ok_or(message);
     }
     let graph = VersionGraph::new(key, guarantee, real_time_writes);
     let mut hints: Vec<u32> = graph.stale.iter().map(|(_, node)| *node).take(HINTS_MAX).collect();
@@ -178,15 +180,15 @@ fn check_key(
     let is_searched = guarantee.session == SessionGuarantee::Everything && guarantee.real_time;
     let is_decided = best.is_some()
         || is_searched
-        || are_explained(&graph, guarantee, real_time_writes)
+        || explains_reads_by_time_order(&graph, guarantee, real_time_writes)
         || is_linearizable(&key_history(key), &options.budget)
-        || are_explained_by_moves(&graph, guarantee, real_time_writes);
+        || explains_reads_by_moving_deletes(&graph, guarantee, real_time_writes);
     let unproven = (!is_decided).then(|| {
         format!(
             "Key {}: {} of null could have observed any of several deletes. No violation was found, but neither \
              was a version order that matches each such read to a delete.",
             key.key,
-            counted(counts.some_delete, "read"),
+            counted(counts.ambiguous_null_reads, "read"),
         )
     });
     Ok(KeyResult { counts, violations, kinds, best, unproven })
@@ -194,7 +196,7 @@ fn check_key(
 
 /// Returns the operations on a key without those on repeated values. A violation in this subset is
 /// also a violation in the full history.
-fn without_repeated(key: &KeyHistory<'_>) -> History {
+fn without_repeated_values(key: &KeyHistory<'_>) -> History {
     let value = |write: &u32| key.operation(*write).value;
     let pairs = key.writes.windows(2).filter(|pair| value(&pair[0]) == value(&pair[1]));
     // The writes are sorted by value.
@@ -218,6 +220,7 @@ fn key_history(key: &KeyHistory<'_>) -> History {
     History { operations, has_collections: false, notes: Vec::new() }
 }
 
+/// The numbers of keys and operations that were checked, which become the verdict's evidence.
 #[derive(Clone, Copy, Debug, Default)]
 struct Counts {
     keys: u64,
@@ -225,17 +228,19 @@ struct Counts {
     writes: u64,
     possibly_stale: u64,
     possibly_stale_near_faults: u64,
+    /// The number of reads during or shortly after a fault.
     near_faults: u64,
     stale: u64,
     impossible_values: u64,
-    some_delete: u64,
+    /// The number of `null` reads that may have observed any of several deletes.
+    ambiguous_null_reads: u64,
 }
 
 impl Counts {
     fn of(graph: &VersionGraph<'_>, near_faults: &NearFaults) -> Counts {
         let history = graph.history;
         let is_near = |position: &u32| near_faults.overlaps(history.operation(*position));
-        let some_delete = |node: &&Node| matches!(node.version, Version::SomeDelete(_));
+        let ambiguous_null_reads = |node: &&Node| matches!(node.version, Version::SomeDelete(_));
         Counts {
             keys: 1,
             reads: history.reads.len() as u64,
@@ -245,7 +250,7 @@ impl Counts {
             near_faults: history.reads.iter().filter(|read| is_near(read)).count() as u64,
             stale: graph.stale.len() as u64,
             impossible_values: graph.findings.len() as u64,
-            some_delete: graph.nodes.iter().filter(some_delete).count() as u64,
+            ambiguous_null_reads: graph.nodes.iter().filter(ambiguous_null_reads).count() as u64,
         }
     }
 
@@ -258,10 +263,10 @@ impl Counts {
         self.near_faults += other.near_faults;
         self.stale += other.stale;
         self.impossible_values += other.impossible_values;
-        self.some_delete += other.some_delete;
+        self.ambiguous_null_reads += other.ambiguous_null_reads;
     }
 
-    fn write(&self, verdict: &mut Verdict) {
+    fn record_evidence(&self, verdict: &mut Verdict) {
         verdict.count("keys_judged", self.keys);
         verdict.count("operations_judged", self.reads + self.writes);
         verdict.count("reads_judged", self.reads);
@@ -270,7 +275,7 @@ impl Counts {
         verdict.count("reads_near_faults", self.near_faults);
         verdict.count("reads_stale", self.stale);
         verdict.count("reads_impossible", self.impossible_values);
-        verdict.count("reads_of_some_delete", self.some_delete);
+        verdict.count("reads_of_some_delete", self.ambiguous_null_reads);
     }
 }
 
@@ -281,6 +286,7 @@ struct NearFaults {
 }
 
 impl NearFaults {
+    /// Extends each fault by `aftermath` nanoseconds, and merges the periods that overlap.
     fn new(faults: &[FaultWindow], aftermath: u64) -> NearFaults {
         let mut windows: Vec<(u64, u64)> =
             faults.iter().map(|fault| (fault.from, fault.to.saturating_add(aftermath))).collect();

@@ -1,10 +1,13 @@
 //! Looks for a version order that matches each ambiguous `null` read to a delete.
 //!
-//! The version graph ([`crate::registers::versions::graph`]) gives each such read its own version.
-//! That never causes a false violation, but it misses violations that involve several such reads.
-//! So if the graph is acyclic, this module picks a topological order and replays the reads against
-//! it. Each `null` read takes the oldest possible delete or the initial version, which constrains
-//! later reads least. If every read is valid, the order proves the guarantee.
+//! A *version* is the state that one write or delete produced. A `null` read is *ambiguous* if it
+//! may have observed any of several deletes. The version graph
+//! ([`crate::registers::versions::graph`]) gives each such read its own version. That never causes
+//! a false violation, but it misses violations that involve several such reads. So if the graph is
+//! acyclic, this module picks a topological order and replays the reads against it. Each `null`
+//! read is matched to the oldest possible delete or the initial version, because that choice leaves
+//! the most options for later reads. A read's *floor* is the position of the oldest version that it
+//! may return. If every read is valid, the order proves the guarantee.
 //!
 //! A failure proves nothing, because only a few time-based orders are tried. Under clock skew,
 //! times say little about the position of an unobserved delete. A last attempt therefore repairs an
@@ -23,30 +26,41 @@ const MOVES_MAX: usize = 200;
 const MOVE_VISITS_MAX: usize = 2_000_000;
 
 /// Returns true if a time-based version order explains every read, or if no read is ambiguous.
-pub(crate) fn are_explained(graph: &VersionGraph<'_>, guarantee: Guarantee, real_time_writes: bool) -> bool {
+pub(crate) fn explains_reads_by_time_order(
+    graph: &VersionGraph<'_>,
+    guarantee: Guarantee,
+    real_time_writes: bool,
+) -> bool {
     let is_some_delete = |node: &Node| matches!(node.version, Version::SomeDelete(_));
     if !graph.nodes.iter().any(is_some_delete) {
         return true;
     }
     let priorities: [&dyn Fn(&Node) -> u64; 4] =
-        [&settled_or_begun, &|node| node.begun, &|node| node.settled, &|node| {
-            u64::midpoint(node.begun, settled_or_begun(node))
+        [&visible_or_begun, &|node| node.begun, &|node| node.visible_at, &|node| {
+            u64::midpoint(node.begun, visible_or_begun(node))
         }];
     priorities.iter().any(|priority| {
         let priority: Vec<u64> = graph.nodes.iter().map(priority).collect();
-        OrderedGraph::by(&priority, graph, guarantee, real_time_writes).is_some_and(|ordered| ordered.explain().is_ok())
+        OrderedGraph::sort_by_priority(&priority, graph, guarantee, real_time_writes)
+            .is_some_and(|ordered| ordered.replay().is_ok())
     })
 }
 
 /// Returns true if moving deletes produces a version order that explains every read.
-pub(crate) fn are_explained_by_moves(graph: &VersionGraph<'_>, guarantee: Guarantee, real_time_writes: bool) -> bool {
-    let mut priority: Vec<u64> = graph.nodes.iter().map(settled_or_begun).collect();
+pub(crate) fn explains_reads_by_moving_deletes(
+    graph: &VersionGraph<'_>,
+    guarantee: Guarantee,
+    real_time_writes: bool,
+) -> bool {
+    let mut priority: Vec<u64> = graph.nodes.iter().map(visible_or_begun).collect();
     // Count the moves per read and delete. Rotating through the deletes stops two reads from
     // competing for the same one forever.
     let mut moves = BTreeMap::<(OpIndex, u32), u32>::new();
     for _ in 0..MOVES_MAX.min(MOVE_VISITS_MAX / graph.visits.len().max(1)) {
-        let Some(ordered) = OrderedGraph::by(&priority, graph, guarantee, real_time_writes) else { return false };
-        let MissingDelete { read, floor, seen } = match ordered.explain() {
+        let Some(ordered) = OrderedGraph::sort_by_priority(&priority, graph, guarantee, real_time_writes) else {
+            return false;
+        };
+        let MissingDelete { read, floor, seen } = match ordered.replay() {
             Ok(()) => return true,
             Err(Some(missing)) => missing,
             Err(None) => return false,
@@ -54,19 +68,20 @@ pub(crate) fn are_explained_by_moves(graph: &VersionGraph<'_>, guarantee: Guaran
         let possible = ordered.deletes.iter().filter(|delete| may_observe(read, delete.operation));
         let Some(delete) = possible.min_by_key(|delete| {
             let moved = moves.get(&(read.index, delete.node)).copied().unwrap_or(0);
-            (moved, seen.contains(&delete.place), std::cmp::Reverse(delete.operation.invoked))
+            (moved, seen.contains(&delete.position), std::cmp::Reverse(delete.operation.invoked))
         }) else {
             return false;
         };
         *moves.entry((read.index, delete.node)).or_insert(0) += 1;
-        priority = ordered.place.iter().map(|place| 2 * place).collect();
+        priority = ordered.position.iter().map(|position| 2 * position).collect();
         priority[delete.node as usize] = 2 * floor + 1;
     }
     false
 }
 
-fn settled_or_begun(node: &Node) -> u64 {
-    if node.settled == u64::MAX { node.begun } else { node.settled }
+/// Returns the time by which a version had taken effect, or its start if that time is unknown.
+fn visible_or_begun(node: &Node) -> u64 {
+    if node.visible_at == u64::MAX { node.begun } else { node.visible_at }
 }
 
 /// Returns true if timing and session order allow a `null` read to have observed this delete.
@@ -84,8 +99,9 @@ struct MissingDelete<'g> {
     seen: BTreeSet<u64>,
 }
 
+/// A delete with its position in the version order and its node in the graph.
 struct Delete<'g> {
-    place: u64,
+    position: u64,
     node: u32,
     operation: &'g Operation,
 }
@@ -95,7 +111,7 @@ struct OrderedGraph<'g> {
     graph: &'g VersionGraph<'g>,
     guarantee: Guarantee,
     /// The position of each node. The initial version has position 0.
-    place: Vec<u64>,
+    position: Vec<u64>,
     /// The deletes, sorted by position.
     deletes: Vec<Delete<'g>>,
     /// The sorted invocation times of the changes, each with the lowest position among the changes
@@ -106,41 +122,41 @@ struct OrderedGraph<'g> {
 impl<'g> OrderedGraph<'g> {
     /// Sorts the graph topologically, preferring nodes with a low `priority`. Returns `None` if the
     /// graph has a cycle.
-    fn by(
+    fn sort_by_priority(
         priority: &[u64],
         graph: &'g VersionGraph<'g>,
         guarantee: Guarantee,
         real_time_writes: bool,
     ) -> Option<OrderedGraph<'g>> {
         let order = some_order(graph.nodes.len(), &graph.families, priority)?;
-        let mut place = vec![0; graph.nodes.len()];
+        let mut position = vec![0; graph.nodes.len()];
         for (at, node) in (1..).zip(order) {
-            place[node as usize] = at;
+            position[node as usize] = at;
         }
         let (mut deletes, mut begun) = (Vec::new(), Vec::new());
-        for ((at, node), place) in (0..).zip(&graph.nodes).zip(&mut place) {
+        for ((at, node), position) in (0..).zip(&graph.nodes).zip(&mut position) {
             match node.version {
-                Version::Initial => *place = 0,
+                Version::Initial => *position = 0,
                 Version::Deleted(delete) => {
-                    deletes.push(Delete { place: *place, node: at, operation: graph.history.operation(delete) })
+                    deletes.push(Delete { position: *position, node: at, operation: graph.history.operation(delete) })
                 }
                 Version::Written(_) | Version::SomeDelete(_) => {}
             }
             if real_time_writes && matches!(node.version, Version::Written(_) | Version::Deleted(_)) {
-                begun.push((node.begun, *place));
+                begun.push((node.begun, *position));
             }
         }
-        deletes.sort_by_cached_key(|delete| delete.place);
+        deletes.sort_by_cached_key(|delete| delete.position);
         begun.sort_unstable();
         for at in (1..begun.len()).rev() {
             begun[at - 1].1 = begun[at - 1].1.min(begun[at].1);
         }
-        Some(OrderedGraph { graph, guarantee, place, deletes, begun })
+        Some(OrderedGraph { graph, guarantee, position, deletes, begun })
     }
 
     /// Replays the operations, and checks that none observes a version older than the guarantee
     /// allows. The error names the `null` read that is responsible, if any.
-    fn explain(&self) -> Result<(), Option<MissingDelete<'g>>> {
+    fn replay(&self) -> Result<(), Option<MissingDelete<'g>>> {
         let mut visits: Vec<&Visit> = self.graph.visits.iter().collect();
         let operation = |visit: &Visit| self.graph.history.operation(visit.operation);
         if self.guarantee.real_time {
@@ -152,11 +168,11 @@ impl<'g> OrderedGraph<'g> {
         let mut completed_floor = 0;
         let mut session_floors = BTreeMap::new();
         // For each delete position, the first read that advanced to it and that read's floor.
-        let mut taken = BTreeMap::<u64, (&Operation, u64)>::new();
-        let missing = |(read, floor), taken: &BTreeMap<u64, _>| MissingDelete {
+        let mut first_observers = BTreeMap::<u64, (&Operation, u64)>::new();
+        let missing = |(read, floor), first_observers: &BTreeMap<u64, _>| MissingDelete {
             read,
             floor,
-            seen: taken.keys().copied().collect(),
+            seen: first_observers.keys().copied().collect(),
         };
         for visit in visits {
             let op = operation(visit);
@@ -166,22 +182,24 @@ impl<'g> OrderedGraph<'g> {
             }
             let session_floor = session_floors.entry(visit.process).or_insert(0);
             let floor = completed_floor.max(*session_floor);
-            let place = match self.graph.nodes[visit.node as usize].version {
+            let position = match self.graph.nodes[visit.node as usize].version {
                 Version::SomeDelete(_) => {
-                    let place = self.oldest(op, floor).ok_or_else(|| Some(missing((op, floor), &taken)))?;
-                    taken.entry(place).or_insert((op, floor));
-                    place
+                    let position = self
+                        .oldest_observable(op, floor)
+                        .ok_or_else(|| Some(missing((op, floor), &first_observers)))?;
+                    first_observers.entry(position).or_insert((op, floor));
+                    position
                 }
-                _ => self.place[visit.node as usize],
+                _ => self.position[visit.node as usize],
             };
-            if self.guarantee.session.is_bound(is_read) && place < floor {
-                return Err(taken.get(&floor).map(|blamed| missing(*blamed, &taken)));
+            if self.guarantee.session.is_bound(is_read) && position < floor {
+                return Err(first_observers.get(&floor).map(|blamed| missing(*blamed, &first_observers)));
             }
             if self.guarantee.session.binds(is_read) {
-                *session_floor = (*session_floor).max(place);
+                *session_floor = (*session_floor).max(position);
                 if let Some(end) = op.completed.filter(|_| self.guarantee.real_time) {
                     let newest = ends.entry(end).or_insert(0);
-                    *newest = place.max(*newest);
+                    *newest = position.max(*newest);
                 }
             }
         }
@@ -190,16 +208,16 @@ impl<'g> OrderedGraph<'g> {
 
     /// Returns the position of the oldest version at or after `floor` that a `null` read can have
     /// observed.
-    fn oldest(&self, read: &Operation, floor: u64) -> Option<u64> {
+    fn oldest_observable(&self, read: &Operation, floor: u64) -> Option<u64> {
         if floor == 0 {
             return Some(0);
         }
         let done = read.completed.expect("reads that are ok are complete");
         // An observed version is older than every change that started after the observation.
         let later = self.begun.partition_point(|(begun, _)| *begun <= done);
-        let limit = self.begun.get(later).map_or(u64::MAX, |(_, place)| *place);
-        let from = self.deletes.partition_point(|delete| delete.place < floor);
-        let mut found = self.deletes[from..].iter().take_while(|delete| delete.place < limit);
-        found.find(|delete| may_observe(read, delete.operation)).map(|delete| delete.place)
+        let limit = self.begun.get(later).map_or(u64::MAX, |(_, position)| *position);
+        let from = self.deletes.partition_point(|delete| delete.position < floor);
+        let mut found = self.deletes[from..].iter().take_while(|delete| delete.position < limit);
+        found.find(|delete| may_observe(read, delete.operation)).map(|delete| delete.position)
     }
 }

@@ -1,6 +1,10 @@
 //! Explains violations in the version graph in sentences that name the operations involved.
+//!
+//! The graph has a node for each *version* of a key, the state that one write or delete produced.
+//! An edge means that one version must precede another, and a *visit* is an operation that read or
+//! wrote a version.
 
-use super::graph::{Finding, Knowledge, Version, VersionGraph};
+use super::graph::{EdgeReason, Finding, Version, VersionGraph};
 use crate::history::event::{Function, OpIndex, Operation, Outcome};
 use crate::util::partial_order::Edge;
 use crate::util::text::{self, capitalized, format_seconds, format_value};
@@ -13,6 +17,7 @@ pub(crate) struct Explanation {
 }
 
 impl Explanation {
+    /// Records that the explanation cites an operation, and returns the operation's index.
     fn mention(&mut self, operation: &Operation) -> OpIndex {
         self.operations.push(operation.index);
         operation.index
@@ -42,10 +47,10 @@ pub(crate) fn explain_finding(graph: &VersionGraph<'_>, finding: Finding) -> Exp
             "Key {key}: {seen_by} {before} at {first} ({seen_index}), and {again} read null at {second} \
              ({index})."
         ));
-        let gone = format_value(seen.value);
+        let vanished_value = format_value(seen.value);
         explanation.sentences.push(format!(
             "No delete of {key} can explain the null: every delete either was acknowledged before the write of \
-             {gone} began, or began after the read of null had completed."
+             {vanished_value} began, or began after the read of null had completed."
         ));
         return explanation;
     }
@@ -76,15 +81,16 @@ pub(crate) fn explain_finding(graph: &VersionGraph<'_>, finding: Finding) -> Exp
 /// Explains a cycle with one sentence per edge, followed by the contradiction.
 pub(crate) fn explain_cycle(graph: &VersionGraph<'_>, cycle: &[Edge]) -> Explanation {
     let is_observed = |edge: &Edge| {
-        let knowledge = graph.knowledge[edge.family as usize];
-        matches!(knowledge, Knowledge::Session { .. } | Knowledge::RealTimeVisits)
+        let reason = graph.reasons[edge.family as usize];
+        matches!(reason, EdgeReason::Session { .. } | EdgeReason::RealTimeVisits)
     };
     let mut parts: Vec<(Edge, Explanation)> = cycle.iter().map(|edge| (*edge, explain_edge(graph, edge))).collect();
     // Start with an edge that a reader observed, and end with the edges that contradict it. If all
     // edges were observed, start with the earliest.
-    let turns = (0..parts.len())
+    let observed_starts = (0..parts.len())
         .filter(|at| is_observed(&parts[*at].0) && !is_observed(&parts[(at + parts.len() - 1) % parts.len()].0));
-    let begin = turns.min().or_else(|| (0..parts.len()).min_by_key(|at| parts[*at].1.operations.first().copied()));
+    let begin =
+        observed_starts.min().or_else(|| (0..parts.len()).min_by_key(|at| parts[*at].1.operations.first().copied()));
     parts.rotate_left(begin.unwrap_or_default());
     let pairs: Vec<String> = parts
         .iter()
@@ -108,17 +114,17 @@ pub(crate) fn explain_cycle(graph: &VersionGraph<'_>, cycle: &[Edge]) -> Explana
 /// Explains one edge. The text has no initial capital and no final period.
 fn explain_edge(graph: &VersionGraph<'_>, edge: &Edge) -> Explanation {
     let mut explanation = Explanation::default();
-    let text = match graph.knowledge[edge.family as usize] {
-        Knowledge::Initial => {
+    let text = match graph.reasons[edge.family as usize] {
+        EdgeReason::Initial => {
             let (key, newer) = (graph.history.key, version_name(graph, edge.to));
             format!(
                 "that null is the initial value, which is older than {newer}: no delete of {key} had begun when \
                  the null was read"
             )
         }
-        Knowledge::Session { from, to } => explain_session_edge(graph, &mut explanation, edge, from, to),
-        Knowledge::RealTimeVisits => explain_real_time_visits(graph, &mut explanation, edge),
-        Knowledge::RealTimeWrites => explain_real_time_writes(graph, &mut explanation, edge),
+        EdgeReason::Session { from, to } => explain_session_edge(graph, &mut explanation, edge, from, to),
+        EdgeReason::RealTimeVisits => explain_real_time_visits(graph, &mut explanation, edge),
+        EdgeReason::RealTimeWrites => explain_real_time_writes(graph, &mut explanation, edge),
     };
     explanation.sentences.push(text);
     explanation
@@ -154,6 +160,7 @@ fn explain_inferred_reads(graph: &VersionGraph<'_>, explanation: &mut Explanatio
     }
 }
 
+/// Names a version by its value, as `null`, or as the delete that created it.
 fn version_name(graph: &VersionGraph<'_>, node: u32) -> String {
     match graph.nodes[node as usize].version {
         Version::Written(write) => format_value(graph.history.operation(write).value),
@@ -174,6 +181,7 @@ fn describe_and_mention(explanation: &mut Explanation, operation: &Operation, ke
     }
 }
 
+/// Explains an edge by two operations of one session, whose visits are the range `from..to`.
 fn explain_session_edge(
     graph: &VersionGraph<'_>,
     explanation: &mut Explanation,
@@ -243,13 +251,14 @@ fn describe(graph: &VersionGraph<'_>, operation: &Operation) -> String {
     }
 }
 
+/// Explains that one version had taken effect before the write of another began.
 fn explain_real_time_writes(graph: &VersionGraph<'_>, explanation: &mut Explanation, edge: &Edge) -> String {
     let history = graph.history;
     let (older, newer) = (graph.nodes[edge.from as usize], graph.nodes[edge.to as usize]);
     let claim = format!("{} is older than {}", version_name(graph, edge.from), version_name(graph, edge.to));
     let (Version::Written(change) | Version::Deleted(change)) = newer.version else {
-        let cause = history.operation(older.settled_by);
-        let completed_at = format_seconds(older.settled);
+        let cause = history.operation(older.visible_by);
+        let completed_at = format_seconds(older.visible_at);
         let action = describe_and_mention(explanation, cause, history.key);
         let begun = format_seconds(newer.begun);
         return format!(
@@ -271,7 +280,7 @@ fn explain_real_time_writes(graph: &VersionGraph<'_>, explanation: &mut Explanat
     let writer_ops = writer_ops.map(|position| history.operation(*position));
     let writer_ops = writer_ops.filter(|operation| operation.process == change.process);
     let witness = writer_ops.filter(saw_older).max_by_key(|operation| operation.index);
-    let witness = witness.unwrap_or_else(|| history.operation(older.settled_by));
+    let witness = witness.unwrap_or_else(|| history.operation(older.visible_by));
     let (witness_did, change_did) = (
         describe_and_mention(explanation, witness, history.key),
         describe_and_mention(explanation, change, history.key),

@@ -1,8 +1,11 @@
 //! The version graph: the constraints that a history puts on the order of one key's versions.
 //!
 //! The nodes are the initial (absent) version, one version for each write or delete that may have
-//! taken effect, and one for each ambiguous `null` read. Edges are stored compactly as threshold
-//! families ([`crate::util::partial_order`]):
+//! taken effect, and one for each ambiguous `null` read. A *session* is the sequence of operations
+//! of one process, and a *visit* is an operation that read or wrote a version. Edges are stored
+//! compactly in *families* ([`crate::util::partial_order`]): each member has an `enter` and an
+//! `exit` value, and an edge leads from `a` to `b` if `a.enter < b.exit`. There are four kinds of
+//! family:
 //!
 //! - *Initial*: the initial version precedes all others. This holds for every system.
 //! - *Session*: a process read or wrote one version and later another. The guarantee determines
@@ -58,9 +61,9 @@ pub(crate) struct Node {
     /// The earliest time at which the version can have existed, in nanoseconds.
     pub(crate) begun: u64,
     /// The time by which the version had taken effect, in nanoseconds, or `u64::MAX` if unknown.
-    pub(crate) settled: u64,
-    /// The operation that proves `settled`.
-    pub(crate) settled_by: u32,
+    pub(crate) visible_at: u64,
+    /// The operation that proves `visible_at`.
+    pub(crate) visible_by: u32,
 }
 
 /// An operation of a session on a version: a read or, if the guarantee covers writes, a write or
@@ -74,7 +77,7 @@ pub(crate) struct Visit {
 
 /// The reason for the edges of a family.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Knowledge {
+pub(crate) enum EdgeReason {
     Initial,
     RealTimeWrites,
     RealTimeVisits,
@@ -121,7 +124,7 @@ pub(crate) struct VersionGraph<'k> {
     pub(crate) visits: Vec<Visit>,
     pub(crate) families: Vec<Vec<Member>>,
     /// The reason for each family.
-    pub(crate) knowledge: Vec<Knowledge>,
+    pub(crate) reasons: Vec<EdgeReason>,
     pub(crate) findings: Vec<Finding>,
     /// The `null` reads whose candidates an earlier observation narrowed, in the order of `visits`.
     /// Each entry is the read, its node and the earlier operation.
@@ -144,16 +147,20 @@ impl<'k> VersionGraph<'k> {
         let mut graph = VersionGraph {
             history,
             guarantee: required.session,
-            nodes: first_nodes(history),
+            nodes: create_nodes(history),
             visits: Vec::new(),
             families: Vec::new(),
-            knowledge: Vec::new(),
+            reasons: Vec::new(),
             findings: Vec::new(),
             inferred: Vec::new(),
             stale: Vec::new(),
             possibly_stale: Vec::new(),
         };
-        let finished = if required.real_time { Finished::new(history, required.session) } else { Finished::default() };
+        let finished = if required.real_time {
+            CompletedOperations::new(history, required.session)
+        } else {
+            CompletedOperations::default()
+        };
         graph.add_visits(required, real_time_writes, &finished);
         graph.add_initial_family();
         // Explanations use the first family that has an edge. If writes are visits, the visit
@@ -173,7 +180,8 @@ impl<'k> VersionGraph<'k> {
         graph
     }
 
-    fn add_visits(&mut self, required: Guarantee, real_time_writes: bool, finished: &Finished) {
+    /// Matches each relevant operation to the node of its version, session by session.
+    fn add_visits(&mut self, required: Guarantee, real_time_writes: bool, finished: &CompletedOperations) {
         let history = self.history;
         let mut operations = history.reads.clone();
         // An indeterminate change is still the last operation of its session, even if its time ties
@@ -218,7 +226,7 @@ impl<'k> VersionGraph<'k> {
                 },
                 (_, None) => {
                     let floor = session_floor.max(finished.floor(operation.invoked));
-                    self.absent_node(position, floor, real_time_writes, &deletes)
+                    self.node_for_null_read(position, floor, real_time_writes, &deletes)
                 }
             };
             let Some(node) = node else { continue };
@@ -239,19 +247,26 @@ impl<'k> VersionGraph<'k> {
     }
 
     /// Returns the node that a `null` read observed, or records a finding if there is none.
-    fn absent_node(&mut self, read: u32, floor: Floor, real_time_writes: bool, deletes: &Deletes) -> Option<u32> {
+    fn node_for_null_read(
+        &mut self,
+        read: u32,
+        floor: Floor,
+        real_time_writes: bool,
+        deletes: &Deletes,
+    ) -> Option<u32> {
         let done = self.history.operation(read).completed.expect("reads that are ok are complete");
         if deletes.first_begun > done {
             return Some(INITIAL);
         }
-        let some_delete = |begun| Node { version: Version::SomeDelete(read), begun, settled: done, settled_by: read };
+        let some_delete =
+            |begun| Node { version: Version::SomeDelete(read), begun, visible_at: done, visible_by: read };
         let node = match floor {
             None => some_delete(0),
             Some((newest, seen)) => {
                 // A delete that completed before the newest known version started is older than
                 // that version.
                 let oldest_end = if real_time_writes { newest } else { 0 };
-                let from = deletes.by_end.partition_point(|delete| delete.settled < oldest_end);
+                let from = deletes.by_end.partition_point(|delete| delete.visible_at < oldest_end);
                 let possible = &deletes.by_end[from..];
                 if possible.is_empty() || deletes.begun_min_from[from] > done {
                     return self.record_finding(Finding::Vanished { read, seen });
@@ -272,8 +287,8 @@ impl<'k> VersionGraph<'k> {
                 if let (Some(only), None, true) = (first, second, are_all) {
                     let node = self.first_delete_node() + only.number;
                     let delete_node = &mut self.nodes[node as usize];
-                    if done < delete_node.settled {
-                        (delete_node.settled, delete_node.settled_by) = (done, read);
+                    if done < delete_node.visible_at {
+                        (delete_node.visible_at, delete_node.visible_by) = (done, read);
                     }
                     self.inferred.push((read, node, seen));
                     return Some(node);
@@ -286,10 +301,10 @@ impl<'k> VersionGraph<'k> {
         Some(self.nodes.len() as u32 - 1)
     }
 
-    fn add_family(&mut self, knowledge: Knowledge, members: Vec<Member>) {
+    fn add_family(&mut self, reason: EdgeReason, members: Vec<Member>) {
         if members.len() > 1 {
             self.families.push(members);
-            self.knowledge.push(knowledge);
+            self.reasons.push(reason);
         }
     }
 
@@ -301,9 +316,10 @@ impl<'k> VersionGraph<'k> {
             Version::SomeDelete(_) => None,
         });
         let members = members.collect();
-        self.add_family(Knowledge::Initial, members);
+        self.add_family(EdgeReason::Initial, members);
     }
 
+    /// Adds one family per session, which orders versions as that session visited them.
     fn add_session_families(&mut self, required: SessionGuarantee) {
         let mut from = 0;
         while from < self.visits.len() {
@@ -318,12 +334,13 @@ impl<'k> VersionGraph<'k> {
                     exit: if required.is_bound(is_read) { position } else { NEVER_EXITS },
                 }
             });
-            let members = merged(members.collect());
-            self.add_visited(Knowledge::Session { from, to }, members, required);
+            let members = merge_members(members.collect());
+            self.add_visit_family(EdgeReason::Session { from, to }, members, required);
             from = to;
         }
     }
 
+    /// Adds the family that orders versions whose visits did not overlap in real time.
     fn add_real_time_visits(&mut self, required: SessionGuarantee) {
         let members = self.visits.iter().map(|visit| {
             let operation = self.history.operation(visit.operation);
@@ -332,34 +349,36 @@ impl<'k> VersionGraph<'k> {
             let exit = if required.is_bound(is_read) { operation.invoked } else { NEVER_EXITS };
             Member { node: visit.node, enter: end.unwrap_or(NEVER_ENTERS), exit }
         });
-        let members = merged(members.collect());
-        self.add_visited(Knowledge::RealTimeVisits, members, required);
+        let members = merge_members(members.collect());
+        self.add_visit_family(EdgeReason::RealTimeVisits, members, required);
     }
 
     /// Adds a family of visits. If deletes are visits too, splits the family to separate *some
     /// delete* from the versions that it may equal.
-    fn add_visited(&mut self, knowledge: Knowledge, members: Vec<Member>, required: SessionGuarantee) {
+    fn add_visit_family(&mut self, reason: EdgeReason, members: Vec<Member>, required: SessionGuarantee) {
         let version = |member: &Member| self.nodes[member.node as usize].version;
         let is_some_delete = |member: &&Member| matches!(version(member), Version::SomeDelete(_));
         if required != SessionGuarantee::Everything || !members.iter().any(|member| is_some_delete(&member)) {
-            self.add_family(knowledge, members);
+            self.add_family(reason, members);
             return;
         }
         let identified = members.iter().filter(|member| !is_some_delete(member)).copied().collect();
         let is_identified_null = |member: &&Member| matches!(version(member), Version::Initial | Version::Deleted(_));
         let without_identified_nulls = members.iter().filter(|member| !is_identified_null(member)).copied().collect();
-        self.add_family(knowledge, identified);
-        self.add_family(knowledge, without_identified_nulls);
+        self.add_family(reason, identified);
+        self.add_family(reason, without_identified_nulls);
     }
 
+    /// Adds the family that orders a version before every write that began after it took effect.
     fn add_real_time_writes(&mut self) {
         let nodes = self.nodes.iter().zip(0..).filter(|(node, _)| node.version != Version::Initial);
-        let members = nodes.map(|(node, number)| Member { node: number, enter: node.settled, exit: node.begun });
+        let members = nodes.map(|(node, number)| Member { node: number, enter: node.visible_at, exit: node.begun });
         let members = members.collect();
-        self.add_family(Knowledge::RealTimeWrites, members);
+        self.add_family(EdgeReason::RealTimeWrites, members);
     }
 
-    fn find_stale(&mut self, required: SessionGuarantee, real_time_writes: bool, finished: &Finished) {
+    /// Collects the reads that are definitely stale, and the reads that could have been stale.
+    fn find_stale(&mut self, required: SessionGuarantee, real_time_writes: bool, finished: &CompletedOperations) {
         let history = self.history;
         let changes = history.writes.iter().chain(&history.deletes);
         let first_acknowledged = changes.filter_map(|change| history.operation(*change).acknowledged()).min();
@@ -399,7 +418,7 @@ impl<'k> VersionGraph<'k> {
                 let newest = session_newest.max(finished.map_or(0, |(begun, _)| begun));
                 let seen = session_seen || finished.is_some();
                 let is_stale_initial = seen && node.version == Version::Initial;
-                if returned || is_stale_initial || (real_time_writes && node.settled < newest) {
+                if returned || is_stale_initial || (real_time_writes && node.visible_at < newest) {
                     self.stale.push((visit.operation, visit.node));
                 }
                 if seen && first_acknowledged.is_some_and(|acknowledged| acknowledged < newest) {
@@ -415,26 +434,26 @@ impl<'k> VersionGraph<'k> {
 }
 
 /// Creates the nodes of the initial version, the writes and the deletes, in that order.
-fn first_nodes(history: &KeyHistory<'_>) -> Vec<Node> {
-    let mut nodes = vec![Node { version: Version::Initial, begun: 0, settled: 0, settled_by: u32::MAX }];
-    let writes = history.writes.iter().zip(history.settled_writes());
-    nodes.extend(writes.map(|(write, (settled, settled_by))| Node {
+fn create_nodes(history: &KeyHistory<'_>) -> Vec<Node> {
+    let mut nodes = vec![Node { version: Version::Initial, begun: 0, visible_at: 0, visible_by: u32::MAX }];
+    let writes = history.writes.iter().zip(history.write_visibility_times());
+    nodes.extend(writes.map(|(write, (visible_at, visible_by))| Node {
         version: Version::Written(*write),
         begun: history.operation(*write).invoked,
-        settled,
-        settled_by,
+        visible_at,
+        visible_by,
     }));
     nodes.extend(history.deletes.iter().map(|delete| Node {
         version: Version::Deleted(*delete),
         begun: history.operation(*delete).invoked,
-        settled: history.operation(*delete).acknowledged().unwrap_or(u64::MAX),
-        settled_by: *delete,
+        visible_at: history.operation(*delete).acknowledged().unwrap_or(u64::MAX),
+        visible_by: *delete,
     }));
     nodes
 }
 
 /// Merges the members of each node into one, with the lowest `enter` and the highest `exit`.
-fn merged(mut members: Vec<Member>) -> Vec<Member> {
+fn merge_members(mut members: Vec<Member>) -> Vec<Member> {
     members.sort_by_key(|member| member.node);
     members.dedup_by(|later, merged_member| {
         let same = later.node == merged_member.node;
@@ -452,7 +471,7 @@ struct Delete {
     /// The index in [`KeyHistory::deletes`].
     number: u32,
     begun: u64,
-    settled: u64,
+    visible_at: u64,
 }
 
 /// The deletes of a key, indexed to find the candidates for a `null` read.
@@ -468,10 +487,10 @@ impl Deletes {
     fn new(history: &KeyHistory<'_>) -> Deletes {
         let deletes = history.deletes.iter().zip(0..).map(|(delete, number)| {
             let delete = history.operation(*delete);
-            Delete { number, begun: delete.invoked, settled: delete.acknowledged().unwrap_or(u64::MAX) }
+            Delete { number, begun: delete.invoked, visible_at: delete.acknowledged().unwrap_or(u64::MAX) }
         });
         let mut by_end: Vec<Delete> = deletes.collect();
-        by_end.sort_by_cached_key(|delete| (delete.settled, delete.number));
+        by_end.sort_by_cached_key(|delete| (delete.visible_at, delete.number));
         let mut begun_min_from: Vec<u64> = by_end.iter().map(|delete| delete.begun).collect();
         for at in (1..begun_min_from.len()).rev() {
             begun_min_from[at - 1] = begun_min_from[at - 1].min(begun_min_from[at]);
@@ -484,13 +503,13 @@ impl Deletes {
 /// The completed operations that constrain later reads, sorted by completion time, with the newest
 /// version seen or written so far.
 #[derive(Debug, Default)]
-struct Finished {
+struct CompletedOperations {
     ends: Vec<u64>,
     newest: Vec<(u64, u32)>,
 }
 
-impl Finished {
-    fn new(history: &KeyHistory<'_>, required: SessionGuarantee) -> Finished {
+impl CompletedOperations {
+    fn new(history: &KeyHistory<'_>, required: SessionGuarantee) -> CompletedOperations {
         let mut finished: Vec<(u64, u64, u32)> = Vec::with_capacity(history.reads.len());
         if required.binds(true) {
             for read in &history.reads {
@@ -515,7 +534,7 @@ impl Finished {
             newest = newest.max((*begun, *operation));
             newest
         });
-        Finished { newest: newest.collect(), ends: finished.iter().map(|operation| operation.0).collect() }
+        CompletedOperations { newest: newest.collect(), ends: finished.iter().map(|operation| operation.0).collect() }
     }
 
     /// Returns the newest version among the operations that completed before `begin`.

@@ -1,6 +1,11 @@
 //! Checks the causal and session models by searching for the bad patterns of Bouajjani et al.
 //! (2017).
 //!
+//! A write is *visible* to an operation if a path of session edges and reads-from edges leads from
+//! the write to the operation. A *chain* is a sequence of operations that session edges order
+//! totally. An *overwrite edge* leads from a write that was visible to a read to the write that the
+//! read returned. The check has four stages:
+//!
 //! 1. Reject impossible reads and cycles in the causal order.
 //! 2. Compute vector clocks, and compare each read with the last visible write of its key in each
 //!    chain. Each such write must precede the version that the read returned.
@@ -10,10 +15,10 @@
 //!
 //! Every edge is forced by the model, so each cycle is a real violation.
 
-use super::cycles::{EdgeGraph, EdgeKind, Overwrite, Step};
+use super::cycles::{Edge, EdgeGraph, EdgeKind, Overwrite};
 use super::explanation::{Explainer, Explanation, GraphBefore};
-use super::saturation::{Found, OutOfSteps, Views, check_views};
-use super::vector_clocks::{ByKey, Clocks, SessionEdges, Steps, topological_order};
+use super::saturation::{OutOfSteps, ViewViolation, Views, check_views};
+use super::vector_clocks::{ByKey, Clocks, SessionEdges, SessionOrder, topological_order};
 use crate::history::registers::Registers;
 use crate::registers::fast_path;
 use crate::registers::reads_from::{Graph, INITIAL, Impossible, UNKNOWN};
@@ -96,6 +101,7 @@ pub(crate) struct Counts {
     pub(crate) operations: u64,
     pub(crate) reads: u64,
     pub(crate) unknown_reads: u64,
+    /// The number of reads that could have been stale.
     pub(crate) evidence: u64,
 }
 
@@ -118,7 +124,7 @@ pub(crate) fn initial_verdict(checker: &str, counts: &Counts) -> Verdict {
 
 /// Completes a verdict from `initial_verdict` as `holds`.
 pub(crate) fn holding_verdict(verdict: Verdict, counts: &Counts) -> Verdict {
-    let sentence = format!(
+    let message = format!(
         "Checked {} of {} in {} and found no violation; in {} of the reads, the session had already seen a \
          version of the key.",
         counted(counts.reads, "read"),
@@ -126,7 +132,7 @@ pub(crate) fn holding_verdict(verdict: Verdict, counts: &Counts) -> Verdict {
         counted(counts.sessions, "session"),
         counts.evidence
     );
-    verdict.because(Judgement::Holds, sentence)
+    verdict.because(Judgement::Holds, message)
 }
 
 fn kind_of(impossible_read: Impossible) -> &'static str {
@@ -178,42 +184,44 @@ impl VisibilityCheck<'_, '_> {
         }
         let session_edges =
             if let Model::Session(session_edges) = model { session_edges } else { SessionEdges::Everything };
-        let steps = Steps::new(self.graph, session_edges);
+        let session_order = SessionOrder::new(self.graph, session_edges);
         if model != Model::Pram {
-            let order = match topological_order(self.graph, &steps) {
+            let order = match topological_order(self.graph, &session_order) {
                 Ok(order) => order,
                 Err(cycle) => {
-                    self.explain_causal_cycle(&steps, cycle[0]);
+                    self.explain_causal_cycle(&session_order, cycle[0]);
                     return Ok(());
                 }
             };
-            self.check_memory(self.graph.nodes.len(), steps.chains())?;
-            let clocks = Clocks::new(self.graph, &steps, &order);
-            self.check_visible_writes(model, &steps, &clocks)?;
+            self.check_memory(self.graph.nodes.len(), session_order.chains())?;
+            let clocks = Clocks::new(self.graph, &session_order, &order);
+            self.check_visible_writes(model, &session_order, &clocks)?;
         }
         if self.explanation.is_none() && matches!(model, Model::Memory | Model::Pram) {
-            self.check_views(&steps, model == Model::Memory)?;
+            self.check_views(&session_order, model == Model::Memory)?;
         }
         Ok(())
     }
 
+    /// Returns an error if the vector clocks would exceed the memory limit.
     fn check_memory(&self, nodes: usize, chains: usize) -> Result<(), Inconclusive> {
         let bytes = nodes as u64 * chains.max(1) as u64 * 4;
         if bytes > self.options.budget.memory_bytes_max {
-            let sentence = format!(
+            let message = format!(
                 "Checking {} in {} would need {} MB for vector clocks, which exceeds the memory limit of {} MB.",
                 counted(nodes as u64, "operation"),
                 counted(chains as u64, "session"),
                 bytes >> 20,
                 self.options.budget.memory_bytes_max >> 20
             );
-            return Err(Inconclusive::new(Reason::Memory, sentence));
+            return Err(Inconclusive::new(Reason::Memory, message));
         }
         Ok(())
     }
 
-    fn explain_causal_cycle(&mut self, steps: &Steps, node: u32) {
-        let edge_graph = EdgeGraph::new(self.graph, steps, &[]);
+    /// Records a cycle in the causal order that passes through `node`.
+    fn explain_causal_cycle(&mut self, session_order: &SessionOrder, node: u32) {
+        let edge_graph = EdgeGraph::new(self.graph, session_order, &[]);
         let path = edge_graph.shortest(node, node).expect("the node is on a cycle");
         self.explanation = Some(Explainer::new(self.graph).causal_cycle(node, &path));
         self.found.push(("cyclic-causal-order", 1));
@@ -221,13 +229,18 @@ impl VisibilityCheck<'_, '_> {
 
     /// Checks each read against its visible writes, and then the version order that all reads
     /// together require.
-    fn check_visible_writes(&mut self, model: Model, steps: &Steps, clocks: &Clocks) -> Result<(), Inconclusive> {
+    fn check_visible_writes(
+        &mut self,
+        model: Model,
+        session_order: &SessionOrder,
+        clocks: &Clocks,
+    ) -> Result<(), Inconclusive> {
         let graph = self.graph;
         let after_reads = model == Model::Session(SessionEdges::AfterReads);
-        let by_key = ByKey::new(graph, steps, |node| graph.nodes[node as usize].is_read == after_reads);
+        let by_key = ByKey::new(graph, session_order, |node| graph.nodes[node as usize].is_read == after_reads);
         let mut overwrites: Vec<Overwrite> = Vec::new();
         let mut stale: Vec<Overwrite> = Vec::new();
-        let mut initial: Vec<(u32, u32)> = Vec::new();
+        let mut initial_reads: Vec<(u32, u32)> = Vec::new();
         for (at, node) in graph.nodes.iter().enumerate() {
             if at % 65_536 == 0 && self.options.budget.is_over() {
                 return Err(time_limit_reached());
@@ -238,55 +251,58 @@ impl VisibilityCheck<'_, '_> {
             let read = at as u32;
             let row = clocks.row(read);
             for group in by_key.groups(node.key) {
-                let own = group.chain == steps.chain[at];
-                let visible = if own { steps.position[at] } else { row[group.chain as usize] };
+                let own = group.chain == session_order.chain[at];
+                let visible = if own { session_order.position[at] } else { row[group.chain as usize] };
                 let Some(last) = by_key.last(group, visible) else { continue };
                 let older = graph.nodes[last as usize].version;
                 if older == node.version || older == INITIAL || older == UNKNOWN {
                     continue;
                 }
                 if node.version == INITIAL {
-                    initial.push((older, read));
+                    initial_reads.push((older, read));
                     break;
                 }
                 let edge = Overwrite { older, newer: node.version, read };
                 if after_reads {
                     overwrites.push(edge);
-                } else if clocks.is_visible(steps, node.version, older) {
+                } else if clocks.is_visible(session_order, node.version, older) {
                     stale.push(edge);
-                } else if !clocks.is_visible(steps, older, node.version) {
+                } else if !clocks.is_visible(session_order, older, node.version) {
                     overwrites.push(edge);
                 }
             }
         }
-        if !initial.is_empty() {
-            self.found.push(("initial-read", initial.len() as u64));
+        if !initial_reads.is_empty() {
+            self.found.push(("initial-read", initial_reads.len() as u64));
         }
         if !stale.is_empty() {
             self.found.push(("stale-read", stale.len() as u64));
         }
-        if let Some((change, read)) = initial.first() {
-            self.explanation =
-                Some(Explainer::new(graph).initial_read(&|_| EdgeGraph::new(graph, steps, &[]), *change, *read));
+        if let Some((change, read)) = initial_reads.first() {
+            self.explanation = Some(Explainer::new(graph).initial_read(
+                &|_| EdgeGraph::new(graph, session_order, &[]),
+                *change,
+                *read,
+            ));
         } else if !stale.is_empty() {
-            let edge_graph = EdgeGraph::new(graph, steps, &[]);
-            self.explain_shortest_cycle(&edge_graph, &|_| EdgeGraph::new(graph, steps, &[]), &stale);
+            let edge_graph = EdgeGraph::new(graph, session_order, &[]);
+            self.explain_shortest_cycle(&edge_graph, &|_| EdgeGraph::new(graph, session_order, &[]), &stale);
         } else if !matches!(model, Model::Causal | Model::Memory) {
             overwrites.sort_unstable();
             overwrites.dedup_by_key(|edge| (edge.older, edge.newer));
-            let edge_graph = EdgeGraph::new(graph, steps, &overwrites);
+            let edge_graph = EdgeGraph::new(graph, session_order, &overwrites);
             let unsorted = edge_graph.unsortable_nodes();
             if !unsorted.is_empty() {
                 let on_cycle = edge_graph.some_cycle(&unsorted);
                 let edges: Vec<Overwrite> = on_cycle
                     .iter()
-                    .filter_map(|step| match step.because {
+                    .filter_map(|step| match step.kind {
                         EdgeKind::Overwrite(edge) => Some(edge),
                         _ => None,
                     })
                     .collect();
                 self.found.push(("contradiction", 1));
-                self.explain_shortest_cycle(&edge_graph, &|_| EdgeGraph::new(graph, steps, &[]), &edges);
+                self.explain_shortest_cycle(&edge_graph, &|_| EdgeGraph::new(graph, session_order, &[]), &edges);
             }
         }
         Ok(())
@@ -296,7 +312,7 @@ impl VisibilityCheck<'_, '_> {
     fn explain_shortest_cycle(&mut self, edge_graph: &EdgeGraph<'_>, before: &GraphBefore<'_>, edges: &[Overwrite]) {
         let cycle_of = |edge: &Overwrite| {
             let back = edge_graph.shortest(edge.newer, edge.older)?;
-            let mut cycle = vec![Step { to: edge.newer, because: EdgeKind::Overwrite(*edge) }];
+            let mut cycle = vec![Edge { to: edge.newer, kind: EdgeKind::Overwrite(*edge) }];
             cycle.extend(back);
             Some((cycle.len(), edge.older, cycle))
         };
@@ -306,44 +322,44 @@ impl VisibilityCheck<'_, '_> {
     }
 
     /// Checks the view of each session separately.
-    fn check_views(&mut self, steps: &Steps, others_read: bool) -> Result<(), Inconclusive> {
+    fn check_views(&mut self, session_order: &SessionOrder, others_read: bool) -> Result<(), Inconclusive> {
         let graph = self.graph;
-        let changes = ByKey::new(graph, steps, |node| !graph.nodes[node as usize].is_read);
-        let mut chains = vec![Vec::new(); steps.chains()];
-        for (node, chain) in steps.chain.iter().enumerate() {
+        let changes = ByKey::new(graph, session_order, |node| !graph.nodes[node as usize].is_read);
+        let mut chains = vec![Vec::new(); session_order.chains()];
+        for (node, chain) in session_order.chain.iter().enumerate() {
             chains[*chain as usize].push(node as u32);
         }
-        let views = Views { graph, steps, changes: &changes, chains: &chains, others_read };
+        let views = Views { graph, session_order, changes: &changes, chains: &chains, others_read };
         let mut steps_left = self.options.budget.steps_max;
-        for chain in 0..steps.chains() as u32 {
+        for chain in 0..session_order.chains() as u32 {
             if self.options.budget.is_over() {
                 return Err(time_limit_reached());
             }
             let result = check_views(&views, &mut std::iter::once(chain), &mut steps_left);
             let found = result.map_err(|OutOfSteps| {
-                let sentence = format!(
+                let message = format!(
                     "The check reached its limit of {} steps after {} of {}.",
                     self.options.budget.steps_max,
                     chain,
-                    counted(steps.chains() as u64, "session")
+                    counted(session_order.chains() as u64, "session")
                 );
-                Inconclusive::new(Reason::Steps, sentence)
+                Inconclusive::new(Reason::Steps, message)
             })?;
             let session = graph.nodes[chains[chain as usize][0] as usize].session;
             let reader = (!others_read).then_some(session);
             match found {
                 None => {}
-                Some((_, Found::InitialRead { change, read, others })) => {
+                Some((_, ViewViolation::InitialRead { change, read, others })) => {
                     self.found.push(("initial-read", 1));
-                    let before = |edge: Option<&Overwrite>| graph_before(reader, graph, steps, &others, edge);
+                    let before = |edge: Option<&Overwrite>| graph_before(reader, graph, session_order, &others, edge);
                     self.explanation = Some(Explainer::new(graph).initial_read(&before, change, read));
                     return Ok(());
                 }
-                Some((_, Found::Cycle { edge, mut others })) => {
+                Some((_, ViewViolation::Cycle { edge, mut others })) => {
                     others.push(edge);
-                    let edge_graph = EdgeGraph::seen_by(reader, graph, steps, &others);
+                    let edge_graph = EdgeGraph::seen_by(reader, graph, session_order, &others);
                     self.found.push(("contradiction", 1));
-                    let before = |edge: Option<&Overwrite>| graph_before(reader, graph, steps, &others, edge);
+                    let before = |edge: Option<&Overwrite>| graph_before(reader, graph, session_order, &others, edge);
                     self.explain_shortest_cycle(&edge_graph, &before, &[edge]);
                     return Ok(());
                 }
@@ -358,10 +374,10 @@ impl VisibilityCheck<'_, '_> {
 fn graph_before<'g>(
     reader: Option<u32>,
     graph: &'g Graph<'_>,
-    steps: &Steps,
+    session_order: &SessionOrder,
     all: &[Overwrite],
     edge: Option<&Overwrite>,
 ) -> EdgeGraph<'g> {
     let until = edge.and_then(|edge| all.iter().position(|other| other == edge)).unwrap_or(all.len());
-    EdgeGraph::seen_by(reader, graph, steps, &all[..until])
+    EdgeGraph::seen_by(reader, graph, session_order, &all[..until])
 }

@@ -1,7 +1,10 @@
-//! The graph of session, reads-from and overwrite edges, with searches for cycles and shortest
-//! paths.
+//! The dependency graph of register operations, with searches for cycles and shortest paths.
+//!
+//! The nodes are operations. A *session edge* leads to a later operation of the same client, and a
+//! *reads-from edge* leads from a write to a read that returned its value. [`Overwrite`] edges
+//! order two writes.
 
-use super::vector_clocks::{Steps, read_from};
+use super::vector_clocks::{SessionOrder, read_from};
 use crate::registers::reads_from::{Graph, NONE};
 
 /// An edge that orders version `older` before `newer`, because `read` returned `newer` while
@@ -23,32 +26,33 @@ pub(crate) enum EdgeKind {
 
 /// An edge, given by its target node and its reason.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) struct Step {
+pub(crate) struct Edge {
     pub(crate) to: u32,
-    pub(crate) because: EdgeKind,
+    pub(crate) kind: EdgeKind,
 }
 
 /// The successors of each node, in compressed sparse row form.
 pub(crate) struct EdgeGraph<'g> {
+    /// The start of each node's range of outgoing edges.
     starts: Vec<u32>,
-    steps: Vec<Step>,
+    edges: Vec<Edge>,
     nodes: std::marker::PhantomData<&'g ()>,
 }
 
 impl<'g> EdgeGraph<'g> {
-    pub(crate) fn new(graph: &'g Graph<'_>, steps: &Steps, overwrites: &[Overwrite]) -> EdgeGraph<'g> {
-        EdgeGraph::seen_by(None, graph, steps, overwrites)
+    pub(crate) fn new(graph: &'g Graph<'_>, session_order: &SessionOrder, overwrites: &[Overwrite]) -> EdgeGraph<'g> {
+        EdgeGraph::seen_by(None, graph, session_order, overwrites)
     }
 
     /// Builds the graph. If `reader` is given, only the reads of that session add reads-from edges.
     pub(crate) fn seen_by(
         reader: Option<u32>,
         graph: &'g Graph<'_>,
-        steps: &Steps,
+        session_order: &SessionOrder,
         overwrites: &[Overwrite],
     ) -> EdgeGraph<'g> {
         let count = graph.nodes.len();
-        let session = (0..count as u32).map(|node| (steps.before[node as usize], node, EdgeKind::Session));
+        let session = (0..count as u32).map(|node| (session_order.before[node as usize], node, EdgeKind::Session));
         let counts = |node: &u32| reader.is_none_or(|session| graph.nodes[*node as usize].session == session);
         let read = (0..count as u32).filter(counts).map(|node| (read_from(graph, node), node, EdgeKind::ReadFrom));
         let overwritten = overwrites.iter().map(|edge| (edge.older, edge.newer, EdgeKind::Overwrite(*edge)));
@@ -58,40 +62,40 @@ impl<'g> EdgeGraph<'g> {
         for at in 1..starts.len() {
             starts[at] += starts[at - 1];
         }
-        let mut all = vec![Step { to: NONE, because: EdgeKind::Session }; starts[count + 1] as usize];
-        for (from, to, because) in edges() {
-            let place = &mut starts[from as usize + 1];
-            all[*place as usize] = Step { to, because };
-            *place += 1;
+        let mut all = vec![Edge { to: NONE, kind: EdgeKind::Session }; starts[count + 1] as usize];
+        for (from, to, kind) in edges() {
+            let next_slot = &mut starts[from as usize + 1];
+            all[*next_slot as usize] = Edge { to, kind };
+            *next_slot += 1;
         }
-        EdgeGraph { starts, steps: all, nodes: std::marker::PhantomData }
+        EdgeGraph { starts, edges: all, nodes: std::marker::PhantomData }
     }
 
-    fn successors(&self, node: u32) -> &[Step] {
-        &self.steps[self.starts[node as usize] as usize..self.starts[node as usize + 1] as usize]
+    fn successors(&self, node: u32) -> &[Edge] {
+        &self.edges[self.starts[node as usize] as usize..self.starts[node as usize + 1] as usize]
     }
 
     /// Returns a short path from `from` to `to`, by a breadth-first search in which session edges
     /// are free. The path has at least one edge, so equal endpoints give a cycle.
-    pub(crate) fn shortest(&self, from: u32, to: u32) -> Option<Vec<Step>> {
-        let mut predecessors: Vec<Option<(u32, Step)>> = vec![None; self.starts.len() - 2];
-        let mut near = vec![from];
-        while !near.is_empty() {
-            let mut far = Vec::new();
-            while let Some(node) = near.pop() {
-                for step in self.successors(node) {
-                    if predecessors[step.to as usize].is_some() {
+    pub(crate) fn shortest(&self, from: u32, to: u32) -> Option<Vec<Edge>> {
+        let mut predecessors: Vec<Option<(u32, Edge)>> = vec![None; self.starts.len() - 2];
+        let mut current_layer = vec![from];
+        while !current_layer.is_empty() {
+            let mut next_layer = Vec::new();
+            while let Some(node) = current_layer.pop() {
+                for edge in self.successors(node) {
+                    if predecessors[edge.to as usize].is_some() {
                         continue;
                     }
-                    predecessors[step.to as usize] = Some((node, *step));
-                    if step.to == to {
+                    predecessors[edge.to as usize] = Some((node, *edge));
+                    if edge.to == to {
                         return Some(trace_back(&predecessors, from, to));
                     }
-                    if step.because == EdgeKind::Session { near.push(step.to) } else { far.push(step.to) }
+                    if edge.kind == EdgeKind::Session { current_layer.push(edge.to) } else { next_layer.push(edge.to) }
                 }
             }
-            far.reverse();
-            near = far;
+            next_layer.reverse();
+            current_layer = next_layer;
         }
         None
     }
@@ -101,15 +105,15 @@ impl<'g> EdgeGraph<'g> {
     pub(crate) fn unsortable_nodes(&self) -> Vec<u32> {
         let count = self.starts.len() - 2;
         let mut in_degree = vec![0_u32; count];
-        self.steps.iter().for_each(|step| in_degree[step.to as usize] += 1);
-        let mut free: Vec<u32> = (0..count as u32).filter(|node| in_degree[*node as usize] == 0).collect();
+        self.edges.iter().for_each(|edge| in_degree[edge.to as usize] += 1);
+        let mut ready: Vec<u32> = (0..count as u32).filter(|node| in_degree[*node as usize] == 0).collect();
         let mut taken = 0;
-        while let Some(node) = free.pop() {
+        while let Some(node) = ready.pop() {
             taken += 1;
-            for step in self.successors(node) {
-                in_degree[step.to as usize] -= 1;
-                if in_degree[step.to as usize] == 0 {
-                    free.push(step.to);
+            for edge in self.successors(node) {
+                in_degree[edge.to as usize] -= 1;
+                if in_degree[edge.to as usize] == 0 {
+                    ready.push(edge.to);
                 }
             }
         }
@@ -130,7 +134,7 @@ enum VisitState {
 
 impl EdgeGraph<'_> {
     /// Returns the edges of a cycle among the result of `unsortable_nodes`.
-    pub(crate) fn some_cycle(&self, unsorted: &[u32]) -> Vec<Step> {
+    pub(crate) fn some_cycle(&self, unsorted: &[u32]) -> Vec<Edge> {
         let mut states = vec![VisitState::Done; self.starts.len() - 2];
         unsorted.iter().for_each(|node| states[*node as usize] = VisitState::New);
         for start in unsorted {
@@ -139,10 +143,10 @@ impl EdgeGraph<'_> {
             }
             // Each stack entry is the edge into an open node and the number of its edges explored
             // so far.
-            let mut path = vec![(Step { to: *start, because: EdgeKind::Session }, 0)];
+            let mut path = vec![(Edge { to: *start, kind: EdgeKind::Session }, 0)];
             states[*start as usize] = VisitState::Open;
-            while let Some((step, taken)) = path.last_mut() {
-                let node = step.to;
+            while let Some((edge, taken)) = path.last_mut() {
+                let node = edge.to;
                 let Some(next) = self.successors(node).get(*taken).copied() else {
                     states[node as usize] = VisitState::Done;
                     path.pop();
@@ -157,8 +161,8 @@ impl EdgeGraph<'_> {
                     }
                     VisitState::Open => {
                         let from =
-                            path.iter().position(|(step, _)| step.to == next.to).expect("open nodes are on the path");
-                        let mut cycle: Vec<Step> = path[from + 1..].iter().map(|(step, _)| *step).collect();
+                            path.iter().position(|(edge, _)| edge.to == next.to).expect("open nodes are on the path");
+                        let mut cycle: Vec<Edge> = path[from + 1..].iter().map(|(edge, _)| *edge).collect();
                         cycle.push(next);
                         return cycle;
                     }
@@ -169,12 +173,13 @@ impl EdgeGraph<'_> {
     }
 }
 
-fn trace_back(predecessors: &[Option<(u32, Step)>], from: u32, to: u32) -> Vec<Step> {
+/// Reconstructs the path from `from` to `to` by following the predecessor links backwards.
+fn trace_back(predecessors: &[Option<(u32, Edge)>], from: u32, to: u32) -> Vec<Edge> {
     let mut path = Vec::new();
     let mut node = to;
     loop {
-        let (before, step) = predecessors[node as usize].expect("every node on the path was visited");
-        path.push(step);
+        let (before, edge) = predecessors[node as usize].expect("every node on the path was visited");
+        path.push(edge);
         node = before;
         if node == from {
             path.reverse();

@@ -1,6 +1,10 @@
 //! Explains paths and cycles of the visibility graph in sentences.
+//!
+//! The nodes of the graph are operations. A *session edge* leads to a later operation of the same
+//! client, and a *reads-from edge* leads from a write to a read of its value. An *overwrite edge*
+//! orders two writes, because a read returned one while the other was visible to it.
 
-use super::cycles::{EdgeGraph, EdgeKind, Overwrite, Step};
+use super::cycles::{Edge, EdgeGraph, EdgeKind, Overwrite};
 use crate::history::event::{Function, OpIndex};
 use crate::history::registers::RegisterOp;
 use crate::registers::reads_from::{Graph, Impossible};
@@ -17,6 +21,7 @@ pub(crate) struct Explanation {
 /// `None`.
 pub(crate) type GraphBefore<'w> = dyn Fn(Option<&Overwrite>) -> EdgeGraph<'w> + 'w;
 
+/// Builds the explanation of one violation.
 pub(crate) struct Explainer<'g, 'h> {
     pub(crate) graph: &'g Graph<'h>,
     pub(crate) explanation: Explanation,
@@ -27,6 +32,7 @@ impl Explainer<'_, '_> {
         Explainer { graph, explanation: Explanation::default() }
     }
 
+    /// Describes an operation, such as `read 5 from x (op 3)`, and records it as mentioned.
     fn describe(&mut self, op: &RegisterOp) -> String {
         let registers = self.graph.registers;
         self.explanation.operations.push(op.index);
@@ -39,7 +45,8 @@ impl Explainer<'_, '_> {
         }
     }
 
-    fn version(&self, node: u32) -> String {
+    /// Names the version that a write or delete created.
+    fn version_name(&self, node: u32) -> String {
         let op = self.graph.op(node);
         match op.f {
             Function::Delete => format!("the deletion of {} ({})", self.graph.registers.key_of(op), op.index),
@@ -49,18 +56,18 @@ impl Explainer<'_, '_> {
 
     /// Describes a path, such as `Process 1 wrote 5 to x (op 0), then wrote 7 to y (op 2); process
     /// 3 read 7 from y (op 4).`
-    fn describe_path(&mut self, from: u32, path: &[Step]) -> String {
+    fn describe_path(&mut self, from: u32, path: &[Edge]) -> String {
         let first = self.graph.op(from);
         let mut text = format!("{} {}", first.process, self.describe(first));
         for (at, step) in path.iter().enumerate() {
             // Mention only the endpoints of a run of session edges.
-            let continues = step.because == EdgeKind::Session
-                && path.get(at + 1).is_some_and(|next| next.because == EdgeKind::Session);
+            let continues =
+                step.kind == EdgeKind::Session && path.get(at + 1).is_some_and(|next| next.kind == EdgeKind::Session);
             if continues {
                 continue;
             }
             let op = self.graph.op(step.to);
-            text += &match step.because {
+            text += &match step.kind {
                 EdgeKind::Session => format!(", then {}", self.describe(op)),
                 EdgeKind::ReadFrom => format!("; {} {}", op.process, self.describe(op)),
                 EdgeKind::Overwrite(_) => {
@@ -71,6 +78,7 @@ impl Explainer<'_, '_> {
         text::capitalized(&text) + "."
     }
 
+    /// Explains a read whose value no write can have supplied.
     pub(crate) fn impossible(mut self, impossible_read: Impossible) -> Explanation {
         let registers = self.graph.registers;
         let (Impossible::ThinAir { read } | Impossible::FailedWrite { read, .. } | Impossible::LaterWrite { read, .. }) =
@@ -96,7 +104,7 @@ impl Explainer<'_, '_> {
     }
 
     /// Explains a cycle that consists only of session and reads-from edges.
-    pub(crate) fn causal_cycle(mut self, from: u32, path: &[Step]) -> Explanation {
+    pub(crate) fn causal_cycle(mut self, from: u32, path: &[Edge]) -> Explanation {
         let text = self.describe_path(from, path);
         self.explanation.sentences.push(text);
         self.explanation.sentences.push(
@@ -115,18 +123,18 @@ impl Explainer<'_, '_> {
             let text = self.describe_path(change, &path);
             self.explanation.sentences.push(format!("Key {key}: {text}"));
         }
-        let version = self.version(change);
+        let version_name = self.version_name(change);
         self.explanation.sentences.push(format!(
-            "So {version} was visible to the last of these reads, but that read returned null, the initial value \
+            "So {version_name} was visible to the last of these reads, but that read returned null, the initial value \
              of {key}."
         ));
         self.explanation
     }
 
     /// Explains each overwrite edge on a path once, after the edges from which it was derived.
-    fn explain_overwrites(&mut self, edge_graph: &GraphBefore<'_>, path: &[Step], explained: &mut Vec<Overwrite>) {
+    fn explain_overwrites(&mut self, edge_graph: &GraphBefore<'_>, path: &[Edge], explained: &mut Vec<Overwrite>) {
         for step in path {
-            let EdgeKind::Overwrite(edge) = step.because else { continue };
+            let EdgeKind::Overwrite(edge) = step.kind else { continue };
             if explained.contains(&edge) {
                 continue;
             }
@@ -137,7 +145,7 @@ impl Explainer<'_, '_> {
             let read = self.graph.op(edge.read);
             self.explanation.operations.push(read.index);
             self.explanation.operations.push(self.graph.op(edge.newer).index);
-            let (older, newer) = (self.version(edge.older), self.version(edge.newer));
+            let (older, newer) = (self.version_name(edge.older), self.version_name(edge.newer));
             let key = self.graph.registers.key_of(read);
             self.explanation.sentences.push(format!(
                 "{text} The last read returned {newer} when {older} was already visible to it, so {older} must \
@@ -147,11 +155,11 @@ impl Explainer<'_, '_> {
     }
 
     /// Explains a cycle that contains overwrite edges and begins at node `start`.
-    pub(crate) fn contradiction(mut self, edge_graph: &GraphBefore<'_>, start: u32, cycle: &[Step]) -> Explanation {
+    pub(crate) fn contradiction(mut self, edge_graph: &GraphBefore<'_>, start: u32, cycle: &[Edge]) -> Explanation {
         let key = self.graph.registers.key_of(self.graph.op(start)).to_owned();
         let overwrites: Vec<Overwrite> = cycle
             .iter()
-            .filter_map(|step| match step.because {
+            .filter_map(|step| match step.kind {
                 EdgeKind::Overwrite(edge) => Some(edge),
                 _ => None,
             })
@@ -161,7 +169,7 @@ impl Explainer<'_, '_> {
         let mut at = 0;
         while at < cycle.len() {
             let from = if at == 0 { start } else { cycle[at - 1].to };
-            let run = cycle[at..].iter().take_while(|step| !matches!(step.because, EdgeKind::Overwrite(_))).count();
+            let run = cycle[at..].iter().take_while(|step| !matches!(step.kind, EdgeKind::Overwrite(_))).count();
             if run > 0 {
                 let text = self.describe_path(from, &cycle[at..at + run]);
                 self.explanation.sentences.push(text);
@@ -170,8 +178,8 @@ impl Explainer<'_, '_> {
         }
         let (last, first) = (overwrites.last(), overwrites.first());
         if let (Some(last), Some(first)) = (last, first) {
-            let sentence = if overwrites.len() == 1 {
-                let (older, newer) = (self.version(first.older), self.version(first.newer));
+            let conclusion = if overwrites.len() == 1 {
+                let (older, newer) = (self.version_name(first.older), self.version_name(first.newer));
                 format!(
                     "But these operations put {newer} before {older}. No version order of {key} satisfies both \
                      constraints."
@@ -180,10 +188,10 @@ impl Explainer<'_, '_> {
                 format!(
                     "These constraints form a cycle in which {} must precede itself, so no valid version order \
                      exists.",
-                    self.version(if last.newer == first.older { first.older } else { start })
+                    self.version_name(if last.newer == first.older { first.older } else { start })
                 )
             };
-            self.explanation.sentences.push(sentence);
+            self.explanation.sentences.push(conclusion);
         }
         self.explanation
     }

@@ -1,4 +1,6 @@
-//! Computes the happened-before relation of one session, for causal memory and PRAM.
+//! Computes the happened-before relation of one session, for causal memory and PRAM. A *session* is
+//! the sequence of operations of one client, and is also called a *chain* here. A *change* is a
+//! write or delete, and the nodes of the graph are operations.
 //!
 //! A session needs one order of its own operations and its visible writes in which each of its
 //! reads returns the latest write. If one of its reads returned `w` and another write `v` of that
@@ -12,12 +14,12 @@
 //! session's own reads add reads-from edges.
 
 use super::cycles::Overwrite;
-use super::vector_clocks::{ByKey, Steps, read_from};
+use super::vector_clocks::{ByKey, SessionOrder, read_from};
 use crate::registers::reads_from::{Graph, INITIAL, NONE, UNKNOWN};
 
 /// A violation in the view of one session.
 #[derive(Debug)]
-pub(crate) enum Found {
+pub(crate) enum ViewViolation {
     /// The overwrite `edge` closes a cycle. `others` are the earlier overwrite edges, which the
     /// cycle may use.
     Cycle { edge: Overwrite, others: Vec<Overwrite> },
@@ -32,7 +34,7 @@ pub(crate) struct OutOfSteps;
 /// The indexes that the views of all sessions share.
 pub(crate) struct Views<'g, 'h> {
     pub(crate) graph: &'g Graph<'h>,
-    pub(crate) steps: &'g Steps,
+    pub(crate) session_order: &'g SessionOrder,
     /// The changes, grouped by key and chain.
     pub(crate) changes: &'g ByKey,
     /// The nodes of each chain.
@@ -42,9 +44,11 @@ pub(crate) struct Views<'g, 'h> {
     pub(crate) others_read: bool,
 }
 
+/// The operations that are visible to one session, with their happened-before relation.
 struct View<'v, 'g, 'h> {
     shared: &'v Views<'g, 'h>,
     chain: u32,
+    /// The number of entries in a vector clock, one per chain.
     width: usize,
     /// The index of each node's vector clock in `rows`, in units of `width`, or [`NONE`] if the
     /// node is not visible yet.
@@ -66,12 +70,12 @@ pub(crate) fn check_views(
     views: &Views<'_, '_>,
     chains: &mut dyn Iterator<Item = u32>,
     steps_max: &mut u64,
-) -> Result<Option<(u32, Found)>, OutOfSteps> {
+) -> Result<Option<(u32, ViewViolation)>, OutOfSteps> {
     let count = views.graph.nodes.len();
     let mut view = View {
         shared: views,
         chain: 0,
-        width: views.steps.chains(),
+        width: views.session_order.chains(),
         row_of: vec![NONE; count],
         rows: Vec::new(),
         visible: Vec::new(),
@@ -93,7 +97,8 @@ pub(crate) fn check_views(
 }
 
 impl View<'_, '_, '_> {
-    fn check_session(&mut self, chain: u32) -> Result<Option<Found>, OutOfSteps> {
+    /// Resets the view, and then checks the operations of one session in order.
+    fn check_session(&mut self, chain: u32) -> Result<Option<ViewViolation>, OutOfSteps> {
         for node in self.visible.drain(..) {
             self.row_of[node as usize] = NONE;
             self.first_from[node as usize] = NONE;
@@ -106,12 +111,12 @@ impl View<'_, '_, '_> {
         self.chain = chain;
         for at in 0..self.shared.chains[chain as usize].len() {
             let node = self.shared.chains[chain as usize][at];
-            self.reveal(node)?;
+            self.make_visible(node)?;
             if self.shared.graph.nodes[node as usize].is_read {
                 // A growing clock can affect earlier reads, which are then checked again.
-                let mut waiting = vec![node];
-                while let Some(read) = waiting.pop() {
-                    if let Some(found) = self.check_read(read, &mut waiting)? {
+                let mut reads_to_check = vec![node];
+                while let Some(read) = reads_to_check.pop() {
+                    if let Some(found) = self.check_read(read, &mut reads_to_check)? {
                         return Ok(Some(found));
                     }
                 }
@@ -120,26 +125,27 @@ impl View<'_, '_, '_> {
         Ok(None)
     }
 
-    fn spend(&mut self, steps: usize) -> Result<(), OutOfSteps> {
+    /// Deducts from the step budget.
+    fn spend_steps(&mut self, steps: usize) -> Result<(), OutOfSteps> {
         self.steps_left = self.steps_left.checked_sub(steps as u64).ok_or(OutOfSteps)?;
         Ok(())
     }
 
     /// Returns the change that a node read, or `NONE` if that edge does not count in this view.
     fn source(&self, node: u32) -> u32 {
-        let counts = self.shared.others_read || self.shared.steps.chain[node as usize] == self.chain;
+        let counts = self.shared.others_read || self.shared.session_order.chain[node as usize] == self.chain;
         if counts { read_from(self.shared.graph, node) } else { NONE }
     }
 
     /// Makes a node and all of its predecessors visible.
-    fn reveal(&mut self, node: u32) -> Result<(), OutOfSteps> {
+    fn make_visible(&mut self, node: u32) -> Result<(), OutOfSteps> {
         let mut path = vec![node];
         while let Some(node) = path.last().copied() {
             if self.row_of[node as usize] != NONE {
                 path.pop();
                 continue;
             }
-            let predecessors = [self.shared.steps.before[node as usize], self.source(node)];
+            let predecessors = [self.shared.session_order.before[node as usize], self.source(node)];
             if let Some(before) =
                 predecessors.into_iter().find(|before| *before != NONE && self.row_of[*before as usize] == NONE)
             {
@@ -147,7 +153,7 @@ impl View<'_, '_, '_> {
                 continue;
             }
             path.pop();
-            self.spend(self.width)?;
+            self.spend_steps(self.width)?;
             let row = self.rows.len();
             self.row_of[node as usize] = (row / self.width) as u32;
             self.visible.push(node);
@@ -159,26 +165,27 @@ impl View<'_, '_, '_> {
                 }
             }
             if predecessors[1] != NONE {
-                self.join(node, predecessors[1]);
+                self.merge_clock(node, predecessors[1]);
                 self.next_reader[node as usize] = self.first_reader[predecessors[1] as usize];
                 self.first_reader[predecessors[1] as usize] = node;
             }
-            self.rows[row + self.shared.steps.chain[node as usize] as usize] =
-                self.shared.steps.position[node as usize] + 1;
+            self.rows[row + self.shared.session_order.chain[node as usize] as usize] =
+                self.shared.session_order.position[node as usize] + 1;
         }
         Ok(())
     }
 
+    /// Returns the number of operations of `chain` that happened before or at `node`.
     fn clock(&self, node: u32, chain: u32) -> u32 {
         self.rows[self.row_of[node as usize] as usize * self.width + chain as usize]
     }
 
     fn comes_before(&self, a: u32, b: u32) -> bool {
-        self.clock(b, self.shared.steps.chain[a as usize]) > self.shared.steps.position[a as usize]
+        self.clock(b, self.shared.session_order.chain[a as usize]) > self.shared.session_order.position[a as usize]
     }
 
     /// Merges the clock of `before` into the clock of `node`, and returns true if it grew.
-    fn join(&mut self, node: u32, before: u32) -> bool {
+    fn merge_clock(&mut self, node: u32, before: u32) -> bool {
         let (node, before) = (self.row_of[node as usize] as usize, self.row_of[before as usize] as usize);
         let mut grew = false;
         for at in 0..self.width {
@@ -192,62 +199,64 @@ impl View<'_, '_, '_> {
 
     /// Orders every write of the key that precedes the read before the write that the read
     /// returned.
-    fn check_read(&mut self, read: u32, waiting: &mut Vec<u32>) -> Result<Option<Found>, OutOfSteps> {
+    fn check_read(&mut self, read: u32, reads_to_check: &mut Vec<u32>) -> Result<Option<ViewViolation>, OutOfSteps> {
         let node = self.shared.graph.nodes[read as usize];
         if node.version == UNKNOWN {
             return Ok(None);
         }
         let groups = self.shared.changes.groups(node.key);
-        self.spend(groups.len())?;
+        self.spend_steps(groups.len())?;
         for group in groups {
             let visible = self.clock(read, group.chain);
             let Some(change) = self.shared.changes.last(group, visible) else { continue };
             if node.version == INITIAL {
                 let others = self.overwrites.clone();
-                return Ok(Some(Found::InitialRead { change, read, others }));
+                return Ok(Some(ViewViolation::InitialRead { change, read, others }));
             }
             if change == node.version || self.comes_before(change, node.version) {
                 continue;
             }
             let edge = Overwrite { older: change, newer: node.version, read };
             if self.comes_before(node.version, change) {
-                return Ok(Some(Found::Cycle { edge, others: self.overwrites.clone() }));
+                return Ok(Some(ViewViolation::Cycle { edge, others: self.overwrites.clone() }));
             }
-            self.add(edge, waiting)?;
+            self.add_overwrite(edge, reads_to_check)?;
         }
         Ok(None)
     }
 
-    /// Adds an overwrite edge and propagates the clocks. Queues the affected reads in `waiting`.
-    fn add(&mut self, edge: Overwrite, waiting: &mut Vec<u32>) -> Result<(), OutOfSteps> {
+    /// Adds an overwrite edge and propagates the clocks. Queues the affected reads in
+    /// `reads_to_check`.
+    fn add_overwrite(&mut self, edge: Overwrite, reads_to_check: &mut Vec<u32>) -> Result<(), OutOfSteps> {
         self.next_from.push(self.first_from[edge.older as usize]);
         self.first_from[edge.older as usize] = self.overwrites.len() as u32;
         self.overwrites.push(edge);
-        let mut grown = vec![(edge.older, edge.newer)];
-        while let Some((from, to)) = grown.pop() {
-            self.spend(self.width)?;
-            if !self.join(to, from) {
+        let mut pending_edges = vec![(edge.older, edge.newer)];
+        while let Some((from, to)) = pending_edges.pop() {
+            self.spend_steps(self.width)?;
+            if !self.merge_clock(to, from) {
                 continue;
             }
             let node = self.shared.graph.nodes[to as usize];
-            let chain = self.shared.steps.chain[to as usize];
+            let chain = self.shared.session_order.chain[to as usize];
             if node.is_read && chain == self.chain {
-                waiting.push(to);
+                reads_to_check.push(to);
             }
-            let after = self.shared.chains[chain as usize].get(self.shared.steps.position[to as usize] as usize + 1);
+            let after =
+                self.shared.chains[chain as usize].get(self.shared.session_order.position[to as usize] as usize + 1);
             if let Some(after) = after.copied()
                 && self.row_of[after as usize] != NONE
             {
-                grown.push((to, after));
+                pending_edges.push((to, after));
             }
             let mut reader = self.first_reader[to as usize];
             while reader != NONE {
-                grown.push((to, reader));
+                pending_edges.push((to, reader));
                 reader = self.next_reader[reader as usize];
             }
             let mut other = self.first_from[to as usize];
             while other != NONE {
-                grown.push((to, self.overwrites[other as usize].newer));
+                pending_edges.push((to, self.overwrites[other as usize].newer));
                 other = self.next_from[other as usize];
             }
         }

@@ -1,4 +1,7 @@
 //! Computes the nodes that are visible to each node, with vector clocks in one topological pass.
+//! The nodes are register operations. A *session edge* leads to a later operation of the same
+//! client, and a *reads-from edge* leads from a write to a read of its value. A node is *visible*
+//! to every node that it reaches through these edges.
 //!
 //! A *chain* is a sequence of nodes that session edges order totally. The visible nodes of a chain
 //! form a prefix, so one counter per chain describes them. Time and memory are proportional to
@@ -19,7 +22,7 @@ pub(crate) enum SessionEdges {
 
 /// The session edges of a history, grouped into chains.
 #[derive(Debug)]
-pub(crate) struct Steps {
+pub(crate) struct SessionOrder {
     /// The session predecessor of each node, or [`NONE`].
     pub(crate) before: Vec<u32>,
     /// The chain of each node. A node with chain [`NONE`] becomes visible only through reads of it.
@@ -30,11 +33,12 @@ pub(crate) struct Steps {
     pub(crate) lengths: Vec<u32>,
 }
 
-impl Steps {
-    pub(crate) fn new(graph: &Graph<'_>, session_edges: SessionEdges) -> Steps {
+impl SessionOrder {
+    /// Builds the chains from the session edges that the model counts.
+    pub(crate) fn new(graph: &Graph<'_>, session_edges: SessionEdges) -> SessionOrder {
         let count = graph.nodes.len();
         let sessions = graph.registers.sessions as usize;
-        let mut steps = Steps {
+        let mut session_order = SessionOrder {
             before: vec![NONE; count],
             chain: vec![NONE; count],
             position: vec![0; count],
@@ -49,21 +53,21 @@ impl Steps {
                 (SessionEdges::Everything, _) | (_, true) => &mut reads[session],
                 (SessionEdges::WritesAndReads, false) => &mut writes[session],
                 (SessionEdges::AfterReads, false) => {
-                    steps.before[at] = reads[session].1;
+                    session_order.before[at] = reads[session].1;
                     continue;
                 }
             };
             if tail.0 == NONE {
-                tail.0 = steps.lengths.len() as u32;
-                steps.lengths.push(0);
+                tail.0 = session_order.lengths.len() as u32;
+                session_order.lengths.push(0);
             }
-            let length = &mut steps.lengths[tail.0 as usize];
-            steps.before[at] = tail.1;
-            (steps.chain[at], steps.position[at]) = (tail.0, *length);
+            let length = &mut session_order.lengths[tail.0 as usize];
+            session_order.before[at] = tail.1;
+            (session_order.chain[at], session_order.position[at]) = (tail.0, *length);
             *length += 1;
             tail.1 = at as u32;
         }
-        steps
+        session_order
     }
 
     pub(crate) fn chains(&self) -> usize {
@@ -72,7 +76,7 @@ impl Steps {
 }
 
 /// Sorts the nodes topologically by session and reads-from edges. The error is a cycle.
-pub(crate) fn topological_order(graph: &Graph<'_>, steps: &Steps) -> Result<Vec<u32>, Vec<u32>> {
+pub(crate) fn topological_order(graph: &Graph<'_>, session_order: &SessionOrder) -> Result<Vec<u32>, Vec<u32>> {
     const NEW: u8 = 0;
     const OPEN: u8 = 1;
     const DONE: u8 = 2;
@@ -87,7 +91,7 @@ pub(crate) fn topological_order(graph: &Graph<'_>, steps: &Steps) -> Result<Vec<
         path.push(start);
         while let Some(node) = path.last().copied() {
             state[node as usize] = OPEN;
-            let predecessors = [steps.before[node as usize], read_from(graph, node)];
+            let predecessors = [session_order.before[node as usize], read_from(graph, node)];
             match predecessors.into_iter().find(|before| *before != NONE && state[*before as usize] != DONE) {
                 None => {
                     state[node as usize] = DONE;
@@ -122,18 +126,19 @@ pub(crate) struct Clocks {
 }
 
 impl Clocks {
-    pub(crate) fn new(graph: &Graph<'_>, steps: &Steps, order: &[u32]) -> Clocks {
-        let width = steps.chains().max(1);
+    /// Computes the clocks. `order` is a topological order of the nodes.
+    pub(crate) fn new(graph: &Graph<'_>, session_order: &SessionOrder, order: &[u32]) -> Clocks {
+        let width = session_order.chains().max(1);
         let mut clocks = Clocks { width, rows: vec![0; graph.nodes.len() * width] };
         for node in order.iter().copied() {
-            for before in [steps.before[node as usize], read_from(graph, node)] {
+            for before in [session_order.before[node as usize], read_from(graph, node)] {
                 if before != NONE {
-                    clocks.join(node, before);
+                    clocks.merge_clock(node, before);
                 }
             }
-            let chain = steps.chain[node as usize];
+            let chain = session_order.chain[node as usize];
             if chain != NONE {
-                clocks.rows[node as usize * width + chain as usize] = steps.position[node as usize] + 1;
+                clocks.rows[node as usize * width + chain as usize] = session_order.position[node as usize] + 1;
             }
         }
         clocks
@@ -143,7 +148,8 @@ impl Clocks {
         &self.rows[node as usize * self.width..][..self.width]
     }
 
-    fn join(&mut self, node: u32, before: u32) {
+    /// Merges the clock of `before` into the clock of `node` by taking the maximum of each entry.
+    fn merge_clock(&mut self, node: u32, before: u32) {
         let (node, before) = (node as usize * self.width, before as usize * self.width);
         let (into, from) = if node > before {
             let (low, high) = self.rows.split_at_mut(node);
@@ -156,10 +162,10 @@ impl Clocks {
     }
 
     /// Returns true if `a` is visible to `b`. Node `a` must be in a chain.
-    pub(crate) fn is_visible(&self, steps: &Steps, a: u32, b: u32) -> bool {
-        let chain = steps.chain[a as usize];
+    pub(crate) fn is_visible(&self, session_order: &SessionOrder, a: u32, b: u32) -> bool {
+        let chain = session_order.chain[a as usize];
         assert!(chain != NONE, "only nodes of chains are asked for");
-        self.row(b)[chain as usize] > steps.position[a as usize]
+        self.row(b)[chain as usize] > session_order.position[a as usize]
     }
 }
 
@@ -183,11 +189,12 @@ pub(crate) struct Group {
 
 impl ByKey {
     /// Indexes the nodes that are in a chain and that `include` accepts.
-    pub(crate) fn new(graph: &Graph<'_>, steps: &Steps, include: impl Fn(u32) -> bool) -> ByKey {
-        let nodes = (0..graph.nodes.len() as u32).filter(|node| steps.chain[*node as usize] != NONE && include(*node));
+    pub(crate) fn new(graph: &Graph<'_>, session_order: &SessionOrder, include: impl Fn(u32) -> bool) -> ByKey {
+        let nodes =
+            (0..graph.nodes.len() as u32).filter(|node| session_order.chain[*node as usize] != NONE && include(*node));
         let mut sorted: Vec<(u64, u32)> = nodes
             .map(|node| {
-                let (key, chain) = (graph.nodes[node as usize].key, steps.chain[node as usize]);
+                let (key, chain) = (graph.nodes[node as usize].key, session_order.chain[node as usize]);
                 (u64::from(key) << 32 | u64::from(chain), node)
             })
             .collect();
@@ -205,7 +212,7 @@ impl ByKey {
                 by_key.groups.push(Group { chain, from, to: from });
                 last = Some(sort_key);
             }
-            by_key.members.push((steps.position[node as usize], node));
+            by_key.members.push((session_order.position[node as usize], node));
             by_key.groups.last_mut().expect("just pushed").to = from + 1;
         }
         by_key.keys.resize(graph.registers.keys.len() + 1, by_key.groups.len() as u32);

@@ -1,5 +1,5 @@
-//! Infers version orders for the levels that can be checked in polynomial time without a known
-//! version order.
+//! Infers version orders for the isolation levels that can be checked in polynomial time without a
+//! known version order. The *version order* of a key is the order in which its writes took effect.
 //!
 //! The axiom is: if S reads x from T, and another transaction T' that writes x is visible to S,
 //! then T' precedes T. The level holds exactly if these edges, session order and reads-from are
@@ -54,6 +54,7 @@ impl Sources {
         }
     }
 
+    /// Replaces the contents of the index with the reads of the transaction `reader`.
     fn load(&mut self, reader: u32, reads: &[ExternalRead]) {
         self.first.clear();
         self.before.clear();
@@ -153,7 +154,7 @@ pub(crate) fn closure(
     out: &mut Vec<Inferred>,
     step_budget: &mut StepBudget<'_>,
 ) -> bool {
-    let order = topological(before, mask);
+    let order = topological_order(before, mask);
     let chains = Chains::new(history, observed);
     let mut clocks = vec![[0_u32; COLUMNS]; before.nodes() as usize];
     for block in 0..chains.count.div_ceil(COLUMNS as u32) {
@@ -216,7 +217,7 @@ pub(crate) fn closure(
 }
 
 /// Sorts the nodes topologically.
-fn topological(graph: &Graph, mask: u8) -> Vec<u32> {
+fn topological_order(graph: &Graph, mask: u8) -> Vec<u32> {
     let nodes = graph.nodes();
     let mut in_degree = vec![0_u32; nodes as usize];
     for node in 0..nodes {
@@ -254,6 +255,7 @@ struct Chains {
     groups: Vec<Group>,
 }
 
+/// A transaction that wrote a key, with its position in its chain.
 #[derive(Clone, Copy)]
 struct ChainWriter {
     position: u32,

@@ -1,17 +1,5 @@
-//! Derives version orders from the commit numbers in a history.
-//!
-//! The number of a writer ([`TransactionHistory::version`]) identifies its commit, and the number
-//! of a read-only transaction identifies its snapshot. Some systems count per key and others
-//! globally. Some give a reader the number of the version it read, and others that of the whole
-//! store. This module concludes only what holds under every convention: it compares the writers of
-//! a single key, and a reader with the writers of the keys that it read.
-//!
-//! The numbers come from the system under test, so they are validated against list contents,
-//! reads-from, sessions and real time. Numbers that contradict the reads of a key are not used to
-//! order it.
-//!
-//! If every writer of a register has a distinct valid number, its version order is known and no
-//! search is needed.
+//! Derives version orders from the commit numbers in a history. The *version order* of a key is the
+//! order in which its writes took effect.
 
 use super::findings::{Findings, key_text, transaction_name};
 use super::lists::Lists;
@@ -36,7 +24,7 @@ pub(crate) fn order(history: &TransactionHistory, observed: &mut Observed, lists
     check_lists(history, lists, findings, &mut is_contradicted);
     check_reads(history, observed, &commits, findings, &mut is_contradicted);
     for (key, commits) in (0_u32..).zip(&commits) {
-        check_time(history, Key(key), commits, findings);
+        check_session_and_time_order(history, Key(key), commits, findings);
         if is_contradicted[key as usize] || commits.is_empty() || !commits.windows(2).all(|pair| pair[0].0 < pair[1].0)
         {
             continue;
@@ -50,13 +38,13 @@ pub(crate) fn order(history: &TransactionHistory, observed: &mut Observed, lists
         // The numbers give only a partial order here, because some writers have none or the list
         // already orders most writers. Add the edges that they do give.
         let unseen = &lists.unseen[key as usize];
-        let open: Vec<u32> =
+        let unordered_writers: Vec<u32> =
             commits.iter().map(|(_, writer)| *writer).filter(|writer| !is_list || unseen.contains(writer)).collect();
-        let next = open.windows(2).map(|pair| Edge { from: pair[0], to: pair[1], kind: WW, origin: key });
+        let next = unordered_writers.windows(2).map(|pair| Edge { from: pair[0], to: pair[1], kind: WW, origin: key });
         lists.numbered.extend(next);
     }
     lists.edges.extend(&lists.numbered);
-    link(history, observed, lists);
+    add_register_edges(history, observed, lists);
 }
 
 /// Returns the numbered writers of each key, sorted by commit number.
@@ -79,7 +67,7 @@ pub(crate) fn seen(history: &TransactionHistory, order: &[u32], from: u32) -> us
 }
 
 /// Adds the ww and rw edges of the registers that commit numbers order completely.
-fn link(history: &TransactionHistory, observed: &Observed, lists: &mut Lists) {
+fn add_register_edges(history: &TransactionHistory, observed: &Observed, lists: &mut Lists) {
     let is_numbered_register = |key: u32| observed.is_ordered[key as usize] && !observed.is_list[key as usize];
     for (key, order) in (0_u32..).zip(&lists.writers).filter(|(key, _)| is_numbered_register(*key)) {
         let next = order.windows(2).map(|pair| Edge { from: pair[0], to: pair[1], kind: WW, origin: key });
@@ -118,8 +106,8 @@ fn check_lists(history: &TransactionHistory, lists: &Lists, findings: &mut Findi
             findings.add(Anomaly::VersionOrder(Scope::Plain), &[TransactionId(before), TransactionId(commit.1)], || {
                 let (first, second) = (numbered(history, before), numbered(history, commit.1));
                 let key = key_text(history, Key(key));
-                let place = if is_shown { "before the element" } else { "without the element" };
-                format!("a read of {key} contains the element from {first} {place} from {second}, which contradicts the commit numbers.")
+                let relation = if is_shown { "before the element" } else { "without the element" };
+                format!("a read of {key} contains the element from {first} {relation} from {second}, which contradicts the commit numbers.")
             });
         }
     }
@@ -174,7 +162,7 @@ fn check_reads(
 }
 
 /// Reports writers of a key whose commit numbers contradict session or real-time order.
-fn check_time(history: &TransactionHistory, key: Key, commits: &[Commit], findings: &mut Findings) {
+fn check_session_and_time_order(history: &TransactionHistory, key: Key, commits: &[Commit], findings: &mut Findings) {
     let transaction = |id: u32| history.transaction(TransactionId(id));
     let completed = |id: u32| transaction(id).completed.filter(|_| transaction(id).outcome == Outcome::Ok);
     // The higher-numbered commit that completed first.
@@ -203,6 +191,8 @@ fn check_time(history: &TransactionHistory, key: Key, commits: &[Commit], findin
     }
 }
 
+/// Reports that `before` precedes `after` in session or real-time order, but has a higher commit
+/// number.
 fn report_inversion(
     history: &TransactionHistory,
     key: Key,

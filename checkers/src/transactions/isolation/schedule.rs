@@ -1,10 +1,10 @@
 //! Sorts transactions topologically by session order, reads-from and extra edges, without building
 //! a graph.
 //!
-//! Each session runs until its next transaction needs a predecessor that is not yet scheduled. It
-//! resumes when that predecessor is scheduled. The algorithm visits each read once. Success proves
-//! that the edges are acyclic. It does not identify a cycle on failure;
-//! [`crate::transactions::graph`] does that.
+//! A *session* is the sequence of transactions of one client. Each session runs until its next
+//! transaction needs a predecessor that is not yet scheduled, and resumes when that predecessor is
+//! scheduled. The algorithm visits each read once. Success proves that the edges are acyclic. On
+//! failure, [`crate::transactions::graph`] is needed to identify a cycle.
 
 use crate::history::transactions::TransactionHistory;
 use crate::transactions::graph::Edge;
@@ -23,7 +23,7 @@ pub(crate) fn schedule(history: &TransactionHistory, observed: &Observed, extra_
     // Linked lists of blocked sessions: a head for each transaction, and a link for each session.
     let (mut waiting, mut next_waiting) = (vec![NONE; count], vec![NONE; sessions.current.len()]);
     // For each session, how many predecessors of its current transaction have been examined.
-    let mut seen = vec![0_u32; sessions.current.len()];
+    let mut examined = vec![0_u32; sessions.current.len()];
     let mut order = Vec::with_capacity(sessions.transactions);
     let mut ready: Vec<u32> = (0..sessions.current.len() as u32).rev().collect();
     while let Some(session) = ready.pop() {
@@ -31,9 +31,9 @@ pub(crate) fn schedule(history: &TransactionHistory, observed: &Observed, extra_
         while sessions.current[at] != NONE {
             let transaction = sessions.current[at];
             let reads = observed.reads.of(transaction).iter().map(|read| read.from);
-            let mut needed = reads.chain(before.of(transaction).iter().copied()).skip(seen[at] as usize);
+            let mut needed = reads.chain(before.of(transaction).iter().copied()).skip(examined[at] as usize);
             let missing = needed.find(|needed| {
-                seen[at] += 1;
+                examined[at] += 1;
                 *needed != INITIAL && !is_scheduled[*needed as usize]
             });
             if let Some(missing) = missing {
@@ -42,7 +42,7 @@ pub(crate) fn schedule(history: &TransactionHistory, observed: &Observed, extra_
             }
             is_scheduled[transaction as usize] = true;
             order.push(transaction);
-            seen[at] = 0;
+            examined[at] = 0;
             sessions.current[at] = sessions.next[transaction as usize];
             let mut woken = waiting[transaction as usize];
             while woken != NONE {
@@ -61,6 +61,7 @@ struct Sessions {
     current: Vec<u32>,
     /// The successor of each transaction in its session.
     next: Vec<u32>,
+    /// The total number of participating transactions.
     transactions: usize,
 }
 
@@ -81,6 +82,7 @@ impl Sessions {
 
 /// The source nodes of the edges, grouped by target.
 struct Predecessors {
+    /// The start of each target's range in `from`.
     offsets: Vec<u32>,
     from: Vec<u32>,
 }
@@ -126,42 +128,45 @@ mod tests {
 
     const COUNT: u64 = 60;
 
-    fn session(place: u64) -> u64 {
-        (place * place + place / 3) % 4
+    fn session(position: u64) -> u64 {
+        (position * position + position / 3) % 4
     }
 
     /// Builds a history that is sorted by session, and returns the intended position of each
     /// transaction. A transaction selected by `reads` reads the write of the previous position.
     fn history(reads: impl Fn(u64) -> bool) -> (TransactionHistory, Vec<u64>) {
-        let mut places: Vec<u64> = (0..COUNT).collect();
-        places.sort_by_cached_key(|place| session(*place));
+        let mut positions: Vec<u64> = (0..COUNT).collect();
+        positions.sort_by_cached_key(|position| session(*position));
         let mut builder = TransactionHistoryBuilder::default();
         let key = builder.key("x");
-        for place in &places {
-            builder.begin(OpIndex(*place), ProcessId(session(*place)), 0);
-            if *place > 0 && reads(*place) {
-                let before = builder.integer(*place as i64);
+        for position in &positions {
+            builder.begin(OpIndex(*position), ProcessId(session(*position)), 0);
+            if *position > 0 && reads(*position) {
+                let before = builder.integer(*position as i64);
                 builder.push(MicroOp::Read(key, Some(before)));
             }
-            let own = builder.integer(*place as i64 + 1);
+            let own = builder.integer(*position as i64 + 1);
             builder.push(MicroOp::Write(key, own));
             builder.end(Outcome::Ok, None);
         }
-        (builder.finish().unwrap(), places)
+        (builder.finish().unwrap(), positions)
     }
 
     #[test]
     fn order_respects_reads_and_extra_edges() {
         for read_one_in in [1, 2, 5] {
-            let (history, places) = history(|place| place % read_one_in == 0);
+            let (history, positions) = history(|position| position % read_one_in == 0);
             let mut observed = observe(&history, &Allowed::default(), &mut Findings::default());
             resolve_participants(&history, &mut observed);
-            let at = |place: u64| places.iter().position(|other| *other == place).unwrap() as u32;
+            let at = |position: u64| positions.iter().position(|other| *other == position).unwrap() as u32;
             let edge = |from: u64, to: u64| Edge { from: at(from), to: at(to), kind: WW, origin: 0 };
             // Link the transactions without a read by an edge, so that only one order is valid.
             let edges: Vec<Edge> = (1..COUNT).filter(|to| to % read_one_in != 0).map(|to| edge(to - 1, to)).collect();
             let order = schedule(&history, &observed, &[&edges]).unwrap();
-            assert_eq!(order.iter().map(|id| places[*id as usize]).collect::<Vec<_>>(), (0..COUNT).collect::<Vec<_>>());
+            assert_eq!(
+                order.iter().map(|id| positions[*id as usize]).collect::<Vec<_>>(),
+                (0..COUNT).collect::<Vec<_>>()
+            );
             let back = [edge(COUNT - 1, 0)];
             assert_eq!(schedule(&history, &observed, &[&edges, &back]), None);
         }

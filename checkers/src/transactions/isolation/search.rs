@@ -35,12 +35,14 @@ pub(crate) enum Outcome {
 
 /// The kind of order to search for.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Kind {
+enum OrderKind {
     Serial,
     Snapshots { writers_overlap: bool },
 }
 
-/// A unit of the order: a whole transaction, the start or commit of a transaction, or a time node.
+/// A unit of the order: an entire transaction, the start or commit of a transaction, or a time
+/// node. A *time node* is a helper node of the dependency graph that represents a point in real
+/// time.
 pub(crate) type Event = u32;
 
 /// The bytes that one dead-end set takes, including the overhead of the tree.
@@ -51,10 +53,11 @@ const STEPS_PER_DEADLINE_CHECK: u64 = 4096;
 
 /// The state of a search.
 pub(crate) struct Search {
-    kind: Kind,
+    kind: OrderKind,
     /// The first event that is a time node. Time nodes are placed without backtracking.
     first_time_node: u32,
-    followers: Vec<Vec<Event>>,
+    /// The successors of each event.
+    successors: Vec<Vec<Event>>,
     /// The number of unplaced predecessors of each event.
     unplaced_predecessors: Vec<u32>,
     /// The priority of each event. Lower ranks are tried first.
@@ -64,16 +67,17 @@ pub(crate) struct Search {
     /// The (key, version) pairs that each transaction writes.
     writes: Vec<Vec<(u32, u32)>>,
     /// The number of unplaced readers of each version.
-    pending: Vec<u32>,
+    unplaced_readers: Vec<u32>,
     /// The current version of each key.
     current: Vec<u32>,
     /// Whether a writer of each key has started but not committed.
     is_being_written: Vec<bool>,
+    /// The unplaced events whose predecessors are all placed, each with its rank.
     ready: BTreeSet<(u64, Event)>,
     /// The number of transaction events that remain to be placed.
     remaining: u32,
     /// The hash of the set of placed events.
-    state: u128,
+    placed_hash: u128,
 }
 
 /// A placed event, with the data to undo it.
@@ -98,31 +102,31 @@ impl Search {
         class: Cycles,
     ) -> Search {
         let kind = match class {
-            Cycles::Any => Kind::Serial,
-            Cycles::Prefix => Kind::Snapshots { writers_overlap: true },
-            _ => Kind::Snapshots { writers_overlap: false },
+            Cycles::Any => OrderKind::Serial,
+            Cycles::Prefix => OrderKind::Snapshots { writers_overlap: true },
+            _ => OrderKind::Snapshots { writers_overlap: false },
         };
         let transactions = graph.transactions;
-        let events_per = if kind == Kind::Serial { 1 } else { 2 };
+        let events_per = if kind == OrderKind::Serial { 1 } else { 2 };
         let first_time_node = transactions * events_per;
         let events = (first_time_node + graph.nodes() - transactions) as usize;
         let mut search = Search {
             kind,
             first_time_node,
-            followers: vec![Vec::new(); events],
+            successors: vec![Vec::new(); events],
             unplaced_predecessors: vec![0; events],
             ranks: vec![0; events],
             reads: vec![Vec::new(); transactions as usize],
             writes: vec![Vec::new(); transactions as usize],
-            pending: vec![0; history.key_count() + observed.writes.all().len()],
+            unplaced_readers: vec![0; history.key_count() + observed.writes.all().len()],
             current: (0..history.key_count() as u32).collect(),
             is_being_written: vec![false; history.key_count()],
             ready: BTreeSet::new(),
             remaining: 0,
-            state: 0,
+            placed_hash: 0,
         };
-        search.versions(history, observed);
-        search.edges(graph, scope);
+        search.number_versions(history, observed);
+        search.add_graph_edges(graph, scope);
         let mut turns = vec![0_u64; history.session_count()];
         for (id, transaction) in history.iter().filter(|(id, _)| observed.participates[id.0 as usize]) {
             search.remaining += events_per;
@@ -132,7 +136,7 @@ impl Search {
             let turn = &mut turns[transaction.session as usize];
             *turn += 1;
             let end = if history.is_timed() { transaction.completed.unwrap_or(transaction.invoked) } else { *turn };
-            if kind == Kind::Serial {
+            if kind == OrderKind::Serial {
                 search.ranks[id.0 as usize] = if is_reader { 0 } else { end };
                 continue;
             }
@@ -153,7 +157,7 @@ impl Search {
 
     /// Numbers the versions, first the initial version of each key and then one per write, and
     /// counts their readers.
-    fn versions(&mut self, history: &TransactionHistory, observed: &Observed) {
+    fn number_versions(&mut self, history: &TransactionHistory, observed: &Observed) {
         let mut version = history.key_count() as u32;
         for (id, _) in history.iter() {
             for key in observed.writes.of(id.0) {
@@ -172,20 +176,21 @@ impl Search {
                 };
                 if !self.reads[id.0 as usize].contains(&version) {
                     self.reads[id.0 as usize].push(version);
-                    self.pending[version as usize] += 1;
+                    self.unplaced_readers[version as usize] += 1;
                 }
             }
         }
     }
 
     fn add_edge(&mut self, from: Event, to: Event) {
-        self.followers[from as usize].push(to);
+        self.successors[from as usize].push(to);
         self.unplaced_predecessors[to as usize] += 1;
     }
 
-    fn edges(&mut self, graph: &Graph, scope: u8) {
+    /// Converts the edges of the dependency graph to constraints between events.
+    fn add_graph_edges(&mut self, graph: &Graph, scope: u8) {
         let transactions = graph.transactions;
-        let serial = self.kind == Kind::Serial;
+        let serial = self.kind == OrderKind::Serial;
         let first_time_node = self.first_time_node;
         let start = |node: u32| match node {
             moment if moment >= transactions => first_time_node + moment - transactions,
@@ -200,7 +205,7 @@ impl Search {
             for arc in graph.outgoing(node).iter().filter(|arc| arc.kind & (WW | WR | RW | scope) != 0) {
                 let (from, to) = match arc.kind {
                     kind if kind & RW != 0 => (start(node), commit(arc.to)),
-                    kind if kind & WW != 0 && self.kind == (Kind::Snapshots { writers_overlap: true }) => {
+                    kind if kind & WW != 0 && self.kind == (OrderKind::Snapshots { writers_overlap: true }) => {
                         (commit(node), commit(arc.to))
                     }
                     kind if kind & (TIME | PASS) != 0 => (commit(node), start(arc.to)),
@@ -235,7 +240,7 @@ impl Search {
                 {
                     return Outcome::Budget;
                 }
-                if self.may_happen(*event) && !dead_ends.contains(&(self.state ^ event_hash(*event))) {
+                if self.may_happen(*event) && !dead_ends.contains(&(self.placed_hash ^ event_hash(*event))) {
                     next = Some((*rank, *event));
                     break;
                 }
@@ -248,30 +253,32 @@ impl Search {
             // No move remains, so this set is a dead end. So is every set that led here by a forced
             // move.
             loop {
-                dead_ends.insert(self.state);
+                dead_ends.insert(self.placed_hash);
                 let Some(placed) = path.pop() else { return Outcome::None };
-                let (is_forced, place) = (placed.is_forced, (placed.rank, placed.event));
+                let (is_forced, tried) = (placed.is_forced, (placed.rank, placed.event));
                 self.undo(placed);
                 if !is_forced {
-                    last = Some(place);
+                    last = Some(tried);
                     break;
                 }
             }
         }
     }
 
+    /// Returns the index of the transaction to which an event belongs.
     fn transaction(&self, event: Event) -> usize {
-        (if self.kind == Kind::Serial { event } else { event / 2 }) as usize
+        (if self.kind == OrderKind::Serial { event } else { event / 2 }) as usize
     }
 
     fn is_commit(&self, event: Event) -> bool {
-        self.kind != Kind::Serial && event % 2 == 1
+        self.kind != OrderKind::Serial && event % 2 == 1
     }
 
+    /// Whether placing the event cannot rule out any order, so that no alternative needs trying.
     fn is_forced(&self, event: Event) -> bool {
         event >= self.first_time_node
             || self.writes[self.transaction(event)].is_empty()
-            || (self.is_commit(event) && self.kind == Kind::Snapshots { writers_overlap: false })
+            || (self.is_commit(event) && self.kind == OrderKind::Snapshots { writers_overlap: false })
     }
 
     /// Returns true if an event whose predecessors are placed may come next.
@@ -282,37 +289,38 @@ impl Search {
         let transaction = self.transaction(event);
         let mut writes = self.writes[transaction].iter();
         match self.kind {
-            Kind::Snapshots { writers_overlap } if !self.is_commit(event) => {
+            OrderKind::Snapshots { writers_overlap } if !self.is_commit(event) => {
                 writers_overlap || writes.all(|(key, _)| !self.is_being_written[*key as usize])
             }
             _ => writes.all(|(key, _)| {
                 let current = self.current[*key as usize];
-                let own = self.kind == Kind::Serial && self.reads[transaction].contains(&current);
-                self.pending[current as usize] == u32::from(own)
+                let own = self.kind == OrderKind::Serial && self.reads[transaction].contains(&current);
+                self.unplaced_readers[current as usize] == u32::from(own)
             }),
         }
     }
 
+    /// Appends an event to the order, and applies its reads and writes.
     fn place(&mut self, rank: u64, event: Event) -> Placed {
         self.ready.remove(&(rank, event));
         let mut replaced = Vec::new();
         if event < self.first_time_node {
             self.remaining -= 1;
             let transaction = self.transaction(event);
-            if self.kind == Kind::Serial || !self.is_commit(event) {
+            if self.kind == OrderKind::Serial || !self.is_commit(event) {
                 for version in &self.reads[transaction] {
-                    self.pending[*version as usize] -= 1;
+                    self.unplaced_readers[*version as usize] -= 1;
                 }
             }
             for (key, version) in &self.writes[transaction] {
-                if self.kind == Kind::Serial || self.is_commit(event) {
+                if self.kind == OrderKind::Serial || self.is_commit(event) {
                     replaced.push((*key, std::mem::replace(&mut self.current[*key as usize], *version)));
                 }
                 self.is_being_written[*key as usize] = !self.is_commit(event);
             }
         }
-        self.state ^= event_hash(event);
-        for to in &self.followers[event as usize] {
+        self.placed_hash ^= event_hash(event);
+        for to in &self.successors[event as usize] {
             self.unplaced_predecessors[*to as usize] -= 1;
             if self.unplaced_predecessors[*to as usize] == 0 {
                 self.ready.insert((self.ranks[*to as usize], *to));
@@ -321,21 +329,22 @@ impl Search {
         Placed { rank, event, replaced, is_forced: self.is_forced(event) }
     }
 
+    /// Removes the most recently placed event from the order.
     fn undo(&mut self, placed: Placed) {
         let event = placed.event;
-        for to in &self.followers[event as usize] {
+        for to in &self.successors[event as usize] {
             if self.unplaced_predecessors[*to as usize] == 0 {
                 self.ready.remove(&(self.ranks[*to as usize], *to));
             }
             self.unplaced_predecessors[*to as usize] += 1;
         }
-        self.state ^= event_hash(event);
+        self.placed_hash ^= event_hash(event);
         if event < self.first_time_node {
             self.remaining += 1;
             let transaction = self.transaction(event);
-            if self.kind == Kind::Serial || !self.is_commit(event) {
+            if self.kind == OrderKind::Serial || !self.is_commit(event) {
                 for version in &self.reads[transaction] {
-                    self.pending[*version as usize] += 1;
+                    self.unplaced_readers[*version as usize] += 1;
                 }
             }
             for (key, _) in &self.writes[transaction] {

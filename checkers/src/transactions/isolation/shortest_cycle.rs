@@ -1,19 +1,6 @@
-//! Finds the shortest forbidden cycle, so that a violation is easy to read.
-//!
-//! The graph that decides a level links each version only to the next
-//! ([`crate::transactions::graph::cycles`]). There, a read that misses the first of 1,000 appends
-//! can give a cycle of 1,000 transactions. This module represents each version order and each
-//! session as a chain of helper nodes. Entering a chain costs one step and following it is free.
-//! Every later transaction is thus one step away, while the graph stays linear in size.
-//!
-//! Real time needs no edges. If A ended before B began and C ended before D began, then A ended
-//! before D began or C ended before B began. So a shortest cycle has at most one real-time edge.
-//! For n = 1, 2, ..., the search computes the earliest completion that each transaction reaches
-//! within n steps. If that precedes the transaction's own invocation, a cycle closes.
-//!
-//! Invariants: a returned cycle is simple and belongs to the requested class. Among equally short
-//! cycles, a weaker scope is preferred. If the budget runs out, the result may be a longer cycle or
-//! none.
+//! Finds the shortest forbidden cycle of dependencies between transactions, so that a violation is
+//! easy to read. A *class* is the set of cycles that an isolation level forbids. A *scope* says
+//! whether cycles may also use session edges or real-time edges.
 
 use crate::history::event::Outcome;
 use crate::history::transactions::TransactionHistory;
@@ -39,7 +26,7 @@ pub(crate) struct Proof<'a> {
     /// The committed transactions, sorted by completion time.
     by_completion: Vec<u32>,
     /// The index of each transaction in `by_completion`, or `u32::MAX`.
-    places: Vec<u32>,
+    completion_ranks: Vec<u32>,
 }
 
 impl<'a> Proof<'a> {
@@ -88,15 +75,15 @@ impl<'a> Proof<'a> {
         let mut parts = vec![chains.edges.as_slice()];
         parts.extend(others);
         let graph = Graph::new(history.transactions().len() as u32, chains.nodes, &parts);
-        let (mut by_completion, mut places) = (Vec::new(), Vec::new());
+        let (mut by_completion, mut completion_ranks) = (Vec::new(), Vec::new());
         if scope == Scope::RealTime {
             let ended = history.iter().filter(|(_, t)| t.outcome == Outcome::Ok && t.completed.is_some());
             by_completion = ended.map(|(id, _)| id.0).collect();
             by_completion.sort_by_cached_key(|id| history.transactions()[*id as usize].completed);
-            places = vec![u32::MAX; history.transactions().len()];
-            (0..).zip(&by_completion).for_each(|(place, id)| places[*id as usize] = place);
+            completion_ranks = vec![u32::MAX; history.transactions().len()];
+            (0..).zip(&by_completion).for_each(|(rank, id)| completion_ranks[*id as usize] = rank);
         }
-        Proof { history, graph, by_completion, places }
+        Proof { history, graph, by_completion, completion_ranks }
     }
 
     /// Returns the shortest cycle of the class.
@@ -109,7 +96,7 @@ impl<'a> Proof<'a> {
             (*scope, mask, self.graph.components(mask, Rule::Any))
         };
         let parts: Vec<_> = scopes.iter().map(components).filter(|(_, _, components)| !components.is_empty()).collect();
-        let mut walks = Walks::new(&self.graph, class);
+        let mut walks = WalkSearch::new(&self.graph, class);
         for length in LENGTHS {
             for (scope, mask, components) in &parts {
                 walks.mask = *mask;
@@ -141,11 +128,11 @@ impl<'a> Proof<'a> {
     fn shortest_real_time_cycle(&self, class: Cycles, step_budget: &mut StepBudget<'_>) -> Option<Vec<Step>> {
         let (transactions, nodes, states) = (self.graph.transactions, self.graph.nodes(), states(class));
         let mask = mask(class) | SESSION | PASS;
-        let place = |node: u32, state: u32| (node * states + state) as usize;
+        let state_index = |node: u32, state: u32| (node * states + state) as usize;
         // For each node and state, the rank of the earliest completion that it reaches.
         let mut earliest = vec![u32::MAX; nodes as usize * states as usize];
-        for (node, completion) in (0_u32..).zip(&self.places) {
-            (0..states).for_each(|state| earliest[place(node, state)] = *completion);
+        for (node, completion) in (0_u32..).zip(&self.completion_ranks) {
+            (0..states).for_each(|state| earliest[state_index(node, state)] = *completion);
         }
         for steps in 1_u32.. {
             if !step_budget.spend(u64::from(nodes) * u64::from(states)) {
@@ -156,29 +143,29 @@ impl<'a> Proof<'a> {
             // in reverse.
             for node in (transactions..nodes).rev() {
                 for state in 0..states {
-                    let first = self.graph.outgoing(node).iter().map(|arc| next[place(arc.to, state)]).min();
-                    next[place(node, state)] = first.unwrap_or(u32::MAX);
+                    let first = self.graph.outgoing(node).iter().map(|arc| next[state_index(arc.to, state)]).min();
+                    next[state_index(node, state)] = first.unwrap_or(u32::MAX);
                 }
             }
             for node in 0..transactions {
                 for state in 0..states {
-                    let mut first = earliest[place(node, state)];
+                    let mut first = earliest[state_index(node, state)];
                     for arc in self.graph.outgoing(node).iter().filter(|arc| arc.kind & mask != 0) {
                         let Some(to) = step(class, state, arc.kind) else { continue };
                         let source = if arc.to < transactions { &earliest } else { &next };
-                        first = first.min(source[place(arc.to, to)]);
+                        first = first.min(source[state_index(arc.to, to)]);
                     }
-                    next[place(node, state)] = first;
+                    next[state_index(node, state)] = first;
                 }
             }
             let has_ended_before = |node: u32| {
-                let completed = self.by_completion.get(next[place(node, 0)] as usize);
+                let completed = self.by_completion.get(next[state_index(node, 0)] as usize);
                 let completed = completed.and_then(|id| self.history.transactions()[*id as usize].completed);
                 completed.is_some_and(|completed| completed < self.history.transactions()[node as usize].invoked)
             };
             if let Some(from) = (0..transactions).find(|node| has_ended_before(*node)) {
-                let to = self.by_completion[next[place(from, 0)] as usize];
-                let mut walks = Walks::new(&self.graph, class);
+                let to = self.by_completion[next[state_index(from, 0)] as usize];
+                let mut walks = WalkSearch::new(&self.graph, class);
                 walks.mask = mask;
                 // The path is known to exist, and finding it takes linear time.
                 let mut cycle = walks.shortest((from, 0), to, steps, &|_| true, &mut StepBudget::unlimited())?;
@@ -229,6 +216,8 @@ fn states(class: Cycles) -> u32 {
     }
 }
 
+/// Advances the automaton that recognizes the class's cycles over an edge of `kind`. Returns
+/// `None` if the class does not allow that edge in this state.
 fn step(class: Cycles, state: u32, kind: u8) -> Option<u32> {
     match class {
         Cycles::OneRw if kind & RW != 0 => (state == 0).then_some(1),
@@ -246,7 +235,8 @@ struct Chains {
 }
 
 impl Chains {
-    fn pass(&mut self, from: u32, to: u32) {
+    /// Adds an edge along a chain, which does not count toward the length of a cycle.
+    fn add_free_edge(&mut self, from: u32, to: u32) {
         self.edges.push(Edge { from, to, kind: PASS, origin: 0 });
     }
 
@@ -255,12 +245,12 @@ impl Chains {
     fn versions(&mut self, key: u32, order: &[u32], unseen: &[u32]) -> u32 {
         let first = self.nodes;
         for (at, writer) in (first..).zip(order) {
-            self.pass(at, *writer);
-            self.pass(at, at + 1);
+            self.add_free_edge(at, *writer);
+            self.add_free_edge(at, at + 1);
             self.edges.push(Edge { from: *writer, to: at + 1, kind: WW, origin: key });
         }
         self.nodes += order.len() as u32 + 1;
-        unseen.iter().for_each(|writer| self.pass(self.nodes - 1, *writer));
+        unseen.iter().for_each(|writer| self.add_free_edge(self.nodes - 1, *writer));
         first
     }
 
@@ -272,8 +262,8 @@ impl Chains {
         }
         for session in by_session.iter().filter(|session| session.len() > 1) {
             for (at, transaction) in (self.nodes..).zip(session) {
-                self.pass(at, *transaction);
-                self.pass(at, at + 1);
+                self.add_free_edge(at, *transaction);
+                self.add_free_edge(at, at + 1);
                 if history.transactions()[*transaction as usize].outcome == Outcome::Ok {
                     self.edges.push(Edge { from: *transaction, to: at + 1, kind: SESSION, origin: 0 });
                 }
@@ -284,7 +274,7 @@ impl Chains {
 }
 
 /// A 0-1 breadth-first search in which edges along chains are free.
-struct Walks<'a> {
+struct WalkSearch<'a> {
     graph: &'a Graph,
     class: Cycles,
     states: u32,
@@ -294,14 +284,15 @@ struct Walks<'a> {
     visited: Vec<(u32, u32)>,
     /// For each node and state, its predecessor and the index of the edge from there.
     parents: Vec<(u32, u32)>,
+    /// The number of the current search.
     walk: u32,
 }
 
-impl<'a> Walks<'a> {
-    fn new(graph: &'a Graph, class: Cycles) -> Walks<'a> {
+impl<'a> WalkSearch<'a> {
+    fn new(graph: &'a Graph, class: Cycles) -> WalkSearch<'a> {
         let states = states(class);
         let size = graph.nodes() as usize * states as usize;
-        Walks { graph, class, states, mask: 0, visited: vec![(0, 0); size], parents: vec![(0, 0); size], walk: 0 }
+        WalkSearch { graph, class, states, mask: 0, visited: vec![(0, 0); size], parents: vec![(0, 0); size], walk: 0 }
     }
 
     /// Returns the shortest walk of at most `max` steps from a node and state to `to`. A closed
@@ -321,11 +312,11 @@ impl<'a> Walks<'a> {
         // The best goal so far: its predecessor, the edge from there, and the distance.
         let mut end: Option<(u32, u32, u32)> = None;
         for length in 0..=max {
-            while let Some(place) = current.pop() {
-                if self.visited[place as usize] != (self.walk, length) {
+            while let Some(state_index) = current.pop() {
+                if self.visited[state_index as usize] != (self.walk, length) {
                     continue;
                 }
-                let (node, state) = (place / self.states, place % self.states);
+                let (node, state) = (state_index / self.states, state_index % self.states);
                 let arcs = self.graph.outgoing(node);
                 if !step_budget.spend(arcs.len() as u64 + 1) {
                     return None;
@@ -339,7 +330,7 @@ impl<'a> Walks<'a> {
                     let length = length + u32::from(!is_free);
                     let is_end = arc.to == to && may_end(next) && (from != to || length > 1);
                     if is_end && end.is_none_or(|(_, _, shortest)| length < shortest) {
-                        end = Some((place, at, length));
+                        end = Some((state_index, at, length));
                     }
                     let next = arc.to * self.states + next;
                     let visited = self.visited[next as usize];
@@ -347,12 +338,12 @@ impl<'a> Walks<'a> {
                         continue;
                     }
                     self.visited[next as usize] = (self.walk, length);
-                    self.parents[next as usize] = (place, at);
+                    self.parents[next as usize] = (state_index, at);
                     if is_free { current.push(next) } else { later.push(next) }
                 }
             }
-            if let Some((place, at, _)) = end.filter(|(_, _, shortest)| *shortest <= length + 1) {
-                return Some(self.steps(start, place, at));
+            if let Some((state_index, at, _)) = end.filter(|(_, _, shortest)| *shortest <= length + 1) {
+                return Some(self.steps(start, state_index, at));
             }
             if later.is_empty() {
                 return None;
@@ -365,20 +356,20 @@ impl<'a> Walks<'a> {
     }
 
     /// Converts a walk to edges between transactions, by contracting the helper nodes.
-    fn steps(&self, start: u32, mut place: u32, mut at: u32) -> Vec<Step> {
+    fn steps(&self, start: u32, mut state_index: u32, mut at: u32) -> Vec<Step> {
         let mut steps: Vec<Step> = Vec::new();
-        let mut to = self.graph.outgoing(place / self.states)[at as usize].to;
+        let mut to = self.graph.outgoing(state_index / self.states)[at as usize].to;
         loop {
-            let node = place / self.states;
+            let node = state_index / self.states;
             let arc = self.graph.outgoing(node)[at as usize];
             if arc.kind & PASS == 0 {
                 steps.push(Step { from: node, to, kind: arc.kind, origin: arc.origin });
                 to = node;
             }
-            if place == start {
+            if state_index == start {
                 break;
             }
-            (place, at) = self.parents[place as usize];
+            (state_index, at) = self.parents[state_index as usize];
         }
         steps.reverse();
         steps
