@@ -20,7 +20,7 @@ pub(crate) const PHASE: &str = "final-reads";
 const ATTEMPTS_MAX: usize = 3;
 
 /// The models whose verdict depends on the state of the system at the end of the run.
-const FINAL_STATE_MODELS: [&str; 5] = ["set", "set-full", "eventual", "total-queue", "log"];
+const FINAL_STATE_MODELS: [&str; 6] = ["set", "set-full", "counter", "eventual", "total-queue", "log"];
 
 /// The models that consider only the last read of a set, whichever node served it.
 const LAST_READ_MODELS: [&str; 2] = ["set", "set-full"];
