@@ -1,0 +1,152 @@
+"""Compares the public Rust API of two checkouts. `.ci/compat` documents both and runs this script.
+
+Usage: compare.py RELEASE_CHECKOUT RELEASE_DOCS CURRENT_CHECKOUT CURRENT_DOCS [CRATE...]
+
+cargo-semver-checks reads one crate at a time and does not follow re-exports into other crates. It
+reports an item that moved to another crate as removed, even if its released path still works. This
+script therefore merges the rustdoc JSON of each workspace into one document, in which every crate
+is a module, and passes the two documents to cargo-semver-checks.
+"""
+
+import itertools
+import json
+import re
+import subprocess
+import sys
+import tempfile
+from collections import defaultdict
+from pathlib import Path
+from typing import Any
+
+Json = dict[str, Any]
+
+# The rustdoc fields that contain item ids. `tuple` contains either the ids of fields or types.
+ID_FIELDS = {"id", "parent", "items", "fields", "variants", "impls", "implementations", "tuple"}
+# The exit code of cargo-semver-checks when it completed and a lint failed.
+LINT_FAILED = 100
+
+
+def metadata(checkout: str) -> Json:
+    command = ["cargo", "metadata", "--no-deps", "--format-version=1", f"--manifest-path={checkout}/Cargo.toml"]
+    result: Json = json.loads(subprocess.check_output(command))
+    return result
+
+
+def libraries(workspace: Json) -> dict[str, Json]:
+    """Returns the packages that contain a published library, by the name of the library."""
+    published = [package for package in workspace["packages"] if package["publish"] != []]
+    return {target["name"]: package for package in published for target in package["targets"] if "lib" in target["kind"]}
+
+
+def renumber(value: Any, ids: dict[int, int], field: str = "") -> Any:
+    """Returns a copy of `value` in which every item id is replaced by its entry in `ids`."""
+    if isinstance(value, dict):
+        return {key: {} if key == "links" else renumber(inner, ids, key) for key, inner in value.items()}
+    if isinstance(value, list):
+        return [renumber(inner, ids, field) for inner in value]
+    return ids[value] if isinstance(value, int) and field in ID_FIELDS else value
+
+
+def merge(documents: dict[str, Json], exported: list[str]) -> Json:
+    """Merges the documents of several crates. The root module contains the `exported` crates."""
+    counter = itertools.count()
+    new_ids: dict[str, dict[int, int]] = {crate: defaultdict(counter.__next__) for crate in documents}
+    index: dict[int, Json] = {}
+    paths: dict[int, Json] = {}
+
+    def add(name: str | None, inner: Json) -> int:
+        new = next(counter)
+        unset = dict.fromkeys(["span", "docs", "deprecation"])
+        index[new] = unset | {"id": new, "crate_id": 0, "name": name, "visibility": "public", "links": {}, "attrs": [], "inner": inner}
+        return new
+
+    # A document identifies an item of another crate by its kind and the path of its definition.
+    definitions = {
+        (summary["kind"], *summary["path"]): new_ids[crate][int(old)]
+        for crate, document in documents.items()
+        for old, summary in document["paths"].items()
+        if summary["crate_id"] == 0
+    }
+    for crate, document in documents.items():
+        ids = new_ids[crate]
+        for old, summary in document["paths"].items():
+            definition = (summary["kind"], *summary["path"])
+            if summary["crate_id"] != 0 and definition in definitions:
+                ids[int(old)] = definitions[definition]
+            else:
+                paths[ids[int(old)]] = summary
+        for old, item in document["index"].items():
+            # A document also contains copies of other crates' traits. The original takes precedence.
+            if item["crate_id"] == 0 or ids[int(old)] not in index:
+                index[ids[int(old)]] = renumber(item, ids)
+
+    roots = {crate: new_ids[crate][document["root"]] for crate, document in documents.items()}
+    for root in roots.values():
+        module = index[root]["inner"]["module"]
+        module["is_crate"] = False
+        # cargo-semver-checks would move an exported macro to the merged root. A re-export stays in place.
+        for position, child in enumerate(module["items"]):
+            if "macro_export" in index[child]["attrs"]:
+                name = index[child]["name"]
+                module["items"][position] = add(None, {"use": {"source": name, "name": name, "id": child, "is_glob": False}})
+
+    # With an empty name for the root, paths are printed as `::hearsay::plan`.
+    children = [roots[crate] for crate in exported if crate in roots]
+    root = add("", {"module": {"is_crate": True, "items": children, "is_stripped": False}})
+    paths[root] = {"crate_id": 0, "path": [""], "kind": "module"}
+    return next(iter(documents.values())) | {"root": root, "index": index, "paths": paths, "external_crates": {}}
+
+
+def broken_features(release: Json, current: Json) -> list[str]:
+    """Compares the Cargo features of two versions of a package. Rustdoc JSON does not contain them."""
+    old, new = release["features"], current["features"]
+    missing = [f"has no feature `{feature}`" for feature in old if feature not in new]
+    disabled = [
+        f"has a feature `{feature}` that does not enable `{enabled}`"
+        for feature in old
+        for enabled in old[feature]
+        if enabled in old and enabled not in new.get(feature, [])
+    ]
+    return [f"error: {release['name']} {problem}" for problem in missing + disabled]
+
+
+def broken_items(release: Path, current: Path, allowed: set[str]) -> list[str]:
+    """Runs cargo-semver-checks and returns the report of each failed lint that is not `allowed`."""
+    # Both sides have the same version number, so the kind of release must be stated. A minor release
+    # may add items but not break them.
+    options = ["--color=never", "--release-type=minor", f"--baseline-rustdoc={release}", f"--current-rustdoc={current}"]
+    result = subprocess.run(["cargo", "semver-checks", *options], capture_output=True, text=True, check=False)
+    reports = list(re.finditer(r"^--- (failure|warning) (\w+):.*?(?=^--- |\Z)", result.stdout, re.MULTILINE | re.DOTALL))
+    if result.returncode != (LINT_FAILED if any(report[1] == "failure" for report in reports) else 0):
+        sys.exit(f"{result.stdout}{result.stderr}error: cargo-semver-checks did not complete the comparison")
+    print(*(report[0] for report in reports if report[1] == "warning"), sep="", end="")
+    # The tool does not read the lint levels in Cargo.toml when its inputs are JSON files.
+    return [report[0] for report in reports if report[1] == "failure" and report[2] not in allowed]
+
+
+def main(release_checkout: str, release_docs: str, current_checkout: str, current_docs: str, *names: str) -> None:
+    workspace = metadata(current_checkout)
+    release, current = libraries(metadata(release_checkout)), libraries(workspace)
+    released = {package["name"]: crate for crate, package in release.items()}
+    for name in names:
+        if name not in released:
+            sys.exit(f"error: the release has no library `{name}`\nhelp: use one of {', '.join(sorted(released))}")
+    selected = [released[name] for name in names or released]
+    lints = workspace["metadata"]["cargo-semver-checks"]["lints"]
+
+    with tempfile.TemporaryDirectory() as directory:
+        old, new = Path(directory, "release.json"), Path(directory, "current.json")
+        for merged, docs, crates in [(old, release_docs, release), (new, current_docs, current)]:
+            documents = {crate: json.loads(Path(docs, f"{crate}.json").read_bytes()) for crate in crates}
+            merged.write_text(json.dumps(merge(documents, selected)))
+        problems = broken_items(old, new, {lint for lint, level in lints.items() if level == "allow"})
+    problems += [problem for crate in selected if crate in current for problem in broken_features(release[crate], current[crate])]
+
+    if problems:
+        print(*problems, sep="\n")
+        sys.exit("error: the public API is not compatible with the release\nhelp: restore the items above, or re-export them")
+    print(f"compatible with the release: {', '.join(names or sorted(released))}")
+
+
+if __name__ == "__main__":
+    main(*sys.argv[1:])
