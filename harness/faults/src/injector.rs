@@ -6,6 +6,7 @@
 
 use std::cell::RefCell;
 use std::collections::BTreeMap;
+use std::panic::UnwindSafe;
 
 use super::kind::FaultContext;
 use super::kinds::{Fault, State};
@@ -17,6 +18,9 @@ pub struct Injector {
     /// The active faults by id, each with its state once the injection is complete.
     in_force: RefCell<BTreeMap<String, (Fault, Option<State>)>>,
 }
+
+// The states are plain data. Only their type erasure keeps the compiler from inferring this trait.
+impl UnwindSafe for Injector {}
 
 impl Injector {
     /// Returns the ids of the active faults.

@@ -6,6 +6,7 @@ use std::collections::BTreeMap;
 use std::fmt::Display;
 use std::io;
 use std::net::{Ipv4Addr, SocketAddr};
+use std::panic::{RefUnwindSafe, UnwindSafe};
 use std::process::{Child, Command};
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
@@ -35,6 +36,11 @@ pub struct Endpoints {
     /// Started on first use.
     driver_runtime: Arc<OnceLock<Result<DriverRuntime, String>>>,
 }
+
+// The only mutable state is the driver runtime. It is set once, so a panic cannot leave it partly
+// updated.
+impl UnwindSafe for Endpoints {}
+impl RefUnwindSafe for Endpoints {}
 
 impl Endpoints {
     /// Returns the endpoints of these nodes of a network.
