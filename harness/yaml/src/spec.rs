@@ -125,8 +125,7 @@ impl KeySpec {
     }
 }
 
-/// Builds a [`KeySpec`](crate::KeySpec) from a name, a shape, the behavior if omitted, and a
-/// description.
+/// Builds a [`KeySpec`] from a name, a shape, the behavior if omitted, and a description.
 ///
 /// The third argument is `required`, `default "YAML"`, `derived "text"` or `unset "text"`.
 #[macro_export]
@@ -154,8 +153,7 @@ macro_rules! key {
     };
 }
 
-/// Converts a constant slice of [`KeySpec`](crate::KeySpec) to a constant slice of
-/// [`KeyDoc`](crate::KeyDoc).
+/// Converts a constant slice of [`KeySpec`] to a constant slice of [`KeyDoc`].
 #[macro_export]
 macro_rules! key_docs {
     ($keys:expr) => {

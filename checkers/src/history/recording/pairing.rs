@@ -70,7 +70,7 @@ impl<'r> RecordedOperation<'r> {
     }
 
     /// Returns the client, which identifies the session. An operation without a process has its own
-    /// client. [`crate::process_names`] maps synthetic numbers back to names for explanations.
+    /// client. Explanations show the name of a process instead of its synthetic number.
     pub(crate) fn client(&self) -> ProcessId {
         match (self.code, &self.invocation.process) {
             (0, Process::Client(number)) => ProcessId(*number),

@@ -1,4 +1,5 @@
-//! Checks a level while ignoring the allowed anomalies ([`Allowed`]).
+//! Checks a level while ignoring the allowed anomalies
+//! ([`Allowed`](crate::verdict::allowed_anomalies::Allowed)).
 //!
 //! [`crate::transactions::inference::observations`] handles allowed anomalies that are not cycles.
 //! For an allowed cycle, the reads on which it depends are removed and the history is checked

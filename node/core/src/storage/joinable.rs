@@ -2,7 +2,7 @@
 //!
 //! A join is idempotent, commutative and associative, and the default value is its identity. The
 //! two conflict policies differ only in their join: the newer version of a [`Register`] wins
-//! (`lww`), and [`Siblings`] merge their causal contexts (`dcc`). [`crate::coordination::policy`]
+//! (`lww`), and [`Siblings`] merge their causal contexts (`dcc`). `coordination::policy`
 //! turns a client's write into such a value and replicates it.
 
 use core::fmt::Debug;
