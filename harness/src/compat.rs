@@ -63,14 +63,14 @@ mod with_sandbox {
         pub mod evidence_text {
             use crate::faults::{Evidence, Fault};
 
-            /// [`Fault::told_bit`].
+            /// [`Fault::effect_summary`].
             pub fn bit_text(fault: &Fault, inject: &Evidence, heal: Option<&Evidence>) -> String {
-                fault.told_bit(inject, heal)
+                fault.effect_summary(inject, heal)
             }
 
-            /// [`Fault::told_healed`].
+            /// [`Fault::heal_summary`].
             pub fn heal_text(fault: &Fault, heal: &Evidence) -> String {
-                fault.told_healed(heal)
+                fault.heal_summary(heal)
             }
         }
 
@@ -119,7 +119,7 @@ mod with_sandbox {
 
             /// The member that a fault retires permanently.
             pub fn told_to_leave(fault: &Fault) -> Option<NodeId> {
-                fault.ring_change().filter(|change| change.comes().is_none()).and_then(RingChange::goes)
+                fault.ring_change().filter(|change| change.joining_node().is_none()).and_then(RingChange::leaving_node)
             }
 
             /// [`RingChange::note_phases`], of a fault that changes the ring.

@@ -5,7 +5,7 @@ use std::fs;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
-use hearsay::store::plain_or_packed;
+use hearsay::store::plain_or_compressed;
 use hearsay_tests::program;
 use serde_json::Value;
 
@@ -63,7 +63,7 @@ fn a_seed_gives_the_same_run_in_every_process_and_its_plan_replays_it() {
         assert_same_run(&first, &second, &arguments);
         assert_eq!(first["verdicts"], second["verdicts"]);
         for file in ["plan.yaml", "history.jsonl", "faults.jsonl", "metrics.jsonl", "phases.json", "final_state.json"] {
-            let read = |report| fs::read(plain_or_packed(&directory(report).join(file))).unwrap();
+            let read = |report| fs::read(plain_or_compressed(&directory(report).join(file))).unwrap();
             assert!(read(&first) == read(&second), "{file} differs between two runs of one seed ({arguments:?})");
         }
     }

@@ -53,7 +53,7 @@ pub enum DataKind {
 
 impl DataKind {
     /// Returns whether every node has a copy of the data, regardless of the ring.
-    pub fn is_news(self) -> bool {
+    pub fn is_fully_replicated(self) -> bool {
         matches!(self, DataKind::Broadcast | DataKind::Options)
     }
 }

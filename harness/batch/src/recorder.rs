@@ -72,18 +72,18 @@ impl Recorder {
     }
 
     /// Records the outcome of the campaign and writes the tally file, if a parent process expects
-    /// one. If not all requested runs took place, `fall_short` records the reason in the tally.
+    /// one. If not all requested runs took place, the tally records the reason.
     pub fn end(mut self, outcome: Outcome, interrupted: bool) -> Result<(), StoreError> {
         self.has_ended = true;
         if interrupted {
-            self.tally.fall_short(
+            self.tally.record_missing_runs(
                 "interrupted",
                 Outcome::Unknown,
                 "the campaign was interrupted before all requested runs had finished",
             );
         }
         if let Some(reason) = self.too_few_runs_reason() {
-            self.tally.fall_short("nothing ran", Outcome::NothingRan, &reason);
+            self.tally.record_missing_runs("nothing ran", Outcome::NothingRan, &reason);
         }
         self.tally.outcome = outcome;
         write_tally(&self.tally)

@@ -1,6 +1,6 @@
 //! Runs the campaigns of a command in sequence, each in its own process. Each process returns a
 //! tally, which counts the outcomes of its runs. The reports account for every campaign, however
-//! its process ends. `fall_short` records in a tally why runs are missing.
+//! its process ends.
 
 use std::path::{Path, PathBuf};
 use std::process::Command;
@@ -15,7 +15,7 @@ use crate::BatchError;
 use crate::campaigns::Chosen;
 use crate::children::{Children, Ended};
 use crate::reports::{Notice, Outputs, try_to_write};
-use crate::tally_file::{HandOver, take};
+use crate::tally_file::{TallyFile, take};
 
 /// The JSON entry of a campaign that printed no result.
 #[derive(Debug, Serialize)]
@@ -104,7 +104,7 @@ impl Runner<'_> {
     fn unfinished_tally(&self, chosen: &Chosen) -> CampaignTally {
         let mut tally = CampaignTally::new(&chosen.name, &self.frontend.command_line(chosen));
         let message = "the campaign did not finish: its process was killed, or the machine went down";
-        tally.fall_short("did not end", Outcome::Unknown, message);
+        tally.record_missing_runs("did not end", Outcome::Unknown, message);
         tally.outcome = Outcome::Unknown;
         tally
     }
@@ -145,7 +145,7 @@ impl Runner<'_> {
     /// Reports a campaign that was never started, and returns its tally.
     fn skip_campaign(&mut self, campaign: &Chosen, kind: &str, message: &str) -> CampaignTally {
         let mut tally = CampaignTally::new(&campaign.name, &self.frontend.command_line(campaign));
-        tally.fall_short(kind, Outcome::NothingRan, message);
+        tally.record_missing_runs(kind, Outcome::NothingRan, message);
         self.report_missing_result(&campaign.name, tally.outcome, message);
         tally
     }
@@ -153,22 +153,26 @@ impl Runner<'_> {
     /// Returns the tally of a campaign whose process has exited, normally or not.
     fn tally(&mut self, campaign: &Chosen, ended: &Ended, interrupted: bool) -> CampaignTally {
         let mut tally = match take(&self.tally_path) {
-            Some(HandOver::Tally(tally)) => CampaignTally { campaign: campaign.name.clone(), ..tally },
+            Some(TallyFile::Tally(tally)) => CampaignTally { campaign: campaign.name.clone(), ..tally },
             left => {
                 self.usage |= ended.code == Some(EXIT_USAGE);
                 let mut tally = CampaignTally::new(&campaign.name, &self.frontend.command_line(campaign));
                 let (kind, outcome, message) = match left {
-                    Some(HandOver::Failed(error)) => ("the harness failed", Outcome::HarnessFailed, error),
+                    Some(TallyFile::Failed(error)) => ("the harness failed", Outcome::HarnessFailed, error),
                     _ if interrupted => ("interrupted", Outcome::Unknown, "the campaign was interrupted".to_owned()),
                     _ => ("the harness failed", Outcome::HarnessFailed, format!("{ended} without a verdict")),
                 };
-                tally.fall_short(kind, outcome, &message);
+                tally.record_missing_runs(kind, outcome, &message);
                 tally.outcome = outcome;
                 tally
             }
         };
         if ended.code != Some(tally.outcome.exit_code()) && !self.usage {
-            tally.fall_short("the harness failed", Outcome::HarnessFailed, &format!("{ended} after its last run"));
+            tally.record_missing_runs(
+                "the harness failed",
+                Outcome::HarnessFailed,
+                &format!("{ended} after its last run"),
+            );
         }
         if self.frontend.collects_json() {
             match serde_json::from_slice(&ended.printed) {

@@ -14,7 +14,7 @@ use serde::{Deserialize, Serialize};
 /// The content of the file.
 #[derive(Debug, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
-pub(crate) enum HandOver {
+pub(crate) enum TallyFile {
     /// The tally of the finished runs.
     Tally(CampaignTally),
     /// The error that prevented the runs.
@@ -31,28 +31,28 @@ pub fn set_tally_file(path: &Path) {
 
 /// Writes the tally, if a parent process expects one.
 pub(crate) fn write_tally(tally: &CampaignTally) -> Result<(), StoreError> {
-    TALLY_PATH.get().map_or(Ok(()), |path| write_json(path, &HandOver::Tally(tally.clone())))
+    TALLY_PATH.get().map_or(Ok(()), |path| write_json(path, &TallyFile::Tally(tally.clone())))
 }
 
 /// Writes the error, if a parent process expects a tally and none has been written.
 pub fn record_failure(error: &dyn std::fmt::Display) {
     if let Some(path) = TALLY_PATH.get().filter(|path| !path.exists()) {
         // If this fails, the exit code still reports the failure.
-        let _ = write_json(path, &HandOver::Failed(error.to_string()));
+        let _ = write_json(path, &TallyFile::Failed(error.to_string()));
     }
 }
 
 /// Replaces a recorded failure with the partial tally, which then includes the failure.
 pub(crate) fn write_partial_tally(tally: &mut CampaignTally) {
     let failure = TALLY_PATH.get().and_then(|path| load_json(path).ok().flatten());
-    if let Some(HandOver::Failed(error)) = failure {
-        tally.fall_short("the harness failed", Outcome::HarnessFailed, &error);
+    if let Some(TallyFile::Failed(error)) = failure {
+        tally.record_missing_runs("the harness failed", Outcome::HarnessFailed, &error);
         let _ = write_tally(tally);
     }
 }
 
 /// Reads and deletes the file.
-pub(crate) fn take(path: &Path) -> Option<HandOver> {
+pub(crate) fn take(path: &Path) -> Option<TallyFile> {
     let content = load_json(path).ok().flatten();
     let _ = fs::remove_file(path);
     content

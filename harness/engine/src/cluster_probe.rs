@@ -111,7 +111,7 @@ impl<'a> ClusterProbe<'a> {
     /// Returns each node's local entries, or its received broadcasts or options.
     pub async fn scans(&self, nodes: impl IntoIterator<Item = NodeId>, kind: DataKind) -> Scans {
         Self::query_each(nodes, async |node| {
-            if kind.is_news() { self.scan_published(node, kind).await } else { self.scan(node).await }
+            if kind.is_fully_replicated() { self.scan_published(node, kind).await } else { self.scan(node).await }
         })
         .await
     }
@@ -218,7 +218,7 @@ impl<'a> ClusterProbe<'a> {
     ///
     /// # Errors
     /// Returns the requirements that were still unmet after `within`.
-    pub async fn prove_whole(&self, within: Duration) -> Proof {
+    pub async fn wait_until_healthy(&self, within: Duration) -> Proof {
         let (all, settled) = (self.nodes.clone(), self.non_members.borrow().changes());
         let required =
             Requirements { ready: all.clone(), linked: all.clone(), reached: all, settled, ..Requirements::default() };

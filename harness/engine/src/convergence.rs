@@ -11,6 +11,9 @@ use hearsay_workloads::DataKind;
 use super::client::{FOREIGN_VALUE, decode_value};
 use super::proof::{Statuses, counted};
 
+#[allow(deprecated)]
+pub use crate::compat::{keeps, kept};
+
 /// The local entries of each node, or the reason why the scan failed.
 pub type Scans = BTreeMap<NodeId, Result<Vec<LocalEntry>, String>>;
 
@@ -53,12 +56,12 @@ pub fn differing(scans: &Scans, replication: usize, tombstones_collected: bool) 
 }
 
 /// Returns whether the nodes of this cluster store hints or fallback writes for other nodes.
-pub fn keeps(cluster: &ClusterConfig) -> bool {
+pub fn stores_hints(cluster: &ClusterConfig) -> bool {
     cluster.sloppy || cluster.hints != Hints::None
 }
 
 /// Returns a message for each node that has undelivered hints or did not report its status.
-pub fn kept(statuses: &Statuses) -> Vec<String> {
+pub fn undelivered_hints(statuses: &Statuses) -> Vec<String> {
     let messages = |(node, status): (&NodeId, &Result<StatusReport, String>)| match status {
         Ok(status) => match status.counters.get("hints_pending") {
             None | Some(0) => None,
@@ -207,10 +210,10 @@ mod tests {
             })
         };
         let mut statuses: Statuses = [(NodeId(1), status(Some(0))), (NodeId(2), status(None))].into_iter().collect();
-        assert_eq!(kept(&statuses), [""; 0]);
+        assert_eq!(undelivered_hints(&statuses), [""; 0]);
         statuses.insert(NodeId(2), status(Some(3)));
         statuses.insert(NodeId(3), Err("timed out".to_owned()));
-        let messages = kept(&statuses);
+        let messages = undelivered_hints(&statuses);
         assert_eq!(messages[0], "n2 still has 3 hints to deliver to other nodes.");
         assert_eq!((messages.len(), messages[1].contains("timed out")), (2, true));
     }

@@ -17,13 +17,16 @@ use hearsay_core::{ClientResponse, Conflict, NodeId, StatusReport};
 use super::proof::Statuses;
 use hearsay_plan::{Plan, members_at_end};
 
+#[allow(deprecated)]
+pub use crate::compat::{compares_twice, is_asked};
+
 /// Returns whether any of the plan's checkers needs the end state.
-pub fn is_asked(plan: &Plan) -> bool {
+pub fn is_needed(plan: &Plan) -> bool {
     hearsay_workloads::END_CHECKERS.iter().any(|checker| plan.expect.contains_key(*checker))
 }
 
 /// Returns whether the nodes must run a second anti-entropy exchange.
-pub fn compares_twice(plan: &Plan) -> bool {
+pub fn needs_second_exchange(plan: &Plan) -> bool {
     plan.expect.contains_key("second-exchange-empty")
 }
 
@@ -46,11 +49,11 @@ pub struct Pruning {
 impl Pruning {
     /// Creates a waiter that does not wait unless the plan checks `dot-log-bounded`.
     pub fn new(plan: &Plan) -> Pruning {
-        let is_asked = plan.expect.contains_key("dot-log-bounded");
+        let checks_dot_log = plan.expect.contains_key("dot-log-bounded");
         let nodes = u64::try_from(members_at_end(plan).len()).expect("few nodes");
         Pruning {
             round: Duration::from_millis(plan.cluster.exchange_interval_ms * nodes),
-            rounds_left: if is_asked { PRUNING_ROUNDS_MAX } else { 0 },
+            rounds_left: if checks_dot_log { PRUNING_ROUNDS_MAX } else { 0 },
             logged: u64::MAX,
         }
     }

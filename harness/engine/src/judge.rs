@@ -11,7 +11,7 @@ use hearsay_core::Conflict;
 use hearsay_workloads::{DataKind, Expectation, RESTARTS};
 
 use crate::report::{JudgedVerdict, Problem, ProblemKind, RunReport, operations_of_case, outcome_of, required_outcome};
-use crate::store::{RunDirectory, load_case, open_lines, plain_or_packed};
+use crate::store::{RunDirectory, load_case, open_lines, plain_or_compressed};
 use hearsay_faults::ActiveFaults;
 use hearsay_plan::Plan;
 
@@ -92,7 +92,7 @@ pub fn report_of(plan: &Plan, directory: &RunDirectory, options: &str, mut run_o
         run_outcome.counted = open_lines(&directory.metrics()).map(sampled_counters).unwrap_or_default();
     }
     // Without a history, the workload never started and the problems already explain why.
-    let has_history = plain_or_packed(&directory.history()).exists();
+    let has_history = plain_or_compressed(&directory.history()).exists();
     let case = has_history.then(|| load_case(directory.path()).map_err(|error| error.to_string()));
     let case = case.as_ref().map(Result::as_ref);
     let replay = format!("hearsay run --plan {}{options}", shell_word(&directory.plan()));

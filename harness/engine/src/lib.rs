@@ -18,6 +18,7 @@
 
 pub mod client;
 mod cluster_probe;
+mod compat;
 pub mod convergence;
 pub mod end_state;
 mod environment;

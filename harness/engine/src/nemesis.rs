@@ -263,7 +263,7 @@ impl<'a> Nemesis<'a> {
             self.probe.non_members.borrow_mut().begin(fault);
         }
         report.from = Some(self.environment.primitives().now());
-        report.bit_evidence = fault.told_bit(&evidence, None);
+        report.bit_evidence = fault.effect_summary(&evidence, None);
         report.bit = evidence.bit.unwrap_or(false);
         self.log_step(&report, "inject", Some(&evidence), None)?;
         self.injected.insert(index, evidence);
@@ -334,8 +334,8 @@ impl<'a> Nemesis<'a> {
         let mut report = self.reports.remove(&index).expect("an injected fault has a report");
         report.to = Some(self.environment.primitives().now());
         report.bit = evidence.bit.unwrap_or(false);
-        report.bit_evidence = fault.told_bit(&injected, Some(&evidence));
-        report.heal_evidence = fault.told_healed(&evidence);
+        report.bit_evidence = fault.effect_summary(&injected, Some(&evidence));
+        report.heal_evidence = fault.heal_summary(&evidence);
         let partitions_nodes = ActiveFaults::of([fault])
             .blocked
             .iter()
@@ -417,7 +417,7 @@ impl<'a> Nemesis<'a> {
         };
         report.heal_evidence = format!("{}; {text}", report.heal_evidence);
         if let Some(late) = &late {
-            (report.bit, report.bit_evidence) = (true, self.fault(index).told_bit(late, None));
+            (report.bit, report.bit_evidence) = (true, self.fault(index).effect_summary(late, None));
         }
         if let Err(error) = self.log_step(&report, step, late.as_ref(), Some(&text)) {
             // The report keeps the result. An unwritable store ends the run when the history fails.
@@ -437,7 +437,7 @@ impl<'a> Nemesis<'a> {
 /// change.
 async fn note_phases(probe: &ClusterProbe<'_>, change: RingChange, evidence: &mut Evidence) -> bool {
     // A retiring node is no longer a member, but it may be the only node that knows of the change.
-    let asked = probe.members().into_iter().chain(change.goes().filter(|_| change.comes().is_none()));
+    let asked = probe.members().into_iter().chain(change.leaving_node().filter(|_| change.joining_node().is_none()));
     change.note_phases(evidence, &probe.rings(asked).await)
 }
 

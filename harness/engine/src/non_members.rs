@@ -1,7 +1,6 @@
 //! Tracks which nodes are outside the cluster as the ring changes.
 //!
-//! A *spare* is a node that is not a member initially and can join later. `RingChange::comes`
-//! returns the node that joins, and `goes` returns the node that leaves.
+//! A *spare* is a node that is not a member initially and can join later.
 
 use std::collections::BTreeSet;
 
@@ -35,8 +34,8 @@ impl NonMembers {
     /// Applies the membership change of `fault`, if it has one.
     pub fn begin(&mut self, fault: &Fault) {
         let Some(change) = fault.ring_change() else { return };
-        self.nodes.extend(change.goes());
-        if let Some(node) = change.comes() {
+        self.nodes.extend(change.leaving_node());
+        if let Some(node) = change.joining_node() {
             self.nodes.remove(&node);
         }
     }

@@ -11,11 +11,14 @@ use hearsay_core::ring::Ring;
 use hearsay_core::{ClusterConfig, Key, LocalEntry, NodeId, StatusReport};
 
 use super::client::decode_value;
-use super::convergence::{Scans, keeps, kept};
+use super::convergence::{Scans, stores_hints, undelivered_hints};
 use hearsay_faults::{ActiveFaults, Requirements};
 use hearsay_plan::{Plan, topology_at_end};
 
 use super::proof::{Neighbourhood, Statuses, counted, list, missing};
+
+#[doc(hidden)]
+pub use crate::compat::LastLook;
 
 /// The maximum number of keys listed for each group of nodes.
 const KEYS_NAMED_MAX: usize = 5;
@@ -24,7 +27,7 @@ const MESSAGES_MAX: usize = 8;
 
 /// The state of the cluster at the convergence deadline.
 #[derive(Debug)]
-pub struct LastLook<'a> {
+pub struct LastPoll<'a> {
     /// The local entries of each node.
     pub scans: &'a Scans,
     /// Whether tombstones may have been collected.
@@ -49,13 +52,13 @@ struct DifferingKey<'a> {
 }
 
 /// Returns messages that describe the differences, followed by the obstacles to repairing them.
-pub fn pending(plan: &Plan, snapshot: &LastLook<'_>) -> Vec<String> {
+pub fn pending(plan: &Plan, snapshot: &LastPoll<'_>) -> Vec<String> {
     let topology = topology_at_end(plan);
     explain_on_ring(&plan.cluster, topology.natural(), snapshot)
 }
 
 /// Implements [`pending`] for a given ring.
-fn explain_on_ring(cluster: &ClusterConfig, ring: &Ring, snapshot: &LastLook<'_>) -> Vec<String> {
+fn explain_on_ring(cluster: &ClusterConfig, ring: &Ring, snapshot: &LastPoll<'_>) -> Vec<String> {
     let mut messages = Vec::new();
     for (node, scan) in snapshot.scans {
         if let Err(reason) = scan {
@@ -77,8 +80,8 @@ fn explain_on_ring(cluster: &ClusterConfig, ring: &Ring, snapshot: &LastLook<'_>
         "pairs of nodes",
     ));
     // If the cluster stores data for unreachable nodes, list the nodes that still store some.
-    if keeps(cluster) {
-        messages.extend(truncate_messages(kept(snapshot.statuses), "nodes"));
+    if stores_hints(cluster) {
+        messages.extend(truncate_messages(undelivered_hints(snapshot.statuses), "nodes"));
     }
     if cluster.merkle_interval_ms == 0 {
         messages.push("Periodic Merkle exchanges are disabled, because merkle_interval is 0.".to_owned());
@@ -100,7 +103,7 @@ fn truncate_messages(mut messages: Vec<String>, noun: &str) -> Vec<String> {
 }
 
 /// Returns the keys for which at least one scanned replica lacks the newest version.
-fn find_differing_keys<'a>(ring: &Ring, snapshot: &LastLook<'a>) -> Vec<DifferingKey<'a>> {
+fn find_differing_keys<'a>(ring: &Ring, snapshot: &LastPoll<'a>) -> Vec<DifferingKey<'a>> {
     let mut by_key: BTreeMap<&Key, BTreeMap<NodeId, &LocalEntry>> = BTreeMap::new();
     for (&node, scan) in snapshot.scans {
         for entry in scan.iter().flatten() {
@@ -209,7 +212,7 @@ fn describe_undetectable_differences(ring: &Ring, differing: &[DifferingKey<'_>]
 }
 
 /// Summarizes each node's recent exchanges, dropped messages and in-flight requests.
-fn describe_exchanges(nodes: &BTreeSet<NodeId>, snapshot: &LastLook<'_>) -> Vec<String> {
+fn describe_exchanges(nodes: &BTreeSet<NodeId>, snapshot: &LastPoll<'_>) -> Vec<String> {
     let messages = nodes.iter().filter_map(|&node| {
         let status = snapshot.statuses.get(&node)?.as_ref().ok()?;
         let before = snapshot.before.and_then(|(statuses, ago)| Some((statuses.get(&node)?.as_ref().ok()?, ago)));
@@ -295,7 +298,7 @@ mod tests {
     fn explanation(scans: &Scans, statuses: &Statuses) -> Vec<String> {
         let before = self::statuses([1, 1, 1], 2);
         let snapshot =
-            LastLook { scans, tombstones_collected: false, statuses, before: Some((&before, 15_000_000_000)) };
+            LastPoll { scans, tombstones_collected: false, statuses, before: Some((&before, 15_000_000_000)) };
         let ring = Ring::new(&cluster().members, cluster().vnodes, cluster().replication);
         explain_on_ring(&cluster(), &ring, &snapshot)
     }

@@ -2,8 +2,6 @@
 //!
 //! This module does no I/O. It compares requirements with statuses and returns a message for each
 //! unmet requirement. The caller polls until none is left or a deadline passes.
-//!
-//! `RingChange::comes` returns the node that joins, and `goes` returns the node that leaves.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -46,7 +44,7 @@ impl Neighbourhood {
             // Adding a node can only separate others. Two nodes that share a range in the ring of
             // all nodes therefore share one at all times.
             let changes = plan.faults.iter().filter_map(|planned| planned.fault.ring_change());
-            let joining = changes.filter(|change| change.goes().is_none()).filter_map(RingChange::comes);
+            let joining = changes.filter(|change| change.leaving_node().is_none()).filter_map(RingChange::joining_node);
             let ever: BTreeSet<NodeId> = cluster.members.iter().copied().chain(joining).collect();
             return Neighbourhood::on(&ring_of(&Vec::from_iter(ever)));
         }

@@ -4,7 +4,15 @@
 //! partial history is checked. The environment starts and stops the nodes, and [`super::judge`]
 //! checks the results.
 //!
-//! `nodes_tell` returns whether the nodes report their own status, as Hearsay's nodes do.
+//! [`Done<T>`] is `Result<T, HarnessError>`: its error is a failure of the harness, not of the
+//! system under test. The run calls these methods of the [`Environment`] and its primitives:
+//!
+//! - `ready_within` returns the startup timeout, and `look_interval` returns the polling interval.
+//! - `begin_load` and `end_load` start and stop the workload, and `clients` runs it.
+//! - `phase` announces the current phase to the user.
+//! - The `keep_*` methods store results in the run's files.
+//! - `nodes_tell` returns whether the nodes report their own status, as Hearsay's nodes do.
+//! - `ask` sends a request to a node.
 
 use std::cell::RefCell;
 use std::collections::BTreeMap;
@@ -16,14 +24,14 @@ use hearsay_checkers::{FinalNode, FinalState, Phase};
 use hearsay_core::{ClientRequest, NodeId};
 
 use super::cluster_probe::ClusterProbe;
-use super::convergence::{differing, final_entries, keeps, kept};
+use super::convergence::{differing, final_entries, stores_hints, undelivered_hints};
 use super::end_state::{self, Pruning};
 use super::environment::{Environment, unless_ended};
 use super::final_reads;
 use super::metrics::Sample;
 use super::nemesis::Nemesis;
 use super::outcome::{RunOutcome, phases_until, tombstones_collected};
-use super::pending::{LastLook, pending};
+use super::pending::{LastPoll, pending};
 use crate::report::ProblemKind;
 use hearsay_faults::{Done, HarnessError};
 use hearsay_plan::Plan;
@@ -45,7 +53,7 @@ pub fn run<'a>(plan: &'a Plan, environment: &'a dyn Environment) -> LocalBoxFutu
 async fn run_when_ready(plan: &Plan, environment: &dyn Environment) -> RunOutcome {
     let mut outcome = RunOutcome::default();
     let probe = ClusterProbe::new(plan, environment.primitives(), environment.look_interval());
-    match unless_ended(environment, probe.prove_whole(environment.ready_within())).await {
+    match unless_ended(environment, probe.wait_until_healthy(environment.ready_within())).await {
         None => return outcome,
         Some(Err(missing)) => {
             outcome.problem(ProblemKind::Cluster, format!("the cluster was not ready to serve {missing}"));
@@ -77,17 +85,16 @@ impl Run<'_> {
     async fn execute(&self, outcome: &mut RunOutcome) -> Done<()> {
         self.environment.begin_load()?;
         match select(pin!(self.run_phases(outcome)), pin!(self.sample_counters())).await {
-            Either::Left((done, _)) => done,
+            Either::Left((result, _)) => result,
             Either::Right((never, _)) => match never {},
         }
     }
 
     /// Runs the faults and the clients concurrently, waits for convergence and performs the final
-    /// reads. The nemesis injects and heals the faults. The environment's `keep_*` methods store
-    /// results in the run's files.
+    /// reads. The nemesis injects and heals the faults.
     async fn run_phases(&self, outcome: &mut RunOutcome) -> Done<()> {
         let mut nemesis = Nemesis::new(self.plan, self.environment, self.probe);
-        let (faults, undone, ()) =
+        let (faults, unstarted_operations, ()) =
             join3(self.execute_faults(&mut nemesis), self.environment.clients(), self.announce_phases()).await;
         let load_ended = self.now();
         nemesis.report_leader_misses(outcome);
@@ -97,7 +104,8 @@ impl Run<'_> {
         outcome.note_faults();
         // Store the observations so far, in case a later step fails.
         self.environment.keep_observed(&outcome.observed(self.now()))?;
-        outcome.undone = undone?;
+        // `undone` counts the planned operations that never started.
+        outcome.undone = unstarted_operations?;
         if let Err(missing) = faults? {
             let message = format!("all faults were healed, but the cluster had not recovered {missing}");
             outcome.problem(ProblemKind::HealNotProven, message);
@@ -129,7 +137,7 @@ impl Run<'_> {
         let recovery = async {
             let faults_end = self.plan.phases.faults_until_ms() * NS_PER_MS;
             self.environment.primitives().sleep_until(faults_end).await;
-            self.probe.prove_whole(RECOVERY_TIMEOUT).await
+            self.probe.wait_until_healthy(RECOVERY_TIMEOUT).await
         };
         Ok(match unless_ended(self.environment, recovery).await {
             None => Ok(None),
@@ -191,7 +199,7 @@ impl Run<'_> {
             let collected = tombstones_collected(self.plan, now);
             let equal = differing(&scans, usize::from(cluster.replication), collected).is_empty();
             // Data that nodes store for other nodes, such as hints, must also have been delivered.
-            if equal && (!keeps(cluster) || kept(&statuses().await).is_empty()) {
+            if equal && (!stores_hints(cluster) || undelivered_hints(&statuses().await).is_empty()) {
                 break (scans, Some(waited));
             }
             if waited >= deadline {
@@ -208,7 +216,7 @@ impl Run<'_> {
             let before = before.as_ref().map(|(statuses, at)| (statuses, now.saturating_sub(*at)));
             let tombstones_collected = tombstones_collected(self.plan, now);
             explanation =
-                pending(self.plan, &LastLook { scans: &scans, tombstones_collected, statuses: &statuses, before });
+                pending(self.plan, &LastPoll { scans: &scans, tombstones_collected, statuses: &statuses, before });
         }
         let nodes = self.collect_end_state(converged_after.is_some()).await;
         let (entries, unreachable) = final_entries(&scans, kind);
@@ -218,7 +226,7 @@ impl Run<'_> {
 
     /// Collects each node's end state if a checker needs it.
     async fn collect_end_state(&self, has_converged: bool) -> Vec<FinalNode> {
-        if !end_state::is_asked(self.plan) {
+        if !end_state::is_needed(self.plan) {
             return Vec::new();
         }
         let primitives = self.environment.primitives();
@@ -226,7 +234,7 @@ impl Run<'_> {
         // Run anti-entropy twice on each node. In a converged cluster, the second exchange should
         // find nothing to repair.
         let mut second_exchanges = BTreeMap::new();
-        for &node in members.iter().filter(|_| has_converged && end_state::compares_twice(self.plan)) {
+        for &node in members.iter().filter(|_| has_converged && end_state::needs_second_exchange(self.plan)) {
             if primitives.ask(node, ClientRequest::Repair).await.is_ok()
                 && let Ok(answer) = primitives.ask(node, ClientRequest::Repair).await
             {

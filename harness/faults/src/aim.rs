@@ -14,7 +14,7 @@ impl Fault {
     }
 
     /// Replaces the fault's [processes](Fault::processes) with different or fewer nodes.
-    pub fn take_nodes(&mut self, nodes: &[NodeId]) {
+    pub fn set_processes(&mut self, nodes: &[NodeId]) {
         if !self.changes_ring() {
             self.targets_mut().take_nodes(nodes);
         }
@@ -46,7 +46,7 @@ impl Fault {
         };
         let nodes: Vec<NodeId> = self.processes().into_iter().map(exchanged).collect();
         if !nodes.is_empty() {
-            self.take_nodes(&nodes);
+            self.set_processes(&nodes);
         }
         let end = |end: Endpoint| match end {
             Endpoint::Node(node) => Endpoint::Node(exchanged(node)),

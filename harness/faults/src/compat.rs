@@ -1,12 +1,38 @@
 //! Deprecated names that keep programs written for earlier releases compiling.
 
-use crate::{Fault, FaultKind};
+use hearsay_core::NodeId;
+
+use crate::{Evidence, Fault, FaultKind, RingChange};
 
 impl Fault {
     /// The former name of [`Fault::is_background`].
     #[deprecated(note = "use `is_background`")]
     pub fn is_beside(&self) -> bool {
         self.is_background()
+    }
+
+    /// The former name of [`Fault::set_processes`].
+    #[deprecated(note = "use `set_processes`")]
+    pub fn take_nodes(&mut self, nodes: &[NodeId]) {
+        self.set_processes(nodes);
+    }
+
+    /// The former name of [`Fault::set_ring_change`].
+    #[deprecated(note = "use `set_ring_change`")]
+    pub fn take_ring_change(&mut self, change: RingChange) {
+        self.set_ring_change(change);
+    }
+
+    /// The former name of [`Fault::effect_summary`].
+    #[deprecated(note = "use `effect_summary`")]
+    pub fn told_bit(&self, injected: &Evidence, healed: Option<&Evidence>) -> String {
+        self.effect_summary(injected, healed)
+    }
+
+    /// The former name of [`Fault::heal_summary`].
+    #[deprecated(note = "use `heal_summary`")]
+    pub fn told_healed(&self, healed: &Evidence) -> String {
+        self.heal_summary(healed)
     }
 }
 
@@ -15,5 +41,19 @@ impl FaultKind {
     #[deprecated(note = "use `is_background`")]
     pub fn is_beside(&self) -> bool {
         self.is_background()
+    }
+}
+
+impl RingChange {
+    /// The former name of [`RingChange::leaving_node`].
+    #[deprecated(note = "use `leaving_node`")]
+    pub fn goes(self) -> Option<NodeId> {
+        self.leaving_node()
+    }
+
+    /// The former name of [`RingChange::joining_node`].
+    #[deprecated(note = "use `joining_node`")]
+    pub fn comes(self) -> Option<NodeId> {
+        self.joining_node()
     }
 }

@@ -85,7 +85,7 @@ fn with_fault_id(id: &str, error: &HarnessError) -> HarnessError {
 impl Fault {
     /// Summarizes the evidence that the fault took effect. `healed` is the evidence of the heal, if
     /// it has happened. If the effect is not proven, the result contains all recorded sentences.
-    pub fn told_bit(&self, injected: &Evidence, healed: Option<&Evidence>) -> String {
+    pub fn effect_summary(&self, injected: &Evidence, healed: Option<&Evidence>) -> String {
         if healed.map_or(injected.bit, |healed| healed.bit) == Some(true) {
             return self.bit_words(injected, healed);
         }
@@ -94,7 +94,7 @@ impl Fault {
     }
 
     /// Summarizes the environment's evidence that the fault was healed.
-    pub fn told_healed(&self, healed: &Evidence) -> String {
+    pub fn heal_summary(&self, healed: &Evidence) -> String {
         if healed.healed == Some(true) { self.healed_words(healed) } else { healed.sentences.join(" ") }
     }
 }

@@ -1,9 +1,7 @@
 //! The [`Kind`] trait, which defines a kind of fault: its campaign keys, random generation,
 //! injection, healing and report text. Also contains keys and helpers that kinds share.
 //!
-//! `Evidence::bit` records whether a fault took effect. `Mistake` is a diagnostic for the user, and
-//! its method `mend` attaches a suggested fix. `RingChange::comes` returns the node that joins, and
-//! `goes` returns the node that leaves.
+//! `Evidence::bit` records whether a fault took effect.
 
 use std::fmt::Debug;
 
@@ -144,7 +142,7 @@ pub trait Kind: Clone + Debug + Eq {
     fn require(&self, nodes: &[NodeId], required: &mut Requirements) {
         required.caught_up(nodes);
         if let Some(change) = self.ring_change() {
-            required.caught_up(change.comes().as_slice());
+            required.caught_up(change.joining_node().as_slice());
             required.phases = phases_after(change);
         }
     }
@@ -250,7 +248,7 @@ pub fn read_variants<T: PartialEq>(
         let Some(variant) = read(item, reader) else { continue };
         if variants.contains(&variant) {
             let error = Mistake::new(item.place, format!("{} is listed twice", item.describe()));
-            reader.note(error.mend("remove the duplicate; to inject a fault more often, raise `at_least`"));
+            reader.note(error.help("remove the duplicate; to inject a fault more often, raise `at_least`"));
             continue;
         }
         variants.push(variant);

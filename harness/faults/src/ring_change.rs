@@ -1,7 +1,6 @@
 //! Changes to the ring's membership, and their progress as the nodes report it.
 //!
-//! A *spare* is a node that is not a member initially and can join later. `RingChange::comes`
-//! returns the node that joins, and `goes` returns the node that leaves.
+//! A *spare* is a node that is not a member initially and can join later.
 
 use std::collections::BTreeMap;
 
@@ -31,7 +30,7 @@ pub enum RingChange {
 
 impl RingChange {
     /// Returns the member that leaves, if any.
-    pub fn goes(self) -> Option<NodeId> {
+    pub fn leaving_node(self) -> Option<NodeId> {
         match self {
             RingChange::Join(_) => None,
             RingChange::Retire(node) | RingChange::Replace { node, .. } => Some(node),
@@ -39,7 +38,7 @@ impl RingChange {
     }
 
     /// Returns the spare node that joins, if any.
-    pub fn comes(self) -> Option<NodeId> {
+    pub fn joining_node(self) -> Option<NodeId> {
         match self {
             RingChange::Join(node) | RingChange::Replace { by: node, .. } => Some(node),
             RingChange::Retire(_) => None,
@@ -48,7 +47,7 @@ impl RingChange {
 
     /// Returns the affected nodes, with the leaving node first.
     pub(super) fn nodes(self) -> Vec<NodeId> {
-        self.goes().into_iter().chain(self.comes()).collect()
+        self.leaving_node().into_iter().chain(self.joining_node()).collect()
     }
 
     /// Records the progress that the nodes report, with a summary as the first sentence of
@@ -65,7 +64,7 @@ impl RingChange {
             }
             // All nodes know an initial member as normal, so only another phase shows that it is
             // leaving.
-            let is_new = |phase: &Phase| *phase != Phase::Normal || self.comes().is_some();
+            let is_new = |phase: &Phase| *phase != Phase::Normal || self.joining_node().is_some();
             is_observed &= phase_counts.keys().any(is_new);
             for (phase, count) in &phase_counts {
                 evidence.number(format!("{node}_{}_for_nodes", phase.name()), *count);
@@ -83,8 +82,8 @@ impl RingChange {
 /// Returns the phase that every node must report for each affected member once the change is
 /// complete.
 pub fn phases_after(change: RingChange) -> BTreeMap<NodeId, Phase> {
-    let gone = change.goes().map(|node| (node, Phase::Left));
-    gone.into_iter().chain(change.comes().map(|node| (node, Phase::Normal))).collect()
+    let gone = change.leaving_node().map(|node| (node, Phase::Left));
+    gone.into_iter().chain(change.joining_node().map(|node| (node, Phase::Normal))).collect()
 }
 
 #[cfg(test)]

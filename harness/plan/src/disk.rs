@@ -3,8 +3,7 @@
 //! Every setting is optional. A campaign's value overrides the subject's, and the plan stores the
 //! result.
 //!
-//! A *subject* is a third-party system under test. `Mistake` is a diagnostic for the user, and its
-//! method `mend` attaches a suggested fix.
+//! A *subject* is a third-party system under test.
 
 use std::time::Duration;
 
@@ -191,7 +190,7 @@ pub(crate) fn read_values(fields: &Fields<'_>, reader: &mut Reader) -> DiskSetti
 /// Reads a campaign's `disk` map, if it has one, and combines it with the subject's.
 pub(crate) fn read_settings(node: Option<&Node>, subject: Option<&Subject>, reader: &mut Reader) -> DiskSettings {
     if let Some(node) = node.filter(|_| subject.is_some_and(|subject| subject.maelstrom().is_some())) {
-        reader.note(Mistake::new(node.place, MAELSTROM_HAS_NO_DISK.0).mend(MAELSTROM_HAS_NO_DISK.1));
+        reader.note(Mistake::new(node.place, MAELSTROM_HAS_NO_DISK.0).help(MAELSTROM_HAS_NO_DISK.1));
     }
     let fields = node.and_then(|node| reader.section(node, "disk", DISK_KEYS));
     let settings = fields.map(|fields| read_values(&fields, reader)).unwrap_or_default();
@@ -214,7 +213,7 @@ pub(crate) fn read_failure_mode(faults: Option<&Node>, reader: &mut Reader) -> O
     let first = mode(failing_disks.next()?);
     for other in failing_disks.filter(|other| mode(other) != first) {
         let error = Mistake::new(other.place, "the `failing-disk` faults of a campaign have different modes");
-        reader.note(error.mend("give all of them the same `mode`, or use one campaign for each mode"));
+        reader.note(error.help("give all of them the same `mode`, or use one campaign for each mode"));
     }
     first
 }

@@ -127,24 +127,24 @@ pub(super) fn assign_members(faults: &mut Vec<PlannedFault>, founders: u16, spar
         let busy = busy_nodes(FAULT_COOLDOWN_MS);
         let free = |margin_ms: u64| -> Vec<NodeId> {
             let busy = busy_nodes(margin_ms);
-            let is_founder = |node: &&NodeId| node.0 <= founders && !busy.contains(node);
-            members.present.iter().filter(is_founder).copied().collect()
+            let is_free_founder = |node: &&NodeId| node.0 <= founders && !busy.contains(node);
+            members.present.iter().filter(is_free_founder).copied().collect()
         };
-        // A node that has just restarted cannot be asked to leave yet.
+        // Prefer founders without a recent fault, because a node that has just restarted cannot be
+        // asked to leave yet.
         let free = Some(free(UPTIME_BEFORE_LEAVE_MS)).filter(|free| !free.is_empty()).unwrap_or_else(|| free(0));
-        // `goes` returns the node that leaves the ring, and `comes` returns the node that joins it.
         if let Some(change) = planned.fault.ring_change() {
-            // Other faults occupy all nodes that could leave.
-            if change.goes().is_some() && free.is_empty() {
+            // Drop the change if other faults occupy all nodes that could leave.
+            if change.leaving_node().is_some() && free.is_empty() {
                 continue;
             }
-            let goes = change.goes().and_then(|_| free.choose(&mut rng).copied());
-            let comes = change.comes().map(|_| first_spare(&members.spares));
-            planned.fault.take_ring_change(match change {
-                RingChange::Join(node) => RingChange::Join(comes.unwrap_or(node)),
-                RingChange::Retire(node) => RingChange::Retire(goes.unwrap_or(node)),
+            let leaving = change.leaving_node().and_then(|_| free.choose(&mut rng).copied());
+            let joining = change.joining_node().map(|_| first_spare(&members.spares));
+            planned.fault.set_ring_change(match change {
+                RingChange::Join(node) => RingChange::Join(joining.unwrap_or(node)),
+                RingChange::Retire(node) => RingChange::Retire(leaving.unwrap_or(node)),
                 RingChange::Replace { node, by } => {
-                    RingChange::Replace { node: goes.unwrap_or(node), by: comes.unwrap_or(by) }
+                    RingChange::Replace { node: leaving.unwrap_or(node), by: joining.unwrap_or(by) }
                 }
             });
             members.change(&planned).expect("the campaign was checked: there are nodes for its changes of the ring");
@@ -160,7 +160,7 @@ pub(super) fn assign_members(faults: &mut Vec<PlannedFault>, founders: u16, spar
                     available.extend(members.leaving.keys());
                 }
                 let count = u16::try_from(available.len()).expect("few nodes");
-                // Too few members remain for this partition shape.
+                // Drop the partition if too few members remain for its shape.
                 if count < shape.nodes_min() {
                     continue;
                 }
@@ -199,11 +199,11 @@ pub(super) fn assign_members(faults: &mut Vec<PlannedFault>, founders: u16, spar
                         targets
                     }
                 };
-                // Other faults occupy all remaining members.
+                // Drop the fault if other faults occupy all remaining members.
                 if targets.is_empty() && !wanted.is_empty() {
                     continue;
                 }
-                fault.take_nodes(&targets);
+                fault.set_processes(&targets);
             }
         }
         assigned.push(planned);
@@ -245,7 +245,8 @@ pub(super) fn redirect_operations_to_members(plan: &mut Plan) {
                 available.remove(&node)
             };
         }
-        // While the only node is being replaced, there is no member, and the operation fails.
+        // Redirect an operation whose node is unavailable. While the only node is being replaced,
+        // there is no member, so the operation keeps its node and fails.
         if !available.is_empty() && !available.contains(&operation.node) {
             let position = usize::from(operation.node.0) % available.len();
             operation.node = *available.iter().nth(position).expect("within its length");
@@ -273,7 +274,7 @@ pub fn topology_at_end(plan: &Plan) -> Topology {
     let mut members: MemberMap = plan.cluster.members.iter().map(founder).collect();
     for planned in &plan.faults {
         let Some(change) = planned.fault.ring_change() else { continue };
-        let (gone, new) = (change.goes(), change.comes().map(|node| (node, change.goes())));
+        let (gone, new) = (change.leaving_node(), change.joining_node().map(|node| (node, change.leaving_node())));
         if let Some(member) = gone.and_then(|node| members.get_mut(&node)) {
             member.phase = Phase::Left;
         }
@@ -298,9 +299,9 @@ pub(super) fn problems(plan: &Plan) -> Vec<String> {
     for (position, planned) in plan.faults.iter().enumerate() {
         let (id, at_ms) = (&planned.id, planned.at_ms);
         if planned.fault.changes_ring() {
-            let goes = planned.fault.ring_change().and_then(RingChange::goes);
+            let leaving = planned.fault.ring_change().and_then(RingChange::leaving_node);
             let active = plan.faults[..position].iter().filter(|other| other.until_ms() > at_ms);
-            if let Some((node, other)) = goes.and_then(|node| {
+            if let Some((node, other)) = leaving.and_then(|node| {
                 active.into_iter().find(|other| other.fault.processes().contains(&node)).map(|other| (node, other))
             }) {
                 problems.push(format!(

@@ -1,6 +1,18 @@
-//! Module paths that earlier releases published.
+//! Module paths and method names that earlier releases published.
+
+use hearsay_engine::exit::Outcome;
+
+use crate::batch::CampaignTally;
 
 /// The former name of [`crate::batch`].
 pub mod night {
     pub use crate::batch::*;
+}
+
+impl CampaignTally {
+    /// The former name of [`CampaignTally::record_missing_runs`].
+    #[deprecated(note = "use `record_missing_runs`")]
+    pub fn fall_short(&mut self, kind: &str, outcome: Outcome, message: &str) {
+        self.record_missing_runs(kind, outcome, message);
+    }
 }

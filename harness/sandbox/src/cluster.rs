@@ -44,7 +44,7 @@ const READY_WITHIN_PER_NODE: Duration = Duration::from_millis(300);
 /// The interval between readiness checks.
 const POLL_INTERVAL: Duration = Duration::from_millis(100);
 /// The maximum wait for a node to shut down gracefully.
-pub(super) const STOP_PATIENCE: Duration = Duration::from_secs(5);
+pub(super) const STOP_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// The FUSE disks of the nodes.
 pub type Disks = BTreeMap<NodeId, Arc<Disk>>;
@@ -169,10 +169,10 @@ impl Cluster {
     ///
     /// # Errors
     /// Returns the condition that was still unmet at the timeout.
-    pub async fn prove_whole(&self, plan: &Plan) -> Result<Duration, String> {
+    pub async fn wait_until_healthy(&self, plan: &Plan) -> Result<Duration, String> {
         let firewall = FirewallKind::default().open(1).map_err(|error| error.to_string())?;
         let machine = self.machine(firewall);
-        ClusterProbe::new(plan, &machine, POLL_INTERVAL).prove_whole(self.ready_within()).await
+        ClusterProbe::new(plan, &machine, POLL_INTERVAL).wait_until_healthy(self.ready_within()).await
     }
 
     /// Stops all nodes.
@@ -180,7 +180,7 @@ impl Cluster {
     /// # Errors
     /// Returns an error if a process survives SIGKILL.
     pub async fn stop(&self) -> anyhow::Result<()> {
-        self.nodes.end(STOP_PATIENCE).await
+        self.nodes.end(STOP_TIMEOUT).await
     }
 
     /// Returns whether the nodes' disks are plain directories.

@@ -2,12 +2,15 @@
 //! not use them.
 
 use std::collections::BTreeMap;
+use std::time::Duration;
 
 use futures::future::join_all;
 use hearsay_core::{ClientRequest, ClientResponse, NodeId, RingReport};
 use hearsay_engine::proof::Statuses;
 use hearsay_faults::{Readings, Rings};
+use hearsay_plan::Plan;
 
+use crate::cluster::Cluster;
 use crate::observer::Observer;
 use crate::{Nodes, ProcessError};
 
@@ -19,6 +22,26 @@ impl Nodes {
     #[deprecated(note = "use `may_end`")]
     pub fn retire(&self, node: NodeId) -> Result<(), ProcessError> {
         self.may_end(node, true)
+    }
+
+    /// The former name of [`Nodes::allow_failure`].
+    #[deprecated(note = "use `allow_failure`")]
+    pub fn excuse(&self, node: NodeId) -> Result<(), ProcessError> {
+        self.allow_failure(node)
+    }
+
+    /// The former name of [`Nodes::thread_stats`].
+    #[deprecated(note = "use `thread_stats`")]
+    pub fn look(&self, node: NodeId) -> Result<(u64, u64, u64), ProcessError> {
+        self.thread_stats(node)
+    }
+}
+
+impl Cluster {
+    /// The former name of [`Cluster::wait_until_healthy`].
+    #[deprecated(note = "use `wait_until_healthy`")]
+    pub async fn prove_whole(&self, plan: &Plan) -> Result<Duration, String> {
+        self.wait_until_healthy(plan).await
     }
 }
 

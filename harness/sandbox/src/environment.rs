@@ -11,7 +11,7 @@ use hearsay_checkers::FinalState;
 use tokio::sync::{mpsc, watch};
 
 use super::Sandbox;
-use super::cluster::{Cluster, STOP_PATIENCE};
+use super::cluster::{Cluster, STOP_TIMEOUT};
 use super::firewall::{FirewallKind, pairs_max};
 use super::links::BadLinks;
 use super::load;
@@ -134,7 +134,7 @@ async fn start_run_and_stop<S: System>(
         // Third-party programs may exit with any code when they are asked to stop.
         system.nodes().all().into_iter().try_for_each(|node| system.nodes().may_end(node, true))?;
     }
-    let stopped = system.nodes().end(STOP_PATIENCE).await;
+    let stopped = system.nodes().end(STOP_TIMEOUT).await;
     for node in system.nodes().full_disks() {
         let size = String::from(plan.disk.size.unwrap_or_default());
         outcome.notes.push(format!(

@@ -274,7 +274,7 @@ impl Primitives for Machine {
         if self.nodes.pid(node).map(u64::from) != Some(since.process) {
             return Ok(None);
         }
-        let (stopped, threads, cpu_ns) = self.nodes.look(node).map_err(harness_error)?;
+        let (stopped, threads, cpu_ns) = self.nodes.thread_stats(node).map_err(harness_error)?;
         let used = cpu_ns.saturating_sub(since.used);
         evidence.number(format!("{node}_cpu_while_paused_ns"), used);
         evidence.say(format!(

@@ -40,7 +40,7 @@ impl MachineTools<'_> {
     /// process, or `None` if the node is not running.
     fn while_stopped<T>(&self, node: NodeId, act: impl Fn(u32) -> io::Result<T>) -> Done<Option<T>> {
         let Some(pid) = self.nodes.pid(node) else { return Ok(None) };
-        let (stopped, ..) = self.nodes.look(node).map_err(failed)?;
+        let (stopped, ..) = self.nodes.thread_stats(node).map_err(failed)?;
         self.nodes.pause(node).map_err(failed)?;
         // The server may be the child of a script, or have a process for each client.
         let mut others = self.nodes.processes(node).into_iter().filter(|other| *other != pid);

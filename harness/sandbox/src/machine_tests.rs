@@ -154,11 +154,11 @@ fn a_pause_stops_all_threads_and_takes_no_cpu_time() {
     let injected = f.injector.inject(&pause).expect("injecting");
     assert_eq!(injected.bit, None, "only the end can tell");
     // The other node is always busy, so its CPU time shows that time has passed.
-    let (_, _, start) = f.nodes.look(NodeId(2)).expect("looking");
-    until(|| f.nodes.look(NodeId(2)).is_ok_and(|(_, _, cpu_ns)| cpu_ns > start + 20_000_000));
+    let (_, _, start) = f.nodes.thread_stats(NodeId(2)).expect("looking");
+    until(|| f.nodes.thread_stats(NodeId(2)).is_ok_and(|(_, _, cpu_ns)| cpu_ns > start + 20_000_000));
     let healed = f.injector.heal(&pause).expect("healing");
     assert_eq!((healed.bit, healed.healed), (Some(true), Some(true)), "{healed:?}");
-    assert_eq!(f.nodes.look(NodeId(1)).expect("looking").0, 0);
+    assert_eq!(f.nodes.thread_stats(NodeId(1)).expect("looking").0, 0);
 }
 
 #[test]
@@ -167,12 +167,12 @@ fn a_pause_that_was_resumed_externally_has_no_effect() {
     let pause = planned("f1", Fault::Pause { nodes: vec![NodeId(1)] });
     f.injector.inject(&pause).expect("injecting");
     let pid = Pid::from_raw(f.nodes.pid(NodeId(1)).expect("running") as i32);
-    let (_, _, start) = f.nodes.look(NodeId(1)).expect("looking");
+    let (_, _, start) = f.nodes.thread_stats(NodeId(1)).expect("looking");
     kill(pid, Signal::SIGCONT).expect("continuing behind its back");
-    until(|| f.nodes.look(NodeId(1)).is_ok_and(|(_, _, cpu_ns)| cpu_ns > start + 20_000_000));
+    until(|| f.nodes.thread_stats(NodeId(1)).is_ok_and(|(_, _, cpu_ns)| cpu_ns > start + 20_000_000));
     // After the second stop, only the CPU time reveals that the process ran.
     kill(pid, Signal::SIGSTOP).expect("stopping");
-    until(|| f.nodes.look(NodeId(1)).is_ok_and(|(stopped, threads, _)| stopped == threads));
+    until(|| f.nodes.thread_stats(NodeId(1)).is_ok_and(|(stopped, threads, _)| stopped == threads));
     let healed = f.injector.heal(&pause).expect("healing");
     assert_eq!((healed.bit, healed.healed), (Some(false), Some(true)), "{healed:?}");
 }
@@ -189,10 +189,10 @@ fn a_paused_node_can_be_killed_and_two_pauses_end_one_by_one() {
     assert_eq!(f.injector.heal(&crash).expect("healing").bit, Some(true));
     let healed = f.injector.heal(&first).expect("healing");
     assert!(healed.sentences.iter().any(|sentence| sentence.contains("another fault killed it")), "{healed:?}");
-    let (stopped, threads, _) = f.nodes.look(NodeId(2)).expect("looking");
+    let (stopped, threads, _) = f.nodes.thread_stats(NodeId(2)).expect("looking");
     assert_eq!(stopped, threads, "the second pause still holds it");
     f.injector.heal(&second).expect("healing");
-    assert_eq!(f.nodes.look(NodeId(2)).expect("looking").0, 0);
+    assert_eq!(f.nodes.thread_stats(NodeId(2)).expect("looking").0, 0);
 }
 
 #[test]

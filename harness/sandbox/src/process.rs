@@ -207,7 +207,7 @@ impl Nodes {
     ///
     /// # Errors
     /// Returns an error if the node does not exist or is not running.
-    pub fn excuse(&self, node: NodeId) -> Result<(), ProcessError> {
+    pub fn allow_failure(&self, node: NodeId) -> Result<(), ProcessError> {
         let mut slots = self.shared.lock();
         let slot = slots.get_mut(&node).ok_or(ProcessError::Unknown(node))?;
         slot.collect_sidecar_failures(node);
@@ -312,7 +312,7 @@ impl Nodes {
 
     /// Returns a running node's number of stopped threads, its total number of threads, and its CPU
     /// time in nanoseconds.
-    pub fn look(&self, node: NodeId) -> Result<(u64, u64, u64), ProcessError> {
+    pub fn thread_stats(&self, node: NodeId) -> Result<(u64, u64, u64), ProcessError> {
         let pid = self.pid(node).ok_or(ProcessError::NotRunning(node))?;
         let seen = procfs::threads(pid).map_err(|source| unreadable_state(node, pid, source))?;
         Ok((seen.stopped, seen.count, seen.cpu_ns))

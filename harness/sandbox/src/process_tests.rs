@@ -171,9 +171,9 @@ fn permission_to_fail_applies_only_to_the_current_process() {
     let gate = tempfile::tempdir().expect("a directory");
     let open = gate.path().join("open");
     let mut f = fixture(&format!("until rm '{}' 2>/dev/null; do sleep 0.01; done; exit 3", open.display()));
-    assert!(matches!(f.nodes.excuse(NODE), Err(ProcessError::NotRunning(NODE))));
+    assert!(matches!(f.nodes.allow_failure(NODE), Err(ProcessError::NotRunning(NODE))));
     f.nodes.start(NODE).expect("starting");
-    f.nodes.excuse(NODE).expect("it runs");
+    f.nodes.allow_failure(NODE).expect("it runs");
     std::fs::write(&open, "").expect("the file");
     let began = Instant::now();
     while f.nodes.pid(NODE).is_some() {

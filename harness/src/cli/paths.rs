@@ -4,7 +4,7 @@ use std::fs;
 use std::path::{Path, PathBuf};
 
 use clap::Args;
-use hearsay_engine::store::plain_or_packed;
+use hearsay_engine::store::plain_or_compressed;
 
 /// The maximum number of file names in an error message.
 const LISTED_FILES_MAX: usize = 5;
@@ -45,7 +45,7 @@ pub(super) fn resolve_run_or_its_plan(text: &str) -> Result<PathBuf, std::conver
 }
 
 fn has_history(directory: &Path) -> bool {
-    plain_or_packed(&directory.join("history.jsonl")).exists()
+    plain_or_compressed(&directory.join("history.jsonl")).exists()
 }
 
 /// Resolves a plan argument. A run's directory resolves to its plan file.

@@ -6,6 +6,7 @@
 //! [`KeySpec`]s describe the keys of each map; the reference pages and JSON Schemas are generated
 //! from them.
 
+mod compat;
 mod input;
 mod mistakes;
 mod reader;

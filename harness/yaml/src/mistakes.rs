@@ -46,7 +46,7 @@ impl Mistake {
 
     /// A range whose bounds are reversed.
     pub fn range_order(place: Place, key: &str) -> Mistake {
-        Mistake::new(place, format!("the minimum of `{key}` is greater than its maximum")).mend("swap the two values")
+        Mistake::new(place, format!("the minimum of `{key}` is greater than its maximum")).help("swap the two values")
     }
 
     /// Adds a description of the allowed values.
@@ -56,8 +56,8 @@ impl Mistake {
     }
 
     /// Adds a suggested fix.
-    pub fn mend(mut self, mend: impl Into<String>) -> Mistake {
-        self.mend = Some(mend.into());
+    pub fn help(mut self, help: impl Into<String>) -> Mistake {
+        self.mend = Some(help.into());
         self
     }
 }

@@ -80,7 +80,7 @@ impl<'a> Fields<'a> {
         let found = self.get(key);
         if found.is_none() {
             let mistake = Mistake::new(self.place, format!("missing key `{key}` in {}", quote_key_name(self.name)));
-            reader.note(mistake.mend(format!("add `{key}`. {}", self.known(key).description)));
+            reader.note(mistake.help(format!("add `{key}`. {}", self.known(key).description)));
         }
         found
     }
@@ -133,7 +133,7 @@ impl Reader {
                     if entries[..position].iter().any(|(earlier, _)| known.matches(earlier)) =>
                 {
                     let message = format!("`{}` and `{alias}` are two names for the same key", known.name);
-                    self.note(Mistake::new(key.place, message).mend(format!("remove `{alias}`")));
+                    self.note(Mistake::new(key.place, message).help(format!("remove `{alias}`")));
                 }
                 Some(_) => {}
             }
@@ -167,7 +167,7 @@ impl Reader {
                 self.note(
                     mistake
                         .allowed(allowed())
-                        .mend(format!("give only one {name} here; in a list, start each item with `-`")),
+                        .help(format!("give only one {name} here; in a list, start each item with `-`")),
                 );
             } else {
                 known = Some((key, value));
@@ -385,7 +385,7 @@ pub fn show_ms(duration_ms: u64) -> String {
 
 fn suggest_nearest<'a>(mistake: Mistake, word: &str, candidates: impl Iterator<Item = &'a str>) -> Mistake {
     match nearest(word, candidates) {
-        Some(candidate) => mistake.mend(format!("did you mean `{candidate}`?")),
+        Some(candidate) => mistake.help(format!("did you mean `{candidate}`?")),
         None => mistake,
     }
 }

@@ -7,7 +7,7 @@ use hearsay_checkers::{Case, Operation};
 use hearsay_engine::judge::about;
 use hearsay_engine::load::Load;
 use hearsay_engine::report::RunReport;
-use hearsay_engine::store::{RunDirectory, load_case, load_json, plain_or_packed, write_whole};
+use hearsay_engine::store::{RunDirectory, load_case, load_json, plain_or_compressed, write_atomically};
 use hearsay_plan::Plan;
 use hearsay_sim::{Settings, Simulated, Trace, Watch, simulate, simulate_with};
 
@@ -16,7 +16,7 @@ use super::{Around, Chart, counterpart, find_focus, render_svg, tell};
 /// Writes the SVG diagram of the first violation of a stored run.
 pub fn draw(run: &Path, diagram: &Path) -> Result<(), ReplayError> {
     let chart = chart_of(run, Around::FirstViolation, (None, None))?;
-    write_whole(diagram, render_svg(&chart).as_bytes()).map_err(input_error)
+    write_atomically(diagram, render_svg(&chart).as_bytes()).map_err(input_error)
 }
 
 /// A run could not be traced.
@@ -114,7 +114,7 @@ impl TraceInput {
             false => None,
         };
         let simulated = report.as_ref().is_some_and(|report| report.simulation.is_some());
-        let real = match path.is_dir() && !simulated && plain_or_packed(&directory.history()).exists() {
+        let real = match path.is_dir() && !simulated && plain_or_compressed(&directory.history()).exists() {
             true => Some(load_case(path).map_err(input_error)?),
             false => None,
         };

@@ -8,7 +8,7 @@ use std::fs::{self, File, OpenOptions};
 use std::io::{self, Write};
 use std::path::{Path, PathBuf};
 
-use hearsay_engine::store::write_whole;
+use hearsay_engine::store::write_atomically;
 use hearsay_report::batch::{Night, annotations, html, junit, markdown};
 
 use super::known::KnownFile;
@@ -187,7 +187,7 @@ pub(super) fn write_file(path: &Path, content: &[u8]) -> io::Result<()> {
     }
     // Resolve links, so that the target is replaced and not the link.
     let path = path.canonicalize().unwrap_or_else(|_| path.to_owned());
-    write_whole(&path, content).map_err(io::Error::other)
+    write_atomically(&path, content).map_err(io::Error::other)
 }
 
 /// Appends the Markdown summary. All commands of a GitHub step share the size limit of its file.

@@ -131,12 +131,12 @@ impl ClientProcess {
         let is_update = matches!(operation.action, Action::Update { .. });
         let mut items = None;
         let (f, key, value, request) = match operation.action {
-            Action::Read { key } if kind.is_news() => (Function::Read, key, None, read_request(kind)),
-            Action::Add { key, value } if kind.is_news() => {
+            Action::Read { key } if kind.is_fully_replicated() => (Function::Read, key, None, read_request(kind)),
+            Action::Add { key, value } if kind.is_fully_replicated() => {
                 let request = publish(kind, &key, value);
                 (Function::Add, key, Some(value), request)
             }
-            Action::Write { key, value } if kind.is_news() => {
+            Action::Write { key, value } if kind.is_fully_replicated() => {
                 let request = publish(kind, &key, value);
                 (Function::Write, key, Some(value), request)
             }

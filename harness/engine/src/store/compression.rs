@@ -19,7 +19,7 @@ use super::{StoreError, failed};
 const PLAIN_BYTES_MAX: u64 = 4096;
 
 /// Returns `path`, or the path of its compressed form if only that exists.
-pub fn plain_or_packed(path: &Path) -> PathBuf {
+pub fn plain_or_compressed(path: &Path) -> PathBuf {
     let compressed_path = compressed_path(path);
     if !path.exists() && compressed_path.exists() { compressed_path } else { path.to_owned() }
 }
@@ -29,7 +29,7 @@ pub fn plain_or_packed(path: &Path) -> PathBuf {
 /// # Errors
 /// Returns an error if neither file exists or the file is unreadable.
 pub fn open_lines(path: &Path) -> io::Result<Box<dyn BufRead>> {
-    let mut file = BufReader::new(File::open(plain_or_packed(path))?);
+    let mut file = BufReader::new(File::open(plain_or_compressed(path))?);
     let is_compressed = file.fill_buf()?.starts_with(&[0x1f, 0x8b]);
     Ok(if is_compressed { Box::new(BufReader::new(MultiGzDecoder::new(file))) } else { Box::new(file) })
 }
@@ -87,7 +87,7 @@ mod tests {
         assert_eq!(text(&path), lines);
         compress(&path).unwrap();
         assert!(
-            plain_or_packed(&path) == compressed_path(&path)
+            plain_or_compressed(&path) == compressed_path(&path)
                 && !path.exists()
                 && !path.with_extension("partial").exists()
         );

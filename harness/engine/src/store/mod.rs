@@ -32,8 +32,11 @@ use serde::Serialize;
 
 pub use case::{Observed, load_case, load_json};
 pub use case::{needs_recording, recording_of};
-pub use compression::{open_lines, plain_or_packed};
+pub use compression::{open_lines, plain_or_compressed};
 pub use jsonl::JsonLines;
+
+#[allow(deprecated)]
+pub use crate::compat::{plain_or_packed, write_whole};
 
 /// The name of the symbolic link to the newest run.
 const LATEST: &str = "latest";
@@ -197,7 +200,7 @@ impl RunDirectory {
 ///
 /// # Errors
 /// Returns an error if the file cannot be written.
-pub fn write_whole(path: &Path, content: &[u8]) -> Result<(), StoreError> {
+pub fn write_atomically(path: &Path, content: &[u8]) -> Result<(), StoreError> {
     let partial = path.with_extension("partial");
     let written = fs::write(&partial, content).and_then(|()| fs::rename(&partial, path));
     written.map_err(|error| {
@@ -207,14 +210,14 @@ pub fn write_whole(path: &Path, content: &[u8]) -> Result<(), StoreError> {
     })
 }
 
-/// Writes a value as indented JSON with [`write_whole`].
+/// Writes a value as indented JSON with [`write_atomically`].
 ///
 /// # Errors
 /// Returns an error if the file cannot be written.
 pub fn write_json<T: Serialize>(path: &Path, value: &T) -> Result<(), StoreError> {
     let mut text = serde_json::to_vec_pretty(value).expect("the store's own types always serialize");
     text.push(b'\n');
-    write_whole(path, &text)
+    write_atomically(path, &text)
 }
 
 /// Renames a directory that occupies the name of the link. Earlier releases created such a
@@ -275,7 +278,7 @@ mod tests {
         let path = store.path().join("verdict.json");
         // A directory at the path makes the write fail, as a full disk would.
         fs::create_dir(&path).unwrap();
-        let error = write_whole(&path, b"{}").unwrap_err().to_string();
+        let error = write_atomically(&path, b"{}").unwrap_err().to_string();
         assert!(error.contains("verdict.json"), "{error}");
         let remaining: Vec<_> = fs::read_dir(store.path()).unwrap().map(|entry| entry.unwrap().file_name()).collect();
         assert_eq!(remaining, ["verdict.json"]);

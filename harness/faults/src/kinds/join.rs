@@ -3,8 +3,6 @@
 //!
 //! The fault took effect if the node started and the change became known before verification timed
 //! out. It is complete when every node reports it as finished, and is never undone.
-//!
-//! `RingChange::comes` returns the node that joins, and `goes` returns the node that leaves.
 
 use hearsay_core::NodeId;
 use rand::Rng;
@@ -70,7 +68,7 @@ impl Kind for Join {
 
     /// Stores the nodes that the planner chose for the ring change.
     fn take_ring_change(&mut self, change: RingChange) {
-        self.node = change.comes().unwrap_or(self.node);
+        self.node = change.joining_node().unwrap_or(self.node);
     }
 
     /// Injects the fault. `evidence.bit` records whether the fault took effect.

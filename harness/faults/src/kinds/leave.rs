@@ -9,7 +9,6 @@
 //! The fault took effect if all nodes answered their requests and exited in time, and if any disks
 //! were emptied as in `wipe`. It is healed once new processes are running.
 //!
-//! `Mistake` is a diagnostic for the user, and its method `mend` attaches a suggested fix.
 //! `may_end` sets whether a node's process is allowed to exit on its own.
 
 use hearsay_core::NodeId;
@@ -99,13 +98,13 @@ impl Kind for Leave {
             if disk == Disk::Empty && sizes.iter().any(|size| *size != Size::Count(1)) {
                 let error =
                     Mistake::new(item.place, "only one node at a time can rejoin with an empty disk".to_owned());
-                reader.note(error.mend("set `nodes: one` here, and add a separate `leave` fault for larger groups"));
+                reader.note(error.help("set `nodes: one` here, and add a separate `leave` fault for larger groups"));
                 return None;
             }
             let disk_variants: Vec<(Size, Disk)> = sizes.into_iter().map(|size| (size, disk)).collect();
             if disk_variants.iter().any(|variant| variants.contains(variant)) {
                 let error = Mistake::new(item.place, format!("{} is listed twice", item.describe()));
-                reader.note(error.mend("remove the duplicate; to inject a fault more often, raise `at_least`"));
+                reader.note(error.help("remove the duplicate; to inject a fault more often, raise `at_least`"));
                 return None;
             }
             variants.extend(disk_variants);

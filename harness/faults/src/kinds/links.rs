@@ -3,8 +3,6 @@
 //!
 //! The fault took effect if the measured packets show the planned conditions. It is healed once all
 //! of its links are restored.
-//!
-//! `Mistake` is a diagnostic for the user, and its method `mend` attaches a suggested fix.
 
 use hearsay_core::NodeId;
 use rand::{Rng, RngExt};
@@ -215,18 +213,18 @@ fn read_ranges(fields: &Fields<'_>, reader: &mut Reader) -> Option<LinkRanges> {
         let message = "this `links` fault does not affect any packet";
         reader.note(
             Mistake::new(fields.place, message)
-                .mend("add `latency`, `jitter`, `loss`, `duplicate`, `bandwidth` or `stalls`"),
+                .help("add `latency`, `jitter`, `loss`, `duplicate`, `bandwidth` or `stalls`"),
         );
         return None;
     }
     if min_delay_ms == 0 && ranges.conditions.reorder_per_million > 0 {
         let message = "`reorder` lets packets overtake delayed packets, but no packet is delayed";
-        reader.note(Mistake::new(fields.place, message).mend("add `latency` or `jitter`"));
+        reader.note(Mistake::new(fields.place, message).help("add `latency` or `jitter`"));
         return None;
     }
     if ranges.conditions.queue_ms > 0 && ranges.conditions.bandwidth_bytes_per_s == 0 {
         let message = "`queue` has no effect without a bandwidth limit";
-        reader.note(Mistake::new(fields.place, message).mend("add `bandwidth`, or remove `queue`"));
+        reader.note(Mistake::new(fields.place, message).help("add `bandwidth`, or remove `queue`"));
         return None;
     }
     Some(ranges)
@@ -243,7 +241,7 @@ fn read_scopes(fields: &Fields<'_>, nodes: Option<u16>, reader: &mut Reader) -> 
         if nodes.is_some_and(|nodes| nodes < scope.nodes_min()) {
             let message = format!("`between: {scope}` selects no links in a cluster of one node");
             reader
-                .note(Mistake::new(item.place, message).mend("raise `cluster.nodes` to 2, or use `between: clients`"));
+                .note(Mistake::new(item.place, message).help("raise `cluster.nodes` to 2, or use `between: clients`"));
             return None;
         }
         Some(scope)

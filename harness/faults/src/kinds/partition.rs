@@ -2,8 +2,6 @@
 //!
 //! A pair is a directed (source, destination) link. The fault took effect if packets were dropped
 //! on its pairs. It is healed once only the pairs of other partitions remain blocked.
-//!
-//! `Mistake` is a diagnostic for the user, and its method `mend` attaches a suggested fix.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -83,7 +81,7 @@ impl Kind for Partition {
             match nodes.map_or(Ok(()), |nodes| validate_shape(shape, nodes)) {
                 Ok(()) => Some(shape),
                 Err((message, help, possible)) => {
-                    let mut error = Mistake::new(item.place, message).mend(help);
+                    let mut error = Mistake::new(item.place, message).help(help);
                     if !possible.is_empty() {
                         error = error.allowed(join(possible.iter().map(String::as_str)));
                     }

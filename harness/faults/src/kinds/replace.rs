@@ -3,8 +3,6 @@
 //!
 //! The fault took effect if these steps succeeded and the change became known before verification
 //! timed out. It is complete when every node reports it as finished, and is never undone.
-//!
-//! `RingChange::comes` returns the node that joins, and `goes` returns the node that leaves.
 
 use hearsay_core::NodeId;
 use rand::Rng;
@@ -62,8 +60,8 @@ impl Kind for Replace {
 
     /// Stores the nodes that the planner chose for the ring change.
     fn take_ring_change(&mut self, change: RingChange) {
-        self.node = change.goes().unwrap_or(self.node);
-        self.by = change.comes().unwrap_or(self.by);
+        self.node = change.leaving_node().unwrap_or(self.node);
+        self.by = change.joining_node().unwrap_or(self.by);
     }
 
     /// Injects the fault. `evidence.bit` records whether the fault took effect.

@@ -4,8 +4,6 @@
 //! The fault took effect if the member accepted the request and the change became known before
 //! verification timed out. It is complete when every node reports it as finished, and is never
 //! undone.
-//!
-//! `RingChange::comes` returns the node that joins, and `goes` returns the node that leaves.
 
 use hearsay_core::{ClientRequest, ClientResponse, NodeId};
 use rand::Rng;
@@ -62,7 +60,7 @@ impl Kind for Retire {
 
     /// Stores the nodes that the planner chose for the ring change.
     fn take_ring_change(&mut self, change: RingChange) {
-        self.node = change.goes().unwrap_or(self.node);
+        self.node = change.leaving_node().unwrap_or(self.node);
     }
 
     /// Injects the fault. `evidence.bit` records whether the fault took effect.

@@ -28,7 +28,7 @@ use std::os::unix::fs::FileExt;
 use std::path::Path;
 
 use encoding::Encoding;
-use hearsay_engine::store::plain_or_packed;
+use hearsay_engine::store::plain_or_compressed;
 
 use decompress::{CompressionFormat, Counted};
 use text::{Storage, Writer};
@@ -201,7 +201,7 @@ fn is_standard_input(path: &Path) -> bool {
 /// current position.
 fn open_path(path: &Path) -> io::Result<(File, u64)> {
     if !is_standard_input(path) {
-        return File::open(plain_or_packed(path)).map(|file| (file, 0));
+        return File::open(plain_or_compressed(path)).map(|file| (file, 0));
     }
     let mut file = File::from(io::stdin().as_fd().try_clone_to_owned()?);
     let from = if file.metadata()?.is_file() { file.stream_position()? } else { 0 };

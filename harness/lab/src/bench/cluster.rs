@@ -77,8 +77,10 @@ pub(super) async fn cluster(sandbox: &Sandbox, nodes: u16, _options: &Options) -
     let begin = Instant::now();
     let (cluster, _died) = Cluster::start(&plan, &directory, sandbox, DiskKind::Auto)?;
     let started = begin.elapsed().as_secs_f64();
-    // `prove_whole` waits until every node is healthy.
-    cluster.prove_whole(&plan).await.map_err(|missing| anyhow!("the cluster did not become ready: {missing}"))?;
+    cluster
+        .wait_until_healthy(&plan)
+        .await
+        .map_err(|missing| anyhow!("the cluster did not become ready: {missing}"))?;
     let ready = begin.elapsed().as_secs_f64();
     tokio::time::sleep(IDLE).await;
     let memory_mib: Result<Vec<f64>> = plan

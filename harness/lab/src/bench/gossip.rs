@@ -308,8 +308,11 @@ impl GossipCluster {
 
     /// Returns the total CPU time of all nodes, in seconds.
     fn cpu_s(&self) -> Result<f64> {
-        let times: Result<Vec<u64>, _> =
-            self.members.iter().map(|node| self.cluster.nodes.look(*node).map(|look| look.2)).collect();
+        let times: Result<Vec<u64>, _> = self
+            .members
+            .iter()
+            .map(|node| self.cluster.nodes.thread_stats(*node).map(|(_, _, cpu_ns)| cpu_ns))
+            .collect();
         Ok(times?.into_iter().sum::<u64>() as f64 / 1e9)
     }
 

@@ -3,8 +3,7 @@
 //! Such a key is an error. It is only a warning if released campaigns use it, or if the campaign
 //! runs on Hearsay's own node, so that those campaigns keep working.
 //!
-//! A *subject* is a third-party system under test. `Mistake` is a diagnostic for the user, and its
-//! method `mend` attaches a suggested fix.
+//! A *subject* is a third-party system under test.
 
 use hearsay_faults::reading::{Mistake, Node, Place, Reader, Value};
 use hearsay_workloads::{DataSpec, DataType, Level, MaelstromWorkload, WorkloadSpec, stream};
@@ -54,7 +53,7 @@ pub(super) fn refuse_node_keys(root: &Node, reader: &mut Reader) {
         if let Some((place, _)) = find_key(root, path) {
             let key = path[path.len() - 1];
             let message = format!("`{key}` has no effect on a subject; it applies only to Hearsay's own node");
-            reader.note(Mistake::new(place, message).mend(format!("remove `{key}`")));
+            reader.note(Mistake::new(place, message).help(format!("remove `{key}`")));
         }
     }
 }
@@ -102,7 +101,7 @@ struct Audit<'a> {
 impl Audit<'_> {
     /// Returns a diagnostic at the key `path`, or `None` if the file does not have that key.
     fn diagnostic(&self, path: &[&str], message: &str, help: &str) -> Option<Mistake> {
-        find_key(self.root, path).map(|(place, _)| Mistake::new(place, message).mend(help))
+        find_key(self.root, path).map(|(place, _)| Mistake::new(place, message).help(help))
     }
 
     /// Records an error if the file has the key at `path`.

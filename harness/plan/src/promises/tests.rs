@@ -97,7 +97,7 @@ fn other_settings_change_the_guarantees() {
 fn shipped_campaigns_agree_with_the_derived_guarantees() {
     for (name, text) in hearsay_workloads::campaigns() {
         let campaign = parse(name, text).unwrap_or_else(|mistakes| panic!("{mistakes}"));
-        if campaign.subject.is_some() || campaign.workload.kind().is_news() {
+        if campaign.subject.is_some() || campaign.workload.kind().is_fully_replicated() {
             continue;
         }
         let crate::campaign::Campaign { cluster, workload, faults, phases, .. } = &campaign;

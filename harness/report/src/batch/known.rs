@@ -127,7 +127,7 @@ mod tests {
     fn a_finding_is_new_only_in_its_first_batch() {
         let mut known = KnownFindings::default();
         let mut first = batch(&["a"]);
-        first.campaigns[0].fall_short("interrupted", Outcome::Unknown, "it was interrupted");
+        first.campaigns[0].record_missing_runs("interrupted", Outcome::Unknown, "it was interrupted");
         known.mark(&mut first);
         assert_eq!(first.notes, ["Findings: 1 new, 0 known from earlier batches."]);
         known.add(&first, "2026-12-01");

@@ -283,7 +283,7 @@ impl CampaignTally {
 
     /// Records that the requested runs did not all take place. `kind` names the cause, such as
     /// `interrupted`, and `said` explains it.
-    pub fn fall_short(&mut self, kind: &str, outcome: Outcome, said: &str) {
+    pub fn record_missing_runs(&mut self, kind: &str, outcome: Outcome, said: &str) {
         let (said, replay, directory) = (said.to_owned(), String::new(), String::new());
         let example = Example { faults: 0, seed: None, said, replay, directory };
         self.problems.entry(RUNS.to_owned()).or_default().record_finding(kind, outcome, example);

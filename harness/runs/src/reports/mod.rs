@@ -16,7 +16,7 @@ use hearsay_engine::exit::Outcome;
 use hearsay_engine::judge::report_of;
 use hearsay_engine::load::Load;
 use hearsay_engine::report::{JudgedVerdict, Problem, ProblemKind, RunReport};
-use hearsay_engine::store::{Observed, RunDirectory, StoreError, load_case, load_json, write_json, write_whole};
+use hearsay_engine::store::{Observed, RunDirectory, StoreError, load_case, load_json, write_atomically, write_json};
 use hearsay_plan::Plan;
 use hearsay_report::page::{Page, render_page};
 use hearsay_report::{escape, render};
@@ -36,13 +36,13 @@ const DIAGRAM_EVENTS_MAX: u64 = 500_000;
 pub fn write_reports(run: &RunDirectory, plan: &Plan, report: &mut RunReport) -> Result<(), StoreError> {
     let write = |report: &RunReport| {
         write_json(&run.verdict(), report)
-            .and_then(|()| write_whole(&run.report(), escape::text(&render(report)).as_bytes()))
+            .and_then(|()| write_atomically(&run.report(), escape::text(&render(report)).as_bytes()))
     };
     write(report)?;
     write_violation_diagram(run, report);
     let page_result = catch_unwind(AssertUnwindSafe(|| {
         let html = render_stored_run(run, report, Some(Load::of(plan).slots()))?;
-        write_whole(&run.page(), html.as_bytes())
+        write_atomically(&run.page(), html.as_bytes())
     }));
     let reason = match page_result {
         Ok(Ok(())) => return Ok(()),
@@ -184,5 +184,5 @@ pub fn write_history_page(
         smaller: None,
         drawing: None,
     });
-    write_whole(page, html.as_bytes()).map_err(RunsError::Store)
+    write_atomically(page, html.as_bytes()).map_err(RunsError::Store)
 }

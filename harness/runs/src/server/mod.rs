@@ -11,7 +11,7 @@ use std::net::{Ipv4Addr, SocketAddr};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-use hearsay_engine::store::{open_lines, plain_or_packed};
+use hearsay_engine::store::{open_lines, plain_or_compressed};
 use http_body_util::Full;
 use hyper::body::{Bytes, Incoming};
 use hyper::header::{CONTENT_SECURITY_POLICY, CONTENT_TYPE, HOST, X_CONTENT_TYPE_OPTIONS};
@@ -103,7 +103,7 @@ fn html_response(page: String, policy: &'static str) -> HttpResponse {
 fn file(store: &Path, path: &str) -> HttpResponse {
     let not_found = || text_response(StatusCode::NOT_FOUND, format!("{path} was not found in the store.\n"));
     let Some(name) = pages::decoded(path.trim_start_matches('/')) else { return not_found() };
-    let found = plain_or_packed(&store.join(name)).canonicalize().ok();
+    let found = plain_or_compressed(&store.join(name)).canonicalize().ok();
     let Some(found) = found.filter(|found| found.starts_with(store) && found.is_file()) else { return not_found() };
     let mut content = Vec::new();
     if open_lines(&found).and_then(|mut file| file.read_to_end(&mut content)).is_err() {

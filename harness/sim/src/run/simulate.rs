@@ -1,6 +1,4 @@
 //! Runs a plan in virtual time, using the same engine as real runs ([`hearsay_engine::run`]).
-//!
-//! `RingChange::comes` returns the node that joins, and `goes` returns the node that leaves.
 
 use std::collections::BTreeMap;
 use std::fmt::Write as _;
@@ -19,7 +17,7 @@ use hearsay_engine::metrics::sampled_counters;
 use hearsay_engine::report::marks::by_name;
 use hearsay_engine::report::{ProblemKind, RunReport, Simulation as Summary};
 use hearsay_engine::store::{
-    Observed, RunDirectory, StoreError, needs_recording, recording_of, write_json, write_whole,
+    Observed, RunDirectory, StoreError, needs_recording, recording_of, write_atomically, write_json,
 };
 use hearsay_faults::RingChange;
 use hearsay_plan::Plan;
@@ -53,11 +51,11 @@ impl Simulated {
     /// # Errors
     /// Returns an error if a file cannot be written.
     pub fn write(&self, directory: &RunDirectory) -> Result<(), StoreError> {
-        write_whole(&directory.history(), &self.history)?;
-        write_whole(&directory.faults(), &self.faults)?;
-        write_whole(&directory.metrics(), &self.metrics)?;
+        write_atomically(&directory.history(), &self.history)?;
+        write_atomically(&directory.faults(), &self.faults)?;
+        write_atomically(&directory.metrics(), &self.metrics)?;
         for (node, log) in &self.logs {
-            write_whole(&directory.logs().join(format!("{node}.log")), log.as_bytes())?;
+            write_atomically(&directory.logs().join(format!("{node}.log")), log.as_bytes())?;
         }
         write_json(&directory.phases(), &self.observed)?;
         self.final_state().into_iter().try_for_each(|state| write_json(&directory.final_state(), state))
@@ -116,8 +114,10 @@ pub fn simulate_with(plan: &Plan, settings: Settings, watch: Watch) -> Simulated
 /// Returns the join configuration of each node that is not an initial member.
 fn join_configurations(plan: &Plan) -> BTreeMap<NodeId, Joining> {
     let changes = plan.faults.iter().filter_map(|planned| planned.fault.ring_change());
-    let comes = |change: RingChange| Some((change.comes()?, Joining { replaces: change.goes(), address: Vec::new() }));
-    changes.filter_map(comes).collect()
+    let joining_entry = |change: RingChange| {
+        Some((change.joining_node()?, Joining { replaces: change.leaving_node(), address: Vec::new() }))
+    };
+    changes.filter_map(joining_entry).collect()
 }
 
 /// Converts the final state of a run into its files and the input for the checkers.

@@ -95,8 +95,8 @@ impl Faults {
 
     fn inject(&mut self, world: &mut World, planned: &PlannedFault) -> Evidence {
         if let Some(change) = planned.fault.ring_change() {
-            let joining = |node| (node, Joining { replaces: change.goes(), address: Vec::new() });
-            world.joining.extend(change.comes().map(joining));
+            let joining = |node| (node, Joining { replaces: change.leaving_node(), address: Vec::new() });
+            world.joining.extend(change.joining_node().map(joining));
         }
         Faults::act(world, async |simulation| self.0.inject(simulation, &planned.id, &planned.fault).await)
     }

@@ -59,7 +59,7 @@ fn a_ring_change_takes_effect_if_nodes_learn_of_it_before_verification_times_out
     plan.operations.clear();
     plan.faults.retain(|planned| planned.fault.kind() == "join");
     (plan.faults[0].at_ms, plan.faults[0].duration_ms) = (3_000, 1);
-    let spare = plan.faults[0].fault.ring_change().and_then(RingChange::comes).expect("it joins");
+    let spare = plan.faults[0].fault.ring_change().and_then(RingChange::joining_node).expect("it joins");
     let ran = simulate(&plan, Settings::default()).ran;
     assert!(ran.faults[0].bit && ran.faults[0].healed && ran.problems.is_empty(), "{ran:#?}");
     assert_eq!(ran.faults[0].bit_evidence, format!("{spare} normal according to 6 of 6 nodes"));

@@ -15,7 +15,7 @@ use hearsay_batch::watch_signals;
 use hearsay_engine::exit::Outcome;
 use hearsay_engine::judge::shell_word;
 use hearsay_engine::report::RunReport;
-use hearsay_engine::store::{RunDirectory, load_json, write_json, write_whole};
+use hearsay_engine::store::{RunDirectory, load_json, write_atomically, write_json};
 use hearsay_node::cli::parse_time;
 use hearsay_plan::Plan;
 use hearsay_report::escape;
@@ -319,8 +319,8 @@ fn write_result(directory: &RunDirectory, shrunk: &Shrunk, plan: &Plan) -> Resul
         shrunk.replay_exit_code
     );
     write_json(&path("shrink.json"), shrunk)
-        .and_then(|()| write_whole(&path("shrink.txt"), escape::text(&(title + &render(shrunk, plan))).as_bytes()))
-        .and_then(|()| write_whole(&path("replay.sh"), script.as_bytes()))
+        .and_then(|()| write_atomically(&path("shrink.txt"), escape::text(&(title + &render(shrunk, plan))).as_bytes()))
+        .and_then(|()| write_atomically(&path("replay.sh"), script.as_bytes()))
         .map_err(|error| error.to_string())
 }
 

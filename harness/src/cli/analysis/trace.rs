@@ -5,7 +5,7 @@ use std::process::ExitCode;
 
 use clap::Args;
 use hearsay_analysis::trace::{Around, ReplayError, chart_of, render_svg, render_text};
-use hearsay_engine::store::write_whole;
+use hearsay_engine::store::write_atomically;
 use hearsay_node::cli::parse_time;
 
 use super::compare;
@@ -59,7 +59,7 @@ pub(crate) fn run(args: &TraceArgs) -> ExitCode {
     };
     let mut text = render_text(&chart, args.rows);
     if let Some(path) = &args.svg {
-        if let Err(error) = write_whole(path, render_svg(&chart).as_bytes()) {
+        if let Err(error) = write_atomically(path, render_svg(&chart).as_bytes()) {
             return report_usage_error(&error);
         }
         text.push_str(&format!("\ndiagram: {}\n", path.display()));

@@ -10,7 +10,7 @@ use hearsay_checkers::{Case, Verdict};
 use hearsay_engine::exit::Outcome;
 use hearsay_engine::judge::{judge_case, options_of};
 use hearsay_engine::report::{JudgedVerdict, Problem, ProblemKind, RunReport, outcome_of};
-use hearsay_engine::store::{RunDirectory, load_case, load_json, plain_or_packed};
+use hearsay_engine::store::{RunDirectory, load_case, load_json, plain_or_compressed};
 use hearsay_plan::Plan;
 use hearsay_report::render_judgement;
 use hearsay_workloads::{Expectation, LIMITS, RESTARTS};
@@ -63,7 +63,7 @@ struct CheckResult {
 
 /// Runs `hearsay check`.
 pub(crate) fn run(args: &CheckArgs) -> ExitCode {
-    let is_run = |path: &&PathBuf| path.is_dir() && plain_or_packed(&RunDirectory::open(path).history()).exists();
+    let is_run = |path: &&PathBuf| path.is_dir() && plain_or_compressed(&RunDirectory::open(path).history()).exists();
     let Some(path) = args.paths.iter().find(is_run) else { return check_file::run(args) };
     if args.paths.len() > 1 {
         return report_usage_error(&format!("{} is a complete run\nhelp: check each run separately", path.display()));

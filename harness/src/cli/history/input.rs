@@ -9,7 +9,7 @@ use hearsay_checkers::import::{
 };
 use hearsay_checkers::record::{Datum, Known, Process, Record, Recording};
 use hearsay_checkers::{Case, Function, History, Outcome, ReadError, read_jsonl};
-use hearsay_engine::store::{needs_recording, plain_or_packed};
+use hearsay_engine::store::{needs_recording, plain_or_compressed};
 use hearsay_inputs::history_file::{HistoryFile, HistoryReader};
 use hearsay_yaml::read_text;
 
@@ -87,7 +87,7 @@ fn yes_or_no(word: &str) -> Result<bool, String> {
 fn resolve_history_file(path: &Path) -> Result<PathBuf, String> {
     let find = |directory: &Path| {
         let names = ["history.jsonl", "history.edn", "history.edn.gz", "history.edn.zst", "history.txt"];
-        names.into_iter().map(|name| directory.join(name)).find(|file| plain_or_packed(file).is_file())
+        names.into_iter().map(|name| directory.join(name)).find(|file| plain_or_compressed(file).is_file())
     };
     let is_binary = |path: &Path| path.extension().is_some_and(|ending| ending == "jepsen" || ending == "fressian");
     let binary_error = |binary: &Path| {

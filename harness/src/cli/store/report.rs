@@ -5,7 +5,7 @@ use std::process::ExitCode;
 
 use clap::Args;
 use hearsay_engine::report::RunReport;
-use hearsay_engine::store::{RunDirectory, StoreError, plain_or_packed, write_whole};
+use hearsay_engine::store::{RunDirectory, StoreError, plain_or_compressed, write_atomically};
 use hearsay_plan::Plan;
 use hearsay_runs::{RunsError, page_of};
 
@@ -33,7 +33,7 @@ pub(crate) fn run(args: &ReportArgs) -> ExitCode {
     }
     for path in &args.runs {
         let run = RunDirectory::open(path);
-        if !plain_or_packed(&run.history()).exists() && !run.verdict().exists() {
+        if !plain_or_compressed(&run.history()).exists() && !run.verdict().exists() {
             return report_usage_error(&format!("{}: {}", path.display(), paths::not_a_run_error(path)));
         }
         let html = match page_of(&run) {
@@ -41,7 +41,7 @@ pub(crate) fn run(args: &ReportArgs) -> ExitCode {
             Err(error) => return report_usage_error(&error),
         };
         let file = args.out.clone().unwrap_or_else(|| run.page());
-        if let Err(error) = write_whole(&file, html.as_bytes()) {
+        if let Err(error) = write_atomically(&file, html.as_bytes()) {
             return failed(&format!("{error}\nhelp: choose a writable file with --out"));
         }
         print(&format!("{}\n", file.display()));
@@ -66,7 +66,7 @@ pub(crate) fn refresh(directory: &Path) {
     if !run.page().exists() {
         return;
     }
-    let write = |html: String| write_whole(&run.page(), html.as_bytes()).map_err(RunsError::Store);
+    let write = |html: String| write_atomically(&run.page(), html.as_bytes()).map_err(RunsError::Store);
     if let Err(error) = page_of(&run).and_then(write) {
         warn(&format!("could not update {}: {error}", run.page().display()));
     }

@@ -149,7 +149,7 @@ impl Fault {
     }
 
     /// Sets the nodes that join and leave. They are known only once all earlier faults are planned.
-    pub fn take_ring_change(&mut self, change: RingChange) {
+    pub fn set_ring_change(&mut self, change: RingChange) {
         *self = self.to_kind().with_ring_change(change);
     }
 

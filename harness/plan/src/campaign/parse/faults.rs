@@ -1,7 +1,6 @@
 //! Parses the `faults` section of a campaign.
 //!
-//! A *spare* is a node that is not a member initially and can join later. `Mistake` is a diagnostic
-//! for the user, and its method `mend` attaches a suggested fix.
+//! A *spare* is a node that is not a member initially and can join later.
 
 use super::ring::check_spares;
 use crate::bounds::FAULTS_MAX;
@@ -54,7 +53,7 @@ pub(super) fn read_faults(
     let required: u64 = schedule.kinds.iter().map(|kind| u64::from(kind.at_least)).sum();
     if required > FAULTS_MAX as u64 {
         let error = Mistake::new(node.place, format!("every run would have {required} faults, which is too many"));
-        reader.note(error.allowed(format!("up to {FAULTS_MAX} faults per run")).mend("lower `at_least`"));
+        reader.note(error.allowed(format!("up to {FAULTS_MAX} faults per run")).help("lower `at_least`"));
         return None;
     }
     let (phase_ms, place) = phase?;
@@ -69,7 +68,7 @@ pub(super) fn read_faults(
             "raise `phases.faults` to {}, shorten `for`, `between` or `quiet`, or list fewer faults",
             show_ms(required_ms.next_multiple_of(1000))
         );
-        reader.note(Mistake::new(place, message).mend(help));
+        reader.note(Mistake::new(place, message).help(help));
         return None;
     }
     Some(schedule)

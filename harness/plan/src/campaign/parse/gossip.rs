@@ -1,7 +1,5 @@
 //! Parses the gossip settings of a campaign: `cluster.dissemination`, and the `broadcast` and
 //! `options` workloads.
-//!
-//! `Mistake` is a diagnostic for the user, and its method `mend` attaches a suggested fix.
 
 use hearsay_checkers::GossipBounds;
 use hearsay_core::ClusterConfig;
@@ -97,13 +95,13 @@ pub(super) fn read_publish_workload(
         let nodes = cluster.members.len();
         if cluster.dissemination.is_none() {
             let error = Mistake::new(node.place, format!("the `{name}` workload needs `cluster.dissemination`"));
-            reader.note(error.mend("add `dissemination: {protocol: plumtree}` to `cluster`"));
+            reader.note(error.help("add `dissemination: {protocol: plumtree}` to `cluster`"));
             return None;
         }
         if usize::from(cluster.replication) != nodes {
             let error = Mistake::new(node.place, format!("the `{name}` workload needs every node to be a replica"));
             let (max, help) = (ClusterConfig::REPLICATION_MAX, format!("set `cluster.replication` to {nodes}"));
-            reader.note(error.mend(if nodes > max.into() {
+            reader.note(error.help(if nodes > max.into() {
                 format!("set `cluster.nodes` to {max} or less")
             } else {
                 help

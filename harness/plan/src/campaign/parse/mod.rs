@@ -4,8 +4,7 @@
 //! sections. Its submodules read the other sections.
 //!
 //! A *subject* is a third-party system under test. `dcc` (dotted causal containers) is the conflict
-//! mode that keeps concurrent values. `Mistake` is a diagnostic for the user, and its method `mend`
-//! attaches a suggested fix.
+//! mode that keeps concurrent values.
 
 mod faults;
 mod gossip;
@@ -127,13 +126,13 @@ fn read_campaign(root: &Node, directory: &Path, reader: &mut Reader) -> Option<C
     };
     if let (None, Some(WorkloadSpec::Data(data)), Some(node)) = (&subject, workload_spec, fields.get("workload")) {
         let message = format!("Hearsay's own node does not support the `{}` workload", data.data.name());
-        reader.note(Mistake::new(node.place, message).mend("add a `subject`, or use another workload"));
+        reader.note(Mistake::new(node.place, message).help("add a `subject`, or use another workload"));
     }
     if let (None, Some(Some(schedule)), Some(node)) = (&subject, &faults, fields.get("faults"))
         && schedule.at_leader
     {
         let diagnostic = Mistake::new(node.place, "Hearsay's own cluster has no leader");
-        reader.note(diagnostic.mend("remove `faults.target`"));
+        reader.note(diagnostic.help("remove `faults.target`"));
     }
     if subject.is_some() {
         let faults = faults.as_ref().and_then(Option::as_ref).zip(fields.get("faults"));
@@ -181,7 +180,7 @@ fn read_campaign(root: &Node, directory: &Path, reader: &mut Reader) -> Option<C
 /// Returns whether the expected verdicts of this workload follow from the cluster's guarantees. The
 /// cost and reach of broadcasts depend on more than replicas and levels.
 fn has_derived_expectations(workload: &WorkloadSpec) -> bool {
-    !workload.kind().is_news() && !matches!(workload, WorkloadSpec::Data(_))
+    !workload.kind().is_fully_replicated() && !matches!(workload, WorkloadSpec::Data(_))
 }
 
 fn read_name(node: &Node, reader: &mut Reader) -> Option<String> {
@@ -210,7 +209,7 @@ fn read_cluster(node: &Node, reader: &mut Reader) -> Option<ClusterConfig> {
     {
         let message = format!("`replication: {replication}` needs {replication} nodes, but the cluster has {nodes}");
         let diagnostic = Mistake::new(node.place, message).allowed(format!("an integer from 1 to {nodes}"));
-        reader.note(diagnostic.mend(format!("raise `cluster.nodes` to {replication}, or lower `replication`")));
+        reader.note(diagnostic.help(format!("raise `cluster.nodes` to {replication}, or lower `replication`")));
     }
     let dissemination = match fields.get("dissemination") {
         Some(node) => read_dissemination(node, reader).map(Some),
@@ -247,7 +246,7 @@ fn read_cluster(node: &Node, reader: &mut Reader) -> Option<ClusterConfig> {
             show_ms(interval_ms)
         );
         let help = format!("set `heartbeat_timeout` to at least {}", show_ms(2 * interval_ms));
-        reader.note(Mistake::new(place, message).mend(help));
+        reader.note(Mistake::new(place, message).help(help));
     }
     if let (Some(grace_ms), Some(request_ms)) = (tombstone_grace_ms, request_timeout_ms)
         && grace_ms < request_ms
@@ -258,7 +257,7 @@ fn read_cluster(node: &Node, reader: &mut Reader) -> Option<ClusterConfig> {
             show_ms(grace_ms),
             show_ms(request_ms)
         );
-        reader.note(Mistake::new(place, message).mend("raise `tombstone_grace`; its default is 10d"));
+        reader.note(Mistake::new(place, message).help("raise `tombstone_grace`; its default is 10d"));
     }
     let vnodes = match fields.get("vnodes") {
         Some(node) => reader.number(node, "vnodes", 1..=ClusterConfig::VNODES_MAX.into()),
@@ -395,7 +394,7 @@ fn read_cluster(node: &Node, reader: &mut Reader) -> Option<ClusterConfig> {
 /// source line.
 fn with_help(place: Place, message: &str) -> Mistake {
     match message.rsplit_once("\nhelp: ") {
-        Some((summary, help)) => Mistake::new(place, summary).mend(help),
+        Some((summary, help)) => Mistake::new(place, summary).help(help),
         None => Mistake::new(place, message),
     }
 }
@@ -418,7 +417,7 @@ fn read_phases(node: &Node, faults: Option<&Node>, reader: &mut Reader) -> Optio
     };
     if let (None, Some(phase), Some(1..)) = (faults, faults_node, faults_ms) {
         let diagnostic = Mistake::new(phase.place, "`phases.faults` is set, but the campaign has no faults");
-        reader.note(diagnostic.mend("add a `faults` section, or use `phases.warmup` instead of `phases.faults`"));
+        reader.note(diagnostic.help("add a `faults` section, or use `phases.warmup` instead of `phases.faults`"));
     }
     let phases = Phases {
         warmup_ms: warmup_ms?,
@@ -433,13 +432,13 @@ fn check_operation_count(workload: &WorkloadSpec, rate: Place, phases: &Phases, 
     let load_ms = phases.load_ms();
     if load_ms == 0 {
         let diagnostic = Mistake::new(place, "all phases have length 0, so no operation would run");
-        reader.note(diagnostic.mend("set `warmup`, `faults` or `healed` to a duration such as 5s"));
+        reader.note(diagnostic.help("set `warmup`, `faults` or `healed` to a duration such as 5s"));
     }
     let operations = load_ms * u64::from(workload.rate_per_s()) / 1000;
     if operations > OPERATIONS_MAX {
         let message = format!("a run of {} at this rate has too many operations: {operations}", show_ms(load_ms));
         let diagnostic = Mistake::new(rate, message).allowed(format!("up to {OPERATIONS_MAX} operations per run"));
-        reader.note(diagnostic.mend("lower `rate`, or shorten the phases"));
+        reader.note(diagnostic.help("lower `rate`, or shorten the phases"));
     }
 }
 
@@ -447,7 +446,7 @@ fn read_limits(node: &Node, is_subject: bool, reader: &mut Reader) -> Option<BTr
     if is_subject {
         reader.note(
             Mistake::new(node.place, "`limits` cannot be checked, because the nodes of a subject report no counters")
-                .mend("remove `limits`"),
+                .help("remove `limits`"),
         );
     }
     let mut limits = BTreeMap::new();

@@ -1,7 +1,5 @@
 //! Validates the ring changes of a campaign: there must be enough spare nodes, and enough members
 //! must remain.
-//!
-//! `Mistake` is a diagnostic for the user, and its method `mend` attaches a suggested fix.
 
 use hearsay_core::ClusterConfig;
 
@@ -21,7 +19,7 @@ pub(super) fn check_spares(schedule: &FaultSchedule, node: &Node, reader: &mut R
     if needed > u64::from(schedule.spares) {
         let message =
             format!("the `join` and `replace` faults need {needed} spare nodes, but `spares` is {}", schedule.spares);
-        reader.note(Mistake::new(node.place, message).mend(format!("set `spares: {needed}` under `faults`")));
+        reader.note(Mistake::new(node.place, message).help(format!("set `spares: {needed}` under `faults`")));
     }
 }
 
@@ -45,12 +43,12 @@ pub(super) fn check_ring(
         let message =
             format!("retiring {retired} of {members} nodes leaves too few for {replication} replicas of each key");
         let help = format!("raise `cluster.nodes` to {}, or lower `at_least` of `retire`", replication + retired);
-        reader.note(Mistake::new(node.place, message).mend(help));
+        reader.note(Mistake::new(node.place, message).help(help));
     }
     if let Some(Node { value: Value::Map(bounds), .. }) = swarm
         && let Some((key, _)) = bounds.iter().find(|(key, _)| !["faults", "mix"].contains(&key.name.as_str()))
     {
         let message = format!("`swarm` cannot vary `{}` in a campaign that changes the ring", key.name);
-        reader.note(Mistake::new(key.place, message).mend("keep only `faults` and `mix` under `swarm`"));
+        reader.note(Mistake::new(key.place, message).help("keep only `faults` and `mix` under `swarm`"));
     }
 }

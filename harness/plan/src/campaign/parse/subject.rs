@@ -1,7 +1,5 @@
 //! Parses and validates the parts of a campaign that are specific to a subject (a third-party
 //! system).
-//!
-//! `Mistake` is a diagnostic for the user, and its method `mend` attaches a suggested fix.
 
 use std::collections::BTreeMap;
 use std::path::Path;
@@ -50,7 +48,7 @@ pub(super) fn read_subject_cluster(
             let names = subject.map_or(0, |subject| subject.node_names.len());
             if (1..usize::from(nodes)).contains(&names) {
                 let message = format!("the cluster has {nodes} nodes, but the subject's `node_names` lists {names}");
-                reader.note(Mistake::new(node.place, message).mend("give every node a name"));
+                reader.note(Mistake::new(node.place, message).help("give every node a name"));
             }
             nodes
         }
@@ -100,7 +98,7 @@ pub(super) fn subject_expectations(
             error_with_choices(format!(
                 "the subject {system} promises nothing for the `{data}` workload, so nothing would be checked"
             ))
-            .mend("add a checker to `expect` in this campaign, or to `promises` in the subject file"),
+            .help("add a checker to `expect` in this campaign, or to `promises` in the subject file"),
         ),
     }
     None
@@ -113,7 +111,7 @@ pub(super) fn check_subject(
     reader: &mut Reader,
 ) {
     if let Some((workload, node)) = workload
-        && (workload.kind().is_news() || matches!(workload, WorkloadSpec::Scan(_)))
+        && (workload.kind().is_fully_replicated() || matches!(workload, WorkloadSpec::Scan(_)))
     {
         let message = format!("the `{}` workload runs only on Hearsay's own node, not on a subject", workload.name());
         reader.note(
@@ -133,7 +131,7 @@ pub(super) fn check_subject(
         _ => None,
     };
     for (reason, help) in schedule.kinds.iter().filter_map(|kind| kind.variants.first().and_then(unsupported)) {
-        reader.note(Mistake::new(node.place, reason).mend(help));
+        reader.note(Mistake::new(node.place, reason).help(help));
     }
 }
 
@@ -151,7 +149,7 @@ pub(super) fn check_maelstrom(
     {
         let message = "the `maelstrom` workload and the `maelstrom` client can only be used together";
         reader.note(
-            Mistake::new(node.place, message).mend("run `hearsay maelstrom test`, which generates such a campaign"),
+            Mistake::new(node.place, message).help("run `hearsay maelstrom test`, which generates such a campaign"),
         );
     }
     let is_link_fault = |kind: &FaultKind| kind.variants.iter().any(|variant| matches!(variant, Variant::Links(..)));
@@ -161,7 +159,7 @@ pub(super) fn check_maelstrom(
     {
         let message = "the `links` fault is not available for Maelstrom nodes, which use no real network";
         reader.note(
-            Mistake::new(node.place, message).mend("set `client.maelstrom.latency_ms` in the subject file instead"),
+            Mistake::new(node.place, message).help("set `client.maelstrom.latency_ms` in the subject file instead"),
         );
     }
 }

@@ -1,7 +1,5 @@
 //! Parses the `swarm` section of a campaign. Every cluster and workload within its bounds must be
 //! valid and must guarantee the models that the campaign expects to hold.
-//!
-//! `Mistake` is a diagnostic for the user, and its method `mend` attaches a suggested fix.
 
 use std::collections::BTreeMap;
 
@@ -83,7 +81,7 @@ pub(super) fn read_swarm(
             Mistake::new(node.place, "varying this setting changes the cluster's guarantees, but `expect` is fixed");
         reader.note(
             mistake
-                .mend("remove `expect`, so that each run is checked against the guarantees of its own configuration"),
+                .help("remove `expect`, so that each run is checked against the guarantees of its own configuration"),
         );
     }
     if reader.mistakes.len() > errors_before {
@@ -164,7 +162,7 @@ fn read_repairs(node: &Node, context: &SwarmContext<'_>, reader: &mut Reader) ->
         if let Some(checker) = needs.filter(|_| repair != ReadRepair::Blocking) {
             let message = format!("`{checker}` is expected to hold, but only blocking read repair guarantees it");
             let mistake = Mistake::new(item.place, message).allowed("blocking");
-            reader.note(mistake.mend(format!("remove this value, or expect `{checker}: any`")));
+            reader.note(mistake.help(format!("remove this value, or expect `{checker}: any`")));
             return None;
         }
         Some(repair)
@@ -182,7 +180,7 @@ fn check_sizes(fields: &Fields<'_>, swarm: &Swarm, context: &SwarmContext<'_>, r
         let message = format!("{nodes_min} nodes cannot hold {lower} replicas of each key");
         reader.note(
             Mistake::new(place, message)
-                .mend(format!("raise the minimum of `swarm.nodes` to {lower}, or lower `swarm.replication`")),
+                .help(format!("raise the minimum of `swarm.nodes` to {lower}, or lower `swarm.replication`")),
         );
         return;
     }
@@ -204,7 +202,7 @@ fn check_sizes(fields: &Fields<'_>, swarm: &Swarm, context: &SwarmContext<'_>, r
             let message = format!("read level {read} or write level {write} needs more than {replication} replicas");
             reader.note(
                 Mistake::new(node.place, message)
-                    .mend("raise the minimum of `swarm.replication`, or use the level `quorum`"),
+                    .help("raise the minimum of `swarm.replication`, or use the level `quorum`"),
             );
             return;
         }
@@ -215,7 +213,7 @@ fn check_sizes(fields: &Fields<'_>, swarm: &Swarm, context: &SwarmContext<'_>, r
                  `expect` assumes"
             );
             reader
-                .note(Mistake::new(node.place, message).mend("use the level `quorum`, or narrow `swarm.replication`"));
+                .note(Mistake::new(node.place, message).help("use the level `quorum`, or narrow `swarm.replication`"));
             return;
         }
     }
@@ -230,7 +228,7 @@ fn check_rate(fields: &Fields<'_>, swarm: &Swarm, context: &SwarmContext<'_>, re
         reader.note(
             mistake
                 .allowed(format!("up to {OPERATIONS_MAX} operations per run"))
-                .mend("lower the maximum of `swarm.rate`"),
+                .help("lower the maximum of `swarm.rate`"),
         );
     }
 }

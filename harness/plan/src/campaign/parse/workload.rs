@@ -1,6 +1,4 @@
 //! Parses the `workload` section of a campaign, which specifies the clients' operations and keys.
-//!
-//! `Mistake` is a diagnostic for the user, and its method `mend` attaches a suggested fix.
 
 use hearsay_core::{ClusterConfig, Value};
 use hearsay_workloads::{
@@ -75,7 +73,7 @@ fn read_set(load: RegisterSpec, mix: Weights, parameters: &Node, reader: &mut Re
             elements that it read, which would \
                     restore concurrently removed ones";
         let error = Mistake::new(parameters.place, message);
-        reader.note(error.mend("use only one of them in `mix`"));
+        reader.note(error.help("use only one of them in `mix`"));
         return None;
     }
     Some(SetSpec { load, updates_percent: percentage_of(mix.update, mix.add) })
@@ -216,7 +214,7 @@ fn read_primaries(
     let Some(node) = fields.get(key) else { return Some(None) };
     if cluster.is_some_and(|cluster| !cluster.sloppy) {
         let message = format!("`{key}` has no effect without sloppy quorums, where all replicas are primary");
-        reader.note(Mistake::new(node.place, message).mend(format!("set `cluster.sloppy: true`, or remove `{key}`")));
+        reader.note(Mistake::new(node.place, message).help(format!("set `cluster.sloppy: true`, or remove `{key}`")));
         return None;
     }
     read_level(fields, key, cluster, reader).map(Some)
@@ -292,7 +290,7 @@ fn read_level(
         let message = format!("`{key}: {level}` needs {needed} replicas, but `cluster.replication` is {replication}");
         let error = Mistake::new(node.place, message);
         let error = error.allowed(format!("{names}quorum, all, or a number from 1 to {replication}"));
-        reader.note(error.mend(format!("raise `cluster.replication` to {needed}, or lower the level")));
+        reader.note(error.help(format!("raise `cluster.replication` to {needed}, or lower the level")));
         return None;
     }
     Some(level)
