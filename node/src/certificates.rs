@@ -138,6 +138,7 @@ impl Authority {
         self.sign(names::client_name(&self.cluster, name), &[ExtendedKeyUsagePurpose::ClientAuth])
     }
 
+    /// Generates a key and a certificate for the DNS name `name`, signed by this CA.
     fn sign(&self, name: String, usages: &[ExtendedKeyUsagePurpose]) -> Result<Identity, CertificateError> {
         let key = KeyPair::generate()?;
         let mut params = CertificateParams::new(vec![name.clone()])?;
@@ -175,6 +176,7 @@ fn common_name(name: &str) -> DistinguishedName {
     distinguished
 }
 
+/// Creates a file with the permissions `mode`. Fails if the file already exists.
 fn write_new(path: &Path, text: &str, mode: u32) -> Result<(), CertificateError> {
     let mut file = OpenOptions::new().write(true).create_new(true).mode(mode).open(path).map_err(|error| {
         if error.kind() == std::io::ErrorKind::AlreadyExists {

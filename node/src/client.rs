@@ -49,7 +49,9 @@ pub enum ClientSetupError {
 #[derive(Debug)]
 pub struct ClientEndpoint {
     endpoint: quinn::Endpoint,
+    /// The configuration that accepts only the node whose name is dialed.
     by_name: quinn::ClientConfig,
+    /// The configuration that accepts any node of the cluster.
     any_node: quinn::ClientConfig,
     cluster: String,
 }
@@ -101,6 +103,7 @@ impl ClientEndpoint {
         self.dial(self.any_node.clone(), "any.node.hearsay", address, timeout).await
     }
 
+    /// Connects to `address` and reads the node's ID from its certificate.
     async fn dial(
         &self,
         config: quinn::ClientConfig,
@@ -252,6 +255,8 @@ impl ClientConnection {
         }
     }
 
+    /// Writes a request frame to a new stream and reads the response frame. Sets `sent` as soon as
+    /// the node may have received the complete request.
     async fn exchange(&self, frame: &[u8], sent: &AtomicBool) -> Result<Vec<u8>, RequestError> {
         let _slot = self.connection.request_slots.acquire().await.expect("the semaphore is never closed");
         let Some(_in_flight) = InFlight::begin(&self.connection) else {
@@ -279,11 +284,12 @@ impl ClientConnection {
     }
 }
 
-/// Returns whether `code` shows that the node did not pass the request to its replica.
+/// Returns whether the stream error `code` shows that the node did not execute the request.
 fn is_definite(code: quinn::VarInt) -> bool {
     code == code::BUSY || code == code::PROTOCOL || code == code::NOT_TAKEN
 }
 
+/// Describes the error code with which a node rejected a request.
 fn rejection_reason(code: quinn::VarInt) -> String {
     match code {
         code::BUSY => "the node has too many requests in flight".to_owned(),
@@ -296,6 +302,7 @@ fn rejection_reason(code: quinn::VarInt) -> String {
     }
 }
 
+/// Rejects a request whose key or value exceeds its length limit, before it is sent.
 fn check_lengths(request: &ClientRequest) -> Result<(), RequestError> {
     let (key, value) = match request {
         ClientRequest::Put { key, value, .. } => (Some(key), Some(value)),

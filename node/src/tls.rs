@@ -68,6 +68,7 @@ fn key(identity: &Identity) -> Result<PrivateKeyDer<'static>, TlsError> {
         .map_err(|error| TlsError::Pem { what: "private key", reason: error.to_string() })
 }
 
+/// Returns a trust store that contains only the cluster's CA.
 fn roots(authority_pem: &str) -> Result<Arc<RootCertStore>, TlsError> {
     let mut roots = RootCertStore::empty();
     for certificate in chain("CA certificate", authority_pem)? {
@@ -76,6 +77,7 @@ fn roots(authority_pem: &str) -> Result<Arc<RootCertStore>, TlsError> {
     Ok(Arc::new(roots))
 }
 
+/// Wraps a rustls error that shows that the certificates and the key do not match.
 fn unfit(error: impl ToString) -> TlsError {
     TlsError::Unfit(error.to_string())
 }
@@ -123,8 +125,9 @@ pub(crate) fn dialling(
     QuicClientConfig::try_from(config).map(Arc::new).map_err(unfit)
 }
 
-/// A verifier that accepts any node of one cluster, for users who know only an address. The
-/// standard verifier checks the chain and validity against the name in the certificate itself.
+/// A verifier that accepts any node of one cluster, for users who know only an address. It reads
+/// the node's name from the certificate, and then lets the standard verifier (`by_name`) check the
+/// certificate against that name.
 #[derive(Debug)]
 struct AnyNode {
     cluster: String,

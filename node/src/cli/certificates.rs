@@ -55,6 +55,7 @@ impl CertificatesArgs {
         }
     }
 
+    /// Writes the certificates of the added nodes, or else a new CA and all of its certificates.
     fn generate_files(&self) -> Result<(), CertificateError> {
         if !self.add.is_empty() {
             let authority = Authority::read(&self.out, &self.cluster)?;

@@ -1,4 +1,8 @@
 //! `hearsay kv`: sends one request to a node and prints the response.
+//!
+//! In a cluster with `conflict: dcc` (dotted causal containers), concurrent writes to a key remain
+//! as *siblings*. A read also returns a *causal context*, which a later write passes back to
+//! replace the values that were read.
 
 use std::io::Write;
 use std::net::{Ipv4Addr, Ipv6Addr, SocketAddr, UdpSocket};
@@ -205,6 +209,8 @@ impl KvArgs {
         }
     }
 
+    /// Finds the node and the certificates from the flags or the configuration file, connects, and
+    /// executes the command.
     async fn connect_and_execute(&self) -> Result<ExitCode, Failure> {
         let usage = |error: &dyn std::fmt::Display| Failure(EXIT_USAGE, error.to_string());
         let failed = |error: &dyn std::fmt::Display| Failure(2, error.to_string());
@@ -345,6 +351,7 @@ impl KvCommand {
                     }
                 }
                 ClientResponse::OptionSet { .. } => {}
+                // `left_out` lists the replicas that were skipped.
                 ClientResponse::Repaired { done, left_out } => {
                     if !left_out.is_empty() {
                         code = ExitCode::from(1);
@@ -354,6 +361,7 @@ impl KvCommand {
                 ClientResponse::Ring(report) => {
                     out.extend_from_slice(ring::text(&report).as_bytes());
                     let (done, all) = report.taken_over;
+                    // If a handover is incomplete, check whether it waits for nodes that are down.
                     if done < all
                         && let Ok(ClientResponse::Status(status)) =
                             connection.request(&ClientRequest::Status, timeout).await
@@ -376,6 +384,7 @@ impl KvCommand {
         }
     }
 
+    /// Returns the row limit of a scan, if there is one.
     fn limit(&self) -> Option<u32> {
         match self {
             KvCommand::Scan { limit, .. } => *limit,
@@ -391,6 +400,8 @@ impl KvCommand {
         }
     }
 
+    /// Builds the request for the page that starts at `after`, or for the first page. `rows_left`
+    /// is the remainder of a scan's row limit.
     fn request(&self, after: Option<Cursor>, rows_left: Option<u32>) -> ClientRequest {
         let bytes = |text: &String| text.clone().into_bytes();
         match self {
@@ -526,6 +537,7 @@ fn print_options<'a>(options: impl Iterator<Item = &'a NodeOption>, out: &mut Ve
     }
 }
 
+/// Appends one line to `out` for each repaired replica and each skipped replica (`left_out`).
 fn print_repaired(done: &[RepairReport], left_out: &[NodeId], out: &mut Vec<u8>) {
     let mut text = String::new();
     for report in done {
@@ -552,6 +564,7 @@ fn hexadecimal(bytes: &[u8]) -> String {
     bytes.iter().map(|byte| format!("{byte:02x}")).collect()
 }
 
+/// Appends a status report to `out`: the node's state, peers, Merkle roots and counters.
 fn print_status(report: &StatusReport, out: &mut Vec<u8>) {
     let hex = |bytes: &[u8]| hexadecimal(bytes);
     let mut text = format!("node          {}\nincarnation   {:016x}\n", report.node, report.incarnation);

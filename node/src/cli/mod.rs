@@ -21,6 +21,7 @@ use std::process::ExitCode;
 /// The exit code for bad usage or an invalid configuration file.
 pub const EXIT_USAGE: u8 = 64;
 
+/// Prints an error to stderr and returns `code` as the exit code.
 fn fail(code: u8, error: &dyn std::fmt::Display) -> ExitCode {
     eprintln!("error: {error}");
     ExitCode::from(code)

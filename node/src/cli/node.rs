@@ -1,4 +1,6 @@
 //! `hearsay node`: runs a node until SIGTERM or SIGINT.
+//!
+//! A *planted bug* is a bug that is enabled on purpose, to test that the checkers find it.
 
 use std::net::SocketAddr;
 use std::path::PathBuf;

@@ -96,9 +96,10 @@ pub(super) fn text(report: &RingReport) -> String {
     text
 }
 
-/// Names the nodes that block a handover because they are down and must take over ranges. Returns
-/// an empty string if there are none.
+/// Returns a message that names the nodes that block this node from leaving, because they must take
+/// over its ranges but are down. Returns an empty string if there are none.
 pub(super) fn describe_blocked_handover(status: &StatusReport) -> String {
+    // A leaving node reports one such counter for each peer that it waits for.
     let is_awaited = |node| status.counters.contains_key(&format!("ring_awaits_{node}"));
     let down = status.peers.iter().filter(|peer| !peer.alive && is_awaited(peer.peer));
     let down: Vec<String> = down.map(|peer| peer.peer.to_string()).collect();

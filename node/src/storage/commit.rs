@@ -1,9 +1,9 @@
 //! Group commit: threads that make write batches durable while the driver continues.
 //!
-//! The *driver*, which is the node's event loop, appends write batches and gets a ticket for each.
-//! While commits are in flight, new batches accumulate in the next *group*. Groups are numbered,
-//! and two threads take them alternately, so one group can be written and synced while the previous
-//! one is still in flight.
+//! The *driver*, which is the node's event loop, appends write batches and gets a *ticket* (a
+//! sequence number) for each. While commits are in flight, new batches accumulate in the next
+//! *group*. Groups are numbered, and two threads take them alternately, so one group can be written
+//! and synced while the previous one is still in flight.
 //!
 //! A group is normally appended to a *journal* (write-ahead log), whose contents are later moved to
 //! the *table*, the main database file. A *segment* is the part of the journals between two such
@@ -91,7 +91,9 @@ struct State {
     durable_end: u64,
     /// The batch count of group `durable_end + 1`, if its sync finished first.
     finished_early: Option<usize>,
+    /// Whether the threads must exit once all batches are committed.
     closing: bool,
+    /// Whether a commit has failed.
     failed: bool,
 }
 
@@ -105,7 +107,9 @@ struct Shared {
     durable_before: Condvar,
     /// The highest durable ticket.
     durable: AtomicU64,
+    /// The error of the first failed commit, until the driver takes it.
     failure: Mutex<Option<StoreError>>,
+    /// Wakes the driver when batches become durable or a commit fails.
     progress: Notify,
     counters: Arc<Counters>,
 }
@@ -126,6 +130,7 @@ pub(crate) struct Committer {
     /// The batches of the driver's current iteration. Submitting them together takes one lock and
     /// at most one wake-up per iteration.
     unsubmitted: Group,
+    /// The ticket of the latest batch.
     last: Ticket,
     threads: Vec<JoinHandle<()>>,
 }
@@ -225,6 +230,7 @@ impl Drop for Committer {
 }
 
 impl Shared {
+    /// Tells the threads to exit once all batches are committed.
     fn close(&self) {
         lock(&self.state).closing = true;
         self.wake_all();
@@ -262,8 +268,8 @@ impl Shared {
         }
     }
 
-    /// Returns the first group that is not durable, or `None` after a failure. With
-    /// `write_through`, first waits until all groups before that number are durable.
+    /// Returns the number of the first group that is not durable, or `None` after a failure. If
+    /// `write_through` holds a group number, first waits until all earlier groups are durable.
     fn durable_end(&self, write_through: Option<u64>) -> Option<u64> {
         let must_wait =
             |state: &mut State| !state.failed && write_through.is_some_and(|number| state.durable_end < number);
@@ -342,6 +348,7 @@ fn commit_loop(slot: usize, shared: &Shared, disk: &impl Disk) {
 fn commit(shared: &Shared, disk: &impl Disk, number: u64, group: &Group) -> Result<bool, StoreError> {
     let place = disk.place(number, group, &shared.counters)?;
     let write_through = place == Place::WriteThrough;
+    // A write-through must run alone, so it keeps the turn until it has finished.
     if !write_through {
         shared.pass_turn();
     }

@@ -1,5 +1,9 @@
 //! The on-disk store: a table with four write-ahead journals in front of it.
 //!
+//! Writes arrive in numbered *groups*, each of which becomes durable atomically. A group is first
+//! appended to a journal, and a *checkpoint* later moves it to the *table*, which is the main
+//! database file. A *segment* is the run of groups that one checkpoint moves.
+//!
 //! Appending a group to a [journal](crate::storage::journal) (`store.journal-0` to `-3`) costs one
 //! write and one sync. A commit of the [table](crate::storage::table) (`store.redb`) writes one
 //! page per key and takes three to four times the CPU time, measured with groups of 8 and 32
@@ -8,20 +12,22 @@
 //! # Two groups in flight
 //!
 //! Even and odd groups go to different journals, so one can be synced while its predecessor is
-//! still in flight. Group `n` is placed only after group `n - 2` is durable, and it records whether
-//! group `n - 1` was durable too. After a power cut, only the last two groups can be incomplete or
-//! follow a gap. Neither was acknowledged, because groups are acknowledged in order. The store is
-//! corrupted if more than one group follows a gap, or if that group recorded the missing group as
-//! durable.
+//! still in flight. Group `n` is assigned to a journal only after group `n - 2` is durable, and it
+//! records whether group `n - 1` was durable too. After a power cut, only the last two groups can
+//! be incomplete, or the last can be present while its predecessor is missing (a *gap*). Neither
+//! group was acknowledged, because groups are acknowledged in order. The store is corrupted if more
+//! than one group follows a gap, or if that group recorded the missing group as durable.
 //!
 //! # Segments and checkpoints
 //!
-//! Segment `s` uses journal pair `s % 2`. When a journal is full, its segment is sealed and later
-//! groups go to the other pair. A *checkpoint* thread then writes the last change of each key in
-//! the sealed segment to the table, in one commit. That commit also increments the table's segment
-//! number, which invalidates the pair's contents. The table names the segment of its next group,
-//! and the other pair holds the following segment or nothing. Segment `s` can start only after
-//! segment `s - 2` is checkpointed. Writers wait for that, and `store_fold_waits` counts the waits.
+//! The four journals form two pairs, and segment `s` uses pair `s % 2`. When a journal is full, its
+//! segment is *sealed* and later groups go to the other pair. A checkpoint thread then writes the
+//! last change of each key in the sealed segment to the table, in one commit. That commit also
+//! increments the segment number stored in the table, which invalidates the pair's contents.
+//!
+//! The stored segment number is thus the oldest segment that is not in the table. The other pair
+//! holds the following segment or nothing. Segment `s` can start only after segment `s - 2` is
+//! checkpointed. Writers wait for that, and `store_fold_waits` counts the waits.
 //!
 //! # Recovery
 //!
@@ -170,6 +176,8 @@ impl Store {
         Store::open_with(directory, JOURNAL_BYTES_MAX)
     }
 
+    /// Opens the store with the given journal size. Reads the table, replays the journals onto it,
+    /// and checkpoints any groups that they contain.
     fn open_with(directory: &Path, journal_bytes_max: usize) -> Result<(Store, RecoveredState), StoreError> {
         let path = directory.join("store.redb");
         let journal_path = |index| directory.join(format!("store.journal-{index}"));
@@ -187,6 +195,7 @@ impl Store {
         let mut contents = contents.unwrap_or_default();
         // The table's file lock is held by now, so another process's journals are never touched.
         let open = |pair: u64, slot: u64| {
+            // Each pair holds the table's segment or the next one, whichever has its parity.
             let segment = contents.segment + (contents.segment + pair) % 2;
             let journal = Journal::open(&journal_path(journal_of(segment, slot)), segment, journal_bytes_max);
             journal.map(Mutex::new).map_err(|error| store_error(path.clone(), "opened", redb::Error::Io(error)))
@@ -272,6 +281,8 @@ impl Disk for Store {
         lock(&self.segments).next
     }
 
+    /// Assigns a group to the current segment, and starts a new segment if the journal is full.
+    /// The first group of a new store and oversized groups go directly to the table.
     fn place(&self, number: u64, group: &Group, counters: &Counters) -> Result<Place, StoreError> {
         let mut segments = lock(&self.segments);
         assert!(segments.next == number, "group {number} is placed where {} belongs", segments.next);
@@ -299,6 +310,7 @@ impl Disk for Store {
         Ok(Place::Segment(segments.current))
     }
 
+    /// Makes a group durable in the journal or the table, as `place` specifies.
     fn write(&self, number: u64, durable_end: u64, place: Place, group: &Group) -> Result<(), StoreError> {
         match place {
             Place::Segment(segment) => {
@@ -315,6 +327,7 @@ impl Disk for Store {
         }
     }
 
+    /// Starts the checkpoint of a sealed segment once all of its groups are durable.
     fn note_durable(&self, durable_end: u64) {
         let mut segments = lock(&self.segments);
         segments.durable_end = segments.durable_end.max(durable_end);
@@ -360,6 +373,7 @@ impl Store {
 /// The result of replaying the journals.
 #[derive(Default)]
 struct Recovered {
+    /// The last change of each key in the replayed groups.
     latest: Latest,
     /// The number after the last valid group.
     next: u64,
@@ -394,6 +408,7 @@ impl Files {
         self.begin_segments([segment + 2])
     }
 
+    /// Starts each of `segments` as an empty segment in its pair of journals.
     fn begin_segments(&self, segments: impl IntoIterator<Item = u64>) -> Result<(), redb::Error> {
         for segment in segments {
             for slot in 0..IN_FLIGHT_MAX as u64 {
@@ -408,6 +423,7 @@ impl Files {
         self.journals.iter().try_for_each(|journal| lock(journal).begin()).map_err(redb::Error::Io)
     }
 
+    /// Checks that the journals are empty, which they must be if the table was never initialized.
     fn expect_no_group(&self) -> Result<(), redb::Error> {
         let group_alone = |number, _, _: &[u8]| {
             Err(damaged(format_args!("the journal contains commit group {number}, but the table is missing")))
@@ -434,7 +450,9 @@ impl Files {
         let mut recovered = Recovered { has_groups: !groups.is_empty(), ..Recovered::default() };
         for (number, (durable_end, group)) in &groups {
             if *number != next {
-                // Power was lost with both groups in flight, so neither was acknowledged.
+                // A gap is valid only before the last group, and only if that group recorded the
+                // missing one as not durable. Power was then lost with both groups in flight, so
+                // neither was acknowledged.
                 let follows_gap = *number == next + 1
                     && *durable_end == next
                     && groups.last_key_value().is_some_and(|(last, _)| last == number);

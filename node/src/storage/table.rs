@@ -1,7 +1,7 @@
 //! The store's table: a redb file with the value of every key, and the checkpoint position.
+//!
 //! Writes first go to a journal in numbered *groups*. A *checkpoint* moves them into this table,
-//! and
-//! the journal then starts a new *segment*.
+//! and the journal then starts a new *segment*.
 //!
 //! | table | key | value |
 //! |---|---|---|
@@ -35,6 +35,7 @@ const CACHE_BYTES: usize = 2 << 20;
 /// The number of changes between two yields of the CPU, which is tens of microseconds of work.
 const CHANGES_PER_YIELD: usize = 16;
 
+/// The value of each stored key.
 pub(crate) type Entries = BTreeMap<Vec<u8>, Vec<u8>>;
 /// The last change of each key: its value, or `None` for a deletion.
 pub(crate) type Latest = BTreeMap<Vec<u8>, Option<Vec<u8>>>;
@@ -117,8 +118,9 @@ impl Table {
     }
 }
 
-/// Yields the CPU during a checkpoint, which is not urgent. Otherwise the scheduler lets it delay
-/// the driver and the commit threads, measured at 4 ms eleven times per second under full load.
+/// Yields the CPU during a checkpoint, which is not urgent. Without this, a checkpoint delays the
+/// node's event loop and the commit threads. Under full load, delays of 4 ms were measured eleven
+/// times per second.
 pub(crate) fn yield_cpu() {
     std::thread::yield_now();
 }

@@ -13,6 +13,7 @@ use crate::tls;
 /// Accepts connections until the endpoint closes.
 pub(crate) async fn accept(context: Arc<Context>) {
     while let Some(incoming) = context.endpoint.accept().await {
+        // `go_away` is set when the node is shutting down.
         if *context.go_away.borrow() {
             // Refusing tells the dialer immediately that the node is unavailable.
             incoming.refuse();
@@ -38,6 +39,8 @@ pub(crate) async fn accept(context: Arc<Context>) {
     }
 }
 
+/// Completes the TLS handshake. Returns the connection, the node or client that its certificate
+/// names, and the negotiated protocol (ALPN). Logs a failure and returns `None`.
 async fn handshake(context: &Context, incoming: Incoming) -> Option<(Connection, Subject, Vec<u8>)> {
     let from = incoming.remote_address();
     let failed = |reason: &dyn std::fmt::Display| {
@@ -62,7 +65,8 @@ async fn handshake(context: &Context, incoming: Incoming) -> Option<(Connection,
             return None;
         }
     };
-    // The handshake requires both, so their absence would be a bug in the library.
+    // The handshake requires a certificate and a protocol, so their absence would be a bug in the
+    // library.
     let Some((certificate, alpn)) = tls::remote_identity(&connection) else {
         connection.close(code::REFUSED, b"no certificate");
         failed(&"the peer presented no certificate or negotiated no protocol");

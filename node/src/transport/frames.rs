@@ -1,6 +1,7 @@
 //! Length-prefixed framing for streams that carry many messages.
 //!
-//! Each frame follows its length as 4 bytes, big-endian. An empty frame is a probe and is skipped.
+//! Each frame follows its length as 4 bytes, big-endian. An empty frame is a *probe*, which only
+//! tests whether the connection is alive, and is skipped.
 
 use hearsay_core::codec::{self, CodecError, FRAME_LENGTH_MAX};
 use quinn::{ReadError, RecvStream};
@@ -41,6 +42,7 @@ impl FrameError {
         !matches!(self, FrameError::Stream(_) | FrameError::Ended)
     }
 
+    /// Increments the counter for this error if it is a protocol violation.
     pub(crate) fn count(&self, counters: &Counters) {
         match self {
             FrameError::Stream(_) | FrameError::Ended => {}
@@ -64,10 +66,12 @@ pub(crate) fn count_codec(error: &CodecError, counters: &Counters) {
 #[derive(Debug, Default)]
 struct FrameDecoder {
     buffer: Vec<u8>,
+    /// The offset of the first byte in `buffer` that has not been consumed.
     begin: usize,
 }
 
 impl FrameDecoder {
+    /// Appends received bytes, after reclaiming the space of consumed frames when that is cheap.
     fn push(&mut self, bytes: &[u8]) {
         if self.begin == self.buffer.len() {
             self.buffer.clear();
@@ -117,7 +121,7 @@ impl FrameReader {
         FrameReader { stream, decoder: FrameDecoder::default() }
     }
 
-    /// Reads the first byte of the stream, which identifies its lane.
+    /// Reads the first byte of the stream, which identifies its lane (traffic class).
     pub(crate) async fn lane_byte(&mut self) -> Result<u8, FrameError> {
         match self.stream.read_chunk(1, true).await? {
             Some(chunk) if chunk.bytes.len() == 1 => Ok(chunk.bytes[0]),

@@ -1,7 +1,7 @@
-//! The send queue of one lane (prioritized stream) of one link.
+//! The send queue of one lane (prioritized stream) of the connection to a peer.
 //!
-//! The queue is bounded in frames and bytes. The driver fills it without waiting, and the lane's
-//! writer drains it in batches.
+//! The queue is bounded in frames and bytes. The node's event loop fills it without waiting, and
+//! the task that writes the lane drains it in batches.
 
 use std::sync::{Mutex, MutexGuard, PoisonError};
 
@@ -26,6 +26,7 @@ struct Queued {
 pub(crate) struct LaneQueue {
     lane: Lane,
     queued: Mutex<Queued>,
+    /// Wakes the writing task when a frame is queued.
     filled: Notify,
 }
 
@@ -38,7 +39,7 @@ impl LaneQueue {
         self.queued.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// Queues a frame. An empty frame is a probe.
+    /// Queues a frame. An empty frame is a probe, which tests whether the connection is alive.
     pub(crate) fn push(&self, frame: &[u8]) -> Result<(), Full> {
         let mut queued = self.lock();
         if !limits::has_room(self.lane, queued.frames, queued.bytes.len(), frame.len()) {

@@ -1,10 +1,9 @@
 //! The lifecycle of one connection between two nodes.
+//!
 //! Each side first sends a *hello* message that identifies it. The connection is then offered to
-//! the
-//! *driver*, the node's event loop, which decides whether it becomes the *link*: the one connection
-//! that the two nodes use. A link has three *lanes* (control, data and bulk), which are QUIC
-//! streams
-//! with different priorities.
+//! the *driver*, the node's event loop, which decides whether it becomes the *link*: the one
+//! connection that the two nodes use. A link has three *lanes* (control, data and bulk), which are
+//! QUIC streams with different priorities.
 //!
 //! ```text
 //! dialer:   connect -> send hello -> check hello -> offer to the driver -> lanes -> lost
@@ -241,6 +240,7 @@ pub(crate) async fn accepted(context: Arc<Context>, connection: Connection, subj
     }
 }
 
+/// Starts the control lane by writing its lane index, 0, and the hello message.
 async fn write_hello(writer: &mut SendStream, hello: &Hello) -> Result<(), WriteError> {
     set_priority(writer, 0);
     let mut bytes = vec![0];
@@ -248,6 +248,7 @@ async fn write_hello(writer: &mut SendStream, hello: &Hello) -> Result<(), Write
     writer.write_all(&bytes).await
 }
 
+/// Reads the lane index and the hello message from the start of the control lane.
 async fn read_hello(stream: quinn::RecvStream) -> Result<(FrameReader, Hello), FrameError> {
     let mut reader = FrameReader::new(stream);
     if reader.lane_byte().await? != 0 {
@@ -276,6 +277,7 @@ async fn offer_to_driver(
             Ok(Verdict::Contested(incumbent)) if responds_to_probe(&incumbent).await => {
                 return Err(Some(incumbent.from));
             }
+            // The linked process did not respond, so repeat the offer and report that.
             Ok(Verdict::Contested(incumbent)) => {
                 offer.silent = Some(incumbent.link);
                 incumbent_address = Some(incumbent.from);
@@ -408,6 +410,7 @@ async fn read_datagrams(context: &Context, peer: NodeId, link: LinkId, connectio
     }
 }
 
+/// Decodes a datagram, which may only contain a message that tolerates loss.
 fn decode_datagram(datagram: &[u8]) -> Result<PeerMessage, LinkEnd> {
     let message: PeerMessage = codec::decode(datagram).map_err(FrameError::Codec)?;
     if message.may_be_lost() { Ok(message) } else { Err(LinkEnd::Datagram) }

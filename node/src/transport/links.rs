@@ -1,11 +1,12 @@
 //! The table of links to other members, with their connections and send queues.
+//!
 //! A *link* is the one connection that two nodes use between them. A *dial* is an attempt to open a
 //! connection. After the nodes have exchanged their opening *hello* messages, the connection is
 //! *offered* as the link. An offer is *contested* if another process with the same node ID is
 //! already linked. The *driver* is the node's event loop.
 //!
-//! It executes the decisions of the link state machine in [`hearsay_core::links`]. The driver owns
-//! it, so all link changes happen in one place and in order with the messages.
+//! The table executes the decisions of the link state machine in [`hearsay_core::links`]. The
+//! driver owns the table, so all link changes happen in one place and in order with the messages.
 //!
 //! Invariant: each queue belongs to one link, so the writer of an old link never takes frames that
 //! are meant for its successor.
@@ -80,6 +81,7 @@ impl LinkConnection for quinn::Connection {
 #[derive(Clone, Debug)]
 pub(crate) struct Offer<C> {
     pub(crate) peer: NodeId,
+    /// The random number that identifies the peer's process.
     pub(crate) incarnation: u64,
     /// The peer's address.
     pub(crate) from: SocketAddr,
@@ -133,9 +135,11 @@ struct Peer<C> {
 pub(crate) struct Links<C> {
     own_id: NodeId,
     peers: BTreeMap<NodeId, Peer<C>>,
+    /// The link state machine.
     states: links::Links<LinkId>,
     /// The instant that is time zero for `states`.
     start: Instant,
+    /// The most recently assigned `LinkId`.
     last_id: u64,
     counters: Arc<Counters>,
 }
@@ -149,6 +153,7 @@ impl<C> Peer<C> {
         Peer { address, queues: None, connection: None }
     }
 
+    /// Returns the send queues, and creates them if necessary.
     fn queues(&mut self) -> &Queues {
         self.queues.get_or_insert_with(new_queues)
     }
@@ -240,7 +245,8 @@ impl<C: Clone + LinkConnection> Links<C> {
         self.send(now, to, lane, frame)
     }
 
-    /// Decides whether a connection becomes the link. The caller must close a duplicate.
+    /// Decides whether a connection becomes the link. Also returns the changes of link state that
+    /// the caller must report. The caller must close a duplicate.
     pub(crate) fn offer(&mut self, offer: Offer<C>) -> (Verdict<C>, Vec<LinkChange>) {
         let Offer { peer: id, incarnation, from, silent, dial, connection } = offer;
         let link = dial.unwrap_or_else(|| self.new_id());

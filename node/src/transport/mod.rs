@@ -1,6 +1,8 @@
 //! The QUIC transport between nodes and to clients.
 //!
-//! A node has one UDP socket with mutual TLS. ALPN selects one of two protocols.
+//! A node has one UDP socket with mutual TLS. ALPN selects one of two protocols. The transport's
+//! tasks pass all events to the *driver*, which is the node's event loop. A *link* is the one
+//! connection that two nodes use, and a *dial* is an attempt to open a connection.
 //!
 //! In the *peer* protocol, each pair of nodes has one connection, and both sides first send a hello
 //! on their control stream. Each direction has three unidirectional streams, called lanes: control,
@@ -71,16 +73,21 @@ pub(crate) type LinkChange = (NodeId, Link);
 /// The state that all transport tasks share.
 #[derive(Debug)]
 pub(crate) struct Context {
+    /// The message with which this node identifies itself to peers.
     pub(crate) hello: Hello,
     pub(crate) endpoint: quinn::Endpoint,
+    /// The configuration for outgoing connections to peers.
     pub(crate) dialling: quinn::ClientConfig,
+    /// The channel to the driver.
     pub(crate) inbox: mpsc::Sender<Arrival>,
     pub(crate) counters: Arc<Counters>,
     /// The rate limiter for log lines that remote parties can trigger.
     pub(crate) log_limiter: LogRateLimiter,
     /// Limits the client requests in flight across all connections.
     pub(crate) requests: Arc<tokio::sync::Semaphore>,
+    /// Limits the number of client connections.
     pub(crate) clients: Arc<tokio::sync::Semaphore>,
+    /// Limits the number of concurrent incoming handshakes.
     pub(crate) handshakes: Arc<tokio::sync::Semaphore>,
     /// Whether the node is shutting down. The delivery of each response is then awaited.
     pub(crate) stopping: std::sync::atomic::AtomicBool,

@@ -1,5 +1,8 @@
 //! The server side of the client protocol, with one bidirectional stream per request.
 //!
+//! Each request is forwarded through a channel (the *inbox*) to the *driver*, which is the node's
+//! event loop. A *turn* is one iteration of that loop.
+//!
 //! A small request is usually complete when its stream is accepted. The connection's task then
 //! reads it, and the driver writes the response, without an extra task, channel or timer. Only an
 //! incomplete request or a response that is blocked by flow control gets its own task and timeout.
@@ -49,6 +52,7 @@ pub(crate) async fn serve(context: Arc<Context>, connection: Connection, subject
     connection.set_max_concurrent_bi_streams(VarInt::from_u32(CLIENT_STREAMS_MAX));
     let mut announced = context.go_away.subscribe();
     let mut go_away = pin!(announced.wait_for(|go_away| *go_away));
+    // Whether the shutdown has been announced to this client.
     let mut sent = false;
     let mut requests = 0;
     loop {
@@ -202,6 +206,7 @@ pub(crate) struct ResponseStream {
     context: Arc<Context>,
     /// The stream, until the response has been written.
     send: Option<SendStream>,
+    /// Counts the request against the node's limit until this value is dropped.
     _permit: OwnedSemaphorePermit,
 }
 
@@ -246,6 +251,7 @@ impl ResponseStream {
         }
     }
 
+    /// Writes the part of `frame` after its first `written` bytes, and waits for its delivery.
     async fn write_remaining(mut self, frame: Vec<u8>, written: usize) {
         let Some(send) = &mut self.send else { return };
         if let Ok(Ok(())) = timeout(STREAM_TIMEOUT, send.write_all(&frame[written..])).await {

@@ -1,5 +1,8 @@
 //! QUIC settings and limits, tuned to hold many idle links in little memory and to detect dead
 //! links quickly.
+//!
+//! A *link* is the connection between two nodes. It starts with a *hello* message from each side
+//! and has one stream per *lane* (traffic class).
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -29,10 +32,11 @@ pub(crate) const PROBE_TIMEOUT: Duration = Duration::from_millis(limits::ANSWERS
 
 /// The maximum number of requests that this crate's client has in flight on one connection.
 pub(crate) const CLIENT_REQUESTS_MAX: u32 = 256;
-/// The maximum number of open streams per client, which is two rounds of requests.
+/// The maximum number of open streams per client, which is twice its limit of requests in flight.
 ///
-/// A stream counts until its response is acknowledged. A client without free streams sends nothing
-/// that could carry the acknowledgment, and would wait for QUIC's 25 ms delay after each round.
+/// A stream counts as open until the client acknowledges its response. A client without free
+/// streams sends no packet that could carry the acknowledgment, so it would stall for QUIC's
+/// acknowledgment delay of 25 ms.
 pub(crate) const CLIENT_STREAMS_MAX: u32 = 2 * CLIENT_REQUESTS_MAX;
 /// The size of the datagram send and receive buffers, enough for hundreds of heartbeats.
 const DATAGRAM_BYTES_MAX: usize = 16 << 10;
@@ -47,11 +51,12 @@ pub(crate) const CLIENTS_MAX: usize = 1_024;
 pub(crate) const REQUESTS_MAX: usize = 8_192;
 /// The maximum number of concurrent incoming handshakes per node.
 pub(crate) const HANDSHAKES_MAX: usize = 512;
-/// The maximum number of arrivals in one driver turn, whose batches are committed together.
+/// The maximum number of events that the node's event loop handles in one iteration, or *turn*. The
+/// writes of one turn are committed together.
 ///
 /// The network is served between turns, so the other side can process the first responses while
-/// this node produces the next. With 64 requests in flight, 32 uses 33% less CPU time per read than
-/// 8, and 64 delays the first responses too much.
+/// this node produces the next. With 64 requests in flight, a limit of 32 uses 33% less CPU time
+/// per read than a limit of 8. A limit of 64 delays the first responses too much.
 pub(crate) const TURN_MAX: usize = 32;
 
 /// The application error codes for closing connections and resetting streams.
@@ -145,6 +150,7 @@ impl ConnectionIdGenerator for RandomCids {
     }
 }
 
+/// The key that signs stateless reset tokens, with keyed BLAKE3 as the MAC.
 struct ResetKey([u8; 32]);
 
 impl HmacKey for ResetKey {

@@ -2,6 +2,10 @@
 //!
 //! Failures are classified as in the real client: a request is *not sent* if no connection was
 //! established, and its outcome is *unknown* otherwise.
+//!
+//! Each client is identified by a number, its *slot*. A *call* is one request with its response,
+//! and a client has at most one call in flight. A *final reader* is a client that reads every key
+//! from one node at the end of the run.
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
@@ -33,9 +37,12 @@ pub(crate) struct Clients {
     busy: usize,
 }
 
+/// One simulated client.
 #[derive(Debug)]
 struct Client {
+    /// The state machine that chooses the next operation and interprets its result.
     process: ClientProcess,
+    /// The established connection to each node.
     connections: BTreeMap<NodeId, ConnectionId>,
     call: Option<Call>,
     /// For a final reader, the keys that it has not read successfully. Each key needs one success.
@@ -46,11 +53,13 @@ struct Client {
 /// A request in flight.
 #[derive(Debug)]
 struct Call {
+    /// Identifies the call among the calls of all clients, starting at 1.
     number: u64,
     node: NodeId,
     connection: ConnectionId,
     /// The request, while it waits for the connection to be established.
     unsent: Option<ClientRequest>,
+    /// The world time at which the call started, in nanoseconds.
     began: u64,
 }
 
@@ -75,7 +84,7 @@ impl Clients {
         let before = self.clients.insert(slot, client);
         assert!(before.is_none(), "a slot has one client");
         self.busy += 1;
-        // `stop` may have been called after all earlier clients were already done.
+        // A new client must start even if `stop` was called for the earlier clients.
         self.stopping = false;
         world.queue.push(world.now(), Event::Wake(Wake::Client(slot)));
     }
@@ -129,6 +138,7 @@ impl Clients {
                     return;
                 }
                 Next::Start(call) => {
+                    // A final reader skips the retries of keys that it has already read.
                     let answered = |keys: &BTreeSet<String>| !keys.contains(&call.invocation.key);
                     if client.unanswered.as_ref().is_some_and(answered) {
                         client.process.withdraw();
@@ -215,10 +225,12 @@ impl Clients {
         self.complete(world, recording, slot, Err(CallError::Unknown(reason)));
     }
 
+    /// Returns call `number` of the client in `slot` if that call is still in flight.
     fn open_call(&self, slot: u32, number: u64) -> Option<&Call> {
         self.clients.get(&slot)?.call.as_ref().filter(|call| call.number == number)
     }
 
+    /// Records the result of the client's call in the history and starts its next operation.
     fn complete(
         &mut self,
         world: &mut World,

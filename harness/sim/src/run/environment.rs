@@ -3,6 +3,10 @@
 //! The run is a single future. It waits for timers, which are events in the world's queue, and for
 //! conditions, which are checked after a client event or a node's death. Wake-ups follow the order
 //! of the events, so equal plans produce equal runs.
+//!
+//! The *world* holds the simulated nodes, the network and the event queue. The *load* is the
+//! workload that the clients run. A *slot* is the number that identifies a client. A *probe* is a
+//! status request with which the harness tests whether a node is reachable.
 
 use std::cell::RefCell;
 use std::collections::BTreeMap;
@@ -65,7 +69,9 @@ pub(crate) struct State {
     pub(crate) world: World,
     pub(crate) recording: Recording,
     pub(crate) clients: Clients,
+    /// The contents of the fault log, as JSON lines.
     pub(crate) fault_lines: Vec<u8>,
+    /// The samples of the nodes' counters, as JSON lines.
     pub(crate) metrics: Vec<u8>,
     /// The wakers of futures that wait for a time, by wait ID.
     timers: BTreeMap<u64, Waker>,
@@ -73,13 +79,16 @@ pub(crate) struct State {
     conditions: BTreeMap<u64, (Condition, Waker)>,
     /// The probes in flight. Several recovery checks may probe the same node at once.
     probes: BTreeMap<ConnectionId, Probe>,
+    /// The next unused wait ID. Each waiting future has its own ID.
     next_wait_id: u64,
 }
 
 /// A status request that tests whether clients can reach a node.
 #[derive(Debug)]
 struct Probe {
+    /// The result, or `None` while the probe is in flight.
     answer: Option<Result<(), String>>,
+    /// The waker of the future that waits for the result.
     waker: Option<Waker>,
 }
 
@@ -121,12 +130,14 @@ impl State {
         true
     }
 
+    /// Wakes every future whose condition holds.
     fn check_conditions(&mut self) {
         while let Some((&wait, _)) = self.conditions.iter().find(|(_, (condition, _))| self.holds(*condition)) {
             self.conditions.remove(&wait).into_iter().for_each(|(_, waker)| waker.wake());
         }
     }
 
+    /// Sends the probe's request once it is connected, or stores its result and wakes its future.
     fn handle_probe_event(&mut self, event: ClientEvent) {
         let (ClientEvent::Connected { connection, .. }
         | ClientEvent::Response { connection, .. }
@@ -203,6 +214,7 @@ impl<'a> Simulation<'a> {
         Wait { state: &self.state, condition, wait: None }
     }
 
+    /// Returns the number of nodes.
     fn nodes(&self) -> u64 {
         self.state.borrow().world.nodes.len() as u64
     }
@@ -212,6 +224,7 @@ impl<'a> Simulation<'a> {
 pub(crate) struct Wait<'a> {
     state: &'a RefCell<State>,
     condition: Condition,
+    /// The wait ID, which is assigned when the future first has to wait.
     wait: Option<u64>,
 }
 
@@ -243,7 +256,9 @@ impl Drop for Wait<'_> {
 /// A future that waits for a virtual time.
 pub(crate) struct Sleep<'a> {
     state: &'a RefCell<State>,
+    /// The world time at which the sleep ends.
     until: u64,
+    /// The wait ID, which is assigned when the future first has to wait.
     wait: Option<u64>,
 }
 
@@ -341,6 +356,7 @@ impl Environment for Simulation<'_> {
         READY_TIMEOUT
     }
 
+    /// Returns the interval between two polls of the cluster's status.
     fn look_interval(&self) -> Duration {
         Duration::from_nanos(POLL_INTERVAL.max(POLL_INTERVAL_PER_NODE * self.nodes()))
     }
@@ -349,10 +365,12 @@ impl Environment for Simulation<'_> {
         Duration::from_nanos(SAMPLE_INTERVAL.max(SAMPLE_INTERVAL_PER_NODE * self.nodes()))
     }
 
+    /// Completes when a replica panics.
     async fn ended_early(&self) {
         self.until(Condition::Died).await;
     }
 
+    /// Starts the history and the run's clock at the current time.
     fn begin_load(&self) -> Done<()> {
         let mut state = self.state.borrow_mut();
         let now = state.world.now();
@@ -362,6 +380,8 @@ impl Environment for Simulation<'_> {
         Ok(())
     }
 
+    /// Runs the workload clients until they are done. Returns the numbers of operations that were
+    /// skipped or never started.
     async fn clients(&self) -> Done<Undone> {
         {
             let State { world, clients, .. } = &mut *self.state.borrow_mut();
@@ -376,12 +396,14 @@ impl Environment for Simulation<'_> {
         Ok(Undone { skipped, remaining })
     }
 
+    /// Stops the clients from starting new operations.
     fn end_load(&self) {
         let mut state = self.state.borrow_mut();
         state.clients.stop();
         state.check_conditions();
     }
 
+    /// Runs the final readers, which read every key, until they are done.
     async fn final_reads(&self) -> Done<()> {
         {
             let State { world, clients, .. } = &mut *self.state.borrow_mut();
@@ -396,6 +418,7 @@ impl Environment for Simulation<'_> {
         Ok(())
     }
 
+    /// Appends a line to the fault log and adds it to the run hash.
     fn keep_fault_line(&self, line: &FaultLine<'_>) -> Done<()> {
         let State { world, fault_lines, .. } = &mut *self.state.borrow_mut();
         let begin = fault_lines.len();
@@ -406,6 +429,7 @@ impl Environment for Simulation<'_> {
         Ok(())
     }
 
+    /// Appends a sample of a node's counters to the metrics.
     fn keep_sample(&self, sample: &Sample<'_>) -> Done<()> {
         let metrics = &mut self.state.borrow_mut().metrics;
         serde_json::to_writer(&mut *metrics, sample).expect("the store's own types always serialize");
@@ -413,10 +437,12 @@ impl Environment for Simulation<'_> {
         Ok(())
     }
 
+    /// Does nothing, because a simulated run writes its files only after it has ended.
     fn keep_observed(&self, _observed: &Observed) -> Done<()> {
         Ok(())
     }
 
+    /// Does nothing, because the run's outcome also contains the final state.
     fn keep_final_state(&self, _state: &FinalState) -> Done<()> {
         Ok(())
     }

@@ -9,7 +9,9 @@
 //! | block | the number of dropped packets for each pair |
 //! | impair | the numbers of delayed, lost and duplicated packets, and their delays |
 //!
-//! `Evidence::bit` records whether a fault took effect.
+//! Each primitive adds numbers (`Evidence::number`) and sentences (`Evidence::say`) to the evidence
+//! of its fault. `Evidence::bit` records whether the fault took effect. A *batch* is a group of
+//! disk writes, and a *pair* is a sender and a recipient, which is one direction of a link.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -35,6 +37,7 @@ const REPAIR_TIMEOUT: u64 = 20_000 * MILLISECOND;
 const REPAIR_POLL_INTERVAL: Duration = Duration::from_millis(10);
 
 impl Simulation<'_> {
+    /// Calls `act` with the simulated world, which is borrowed only for that call.
     fn world<T>(&self, act: impl FnOnce(&mut World) -> T) -> T {
         act(&mut self.state.borrow_mut().world)
     }
@@ -68,6 +71,7 @@ impl Primitives for Simulation<'_> {
         Sleep::until(self, time).await;
     }
 
+    /// Sends a request to `node`, bypassing the network and its faults.
     async fn ask(&self, node: NodeId, request: ClientRequest) -> Result<ClientResponse, String> {
         match request {
             ClientRequest::Repair => self.repair(node).await,
@@ -83,10 +87,12 @@ impl Primitives for Simulation<'_> {
         self.world(|world| world.sample(node))
     }
 
+    /// Checks that `node` responds over the network that clients use.
     async fn reach(&self, node: NodeId) -> Result<(), String> {
         self.reach_node(node).await
     }
 
+    /// Compares the wall clock of `node` with the true time.
     async fn read_clock(&self, node: NodeId) -> Result<Reading, String> {
         let ClientResponse::Status(status) = self.ask(node, ClientRequest::Status).await? else {
             return Err("it sent a response of the wrong type".to_owned());
@@ -95,6 +101,7 @@ impl Primitives for Simulation<'_> {
         Ok(Reading::between(true_time, status.wall.0, true_time))
     }
 
+    /// Returns whether `node` has a process, which may be starting or paused.
     fn runs(&self, node: NodeId) -> bool {
         self.world(|world| world.nodes[node_index(node)].process != Process::Down)
     }
@@ -108,6 +115,8 @@ impl Primitives for Simulation<'_> {
         Ok(started.is_some())
     }
 
+    /// Kills `nodes`, and returns whether all of them had a process. With `KillTime::Acknowledged`,
+    /// it first waits briefly for the next write to be acknowledged.
     async fn kill(&self, evidence: &mut Evidence, nodes: &[NodeId], moment: KillTime) -> Done<bool> {
         if moment == KillTime::Acknowledged {
             let before = self.state.borrow().recording.acknowledged_writes();
@@ -134,6 +143,8 @@ impl Primitives for Simulation<'_> {
         Ok(took_effect)
     }
 
+    /// Shuts `nodes` down gracefully. Returns whether all of them were running and answered every
+    /// request that they had accepted.
     async fn terminate(&self, evidence: &mut Evidence, nodes: &[NodeId]) -> Done<bool> {
         let mut took_effect = !nodes.is_empty();
         for &node in nodes {
@@ -160,10 +171,13 @@ impl Primitives for Simulation<'_> {
         Ok(took_effect)
     }
 
+    /// Does nothing, because the simulator reports only a panic as an unexpected exit.
     fn may_end(&self, _node: NodeId, _may: bool) -> Done<()> {
         Ok(())
     }
 
+    /// Pauses `node`. The result holds its start count (`process`) and the number of inputs that it
+    /// has handled (`used`), which `stood_still` compares later.
     async fn pause(&self, evidence: &mut Evidence, node: NodeId) -> Done<Option<PausedProcess>> {
         let paused = self.world(|world| {
             let already_paused = world.nodes[node_index(node)].process == Process::Paused;
@@ -181,6 +195,8 @@ impl Primitives for Simulation<'_> {
         }))
     }
 
+    /// Returns whether `node` has handled no input since it was paused, or `None` if the paused
+    /// process no longer exists.
     async fn stood_still(&self, evidence: &mut Evidence, node: NodeId, since: PausedProcess) -> Done<Option<bool>> {
         Ok(self.world(|world| {
             let target = &world.nodes[node_index(node)];
@@ -199,15 +215,18 @@ impl Primitives for Simulation<'_> {
         Ok(self.world(|world| world.resume(node)))
     }
 
+    /// Replaces the set of pairs whose packets are dropped.
     async fn block(&self, _evidence: &mut Evidence, pairs: &BTreeSet<Pair>) -> Done<bool> {
         self.world(|world| world.wire.block(pairs.clone()));
         Ok(true)
     }
 
+    /// Returns the number of packets that partitions have dropped for each pair.
     async fn dropped(&self) -> Done<BTreeMap<Pair, u64>> {
         Ok(self.world(|world| world.wire.dropped().clone()))
     }
 
+    /// Degrades the links of `pairs` with the delay, loss and duplication in `conditions`.
     async fn impair(
         &self,
         evidence: &mut Evidence,
@@ -225,6 +244,8 @@ impl Primitives for Simulation<'_> {
         Ok(Ok(()))
     }
 
+    /// Restores the links that this fault degraded. The fault took effect if the packet statistics
+    /// (`tally`) show the planned conditions.
     async fn restore_links(&self, evidence: &mut Evidence, _blocked: &BTreeSet<Pair>) -> Done<()> {
         let (tally, conditions, remaining) = self.world(|world| {
             let (tally, conditions) = world.wire.degraded.restore(&evidence.fault);
@@ -240,6 +261,7 @@ impl Primitives for Simulation<'_> {
         Ok(())
     }
 
+    /// Erases the disk of `node`, and returns whether it held any entry.
     async fn empty_disk(&self, evidence: &mut Evidence, node: NodeId) -> Done<bool> {
         let (entries, bytes) = self.world(|world| world.nodes[node_index(node)].disk.wipe());
         evidence.number("entries_removed", entries);
@@ -255,6 +277,8 @@ impl Primitives for Simulation<'_> {
         Ok(found == 0)
     }
 
+    /// Sets the fault mode of the disks of `nodes`. Returns their combined sync statistics since
+    /// the previous change of mode.
     async fn set_disks(&self, nodes: &[NodeId], mode: DiskMode) -> Done<Option<Syncs>> {
         Ok(Some(self.world(|world| {
             nodes.iter().fold(Syncs::default(), |total, &node| {
@@ -270,6 +294,9 @@ impl Primitives for Simulation<'_> {
         self.world(|world| nodes.iter().any(|&node| world.nodes[node_index(node)].disk.has_unsynced()))
     }
 
+    /// Cuts the power of `nodes`. With `torn`, that seed decides how many batches in flight
+    /// survive.
+    /// Returns whether all nodes had a process and at least one batch was unsynced.
     async fn cut_power(&self, evidence: &mut Evidence, nodes: &[NodeId], torn: Option<u64>) -> Done<bool> {
         let (mut killed, mut kept, mut lost) = (!nodes.is_empty(), 0, 0);
         for &node in nodes {
@@ -298,6 +325,7 @@ impl Primitives for Simulation<'_> {
         Ok(killed && kept + lost > 0)
     }
 
+    /// Corrupts the disk of `node`, and returns the number of corrupted entries.
     async fn damage_disk(&self, evidence: &mut Evidence, node: NodeId, _seed: u64) -> Done<u64> {
         let damaged = self.world(|world| world.nodes[node_index(node)].disk.damage());
         evidence.say(format!("{damaged} entries on the disk of {node} were corrupted by the fault."));
@@ -315,6 +343,7 @@ impl Primitives for Simulation<'_> {
         Ok(())
     }
 
+    /// Removes the skew from the wall clocks of `nodes`.
     async fn set_clocks_right(&self, _evidence: &mut Evidence, nodes: &[NodeId]) -> Done<bool> {
         self.world(|world| nodes.iter().for_each(|&node| world.nodes[node_index(node)].clock = world.settings.clock));
         Ok(true)

@@ -1,4 +1,8 @@
-//! Records the history of a simulated run.
+//! Records the history of a simulated run: the invocations and completions of client operations.
+//!
+//! *World time* counts nanoseconds from the start of the simulation. Times in the history count
+//! from the start of the workload. The *run hash* is a digest of all events, which shows whether
+//! two runs were identical.
 
 use hearsay_checkers::{Event as HistoryEvent, EventType, HistoryBuilder, HistoryError};
 
@@ -10,10 +14,13 @@ const LINE_BYTES_PER_OPERATION: usize = 256;
 /// The history recorded so far, and the run's clock, which is zero at the start of the workload.
 #[derive(Debug)]
 pub(crate) struct Recording {
+    /// The world time at which the workload started.
     start: u64,
+    /// The number of events recorded so far.
     events: u64,
     /// The history, or the error for the first event that made it malformed.
     pub(crate) history: Result<HistoryBuilder, HistoryError>,
+    /// The history as JSON lines.
     pub(crate) lines: Vec<u8>,
     acknowledged_writes: u64,
 }

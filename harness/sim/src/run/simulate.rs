@@ -1,4 +1,8 @@
 //! Runs a plan in virtual time, using the same engine as real runs ([`hearsay_engine::run`]).
+//!
+//! A *plan* lists the cluster, the client operations and the faults of one run. `simulate`
+//! creates the simulated nodes and network (the *world*), drives the engine until the run ends, and
+//! collects the history, the logs and the input for the checkers.
 
 use std::collections::BTreeMap;
 use std::fmt::Write as _;
@@ -32,10 +36,12 @@ pub struct Simulated {
     pub case: Option<Result<Case, String>>,
     /// The trace, if one was requested.
     pub tape: Option<Trace>,
+    /// The contents of the history file. The next two fields hold the fault log and the metrics.
     history: Vec<u8>,
     faults: Vec<u8>,
     metrics: Vec<u8>,
     logs: BTreeMap<NodeId, String>,
+    /// The phases and faults of the run, with the times at which they happened.
     observed: Observed,
 }
 
@@ -129,6 +135,7 @@ fn collect_results(state: State, mut ran: RunOutcome) -> Simulated {
     let observed = ran.observed(recording.time(world.now()));
     let (events, virtual_ns) = (world.events(), world.now());
     let logs = format_logs(&world.log, world.log_lines_omitted);
+    // `marks` are the counts of the coverage probes.
     ran.marks = by_name(&world.marks());
     let tape = world.hash.take_trace();
     let run_hash = world.hash.finish();

@@ -4,6 +4,9 @@
 //! restores order, so every impairment appears as delay. Packets outside streams (handshakes,
 //! pings, resets) can be lost, duplicated and reordered. Datagrams can be lost and reordered.
 //!
+//! A *pair* is a sender and a recipient, which is one direction of a link. A *frame* is one message
+//! on a stream. A `Tally` holds the packet statistics of a fault.
+//!
 //! Invariant: each degraded pair has its own random source, keyed by the fault and the time.
 //! Removing a fault or an operation from a plan does not shift the random numbers of other pairs.
 
@@ -26,10 +29,12 @@ pub(crate) struct DegradedLinks {
     faults: Vec<Option<(String, Tally, LinkConditions)>>,
 }
 
+/// One direction of a link that a fault degrades.
 #[derive(Debug)]
 struct DegradedLink {
     /// The index of the link's fault in `DegradedLinks::faults`.
     fault: usize,
+    /// The model that decides the delay, loss and duplication of each packet.
     line: Line<Noise>,
 }
 
@@ -76,6 +81,7 @@ impl DegradedLinks {
     pub(crate) fn arrivals_after_resume(&mut self, node: NodeId, now: u64) -> BTreeMap<Endpoint, u64> {
         let mut arrivals = BTreeMap::new();
         for (code, link) in &mut self.pairs {
+            // The low 16 bits of a pair's code are the recipient, and the high 16 bits the sender.
             if code & 0xffff == u32::from(node.0) && link.line.waits_for_paused() {
                 link.line.random().at(now);
                 let from = u16::try_from(code >> 16).expect("two halves");
@@ -119,12 +125,14 @@ impl DegradedLinks {
                 waited += delay;
                 break;
             }
+            // The frame was lost, so it waits for a retransmission timeout that doubles each time.
             waited += (PROBE_TIMEOUT + round_trip + self.median_delay(pair) + self.median_delay(&(pair.1, pair.0)))
                 << doublings;
         }
         Some(PacketEffect { delay: Some(waited), duplicate_delay: None, busy_until })
     }
 
+    /// Returns the link of `pair` and the statistics of its fault, or `None` if it is healthy.
     fn link(&mut self, pair: &Pair) -> Option<(&mut DegradedLink, &mut Tally)> {
         let link = self.pairs.get_mut(&pair_code(pair))?;
         let (_, tally, _) = self.faults[link.fault].as_mut().expect("every degraded link belongs to an active fault");

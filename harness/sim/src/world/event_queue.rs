@@ -1,8 +1,9 @@
 //! The event queue, ordered by time and then by the order of scheduling.
 //!
 //! Most pending events are distant timers, but most processed events were scheduled shortly before
-//! they are due. Only the latter go into a binary heap. The others go into the slots of a timing
-//! wheel (Varghese and Lauck, 1987), and a slot is sorted when it becomes the next one.
+//! they are due. Only these near events go into a binary heap. Distant events go into a timing
+//! wheel (Varghese and Lauck, 1987): a sequence of *slots*, each of which holds the unsorted events
+//! of about 4 ms. A slot is sorted when it becomes the next one.
 //!
 //! The heap stores indices into a table instead of events, which makes moves cheap. Time, sequence
 //! number and index are packed into one integer, which makes comparisons cheap.
@@ -36,6 +37,7 @@ pub(crate) struct EventQueue<E> {
     /// The remaining events of the slot before the wheel's first slot, with the earliest event
     /// last.
     sorted: Slot<E>,
+    /// The unsorted slots, in order of time.
     wheel: VecDeque<Slot<E>>,
     /// Empty slots whose allocations can be reused.
     emptied: Vec<Slot<E>>,
@@ -151,10 +153,12 @@ impl<E> EventQueue<E> {
     }
 }
 
+/// Packs a time and the order among events at that time into one sortable key.
 fn pack_key([time, order]: [u64; 2]) -> u128 {
     u128::from(time) << 64 | u128::from(order)
 }
 
+/// Extracts the index into `EventQueue::events` from a heap key.
 fn unpack_index(entry: u128) -> u32 {
     entry as u32 & ((1 << INDEX_BITS) - 1)
 }

@@ -3,8 +3,11 @@
 //! Like the real node, this module executes the decisions of the link state machine in
 //! [`hearsay_core::links`].
 //!
-//! A *lane* is one of the prioritized streams of a connection. The *dialer* opens a connection, and
-//! the *acceptor* receives it.
+//! The *dialer* opens a connection, and the *acceptor* receives it. The handshake consists of an
+//! `Initial` packet and an `Accepted` packet in reply. Two nodes then exchange *hello* frames,
+//! which identify their processes, and the connection becomes their *link*. Two nodes keep only one
+//! link, so a second connection is closed as a *duplicate*. A *lane* is one of the prioritized
+//! streams of a connection, and a *frame* is one message on a lane.
 
 use std::collections::BTreeSet;
 use std::net::SocketAddr;
@@ -31,6 +34,7 @@ const PROBE_BYTES: u32 = 4;
 #[derive(Debug)]
 pub(crate) struct Connections {
     slab: Vec<CacheAligned<Option<Connection>>>,
+    /// The unused indices of `slab`.
     free: Vec<u32>,
     /// The number of connections created so far.
     created: u32,
@@ -72,6 +76,7 @@ impl Connections {
         })
     }
 
+    /// Allocates an ID and stores the connection that `make` builds for it.
     fn add(&mut self, make: impl FnOnce(ConnectionId) -> Connection) -> ConnectionId {
         self.created = self.created.checked_add(1).expect("a run makes less than four thousand million connections");
         let index = self.free.pop().unwrap_or_else(|| {
@@ -156,6 +161,8 @@ impl World {
         *dial_count += 1;
         let object = [number(parties[0]), number(parties[1]), *dial_count];
         let noise = |purpose: &str| Noise::new(seed, purpose, &object);
+        // The names key the random sources of each direction: one for streams, one for other
+        // packets.
         let directions = [("link there", "loose there"), ("link back", "loose back")]
             .map(|(on_streams, off_streams)| Direction::new(noise(on_streams), noise(off_streams)));
         let id = self.connections.add(|id| Connection {
@@ -240,6 +247,7 @@ impl World {
         let from = address(dialler);
         let offer = Offer { dialler, acceptor: own, connection: id, incarnation, from, known_at: from, silent: None };
         let node = &mut self.nodes[node_index(own)];
+        // `former` is the previous link to the dialer, which this connection replaces.
         let former = match node.peers.offered(offer) {
             Verdict::Link { former } => former,
             Verdict::Duplicate { probe } => {
@@ -281,6 +289,7 @@ impl World {
         if node.peers.answered(acceptor, id, incarnation, address(acceptor)) {
             connection.end(Side::Dialler).up = true;
             node.counters.links_up += 1;
+            // These frames arrived before the acceptor's hello.
             let early = std::mem::take(&mut connection.early);
             let queues = node.unlinked.remove(&acceptor).unwrap_or_default();
             self.send_queued(id, Side::Dialler, queues);
@@ -295,6 +304,7 @@ impl World {
         self.dial_next(own);
     }
 
+    /// Sends the frames that were queued while there was no link.
     fn send_queued(&mut self, id: ConnectionId, from: Side, mut queues: LaneQueues) {
         while let Some(Queued { lane, frame, bytes, .. }) = queues.pop() {
             self.send_frame(id, from, lane, frame, bytes);
@@ -354,6 +364,9 @@ impl World {
             (Party::Node(_), Party::Client(_)) => return,
         };
         let node = &mut self.nodes[node_index(own)];
+        // Decide whether to tell the replica that the link is down. The three cases are the loss of
+        // a connection that is not a pending dial, a dial refused as a duplicate, and a failed
+        // dial.
         let down = if !dialling {
             let down = node.peers.lost(other, id);
             node.counters.links_down += u64::from(down);

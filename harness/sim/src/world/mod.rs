@@ -4,9 +4,10 @@
 //! events and passes inputs and outputs between the replicas and the world. The submodules add the
 //! behavior of processes, disks and links.
 //!
-//! A *lane* is one of the prioritized streams of a connection. A *ticket* is the sequence number of
-//! a batch of disk writes. A *spare* is a node that is not a member initially and can join later. A
-//! *planted* bug is one that is enabled on purpose, to test that the checkers find it.
+//! A *replica* is the state machine of a node, which is the same code as in a real node. The world
+//! acts as its *driver*: it supplies the clock, the disk and the network. A *lane* is one of the
+//! prioritized streams of a connection. A *ticket* is the sequence number of a batch of disk
+//! writes. A *planted* bug is one that is enabled on purpose, to test that the checkers find it.
 
 mod degraded_links;
 mod event;
@@ -71,10 +72,15 @@ pub(crate) struct World {
     /// The number of dials so far for each pair.
     pub(crate) dialled: BTreeMap<(Party, NodeId), u64>,
     pub(crate) wire: Wire,
+    /// The digest of all events so far. It also records the trace, if one was requested.
     pub(crate) hash: RunHash,
+    /// The sequence number of the event that is being processed.
     pub(crate) sequence: u64,
+    /// The number of events processed so far.
     events: u64,
+    /// The number of peer messages so far, which is used to number them.
     messages: u64,
+    /// The network events that the clients have not handled yet.
     client_events: VecDeque<ClientEvent>,
     /// Empty buffers that are reused for outputs that need not wait for the disk.
     pub(crate) spare: Effects,
@@ -82,9 +88,10 @@ pub(crate) struct World {
     output: Option<Box<Output>>,
     pub(crate) log: Vec<LogLine>,
     pub(crate) log_lines_omitted: u64,
+    /// The first node whose replica panicked, and the panic message.
     died: Option<(NodeId, String)>,
-    /// The requests sent by [`World::begin_direct_request`] that were not collected, with any
-    /// response.
+    /// The requests from [`World::begin_direct_request`] whose responses have not been collected.
+    /// The value is `None` until the response arrives.
     direct_requests: BTreeMap<(NodeId, RequestId), Option<ClientResponse>>,
     /// The coverage counts of processes that have exited.
     pub(crate) marks: CoverageCounts,
@@ -254,7 +261,8 @@ impl World {
 
     // Inputs and outputs.
 
-    /// Passes an input to a running node. For a peer message, `number` is its number.
+    /// Passes an input to a running node and applies its output. `number` identifies a peer message
+    /// in the run hash and the trace, and is 0 for other inputs.
     pub(crate) fn input(&mut self, id: NodeId, input: Input, number: u64) {
         if self.ignores_input(id) {
             return;
@@ -264,6 +272,7 @@ impl World {
         self.stop_if_retired(id);
     }
 
+    /// Hashes an input, passes it to the replica, and returns the output without applying it.
     fn handle(&mut self, id: NodeId, input: Input, number: u64) -> Box<Output> {
         let now = self.now();
         self.hash.input((now, self.sequence), id, &input, number);
@@ -382,7 +391,8 @@ impl World {
                 self.log_lines_omitted += 1;
             }
         }
-        // These links have long been idle, so no output that waits for the disk needs them.
+        // The replica closes only links that have long been idle. No output that waits for the disk
+        // needs them, so they can be closed immediately.
         for peer in hang_up.drain(..) {
             self.hash.hang_up(peer);
             self.hang_up(id, peer);
@@ -420,6 +430,7 @@ impl World {
         self.schedule_deadline(id);
     }
 
+    /// Returns whether outputs skip the wait for the disk. Only tests enable this.
     #[cfg(test)]
     fn releases_early(&self) -> bool {
         self.settings.releases_early
@@ -479,6 +490,7 @@ impl World {
         }
     }
 
+    /// Handles the deadline event that was scheduled for `time`, unless it has been replaced.
     fn deadline(&mut self, id: NodeId, time: u64) {
         let now = self.now();
         let node = &mut self.nodes[node_index(id)];
@@ -496,6 +508,7 @@ impl World {
 
     // Clients.
 
+    /// Queues a network event for a client.
     pub(crate) fn notify_client(&mut self, event: ClientEvent) {
         self.client_events.push_back(event);
     }

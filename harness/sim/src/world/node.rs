@@ -3,7 +3,9 @@
 //! States: `Down` -> `Starting` -> `Running` <-> `Paused`. A crash leads from any state to `Down`,
 //! and a graceful shutdown ([`crate::world::shutdown`]) leads from `Running` to `Down`.
 //!
-//! A *ticket* is the sequence number of a batch of disk writes.
+//! The *replica* is the node's state machine, and the *driver* is the code that gives it a disk and
+//! a network. A *ticket* is the sequence number of a batch of disk writes. To *release* an output
+//! is to send its messages and responses.
 //!
 //! Invariants:
 //! - Outputs are released in order, each after its batch and all earlier batches are synced.
@@ -38,7 +40,9 @@ pub(crate) enum Process {
 pub(crate) struct Outgoing {
     pub(crate) to: NodeId,
     pub(crate) lane: Lane,
+    /// Identifies the message in the run hash and the trace.
     pub(crate) number: u64,
+    /// The encoded size of the message.
     pub(crate) bytes: u32,
     pub(crate) message: Box<PeerMessage>,
 }
@@ -47,6 +51,7 @@ pub(crate) struct Outgoing {
 #[derive(Debug, Default)]
 pub(crate) struct Effects {
     pub(crate) send: Vec<Outgoing>,
+    /// The responses to clients, each with its encoded size in bytes.
     pub(crate) reply: Vec<(RequestId, Box<ClientResponse>, u32)>,
 }
 
@@ -57,18 +62,27 @@ pub(crate) type LinkState = hearsay_core::links::State<ConnectionId>;
 /// The counters of the simulated driver. They use the real driver's names where those exist.
 #[derive(Clone, Copy, Debug, Default)]
 pub(crate) struct DriverCounters {
+    /// Completed disk syncs.
     pub(crate) commits: u64,
+    /// Batches of writes that became durable.
     pub(crate) batches: u64,
+    /// Times that input stopped because too many outputs waited for the disk.
     pub(crate) backpressure: u64,
     pub(crate) dials: u64,
     pub(crate) dials_failed: u64,
+    /// Connections closed because the two nodes already had one.
     pub(crate) duplicates: u64,
     pub(crate) links_up: u64,
     pub(crate) links_down: u64,
+    /// Frames dropped because their queue was full.
     pub(crate) dropped_full: u64,
+    /// Messages dropped because there was no link to the peer.
     pub(crate) dropped_unlinked: u64,
+    /// Queued frames dropped because their connection ended.
     pub(crate) dropped_lost: u64,
+    /// Packets dropped because too many events waited for a paused or blocked process.
     pub(crate) dropped_waiting: u64,
+    /// Client requests accepted.
     pub(crate) requests: u64,
     pub(crate) datagrams_sent: u64,
     pub(crate) datagrams_received: u64,
@@ -119,11 +133,15 @@ pub(crate) struct Node {
     pub(crate) leaving: Option<Leaving>,
     pub(crate) disk: Disk,
     pub(crate) counters: DriverCounters,
+    /// The state machine, or `None` while the process is down or starting.
     pub(crate) replica: Option<Replica>,
+    /// A random number, chosen at boot, that identifies the process.
     pub(crate) incarnation: u64,
+    /// The random source for the duration of syncs.
     pub(crate) disk_noise: Noise,
     /// The connection and call number of each unanswered client request.
     pub(crate) open_requests: BTreeMap<RequestId, (ConnectionId, u64)>,
+    /// The ID of the most recent client request.
     pub(crate) last_request: u64,
     /// The frames that wait for a link to be established, by peer.
     pub(crate) unlinked: BTreeMap<NodeId, LaneQueues>,

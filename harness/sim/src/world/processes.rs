@@ -1,6 +1,8 @@
 //! The lifecycle of a simulated process: start, crash, power cut, pause and resume.
 //!
-//! A *planted* bug is one that is enabled on purpose, to test that the checkers find it.
+//! A process runs a *replica*, which is the node's state machine. A *batch* is a group of disk
+//! writes, and it is *unsynced* until a sync has made it durable. A *planted* bug is one that is
+//! enabled on purpose, to test that the checkers find it.
 
 use hearsay_core::{NodeId, Replica};
 use rand::Rng;
@@ -30,7 +32,8 @@ impl World {
         true
     }
 
-    /// Boots the replica from its disk, unless the process was killed since start number `starts`.
+    /// Boots the replica from its disk. `starts` is the node's start count when this boot was
+    /// scheduled. Nothing happens if that process has been killed in the meantime.
     pub(crate) fn boot(&mut self, id: NodeId, starts: u64) {
         let (seed, now) = (self.seed, self.now());
         let node = &mut self.nodes[node_index(id)];
@@ -62,13 +65,15 @@ impl World {
         self.apply_output(id, output.into());
     }
 
-    /// Kills a process. Returns the fate of its unsynced batches, or `None` if it was down.
+    /// Kills a process. Returns how many unsynced batches survived and how many were lost, or
+    /// `None` if the process was down.
     pub(crate) fn kill(&mut self, id: NodeId) -> Option<CrashLoss> {
         self.end_process(id, Disk::crash)
     }
 
     /// Cuts a node's power. With `torn`, that seed decides how many batches in flight survive.
-    /// Returns the fate of the unsynced batches, or `None` if the process was down.
+    /// Returns how many unsynced batches survived and how many were lost, or `None` if the process
+    /// was down.
     pub(crate) fn cut_power(&mut self, id: NodeId, torn: Option<u64>) -> Option<CrashLoss> {
         let draw = torn.map(|seed| {
             move |below: usize| (stream(seed, "torn", &[u64::from(id.0)]).next_u64() % below as u64) as usize
@@ -76,7 +81,7 @@ impl World {
         self.end_process(id, |disk| disk.power_cut(draw))
     }
 
-    /// Ends a process without notifying its peers. `lose` decides the fate of the unsynced batches.
+    /// Ends a process without notifying its peers. `lose` decides which unsynced batches survive.
     pub(crate) fn end_process(&mut self, id: NodeId, lose: impl FnOnce(&mut Disk) -> CrashLoss) -> Option<CrashLoss> {
         let node = &mut self.nodes[node_index(id)];
         if node.process == Process::Down {
@@ -87,6 +92,7 @@ impl World {
         let now = self.queue.now();
         self.hash.trace(|trace| trace.killed(now, id, last, loss));
         if let Some(replica) = &node.replica {
+            // Save the coverage counts (`marks`) before the replica is discarded.
             self.marks.add(&replica.marks());
         }
         node.reset_process();
@@ -94,7 +100,8 @@ impl World {
             for side in [Side::Dialler, Side::Acceptor] {
                 let state = self.connections.get_mut(connection);
                 if let Some(state) = state.filter(|state| state.is_open(side) && state.party(side) == Party::Node(id)) {
-                    // If this node is the acceptor, the dialer still waits for a response.
+                    // Cancel this node's own dials. A peer that is dialing this node keeps waiting
+                    // for a response.
                     state.dialling &= side == Side::Acceptor;
                     self.end(connection, side);
                 }
@@ -124,6 +131,7 @@ impl World {
         node.process = Process::Running;
         let now = self.queue.now();
         self.hash.trace(|trace| trace.note(now, What::Proceeds(id)));
+        // Handle a sync that finished during the pause.
         if std::mem::take(&mut node.synced_unseen) {
             self.release_synced(id);
         }
@@ -133,7 +141,8 @@ impl World {
         true
     }
 
-    /// Delays the queued packets of a resumed node on links that hold packets for paused nodes.
+    /// Reschedules the packets that were queued for a paused node, if they came over a degraded
+    /// link that delays them further after the node resumes. Other events stay queued.
     fn delay_queued_packets(&mut self, id: NodeId) {
         let now = self.queue.now();
         let arrivals = self.wire.degraded.arrivals_after_resume(id, now);

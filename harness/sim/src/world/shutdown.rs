@@ -1,8 +1,9 @@
 //! Graceful shutdown, as in the real node: the process rejects new requests, answers the accepted
 //! ones, syncs its disk, closes its connections and exits.
 //!
-//! States: `Running` -> draining (still `Running`) -> responses delivered -> `Down`. A crash can
-//! end the process at any point.
+//! A stopping process is first *draining*: it still handles input until it has answered all
+//! accepted requests or a timeout expires. It then ignores input and waits for its last responses
+//! to arrive and its disk to sync. Finally it is `Down`. A crash can end the process at any point.
 
 use hearsay_core::{ClientError, ClientErrorKind, ClientResponse, Lane, NodeId};
 
@@ -56,6 +57,7 @@ impl World {
     }
 
     /// Finishes the shutdown if the process has drained, and otherwise schedules another check.
+    /// `starts` is the node's start count, so a check for an earlier process is ignored.
     pub(crate) fn poll_shutdown(&mut self, id: NodeId, starts: u64) {
         let now = self.now();
         let node = &mut *self.nodes[node_index(id)];
@@ -87,6 +89,7 @@ impl World {
         let leaving = node.leaving.expect("it is leaving");
         let unanswered = node.open_requests.len() as u64;
         if let Some(replica) = &node.replica {
+            // Save the coverage counts (`marks`) before the replica is discarded.
             self.marks.add(&replica.marks());
         }
         node.reset_process();

@@ -1,4 +1,9 @@
 //! Disk syncs: their duration, the effects of disk faults, and the release of waiting outputs.
+//!
+//! A node writes in *batches*, and a sync makes the pending batches durable. The node's messages
+//! and responses (its *outputs*) wait until all earlier batches are durable, and are then
+//! *released*, which means sent. A *ticket* is the sequence number of a batch. A *hiccup* is a
+//! random extra delay of a sync.
 
 use hearsay_core::NodeId;
 use rand::Rng;
@@ -17,6 +22,7 @@ impl World {
             return;
         }
         let random = node.disk_noise.at(now).next_u64();
+        // Scales the low 16 bits of `bits` to a number in `0..below`.
         let share = |bits: u64, below: u64| ((bits & 0xffff) * below) >> 16;
         let mut duration = disk.sync_ns + share(random, disk.jitter_ns);
         if share(random >> 16, 1_000) < u64::from(disk.hiccups_per_thousand) {
@@ -49,6 +55,7 @@ impl World {
             }
         }
         if node.process == Process::Paused {
+            // `resume` handles the completed sync.
             node.synced_unseen = true;
             return;
         }
@@ -62,6 +69,7 @@ impl World {
         let node = &mut self.nodes[node_index(id)];
         node.counters.batches += node.disk.synced();
         node.counters.commits += 1;
+        // The statistics cover only syncs that began under the current disk mode.
         if node.sync_began >= node.disk_mode_since {
             let took_ns = self.queue.now() - node.sync_began;
             node.syncs = node.syncs.and(Syncs { done: 1, took_ns, shortest_ns: took_ns, refused: 0 });

@@ -12,7 +12,9 @@
 //! - Partitions also apply on arrival, so a slow packet cannot cross a partition that started while
 //!   it was in flight. Such a frame is requeued ahead of all unsent frames.
 //!
-//! A *lane* is one of the prioritized streams of a connection.
+//! A *lane* is one of the prioritized streams of a connection, and a *frame* is one message on a
+//! lane. A *pair* is a sender and a recipient, which is one direction of a link. A *degraded* link
+//! has extra delay, loss or duplication because of a fault.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -53,6 +55,7 @@ pub(crate) struct Wire {
     pub(crate) degraded: DegradedLinks,
     /// The blocked pairs, encoded by [`pair_code`].
     blocked: BTreeSet<u32>,
+    /// The number of packets that partitions have dropped for each pair.
     dropped: BTreeMap<Pair, u64>,
 }
 
@@ -82,10 +85,12 @@ impl Wire {
         &self.dropped
     }
 
+    /// Counts a packet that a partition dropped.
     fn drop_packet(&mut self, pair: Pair) {
         *self.dropped.entry(pair).or_default() += 1;
     }
 
+    /// Returns whether a packet from side `from` can currently reach the other side.
     fn route(&self, nodes: &[CacheAligned<Node>], connection: &Connection, from: Side) -> Route {
         let (source, destination) = (connection.party(from), connection.party(from.other()));
         if !self.blocked.is_empty() {
@@ -152,6 +157,7 @@ impl World {
         match self.wire.route(&self.nodes, connection, from) {
             Route::Open => {
                 let at = now + self.wire.sample_reliable_latency(connection.direction(from).packet_noise.at(now));
+                // `held` is the effect of a degraded link, or `None` if the link is healthy.
                 let held = self.wire.degraded.packet(&directed_pair(connection, from), now, PACKET_BYTES);
                 let (delay, duplicate_delay) = held.map_or((Some(0), None), |held| (held.delay, held.duplicate_delay));
                 for late in [delay, duplicate_delay].into_iter().flatten() {
@@ -199,6 +205,7 @@ impl World {
         if let Some(held) = held {
             direction.busy_until = direction.busy_until.max(held.busy_until);
         }
+        // If the datagram was duplicated, only the earlier copy is delivered.
         let delay = delays.into_iter().flatten().min().filter(|_| !lost);
         let Some(delay) = delay else {
             return self.hash.trace(|trace| trace.dropped(now, &frame, DropReason::Lost));
@@ -284,6 +291,7 @@ impl World {
                 direction.busy_until = direction.busy_until.max(held.busy_until);
                 arrives += held.delay.expect("a stream sends again what was lost");
             }
+            // Frames of one lane arrive in order.
             let last = &mut direction.last_arrival[lane_index(lane)];
             let at = arrives.max(*last + 1);
             *last = at;
@@ -379,7 +387,8 @@ impl World {
         }
     }
 
-    /// Retries a stalled stream.
+    /// Resumes a stalled stream if its route is open, and otherwise schedules another retry with
+    /// backoff. `retry` numbers the scheduled retries, and only the latest one takes effect.
     pub(crate) fn retry(&mut self, id: ConnectionId, from: Side, retry: u32) {
         let now = self.now();
         let Some(connection) = self.connections.get_mut(id).filter(|connection| connection.is_open(from)) else {
@@ -473,6 +482,7 @@ impl World {
                 if up {
                     self.input(node, hearsay_core::Input::Peer { from, message: *message }, number);
                 } else if to == Side::Dialler && connection.early.len() < EARLY_MAX {
+                    // The frame overtook the acceptor's hello, so it waits until the link is up.
                     connection.early.push((lane, Frame::Message(number, message)));
                 }
             }

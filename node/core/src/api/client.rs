@@ -3,6 +3,14 @@
 //! Every failure is either *definite* (no replica can ever apply the write) or *indeterminate* (the
 //! write may have been applied, or may be applied later). Reporting an indeterminate failure as
 //! definite would corrupt the history.
+//!
+//! The *coordinator* is the node that receives a request. With a *sloppy quorum*, a *fallback
+//! replica* substitutes for an unreachable replica. A *hint* is a write that a node stores for an
+//! unreachable replica. A *stamp* is the timestamp of a write.
+//!
+//! `dcc` (dotted causal containers) is the conflict policy that retains concurrent values, which
+//! are called *siblings*. Under this policy, a *dot* is the unique ID of a write, and a *causal
+//! context* summarizes the writes that a read has seen.
 
 use alloc::string::String;
 use alloc::vec::Vec;
@@ -37,7 +45,8 @@ pub enum Level {
     All,
     /// An explicit number of replicas (R or W).
     Count(u8),
-    /// Writes only: one replica, or a hint that the coordinator holds durably for one.
+    /// For writes only: one replica suffices, and so does a hint that the coordinator stores
+    /// durably.
     Any,
 }
 
@@ -169,7 +178,7 @@ pub enum ClientRequest {
         /// At most this many entries (the node may give fewer per answer).
         limit: u32,
     },
-    /// The replicas of a key, in preference order, as the node asked sees the ring.
+    /// List the replicas of a key in preference order, according to this node's view of the ring.
     Locate {
         /// The key.
         key: Key,
@@ -249,7 +258,8 @@ pub enum ClientRequest {
         /// The new value.
         value: String,
     },
-    /// Report the node's position in the overlay.
+    /// Report the node's neighbors in the overlay, which is the graph along which broadcasts
+    /// travel.
     Overlay,
     /// Report the members of the ring and the progress of ring changes.
     Ring,
@@ -366,7 +376,7 @@ pub enum ClientResponse {
     Repaired {
         /// One report per repaired neighbor, in order of completion.
         done: Vec<RepairReport>,
-        /// Neighbours that were not alive, or did not finish in time.
+        /// The neighbors that were skipped because they were down or did not finish in time.
         left_out: Vec<NodeId>,
     },
     /// Answer to [`ClientRequest::Scan`].
@@ -388,8 +398,8 @@ pub enum ClientResponse {
         deliveries: Vec<Delivered>,
         /// The value of `after` for the next request.
         next: u64,
-        /// The number of deliveries following the request's `after` that the node has already
-        /// discarded.
+        /// The number of deliveries that the client missed: they come after the request's `after`,
+        /// but the node has already discarded them.
         missed: u64,
         /// The incarnation of the node's process. A new process numbers its deliveries from 1
         /// again.
@@ -397,21 +407,21 @@ pub enum ClientResponse {
     },
     /// Answer to [`ClientRequest::Members`]. Members that have left remain listed for a minute.
     Members {
-        /// By id.
+        /// The members, ordered by ID.
         members: Vec<KnownMember>,
         /// Whether more members follow.
         more: bool,
     },
     /// Answer to [`ClientRequest::Options`].
     Options {
-        /// By name.
+        /// The options, ordered by name.
         options: Vec<NodeOption>,
         /// Whether more options follow.
         more: bool,
     },
     /// The change is durable on this node and is being propagated to the others.
     OptionSet {
-        /// Counts the changes of this option.
+        /// The version of the option, which counts its changes.
         version: u64,
     },
     /// Answer to [`ClientRequest::Overlay`].

@@ -13,9 +13,9 @@ pub enum ClientErrorKind {
     /// The request was malformed or can never be met, such as a level above the replication factor.
     /// It did not take effect.
     Refused,
-    /// Too few replicas were reachable; nothing was sent to any. It did not happen.
+    /// Too few replicas were reachable, so nothing was sent. The request did not take effect.
     Unavailable,
-    /// A bounded queue is full; nothing was sent to any replica. It did not happen.
+    /// A bounded queue was full, so nothing was sent. The request did not take effect.
     Overloaded,
     /// The request timed out. It may have taken effect, or may take effect later.
     Timeout,
@@ -49,7 +49,8 @@ impl Counters {
         ClientError { kind, message: message.into() }
     }
 
-    /// Counts a refused request, hits `probe`, and returns the error.
+    /// Counts a refused request, records a hit of the coverage probe `probe`, and returns the
+    /// error.
     pub(crate) fn refuse(&mut self, probe: CoverageProbe, message: String) -> ClientError {
         self.hit(probe);
         self.error(ClientErrorKind::Refused, message)

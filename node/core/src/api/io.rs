@@ -1,4 +1,7 @@
 //! The inputs and outputs of the node's state machine. All effects are represented as data.
+//!
+//! The state machine is called the *replica*. The *driver* is the code around it that performs the
+//! I/O, either in a real process or in the simulator. A *link* is a connection to a peer.
 
 use alloc::string::String;
 use alloc::vec::Vec;
@@ -15,7 +18,7 @@ pub struct RequestId(pub u64);
 /// State of the connection to a peer, as the driver sees it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Link {
-    /// Both sides have exchanged and accepted their hello.
+    /// The connection is established, and both nodes have identified themselves.
     Up,
     /// The connection was lost or could not be made. Messages sent on it may or may not have
     /// arrived.
@@ -56,11 +59,11 @@ pub enum Input {
 /// simulator maps them to bandwidth shares.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Lane {
-    /// Membership, metadata, heartbeats: never delayed by the others.
+    /// Membership changes, metadata and heartbeats. The other lanes never delay this one.
     Control,
     /// Replication and reads.
     Data,
-    /// Anti-entropy, hints, ranges.
+    /// Background transfers: anti-entropy, hinted handoff and the data of moved ranges.
     Bulk,
 }
 

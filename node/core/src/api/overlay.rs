@@ -1,6 +1,9 @@
 //! A node's report on its position in the overlay: its neighbors and the routes of recent
 //! broadcasts.
 //!
+//! The *overlay* is the graph of neighbors along which broadcasts travel. Under *full membership*,
+//! every member is a neighbor. Otherwise, the neighbors are a small set called the *active view*.
+//!
 //! Diagrams and measurements use these reports. Ages come from the node's monotonic clock, so wall
 //! clock skew does not affect them.
 
@@ -48,7 +51,7 @@ pub struct OverlayBroadcast {
     pub id: MessageId,
     /// The peer that sent it, or `None` at its origin.
     pub from: Option<NodeId>,
-    /// Hops it travelled; 0 at its origin.
+    /// The number of hops that the broadcast traveled, which is 0 at its origin.
     pub hops: u16,
     /// The time since it arrived, in microseconds.
     pub age_us: u64,

@@ -1,4 +1,8 @@
 //! Reports that a node gives about itself, its peers, the ring and repairs.
+//!
+//! The *ring* divides the keys into *ranges*, each of which ends at a *token* and is replicated by
+//! several members. A node *compares* itself with another replica to fetch the data that it lacks.
+//! A *hint* is a write that a node stores for an unreachable replica.
 
 use alloc::boxed::Box;
 use alloc::collections::BTreeMap;
@@ -20,10 +24,10 @@ pub struct StatusReport {
     pub incarnation: u64,
     /// Its wall clock when it answered.
     pub wall: WallTime,
-    /// Whether the node answers replica reads, which requires a comparison with every other replica
-    /// of its ranges.
+    /// Whether the node answers replica reads. It does so only after it has compared its data with
+    /// every other replica of its ranges.
     pub ready: bool,
-    /// Peers it has not yet compared itself with; empty when `ready`.
+    /// The peers with which the node has not yet compared its data. Empty if `ready` is true.
     pub catching_up_from: Vec<NodeId>,
     /// Every other member. In a large cluster, only the watched peers: those that share a range
     /// with the node or were used recently.
@@ -41,7 +45,7 @@ pub struct StatusReport {
     pub overlay: Option<Box<OverlayReport>>,
 }
 
-/// A peer as the node asked sees it.
+/// The state of a peer, according to the responding node.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct PeerStatus {
     /// The peer.
@@ -52,7 +56,7 @@ pub struct PeerStatus {
     pub alive: bool,
 }
 
-/// The ring as the node asked sees it.
+/// The state of the ring, according to the responding node.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct RingReport {
     /// The node that answers.
@@ -62,7 +66,7 @@ pub struct RingReport {
     pub view: u64,
     /// Every member, those that left included.
     pub members: Vec<MemberReport>,
-    /// Ranges that will have another owner.
+    /// The number of ranges whose owners are about to change.
     pub ranges_pending: u64,
     /// The number of ranges that the node owns but does not serve until it has synchronized them.
     pub ranges_unsure: u64,
@@ -85,11 +89,11 @@ pub struct MemberReport {
     pub node: NodeId,
     /// The member's lifecycle phase.
     pub phase: Phase,
-    /// The dead member whose tokens it took.
+    /// The dead member whose tokens this member took over.
     pub replaces: Option<NodeId>,
     /// The member's address. Empty if the configured address applies.
     pub address: Vec<u8>,
-    /// Ranges it serves.
+    /// The number of ranges that the member serves.
     pub ranges: u64,
     /// The share of the ring that these ranges cover, in ten-thousandths, counting all replicas.
     pub share: u32,

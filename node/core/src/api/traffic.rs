@@ -1,6 +1,9 @@
-//! Counts the messages and framed bytes that a node sends, by message kind. The drivers maintain
-//! the counts, because only they know the frame lengths. Both drivers use this module, so their
-//! counters agree.
+//! Counts the messages and framed bytes that a node sends, by message kind.
+//!
+//! A *driver* is the code that performs a node's I/O, either in a real process or in the simulator.
+//! The drivers maintain the counts, because only they know the frame lengths. Both drivers use this
+//! module, so their counters agree. A *fallback replica* (`StandIn`) substitutes for an unreachable
+//! replica, and a *hint* is a write that is stored for an unreachable replica.
 
 use alloc::format;
 use alloc::string::String;
@@ -119,6 +122,7 @@ impl MessageKind {
 /// included.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct SentTraffic {
+    /// The numbers of messages and of bytes, indexed by message kind.
     kinds: [(u64, u64); MessageKind::ALL.len()],
     /// The bytes sent to each of the first peers. The extra slot detects that there are too many
     /// peers to report.
@@ -153,6 +157,7 @@ impl SentTraffic {
             let name = kind.name();
             [(format!("sent_{name}_messages"), messages), (format!("sent_{name}_bytes"), bytes)]
         });
+        // If the extra slot is in use, there are too many peers, and no link is reported.
         let links = self.links.iter().filter(|_| self.links[SentTraffic::REPORTED_LINKS_MAX].0.is_none());
         kinds.chain(links.filter_map(|(peer, bytes)| Some((format!("link_bytes_to_{}", (*peer)?), *bytes))))
     }

@@ -1,4 +1,10 @@
 //! The named counters of a node. Counters only increase, and the protocols never read them.
+//!
+//! The *coordinator* is the node that executes a client's request. A *hint* is a write that a node
+//! stores for an unreachable replica, its *owner*. A *fallback replica* (`stand_in`) substitutes
+//! for an unreachable replica. `dcc` is the conflict policy that retains concurrent values. A
+//! *coverage probe* counts how often a rare branch is taken, and the field `marks` holds those
+//! counts.
 
 use super::coverage::CoverageProbe;
 
@@ -36,11 +42,11 @@ pub(crate) use counters;
 counters! {
     /// Every counter of a node.
     pub(crate) struct Counters as "" with marks;
-    /// Client reads taken as coordinator.
+    /// Client reads that this node coordinated.
     reads_coordinated,
-    /// Client writes and deletes taken as coordinator.
+    /// Client writes and deletes that this node coordinated.
     writes_coordinated,
-    /// Full reads answered as replica, to itself included.
+    /// Full reads that this node answered as a replica, including its own requests.
     replica_reads,
     /// Digest reads answered as replica.
     replica_digest_reads,
@@ -50,9 +56,9 @@ counters! {
     links_given_up,
     /// Reads whose first answers did not agree.
     digest_mismatches,
-    /// Repairs sent to replicas (to itself included) that answered a read with something older.
+    /// Repairs sent to replicas, including this node, that answered a read with an older version.
     read_repairs_sent,
-    /// Bytes of keys and values in these repairs, those of scans included.
+    /// Bytes of keys and values in read repairs and scan repairs.
     read_repair_bytes,
     /// Reads that had to wait for acknowledgements of their repairs.
     read_repairs_blocking,
@@ -66,11 +72,12 @@ counters! {
     writes_stale,
     /// Expired tombstones that were discarded because their key was absent.
     tombstones_refused,
-    /// Tombstones removed after their grace.
+    /// Tombstones removed after their grace period.
     tombstones_removed,
     /// Acknowledgments and read responses for operations that had already finished.
     replies_late,
-    /// Acknowledgements and read answers from nodes that were not asked, or a second time.
+    /// Acknowledgments and read responses that were duplicates or came from nodes that were not
+    /// asked.
     replies_unexpected,
     /// Client requests refused: malformed, or a level above the replication.
     requests_refused,
@@ -84,7 +91,7 @@ counters! {
     hints_stored,
     /// Hints not stored because the queue of their target was full.
     hints_dropped,
-    /// Hints not stored because their target had been out of reach for longer than the window.
+    /// Hints not stored because their owner had been unreachable for longer than `hint_window_ms`.
     hints_outside_window,
     /// Hints and fallback copies that their owner acknowledged as durable.
     hints_replayed,
@@ -102,9 +109,9 @@ counters! {
     stand_in_writes_refused,
     /// Reads answered as a fallback replica.
     stand_in_reads,
-    /// Scans taken as coordinator.
+    /// Scans that this node coordinated.
     scans_coordinated,
-    /// Pages of scans answered as replica, to itself included.
+    /// Scan pages that this node answered as a replica, including its own requests.
     replica_scans,
     /// Additional pages that scans requested from replicas whose first page ended too early.
     scan_pages_again,
@@ -124,11 +131,11 @@ counters! {
     peers_down,
     /// Times that this node detected its own pause and did not count it as silence of its peers.
     own_pauses,
-    /// Peer messages for keys this node does not replicate, ignored.
+    /// Peer messages ignored because this node does not replicate their key.
     messages_not_owned,
-    /// Peer messages with impossible content, or from nodes that are no members, ignored.
+    /// Peer messages ignored because they were invalid or came from a non-member.
     messages_invalid,
-    /// Entries of the store at boot that this node does not replicate, left alone.
+    /// Stored entries that were ignored at boot because this node does not replicate their key.
     recovered_not_owned,
     /// Times that this node applied changed options.
     options_applied,

@@ -8,8 +8,9 @@ pub(crate) fn hash_of<const N: usize>(parts: &[&[u8]]) -> [u8; N] {
     first_bytes(hasher.finalize().as_bytes())
 }
 
-/// Returns the first request number of a process. The upper 32 bits derive from the incarnation, so
-/// that replies to a previous process do not match.
+/// Returns the first request number of a process. The upper 32 bits derive from `label` and the
+/// incarnation, which is the random ID of the process. Replies to a previous process therefore do
+/// not match the requests of this one.
 pub(crate) fn first_number(label: &[u8], incarnation: u64) -> u64 {
     u64::from(u32::from_be_bytes(hash_of(&[label, &incarnation.to_be_bytes()]))) << 32
 }

@@ -3,8 +3,8 @@
 
 use alloc::vec::Vec;
 
-/// Returns the leading items that fit within `limit` and `bytes_max`, and whether more items
-/// follow.
+/// Returns the first page of `items` and whether more items follow. The page has at most `limit`
+/// items and at most `bytes_max` bytes, as measured by `bytes_of`.
 pub(crate) fn first_page<T>(
     items: impl Iterator<Item = T>,
     (limit, bytes_max): (usize, usize),

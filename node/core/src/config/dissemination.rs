@@ -1,5 +1,12 @@
 //! The settings of the broadcast and overlay protocols. Durations are in milliseconds on the
 //! monotonic clock.
+//!
+//! The *overlay* is the graph of neighbors along which broadcasts travel. HyParView maintains it: a
+//! node's *active view* is its set of neighbors, and its *passive view* holds candidates to replace
+//! them. Nodes refresh their passive views by exchanging samples, which is called a *shuffle*. In
+//! Plumtree, a node *announces* the IDs of broadcasts to some neighbors, and a *graft* requests a
+//! broadcast that was announced but did not arrive. In rumor mongering and the digest exchange, a
+//! *contact* is one interaction with a random peer.
 
 use alloc::format;
 use alloc::vec::Vec;
@@ -15,7 +22,7 @@ use crate::common::types::NodeId;
 pub enum BroadcastKind {
     /// The origin sends to all members.
     Direct,
-    /// Nothing but the periodic exchange.
+    /// Broadcasts spread only through the periodic digest exchange.
     Periodic,
     /// Rumor mongering.
     Rumor,
@@ -45,7 +52,7 @@ pub enum Direction {
     Push,
     /// The initiator receives.
     Pull,
-    /// Both ways.
+    /// The initiator both sends and receives.
     #[default]
     PushPull,
 }
@@ -76,9 +83,9 @@ pub enum Interest {
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]
 pub enum LossBy {
-    /// With probability 1/k at each such contact.
+    /// The node stops with probability 1/k at each contact that reduces its interest.
     Coin,
-    /// After k such contacts.
+    /// The node stops after k contacts that reduce its interest.
     #[default]
     Counter,
 }
@@ -136,7 +143,7 @@ impl Default for ExchangeConfig {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default, deny_unknown_fields)]
 pub struct TreeConfig {
-    /// Children of a node.
+    /// The maximum number of children of a node.
     pub fan_out: usize,
 }
 
@@ -157,14 +164,13 @@ pub struct PlumtreeConfig {
     pub graft_timeout_ms: u64,
     /// The lower bound of the adaptive graft timeout.
     pub graft_timeout_min_ms: u64,
-    /// How long each further announcer has to answer before the next is asked.
+    /// The time that a node waits for a requested broadcast before it asks the next announcer.
     pub graft_retry_ms: u64,
-    /// How long a message that never comes is remembered as missing.
+    /// The time after which a node forgets an announced broadcast that never arrived.
     pub missing_ms: u64,
     /// The maximum age of messages that are announced to a new neighbor.
     pub recent_ms: u64,
-    /// The number of hops by which an announced route must be shorter to replace the route that
-    /// delivered.
+    /// The number of hops that an announced route must save before it replaces the current route.
     pub threshold: u16,
 }
 
@@ -190,25 +196,26 @@ pub struct HyParViewConfig {
     pub active_max: usize,
     /// Size of the passive view.
     pub passive_max: usize,
-    /// Active random walk length: hops of a FORWARDJOIN.
+    /// The active random walk length: the number of hops over which a join is forwarded.
     pub arwl: u8,
-    /// Passive random walk length: hops left when a FORWARDJOIN also enters the passive view.
+    /// The passive random walk length. A node that forwards a join with this many hops left adds
+    /// the joining node to its passive view.
     pub prwl: u8,
-    /// Active peers in a shuffle.
+    /// The number of peers from the active view that a shuffle carries.
     pub shuffle_active: usize,
-    /// Passive peers in a shuffle.
+    /// The number of peers from the passive view that a shuffle carries.
     pub shuffle_passive: usize,
-    /// Hops of a shuffle.
+    /// The number of hops over which a shuffle is forwarded.
     pub shuffle_ttl: u8,
     /// The interval between shuffles.
     pub shuffle_interval_ms: u64,
-    /// How long an answer to JOIN or NEIGHBOR is awaited.
+    /// The timeout for the reply to a request to join or to become a neighbor.
     pub neighbor_timeout_ms: u64,
-    /// The delay before retrying after all candidates have failed. It doubles up to 32 times this
-    /// value.
+    /// The delay before a node searches for neighbors again after all candidates have failed. It
+    /// doubles up to 32 times this value.
     pub replenish_interval_ms: u64,
-    /// The delay before retrying contacts and peers whose link failed. It doubles up to 8 times
-    /// this value.
+    /// The delay before a node tries to reconnect to a peer whose link failed or to one of
+    /// `contacts`. It doubles up to 8 times this value.
     pub probe_interval_ms: u64,
     /// The delay before a node trades a neighbor to mix the overlay. It quadruples after each
     /// trade, up to 1024 times this value. 0 disables trading.

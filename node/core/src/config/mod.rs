@@ -1,4 +1,10 @@
 //! The cluster configuration that the protocols use. It must be equal on every node.
+//!
+//! The *coordinator* is the node that executes a client's request. A *hint* is a write that a node
+//! stores for an unreachable replica. A *Merkle exchange* finds and repairs differences between two
+//! replicas by comparing hash trees. `dcc` is the conflict policy `Conflict::Dcc`, under which a
+//! *dot* is the unique ID of a write. `hyparview` is the protocol that limits each node to a few
+//! gossip neighbors, its *active view*.
 
 pub(crate) mod dissemination;
 mod options;
@@ -22,7 +28,7 @@ pub enum ReadRepair {
     Blocking,
     /// Answer, then repair.
     Async,
-    /// Merge for the answer only.
+    /// Return the newest version to the client, but repair no replica.
     None,
 }
 
@@ -45,7 +51,7 @@ pub enum Hints {
     /// No hints are stored. Read repair and anti-entropy bring the replica up to date.
     #[default]
     None,
-    /// The coordinator of the write. Its hint counts toward no level but `any`.
+    /// The coordinator of the write stores the hint. The hint counts only toward the level `any`.
     Coordinator,
 }
 
@@ -116,7 +122,8 @@ pub struct ClusterConfig {
     pub hints_bytes_max: u64,
     /// The maximum number of hints per second that a node delivers to one peer.
     pub hint_replay_per_s: u32,
-    /// How long a read waits for a replica before it asks a further one. `None`: `repair_patience_ms`.
+    /// The time that a read waits for a replica before it asks another one. If it is `None`,
+    /// `repair_patience_ms` applies.
     pub speculative_delay_ms: Option<u64>,
     /// Sets the speculative delay to this percentile (50 to 99) of the node's recent read
     /// latencies, capped at the fixed delay. `None` uses the fixed delay.
@@ -220,6 +227,7 @@ impl ClusterConfig {
     pub fn heartbeats_ms(&self) -> (u64, u64) {
         let (interval_ms, timeout_ms) = (self.heartbeat_interval_ms, self.heartbeat_timeout_ms);
         let Some(active) = self.partial_view() else { return (interval_ms, timeout_ms) };
+        // An upper bound on the number of peers that share a range with one node.
         let sharing = 2 * u64::from(self.replication.saturating_sub(1)) * u64::from(self.vnodes);
         let peers = (sharing + active as u64).min(self.members.len() as u64 - 1).max(Self::PEERS_AT_FULL_RATE);
         let interval_ms = interval_ms.saturating_mul(peers) / Self::PEERS_AT_FULL_RATE;

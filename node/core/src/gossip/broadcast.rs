@@ -1,5 +1,6 @@
-//! Connects the dissemination layer to the node. Its messages are sent on the control lane, and
-//! delivered broadcasts wait in an inbox until a client fetches them.
+//! Connects the dissemination layer, which implements the broadcast protocols, to the node. The
+//! layer's messages are sent on the control lane, which is the stream with the highest priority.
+//! Delivered broadcasts wait in an inbox until a client fetches them.
 //!
 //! The inbox is a bounded window over all deliveries, which are numbered from 1 in each process. A
 //! client that falls behind is told how many it missed. The inbox is not durable.
@@ -42,6 +43,7 @@ const METADATA: u8 = 1;
 pub(super) struct BroadcastService {
     layer: Dissemination,
     inbox: VecDeque<Delivered>,
+    /// The total size of the payloads in `inbox`.
     bytes: usize,
     /// The number of application broadcasts delivered so far.
     count: u64,
@@ -79,6 +81,8 @@ impl BroadcastService {
         &self.layer
     }
 
+    /// Moves the delivered broadcasts from `effects` to the inbox or to `announced`, depending on
+    /// their tag. Drops the oldest broadcasts if the inbox exceeds its limits.
     fn deliver(&mut self, effects: &mut Effects) {
         for delivery in effects.delivered.drain(..) {
             let payload = match delivery.message.payload.0.split_first() {
@@ -105,6 +109,7 @@ impl BroadcastService {
         }
     }
 
+    /// Returns up to `limit` broadcasts from the inbox whose numbers are greater than `after`.
     fn fetch(&self, after: u64, limit: usize) -> ClientResponse {
         let first = self.count + 1 - self.inbox.len() as u64;
         let begin = (after.saturating_add(1)).clamp(first, self.count + 1);
@@ -132,6 +137,7 @@ fn tagged(tag: u8, content: &[u8]) -> Payload {
     Payload(core::iter::once(tag).chain(content.iter().copied()).collect())
 }
 
+/// The error message for requests to a cluster without dissemination.
 const SWITCHED_OFF: &str =
     "this cluster has no dissemination: add `dissemination: {protocol: plumtree}` to its settings";
 
@@ -191,6 +197,7 @@ impl Gossip {
         self.broadcast.as_ref().and_then(|service| service.layer.next_deadline())
     }
 
+    /// Handles a client's request to broadcast `payload`.
     pub(crate) fn publish(&mut self, cx: &mut Context<'_>, payload: Value) -> ClientResponse {
         let Some(service) = &self.broadcast else { return cx.node.counters.refusal(SWITCHED_OFF) };
         if payload.0.len() > Payload::LENGTH_MAX {
@@ -202,6 +209,7 @@ impl Gossip {
         ClientResponse::Published { id }
     }
 
+    /// Handles a client's request for the broadcasts delivered after number `after`.
     pub(crate) fn deliveries(&mut self, cx: &mut Context<'_>, after: u64, limit: u32) -> ClientResponse {
         match &self.broadcast {
             None => cx.node.counters.refusal(SWITCHED_OFF),

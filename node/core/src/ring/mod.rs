@@ -1,7 +1,10 @@
 //! The consistent-hash ring, which assigns keys to nodes.
 //!
-//! Source: *Database Internals*, chapter 12, and the Dynamo paper (section 4.2). The ring uses
-//! virtual nodes, and a key's preference list is the first N distinct nodes clockwise.
+//! Source: *Database Internals*, chapter 12, and the Dynamo paper (section 4.2). A *token* is a
+//! position on the ring. Each key hashes to a token, and each member has `vnodes` tokens (its
+//! virtual nodes), which divide the ring into *ranges*. A key's *preference list* holds its
+//! replicas: the first N distinct nodes clockwise from its token, where N is the replication
+//! factor.
 //!
 //! Invariants:
 //! - The ring depends only on the set of members, `vnodes` and `replication`, not on the order of
@@ -52,7 +55,7 @@ pub struct RangeId(pub u64);
 /// Equal ends denote the entire ring.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct TokenRange {
-    /// Last token of the range before.
+    /// The last token of the preceding range.
     pub after: u64,
     /// Last token of this range.
     pub until: u64,
@@ -134,6 +137,7 @@ impl Ring {
         ring
     }
 
+    /// Builds a ring from the positions of the virtual nodes, given as (token, member) pairs.
     fn from_places(mut places: Vec<(u64, NodeId)>, replication: u8) -> Ring {
         places.sort_unstable();
         places.dedup();
@@ -258,11 +262,13 @@ impl Ring {
         self.copies
     }
 
+    /// Returns the index in `ends` of the range that contains `token`.
     fn index_at(&self, token: Token) -> usize {
         // The ring wraps around: tokens after the last end belong to the first range.
         self.ends.partition_point(|&end| end < token.0) % self.ends.len()
     }
 
+    /// Returns the preference list of the range at `index`.
     fn list(&self, index: usize) -> &[NodeId] {
         if let (Some(&begin), Some(&end)) = (self.starts.get(index), self.starts.get(index + 1)) {
             return &self.preference[begin as usize..end as usize];

@@ -1,4 +1,5 @@
-//! Sets of tokens, stored as inclusive intervals that do not wrap around zero.
+//! Sets of tokens, which are positions on the consistent-hash ring. A set is stored as inclusive
+//! intervals that do not wrap around zero.
 //!
 //! Invariant: the intervals are sorted, nonempty and separated by at least one token. Equal sets
 //! therefore have equal representations.
@@ -69,7 +70,7 @@ impl FromIterator<TokenRange> for TokenSet {
             if first <= until {
                 intervals.push((first, until));
             } else {
-                // It passes through zero.
+                // The range wraps around zero, so it becomes two intervals.
                 intervals.extend([(first, u64::MAX), (0, until)]);
             }
         }

@@ -1,10 +1,11 @@
 //! The peer messages of the conflict policy `dcc` (dotted causal containers).
 //!
-//! `dcc` (dotted causal containers) is the conflict policy that retains concurrent values. A *dot*
-//! is the unique ID of a write. A *container* holds the concurrent values of a key and a summary of
-//! the writes seen for it. A *hint* is a write that a node stores for an unreachable replica. A
-//! *fallback* is a node that substitutes for an unreachable replica. A *view* is one version of the
-//! member list.
+//! This policy retains concurrent values. A *dot* is the unique ID of a write. A *container* holds
+//! the concurrent values of a key and its *causal context*, which summarizes the writes seen for
+//! the key. To *join* two containers is to merge them. A *hint* is a write that a node stores for
+//! an unreachable replica. A *fallback* (`StandIn`) is a node that substitutes for an unreachable
+//! replica. A *view* is one version of the member list. Each message names its *lane*, the
+//! prioritized stream on which it travels.
 
 use alloc::vec::Vec;
 
@@ -55,7 +56,7 @@ pub enum CausalMessage {
         operation: OperationId,
         /// The key; the receiver must be one of its replicas.
         key: Key,
-        /// `None` deletes.
+        /// The value to write, or `None` to delete the key.
         value: Option<Value>,
         /// The client's causal context. `None` stands for everything that the receiver has.
         seen: Option<VersionVector>,
@@ -68,7 +69,7 @@ pub enum CausalMessage {
     Forwarded {
         /// The operation of the forwarded write.
         operation: OperationId,
-        /// `None`: it is durable on as many replicas as were asked for.
+        /// The reason for the failure, or `None` if the write is durable on enough replicas.
         error: Option<ClientError>,
     },
     /// Asks a fallback replica to store an update durably for the unreachable `owner`, and to reply
@@ -105,7 +106,7 @@ pub enum CausalMessage {
     HandedOver {
         /// The operation of the hand-over.
         operation: OperationId,
-        /// Positions of updates that the sender can't take, ascending.
+        /// The positions of the updates that the sender could not accept, in ascending order.
         foreign: Vec<u32>,
     },
     /// Requests the receiver's entries in a key range, in key order. Data lane.
@@ -126,7 +127,7 @@ pub enum CausalMessage {
         /// The containers that have values, with their full causal contexts.
         answer: ScanAnswer<Container>,
     },
-    /// Bitmap version vectors. Bulk lane.
+    /// Anti-entropy that finds missing writes by exchanging bitmap version vectors. Bulk lane.
     Exchange(ExchangeMessage),
     /// Merkle anti-entropy. Bulk lane.
     Sync(SyncMessage<Container>),

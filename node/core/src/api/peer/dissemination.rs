@@ -1,5 +1,10 @@
 //! The peer messages of the broadcast and overlay protocols.
 //!
+//! The *overlay* is the graph of neighbors along which broadcasts travel. HyParView maintains it: a
+//! node's *active view* is its set of neighbors. In Plumtree, a node sends complete broadcasts over
+//! *eager* links and only their IDs over *lazy* links. In rumor mongering, a *rumor* is a broadcast
+//! that a node is still spreading.
+//!
 //! Senders bound the lists in a message by `IDS_MAX` and `BATCH_BYTES_MAX`. A longer list is split
 //! into several messages, never rejected.
 
@@ -71,12 +76,12 @@ pub struct Message {
     pub payload: Payload,
 }
 
-/// A message of this layer.
+/// A message of one of the broadcast or overlay protocols.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum DisseminationMessage {
     /// Carries a broadcast under `direct`, `tree` and `plumtree` (the paper's GOSSIP).
     Gossip {
-        /// Hops it has travelled when it arrives.
+        /// The number of hops that the broadcast has traveled when it arrives.
         round: u16,
         /// The broadcast.
         message: Message,
@@ -94,9 +99,9 @@ pub enum DisseminationMessage {
 /// Rumor mongering (Demers and others 1987).
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum RumorMessage {
-    /// Rumors that the sender is infective with, pushed or in answer to a pull.
+    /// Carries rumors that the sender is spreading, either unrequested or in reply to `Pull`.
     Rumors {
-        /// Each with the hops it has travelled when it arrives.
+        /// The broadcasts, each with the number of hops that it has traveled when it arrives.
         rumors: Vec<(u16, Message)>,
         /// Whether the sender wants to know which rumors were new to the receiver.
         feedback: bool,
@@ -105,7 +110,7 @@ pub enum RumorMessage {
     Feedback {
         /// The rumors that were new.
         needed: Vec<MessageId>,
-        /// Known already.
+        /// The rumors that the node already had.
         known: Vec<MessageId>,
     },
     /// Requests the rumors that the receiver is still spreading.
@@ -119,17 +124,17 @@ pub enum ExchangeMessage {
     Ask,
     /// Lists the broadcasts that the sender can supply.
     Offer {
-        /// Ids, ascending.
+        /// The IDs of the offered broadcasts, in ascending order.
         ids: Vec<MessageId>,
     },
     /// Requests some of the offered broadcasts.
     Want {
-        /// Ids, ascending.
+        /// The IDs of the requested broadcasts, in ascending order.
         ids: Vec<MessageId>,
     },
     /// Carries the requested broadcasts.
     Messages {
-        /// Each with the hops it has travelled when it arrives.
+        /// The broadcasts, each with the number of hops that it has traveled when it arrives.
         messages: Vec<(u16, Message)>,
     },
 }
@@ -139,7 +144,7 @@ pub enum ExchangeMessage {
 pub enum PlumtreeMessage {
     /// Announces broadcasts that the sender has.
     IHave {
-        /// Each with the hops it had travelled when the sender got it.
+        /// The IDs, each with the number of hops that the broadcast took to reach the sender.
         announced: Vec<(MessageId, u16)>,
     },
     /// Makes the link eager and requests a missing broadcast.
@@ -173,7 +178,7 @@ pub enum HyParViewMessage {
     ForwardJoin {
         /// The new node.
         node: NodeId,
-        /// Hops that are left.
+        /// The number of hops left in the random walk.
         ttl: u8,
     },
     /// Asks the receiver to add the sender to its active view.
@@ -181,7 +186,7 @@ pub enum HyParViewMessage {
         /// The urgency of the request.
         priority: Priority,
     },
-    /// Answer to a JOIN or a NEIGHBOR.
+    /// Answers a `Join` or a `Neighbor` request.
     NeighborReply {
         /// Whether the sender is now in the receiver's active view.
         accepted: bool,
@@ -193,16 +198,16 @@ pub enum HyParViewMessage {
         /// Nodes that can replace the sender in the receiver's view, with the preferred node first.
         alternatives: Vec<NodeId>,
     },
-    /// A sample of views; a random walk.
+    /// Carries a sample of the nodes that `origin` knows along a random walk.
     Shuffle {
         /// The node that started the shuffle.
         origin: NodeId,
-        /// Hops that are left.
+        /// The number of hops left in the random walk.
         ttl: u8,
         /// The origin's sample, itself included.
         nodes: Vec<NodeId>,
     },
-    /// The sample in return, straight to the origin.
+    /// Answers a `Shuffle` with the sender's own sample. It is sent directly to the origin.
     ShuffleReply {
         /// The sample.
         nodes: Vec<NodeId>,

@@ -1,4 +1,8 @@
-//! The messages of the metadata digest exchange.
+//! The messages by which two nodes synchronize their cluster metadata.
+//!
+//! The metadata is a map from names to records, divided into *buckets*. The nodes first compare one
+//! digest of the entire map (`Root`), then the hash of each bucket (`Buckets`), then the names in
+//! the buckets that differ (`Pages`). Finally they send the records that differ (`Records`).
 
 use alloc::vec::Vec;
 
@@ -14,7 +18,7 @@ pub enum MetadataMessage {
         /// The result of [`MetadataMap::root`](crate::storage::metadata::map::MetadataMap::root).
         root: u64,
     },
-    /// The roots differ: these are the sender's buckets.
+    /// Lists the hashes of the sender's buckets. It is sent if the roots differ.
     Buckets {
         /// The result of
         /// [`MetadataMap::buckets`](crate::storage::metadata::map::MetadataMap::buckets).
@@ -22,14 +26,14 @@ pub enum MetadataMessage {
     },
     /// Lists the sender's names in the buckets that differ.
     Pages {
-        /// In the order of the buckets.
+        /// The pages, in bucket order.
         pages: Vec<Page>,
     },
     /// Records that the receiver may lack, and names whose records the sender may lack.
     Records {
-        /// By name.
+        /// The records, each with its name.
         records: Vec<(Name, Record)>,
-        /// Names, in no order.
+        /// The names whose records the sender requests, in no particular order.
         wanted: Vec<Name>,
     },
 }
@@ -43,6 +47,6 @@ pub struct Page {
     pub after: Option<Name>,
     /// The inclusive end of the page, or `None` for the end of the bucket.
     pub until: Option<Name>,
-    /// The names there, ascending, each with the hash of its record.
+    /// The names in the page in ascending order, each with the hash of its record.
     pub names: Vec<(Name, u64)>,
 }

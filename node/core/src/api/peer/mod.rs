@@ -1,9 +1,14 @@
 //! The messages that nodes send to each other.
 //!
-//! `dcc` (dotted causal containers) is the conflict policy that retains concurrent values. A
-//! *container* holds the concurrent values of a key and a summary of the writes seen for it. A
-//! *hint* is a write that a node stores for an unreachable replica. A *fallback* is a node that
-//! substitutes for an unreachable replica. A *view* is one version of the member list.
+//! The *coordinator* is the node that executes a client's request. A *version* is a value or a
+//! tombstone with its timestamp. A *hint* is a write that a node stores for an unreachable replica.
+//! A *fallback* (`StandIn`) is a node that substitutes for an unreachable replica. A *view* is one
+//! version of the member list. Each message names its *lane*, the prioritized stream on which it
+//! travels.
+//!
+//! `dcc` (dotted causal containers) is the conflict policy that retains concurrent values. It
+//! stores a *container* instead of a version: the concurrent values of a key and a summary of the
+//! writes seen for it.
 
 pub(crate) mod causal;
 pub(crate) mod dissemination;
@@ -103,7 +108,8 @@ pub enum PeerMessage {
     MergeAck {
         /// The operation of the merge.
         operation: OperationId,
-        /// Positions of entries that the sender does not replicate, ascending.
+        /// The positions of the entries whose keys the sender does not replicate, in ascending
+        /// order.
         foreign: Vec<u32>,
     },
     /// Requests the receiver's entries in a key range, in key order and including tombstones. Data
@@ -140,15 +146,15 @@ pub enum PeerMessage {
         #[serde(with = "inner")]
         message: Box<PeerMessage>,
     },
-    /// The members of the ring.
+    /// A message about the members of the ring.
     Ring(RingMessage),
 }
 
 /// The messages by which nodes converge on one membership view.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum RingMessage {
-    /// Lists all members that the sender knows. It uses the data lane, because later messages on
-    /// that lane are checked against it.
+    /// Lists all members that the sender knows. It uses the data lane, so that it arrives before
+    /// later messages on that lane whose view the receiver must check.
     Members(MemberMap),
     /// Reports the sender's progress in its current view. Control lane.
     Seen {
@@ -266,7 +272,8 @@ pub enum ReadAnswer<V = Option<Version>> {
     /// The complete version (`None` if nothing is stored), or the container with its full causal
     /// context.
     Full(V),
-    /// Digest of the version or of the container's values (of a fixed pattern when nothing is stored).
+    /// The digest of the version or of the container's values. If nothing is stored, it is the
+    /// digest of a fixed pattern.
     Digest([u8; 16]),
     /// The replica has not caught up yet and must not be counted.
     CatchingUp,
@@ -289,9 +296,9 @@ pub enum SyncMessage<V = Version> {
     },
     /// From the responder: the hashes that differ from its own.
     NodesDiffer {
-        /// The question answered.
+        /// The number of the request that this message answers.
         question: u64,
-        /// Positions in the question's list, ascending.
+        /// The positions of the differing tree nodes in the request's list, in ascending order.
         differ: Vec<u32>,
     },
     /// From the initiator: its entries in some leaves, one page per leaf.
@@ -303,7 +310,7 @@ pub enum SyncMessage<V = Version> {
     },
     /// From the responder: the versions that each side lacks, in page order.
     LeavesReply {
-        /// The question answered.
+        /// The number of the request that this message answers.
         question: u64,
         /// Versions that the initiator lacks, or for which it has a different version that is not
         /// newer.
@@ -324,7 +331,7 @@ pub enum SyncMessage<V = Version> {
     },
     /// From the responder: confirms that the versions are durable.
     ValuesAck {
-        /// The question answered.
+        /// The number of the request that this message answers.
         question: u64,
     },
 }
@@ -332,16 +339,16 @@ pub enum SyncMessage<V = Version> {
 /// Names a node of a Merkle tree.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub struct TreeNode {
-    /// End token of the range that the tree is over.
+    /// The end token of the ring range that the tree covers.
     pub range: u64,
-    /// 0 is the root.
+    /// The depth of the node in the tree, where 0 is the root.
     pub level: u8,
     /// Position in the level, from 0.
     pub position: u32,
 }
 
-/// The initiator's entries in one leaf, after `after` and up to and including `until`, in table
-/// order.
+/// The initiator's entries in one leaf of a Merkle tree. The page covers the keys that follow
+/// `after`, up to and including `until`, in the order of the storage table.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct LeafPage {
     /// End token of the range.
@@ -352,7 +359,7 @@ pub struct LeafPage {
     pub after: Option<Key>,
     /// The inclusive end of the page, or `None` for the end of the leaf.
     pub until: Option<Key>,
-    /// In the table's order.
+    /// The entries, in the order of the storage table.
     pub entries: Vec<LeafEntry>,
 }
 
@@ -371,8 +378,8 @@ pub struct LeafEntry {
 /// before `page`, and the keys of `page` up to and including `after`.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Resume {
-    /// Position in the question's list of pages.
+    /// The position of the first incomplete page in the request's list.
     pub page: u32,
-    /// `None`: nothing of that page is answered.
+    /// The last key that the response covers in that page, or `None` if it covers no key there.
     pub after: Option<Key>,
 }

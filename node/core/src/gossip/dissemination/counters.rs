@@ -1,4 +1,11 @@
-//! Counters of dissemination. They only grow; nothing in the protocols reads them.
+//! The counters of the dissemination layer, which spreads broadcasts. They only increase, and the
+//! protocols never read them.
+//!
+//! The *origin* of a broadcast is the node that published it, and the *archive* holds recent
+//! broadcasts for forwarding. Names in capitals are protocol messages. In Plumtree, GRAFT requests
+//! a missing broadcast and adds a link to the broadcast tree, and PRUNE removes a link from it. In
+//! HyParView, JOIN and NEIGHBOR ask a peer to add the sender to its *active view*, which is its set
+//! of neighbors.
 
 use alloc::collections::BTreeMap;
 use alloc::string::String;
@@ -33,7 +40,8 @@ counters! {
     control_bytes_sent,
     /// Broadcasts that first arrived through the digest exchange.
     delivered_by_exchange,
-    /// Broadcasts abandoned because their origin is too far ahead or there are too many origins.
+    /// Broadcasts abandoned because many later ones from their origin arrived first, plus origins
+    /// that were forgotten because there were too many.
     given_up,
     /// Broadcasts evicted early from the full archive.
     archive_overflows,
@@ -61,9 +69,9 @@ counters! {
     swaps,
     /// Neighbors lost because their link broke.
     neighbours_lost,
-    /// NEIGHBORs refused.
+    /// NEIGHBOR requests that this node refused.
     neighbors_refused,
-    /// Shuffles begun.
+    /// Exchanges of peer samples (shuffles) that this node started.
     shuffles_sent,
     /// Attempts to reconnect to a lost peer or a contact.
     probes_sent,

@@ -1,5 +1,11 @@
-//! The dissemination state machine, which combines peer sampling, a broadcast protocol, the digest
-//! exchange and the message log.
+//! The dissemination state machine, which spreads broadcasts to all nodes. It combines four parts:
+//!
+//! - *Peer sampling* (`membership`) selects this node's neighbors: all members, or a few that
+//!   HyParView chooses.
+//! - The *broadcast protocol* forwards broadcasts to the neighbors.
+//! - The *digest exchange* periodically compares broadcast IDs with a peer and fetches missed
+//!   broadcasts.
+//! - The *message log* detects duplicates and retains recent broadcasts.
 
 use alloc::boxed::Box;
 use alloc::string::String;
@@ -49,13 +55,16 @@ pub enum DisseminationInput {
 #[derive(Debug)]
 pub struct Dissemination {
     identity: NodeId,
+    /// A number that identifies this node's process, so that IDs stay unique across restarts.
     incarnation: u64,
+    /// The number of broadcasts that this process has published.
     published: u64,
     membership: PeerSampler,
     protocol: Box<dyn Broadcast>,
     exchange: Exchange,
     log: MessageLog,
     counters: DisseminationCounters,
+    /// The bug that is enabled on purpose for testing, if any.
     planted: Planted,
 }
 
@@ -137,7 +146,7 @@ impl Dissemination {
         self.membership.peers()
     }
 
-    /// The passive view; empty with full membership.
+    /// Returns HyParView's candidates for replacing a neighbor. Empty with full membership.
     pub fn passive_view(&self) -> &[NodeId] {
         match &self.membership {
             PeerSampler::Full(_) => &[],
@@ -153,7 +162,8 @@ impl Dissemination {
         }
     }
 
-    /// Returns the eager and lazy neighbors, if the protocol distinguishes them.
+    /// Returns the eager neighbors, which receive complete broadcasts, and the lazy neighbors,
+    /// which receive only IDs. Returns `None` if the protocol does not distinguish them.
     pub fn links(&self) -> Option<(&[NodeId], &[NodeId])> {
         self.protocol.links()
     }
@@ -186,6 +196,7 @@ impl Dissemination {
         self.protocol.flaw(self.membership.peers())
     }
 
+    /// Borrows the protocol, the exchange and the context that either of them needs.
     fn context<'a>(
         &'a mut self,
         now: Time,
@@ -231,6 +242,7 @@ impl Dissemination {
         result
     }
 
+    /// Logs a new broadcast, delivers it locally and passes it to the protocol.
     fn publish(&mut self, now: Time, payload: Payload, effects: &mut Effects) {
         let id = self.next_id();
         self.published += 1;
@@ -244,6 +256,7 @@ impl Dissemination {
         protocol.publish(&mut context, id);
     }
 
+    /// Routes a peer's message to the peer sampler, the digest exchange or the protocol.
     fn on_peer(&mut self, now: Time, from: NodeId, message: DisseminationMessage, effects: &mut Effects) {
         if from == self.identity || is_too_long(&message) {
             self.counters.messages_invalid += 1;
@@ -276,6 +289,7 @@ impl Dissemination {
         }
     }
 
+    /// Runs the timers of all four parts that are due.
     fn on_deadline(&mut self, now: Time, effects: &mut Effects) {
         self.log.expire(now);
         if self.membership.next_deadline().is_some_and(|at| at <= now) {
@@ -288,6 +302,7 @@ impl Dissemination {
         exchange.on_deadline(&mut context);
     }
 
+    /// Adds the outgoing messages in `effects` to the traffic counters.
     fn account(&mut self, effects: &Effects) {
         for (_, message) in &effects.send {
             let (payloads, bytes) = (message.payloads() as u64, message.bytes() as u64);

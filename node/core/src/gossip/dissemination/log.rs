@@ -1,7 +1,9 @@
 //! The message log, which detects duplicate broadcasts and retains recent ones for forwarding.
 //!
-//! Received IDs are tracked in one window per origin and incarnation. Payloads are held in an
-//! archive that is bounded in count, bytes and age.
+//! A broadcast's ID consists of its *origin* (the node that published it), the *incarnation* that
+//! identifies the origin's process, and a sequence number. For each origin and incarnation, a
+//! sliding *window* tracks which sequence numbers were received. The payloads are held in an
+//! *archive* that is bounded in count, bytes and age.
 
 use alloc::collections::{BTreeMap, VecDeque};
 use alloc::vec::Vec;
@@ -21,12 +23,14 @@ pub const HELD_BYTES_MAX: usize = 4 << 20;
 /// How long a broadcast stays in the archive, in milliseconds.
 pub const HELD_MS: u64 = 60_000;
 
+/// The received sequence numbers of one origin and incarnation.
 #[derive(Debug, Default)]
 struct Window {
     /// Every lower sequence number was received or abandoned.
     base: u64,
     /// The received sequence numbers from `base` upward, in ascending order.
     above: Vec<u64>,
+    /// The value of `MessageLog::uses` when this window was last used.
     used: u64,
 }
 
@@ -46,10 +50,15 @@ pub struct Held {
 /// The IDs of received broadcasts and the archive of recent payloads.
 #[derive(Debug, Default)]
 pub struct MessageLog {
+    /// The window of each origin and incarnation.
     windows: BTreeMap<(NodeId, u64), Window>,
+    /// Counts the uses of all windows, to find the least recently used one.
     uses: u64,
+    /// The archive.
     held: BTreeMap<MessageId, Held>,
+    /// The arrival time and ID of each archived broadcast, oldest first.
     order: VecDeque<(Time, MessageId)>,
+    /// The total size of the archived payloads.
     bytes: usize,
     /// The number of abandoned broadcasts.
     pub(super) given_up: u64,
@@ -65,7 +74,7 @@ impl MessageLog {
             .is_some_and(|window| id.sequence < window.base || window.above.binary_search(&id.sequence).is_ok())
     }
 
-    /// Stores a broadcast. Returns whether it was new.
+    /// Stores a broadcast that traveled `round` hops. Returns whether it was new.
     pub(super) fn take(&mut self, now: Time, message: &Message, round: u16, from: Option<NodeId>) -> bool {
         if !self.note(message.id) {
             return false;
@@ -97,6 +106,7 @@ impl MessageLog {
         }
         let Err(position) = window.above.binary_search(&id.sequence) else { return false };
         window.above.insert(position, id.sequence);
+        // Slide the window so that it spans at most `SPAN` numbers, and abandon older gaps.
         let lowest = id.sequence.saturating_sub(SPAN - 1);
         if lowest > window.base {
             let passed = window.above.partition_point(|sequence| *sequence < lowest);
@@ -104,6 +114,7 @@ impl MessageLog {
             window.above.drain(..passed);
             window.base = lowest;
         }
+        // Advance `base` past the numbers that were received without a gap.
         let mut next = window.base;
         let contiguous = window
             .above

@@ -12,12 +12,12 @@
 //!           +---------------- Effects -----------------+
 //! ```
 //!
-//! The layer performs no I/O, and time and randomness are inputs. The replica embeds it, and a
+//! The layer performs no I/O, and time and randomness are inputs. Every node embeds it, and a
 //! lightweight simulator runs ten thousand instances.
 //!
 //! Invariants:
-//! - A node delivers a message at most once, as long as its origin is among the
-//!   [`log::WINDOWS_MAX`] most recently heard.
+//! - A node delivers a broadcast at most once, as long as the node that published it is among the
+//!   [`log::WINDOWS_MAX`] publishers that were heard from most recently.
 //! - Every table and queue is bounded. Excess entries are dropped and counted, and never cause a
 //!   panic.
 //! - Messages between two nodes are assumed to arrive in order while their link is up, as on a QUIC

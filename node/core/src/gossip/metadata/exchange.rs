@@ -1,7 +1,7 @@
 //! Anti-entropy between two metadata maps by an exchange of digests.
+//!
 //! The map stores *records* by name. Names are hashed into *buckets*, and the *root* is a hash of
-//! the
-//! entire map. A *page* lists the names and record hashes of one bucket or a part of it.
+//! the entire map. A *page* lists the names and record hashes of one bucket or a part of it.
 //!
 //! ```text
 //!   A -ROOT-> B       if the roots are equal, the exchange ends (the idle cost)
@@ -83,6 +83,7 @@ impl MetadataMap {
             bytes += 8;
             for (name, hash) in names {
                 let cost = name.bytes() + 10;
+                // If the message is full, end the page here and continue the bucket in a new one.
                 if bytes + cost > BYTES_MAX && !page.names.is_empty() {
                     let last = page.names.last().map(|(name, _)| name.clone());
                     let next = Page { bucket, after: last.clone(), until: None, names: Vec::new() };
@@ -107,8 +108,7 @@ impl MetadataMap {
     }
 
     /// Compares a peer's pages with this map. Replies with the records that the peer lacks or has
-    /// in
-    /// another version, and with the names of the records that this node wants.
+    /// in another version, and with the names of the records that this node wants.
     fn on_pages(&self, pages: &[Page], answer: &mut Answer) {
         let mut asked = alloc::vec![false; BUCKETS];
         for page in pages {
@@ -140,6 +140,7 @@ impl MetadataMap {
     /// Splits records and wanted names into messages within the size limit.
     pub(super) fn split_into_messages(&self, records: Vec<(Name, Record)>, wanted: Vec<Name>) -> Vec<MetadataMessage> {
         let mut messages = Vec::new();
+        // The last list is sent separately only so that a test can plant a bug that drops it.
         let mut last = Vec::new();
         for records in split(records, BYTES_MAX, |(name, record)| name.bytes() + record.bytes()) {
             if !last.is_empty() {

@@ -1,5 +1,7 @@
 //! Cluster metadata: a small versioned map that is replicated on every node and converges.
 //!
+//! A member's *incarnation* is the version number of its record.
+//!
 //! ```text
 //!   name         record                                       changed by
 //!   member n7    state, incarnation, tokens, address | gone   n7; any node can mark it down

@@ -1,14 +1,19 @@
 //! The state machine of one node's cluster metadata.
 //!
+//! The metadata *plane* holds a replicated map with one *record* per member and per option. A
+//! member's *incarnation* is the version number of its record, which only that member raises. A
+//! *failure mark* is another node's claim that this incarnation of the member is down. `planted!`
+//! guards a bug that tests can enable.
+//!
 //! ```text
 //! a failure mark or conflicting record about this node: refute it with a higher incarnation
 //! this node has left:                                   stop updating its record
 //! a peer has left:                                      drop its details after LEFT_KEPT_MS
 //! ```
 //!
-//! A node broadcasts only its own changes. Changes from other nodes spread through their broadcasts
-//! and the digest exchange. Every change is returned to the caller, which makes it durable before
-//! sending anything.
+//! A node broadcasts (*announces*) only its own changes. It also periodically compares its map with
+//! a random peer, which is the *digest exchange*, and so recovers broadcasts that it missed. Every
+//! change is returned to the caller, which makes it durable before sending anything.
 
 use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::vec::Vec;
@@ -52,8 +57,8 @@ counters! {
     exchanges_differed,
     /// Times that this node raised its incarnation to refute a record about itself.
     incarnations_raised,
-    /// Times that this node learned of an own incarnation above its current one. This happens only
-    /// after a disk loss.
+    /// Times that this node received its own record with a higher incarnation than it knew. This
+    /// happens only after a disk loss.
     incarnations_unknown,
     /// Failure marks that this node made.
     failures_marked,
@@ -79,6 +84,7 @@ pub struct Plane {
     map: MetadataMap,
     /// This node's own member record.
     own: Member,
+    /// The interval between digest exchanges.
     interval_ms: u64,
     next_exchange: Time,
     rng: ChaCha8Rng,
@@ -105,7 +111,8 @@ impl Plane {
         Plane::start_on(MetadataMap::configured(members), own, recovered, interval_ms, rng, planted, now)
     }
 
-    /// Works like [`Plane::start`], but with a map that the nodes of a process share.
+    /// Starts the plane like [`Plane::start`], but from an existing map of the configured members.
+    /// The simulated nodes of one process share that map.
     pub(crate) fn start_on(
         map: MetadataMap,
         own: Member,
@@ -185,6 +192,7 @@ impl Plane {
             return effects;
         }
         let forward = self.own.state > before.state;
+        // Overwriting the state allows a comparison of all other fields.
         let rest = |member: &Member| Member { state: MemberState::Joining, ..member.clone() };
         if forward && rest(&self.own) == rest(&before) {
             self.announce_own(&mut effects);
@@ -323,6 +331,7 @@ impl Plane {
         }
     }
 
+    /// Adds records to the broadcasts in `effects`, and splits them again to fit the size limit.
     fn announce(&mut self, records: Vec<(Name, Record)>, effects: &mut PlaneEffects) {
         self.counters.records_announced += records.len() as u64;
         let pending: Vec<(Name, Record)> = core::mem::take(&mut effects.announce).into_iter().flatten().collect();
@@ -330,6 +339,7 @@ impl Plane {
         effects.announce = split(all, BYTES_MAX, |(name, record)| name.bytes() + record.bytes());
     }
 
+    /// Stores and announces this node's own record.
     fn announce_own(&mut self, effects: &mut PlaneEffects) {
         self.put(Name::Member(self.identity), Record::Member(MemberRecord::of(self.own.clone())), effects);
         if planted!(self.planted, IncarnationNotDurable) {
@@ -346,6 +356,7 @@ impl Plane {
 
     /// Refutes a failure mark or a conflicting record about this node.
     fn refute(&mut self, effects: &mut PlaneEffects) {
+        // The pair is (the record differs from this node's own, the record has a failure mark).
         let conflict = match self.map.member_record(self.identity) {
             Some(MemberRecord::Known { member, down }) if !has_left(member) => (*member != self.own, down.is_some()),
             _ => return,
@@ -363,6 +374,7 @@ impl Plane {
         self.raise_incarnation(effects);
     }
 
+    /// Schedules the removal of the details of each changed member that has left.
     fn note_left(&mut self, changed: &[Name], now: Time) {
         let waiting: BTreeMap<NodeId, Time> = self.to_collect.iter().map(|(at, node)| (*node, *at)).collect();
         for name in changed {
@@ -375,6 +387,7 @@ impl Plane {
         }
     }
 
+    /// Counts the changed records in `effects`.
     fn account(&mut self, effects: &PlaneEffects) {
         self.counters.records_changed += effects.changed.len() as u64;
     }

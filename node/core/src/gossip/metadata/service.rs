@@ -1,9 +1,13 @@
-//! Connects the metadata plane to the node. It stores and broadcasts local changes, exchanges
-//! digests on the control lane, and applies changes from other nodes.
+//! Connects the metadata plane to the node. The *plane* is the state machine that replicates the
+//! cluster's members and options. This module stores and broadcasts local changes, periodically
+//! compares digests with a peer, and applies changes from other nodes.
 //!
-//! The plane exists only if dissemination is configured. Otherwise it does not replicate members
-//! and options. Its idle cost is one message of about ten bytes per node and exchange interval,
-//! regardless of the cluster size.
+//! The *overlay* is the graph of neighbors along which broadcasts travel. A *view* is one version
+//! of the ring's member list. A *failure mark* is a claim that a member is down, which the member
+//! *refutes* by raising its *incarnation*, the version number of its record.
+//!
+//! The plane exists only if dissemination is configured. Its idle cost is one message of about ten
+//! bytes per node and exchange interval, regardless of the cluster size.
 
 use alloc::boxed::Box;
 use alloc::format;
@@ -108,6 +112,7 @@ fn page<T>(mut all: impl Iterator<Item = T>, limit: u32) -> (Vec<T>, bool) {
     (all.by_ref().take(limit.min(PAGE_MAX) as usize).collect(), all.next().is_some())
 }
 
+/// The error message for requests to a cluster without a metadata plane.
 const SWITCHED_OFF: &str =
     "this cluster has no metadata plane: add `dissemination: {protocol: plumtree}` to its settings";
 
@@ -134,6 +139,8 @@ impl Gossip {
         self.apply_metadata_effects(cx, effects, None);
     }
 
+    /// Stores the changed records, sends the exchange messages to `peer`, applies changed options
+    /// and members, and broadcasts the local changes.
     fn apply_metadata_effects(&mut self, cx: &mut Context<'_>, effects: PlaneEffects, peer: Option<NodeId>) {
         let Some(service) = &self.metadata else { return };
         let map = service.plane.map();
@@ -223,8 +230,9 @@ impl Gossip {
             }
         }
         // Each failure mark and its refutation cost every node a write. Under load, that makes more
-        // links fail, which causes more marks. A large cluster therefore suspects a peer first, as
-        // SWIM does. With one replica, no node would continue to monitor the suspect.
+        // links fail, which causes more marks. A large cluster therefore waits for a suspicion
+        // timeout before it marks a peer, as SWIM does. With a replication factor of 1, the peer is
+        // marked immediately, because no node would continue to monitor it.
         if cx.node.config.replication > 1 && !cx.node.config.is_full_mesh(cx.membership.topology().members().len()) {
             for peer in down.drain(..) {
                 cx.node.timers.set(cx.node.now.time.plus_ms(cx.node.config.heartbeats_ms().1), Timer::Suspicion(peer));
@@ -252,6 +260,7 @@ impl Gossip {
         self.mark_refutation(cx, raised_before);
     }
 
+    /// Handles a message of the digest exchange and replies to its sender.
     pub(crate) fn on_metadata_message(&mut self, cx: &mut Context<'_>, from: NodeId, message: MetadataMessage) {
         let raised_before = self.incarnations_raised();
         let now = cx.node.now.time;
@@ -271,6 +280,7 @@ impl Gossip {
         self.metadata.as_ref().map_or(0, |service| service.plane.counters().incarnations_raised)
     }
 
+    /// Hits a coverage probe if this node has refuted a record since the count was `raised_before`.
     fn mark_refutation(&mut self, cx: &mut Context<'_>, raised_before: u64) {
         if self.incarnations_raised() > raised_before {
             cx.node.counters.hit(CoverageProbe::IncarnationRaised);
@@ -281,6 +291,7 @@ impl Gossip {
         self.metadata.as_ref().map(|service| service.plane.next_deadline())
     }
 
+    /// Runs the plane's periodic work, which may start a digest exchange.
     pub(crate) fn on_metadata_deadline(&mut self, cx: &mut Context<'_>) {
         // Exchange with overlay neighbors, because their links are open and the overlay is
         // connected.
@@ -293,11 +304,13 @@ impl Gossip {
         self.apply_metadata_effects(cx, effects, peer);
     }
 
+    /// Handles a client's request to change a cluster option.
     pub(crate) fn set_option(&mut self, cx: &mut Context<'_>, name: &str, value: &str) -> ClientResponse {
         let base = match &self.metadata {
             None => return cx.node.counters.refusal(SWITCHED_OFF),
             Some(service) => service.base.clone(),
         };
+        // Options that belong to applications (foreign names) are not checked against the settings.
         if !OptionRecord::is_foreign_name(name)
             && let Err(error) = base.with_option(name, value)
         {
@@ -313,6 +326,7 @@ impl Gossip {
         }
     }
 
+    /// Returns one page of the known members, starting after the ID `after`.
     pub(crate) fn known_members(&mut self, cx: &mut Context<'_>, after: Option<NodeId>, limit: u32) -> ClientResponse {
         let Some(service) = &self.metadata else { return cx.node.counters.refusal(SWITCHED_OFF) };
         let remaining = service.plane.map().members().filter(|(member, _)| Some(member.node) > after);
@@ -320,6 +334,7 @@ impl Gossip {
         ClientResponse::Members { members, more }
     }
 
+    /// Returns one page of the known options, starting after the name `after`.
     pub(crate) fn known_options(&mut self, cx: &mut Context<'_>, after: Option<&str>, limit: u32) -> ClientResponse {
         let Some(service) = &self.metadata else { return cx.node.counters.refusal(SWITCHED_OFF) };
         let remaining = service.plane.map().options().filter(|(name, _)| Some(*name) > after);

@@ -1,10 +1,11 @@
 //! Detects that another process is using this node's identity. Peers report this when they refuse
 //! its connection: see [`super::Verdict::Contested`].
 //!
-//! A peer probes the linked process and treats the next acknowledgment as proof that it is alive.
-//! An acknowledgment can still be in flight from a process that has just died. A node therefore
-//! accepts the report only after [`BELIEVED`] consecutive refusals from one peer, with the dialer's
-//! backoff between them.
+//! A peer that sees two processes with one identity probes the process to which it is already
+//! connected, and treats the next acknowledgment as proof that this process is alive. However, an
+//! acknowledgment can still be in flight from a process that has just died. The refused node
+//! therefore accepts the report only after [`BELIEVED`] consecutive refusals from one peer, and
+//! backs off between its attempts.
 
 use crate::common::types::{NodeId, NodeMap};
 

@@ -1,6 +1,8 @@
 //! The timeouts and queue limits of peer links and client connections. Times are in milliseconds.
 //!
-//! Every driver takes these values from this module.
+//! A *link* is the connection between two nodes, and to *dial* is to open one. After the handshake,
+//! both sides identify themselves with a *hello*. A *lane* is one of the prioritized streams of a
+//! link. The real node and the simulator both take their values from this module.
 
 use crate::api::io::Lane;
 
@@ -23,7 +25,8 @@ pub const HELLO_TIMEOUT_MS: u64 = 5_000;
 pub const BACK_OFF_MIN_MS: u64 = 100;
 /// Longest time between a failed dial and the next.
 pub const BACK_OFF_MAX_MS: u64 = 1_000;
-/// How long the other side's own connection is awaited after it refused ours as a duplicate.
+/// The time that a node waits for a peer's connection after the peer has refused the node's own
+/// connection as a duplicate.
 pub const EXPECTATION_MS: u64 = 500;
 /// The maximum number of concurrent dials per node. It bounds the burst when a large cluster starts
 /// or a partition heals. Without it, hundreds of nodes on one machine make each other's dials time
@@ -33,8 +36,9 @@ pub const DIALS_MAX: usize = 8;
 /// The time that a linked process has to respond before a process with the same identity at another
 /// address replaces it.
 pub const ANSWERS_WITHIN_MS: u64 = 1_000;
-/// The maximum number of times that a contested connection is offered. A silent process may have
-/// made a new link in the meantime.
+/// The maximum number of times that a node decides on a connection whose identity is already linked
+/// to another process. The decision is repeated because that process may have made a new link while
+/// it was being probed.
 pub const OFFERS_MAX: usize = 3;
 
 /// The lanes of a link, in the order of their priority.

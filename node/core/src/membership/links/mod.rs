@@ -1,10 +1,15 @@
 //! The connection state machine, which decides when to dial a peer and which connection is the link
 //! between two nodes.
 //!
-//! The state machine has no I/O and no clock. A driver reports events (a message to send, an
+//! The state machine has no I/O and no clock. A *driver* reports events (a message to send, an
 //! answered dial, a lost connection) and executes the results. The driver owns the connections and
 //! the messages that wait for them. The real node and the simulator share this module and its
 //! [`limits`].
+//!
+//! The *replica* is the rest of the node, which the driver notifies when a link goes up or down. A
+//! *hello* is the first message on a connection. It names the sender and its *incarnation*, which
+//! identifies the process. An *offer* is a connection that a peer has dialed. The arrows below are
+//! labeled with methods of `Links`.
 //!
 //! ```text
 //! Idle     -- wanted --> Waiting -- next_dial --> Dialling -- answered --> Up
@@ -150,8 +155,9 @@ pub enum Verdict<C> {
     /// The pair has or will have another link. The driver refuses the offer as a duplicate.
     Duplicate {
         /// The existing link and this node's side of it, on which the driver must send a probe.
-        /// Either both nodes dialed at once, or the peer has lost this link. In the second case,
-        /// the peer resets the probe, and its next dial succeeds.
+        /// A duplicate means either that both nodes dialed at once or that the peer has lost this
+        /// link. In the second case, the peer answers the probe with a reset, which ends the link,
+        /// and its next dial succeeds.
         probe: Option<(C, Side)>,
     },
     /// Another process of the same identity is linked.
@@ -277,12 +283,14 @@ impl<C: Copy + Eq> Links<C> {
         match entry.state {
             State::Idle { .. } | State::Expecting { .. } => {}
             State::Waiting => self.waiting.retain(|waiting| *waiting != dialler),
+            // Both nodes are dialing, and the connection dialed by the smaller ID wins.
             State::Dialling { .. } if acceptor < dialler => return Verdict::Duplicate { probe: None },
             State::Dialling { .. } => {}
             State::Up { connection: link, side, incarnation: linked_incarnation, from: linked_from } => {
                 if linked_incarnation == incarnation && side == Side::Dialler && acceptor < dialler {
                     return Verdict::Duplicate { probe: Some((link, side)) };
                 }
+                // A different process from an unknown address may be a duplicate, not a restart.
                 if linked_incarnation != incarnation
                     && ![linked_from, offer.known_at].contains(&from)
                     && offer.silent != Some(link)

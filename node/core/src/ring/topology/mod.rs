@@ -1,5 +1,10 @@
 //! The rings before, during and after a membership change.
 //!
+//! A *ring* divides the key space into *ranges* at the members' *tokens*, and assigns several
+//! replicas (*owners*) to each range. A *session* compares and repairs the data of two nodes with
+//! Merkle trees. The *founders* are the members in the configuration. Members move through these
+//! phases:
+//!
 //! ```text
 //! join:     Joining ------> Entering ------> Normal
 //!           fills its       serves the       former owners
@@ -50,10 +55,12 @@
 //!
 //! Acknowledgments from pending nodes are therefore unnecessary, and a slow or dead joining node
 //! fails no write. The same rules make two concurrent changes safe, because a new owner compares
-//! its data with both natural and former owners. A node does not take the second step of its change
-//! while it sees another node between its second and third steps. No node compares its data with a
-//! removed or replaced node, so fewer than W nodes may be lost at a time. Replacing a live node
-//! loses the data that only it has.
+//! its data with both natural and former owners. A node does not advance to Entering or Exiting
+//! while it sees another node in one of these two phases.
+//!
+//! No node compares its data with a removed or replaced node. A write therefore survives only if
+//! fewer nodes are lost at a time than acknowledged it (W). Replacing a live node loses the data
+//! that only that node has.
 //!
 //! Source: *Database Internals*, chapter 12. The phases are those of Cassandra's transactional
 //! metadata (CEP-21), without its log.
@@ -196,6 +203,7 @@ impl View {
     #[deprecated(note = "use `INITIAL`")]
     pub const FOUNDERS: View = View::INITIAL;
 
+    /// Returns the view of `members`. Addresses do not affect it, and only the initial view is 0.
     fn of(members: &MemberMap, founders: &[NodeId]) -> View {
         let founder = |node: &NodeId| members.get(node).is_some_and(|member| member.phase == Phase::Normal);
         if members.len() == founders.len() && founders.iter().all(founder) {
@@ -226,6 +234,7 @@ pub struct Topology {
     replaced: Arc<BTreeSet<NodeId>>,
 }
 
+/// The rings that exist only during a change. The module documentation defines them.
 #[derive(Debug)]
 struct Change {
     target: Ring,
@@ -259,6 +268,7 @@ impl Topology {
             .filter(|member| matches!(member.phase, Phase::Joining | Phase::Entering))
             .filter_map(|member| member.replaces)
             .collect();
+        // Builds the ring of the members that `is_in` accepts, or `None` if there are none.
         let ring = |is_in: &dyn Fn(NodeId, Phase) -> bool| {
             let on_ring = members.iter().filter(|(node, member)| is_in(**node, member.phase));
             let places: Vec<(u64, NodeId)> = on_ring
@@ -281,6 +291,7 @@ impl Topology {
                 (target.unwrap_or_else(|| (*natural).clone()), former.unwrap_or_else(|| (*natural).clone()));
             let rings = [&*natural, &target, &former];
             let ends: BTreeSet<u64> = rings.iter().flat_map(|ring| ring.ends.iter().copied()).collect();
+            // Lists the holders of the range that ends at `end`, without duplicates.
             let list = |end: u64| {
                 let mut list: Vec<NodeId> = Vec::new();
                 for ring in rings {
@@ -417,11 +428,13 @@ impl Topology {
         ranges.filter(|range| self.natural.replicas_at(Token(range.until)).contains(&node)).collect()
     }
 
-    /// Returns the members that must be settled before the leaving `node` takes its next step. Dead
-    /// members that are being replaced are excluded, because they never settle.
+    /// Returns the members that must have all of their data (be *settled*) before the leaving
+    /// `node` takes its next step. Dead members that are being replaced are excluded, because they
+    /// never settle.
     pub fn awaited(&self, node: NodeId) -> BTreeSet<NodeId> {
         let Some(change) = &self.change else { return BTreeSet::new() };
         let held = &change.held;
+        // Collects the nodes that `others` returns for each range that `node` has in `own`.
         let of_ranges = |own: &Ring, others: &dyn Fn(Token) -> Vec<NodeId>| {
             let ranges = held.ranges().map(|range| Token(range.until));
             let own = ranges.filter(|at| own.replicas_at(*at).contains(&node));
@@ -450,13 +463,14 @@ impl Topology {
         }
     }
 
-    /// Returns [`Topology::held`] with `node` removed from each range that it lost and regained
-    /// unnoticed since `former`, while all other holders were replaced. Returns `None` if there is
-    /// no such range.
+    /// Detects the ranges that `node` lost and then regained between the topology `former` and this
+    /// one, without seeing the views in between. Returns [`Topology::held`] with `node` removed
+    /// from those ranges, or `None` if there are none.
     ///
-    /// The loss is detected from a member earlier in the preference list that became normal without
-    /// `node` seeing it enter. An entering member compares its data with every holder, so `node`
-    /// would otherwise have seen it.
+    /// A range counts as lost if `node` is its only holder in both topologies, `node` did not serve
+    /// it in `former`, and a new member precedes `node` in its preference list. A member is new if
+    /// it became normal without `node` seeing it enter. An entering member compares its data with
+    /// every holder, so `node` would have seen it if `node` had still held the range.
     pub(crate) fn missed_since(&self, former: &Topology, node: NodeId) -> Option<Ring> {
         let is_new =
             |other: &NodeId| former.phase(*other) < Some(Phase::Entering) && self.phase(*other) >= Some(Phase::Normal);
@@ -483,6 +497,7 @@ impl Topology {
     }
 }
 
+/// Returns a table of the members' phases, indexed by node ID.
 fn phases_of(members: &MemberMap) -> Arc<[Option<Phase>]> {
     let last = members.keys().next_back().map_or(0, |node| node.0);
     (0..=last).map(|id| members.get(&NodeId(id)).map(|member| member.phase)).collect()

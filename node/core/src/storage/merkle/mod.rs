@@ -1,4 +1,5 @@
-//! The Merkle tree of one token range.
+//! The Merkle tree of one token range, which is a section of the consistent-hash ring. Two replicas
+//! compare their trees to find the keys on which they differ.
 //!
 //! Source: *Database Internals*, chapter 12 ("Merkle trees"); the Dynamo paper, section 4.7. The
 //! tree is a complete binary tree with 2^depth leaves, each covering an equal share of the range's
@@ -42,6 +43,7 @@ const PAGE_BITS: u32 = 4;
 /// The sum and the number of the digests in a leaf.
 #[derive(Clone, Copy, Debug, Default)]
 pub(crate) struct Leaf {
+    /// The sum of the digests, as two 64-bit halves that wrap independently.
     lanes: [u64; 2],
     keys: u32,
     /// Whether the hashes above this leaf are out of date. A dirty leaf is in the tree's `dirty`
@@ -49,9 +51,11 @@ pub(crate) struct Leaf {
     dirty: bool,
 }
 
+/// Adjacent leaves that are allocated together.
 type Page = [Leaf; 1 << PAGE_BITS];
 
 impl Leaf {
+    /// Splits a digest into its two 64-bit halves.
     fn lanes_of(digest: &Digest) -> [u64; 2] {
         let number = u128::from_be_bytes(*digest);
         [(number >> 64) as u64, number as u64]
@@ -117,7 +121,8 @@ impl MerkleTree {
         }
     }
 
-    /// Updates a leaf like [`MerkleTree::change`], without marking it dirty.
+    /// Updates a leaf like [`MerkleTree::change`], but does not mark it dirty, so the hashes above
+    /// it are not recomputed.
     pub(crate) fn change_unseen(&mut self, leaf: u32, before: Option<&Digest>, after: Option<&Digest>) -> &mut Leaf {
         assert!(leaf >> self.depth == 0, "leaf {leaf} in a tree of depth {}", self.depth);
         let page = self.leaves.entry(leaf >> PAGE_BITS).or_default();
@@ -150,6 +155,7 @@ impl MerkleTree {
                 self.leaves.remove(&(leaf >> PAGE_BITS));
             }
         }
+        // Recompute the parents level by level, and continue only above hashes that changed.
         for level in (0..self.depth).rev() {
             changed.iter_mut().for_each(|position| *position >>= 1);
             changed.dedup();
@@ -173,6 +179,7 @@ impl MerkleTree {
         (level <= self.depth && position >> level == 0).then(|| self.get(level, position))
     }
 
+    /// Returns the hash of a node without checking that the tree is up to date.
     fn get(&self, level: u8, position: u32) -> Hash {
         if level < self.depth {
             return self.hashes.get(&(1 << level | position)).copied().unwrap_or(EMPTY);

@@ -1,5 +1,9 @@
 //! The metadata map: mergeable records by name, with a digest that two nodes can compare.
 //!
+//! There is one record for each cluster member and each cluster option. The record of a member that
+//! has left is eventually *collected*, which replaces it with the marker `Gone`. `planted!` guards
+//! a bug that tests can enable.
+//!
 //! Names are grouped into buckets. A bucket's hash is the XOR of its records' hashes, so a change
 //! costs two hashes instead of a pass over all members. Unequal maps have equal digests with a
 //! probability of about 2^-64. Peers are authenticated, so deliberate collisions are not
@@ -94,6 +98,7 @@ pub enum Merged {
     Refused,
 }
 
+/// A record with its cached hash and bucket.
 #[derive(Clone, Debug)]
 struct Entry {
     record: Record,
@@ -113,10 +118,12 @@ pub struct MetadataMap {
     len: usize,
     /// Exclusive or of the hashes of the records, by bucket.
     buckets: Vec<u64>,
+    /// The number of records that are options.
     options: usize,
     planted: Planted,
 }
 
+/// Returns the first 64 bits of the BLAKE3 hash of the value's encoding.
 fn hash<T: Serialize>(value: &T) -> u64 {
     let bytes = postcard::to_allocvec(value).expect("what this crate makes always serializes");
     let digest = blake3::hash(&bytes);
@@ -149,7 +156,8 @@ impl MetadataMap {
         self.entries.get(name).or_else(|| self.configured.get(name))
     }
 
-    /// Every entry, by name.
+    /// Returns every entry in name order, by merging `configured` with the `entries` that override
+    /// it.
     fn all(&self) -> impl Iterator<Item = (&Name, &Entry)> {
         let (mut below, mut above) = (self.configured.iter().peekable(), self.entries.iter().peekable());
         core::iter::from_fn(move || match (below.peek(), above.peek()) {
@@ -202,6 +210,7 @@ impl MetadataMap {
         Merged::Changed
     }
 
+    /// Stores a record unconditionally and updates the hash of its bucket and the counts.
     fn put(&mut self, name: Name, record: Record) {
         let bucket = name.bucket();
         let hash = hash(&(&name, &record));

@@ -1,5 +1,9 @@
 //! Member records in the cluster metadata, and the rules for merging them.
 //!
+//! A merge keeps the higher-ranking record. The *incarnation* is the version number of a member's
+//! record, and a *failure mark* is another node's claim that the member is down. Records rank as
+//! follows:
+//!
 //! ```text
 //!   incarnation 4:  Joining < Normal < Leaving     each with or without a failure mark
 //!   incarnation 5:  Joining < Normal < Leaving     above all of incarnation 4
@@ -72,7 +76,7 @@ pub struct Member {
     /// The incarnation number, which only the member raises. 0 means that the record comes from the
     /// configuration.
     pub incarnation: u64,
-    /// Its tokens on the ring.
+    /// The number of the member's tokens on the ring.
     pub vnodes: u16,
     /// The dead member whose ranges it takes over.
     pub replaces: Option<NodeId>,
@@ -140,7 +144,8 @@ impl MemberRecord {
         }
     }
 
-    /// Returns the least upper bound of both records.
+    /// Merges two records of one member into their least upper bound. `planted` selects a bug that
+    /// is enabled on purpose for testing.
     pub(crate) fn join(self, other: MemberRecord, planted: Planted) -> MemberRecord {
         let (member, down, other, other_down) = match (self, other) {
             (MemberRecord::Gone, known @ MemberRecord::Known { .. }) if planted!(planted, CollectedMemberRevived) => {

@@ -21,7 +21,7 @@ use crate::planted::Planted;
 pub struct OptionRecord {
     /// Counts the changes of this name.
     pub version: u64,
-    /// The node that took the change.
+    /// The node at which the change was made.
     pub origin: NodeId,
     /// The value.
     pub value: String,

@@ -1,5 +1,9 @@
 //! A replica's in-memory table, ordered by token, with a Merkle tree for each owned range.
 //!
+//! A key's *token* is its position on the consistent-hash ring, and an *owned range* is a section
+//! of the ring that this node replicates. A *leaf* is a leaf of a range's Merkle tree. `planted!`
+//! guards a bug that tests can enable.
+//!
 //! Invariants:
 //! - Each key holds the greatest version ever merged (see [`Version`]). Merging is idempotent,
 //!   commutative and associative.
@@ -43,7 +47,8 @@ pub trait Record: Clone + fmt::Debug {
     /// Hashes the canonical form of the record, which begins with a byte for its kind. Equal forms
     /// mean equal records.
     fn hash_canonical(&self, hasher: &mut blake3::Hasher);
-    /// The stamp by which the greater of two records wins; 0 for records that are joined.
+    /// Returns the timestamp that decides between two records, or 0 if this kind of record is
+    /// merged instead of replaced.
     fn stamp(&self) -> u64;
     /// Returns the encoded size in bytes, excluding the key and a constant overhead.
     fn payload_bytes(&self) -> usize;
@@ -91,6 +96,7 @@ pub fn record_digest<V: Record>(key: &Key, record: Option<&V>) -> Digest {
     first_bytes(hasher.finalize().as_bytes())
 }
 
+/// Hashes a key and the canonical form of its record. A zero byte stands for no record.
 fn hash_record<V: Record>(hasher: &mut blake3::Hasher, key: &Key, record: Option<&V>) {
     hasher.update(&(key.0.len() as u64).to_be_bytes());
     hasher.update(&key.0);
@@ -102,7 +108,8 @@ fn hash_record<V: Record>(hasher: &mut blake3::Hasher, key: &Key, record: Option
     }
 }
 
-/// [`version_digest`], as replicas store and compare it.
+/// Returns the digest that replicas store and compare. It equals [`version_digest`] unless a bug is
+/// planted.
 pub(crate) fn stored_digest(planted: Planted, key: &Key, version: Option<&Version>) -> Digest {
     if planted!(planted, DigestWithoutStamp) {
         let unstamped = version.map(|version| Version { stamp: crate::common::types::WallTime(0), ..version.clone() });
@@ -134,19 +141,21 @@ impl SortKey {
     }
 }
 
+/// A record with the cached digest of its key and contents.
 #[derive(Clone, Debug)]
 struct Stored<V> {
     version: V,
     digest: Digest,
 }
 
+/// A range that this node replicates, with its Merkle tree.
 #[derive(Clone, Debug)]
 struct OwnedRange {
     tokens: TokenRange,
     tree: MerkleTree,
 }
 
-/// A key of a leaf, as the exchange sees it.
+/// An entry of a Merkle leaf, with the data that two replicas compare.
 #[derive(Clone, Copy, Debug)]
 pub struct LeafItem<'a, V = Version> {
     /// The key's token.
@@ -159,7 +168,7 @@ pub struct LeafItem<'a, V = Version> {
     pub digest: Digest,
 }
 
-/// Groups of keys in [`Table::weighted_digests`].
+/// The number of groups into which [`Table::weighted_digests`] divides the keys.
 pub const KEY_GROUPS: usize = 128;
 
 /// The records of a replica, with a Merkle tree for each owned range.
@@ -235,7 +244,7 @@ impl<V: Record> Table<V> {
         Some(&self.stored(token, key)?.version)
     }
 
-    /// [`record_digest`] of what is stored under a key.
+    /// Returns the [`record_digest`] of `key` and its stored record, if any.
     pub fn digest(&self, key: &Key) -> Digest {
         self.digest_at(Token::of_key(key), key)
     }
@@ -264,8 +273,8 @@ impl<V: Record> Table<V> {
         tree.change(leaf, before.as_ref(), Some(&after));
     }
 
-    /// Removes a key and returns its record. Repair restores any removed version other than an
-    /// expired tombstone.
+    /// Removes a key and returns its record. Unless the record is an expired tombstone, repair will
+    /// later restore it from other replicas.
     pub fn remove(&mut self, key: &Key) -> Option<V> {
         let token = Token::of_key(key);
         let stored = self.data.remove(&SortKey::of(token, key))?;
@@ -407,8 +416,8 @@ impl<V: Record> Table<V> {
         })
     }
 
-    /// Returns the entries at offsets `begin..end` of a range, clockwise and after `after` if it is
-    /// given.
+    /// Returns the entries whose tokens are at offsets `begin..end` from the start of `range`, in
+    /// clockwise order. If `after` is given, the result starts after that key.
     fn span<'a>(
         &'a self,
         range: TokenRange,
@@ -416,7 +425,8 @@ impl<V: Record> Table<V> {
         end: u128,
         after: Option<&Key>,
     ) -> impl Iterator<Item = (&'a SortKey, &'a Stored<V>)> + use<'a, V> {
-        // At most two pieces: up to the greatest token, and from zero on.
+        // The span may wrap around zero, so it is read in two pieces: up to the greatest token, and
+        // from zero onward.
         let first = u128::from(range.after.wrapping_add(1));
         let (low, high) = (first + begin, first + end); // Not wrapped yet, so up to 2^65.
         const RING_SIZE: u128 = 1 << 64;
@@ -453,6 +463,7 @@ impl<V: Record> Table<V> {
         self.data.get(&SortKey::of(token, key))
     }
 
+    /// Returns the owned range that contains `token`, if any.
     pub(crate) fn range_of(&self, token: Token) -> Option<TokenRange> {
         // Find the first end at or after the token, wrapping around past the last end.
         let next = self.ranges.range(token.0..).next().or_else(|| self.ranges.iter().next())?;
@@ -519,7 +530,7 @@ fn leaf_at(range: TokenRange, depth: u8, token: Token) -> u32 {
     u32::try_from(leaf).expect("a token inside the range has a leaf below 2^depth")
 }
 
-/// Offsets `begin..end` of a leaf's tokens in its range: the ones that [`leaf_at`] maps to it.
+/// Returns the offsets `begin..end` in `range` of the tokens that [`leaf_at`] maps to `leaf`.
 fn leaf_offsets(range: TokenRange, depth: u8, leaf: u32) -> (u128, u128) {
     let bound = |leaf: u128| (leaf * range.width()).div_ceil(1 << depth);
     (bound(u128::from(leaf)), bound(u128::from(leaf) + 1))

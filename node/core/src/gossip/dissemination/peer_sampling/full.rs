@@ -25,8 +25,10 @@ impl Full {
         Peers::All { members: &self.members, identity: self.identity }
     }
 
+    /// Replaces the member list, and reports removed members as `Down` and new members as `Up`.
     pub(super) fn on_members(&mut self, context: &mut PeerSamplerContext<'_>, members: Arc<[NodeId]>) {
         let before = core::mem::replace(&mut self.members, members);
+        // Returns the peers that are in `list` but not in `other`, each paired with `change`.
         let others = |list: &[NodeId], other: &[NodeId], change| -> Vec<(NodeId, Change)> {
             let new = list.iter().filter(|node| **node != self.identity && other.binary_search(node).is_err());
             new.map(|node| (*node, change)).collect()
@@ -35,6 +37,7 @@ impl Full {
         context.changes.extend(others(&self.members, &before, Change::Up));
     }
 
+    /// Reports every other member as a new neighbor.
     pub(super) fn start(&mut self, context: &mut PeerSamplerContext<'_>) {
         context.changes.extend(self.peers().iter().map(|peer| (peer, Change::Up)));
     }

@@ -1,6 +1,12 @@
 //! HyParView (Leitao, Pereira, Rodrigues, "HyParView: a membership protocol for reliable
 //! gossip-based broadcast", 2007).
 //!
+//! The protocol builds the *overlay*, the graph along which broadcasts travel. A node's *active
+//! view* is its small set of neighbors, and its *passive view* holds candidates to replace them.
+//! Nodes refresh their passive views by periodically exchanging samples, which is called a
+//! *shuffle*. A *contact* is a well-known node through which others join. A link is *lazy* or
+//! *spare* if the broadcast tree does not use it. `planted!` guards a bug that tests can enable.
+//!
 //! ```text
 //!            JOIN, NEIGHBOR accepted (by either side)
 //! passive ------------------------------------------> active
@@ -9,9 +15,9 @@
 //!    +--------------------------------------------------+  +-----------> lost (retried)
 //! ```
 //!
-//! The link is the failure detector. Changes to the active view are confirmed, so that both sides
-//! agree: JOIN and NEIGHBOR wait for a reply. A late reply, or traffic from a non-neighbor, is
-//! answered with DISCONNECT.
+//! A failed link is the only failure signal. Changes to the active view are confirmed, so that both
+//! sides agree: JOIN and NEIGHBOR wait for a reply. A late reply, or traffic from a non-neighbor,
+//! is answered with DISCONNECT.
 //!
 //! These extensions to the paper each address a problem seen in real systems:
 //! - DISCONNECT names the replacement. The evicted peer contacts the newcomer, which has capacity,
@@ -48,18 +54,21 @@ const ALTERNATIVES: usize = 3;
 /// The maximum number of peers taken from a shuffle or the contact list.
 const SAMPLE_MAX: usize = 64;
 
+/// The kind of request that this node has sent to a peer.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Asked {
     Join,
     Neighbor(Priority),
 }
 
+/// The HyParView state of one node.
 #[derive(Debug)]
 pub(in crate::gossip::dissemination) struct HyParView {
     config: HyParViewConfig,
     identity: NodeId,
     /// The other contacts.
     contacts: Vec<NodeId>,
+    /// Whether this node is a contact.
     is_contact: bool,
     rng: ChaCha8Rng,
     views: Views,
@@ -67,24 +76,32 @@ pub(in crate::gossip::dissemination) struct HyParView {
     asked: NodeMap<(Asked, Time)>,
     /// The peers that were already tried in the current round.
     tried: BTreeSet<NodeId>,
+    /// The peers whose link failed, in the order in which they are retried.
     lost: VecDeque<NodeId>,
     /// The passive peers that the last shuffle sent. They are evicted first.
     sent: Vec<NodeId>,
     next_shuffle: Time,
     /// The time of the next search for neighbors. It is set while the active view is not full.
     next_replenish: Option<Time>,
+    /// The current backoff between searches for neighbors.
     replenish_ms: u64,
+    /// The time of the next attempt to reconnect to a lost peer or a contact.
     next_probe: Option<Time>,
+    /// The current backoff between attempts to reconnect.
     probe_ms: u64,
+    /// The time of the next neighbor swap, or `None` if swaps are disabled.
     next_swap: Option<Time>,
+    /// The current backoff between swaps.
     swap_ms: u64,
-    /// The number of lazy links that peers closed. As many new links start out lazy.
+    /// The number of lazy links that peers closed and that have not been replaced. The same number
+    /// of new links will start out lazy.
     spares_owed: usize,
     /// No neighbor requests are sent before this time, unless the active view is empty.
     wait_until: Time,
 }
 
 impl HyParView {
+    /// Creates a node with empty views. Its timers start at random offsets.
     pub(super) fn new(
         config: HyParViewConfig,
         identity: NodeId,
@@ -150,6 +167,7 @@ impl HyParView {
         self.replenish(context);
     }
 
+    /// Sends a JOIN or NEIGHBOR request to `peer` and starts its timeout.
     fn ask(&mut self, context: &mut PeerSamplerContext<'_>, peer: NodeId, asked: Asked) {
         self.asked.insert(peer, (asked, context.now.plus_ms(self.config.neighbor_timeout_ms)));
         let message = match asked {
@@ -228,6 +246,7 @@ impl HyParView {
         self.add_neighbor_as(context, peer, if spare { Change::Spare } else { Change::Up });
     }
 
+    /// Adds a neighbor like `add_neighbor`, and reports it to the broadcast protocol as `change`.
     fn add_neighbor_as(&mut self, context: &mut PeerSamplerContext<'_>, peer: NodeId, change: Change) {
         if self.views.is_active(peer) {
             return;
@@ -251,8 +270,9 @@ impl HyParView {
         random::pick(&mut self.rng, if spare.is_empty() { active } else { &spare })
     }
 
-    /// Disconnects a neighbor and suggests alternatives: `first`, then other neighbors. If `first`
-    /// is empty, it suggests none, because another peer will contact the evicted one.
+    /// Disconnects the neighbor `peer` and suggests replacements to it: the nodes in `first`, then
+    /// some other neighbors. If `first` is empty, nothing is suggested, because the other peer that
+    /// the swap evicts will contact `peer`.
     fn evict(&mut self, context: &mut PeerSamplerContext<'_>, peer: NodeId, first: &[NodeId]) {
         self.views.remove_active(peer);
         context.changes.push((peer, Change::Down));
@@ -303,6 +323,7 @@ impl HyParView {
         }
     }
 
+    /// Handles a peer's message, then fills any free slots in the active view.
     pub(super) fn on_message(&mut self, context: &mut PeerSamplerContext<'_>, from: NodeId, message: HyParViewMessage) {
         match message {
             HyParViewMessage::Join => self.on_join(context, from),
@@ -337,6 +358,7 @@ impl HyParView {
         self.replenish(context);
     }
 
+    /// Accepts a joining node as a neighbor and announces it to the other neighbors.
     fn on_join(&mut self, context: &mut PeerSamplerContext<'_>, node: NodeId) {
         context.counters.joins_received += 1;
         if planted!(context.planted, JoinStaysWithContact) {
@@ -352,6 +374,8 @@ impl HyParView {
         Self::send(context, node, HyParViewMessage::NeighborReply { accepted: true, replaced: None });
     }
 
+    /// Forwards the announcement of the joining `node` to a random neighbor. If the walk ends here,
+    /// asks `node` to become a neighbor instead.
     fn on_forward_join(&mut self, context: &mut PeerSamplerContext<'_>, from: NodeId, node: NodeId, ttl: u8) {
         if !self.views.is_active(from) {
             self.disconnect(context, from);
@@ -380,6 +404,8 @@ impl HyParView {
         }
     }
 
+    /// Handles the reply to a JOIN or NEIGHBOR request. `replaced` is the neighbor that the peer
+    /// evicted for a swap.
     fn on_reply(
         &mut self,
         context: &mut PeerSamplerContext<'_>,
@@ -408,6 +434,8 @@ impl HyParView {
         }
     }
 
+    /// Moves a neighbor that disconnected to the passive view, and asks the first node in
+    /// `alternatives` to replace it.
     fn on_disconnect(&mut self, context: &mut PeerSamplerContext<'_>, from: NodeId, alternatives: &[NodeId]) {
         if !self.views.remove_active(from) {
             return;
@@ -440,6 +468,8 @@ impl HyParView {
         }
     }
 
+    /// Forwards a shuffle to a random neighbor. If the walk ends here, adds the sample to the
+    /// passive view and sends a sample of this node's passive view to `origin`.
     fn on_shuffle(
         &mut self,
         context: &mut PeerSamplerContext<'_>,
@@ -467,6 +497,7 @@ impl HyParView {
         Self::send(context, origin, HyParViewMessage::ShuffleReply { nodes: answer });
     }
 
+    /// Removes an unreachable peer from both views and searches for a replacement if needed.
     pub(super) fn on_link_down(&mut self, context: &mut PeerSamplerContext<'_>, peer: NodeId) {
         let was_active = self.views.remove_active(peer);
         let was_asked = self.asked.remove(&peer).is_some();
@@ -505,6 +536,7 @@ impl HyParView {
         }
     }
 
+    /// Remembers `peer` as lost and schedules an attempt to reconnect.
     fn note_lost(&mut self, context: &mut PeerSamplerContext<'_>, peer: NodeId) {
         if planted!(context.planted, LostPeersForgotten) {
             return;
@@ -539,6 +571,7 @@ impl HyParView {
         self.next_probe = again.then(|| context.now.plus_ms(self.probe_ms + jitter));
     }
 
+    /// Sends a high-priority NEIGHBOR request, unless `peer` is a neighbor or was already asked.
     fn send_probe(&mut self, context: &mut PeerSamplerContext<'_>, peer: NodeId) {
         if !self.views.is_active(peer) && !self.asked.contains_key(&peer) {
             context.counters.probes_sent += 1;
@@ -546,6 +579,7 @@ impl HyParView {
         }
     }
 
+    /// Expires unanswered requests and runs the shuffle, probe, swap and search that are due.
     pub(super) fn on_deadline(&mut self, context: &mut PeerSamplerContext<'_>) {
         let now = context.now;
         let late: Vec<NodeId> =
@@ -579,6 +613,7 @@ impl HyParView {
         }
     }
 
+    /// Starts a shuffle by sending a sample of both views to a random neighbor.
     fn shuffle(&mut self, context: &mut PeerSamplerContext<'_>) {
         let Some(to) = self.views.random_active(&mut self.rng, &[]) else { return };
         let active: Vec<NodeId> = self.views.active().iter().copied().filter(|peer| *peer != to).collect();

@@ -1,4 +1,8 @@
-//! Peer sampling, which selects the peers that a node gossips with: all members or a partial view.
+//! Peer sampling, which selects the peers that a node gossips with, its *neighbors*.
+//!
+//! With full membership, every member is a neighbor. With HyParView, the neighbors are a small
+//! subset of the members, called a *partial view*. The *broadcast tree* consists of the links over
+//! which complete broadcasts are sent.
 
 mod full;
 mod hyparview;
@@ -117,6 +121,7 @@ pub(super) struct PeerSamplerContext<'a> {
     pub(super) changes: &'a mut Vec<(NodeId, Change)>,
     /// The neighbors outside the broadcast tree, which are the cheapest to evict.
     pub(super) spare: &'a [NodeId],
+    /// The bug that is enabled on purpose for testing, if any.
     pub(super) planted: Planted,
 }
 
@@ -128,6 +133,7 @@ pub(super) enum PeerSampler {
 }
 
 impl PeerSampler {
+    /// Creates the configured sampler. By default, HyParView joins through the first three members.
     pub(super) fn new(
         config: &DisseminationConfig,
         identity: NodeId,

@@ -1,5 +1,6 @@
-//! The active and passive views of HyParView. They are disjoint and bounded, and never contain the
-//! node itself.
+//! The two peer lists of the HyParView membership protocol. The *active view* holds a node's
+//! neighbors, and the *passive view* holds candidates to replace them. The views are disjoint and
+//! bounded, and never contain the node itself.
 
 use alloc::vec::Vec;
 
@@ -36,10 +37,12 @@ impl Views {
         self.active.binary_search(&peer).is_ok()
     }
 
+    /// Returns whether the active view is full.
     pub(super) fn is_full(&self) -> bool {
         self.active.len() >= self.active_max
     }
 
+    /// Moves `peer` into the active view, which must not be full.
     pub(super) fn add_active(&mut self, peer: NodeId) {
         assert!(peer != self.identity && !self.is_full(), "there is room for a peer");
         self.remove_passive(peer);
@@ -57,8 +60,9 @@ impl Views {
         index.is_ok()
     }
 
-    /// Adds peers to the passive view. If it is full, peers in `sent` are evicted first, then
-    /// random ones.
+    /// Adds peers to the passive view. If it is full, the peers in `sent` are evicted first,
+    /// because this node has just passed them on to another node. After that, random peers are
+    /// evicted.
     pub(super) fn add_passive(&mut self, rng: &mut ChaCha8Rng, peers: &[NodeId], sent: &[NodeId]) {
         let mut sent = sent.to_vec();
         for &peer in peers {

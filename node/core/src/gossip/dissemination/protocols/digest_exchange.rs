@@ -1,5 +1,6 @@
-//! The digest exchange, which provides anti-entropy for every protocol and is the only mechanism of
-//! `periodic`.
+//! The digest exchange, in which a node periodically compares broadcast IDs with random peers to
+//! recover the broadcasts that either side missed. It backs up every broadcast protocol, and the
+//! protocol `periodic` uses nothing else.
 //!
 //! ```text
 //! pull:   A -ASK-> B    B -OFFER-> A     A -WANT-> B     B -MESSAGES-> A
@@ -7,8 +8,9 @@
 //! ```
 //!
 //! IDs are sent first, so that payloads go only to nodes that lack them. An offer lists the
-//! archived broadcasts in chunks of [`IDS_MAX`], and an empty archive sends no offer. Concurrent
-//! exchanges may fetch a broadcast twice, but it is delivered once.
+//! broadcasts in the node's *archive* of recent broadcasts, in chunks of [`IDS_MAX`]. A node with
+//! an empty archive sends no offer. Concurrent exchanges may fetch a broadcast twice, but it is
+//! delivered once.
 
 use alloc::vec::Vec;
 
@@ -25,6 +27,7 @@ use crate::planted;
 pub(in crate::gossip::dissemination) struct Exchange {
     config: ExchangeConfig,
     rng: ChaCha8Rng,
+    /// The time of the next exchange, or `None` if this node starts none.
     next: Option<Time>,
 }
 
@@ -39,6 +42,7 @@ impl Exchange {
         self.next
     }
 
+    /// Starts an exchange with random peers if one is due.
     pub(in crate::gossip::dissemination) fn on_deadline(&mut self, context: &mut Context<'_>) {
         if self.next.is_none_or(|at| at > context.now) {
             return;
@@ -95,6 +99,7 @@ impl Exchange {
     }
 }
 
+/// Sends the IDs of all archived broadcasts to the peer `to`.
 fn offer(context: &mut Context<'_>, to: NodeId) {
     let all: Vec<MessageId> = context.log.ids().collect();
     for ids in all.chunks(IDS_MAX) {

@@ -1,7 +1,8 @@
 //! Direct mail: the origin sends a broadcast to every member, and no node forwards it.
 //!
-//! The cost at the origin grows with the cluster. If the origin crashes partway, the remaining
-//! members depend on the digest exchange.
+//! The *origin* is the node that publishes the broadcast, and its cost grows with the cluster. If
+//! it crashes partway, the remaining members depend on the periodic digest exchange to fetch the
+//! broadcast.
 
 use alloc::vec::Vec;
 
@@ -20,6 +21,7 @@ impl Broadcast for Direct {
         }
     }
 
+    /// Does nothing, because a broadcast from the digest exchange is not forwarded either.
     fn learned(&mut self, _context: &mut Context<'_>, _from: NodeId, _id: MessageId) {}
 
     fn on_message(&mut self, context: &mut Context<'_>, from: NodeId, message: DisseminationMessage) -> bool {

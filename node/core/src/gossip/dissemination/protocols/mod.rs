@@ -1,4 +1,8 @@
 //! The broadcast protocols and the [`Broadcast`] trait that they implement.
+//!
+//! The message log detects duplicates and has an *archive* of recent broadcasts for forwarding. The
+//! *digest exchange* runs alongside every protocol and recovers missed broadcasts. A broadcast's
+//! `round` is the number of hops that it has traveled.
 
 pub(crate) mod digest_exchange;
 mod direct;
@@ -36,6 +40,7 @@ pub(super) struct Context<'a> {
     pub(super) log: &'a mut MessageLog,
     pub(super) counters: &'a mut DisseminationCounters,
     pub(super) effects: &'a mut Effects,
+    /// The bug that is enabled on purpose for testing, if any.
     pub(super) planted: Planted,
 }
 
@@ -94,7 +99,8 @@ pub(super) trait Broadcast: Debug + Send {
         None
     }
 
-    /// Returns the eager and lazy neighbors, if the protocol distinguishes them.
+    /// Returns the eager neighbors, which receive complete broadcasts, and the lazy neighbors,
+    /// which receive only IDs. Returns `None` if the protocol does not distinguish them.
     fn links(&self) -> Option<(&[NodeId], &[NodeId])> {
         None
     }

@@ -1,5 +1,11 @@
 //! Plumtree (Leitao, Pereira, Rodrigues, "Epidemic broadcast trees", 2007).
 //!
+//! A node sends complete broadcasts (GOSSIP) to its *eager* neighbors, whose links form a spanning
+//! tree. Its *lazy* neighbors receive only *announcements* of the IDs (IHAVE). PRUNE makes a link
+//! lazy. GRAFT makes a link eager and requests a broadcast that was announced but did not arrive
+//! within the *graft timeout*. The *origin* of a broadcast is the node that published it, and
+//! `round` is its hop count. `planted!` guards a bug that tests can enable.
+//!
 //! ```text
 //! neighbor:   eager  --PRUNE, or it sent a duplicate-->      lazy
 //!             lazy   --GRAFT, or it sent a new broadcast-->  eager
@@ -10,14 +16,16 @@
 //!
 //! New broadcasts are pushed to eager neighbors immediately and announced to lazy neighbors in
 //! batches. A new neighbor starts eager unless it replaces a lazy one. It receives announcements of
-//! recent broadcasts, because a broadcast whose sender lost all neighbors would otherwise never
-//! spread. A path is replaced if an announced path is at least `threshold` hops shorter.
+//! recent broadcasts. Without them, a broadcast would never spread if its sender had no neighbors
+//! at the time. A path is replaced if an announced path is at least `threshold` hops shorter.
 //!
 //! The paper leaves the graft timeout to the user. Here it adapts to the network: it is twice the
 //! longest delay between announcement and delivery over at least the last [`LEARNED_FROM`]
 //! broadcasts. It starts at `graft_timeout_ms` and stays between `graft_timeout_min_ms` and that
-//! value. A node that loses the neighbor that delivered an origin's latest broadcast knows that its
-//! branch is cut, and waits only `graft_timeout_min_ms` for that origin.
+//! value.
+//!
+//! If an origin's latest broadcast came from a neighbor that is then lost, the node is *cut* off
+//! from that origin. It waits only `graft_timeout_min_ms` for that origin's next broadcast.
 //!
 //! Invariants: the eager and lazy sets partition the neighbors, every missing broadcast has a
 //! timer, and all tables are bounded.
@@ -45,6 +53,7 @@ const ANNOUNCED_MAX: usize = 128;
 /// broadcasts from other origins, which take other paths, would often cause needless grafts.
 const LEARNED_FROM: u32 = 32;
 
+/// A broadcast that was announced but has not arrived.
 #[derive(Debug)]
 struct Missing {
     /// The announcers that have not been asked yet and their hop counts, in order of arrival.
@@ -53,10 +62,13 @@ struct Missing {
     since: Time,
     /// The peers that were sent a GRAFT, most recent last.
     asked: Vec<NodeId>,
+    /// The time of the next GRAFT, or `expires` if no announcer is left to ask.
     timer: Time,
+    /// The time at which the broadcast is forgotten.
     expires: Time,
 }
 
+/// The Plumtree state of one node.
 #[derive(Debug)]
 pub(in crate::gossip::dissemination) struct Plumtree {
     config: PlumtreeConfig,
@@ -73,17 +85,22 @@ pub(in crate::gossip::dissemination) struct Plumtree {
     /// The origins whose latest broadcast came from a neighbor that has since been lost.
     cut: BTreeSet<NodeId>,
     missing: BTreeMap<MessageId, Missing>,
+    /// The timer of each missing broadcast, earliest first.
     timers: BTreeSet<(Time, MessageId)>,
+    /// The unsent announcements for each neighbor, as IDs with hop counts.
     announcements: NodeMap<Vec<(MessageId, u16)>>,
+    /// The time at which the unsent announcements are sent.
     flush: Option<Time>,
 }
 
+/// Inserts `peer` into a sorted list, unless it is present.
 fn insert(list: &mut Vec<NodeId>, peer: NodeId) {
     if let Err(index) = list.binary_search(&peer) {
         list.insert(index, peer);
     }
 }
 
+/// Removes `peer` from a sorted list. Returns whether it was present.
 fn remove(list: &mut Vec<NodeId>, peer: NodeId) -> bool {
     match list.binary_search(&peer) {
         Ok(index) => {
@@ -146,6 +163,7 @@ impl Plumtree {
         Self::send(context, peer, PlumtreeMessage::Graft { id });
     }
 
+    /// Queues an announcement for the neighbor `to`, and sends the queue if it is full.
     fn announce(&mut self, context: &mut Context<'_>, to: NodeId, id: MessageId) {
         if planted!(context.planted, AnnouncementNotSent) {
             return;
@@ -161,6 +179,7 @@ impl Plumtree {
         }
     }
 
+    /// Returns the earliest arrival time at which a broadcast still counts as recent.
     fn recent_since(&self, now: Time) -> Time {
         Time(now.0.saturating_sub(self.config.recent_ms * 1_000_000))
     }
@@ -203,8 +222,9 @@ impl Plumtree {
         self.timeout_ms = longest.saturating_mul(2).clamp(self.config.graft_timeout_min_ms.min(max_ms), max_ms);
     }
 
-    /// Switches to a sufficiently shorter path, if the longer link is still eager and the shorter
-    /// link is still lazy.
+    /// Replaces the eager link to `longer` with the lazy link to `shorter` if that saves at least
+    /// `threshold` hops. `long` is the hop count at this node through `longer`, and `short` is the
+    /// hop count at `shorter`.
     fn shorten_path(&mut self, context: &mut Context<'_>, longer: NodeId, long: u16, shorter: NodeId, short: u16) {
         let worth = u32::from(short) + 1 + u32::from(self.config.threshold) <= u32::from(long);
         if worth && longer != shorter && has(&self.eager, longer) && has(&self.lazy, shorter) {
@@ -214,6 +234,8 @@ impl Plumtree {
         }
     }
 
+    /// Handles a complete broadcast. A duplicate prunes the link to its sender. A new broadcast
+    /// makes that link eager and is spread to the other neighbors.
     fn on_gossip(
         &mut self,
         context: &mut Context<'_>,
@@ -238,6 +260,7 @@ impl Plumtree {
             self.spread(context, id, &[from]);
             return;
         };
+        // The answer to a GRAFT does not measure the delay of the tree.
         if missing.asked.last() != Some(&from) {
             self.update_timeout(context.now.0.saturating_sub(missing.since.0) / 1_000_000);
         }
@@ -251,6 +274,8 @@ impl Plumtree {
         }
     }
 
+    /// Handles an announcement. A known broadcast may reveal a shorter path. An unknown broadcast
+    /// is recorded as missing, with a timer for its GRAFT.
     fn on_announced(&mut self, context: &mut Context<'_>, from: NodeId, id: MessageId, round: u16) {
         if context.log.is_known(id) {
             let delivered = context.log.held(id).and_then(|held| Some((held.from?, held.round)));
@@ -290,6 +315,7 @@ impl Plumtree {
         }
     }
 
+    /// Sends a GRAFT to the next announcer of a missing broadcast, or forgets an expired one.
     fn on_missing_timer(&mut self, context: &mut Context<'_>, id: MessageId) {
         let missing = self.missing.get_mut(&id).expect("a timer belongs to a missing broadcast");
         if missing.expires <= context.now {
@@ -319,7 +345,8 @@ impl Broadcast for Plumtree {
         self.spread(context, id, &[]);
     }
 
-    /// Announces the broadcast, because the tree missed it and the neighbors may lack it too.
+    /// Announces a broadcast that arrived through the periodic digest exchange. The tree did not
+    /// deliver it, so the neighbors may lack it too.
     fn learned(&mut self, context: &mut Context<'_>, from: NodeId, id: MessageId) {
         self.found(id);
         for peer in self.eager.iter().chain(&self.lazy).copied().collect::<Vec<NodeId>>() {
@@ -367,6 +394,7 @@ impl Broadcast for Plumtree {
         }
     }
 
+    /// Forgets a lost neighbor and records the origins from which this node is cut off.
     fn neighbor_down(&mut self, context: &mut Context<'_>, peer: NodeId) {
         if planted!(context.planted, LostNeighbourStaysEager) {
             return;
@@ -416,6 +444,7 @@ impl Broadcast for Plumtree {
         self.missing.len() + self.announcements.values().map(Vec::len).sum::<usize>()
     }
 
+    /// Describes a violated invariant, if there is one.
     fn flaw(&self, peers: Peers<'_>) -> Option<String> {
         if let Some(both) = self.eager.iter().find(|peer| has(&self.lazy, **peer)) {
             return Some(format!("{both} is both eager and lazy"));

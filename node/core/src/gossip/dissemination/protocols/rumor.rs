@@ -5,19 +5,21 @@
 //! susceptible --first receipt--> infective --interest lost--> removed
 //! ```
 //!
-//! In each round a node contacts `fan_out` random peers and pushes its hot rumors, pulls theirs, or
-//! both. Either every contact reduces interest (*blind*), or only a contact with a peer that knew
-//! the rumor (*feedback*). The rumor is then removed with probability 1/k (*coin*) or after k such
-//! contacts (*counter*). These details match the paper's tables:
+//! A *rumor* is a broadcast, and it is *hot* while this node is spreading it. In each round a node
+//! contacts `fan_out` random peers and pushes its hot rumors, pulls theirs, or both. Either every
+//! contact reduces the node's interest in a rumor (*blind*), or only a contact with a peer that
+//! knew the rumor (*feedback*). The rumor is then removed with probability 1/k (*coin*) or after k
+//! such contacts (*counter*). A contact is *useful* if the rumor was new to the peer. These details
+//! match the paper's tables:
 //!
 //! - A rumor counts as new for the rest of the round in which it arrived, and is passed on from the
 //!   next round. This models the paper's synchronous cycles.
 //! - A useful contact resets the counter.
 //! - All pulls within a round count as one contact, which is useful if any pull was.
 //!
-//! A removed rumor never becomes hot again, and only the log remembers it. At most [`RUMORS_MAX`]
-//! rumors are hot, and the oldest is removed first. Reaching every node requires the digest
-//! exchange.
+//! A removed rumor never becomes hot again, and only the message log remembers it. At most
+//! [`RUMORS_MAX`] rumors are hot, and the oldest is removed first. Rumors can miss some nodes,
+//! which then rely on the periodic digest exchange. `planted!` guards a bug that tests can enable.
 
 use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::vec::Vec;
@@ -34,6 +36,7 @@ use crate::planted;
 /// The maximum number of hot rumors.
 const RUMORS_MAX: usize = 1_024;
 
+/// The state of a hot rumor.
 #[derive(Debug, Default)]
 struct Hot {
     /// The number of contacts that reduced interest since the last useful contact.
@@ -42,6 +45,7 @@ struct Hot {
     fresh: bool,
     /// Whether a peer pulled the rumor in the current round.
     pulled: bool,
+    /// Whether a peer reported in the current round that the rumor was new to it.
     useful: bool,
     /// The rumor's position in the order of arrival.
     number: u64,
@@ -52,8 +56,11 @@ pub(in crate::gossip::dissemination) struct Rumor {
     config: RumorConfig,
     rng: ChaCha8Rng,
     hot: BTreeMap<MessageId, Hot>,
+    /// The hot rumors in order of arrival.
     by_age: BTreeSet<(u64, MessageId)>,
+    /// The number of rumors that have become hot so far.
     heard: u64,
+    /// The start of the next round, or `None` while there is nothing to do.
     next: Option<Time>,
     /// The time to which rounds are aligned.
     phase: Time,
@@ -67,6 +74,7 @@ impl Rumor {
         Rumor { config, rng, hot: BTreeMap::new(), by_age: BTreeSet::new(), heard: 0, next, phase }
     }
 
+    /// Makes a rumor hot and schedules the next round if none is scheduled.
     fn infect(&mut self, context: &mut Context<'_>, id: MessageId) {
         self.heard += 1;
         self.hot.insert(id, Hot { fresh: true, number: self.heard, ..Hot::default() });
@@ -133,6 +141,7 @@ impl Rumor {
         }
     }
 
+    /// Contacts random peers, and pushes the hot rumors to them, pulls theirs, or both.
     fn start_round(&mut self, context: &mut Context<'_>) {
         // A rumor that has left the archive cannot be passed on.
         let gone: Vec<MessageId> = self.hot.keys().filter(|id| context.log.held(**id).is_none()).copied().collect();
@@ -188,6 +197,7 @@ impl Broadcast for Rumor {
         self.infect(context, id);
     }
 
+    /// Spreads a broadcast that arrived through the digest exchange.
     fn learned(&mut self, context: &mut Context<'_>, _from: NodeId, id: MessageId) {
         self.infect(context, id);
     }

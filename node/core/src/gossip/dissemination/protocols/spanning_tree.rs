@@ -1,8 +1,10 @@
-//! A static spanning tree over the members: N-1 messages for a broadcast, and no repair.
+//! Broadcast over a static spanning tree. It takes N-1 messages for N members, and the tree is
+//! never repaired.
 //!
-//! The tree is a heap over the sorted member list: the parent of node i is (i-1)/f. A broadcast
-//! from any origin is forwarded on every link except the one on which it arrived. One dead node
-//! cuts off its subtree, so this protocol is the baseline for hybrids such as Plumtree.
+//! The tree is laid out like a heap over the sorted member list: the parent of node i is node
+//! (i-1)/`fan_out`. A broadcast can start at any node, and is forwarded on every link except the
+//! one on which it arrived. One dead node cuts off its subtree, so this protocol is the baseline
+//! for self-repairing trees such as Plumtree.
 
 use alloc::vec::Vec;
 
@@ -29,6 +31,7 @@ impl Tree {
         parent.into_iter().chain(children.iter().copied()).collect()
     }
 
+    /// Sends a broadcast to all tree neighbors except `from`.
     fn forward(&self, context: &mut Context<'_>, id: MessageId, from: Option<NodeId>) {
         for peer in self.links(context.peers.members(), context.identity) {
             if Some(peer) != from {
@@ -43,7 +46,8 @@ impl Broadcast for Tree {
         self.forward(context, id, None);
     }
 
-    /// Forwards the broadcast, because the exchange may have reached a subtree that was cut off.
+    /// Forwards a broadcast that arrived through the periodic digest exchange, because this node
+    /// may be in a subtree that was cut off.
     fn learned(&mut self, context: &mut Context<'_>, from: NodeId, id: MessageId) {
         self.forward(context, id, Some(from));
     }
