@@ -22,6 +22,7 @@ pub struct HistoryError {
     pub(crate) is_misplaced: bool,
 }
 
+/// The state of a process after the events so far.
 #[derive(Clone, Copy, Debug)]
 enum ProcessState {
     /// The process has an operation in flight at this position.
@@ -37,7 +38,9 @@ enum ProcessState {
 pub struct HistoryBuilder {
     operations: Vec<Operation>,
     processes: BTreeMap<ProcessId, ProcessState>,
+    /// The number of events so far, which is the index that the next event must have.
     events: u64,
+    /// Whether some event operates on a set or counter.
     has_collections: bool,
 }
 
@@ -82,6 +85,7 @@ impl HistoryBuilder {
         History { operations: self.operations, has_collections: self.has_collections, notes }
     }
 
+    /// Validates an invocation, and adds its operation as indeterminate until it completes.
     fn invoke(&mut self, event: Event) -> Result<(), String> {
         let process = event.process;
         match self.processes.get(&process) {
@@ -135,6 +139,8 @@ impl HistoryBuilder {
         Ok(())
     }
 
+    /// Validates a completion, and stores its outcome in the operation that the process has in
+    /// flight.
     fn complete(&mut self, event: Event) -> Result<(), String> {
         let process = event.process;
         let kind = event.kind.as_str();

@@ -8,6 +8,8 @@ use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
 use super::event::{Event, EventType, Function, Items, ProcessId};
 
+/// An event with the fields that a line of `history.jsonl` has. The line has one `value` field
+/// where `Event` has both `value` and `items`.
 #[derive(Serialize, Deserialize)]
 pub(super) struct EventLine {
     index: u64,
@@ -25,6 +27,7 @@ pub(super) struct EventLine {
     error: Option<String>,
 }
 
+/// The `value` field of a line.
 #[derive(Default)]
 enum LineValue {
     #[default]
@@ -73,6 +76,7 @@ impl<'de> Deserialize<'de> for LineValue {
     }
 }
 
+/// Deserializes a `LineValue` according to its JSON type.
 struct ValueVisitor;
 
 impl<'de> Visitor<'de> for ValueVisitor {

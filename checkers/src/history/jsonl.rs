@@ -135,6 +135,7 @@ fn read_history(mut reader: &mut dyn BufRead) -> Result<History, ReadError> {
     Ok(history)
 }
 
+/// Converts an error from serde_json to an error that names the line and shows a valid event.
 pub(crate) fn malformed(line: u64, error: &serde_json::Error) -> ReadError {
     // serde_json sees one line at a time, so remove its misleading `at line 1 column 8`.
     let text = error.to_string();
@@ -225,11 +226,13 @@ pub(crate) fn parse_line(text: &[u8]) -> Option<(Line<'_>, &[u8])> {
 struct Cursor<'a>(&'a [u8]);
 
 impl<'a> Cursor<'a> {
+    /// Consumes the given bytes, or returns `None` if the input does not start with them.
     fn literal(&mut self, literal: &[u8]) -> Option<()> {
         self.0 = self.0.strip_prefix(literal)?;
         Some(())
     }
 
+    /// Consumes an unsigned integer.
     fn number(&mut self) -> Option<u64> {
         let end = self.0.iter().position(|byte| !byte.is_ascii_digit()).unwrap_or(self.0.len());
         let (digits, rest) = self.0.split_at(end);
@@ -245,6 +248,7 @@ impl<'a> Cursor<'a> {
         Some(number)
     }
 
+    /// Consumes a quoted string. Returns `None` if the string contains an escape sequence.
     fn string(&mut self) -> Option<&'a str> {
         let text = self.0.strip_prefix(b"\"")?;
         let end = text.iter().position(|byte| !is_plain(*byte))?;

@@ -1,8 +1,12 @@
 //! The input of a check: events, and the operations that pairs of events form.
 //!
-//! A history has four representations. `event` is the format of Hearsay's own runs. `recording`
-//! holds arbitrary values and is used for imported histories. `registers` and `transactions` are
-//! compact forms on which the models of those names run.
+//! A history has four representations:
+//!
+//! - `event` is the format of Hearsay's own runs, whose values are numbers.
+//! - `recording` holds arbitrary values and is used for imported histories.
+//! - `registers` holds reads, writes and deletes of single keys, as fixed-size entries without
+//!   text.
+//! - `transactions` holds transactions, also with numbers in place of text.
 
 pub(crate) mod builder;
 pub(crate) mod by_key;

@@ -1,4 +1,7 @@
 //! Finds reads that returned nil, and decides from the file format what such a read means.
+//!
+//! In most formats, nil means that the key was absent. In the register tests of Knossos, Jepsen's
+//! linearizability checker, nil means that the result of the read is unknown.
 
 use super::event::{EventType, Function};
 use super::recording::format::Format;

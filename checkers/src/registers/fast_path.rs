@@ -1,9 +1,17 @@
-//! A fast path to `holds`: a linearizable register also satisfies every weaker model.
+//! A shortcut that proves a register model without running the model's full check.
 //!
-//! The zone test ([`crate::registers::zones`]) proves linearizability by comparing the time
-//! intervals in which each written value was in use, without building a version graph. It applies
-//! to compact histories with unique values and without ambiguous or impossible reads. If the proof
-//! fails, the full check decides and explains.
+//! Linearizability is the strongest register model, so a linearizable history also satisfies every
+//! weaker model. It is also cheap to prove. This module tries that proof first. If the proof fails,
+//! nothing is concluded, and the caller runs the full check.
+//!
+//! The proof is the *zone test* ([`crate::registers::zones`]). A *change* is a write or delete, and
+//! a *version* is the state that one change produced. The zone of a version is the period in which
+//! the version was written and read. The test passes if the zones allow the versions of each key to
+//! be put in one order.
+//!
+//! The test must know which write each read returned. So no value may be written twice to a key,
+//! and every read must have a write that can explain it. `Graph` stores these matches, with one
+//! node for each operation. A *session* is the sequence of operations of one client.
 
 use super::reads_from::{Graph, INITIAL, Node, UNKNOWN};
 use super::zones::zones_by_key;
@@ -14,8 +22,11 @@ use crate::util::hash::{Table, hash_pair};
 use crate::util::text::counted;
 use crate::verdict::{Judgement, Verdict};
 
-/// Returns the verdict `holds` if the zones prove linearizability and some read could have been
-/// stale.
+/// Returns the verdict `holds` if the zone test proves that the history is linearizable. Returns
+/// `None` if the full check must decide.
+///
+/// A history in which no read could have been stale also gives `None`, because such a history is no
+/// evidence that the guarantee holds.
 pub(crate) fn holds(verdict: Verdict, guarantee: Guarantee, registers: &Registers) -> Option<Verdict> {
     if registers.clock == Clock::Nothing {
         return None;
@@ -33,19 +44,23 @@ pub(crate) fn holds(verdict: Verdict, guarantee: Guarantee, registers: &Register
     Some(holding_verdict(verdict, &counts))
 }
 
-/// Returns true if the zones prove that the history is linearizable. Deletes count as versions that
-/// were never read. Reads of `null` that may have observed a delete are ignored, as they are in the
-/// causal models.
+/// Returns true if the zone test proves that the history is linearizable. One order of all
+/// operations then explains the reads of every session, so every session model holds.
 ///
-/// A linearization is a valid view for every session, so all session models then hold, regardless
-/// of the number of sessions.
+/// A delete counts as a version that was never read. A read of `null` from a key with deletes is
+/// ignored, because it is unknown which delete the read observed. The causal models ignore such
+/// reads too.
 pub(crate) fn has_one_order(graph: &Graph<'_>) -> bool {
     if graph.registers.clock == Clock::Nothing || graph.duplicate_writes.is_some() || !graph.impossible.is_empty() {
         return false;
     }
-    // Tied times count as ordered here, because they are within a session. That is stricter than
-    // necessary and therefore sound. So a read must not complete at the instant at which its write
-    // starts.
+    // One operation may complete at the same instant at which another starts. Within a session,
+    // such operations are ordered. Across sessions, they are concurrent. This test treats them as
+    // ordered in both cases. The extra ordering can make the test fail, but it can never make the
+    // test pass wrongly.
+    //
+    // The zone test does not compare a read with its own write, so that is done here. The closure
+    // returns true for a read that completed before its write started, or at the same instant.
     let touches_its_write = |(at, node): (usize, &Node)| {
         let is_of_write = node.is_read && node.version != INITIAL && node.version != UNKNOWN;
         is_of_write && graph.op(node.version).invoked >= graph.op(at as u32).completed
@@ -57,12 +72,14 @@ pub(crate) fn has_one_order(graph: &Graph<'_>) -> bool {
     zones.iter().all(|zones| zones.is_strictly_atomic())
 }
 
-/// The evidence counts of a check.
+/// The amount of checked data, which the verdict reports as its evidence.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Counts {
     pub(crate) keys: u64,
     pub(crate) reads: u64,
+    /// The number of writes and deletes that may have taken effect.
     pub(crate) changes: u64,
+    /// The number of reads that could have been stale. See `possibly_stale`.
     pub(crate) possibly_stale: u64,
 }
 
@@ -85,29 +102,40 @@ pub(crate) fn holding_verdict(mut verdict: Verdict, counts: &Counts) -> Verdict 
     verdict.because(Judgement::Holds, message)
 }
 
-/// Counts the reads that could have been stale. Such a read follows an operation that saw or wrote
-/// a version that overwrote an acknowledged write. That operation must be in the same session,
-/// unless the guarantee uses real time.
+/// Counts the reads that could have been stale. Only these reads put the guarantee to the test.
+///
+/// Call a version *newer* if its write began after another change of the key was acknowledged. A
+/// read could have been stale if an earlier operation had already read or written a newer version
+/// of the key. Returning the older version would then have been a violation.
+///
+/// The earlier operation must be in the session of the read. If the guarantee uses real time, it
+/// may also be any operation that completed before the read began.
 fn possibly_stale(graph: &Graph<'_>, guarantee: Guarantee) -> u64 {
+    // Whether the guarantee requires later reads to reflect an operation of this kind.
     let binds = |is_read: bool| match guarantee.session {
         SessionGuarantee::Reads => is_read,
         SessionGuarantee::OwnWrites => !is_read,
         SessionGuarantee::Everything => true,
     };
     let keys = graph.registers.keys.len();
+    // For each key, the time at which the first change was acknowledged. `OPEN` means never.
     let mut first_acknowledged = vec![OPEN; keys];
     for (at, node) in graph.nodes.iter().enumerate().filter(|(_, node)| !node.is_read) {
         let first = &mut first_acknowledged[node.key as usize];
         let op = graph.op(at as u32);
         *first = (*first).min(if op.outcome == Outcome::Ok { op.completed } else { OPEN });
     }
+    // Whether the operation of node `at` read or wrote a newer version, as defined above.
     let is_newer_version = |at: usize| {
         let node = graph.nodes[at];
         let is_version = node.version != INITIAL && node.version != UNKNOWN;
         is_version && graph.op(node.version).invoked > first_acknowledged[node.key as usize]
     };
-    // For each key, the earliest completion of an operation that saw or wrote such a version.
+    // For each key, the earliest time at which an operation on a newer version completed. This is
+    // filled in only if the guarantee uses real time.
     let mut newer_seen_at = vec![OPEN; keys];
+    // The (session, key) pairs for which the session has read or written a newer version so far.
+    // `table` is a hash index into this list.
     let mut seen: Vec<(u32, u32)> = Vec::new();
     let mut table = Table::default();
     let hash = |session_key: (u32, u32)| hash_pair(u64::from(session_key.0), u64::from(session_key.1));

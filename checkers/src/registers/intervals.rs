@@ -1,9 +1,13 @@
 //! Checks regular and safe registers in O(n log n), by comparing each read with the intervals of
 //! the writes.
 //!
-//! A read may return a write if the write started before the read completed and no other write lies
-//! entirely between them. So among the writes that completed before the read started, only the
-//! latest invocation time matters: every write that completed before that time is overwritten.
+//! In a *regular* register, a read may return a write under two conditions. The write started
+//! before the read completed, and no other write lies entirely between the two. A *safe* register
+//! requires this only of reads that overlap no write. Deletes count as writes of `null`, and both
+//! are called *changes*.
+//!
+//! To test the second condition, take the writes that completed before the read started, and find
+//! the one that started last. Every write that completed before that start is overwritten.
 
 use crate::history::event::Function;
 use crate::history::registers::{Clock, OPEN, RegisterOp, Registers};
@@ -15,6 +19,7 @@ use crate::verdict::{Judgement, Verdict};
 /// The register semantics to check.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Guarantee {
+    /// Every read must return a write that was not overwritten before the read started.
     Regular,
     /// A read that overlaps a write may return anything.
     Safe,
@@ -25,18 +30,20 @@ struct Changes<'h> {
     ops: &'h [RegisterOp],
     /// The completion time and index of each change, sorted.
     by_end: Vec<(u64, u32)>,
-    /// For each prefix of `by_end`, the latest invocation time and its change.
+    /// For each prefix of `by_end`, the invocation time and index of the change that started last.
     latest: Vec<(u64, u32)>,
     /// The invocation times of the changes, sorted.
     by_begin: Vec<u64>,
-    /// The value and invocation time of each change, sorted. The last two fields are the latest
-    /// completion among that value's changes so far, and the index of that change.
+    /// One entry for each change, sorted by the first two fields: the value and the invocation
+    /// time. The last two fields cover this entry and the earlier entries with the same value. They
+    /// are the completion time and index of the change that completed last.
     by_value: Vec<(Option<u64>, u64, u64, u32)>,
     /// The value, invocation time and index of each change, sorted.
     by_value_and_start: Vec<(Option<u64>, u64, u32)>,
 }
 
 impl<'h> Changes<'h> {
+    /// Indexes the changes of one key, which are given as indices into `ops`.
     fn new(ops: &'h [RegisterOp], changes: &[u32]) -> Changes<'h> {
         let op = |at: u32| &ops[at as usize];
         let mut by_end: Vec<(u64, u32)> = changes.iter().map(|at| (op(*at).completed, *at)).collect();
@@ -76,8 +83,9 @@ impl<'h> Changes<'h> {
         begun > completed_count
     }
 
-    /// Returns the last write to complete among the writes of the read's value that started before
-    /// the read completed.
+    /// Returns the write that best explains the read. It has the value of the read and started
+    /// before the read completed. Among such writes it completed last, so it is the least likely to
+    /// be overwritten.
     fn candidate(&self, read: &RegisterOp) -> Option<&RegisterOp> {
         let value = read.value();
         let before = self

@@ -1,6 +1,8 @@
-//! Consistency models for registers, and the compact histories on which they run.
+//! Consistency models for registers. A *register* is a key whose value clients read, write and
+//! delete.
 //!
-//! The models range from session guarantees through causal consistency to linearizability.
+//! The models are in three modules, from the weakest to the strongest: `sessions`, `causality` and
+//! `atomicity`. The other modules contain the algorithms that the models share.
 
 pub(crate) mod atomicity;
 pub(crate) mod causality;

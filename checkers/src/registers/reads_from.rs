@@ -1,5 +1,9 @@
 //! Builds the reads-from relation: matches each read to the write that it returned, and collects
 //! the reads that no write can explain.
+//!
+//! The result is a graph with one *node* for each operation. A *change* is a write or delete, and a
+//! *version* is the state that one change produced. A version is identified by the node of its
+//! change. A *session* is the sequence of operations of one client.
 
 use crate::history::event::{Function, Outcome};
 use crate::history::registers::{Clock, OPEN, RegisterOp, Registers};
@@ -51,6 +55,7 @@ impl Impossible {
 #[derive(Debug)]
 pub(crate) struct Graph<'h> {
     pub(crate) registers: &'h Registers,
+    /// The reads that no write can explain.
     pub(crate) nodes: Vec<Node>,
     pub(crate) impossible: Vec<Impossible>,
     /// The indices of two writes of the same value to the same key, which make reads-from
@@ -58,6 +63,7 @@ pub(crate) struct Graph<'h> {
     pub(crate) duplicate_writes: Option<(u32, u32)>,
     /// The number of `null` reads that are not checked.
     pub(crate) unknown_reads: u64,
+    /// The number of successful reads.
     pub(crate) reads: u64,
 }
 
@@ -87,11 +93,13 @@ impl<'h> Graph<'h> {
             unknown_reads: 0,
             reads: 0,
         };
+        // Index the writes, and find the keys that may have been deleted.
         let writes = Writes::new(registers, &mut graph.duplicate_writes);
         let mut deleted = vec![false; registers.keys.len()];
         for op in ops.iter().filter(|op| op.f == Function::Delete && op.is_change()) {
             deleted[op.key as usize] = true;
         }
+        // Create the nodes. `node_of_write` maps the index of a change in `ops` to its node.
         let mut node_of_write = vec![NONE; ops.len()];
         graph.nodes.reserve(ops.len());
         for (position, op) in ops.iter().enumerate() {
@@ -105,6 +113,7 @@ impl<'h> Graph<'h> {
                 graph.nodes.push(node);
             }
         }
+        // Link each read to the version that it returned.
         for at in 0..graph.nodes.len() {
             let node = graph.nodes[at];
             if !node.is_read {
@@ -137,6 +146,7 @@ impl<'h> Graph<'h> {
         graph
     }
 
+    /// Returns the operation of a node.
     pub(crate) fn op(&self, node: u32) -> &'h RegisterOp {
         &self.registers.ops[self.nodes[node as usize].op as usize]
     }

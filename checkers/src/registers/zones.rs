@@ -1,9 +1,12 @@
 //! The zone test for linearizability of a register with unique values, and for Delta-atomicity.
 //!
-//! The *zone* of a version is bounded by the earliest completion (`first_end`) and the latest
-//! invocation (`last_begin`) of its write and reads. Version `a` must precede `b` if `first_end(a)
-//! < last_begin(b)`. A register is linearizable if and only if no two versions must precede each
-//! other and no read completed before its write started (Gibbons and Korach 1997). Testing pairs is
+//! A *version* is the state that one write or delete produced. Its *zone* consists of two times,
+//! taken over its write and its reads: the earliest completion (`first_end`) and the latest
+//! invocation (`last_begin`). Version `a` must precede version `b` if some operation on `a`
+//! completed before some operation on `b` started, that is, if `first_end(a) < last_begin(b)`.
+//!
+//! A register is linearizable, or *atomic*, if and only if no two versions must precede each other
+//! and no read completed before its write started (Gibbons and Korach 1997). Testing pairs is
 //! enough, because every longer cycle of this relation contains a cycle of two.
 //!
 //! Delta is the smallest time by which all reads must start earlier for the test to pass (Golab, Li
@@ -15,6 +18,7 @@ use crate::history::registers::{OPEN, RegisterOp, Registers};
 
 /// The time of the initial version, which precedes all operations.
 const BEFORE_ALL: i64 = i64::MIN / 4;
+/// The completion time of an indeterminate operation, which follows all other times.
 const NEVER: i64 = i64::MAX / 4;
 
 /// The time bounds of one version.
@@ -96,7 +100,10 @@ impl Zones {
     /// Returns true if no two zones must precede each other when reads start `delta` earlier. A
     /// `tie_margin` of 1 makes equal times count as ordered.
     fn has_no_conflict(&self, delta: i64, tie_margin: i64) -> bool {
-        // Track the two latest invocation times among the predecessors seen so far.
+        // The *predecessors* of a zone are the zones that must precede it. A conflict exists if the
+        // zone must also precede one of them, so only the predecessor that begins last matters.
+        // `latest` holds its `last_begin` and its index. `second` is the runner-up, which is used
+        // if `latest` is the zone itself.
         let mut latest = (i64::MIN, usize::MAX);
         let mut second = i64::MIN;
         // In order of `last_begin`, the set of a version's predecessors only grows.
@@ -123,7 +130,8 @@ impl Zones {
         true
     }
 
-    /// Returns the smallest shift that makes the register atomic, or `None` if no shift does.
+    /// Returns Delta, found by binary search, or `None` if no earlier start of the reads makes the
+    /// register atomic.
     pub(crate) fn delta(&self) -> Option<u64> {
         if self.is_atomic(0) {
             return Some(0);

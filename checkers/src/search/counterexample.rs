@@ -10,6 +10,9 @@
 //!
 //! The violation is already proven when minimization starts. If the caller's budget or the step
 //! limit runs out, the best result so far is returned ([`Core::is_cut_short`]).
+//!
+//! A *call* is an operation with its time interval. An *optional* call may take effect but need
+//! not. *Delta debugging* tries to relax large groups of calls first, and then ever smaller groups.
 
 use std::marker::PhantomData;
 
@@ -113,13 +116,17 @@ pub(crate) fn core<M: SequentialModel>(
         let mut ends: Vec<u64> = prefix.iter().filter_map(|(_, call)| call.ended).collect();
         ends.sort_unstable();
         ends.dedup();
+        // Returns the history from `moment` on. Calls that were in flight at that time become
+        // optional.
         let since = |moment: u64| -> Vec<IndexedCall<'_, M::Call>> {
             let remaining = prefix.iter().filter(|(_, call)| call.ended.is_none_or(|ended| ended >= moment));
             let mut calls: Vec<IndexedCall<'_, M::Call>> = remaining.cloned().collect();
             calls.iter_mut().for_each(|(_, call)| call.optional |= call.began < moment);
             calls
         };
-        // A longer window can only add contradictions, so double the window and then bisect.
+        // The *window* is the number of final completions that are kept. A longer window can only
+        // add contradictions. So double it until it has no linearization, and then find the
+        // shortest such window by binary search.
         let mut back = 1;
         while back <= ends.len() && !minimizer.is_impossible(all_states, &since(ends[ends.len() - back])) {
             back *= 2;
@@ -148,6 +155,7 @@ pub(crate) fn core<M: SequentialModel>(
 /// The remaining budget of one minimization.
 struct Minimizer<'m, 'c, M: SequentialModel> {
     model: &'m Borrowed<'c, M>,
+    /// The number of searches so far.
     runs: usize,
     steps_left: u64,
     budget: &'m Budget,

@@ -1,5 +1,9 @@
 //! Explains a linearizability violation in sentences. An explanation lists the operations by
 //! process, value and index, and then states why they contradict each other.
+//!
+//! The input is a counterexample (`Core`). Its `needed` calls together have no valid order, whether
+//! or not its `others` took effect. `failed` is the call whose result could not be explained.
+//! `is_cut_short` means that the counterexample was not fully minimized.
 
 use super::counterexample::Core;
 use super::objects::OperationLabel;

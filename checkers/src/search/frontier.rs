@@ -1,10 +1,16 @@
 //! The linearizability search: just-in-time linearization over a frontier of configurations (Lowe
 //! 2017).
 //!
+//! A *linearization* is an order of the calls that respects real time and explains every result.
 //! The search processes invocations and completions in time order. Each in-flight call has one of
-//! 128 slots. A configuration is a model state and two bit masks that say which in-flight calls
-//! have taken effect and which need not. When a call completes, each configuration is extended by
-//! in-flight calls until that call has taken effect. An empty frontier proves a violation.
+//! 128 slots. A *configuration* is a model state and two bit masks over the slots. One mask marks
+//! the calls that have taken effect. The other marks the *free* calls, which may take effect but
+//! need not.
+//!
+//! The *frontier* is the set of configurations that explain the events so far. When a call
+//! completes, each configuration is extended by in-flight calls until that call has taken effect.
+//! An empty frontier proves a violation. *Lookahead* drops a configuration early if it cannot
+//! explain the next read.
 //!
 //! Invariant: every linearization of the history so far is covered by a configuration in the
 //! frontier. There are two exceptions. If an optional call gets no slot, an empty frontier gives
@@ -149,7 +155,8 @@ pub(crate) struct Explored {
 struct Config {
     /// The ID of the model state in `States`.
     state: u32,
-    /// The last step of this configuration's trail, if the order is recorded.
+    /// The last step of the *trail*, which lists the calls that led to this configuration. It is
+    /// used only if the order is recorded.
     trail: u32,
     /// How often a call took effect before another call with an earlier turn.
     inversions: u32,
@@ -170,6 +177,7 @@ impl Config {
         (self.used | self.free) >> slot & 1 == 1
     }
 
+    /// Removes a slot from both masks, so that another call can use it.
     fn clear(&mut self, slot: usize) {
         self.used &= !(1 << slot);
         self.free &= !(1 << slot);
@@ -277,6 +285,7 @@ struct States<S> {
 }
 
 impl<S: Clone + Eq + Hash> States<S> {
+    /// Returns the ID of a state, and stores the state if it is new.
     fn intern(&mut self, state: S) -> u32 {
         let mut measure = MeasuringHasher::default();
         state.hash(&mut measure);
@@ -288,6 +297,7 @@ impl<S: Clone + Eq + Hash> States<S> {
         number
     }
 
+    /// Returns the ID of a state and whether the ID is new. The caller must then call `store`.
     fn find(&mut self, state: &S, hash: u64) -> (u32, bool) {
         let (all, hashes) = (&self.all, &self.hashes);
         let new = all.len() as u32;
@@ -370,6 +380,7 @@ struct Search<'s, M: SequentialModel> {
     limits: Limits<'s>,
     hints: SearchHints<'s>,
     trails: Trails,
+    /// Whether the width limit has dropped a configuration.
     narrowed: bool,
     /// The calls that were skipped because their results are impossible.
     skipped: Vec<u32>,
@@ -381,10 +392,13 @@ struct Search<'s, M: SequentialModel> {
     slot_of: Vec<u8>,
     /// The mask of occupied slots. The next two masks are subsets of it.
     live: u128,
+    /// The slots of calls that replace the state regardless of its old value.
     overwriting: u128,
+    /// The slots of calls that leave the state unchanged.
     observing: u128,
     /// Whether an optional call got no slot. If so, an empty frontier does not prove a violation.
     dropped_optional_call: bool,
+    /// The time of the event that is being processed.
     now: u64,
     steps: u64,
     /// The units of work since the last budget check.
@@ -550,6 +564,7 @@ impl<'s, M: SequentialModel> Search<'s, M> {
     /// Completes a call, and retains the configurations in which it can have taken effect. Returns
     /// false if there are none.
     fn end(&mut self, at: u32) -> Result<bool, Inconclusive> {
+        // Move the start of the lookahead past the observations that have already completed.
         while let Some(first) = self.observations.get(self.next_observation)
             && self.calls[*first as usize].ended <= Some(self.now)
             && *first != at
@@ -564,6 +579,7 @@ impl<'s, M: SequentialModel> Search<'s, M> {
         }
         let slot = slot as usize;
         self.pruned_by = None;
+        // `ended` collects the next frontier. `open` holds the configurations still to be extended.
         let mut ended = ConfigSet::default();
         let mut open = ConfigSet::default();
         for config in std::mem::take(&mut self.frontier) {
@@ -647,6 +663,8 @@ impl<'s, M: SequentialModel> Search<'s, M> {
             if self.overwriting & bit != 0 {
                 after.free |= self.overwriting & !after.used;
             }
+            // A pending observation that matches the new state may have happened now, so it becomes
+            // free.
             let mut reads = self.observing & !after.free;
             while reads != 0 {
                 let read = reads.trailing_zeros() as usize;

@@ -1,4 +1,5 @@
-//! Splits a history into one object per key: a compare-and-set register, a string or a list.
+//! Prepares a history for the linearizability search by splitting it into one *object* per key. An
+//! object is a compare-and-set register, a string or a list. Its operations are called *calls*.
 //!
 //! A list is encoded as a string with one character per element, so one model checks both.
 
@@ -46,6 +47,7 @@ pub(crate) enum Calls {
         /// The version that the system reported for each call, or empty if it reported none.
         versions: Vec<Option<u64>>,
     },
+    /// A string or list with appends.
     Text {
         calls: Vec<Called<AppendCall>>,
         elements: Elements,
@@ -88,6 +90,7 @@ fn encode_index(number: usize) -> Option<char> {
     char::from_u32(if number < SURROGATES.start { number } else { number.checked_add(SURROGATES.len() as u32)? })
 }
 
+/// Returns the element index that a character encodes.
 fn decode_index(letter: char) -> usize {
     let code = u32::from(letter);
     if code < SURROGATES.start { code as usize } else { code as usize - SURROGATES.len() }
@@ -157,11 +160,14 @@ fn encode(value: &Datum, list: Option<&mut ListEncoder>) -> Option<Box<str>> {
 /// Assigns a character to each distinct list element.
 #[derive(Default)]
 struct ListEncoder {
+    /// The distinct elements, in order of appearance. `numbers` maps each element to its index.
     elements: Vec<Datum>,
     numbers: BTreeMap<Datum, usize>,
 }
 
 impl ListEncoder {
+    /// Encodes the items as one character each. Returns `None` if there are too many distinct
+    /// elements.
     fn text<'d>(&mut self, items: impl IntoIterator<Item = &'d Datum>) -> Option<Box<str>> {
         let letter = |item: &Datum| {
             let next_number = self.elements.len();

@@ -9,6 +9,9 @@
 //!    call may overlap both, so a success proves linearizability.
 //! 3. Enumerate all orders with the exact constraints. If there are too many calls, the result is
 //!    unknown.
+//!
+//! A *call* is an operation with its time interval, and a *session* is the sequence of calls of one
+//! client.
 
 use std::collections::BTreeSet;
 
@@ -139,6 +142,7 @@ struct ExhaustiveSearch<'o, M: SequentialModel> {
     model: &'o M,
     initial: &'o [M::State],
     calls: &'o [Called<M::Call>],
+    /// For each call, the tied call of the same session that must precede it.
     before: &'o [Option<u32>],
     budget: &'o Budget,
 }
@@ -156,6 +160,7 @@ impl<M: SequentialModel> ExhaustiveSearch<'_, M> {
         };
         let excluded = mask_where(&|at| !chosen[at]);
         let required = mask_where(&|at| chosen[at] && self.calls[at].ended.is_some());
+        // For each call, the mask of the calls that must precede it.
         let earlier: Vec<u128> = (0..self.calls.len())
             .map(|at| {
                 mask_where(&|other| {
@@ -172,6 +177,8 @@ impl<M: SequentialModel> ExhaustiveSearch<'_, M> {
                 states.len() - 1
             })
         };
+        // A search node is the mask of the calls that are done, with the number of the resulting
+        // state. Excluded calls count as done from the start.
         let mut seen: BTreeSet<(u128, usize)> = BTreeSet::new();
         let mut open: Vec<(u128, usize, M::State)> = Vec::new();
         for state in self.initial {

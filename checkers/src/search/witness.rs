@@ -1,6 +1,9 @@
 //! Builds and validates the *witness* that a linearizability search reports: an order of the calls
 //! on one object that explains their results. If no such order exists, the witness omits some
 //! calls.
+//!
+//! A *call* is an operation with its time interval, and a *change* is a call that may modify the
+//! object's state. A call is *impossible* if the search finds no order that explains its result.
 
 use super::frontier::{Called, Effect, Ended, Explored, Limits, SearchHints, SequentialModel, explore};
 use super::objects::Object;
@@ -78,7 +81,9 @@ where
     let mut excluded: Vec<u32> = Vec::new();
     let mut best = search_without(&excluded)?;
     let mut tried_calls = 0;
-    // Focus on the first impossible call, because the later ones may have the same cause.
+    // If several calls were skipped, one bad change may have caused all of them to fail. Take the
+    // first skipped call, and try excluding each of the last few changes that began before it
+    // ended. Keep the exclusion that omits the fewest calls, and repeat while this helps.
     while best.omitted.len() > excluded.len() + 1
         && let Some(first) =
             best.omitted.iter().copied().filter(|at| !excluded.contains(at)).min_by_key(|at| calls[*at as usize].ended)
@@ -111,7 +116,8 @@ where
     Some(best)
 }
 
-/// The frontier width of the search for a linearizable subset, which is heuristic anyway.
+/// The maximum number of partial orders that the search for a linearizable subset tracks at once.
+/// The limit is acceptable because the subset need not be the largest.
 const FRONTIER_WIDTH: usize = 1_024;
 
 impl Orders {

@@ -1,10 +1,13 @@
 //! Matches completions to invocations for operations that have no process.
 //!
-//! Records are matched by function, key and value. A completion has the value of its invocation,
-//! except that the invocation has `nil` in place of a result (`:read nil`, `[:r :x nil]`, `[key
-//! nil]`). Identical invocations cannot be distinguished, so the oldest completes first, which is
-//! the order that most histories satisfy. If the others began at a different moment, the match is
-//! ambiguous, and the operation may have begun as early as the oldest of them.
+//! Normally the process links a completion to its invocation. Without a process, records are
+//! matched by function, key and value. A completion has the value of its invocation, except that
+//! the invocation has `nil` in place of a result: `:read nil`, `[:r :x nil]` or `[key nil]`.
+//!
+//! Identical invocations cannot be distinguished. The oldest is assumed to complete first, as it
+//! does in most histories. This guess matters if some other operation completed between the
+//! identical invocations. The match is then *ambiguous*, and each of the operations may have begun
+//! as early as the oldest one.
 //!
 //! A successful completion that matches several different invocations is an error in the file. A
 //! failed or indeterminate one leaves all of them in flight, because each may have taken effect.
@@ -92,6 +95,8 @@ impl<'r> Unnamed<'r> {
         let group_index = match self.exact_match(record) {
             Some(group_index) => group_index,
             None => {
+                // No invocation matches exactly. Consider those with the same function and key, and
+                // prefer those whose value is compatible with the completion.
                 let is_candidate = |(f, key, _): &Request<'_>| {
                     *f == record.f.as_ref() && (record.key.is_none() || key.is_none() || *key == record.key.as_ref())
                 };

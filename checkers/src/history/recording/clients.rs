@@ -1,8 +1,17 @@
-//! Determines which processes of a recording are clients, and stores per-process state.
+//! Decides which processes of an imported history are clients.
 //!
-//! A numbered process is a client. So is a named process that invokes or completes operations
-//! (`"client-a"`). Jepsen's `nemesis`, names that only have `info` records, and nodes that report
-//! deliveries or views are not clients.
+//! An imported history (a *recording*) is a list of records, each of which has a process. Only the
+//! records of clients are operations to check. Other records describe faults or the internal state
+//! of nodes. The rules are:
+//!
+//! - A process that is a number is a client. A record without a process also comes from a client.
+//! - A name that starts with `nemesis` is not a client. It is Jepsen's fault injector.
+//! - A name with a `view` or `deliver` record is not a client. It is a node that reports its view
+//!   of the cluster or the delivery of a message.
+//! - Any other name, such as `"client-a"`, is a client unless all of its records have the type
+//!   `info`.
+//!
+//! The module also provides `ByProcess`, a map that stores one value for each process.
 
 use std::cell::OnceCell;
 use std::collections::{BTreeMap, BTreeSet};
@@ -14,8 +23,9 @@ use crate::history::event::EventType;
 /// Client numbers below this limit are indexed in a vector instead of a map.
 const DENSE_MAX: u64 = 4096;
 
-/// The first number that is assigned to clients whose process has no number, or a number this
-/// large.
+/// The base for synthetic process numbers. The models identify clients by number, so a client with
+/// a name or without a process gets a number above this base. A client whose own number is at least
+/// this large also gets a synthetic number, which avoids collisions.
 pub(crate) const SYNTHETIC_PROCESS_BASE: u64 = 1 << 61;
 
 /// The names of the named processes that are clients.
@@ -23,12 +33,13 @@ pub(crate) const SYNTHETIC_PROCESS_BASE: u64 = 1 << 61;
 pub(crate) struct Clients(BTreeSet<Text>);
 
 impl Clients {
+    /// Finds the named clients in the records.
     pub(crate) fn of(records: &[Record]) -> Clients {
         let has_other_name = |record: &Record| matches!(&record.process, Process::Named(name) if !is_nemesis(name));
         if records.iter().any(has_other_name) { names(records) } else { Clients::default() }
     }
 
-    /// Whether the records of the process are operations on the system.
+    /// Returns true if the process is a client.
     pub(crate) fn has(&self, process: &Process) -> bool {
         match process {
             Process::Client(_) | Process::Unnamed => true,
@@ -58,17 +69,20 @@ impl<'r> LazyClients<'r> {
         }
     }
 
-    /// Releases the borrow of the records. Every process must have been looked up first.
+    /// Returns the clients that were found, and ends the borrow of the records. Call `has` for
+    /// every process first. Otherwise the records may not have been scanned, and the result is
+    /// empty.
     pub(crate) fn finish(self) -> Clients {
         self.names.into_inner().unwrap_or_default()
     }
 }
 
+/// Returns true if the name starts with `nemesis`, in any letter case.
 pub(crate) fn is_nemesis(name: &str) -> bool {
     name.get(..7).is_some_and(|beginning| beginning.eq_ignore_ascii_case("nemesis"))
 }
 
-/// Collects the names of the processes that invoke or complete operations and are not nodes.
+/// Scans the records for named clients, by the rules in the module documentation.
 fn names(records: &[Record]) -> Clients {
     let (mut clients, mut nodes) = (BTreeSet::new(), BTreeSet::new());
     for record in records {
@@ -88,6 +102,7 @@ fn names(records: &[Record]) -> Clients {
 pub(crate) struct ByProcess<'r, T> {
     /// The values of processes whose number is below [`DENSE_MAX`], indexed by that number.
     dense: Vec<T>,
+    /// The values of named processes and of processes with larger numbers.
     others: BTreeMap<&'r Process, T>,
 }
 
@@ -98,7 +113,8 @@ impl<T> Default for ByProcess<'_, T> {
 }
 
 impl<'r, T: Default> ByProcess<'r, T> {
-    /// Returns the value for a process, or `None` if the record has no process.
+    /// Returns the value for a process, and inserts the default value on first use. Returns `None`
+    /// for `Process::Unnamed`, which does not identify a process.
     pub(crate) fn of(&mut self, process: &'r Process) -> Option<&mut T> {
         match process {
             Process::Unnamed => None,

@@ -118,6 +118,8 @@ impl Datum {
         datum
     }
 
+    /// Returns the position of the variant in the sort order, for comparing values of different
+    /// types.
     fn rank(&self) -> u8 {
         match self {
             Datum::Nil => 0,

@@ -1,4 +1,4 @@
-//! Settings that determine how the records of a recording are interpreted.
+//! Settings that determine how the records of an imported history (a *recording*) are interpreted.
 //!
 //! The real-time order is not always fully known: clocks differ, records share a timestamp, and a
 //! completion without a process may match several invocations. Such a history is checked under two
@@ -15,11 +15,12 @@ pub(crate) enum Bound {
     /// The recorded order, with all clocks assumed to agree.
     #[default]
     Recorded,
-    /// At least the true order. Each operation is extended by the clock error, but not past the
-    /// next operation of its process.
+    /// Assumes at least as much order as really existed. The end of each operation is delayed by
+    /// the clock error, but not past the start of the next operation of its process.
     Tight,
-    /// At most the true order. Each operation is extended by the full clock error, so operations of
-    /// one process may overlap. This is for models that do not derive process order from times.
+    /// Assumes only order that certainly existed. The end of each operation is delayed by the full
+    /// clock error, so operations of one process may overlap. This is for models that do not derive
+    /// process order from times.
     Late,
     /// Like `Late`, but each operation gets its own client. This is for all other models.
     Loose,
@@ -41,6 +42,7 @@ pub struct Reading {
     pub(crate) nil_reads: Option<NilReads>,
     /// Nanoseconds by which the clocks of two processes may differ.
     pub(crate) clock_error: u64,
+    /// The amount of real-time order to assume.
     pub(crate) bound: Bound,
 }
 

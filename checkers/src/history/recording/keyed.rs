@@ -6,11 +6,13 @@
 //! | `#jepsen.independent.Tuple[3 7]`, `#clojure.lang.MapEntry[3 7]` | unambiguously a pair |
 //! | `{:key 3, :value 7}`, `{:k 3, :v 7}`, `{3 7}` | key 3 and value 7 |
 //!
-//! Pairs alone are not proof, because compare-and-set uses pairs and registers may hold lists.
-//! Arguments and results decide: in a keyed history, a compare-and-set is `[3 [7 8]]` and a read is
-//! invoked with `[3 nil]`. If every write is a pair and reads return pairs without naming a key,
-//! the register holds pairs. Failed and indeterminate completions are ignored, as are invocations
-//! without a value.
+//! A history is *keyed* if its values are such pairs. Pairs alone do not prove this, because
+//! compare-and-set (`[old new]`) also uses pairs and a register may hold lists. So the arguments
+//! and results are examined together. In a keyed history, a compare-and-set is `[3 [7 8]]` and a
+//! read is invoked with `[3 nil]`. If writes and read results are pairs but no read is invoked with
+//! a key, the history has one register whose values are pairs.
+//!
+//! Failed and indeterminate completions are ignored, as are invocations without a value.
 
 use super::datum::Datum;
 use super::{Record, Recording};
@@ -135,6 +137,7 @@ fn as_key_value(value: &Datum) -> Option<(&Datum, &Datum)> {
     }
 }
 
+/// Returns true if an EDN tag names a type that Jepsen uses for key-value pairs.
 fn is_tuple(tag: &str) -> bool {
     tag.rsplit(['.', '/']).next().is_some_and(|name| matches!(name, "Tuple" | "MapEntry" | "tuple"))
 }

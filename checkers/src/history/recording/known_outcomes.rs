@@ -159,9 +159,13 @@ impl Recording {
     }
 }
 
-/// Applies the known outcomes to operations in invocation order. `codes` is the number of synthetic
-/// client numbers in use. A formerly indeterminate operation gets a new one.
+/// Applies the known outcomes to the operations, which must be in invocation order.
+///
+/// `codes` is the number of synthetic client numbers in use. An indeterminate operation that gets a
+/// definite outcome is moved to a new synthetic client.
 pub(super) fn apply<'r>(all: &mut [RecordedOperation<'r>], records: &'r [Record], reading: &Reading, mut codes: u32) {
+    // The functions that return information: those that are known to, and those that returned
+    // something other than their argument in this history.
     let have_results: BTreeSet<&str> = all
         .iter()
         .filter(|operation| {
@@ -175,6 +179,7 @@ pub(super) fn apply<'r>(all: &mut [RecordedOperation<'r>], records: &'r [Record]
         let Some(took_effect) = reading.known.get(&operation.began) else { continue };
         let was_indeterminate = operation.outcome == Outcome::Info;
         if *took_effect {
+            // An operation can count as successful only if it has no result to check.
             if !writes_only(operation.argument()).unwrap_or_else(|| !have_results.contains(operation.f())) {
                 // The operation did not fail, but its result is unknown.
                 (operation.outcome, operation.ended) = (Outcome::Info, None);

@@ -1,4 +1,4 @@
-//! Interns names that occur repeatedly.
+//! Stores each distinct name of an imported history once, so that all records can share it.
 
 use std::collections::BTreeSet;
 
@@ -12,7 +12,9 @@ const NAMES_MAX: usize = 1 << 20;
 /// The names of one file: functions, keywords, keys, nodes.
 #[derive(Debug, Default)]
 pub struct Names {
+    /// A small cache of the most recently used names.
     recent: Vec<Text>,
+    /// The entry of `recent` to replace next.
     next: usize,
     all: BTreeSet<Text>,
 }

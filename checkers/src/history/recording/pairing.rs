@@ -5,6 +5,10 @@
 //! `info`, and a note counts those cases. A completion without an invocation began at some time
 //! after the previous operation of its process. A record that cannot be paired without guessing is
 //! an error.
+//!
+//! An imported history (a *recording*) is a list of records, and a *position* is an index into that
+//! list. The models identify clients by number. A client without a usable number is given a
+//! synthetic one, which is called its `code`.
 
 use std::collections::BTreeMap;
 
@@ -147,6 +151,7 @@ struct Pairing<'r> {
     codes: u32,
     /// The number of times that a process continued after an indeterminate operation.
     reused: u64,
+    /// The number of completions that had no invocation.
     without_invocation: u64,
     /// The line of the first completion that could match several invocations.
     first_ambiguous: Option<u32>,
@@ -198,7 +203,8 @@ impl<'r> Pairing<'r> {
         Ok(())
     }
 
-    /// Takes a record without a process whose index identifies its operation.
+    /// Pairs a record that has no process, in a file where an invocation and its completion share
+    /// an index. `open` maps these indices to the operations in flight.
     fn pair_by_index(
         &mut self,
         record: &'r Record,

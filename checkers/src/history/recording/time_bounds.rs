@@ -1,12 +1,18 @@
-//! Adjusts operations to the loosest or tightest real-time order that their timestamps allow. See
-//! [`crate::history::recording::interpretation`].
+//! Adjusts the start and end of each operation to allow for imprecise timestamps.
 //!
-//! An operation precedes one of another process only if it ended more than the clock error before
-//! the other began. Each end is therefore delayed by that error, and an operation that begins at
-//! exactly that time still overlaps it. Under the tight bound, an operation also ends before the
-//! next one of its process begins. That assumes more order than is known, but preserves sessions.
+//! The clocks of two processes may differ by up to the *clock error*, so the true order of
+//! operations is not fully known. The history is therefore checked under two *bounds*
+//! ([`crate::history::recording::interpretation`]). A loose bound assumes only the order that is
+//! certain. The tight bound may assume more order than is known.
 //!
-//! The resulting positions no longer index the recording, but they compare in the same way.
+//! An operation certainly precedes an operation of another process only if it ended more than the
+//! clock error before the other began. Each end is therefore delayed by that error. An operation
+//! that begins at exactly the delayed time still overlaps. Under the tight bound, an end is never
+//! delayed past the start of the next operation of the same process, so each process stays
+//! sequential.
+//!
+//! The adjusted starts and ends are ranks in the new order. They are no longer indices into the
+//! list of records, but they can be compared in the same way.
 
 use std::collections::BTreeMap;
 
@@ -15,8 +21,8 @@ use super::interpretation::{Bound, Reading};
 use super::pairing::RecordedOperation;
 use crate::history::event::ProcessId;
 
-/// The sort key of a start or end: the time, whether it follows starts at that time, and a
-/// tie-breaker.
+/// The sort key of a start or end. It consists of the time, a flag that sorts an end after the
+/// starts at the same time, and a tie-breaker.
 type EventKey = (u64, bool, u64);
 
 /// Moves the starts and ends of the operations according to the bound. The operations must be in
@@ -24,16 +30,19 @@ type EventKey = (u64, bool, u64);
 pub(super) fn apply(all: &mut [RecordedOperation<'_>], records: &[Record], reading: &Reading) {
     let is_loose = reading.bound != Bound::Tight;
     if reading.bound == Bound::Loose {
+        // Give each operation its own client number (`code`), so that no process order remains.
         (1..).zip(all.iter_mut()).for_each(|(code, operation)| operation.code = code);
     }
     if reading.clock_error == 0 && !reading.tied {
-        // There may be no times.
+        // The recorded order is exact, and the records may have no times at all. Only an operation
+        // whose invocation is ambiguous has to move, to its earliest possible start.
         if is_loose {
             all.iter_mut().for_each(|operation| operation.began = operation.earliest);
         }
         return;
     }
     if reading.clock_error == 0 && !is_loose {
+        // Only tied timestamps are in doubt, and the tight bound keeps their recorded order.
         return;
     }
     let time_of = |position: u32| records.get(position as usize).map_or(u64::MAX, |record| record.time.unwrap_or(0));

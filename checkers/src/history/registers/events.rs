@@ -3,6 +3,10 @@
 //!
 //! It accepts the same input as [`crate::read_jsonl`], and also falls back to serde_json for lines
 //! that miss the fast path. It stores one state per process, and drops node names and errors.
+//!
+//! A *process* is a client that performs one operation at a time. Its operations form a *session*,
+//! which an indeterminate operation ends. The *fast path* is a parser for lines in exactly the
+//! format that Hearsay writes.
 
 use std::io::BufRead;
 
@@ -75,12 +79,14 @@ pub(crate) struct PendingOperation {
     pub(crate) f: Function,
 }
 
+/// The state of one session.
 #[derive(Clone, Copy, Debug)]
 enum State {
     /// The slot of the process's operation in flight.
     Busy(u32),
     /// The time at which the process's last operation ended.
     Idle(u64),
+    /// The session ended with an indeterminate operation.
     Retired,
 }
 
@@ -88,6 +94,7 @@ enum State {
 #[derive(Debug, Default)]
 pub(crate) struct Processes {
     sessions: Sessions,
+    /// The state of each session, indexed by session number.
     states: Vec<State>,
     /// Whether a process may continue as a new session after an indeterminate operation.
     allows_reuse: bool,
@@ -114,6 +121,7 @@ impl Processes {
         (open > 0).then(|| format!("{open} {was} still in flight at the end of the history, so {they} indeterminate."))
     }
 
+    /// Returns the current session of a process, and starts one if the process has none.
     fn session_of(&mut self, process: ProcessId) -> u32 {
         let session = self.sessions.of(process);
         if self.states.len() <= session as usize {

@@ -1,4 +1,6 @@
-//! Converts an imported recording of reads, writes and deletes to compact registers.
+//! Converts an imported history (a *recording*) of reads, writes and deletes to `Registers`, the
+//! input of the register models. `Registers` stores each operation in a fixed size, with numbers in
+//! place of keys and values.
 
 use std::collections::BTreeMap;
 
@@ -81,6 +83,7 @@ impl Registers {
         let Operations { all, notes, .. } = recording.operations()?;
         let mut keys = Interner::default();
         let mut sessions = Sessions::default();
+        // Whether all values are nil or non-negative integers, which can be stored unchanged.
         let plain = all.iter().all(|operation| match operation.value() {
             Datum::Nil => true,
             value => value.as_int().is_some_and(|value| value >= 0),
@@ -99,6 +102,8 @@ impl Registers {
                 Function::Write => Some(operation.argument()),
                 _ => None,
             };
+            // Whether this is a read of 0 that completed before any write of 0 began. If registers
+            // start at 0, such a read returned the initial value and is stored as absent.
             let is_initial = |value: &Datum| {
                 let before = |zeros: &BTreeMap<_, u32>| {
                     zeros.get(&operation.key()).is_none_or(|written| operation.ended < Some(*written))

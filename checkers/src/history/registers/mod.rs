@@ -1,8 +1,9 @@
-//! The compact form of a register history, on which the register models run.
+//! The input of the register models: a history of reads, writes and deletes of single keys.
 //!
-//! An operation takes 56 bytes and holds no text: keys and imported values are interned. The form
-//! is built from a [`History`], or from a [`crate::history::recording::Recording`] of reads and
-//! writes. Its invariants are:
+//! This is called the *compact form*, because an operation takes 56 bytes and holds no text. Keys
+//! and imported values are stored once and referred to by number. The form is built from a
+//! [`History`], or from a [`crate::history::recording::Recording`] of reads and writes. A *session*
+//! is a sequence of operations of one process. The invariants are:
 //!
 //! - Operations are in invocation order.
 //! - The operations of a session do not overlap.
@@ -18,8 +19,8 @@ use crate::util::hash::Interner;
 /// The value of [`RegisterOp::completed`] for an indeterminate operation.
 pub const OPEN: u64 = u64::MAX;
 
-/// In a [`History`], a later session of a reused process gets this number plus its session number
-/// as its process.
+/// The base for synthetic process numbers. A [`History`] allows only one session for each process.
+/// So each later session of a process is given the process number `SESSION_PROCESS_BASE + session`.
 pub(crate) const SESSION_PROCESS_BASE: u64 = 1 << 62;
 /// The first number that represents a text value in a [`History`], which can hold only numbers.
 pub(crate) const TEXT_VALUES: u64 = 1_234_000_000_000_000_000;
@@ -134,8 +135,8 @@ impl Registers {
         }
     }
 
-    /// Replaces the numbers that [`Registers::named`] gave to text values in a sentence with those
-    /// texts.
+    /// Restores text values in a sentence of an explanation. [`Registers::named`] replaces each
+    /// text value with a large number, and this function replaces each such number with its text.
     pub(crate) fn restore_texts(&self, sentence: &str) -> String {
         let is_digit = |character: char| character.is_ascii_digit();
         let mut restored = String::with_capacity(sentence.len());
@@ -169,8 +170,10 @@ impl Registers {
 /// Maps processes to sessions, with a vector for small process numbers and a map for the rest.
 #[derive(Debug, Default)]
 pub(crate) struct Sessions {
+    /// The session of each process below `SMALL`, or `u32::MAX` if the process has none.
     small: Vec<u32>,
     large: std::collections::BTreeMap<u64, u32>,
+    /// The number of sessions that have been started.
     pub(crate) count: u32,
 }
 

@@ -1,7 +1,11 @@
 //! Recognizes the reads, writes and appends inside the value of a recorded transaction.
+//!
+//! These are called *micro-operations*. Each is a list `[function key value]`, such as `[:append 5
+//! 1]`, or a map with the fields `f`, `key` and `value`.
 
 use crate::history::recording::datum::Datum;
 
+/// Returns the items of a list, or an empty slice if the value is not a list.
 pub(crate) fn list_items(value: &Datum) -> &[Datum] {
     value.untagged().as_list().unwrap_or_default()
 }
@@ -11,6 +15,7 @@ pub(crate) fn has_micro_operations(value: &Datum) -> bool {
     list_items(value).iter().any(|micro| parse_micro_operation(micro).is_some())
 }
 
+/// The kind of a micro-operation.
 #[derive(Clone, Copy)]
 pub(crate) enum Function {
     Append,
@@ -27,6 +32,7 @@ const FUNCTIONS: [(&str, Function); 5] = [
     ("write", Function::Write),
 ];
 
+/// Returns the function, key and value of a micro-operation, or `None` if the datum is not one.
 pub(crate) fn parse_micro_operation(micro: &Datum) -> Option<(Function, &Datum, &Datum)> {
     let (f, key, value) = match micro.untagged() {
         Datum::List(items) => match items.as_slice() {

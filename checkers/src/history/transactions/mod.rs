@@ -1,5 +1,8 @@
-//! The compact form of a transaction history. Keys and values are interned, and all
-//! micro-operations share one vector.
+//! A transaction history in a form that uses little memory.
+//!
+//! A transaction consists of *micro-operations*: reads, writes and appends of single keys. The
+//! micro-operations of all transactions share one vector. Keys and non-integer values are
+//! *interned*: each distinct text is stored once and referred to by number.
 //!
 //! Transactions are in invocation order. `invoked` and `completed` use one scale for all processes:
 //! either positions in the recording or nanoseconds.
@@ -92,6 +95,7 @@ pub struct Transaction {
     pub completed: Option<u64>,
     /// The outcome.
     pub outcome: Outcome,
+    /// The index of the transaction's first operation in `TransactionHistory::operations`.
     first_operation: u32,
 }
 
@@ -111,8 +115,10 @@ impl Transaction {
 pub struct TransactionHistory {
     transactions: Vec<Transaction>,
     operations: Vec<MicroOp>,
+    /// The elements of all lists that were read. A `List` is a range of this vector.
     elements: Vec<Value>,
     keys: Interner,
+    /// The texts of the values that are not stored as plain integers.
     values: Interner,
     sessions: u32,
     untimed: bool,
@@ -216,7 +222,9 @@ pub struct HistoryTooLarge;
 #[derive(Clone, Debug, Default)]
 pub struct TransactionHistoryBuilder {
     history: TransactionHistory,
+    /// Assigns a session number to each process.
     sessions: PairInterner,
+    /// Whether some transaction was added after one that was invoked later.
     is_unsorted: bool,
     is_too_large: bool,
 }

@@ -27,6 +27,7 @@ pub(crate) fn is_transaction_line(line: &str) -> bool {
 /// Returns a message with the number of the first invalid line and what was expected.
 pub fn transactions(text: &str) -> Result<TransactionHistory, String> {
     let mut builder = TransactionHistoryBuilder::default();
+    // The zero-based line number, start time, end time and text of each transaction.
     let mut lines: Vec<(usize, u64, Option<u64>, &str)> = Vec::new();
     for (at, line) in text.lines().enumerate() {
         let code = line.split('#').next().unwrap_or_default().trim();
@@ -55,6 +56,7 @@ fn is_times(token: &str) -> bool {
     token.starts_with('[') && token.contains("..")
 }
 
+/// Parses the `[begin..end]` token of a line, and returns both times in nanoseconds.
 fn times(code: &str) -> Result<(u64, Option<u64>), String> {
     let expected = "expected times such as [0..10] or [5..]";
     let token = code.split_ascii_whitespace().find(|token| is_times(token)).ok_or(expected)?;
@@ -64,6 +66,7 @@ fn times(code: &str) -> Result<(u64, Option<u64>), String> {
     Ok((number(from)?, if to.is_empty() { None } else { Some(number(to)?) }))
 }
 
+/// Parses the line of one transaction, and adds the transaction to the builder.
 fn line(
     builder: &mut TransactionHistoryBuilder,
     index: u64,
@@ -99,6 +102,7 @@ fn line(
     Ok(())
 }
 
+/// Parses one operation, such as `append(x,1)`, and adds it to the current transaction.
 fn operation(builder: &mut TransactionHistoryBuilder, token: &str) -> Result<(), String> {
     let not_understood =
         || format!("unknown operation `{token}`; expected append(x,1), w(x,1), r(x)=[1,2], r(x)=1, r(x)=null or r(x)");

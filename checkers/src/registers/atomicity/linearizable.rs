@@ -2,13 +2,16 @@
 //! total order that respects real time and in which every read returns the latest write. A history
 //! is linearizable if and only if each key is.
 //!
-//! With unique values, each read identifies its write, so versions are ordered instead of
-//! operations (Gibbons and Korach, *Testing shared memories*, 1997). One version precedes another
-//! if any operation on it completed before any operation on the other started. The register is
-//! linearizable if and only if this relation is acyclic and no read completed before its write
-//! started. An indeterminate write counts only if it was read. An acknowledgment counts as an
-//! observation of the written version, so the first read after a crash detects a lost write, even
-//! if that write is overwritten soon afterward.
+//! A *version* is the state that one write or delete produced. With unique values, each read
+//! identifies its write, so it is enough to order the versions (Gibbons and Korach, *Testing shared
+//! memories*, 1997). One version precedes another if any operation on the first completed before
+//! any operation on the second started. These constraints form the *version graph*. The register is
+//! linearizable if and only if that graph is acyclic and no read completed before its write
+//! started.
+//!
+//! An indeterminate write counts only if it was read. An acknowledgment counts as an observation of
+//! the written version. So the first read after a crash detects a lost write, even if that write is
+//! overwritten soon afterward.
 //!
 //! Repeated values, compare-and-set and appends are handled by [`crate::search`], which tries its
 //! shortcuts and then a search. If the search exceeds its budget, the verdict is `unknown`. The
@@ -42,7 +45,9 @@ use crate::verdict::options::CheckOptions;
 use crate::verdict::reason::Reason;
 use crate::verdict::{Judgement, Verdict};
 
-/// The registry entry of this model.
+/// The registry entry of this model. A single pass over the history can prove the model by showing
+/// that every key is linearizable. `one_pass` then selects, from the counts of that pass, the
+/// number of reads that could have violated this model.
 pub(crate) const CHECKER: Checker = Checker {
     name: "linearizable",
     meaning: "Each register behaves like a single copy: every operation takes effect at one instant between its start and its end.",
@@ -117,13 +122,17 @@ fn conflicts(operations: &[RecordedOperation<'_>]) -> Vec<Conflict> {
     operations.iter().enumerate().filter(|(_, op)| conflicts(op)).map(|(at, _)| (at, clause)).collect()
 }
 
+/// Every operation must reflect all operations that completed before it, in any session.
 const GUARANTEE: Guarantee = Guarantee { session: SessionGuarantee::Everything, real_time: true };
 
+/// Chooses between the version graph and the search, depending on the form of the history and on
+/// whether its values are unique.
 fn check(case: &Case, options: &CheckOptions) -> Verdict {
     if !options.real_time_writes {
         let reason = "Linearizability requires real-time order, but the option `real_time_writes` is false.";
         return Verdict::new(CHECKER.name).unknown(Reason::NotApplicable, reason);
     }
+    // The case contains only an imported history.
     if let Some(recording) = &case.recording
         && case.history.operations.is_empty()
         && case.registers.is_none()
@@ -158,6 +167,7 @@ fn check(case: &Case, options: &CheckOptions) -> Verdict {
             }),
         };
     }
+    // The case contains only a `Registers` history. Try it as it is, before converting it.
     if let Some(registers) = &case.registers
         && case.history.operations.is_empty()
         && case.faults.is_empty()
@@ -181,6 +191,7 @@ fn check(case: &Case, options: &CheckOptions) -> Verdict {
             confirm_null_reads(&history, options, verdict)
         };
     }
+    // Check the keys with unique values by the version graph, and the other keys by the search.
     let (mut unique, mut duplicated) = (history.clone().into_owned(), history.into_owned());
     unique.operations.retain(|operation| !duplicate_keys.contains(&operation.key));
     duplicated.operations.retain(|operation| duplicate_keys.contains(&operation.key));
@@ -196,8 +207,9 @@ fn check(case: &Case, options: &CheckOptions) -> Verdict {
     check_duplicate_writes(&duplicated, options, fast)
 }
 
-/// Confirms a verdict without violations by searching the keys whose `null` reads could not be
-/// matched to deletes.
+/// Completes a verdict in which the version graph found no violation. The graph can miss violations
+/// among `null` reads that may have observed a delete. If no version order explains those reads,
+/// this function runs the search on their keys.
 fn confirm_null_reads(history: &History, options: &CheckOptions, verdict: Verdict) -> Verdict {
     let keys = by_key(history);
     let ambiguous_keys = keys.iter().filter(|key| {

@@ -5,6 +5,9 @@
 //! In such an order a write and its reads are contiguous. With unique values, the order therefore
 //! exists exactly if some order of the versions fits all sessions, which is fast to decide.
 //! Sequential consistency across keys is stronger and is not checked.
+//!
+//! A *session* is the sequence of operations of one client. A *version* is the state of a key that
+//! one write or delete produced.
 
 use crate::checker::case::Case;
 use crate::checker::guarantee::{Guarantee, SessionGuarantee};
@@ -13,7 +16,9 @@ use crate::registers::versions::check::check_guarantee;
 use crate::verdict::Verdict;
 use crate::verdict::options::CheckOptions;
 
-/// The registry entry of this model.
+/// The registry entry of this model. A single pass over the history can prove the model by showing
+/// that every key is linearizable. `one_pass` then selects, from the counts of that pass, the
+/// number of reads that could have violated this model.
 pub(crate) const CHECKER: Checker = Checker {
     name: "sequential",
     meaning: "Per-key sequential consistency: the operations on each key have a total order that respects the \
@@ -28,6 +33,7 @@ pub(crate) const CHECKER: Checker = Checker {
     check,
 };
 
+/// Every operation must reflect all earlier operations of its own session.
 const GUARANTEE: Guarantee = Guarantee { session: SessionGuarantee::Everything, real_time: false };
 
 fn check(case: &Case, options: &CheckOptions) -> Verdict {

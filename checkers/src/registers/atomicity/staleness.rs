@@ -2,10 +2,13 @@
 //! which all reads would have to start earlier for the history to be linearizable (Golab, Li and
 //! Shah 2011; Golab et al., *Client-centric benchmarking of eventual consistency*, 2014).
 //!
-//! A write overwrites a version if it started after that version's write completed. The staleness
-//! of a read is the time since the first such write completed, and the number of such writes that
-//! completed before the read started. The verdict is `holds` unless Delta exceeds
-//! [`CheckOptions::staleness_ms_max`] or a read is impossible. Keys with deletes are not measured.
+//! A *version* is the state that one write produced. A write *overwrites* a version if it started
+//! after the version's own write completed. A read is *stale* if such a write completed before the
+//! read started. Its staleness in time runs from the completion of the first such write to the
+//! start of the read. Its staleness in versions is the number of such writes.
+//!
+//! The verdict is `holds` unless Delta exceeds [`CheckOptions::staleness_ms_max`] or no write can
+//! explain some read. Keys with deletes are not measured.
 
 use crate::checker::case::Case;
 use crate::checker::{Checker, Domain, RegisterProperties, TimeOrder};
@@ -35,6 +38,7 @@ struct Stale<'h> {
     read: &'h RegisterOp,
     /// The nanoseconds from the completion of the first overwrite to the start of the read.
     time: u64,
+    /// The number of overwrites that completed before the read started.
     versions: u64,
 }
 
@@ -45,6 +49,7 @@ fn check(case: &Case, options: &CheckOptions) -> Verdict {
     }
 }
 
+/// Measures Delta and the staleness percentiles, and compares Delta with the limit.
 fn check_registers(registers: &Registers, options: &CheckOptions) -> Verdict {
     let mut verdict = Verdict::new(CHECKER.name);
     verdict.assumptions.push("Written values are unique per key.".to_owned());
@@ -87,6 +92,7 @@ fn check_registers(registers: &Registers, options: &CheckOptions) -> Verdict {
     stale.sort_by_cached_key(|stale| (stale.time, stale.read.index));
     let mut versions: Vec<u64> = stale.iter().map(|stale| stale.versions).collect();
     versions.sort_unstable();
+    // The number of reads above the given percentile.
     let share = |share: f64| (reads as f64 * (1.0 - share)).floor() as usize;
     for (name, part) in [("p50", 0.5), ("p99", 0.99), ("max", 1.0)] {
         // The percentiles include fresh reads, which sort before all stale reads.
@@ -140,15 +146,19 @@ fn measure<'h>(graph: &Graph<'h>) -> (u64, Vec<Stale<'h>>) {
     }
     let (mut possible, mut stale) = (0, Vec::new());
     for key in (0..registers.keys.len()).filter(|key| !deleted[*key]) {
+        // The start and completion of each write, sorted by start. The writes that overwrite a
+        // version form a suffix of this list.
         let mut by_begin: Vec<(u64, u64)> =
             writes[key].iter().map(|write| (graph.op(*write).invoked, graph.op(*write).completed)).collect();
         by_begin.sort_unstable();
+        // For each suffix of `by_begin`, the earliest completion time.
         let mut earliest_end = vec![OPEN; by_begin.len() + 1];
         for at in (0..by_begin.len()).rev() {
             earliest_end[at] = earliest_end[at + 1].min(by_begin[at].1);
         }
         let mut by_end: Vec<(u64, usize)> = by_begin.iter().enumerate().map(|(at, write)| (write.1, at)).collect();
         by_end.sort_unstable();
+        // Visit the reads in order of their start, and mark the writes that have completed by then.
         let mut completed_writes = FenwickTree::new(by_begin.len());
         let mut next = 0;
         reads[key].sort_by_cached_key(|read| graph.op(*read).invoked);
@@ -159,6 +169,7 @@ fn measure<'h>(graph: &Graph<'h>) -> (u64, Vec<Stale<'h>>) {
                 next += 1;
             }
             possible += u64::from(next > 0);
+            // The position in `by_begin` of the first write that overwrites the returned version.
             let newer = match version {
                 UNKNOWN => continue,
                 INITIAL => 0,

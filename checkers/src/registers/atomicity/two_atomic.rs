@@ -3,11 +3,14 @@
 //! real time and in which each read returns one of the last two versions. 1-atomicity is
 //! linearizability.
 //!
-//! If each read identifies its write, the zone algorithm decides in O(n log n)
-//! ([`crate::search::shortcuts::two_atomic`]). Keys with repeated values or tied times within a
-//! session may need a search ([`crate::search`]) over a register that remembers two versions. That
-//! search can be exponential in the number of concurrent operations, and gives `unknown` if it
-//! exceeds its budget.
+//! A *version* is the state that one write or delete produced. If each read identifies its write,
+//! the *zone algorithm* decides in O(n log n) by comparing the periods in which the versions were
+//! in use ([`crate::search::shortcuts::two_atomic`]).
+//!
+//! That algorithm is not enough if a key has repeated values, or if an operation starts at the
+//! instant at which the previous operation of its client completed. Such keys may need a search
+//! ([`crate::search`]) over a register that remembers two versions. The search can be exponential
+//! in the number of concurrent operations, and gives `unknown` if it exceeds its budget.
 
 use std::collections::BTreeSet;
 
@@ -33,7 +36,9 @@ pub(crate) const CHECKER: Checker = Checker {
     check,
 };
 
+/// Tries the zone algorithm on every key, and passes the unproven keys to the general check.
 fn check(case: &Case, options: &CheckOptions) -> Verdict {
+    // `held` is the set of keys that are proven 2-atomic.
     let (mut held, mut counted) = (BTreeSet::new(), PriorCounts::default());
     if let Ok(registers) = case.registers()
         && registers.clock != Clock::Nothing
@@ -86,6 +91,7 @@ fn keys_that_hold(registers: &Registers, options: &CheckOptions) -> (BTreeSet<St
     held
 }
 
+/// Converts an operation to the input type of the zone algorithm.
 fn access(op: &RegisterOp) -> Access {
     Access {
         value: op.value(),
@@ -95,7 +101,8 @@ fn access(op: &RegisterOp) -> Access {
     }
 }
 
-/// Counts the checked operations and observations of one key.
+/// Counts the evidence of one key. An indeterminate write counts as an operation only if its value
+/// was read. An *observation* is a read that began after some write had completed.
 fn count(accesses: &[Access]) -> PriorCounts {
     let reads = || accesses.iter().filter(|access| access.is_read);
     let first = accesses.iter().filter(|access| !access.is_read).filter_map(|access| access.ended).min();

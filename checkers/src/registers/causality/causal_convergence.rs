@@ -1,7 +1,12 @@
-//! Causal convergence (CCv, also called causal+). The history is causally consistent, and all
-//! sessions order concurrent writes in the same way, as with last-write-wins.
+//! Causal convergence (CCv, also called causal+).
 //!
-//! The history must have neither the bad patterns of CC nor CyclicCF (Bouajjani et al. 2017).
+//! The history must be causally consistent (CC): no read returns a value that was overwritten by a
+//! write that causally precedes the read. In addition, all clients must order concurrent writes in
+//! the same way, as with last-write-wins.
+//!
+//! A read that returns one write while it can see another write of the key orders the returned
+//! write last. These orderings and the causal order must not form a cycle. Bouajjani et al. (2017)
+//! call such a cycle CyclicCF.
 
 use crate::checker::case::Case;
 use crate::checker::{Checker, Domain, RegisterProperties, TimeOrder};
@@ -9,7 +14,9 @@ use crate::registers::visibility::check::{Model, check_visibility};
 use crate::verdict::Verdict;
 use crate::verdict::options::CheckOptions;
 
-/// The registry entry of this model.
+/// The registry entry of this model. A single pass over the history can prove the model by showing
+/// that every key is linearizable. `one_pass` then selects, from the counts of that pass, the
+/// number of reads that could have violated this model.
 pub(crate) const CHECKER: Checker = Checker {
     name: "causal-convergence",
     meaning: "Causal convergence (CCv, causal+): the history is causally consistent, and all sessions order \

@@ -1,8 +1,14 @@
-//! Causal memory (CM; Ahamad et al. 1995). The history is causally consistent, and one order of a
-//! session's causal past explains all of its reads. Different sessions may use different orders.
+//! Causal memory (CM; Ahamad et al. 1995).
 //!
-//! The history must have neither the bad patterns of CC nor WriteHBInitRead or CyclicHB (Bouajjani
-//! et al. 2017).
+//! The history must be causally consistent (CC): no read returns a value that was overwritten by a
+//! write that causally precedes the read. In addition, a session (the operations of one client)
+//! must never change its mind about the order of two writes. One order of the operations that
+//! causally precede the session must explain all of its reads. Different sessions may use different
+//! orders.
+//!
+//! Bouajjani et al. (2017) name the two additional violations. In CyclicHB, the order that a
+//! session needs has a cycle. In WriteHBInitRead, that order puts a write before a read that
+//! returned the initial value of the same key.
 
 use crate::checker::case::Case;
 use crate::checker::{Checker, Domain, RegisterProperties, TimeOrder};
@@ -10,7 +16,9 @@ use crate::registers::visibility::check::{Model, check_visibility};
 use crate::verdict::Verdict;
 use crate::verdict::options::CheckOptions;
 
-/// The registry entry of this model.
+/// The registry entry of this model. A single pass over the history can prove the model by showing
+/// that every key is linearizable. `one_pass` then selects, from the counts of that pass, the
+/// number of reads that could have violated this model.
 pub(crate) const CHECKER: Checker = Checker {
     name: "causal-memory",
     meaning: "Causal memory (CM): the history is causally consistent, and all reads of a session are explained \

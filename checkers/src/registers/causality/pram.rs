@@ -1,6 +1,9 @@
-//! PRAM or FIFO consistency (Lipton and Sandberg 1988). For each session, one order of its own
-//! operations and of all other writes must explain its reads and respect the write order of every
-//! session.
+//! PRAM (pipelined RAM) or FIFO consistency (Lipton and Sandberg 1988).
+//!
+//! A *session* is the sequence of operations of one client. For each session, there must be one
+//! order of its own operations and the writes of all other sessions. In that order, each read
+//! returns the latest write of its key, and the operations of each session keep their sequence.
+//! Different sessions may use different orders.
 //!
 //! Unlike in causal memory, the reads of one session do not constrain other sessions.
 
@@ -10,7 +13,9 @@ use crate::registers::visibility::check::{Model, check_visibility};
 use crate::verdict::Verdict;
 use crate::verdict::options::CheckOptions;
 
-/// The registry entry of this model.
+/// The registry entry of this model. A single pass over the history can prove the model by showing
+/// that every key is linearizable. `one_pass` then selects, from the counts of that pass, the
+/// number of reads that could have violated this model.
 pub(crate) const CHECKER: Checker = Checker {
     name: "pram",
     meaning: "PRAM (FIFO) consistency: each session sees its own writes immediately, and sees the writes of \

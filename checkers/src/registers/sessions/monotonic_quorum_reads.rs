@@ -4,6 +4,9 @@
 //!
 //! This is weaker than linearizability: an acknowledged write need not be visible until some read
 //! has returned it.
+//!
+//! A *session* is the sequence of operations of one client. A *version* is the state of a key that
+//! one write or delete produced.
 
 use super::monotonic_reads;
 use crate::checker::case::Case;
@@ -13,7 +16,9 @@ use crate::registers::versions::check::check_guarantee;
 use crate::verdict::Verdict;
 use crate::verdict::options::CheckOptions;
 
-/// The registry entry of this model.
+/// The registry entry of this model. A single pass over the history can prove the model by showing
+/// that every key is linearizable. `one_pass` then selects, from the counts of that pass, the
+/// number of reads that could have violated this model.
 pub(crate) const CHECKER: Checker = Checker {
     name: "monotonic-quorum-reads",
     meaning: "A read that begins after another read has completed, in any session, never returns an older \
@@ -29,6 +34,8 @@ pub(crate) const CHECKER: Checker = Checker {
     check,
 };
 
+/// A read must reflect the earlier reads of its own session, and the completed reads of all other
+/// sessions.
 const GUARANTEE: Guarantee = Guarantee { session: SessionGuarantee::Reads, real_time: true };
 
 fn check(case: &Case, options: &CheckOptions) -> Verdict {

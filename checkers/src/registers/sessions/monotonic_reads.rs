@@ -1,9 +1,10 @@
 //! Monotonic reads: no session reads a version older than one it has read before (Terry et al.,
 //! *Session guarantees for weakly consistent replicated data*, 1994).
 //!
-//! A session is a process. Each key has one version order for all sessions, so two sessions that
-//! read two versions in opposite orders also violate the model. So does a read of a value that was
-//! never written.
+//! A *session* is the sequence of operations of one client process. A *version* is the state of a
+//! key that one write or delete produced. All sessions must agree on the order of a key's versions.
+//! So two sessions that read two versions in opposite orders also violate the model. A read of a
+//! value that was never written is a violation too.
 
 use crate::checker::case::Case;
 use crate::checker::guarantee::{Guarantee, SessionGuarantee};
@@ -12,7 +13,9 @@ use crate::registers::versions::check::check_guarantee;
 use crate::verdict::Verdict;
 use crate::verdict::options::CheckOptions;
 
-/// The registry entry of this model.
+/// The registry entry of this model. A single pass over the history can prove the model by showing
+/// that every key is linearizable. `one_pass` then selects, from the counts of that pass, the
+/// number of reads that could have violated this model.
 pub(crate) const CHECKER: Checker = Checker {
     name: "monotonic-reads",
     meaning: "Within a session, a read never returns an older version of a key than an earlier read did.",
@@ -26,6 +29,7 @@ pub(crate) const CHECKER: Checker = Checker {
     check,
 };
 
+/// A read must reflect the earlier reads of its own session. Other sessions do not constrain it.
 const GUARANTEE: Guarantee = Guarantee { session: SessionGuarantee::Reads, real_time: false };
 
 fn check(case: &Case, options: &CheckOptions) -> Verdict {

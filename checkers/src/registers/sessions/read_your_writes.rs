@@ -1,5 +1,8 @@
 //! Read your writes: after its own acknowledged write or delete, a session reads that version or a
 //! newer one (Terry et al., *Session guarantees for weakly consistent replicated data*, 1994).
+//!
+//! A *session* is the sequence of operations of one client. A *version* is the state of a key that
+//! one write or delete produced.
 
 use crate::checker::case::Case;
 use crate::checker::guarantee::{Guarantee, SessionGuarantee};
@@ -8,7 +11,9 @@ use crate::registers::versions::check::check_guarantee;
 use crate::verdict::Verdict;
 use crate::verdict::options::CheckOptions;
 
-/// The registry entry of this model.
+/// The registry entry of this model. A single pass over the history can prove the model by showing
+/// that every key is linearizable. `one_pass` then selects, from the counts of that pass, the
+/// number of reads that could have violated this model.
 pub(crate) const CHECKER: Checker = Checker {
     name: "read-your-writes",
     meaning: "After a session's write or delete is acknowledged, that session's reads of the key return that \
@@ -23,6 +28,7 @@ pub(crate) const CHECKER: Checker = Checker {
     check,
 };
 
+/// A read must reflect the earlier writes of its own session. Other sessions do not constrain it.
 const GUARANTEE: Guarantee = Guarantee { session: SessionGuarantee::OwnWrites, real_time: false };
 
 fn check(case: &Case, options: &CheckOptions) -> Verdict {

@@ -1,9 +1,18 @@
-//! Writes follow reads (Terry et al. 1994): a write is newer than the versions that its session had
-//! read, and a session that sees the write also sees those versions.
+//! Writes follow reads, a session guarantee of Terry et al. (1994).
 //!
-//! With registers, only a sequence of reads can reveal a violation, so readers are assumed to read
-//! monotonically. Across all keys, one version order must put each write after the earlier reads of
-//! its session and never go backward for a reader. This follows Viotti and Vukolic 2016.
+//! A *session* is the sequence of operations of one client, and a *version* is the state of a key
+//! that one write or delete produced. Suppose that a session reads version `a` and then writes
+//! version `b`, possibly to another key. Then `b` is ordered after `a`, and any session that sees
+//! `b` must also see `a`. For example, a client that sees a reply must also see the message that it
+//! answers.
+//!
+//! One read returns only one version, so it takes several reads to reveal a violation. The check
+//! therefore also assumes monotonic reads: a session continues to see every version that it has
+//! seen. It requires one order of the versions of all keys with two properties (Viotti and Vukolic
+//! 2016):
+//!
+//! - Each write comes after the versions that its session had read before.
+//! - No read returns a version of a key that is older than a version that its session has seen.
 
 use crate::checker::case::Case;
 use crate::checker::{Checker, Domain, RegisterProperties, TimeOrder};
@@ -12,7 +21,9 @@ use crate::registers::visibility::vector_clocks::SessionEdges;
 use crate::verdict::Verdict;
 use crate::verdict::options::CheckOptions;
 
-/// The registry entry of this model.
+/// The registry entry of this model. A single pass over the history can prove the model by showing
+/// that every key is linearizable. `one_pass` then selects, from the counts of that pass, the
+/// number of reads that could have violated this model.
 pub(crate) const CHECKER: Checker = Checker {
     name: "writes-follow-reads",
     meaning: "A write is ordered after the versions that its session had already read, and any session that sees \
@@ -26,6 +37,8 @@ pub(crate) const CHECKER: Checker = Checker {
     check,
 };
 
+/// Runs the shared visibility check. `AfterReads` orders each operation after the earlier reads of
+/// its session, but not after the earlier writes.
 fn check(case: &Case, options: &CheckOptions) -> Verdict {
     match case.registers() {
         Ok(registers) => check_visibility(CHECKER.name, Model::Session(SessionEdges::AfterReads), &registers, options),

@@ -6,6 +6,9 @@
 //! proves the guarantee once ambiguous `null` reads have been matched to deletes. Monotonic reads,
 //! monotonic quorum reads, read-your-writes, sequential consistency and linearizability share this
 //! code and differ only in their edges.
+//!
+//! A `null` read is *ambiguous* if it may have observed any of several deletes. A *session* is the
+//! sequence of operations of one client.
 
 use hearsay_support::parallel;
 
@@ -64,6 +67,7 @@ pub(crate) fn check_guarantee(checker: &str, guarantee: Guarantee, case: &Case, 
     }
     let near_faults = NearFaults::new(&case.faults, options.fault_aftermath);
     let mut counts = Counts::default();
+    // The shortest violation among all keys, with its length.
     let mut best: Option<(usize, Explanation)> = None;
     let mut found: Vec<(&'static str, u64)> = Vec::new();
     let mut unknown_reasons = Vec::new();
@@ -150,6 +154,7 @@ fn check_key(
     if let Some(message) = key.duplicate_message() {
         // The linearizability checker passes such keys to the search itself.
         let is_searched = guarantee.session == SessionGuarantee::Everything && guarantee.real_time;
+        // For other guarantees, look for a violation among the values that are unique.
         let unique = if is_searched { History::default() } else { without_repeated_values(key) };
         let unique_result = by_key(&unique).first().map(|key| check_key(key, guarantee, options, near_faults));
         return unique_result.and_then(Result::ok).filter(|key_result| key_result.violations > 0).ok_or(message);
@@ -159,6 +164,8 @@ fn check_key(
     hints.dedup();
     let cycle = find_cycle(graph.nodes.len(), &graph.families, &hints);
     assert!(cycle.is_some() || graph.stale.is_empty(), "a stale read of {} contradicts nothing", key.key);
+    // Count the reads that are wrong by themselves. A cycle counts as one more violation only if no
+    // stale read accounts for it.
     let direct = graph.findings.len() + graph.stale.len();
     let violations = if cycle.is_some() { direct.max(graph.findings.len() + 1) } else { direct } as u64;
     let mut kinds: Vec<(&'static str, u64)> = graph.findings.iter().map(|finding| (finding.kind(), 1)).collect();
@@ -226,11 +233,13 @@ struct Counts {
     keys: u64,
     reads: u64,
     writes: u64,
+    /// The number of reads whose reader had to know that some version was already overwritten.
     possibly_stale: u64,
     possibly_stale_near_faults: u64,
     /// The number of reads during or shortly after a fault.
     near_faults: u64,
     stale: u64,
+    /// The number of reads that are invalid in every version order.
     impossible_values: u64,
     /// The number of `null` reads that may have observed any of several deletes.
     ambiguous_null_reads: u64,
@@ -301,6 +310,7 @@ impl NearFaults {
         NearFaults { spans }
     }
 
+    /// Returns true if the operation was in flight during one of the periods.
     fn overlaps(&self, operation: &Operation) -> bool {
         let next = self.spans.partition_point(|span| span.1 < operation.invoked);
         let end = operation.completed.unwrap_or(u64::MAX);

@@ -35,6 +35,8 @@ pub(crate) fn explains_reads_by_time_order(
     if !graph.nodes.iter().any(is_some_delete) {
         return true;
     }
+    // The times by which to sort: when a version took effect (or began, if that is unknown), when
+    // it began, when it took effect, and the midpoint of the first two.
     let priorities: [&dyn Fn(&Node) -> u64; 4] =
         [&visible_or_begun, &|node| node.begun, &|node| node.visible_at, &|node| {
             u64::midpoint(node.begun, visible_or_begun(node))
@@ -73,6 +75,8 @@ pub(crate) fn explains_reads_by_moving_deletes(
             return false;
         };
         *moves.entry((read.index, delete.node)).or_insert(0) += 1;
+        // Keep the current order, but ask for the delete to come directly after the floor. Doubling
+        // the positions leaves a gap for it.
         priority = ordered.position.iter().map(|position| 2 * position).collect();
         priority[delete.node as usize] = 2 * floor + 1;
     }
@@ -114,8 +118,9 @@ struct OrderedGraph<'g> {
     position: Vec<u64>,
     /// The deletes, sorted by position.
     deletes: Vec<Delete<'g>>,
-    /// The sorted invocation times of the changes, each with the lowest position among the changes
-    /// from that time on. Empty if writes are not ordered by real time.
+    /// One entry for each write or delete, sorted by invocation time. An entry holds that time, and
+    /// the lowest position among this and all later entries. The list is empty if writes are not
+    /// ordered by real time.
     begun: Vec<(u64, u64)>,
 }
 
@@ -192,6 +197,7 @@ impl<'g> OrderedGraph<'g> {
                 }
                 _ => self.position[visit.node as usize],
             };
+            // `is_bound`: earlier operations constrain this one. `binds`: it constrains later ones.
             if self.guarantee.session.is_bound(is_read) && position < floor {
                 return Err(first_observers.get(&floor).map(|blamed| missing(*blamed, &first_observers)));
             }

@@ -210,8 +210,8 @@ fn explain_session_edge(
     panic!("a session edge has two visits");
 }
 
-/// Explains a real-time edge by the earliest later operation on the newer version and the last
-/// operation on the older version before it.
+/// Explains an edge that real time forces. The text names two operations: one on the older version,
+/// and one on the newer version that started after the first had completed.
 fn explain_real_time_visits(graph: &VersionGraph<'_>, explanation: &mut Explanation, edge: &Edge) -> String {
     let operations = |node: u32| {
         let visits = graph.visits.iter().filter(move |visit| visit.node == node);

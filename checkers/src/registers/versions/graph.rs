@@ -1,11 +1,14 @@
 //! The version graph: the constraints that a history puts on the order of one key's versions.
 //!
-//! The nodes are the initial (absent) version, one version for each write or delete that may have
-//! taken effect, and one for each ambiguous `null` read. A *session* is the sequence of operations
-//! of one process, and a *visit* is an operation that read or wrote a version. Edges are stored
-//! compactly in *families* ([`crate::util::partial_order`]): each member has an `enter` and an
-//! `exit` value, and an edge leads from `a` to `b` if `a.enter < b.exit`. There are four kinds of
-//! family:
+//! A *version* is the state that one write or delete produced. The graph has a node for the initial
+//! (absent) version, and one for each write or delete that may have taken effect. A `null` read
+//! with an unknown source also gets a node (see below). An edge means that one version must precede
+//! another.
+//!
+//! A *session* is the sequence of operations of one process, and a *visit* is an operation that
+//! read or wrote a version. Edges are stored implicitly in *families*
+//! ([`crate::util::partial_order`]). Each member of a family has an `enter` and an `exit` value,
+//! and an edge leads from `a` to `b` if `a.enter < b.exit`. There are four kinds of family:
 //!
 //! - *Initial*: the initial version precedes all others. This holds for every system.
 //! - *Session*: a process read or wrote one version and later another. The guarantee determines
@@ -17,17 +20,19 @@
 //!
 //! Without deletes, the guarantee holds if and only if the graph is acyclic.
 //!
-//! A `null` read does not identify the delete that it observed. A delete is a candidate if it
-//! started before the read completed and is not certainly older than a version that the reader must
-//! already know. The read observes the initial version if no delete had started, and a specific
-//! delete if that is the only candidate. Otherwise it gets its own node, *some delete*. This never
-//! causes a false violation, but it can miss violations that involve several such reads.
+//! A `null` read does not identify the delete that it observed. If no delete had started, the read
+//! observed the initial version. Otherwise a delete is a *candidate* under two conditions. It
+//! started before the read completed, and it is not certainly older than a version that the reader
+//! must already know. If there is one candidate, the read observed that delete. If there are
+//! several, the read gets its own node, called *some delete*. This never causes a false violation,
+//! but it can miss violations that involve several such reads.
 //! [`crate::registers::versions::deletes`] closes that gap.
 //!
-//! *Some delete* may be the same version as a delete or the initial version. Timing between their
-//! operations then means only "not after" and must not form a cycle. So if deletes count as visits
-//! (linearizability), no family contains both kinds of node. This loses nothing, because a node
-//! with one operation adds no path that the times of the other nodes do not already imply.
+//! A *some delete* node may stand for the same version as a delete node or the initial node. Edges
+//! between two such nodes could form a cycle although nothing is wrong. So if deletes count as
+//! visits, as in linearizability, no family of visits contains both kinds of node. No constraint is
+//! lost: a *some delete* node has only one operation, so the times of the other nodes already imply
+//! every path through it.
 
 use crate::checker::guarantee::{Guarantee, SessionGuarantee};
 use crate::history::by_key::{KeyHistory, Origin};
@@ -122,9 +127,11 @@ pub(crate) struct VersionGraph<'k> {
     pub(crate) nodes: Vec<Node>,
     /// The visits, sorted by process and then in session order.
     pub(crate) visits: Vec<Visit>,
+    /// The edges, grouped into families as the module documentation describes.
     pub(crate) families: Vec<Vec<Member>>,
     /// The reason for each family.
     pub(crate) reasons: Vec<EdgeReason>,
+    /// The reads that are invalid in every version order.
     pub(crate) findings: Vec<Finding>,
     /// The `null` reads whose candidates an earlier observation narrowed, in the order of `visits`.
     /// Each entry is the read, its node and the earlier operation.
@@ -132,8 +139,8 @@ pub(crate) struct VersionGraph<'k> {
     /// The reads that directly contradict their session or an earlier completed operation, each
     /// with its node.
     pub(crate) stale: Vec<(u32, u32)>,
-    /// The reads that could have been stale, because the reader already had to know a version that
-    /// overwrote an acknowledged write.
+    /// The reads that could have been stale. The reader already had to know some version, and that
+    /// version had overwritten an acknowledged write.
     pub(crate) possibly_stale: Vec<u32>,
 }
 
@@ -142,7 +149,8 @@ pub(crate) struct VersionGraph<'k> {
 type Floor = Option<(u64, u32)>;
 
 impl<'k> VersionGraph<'k> {
-    /// Builds the graph of a key.
+    /// Builds the graph of a key for the guarantee `required`. `real_time_writes` enables the
+    /// *real-time writes* family.
     pub(crate) fn new(history: &'k KeyHistory<'k>, required: Guarantee, real_time_writes: bool) -> VersionGraph<'k> {
         let mut graph = VersionGraph {
             history,
@@ -231,17 +239,20 @@ impl<'k> VersionGraph<'k> {
             };
             let Some(node) = node else { continue };
             self.visits.push(Visit { process: operation.process, operation: position, node });
+            // `binds` is true if the guarantee requires later operations to reflect this one.
             if required.binds(is_read) && (operation.value.is_some() || !is_read) {
                 session_floor = session_floor.max(Some((self.nodes[node as usize].begun, position)));
             }
         }
     }
 
+    /// Records an invalid read. Returns `None`, because such a read has no version.
     fn record_finding(&mut self, finding: Finding) -> Option<u32> {
         self.findings.push(finding);
         None
     }
 
+    /// Returns the node of the first delete, which follows the initial version and the writes.
     fn first_delete_node(&self) -> u32 {
         1 + self.history.writes.len() as u32
     }
@@ -280,6 +291,7 @@ impl<'k> VersionGraph<'k> {
                 };
                 let is_candidate = |delete: &&Delete| delete.begun <= done && !is_own_later(delete);
                 let mut begun = possible.iter().take(CANDIDATES_MAX + 1).filter(is_candidate);
+                // `are_all` is true if the limit did not hide any candidate.
                 let (first, second, are_all) = (begun.next(), begun.next(), possible.len() <= CANDIDATES_MAX);
                 if first.is_none() && are_all {
                     return self.record_finding(Finding::Vanished { read, seen });
@@ -301,6 +313,7 @@ impl<'k> VersionGraph<'k> {
         Some(self.nodes.len() as u32 - 1)
     }
 
+    /// Stores a family, unless it has too few members to form an edge.
     fn add_family(&mut self, reason: EdgeReason, members: Vec<Member>) {
         if members.len() > 1 {
             self.families.push(members);
@@ -308,6 +321,7 @@ impl<'k> VersionGraph<'k> {
         }
     }
 
+    /// Adds the family that orders the initial version before every write and delete.
     fn add_initial_family(&mut self) {
         let members = self.nodes.iter().zip(0..).filter_map(|(node, number)| match node.version {
             Version::Initial => Some(Member { node: number, enter: 0, exit: NEVER_EXITS }),
@@ -328,6 +342,8 @@ impl<'k> VersionGraph<'k> {
             let visits = self.visits[from..to].iter().zip(1..);
             let members = visits.map(|(visit, position)| {
                 let is_read = self.history.operation(visit.operation).f == Function::Read;
+                // `binds`: the operation constrains later ones. `is_bound`: earlier operations
+                // constrain it.
                 Member {
                     node: visit.node,
                     enter: if required.binds(is_read) { position } else { NEVER_ENTERS },
@@ -402,6 +418,7 @@ impl<'k> VersionGraph<'k> {
             let operation = history.operation(visit.operation);
             let is_read = operation.f == Function::Read;
             let first = &mut first_visit[visit.node as usize];
+            // Whether the session may validly come back to this node after it visited another one.
             let may_return = match required {
                 SessionGuarantee::Reads => false,
                 SessionGuarantee::OwnWrites => true,
@@ -409,6 +426,7 @@ impl<'k> VersionGraph<'k> {
                 // written version.
                 SessionGuarantee::Everything => !matches!(node.version, Version::Written(_)),
             };
+            // Whether the session came back to a version that it had left, which proves a cycle.
             let returned = !may_return && first.1 != usize::MAX && first.0 == visit.process && first.1 < run_start;
             if first.1 == usize::MAX || first.0 != visit.process {
                 *first = (visit.process, at);
@@ -466,6 +484,7 @@ fn merge_members(mut members: Vec<Member>) -> Vec<Member> {
     members
 }
 
+/// A delete, with its invocation time and its acknowledgment time (`u64::MAX` if it has none).
 #[derive(Clone, Copy, Debug)]
 struct Delete {
     /// The index in [`KeyHistory::deletes`].
@@ -477,9 +496,11 @@ struct Delete {
 /// The deletes of a key, indexed to find the candidates for a `null` read.
 #[derive(Debug)]
 struct Deletes {
+    /// The deletes, sorted by acknowledgment time.
     by_end: Vec<Delete>,
     /// For each index in `by_end`, the earliest invocation time from that index on.
     begun_min_from: Vec<u64>,
+    /// The earliest invocation time of any delete, or `u64::MAX` if there are no deletes.
     first_begun: u64,
 }
 
@@ -500,15 +521,19 @@ impl Deletes {
     }
 }
 
-/// The completed operations that constrain later reads, sorted by completion time, with the newest
-/// version seen or written so far.
+/// An index of the completed operations that later reads must reflect. It finds the newest version
+/// that any client had read or written by a given time.
 #[derive(Debug, Default)]
 struct CompletedOperations {
+    /// The completion times, sorted.
     ends: Vec<u64>,
+    /// For each prefix of `ends`, the newest version: the start of its write, and the operation
+    /// that read or wrote it.
     newest: Vec<(u64, u32)>,
 }
 
 impl CompletedOperations {
+    /// Indexes the reads, the acknowledged writes and deletes, or both, as the guarantee requires.
     fn new(history: &KeyHistory<'_>, required: SessionGuarantee) -> CompletedOperations {
         let mut finished: Vec<(u64, u64, u32)> = Vec::with_capacity(history.reads.len());
         if required.binds(true) {

@@ -3,6 +3,9 @@
 //! One version precedes another if an operation on it completed before an operation on the other
 //! started (Gibbons and Korach 1997; see [`crate::registers::zones`]). Listing the versions in such
 //! an order, each as its write followed by its reads, respects real time.
+//!
+//! A *version* is a written value together with the reads that returned it. A *linearization* is an
+//! order of all calls that respects real time and in which each read returns the latest write.
 
 use crate::search::frontier::Called;
 use crate::search::specs::register::RegisterCall;
@@ -11,6 +14,7 @@ use crate::util::partial_order::{Member, NEVER_ENTERS, some_order};
 /// The index of the initial version.
 const INITIAL: usize = 0;
 
+/// The calls that wrote and read one value, as indices into the list of calls.
 #[derive(Clone, Debug)]
 struct Version {
     write: Option<u32>,
@@ -18,6 +22,7 @@ struct Version {
     /// The earliest completion. Times are shifted by one so that the initial version precedes all
     /// others.
     first_end: u64,
+    /// The latest invocation, shifted in the same way.
     last_begin: u64,
 }
 
@@ -52,6 +57,8 @@ pub(crate) fn order(calls: &[Called<RegisterCall>]) -> Option<Vec<u32>> {
     // Omit indeterminate writes that no read observed.
     let took_effect = |version: &Version| version.first_end != u64::MAX;
     let effective: Vec<&Version> = versions.iter().filter(|version| took_effect(version)).collect();
+    // Every version except the initial one needs a write that started before any of its reads
+    // completed.
     let is_written_in_time = |version: &&Version| match version.write {
         Some(write) => version.first_end > calls[write as usize].began,
         None => version.first_end == 0,
@@ -59,6 +66,7 @@ pub(crate) fn order(calls: &[Called<RegisterCall>]) -> Option<Vec<u32>> {
     if !effective.iter().all(is_written_in_time) {
         return None;
     }
+    // `some_order` puts `a` before `b` whenever `a.enter < b.exit`.
     let member = |(node, version): (usize, &&Version)| Member {
         node: node as u32,
         enter: if version.first_end == u64::MAX { NEVER_ENTERS } else { version.first_end },

@@ -1,5 +1,9 @@
-//! Checks the causal and session models by searching for the bad patterns of Bouajjani et al.
-//! (2017).
+//! Checks the causal and session models by searching for the patterns of operations that each model
+//! forbids (Bouajjani et al. 2017).
+//!
+//! A *session* is the sequence of operations of one client. A *session edge* leads to a later
+//! operation of the same session, and a *reads-from edge* leads from a write to a read of its
+//! value. A *version* is the state of a key that one write or delete produced.
 //!
 //! A write is *visible* to an operation if a path of session edges and reads-from edges leads from
 //! the write to the operation. A *chain* is a sequence of operations that session edges order
@@ -10,8 +14,8 @@
 //! 2. Compute vector clocks, and compare each read with the last visible write of its key in each
 //!    chain. Each such write must precede the version that the read returned.
 //! 3. For the convergent models, reject cycles through these overwrite edges.
-//! 4. For causal memory and PRAM, saturate the view of each session separately. PRAM skips the
-//!    vector clocks and the causal order.
+//! 4. For causal memory and PRAM, derive the order that each single session needs, and reject
+//!    cycles in it. PRAM skips the vector clocks and the causal order.
 //!
 //! Every edge is forced by the model, so each cycle is a real violation.
 
@@ -35,7 +39,8 @@ const HINTS_MAX: usize = 24;
 /// A consistency model that is defined by visibility.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Model {
-    /// No read returns a version that a visible write causally follows (CC).
+    /// Causal consistency (CC): no read returns a version that a causally later, visible write has
+    /// overwritten.
     Causal,
     /// CC, and all sessions order concurrent versions in the same way (CCv).
     Convergent,
@@ -43,7 +48,7 @@ pub(crate) enum Model {
     Memory,
     /// Each session has one order of all writes that explains its reads (PRAM).
     Pram,
-    /// Convergence with only the given session edges.
+    /// A session guarantee: like `Convergent`, but only the given session edges count.
     Session(SessionEdges),
 }
 
@@ -135,6 +140,7 @@ pub(crate) fn holding_verdict(verdict: Verdict, counts: &Counts) -> Verdict {
     verdict.because(Judgement::Holds, message)
 }
 
+/// Returns the name under which the verdict counts this kind of impossible read.
 fn kind_of(impossible_read: Impossible) -> &'static str {
     match impossible_read {
         Impossible::ThinAir { .. } => "thin-air",
@@ -146,6 +152,8 @@ fn kind_of(impossible_read: Impossible) -> &'static str {
 /// Counts the reads whose session had already seen a version of the key, so that returning the
 /// initial value would have been a violation.
 fn count_evidence(graph: &Graph<'_>, model: Model) -> u64 {
+    // The (session, key) pairs for which the session has seen a version. `table` is a hash index
+    // into this list.
     let mut seen: Vec<(u32, u32)> = Vec::new();
     let mut table = Table::default();
     let hash = |session_key: (u32, u32)| hash_pair(u64::from(session_key.0), u64::from(session_key.1));
@@ -171,6 +179,7 @@ fn count_evidence(graph: &Graph<'_>, model: Model) -> u64 {
 struct VisibilityCheck<'g, 'h> {
     graph: &'g Graph<'h>,
     options: &'g CheckOptions,
+    /// Each kind of violation with its count.
     found: Vec<(&'static str, u64)>,
     explanation: Option<Explanation>,
 }
@@ -236,8 +245,13 @@ impl VisibilityCheck<'_, '_> {
         clocks: &Clocks,
     ) -> Result<(), Inconclusive> {
         let graph = self.graph;
+        // With `AfterReads`, writes are in no chain and become visible only by being read. The
+        // index then holds the reads, each of which stands for the version that it returned.
         let after_reads = model == Model::Session(SessionEdges::AfterReads);
         let by_key = ByKey::new(graph, session_order, |node| graph.nodes[node as usize].is_read == after_reads);
+        // `overwrites` collects new constraints on the version order. `stale` collects the edges
+        // that contradict visibility. `initial_reads` pairs a visible write with a read that
+        // returned the initial version.
         let mut overwrites: Vec<Overwrite> = Vec::new();
         let mut stale: Vec<Overwrite> = Vec::new();
         let mut initial_reads: Vec<(u32, u32)> = Vec::new();
@@ -321,7 +335,8 @@ impl VisibilityCheck<'_, '_> {
         self.explanation = Some(Explainer::new(self.graph).contradiction(before, start, &cycle));
     }
 
-    /// Checks the view of each session separately.
+    /// Checks that each session has one order of writes that explains its reads. `others_read` says
+    /// whether the reads of other sessions constrain that order, as in causal memory.
     fn check_views(&mut self, session_order: &SessionOrder, others_read: bool) -> Result<(), Inconclusive> {
         let graph = self.graph;
         let changes = ByKey::new(graph, session_order, |node| !graph.nodes[node as usize].is_read);

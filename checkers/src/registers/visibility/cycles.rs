@@ -31,15 +31,16 @@ pub(crate) struct Edge {
     pub(crate) kind: EdgeKind,
 }
 
-/// The successors of each node, in compressed sparse row form.
+/// The outgoing edges of all nodes, stored in one vector and grouped by source node.
 pub(crate) struct EdgeGraph<'g> {
-    /// The start of each node's range of outgoing edges.
+    /// The index in `edges` at which the outgoing edges of each node start.
     starts: Vec<u32>,
     edges: Vec<Edge>,
     nodes: std::marker::PhantomData<&'g ()>,
 }
 
 impl<'g> EdgeGraph<'g> {
+    /// Builds the graph with the reads-from edges of all sessions.
     pub(crate) fn new(graph: &'g Graph<'_>, session_order: &SessionOrder, overwrites: &[Overwrite]) -> EdgeGraph<'g> {
         EdgeGraph::seen_by(None, graph, session_order, overwrites)
     }
@@ -57,6 +58,7 @@ impl<'g> EdgeGraph<'g> {
         let read = (0..count as u32).filter(counts).map(|node| (read_from(graph, node), node, EdgeKind::ReadFrom));
         let overwritten = overwrites.iter().map(|edge| (edge.older, edge.newer, EdgeKind::Overwrite(*edge)));
         let edges = || session.clone().chain(read.clone()).chain(overwritten.clone()).filter(|edge| edge.0 != NONE);
+        // Group the edges by source with a counting sort.
         let mut starts = vec![0_u32; count + 2];
         edges().for_each(|(from, _, _)| starts[from as usize + 2] += 1);
         for at in 1..starts.len() {
@@ -127,8 +129,11 @@ impl<'g> EdgeGraph<'g> {
 /// The state of a node in a depth-first search.
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum VisitState {
+    /// The search has not reached the node.
     New,
+    /// The node is on the current path.
     Open,
+    /// The node is fully explored, or is not part of the search.
     Done,
 }
 

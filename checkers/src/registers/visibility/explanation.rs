@@ -17,8 +17,8 @@ pub(crate) struct Explanation {
     pub(crate) operations: Vec<OpIndex>,
 }
 
-/// A function that builds the graph from which an overwrite edge was derived, or the full graph for
-/// `None`.
+/// A function that builds the graph as it was before the given overwrite edge was added. A path in
+/// that graph shows why the edge is needed. `None` gives the full graph.
 pub(crate) type GraphBefore<'w> = dyn Fn(Option<&Overwrite>) -> EdgeGraph<'w> + 'w;
 
 /// Builds the explanation of one violation.

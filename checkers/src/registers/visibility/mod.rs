@@ -10,6 +10,10 @@
 //! Values must be unique per key so that reads-from is known. Otherwise the verdict is `unknown`.
 //! Real time is used only to detect impossible reads. A `null` read of a key with deletes has an
 //! unknown source: it takes part in session order but is not checked itself.
+//!
+//! A *version* is the state of a key that one write or delete produced. A *session* is the sequence
+//! of operations of one client. A *session edge* leads to a later operation of the same session,
+//! and a *reads-from edge* leads from a write to a read that returned its value.
 
 pub(crate) mod check;
 mod cycles;

@@ -2,16 +2,23 @@
 //! the sequence of operations of one client, and is also called a *chain* here. A *change* is a
 //! write or delete, and the nodes of the graph are operations.
 //!
-//! A session needs one order of its own operations and its visible writes in which each of its
-//! reads returns the latest write. If one of its reads returned `w` and another write `v` of that
-//! key precedes the read, then `v` must precede `w` (relation HB in Bouajjani et al. 2017). This
-//! rule is applied until a fixed point is reached. The session's operations are processed in order.
-//! Each node gets a vector clock when it becomes visible, and each new edge is propagated until no
-//! clock grows.
+//! A change is *visible* to a session if a path of session order and reads-from edges (from a write
+//! to a read of its value) leads from the change into the session. The session needs one order of
+//! its own operations and its visible changes. In that order, each of its reads must return the
+//! latest write of its key.
 //!
-//! Every added edge is forced, so a cycle (CyclicHB) is a violation. So is a read of the initial
-//! version after a write of its key (WriteHBInitRead). PRAM uses the same algorithm, but only the
-//! session's own reads add reads-from edges.
+//! Suppose that a read of the session returned write `w`, and that another write `v` of the key
+//! precedes the read. Then `v` must precede `w`, which is recorded as an *overwrite edge*. A new
+//! edge can put further writes before a read, so the rule is repeated until it adds nothing. The
+//! result is the relation HB of Bouajjani et al. (2017).
+//!
+//! The session's operations are processed in order. Each node gets a vector clock when it becomes
+//! visible. The clock counts, for each chain, the operations that precede the node. After each new
+//! edge, the clocks are propagated until none grows.
+//!
+//! Every added edge is forced, so a cycle is a violation (CyclicHB). A read of the initial version
+//! after a write of its key is also a violation (WriteHBInitRead). PRAM uses the same algorithm,
+//! but only the session's own reads add reads-from edges.
 
 use super::cycles::Overwrite;
 use super::vector_clocks::{ByKey, SessionOrder, read_from};
@@ -47,14 +54,18 @@ pub(crate) struct Views<'g, 'h> {
 /// The operations that are visible to one session, with their happened-before relation.
 struct View<'v, 'g, 'h> {
     shared: &'v Views<'g, 'h>,
+    /// The chain of the session that is being checked.
     chain: u32,
     /// The number of entries in a vector clock, one per chain.
     width: usize,
     /// The index of each node's vector clock in `rows`, in units of `width`, or [`NONE`] if the
     /// node is not visible yet.
     row_of: Vec<u32>,
+    /// The vector clocks of the visible nodes, one after another.
     rows: Vec<u32>,
+    /// The nodes that are visible so far.
     visible: Vec<u32>,
+    /// The overwrite edges, in the order in which they were derived.
     overwrites: Vec<Overwrite>,
     /// The head of each node's list of outgoing overwrite edges. `next_from` holds the links.
     first_from: Vec<u32>,
@@ -180,6 +191,7 @@ impl View<'_, '_, '_> {
         self.rows[self.row_of[node as usize] as usize * self.width + chain as usize]
     }
 
+    /// Returns true if node `a` happened before node `b`, or is `b`.
     fn comes_before(&self, a: u32, b: u32) -> bool {
         self.clock(b, self.shared.session_order.chain[a as usize]) > self.shared.session_order.position[a as usize]
     }
@@ -242,6 +254,8 @@ impl View<'_, '_, '_> {
             if node.is_read && chain == self.chain {
                 reads_to_check.push(to);
             }
+            // The clock grew, so pass it on to all successors: the next operation of the chain, the
+            // readers, and the targets of overwrite edges.
             let after =
                 self.shared.chains[chain as usize].get(self.shared.session_order.position[to as usize] as usize + 1);
             if let Some(after) = after.copied()

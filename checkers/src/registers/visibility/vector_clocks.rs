@@ -70,13 +70,16 @@ impl SessionOrder {
         session_order
     }
 
+    /// Returns the number of chains.
     pub(crate) fn chains(&self) -> usize {
         self.lengths.len()
     }
 }
 
-/// Sorts the nodes topologically by session and reads-from edges. The error is a cycle.
+/// Sorts the nodes so that every session edge and reads-from edge points forward. If that is
+/// impossible, the error lists the nodes of a cycle.
 pub(crate) fn topological_order(graph: &Graph<'_>, session_order: &SessionOrder) -> Result<Vec<u32>, Vec<u32>> {
+    // The states of a node in the depth-first search: not reached, on the path, and sorted.
     const NEW: u8 = 0;
     const OPEN: u8 = 1;
     const DONE: u8 = 2;
@@ -111,7 +114,8 @@ pub(crate) fn topological_order(graph: &Graph<'_>, session_order: &SessionOrder)
     Ok(order)
 }
 
-/// Returns the change that a read returned, or [`NONE`].
+/// Returns the node of the write whose value `node` read. Returns [`NONE`] if `node` is not a read,
+/// or read the initial version or an unknown version.
 pub(crate) fn read_from(graph: &Graph<'_>, node: u32) -> u32 {
     let reader = &graph.nodes[node as usize];
     if reader.is_read && reader.version != INITIAL && reader.version != UNKNOWN { reader.version } else { NONE }
@@ -121,7 +125,9 @@ pub(crate) fn read_from(graph: &Graph<'_>, node: u32) -> u32 {
 /// itself.
 #[derive(Debug)]
 pub(crate) struct Clocks {
+    /// The number of entries in each clock, one per chain.
     pub(crate) width: usize,
+    /// The clocks of all nodes, one after another.
     rows: Vec<u32>,
 }
 
@@ -144,6 +150,7 @@ impl Clocks {
         clocks
     }
 
+    /// Returns the vector clock of a node.
     pub(crate) fn row(&self, node: u32) -> &[u32] {
         &self.rows[node as usize * self.width..][..self.width]
     }
@@ -183,6 +190,7 @@ pub(crate) struct ByKey {
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Group {
     pub(crate) chain: u32,
+    /// The start of the group's range in `ByKey::members`. `to` is the exclusive end.
     from: u32,
     to: u32,
 }
@@ -230,8 +238,9 @@ impl ByKey {
         if members.first().is_none_or(|first| first.0 >= visible) {
             return None;
         }
-        // Accesses to a key are usually spread evenly, so interpolate a position and gallop from
-        // there.
+        // The operations on a key are usually spread evenly over the chain, so guess the position
+        // by interpolation. Then take growing steps from the guess until the answer lies between
+        // `low` and `high`, and finish with a binary search.
         let chain_end = u64::from(members[members.len() - 1].0) + 1;
         let guess = (members.len() as u64 * u64::from(visible) / chain_end).min(members.len() as u64 - 1) as usize;
         let (mut low, mut high) = (0, members.len());

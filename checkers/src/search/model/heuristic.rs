@@ -6,8 +6,9 @@
 //! function is probed once to learn whether it is FIFO or LIFO. The order of the puts then follows
 //! from the order of the takes.
 //!
-//! The guess cannot affect soundness: it only selects the configurations that a narrowed search
-//! retains, and any order that such a search finds is valid.
+//! The guess is expressed as a *turn* for each call, which is its rank in the likely order. It
+//! cannot cause a wrong verdict. A search with a size limit uses it only to choose which partial
+//! orders to keep, and any complete order that the search finds is valid.
 
 use std::collections::{BTreeMap, VecDeque};
 
@@ -29,6 +30,8 @@ pub(super) fn turns<M: SequentialModel<Call = Call>>(
     let puts = puts(calls);
     let mut both = puts.iter().filter_map(|(put, taken)| Some((*put, (*taken)?)));
     let (Some(first), Some(other)) = (both.next(), both.next()) else { return Vec::new() };
+    // Run two puts and their takes in both orders. A queue accepts only takes in the order of the
+    // puts, and a stack accepts only the reverse.
     let is_possible = |order: [usize; 4]| {
         let step = |state: M::State, at: &usize| model.step(&state, &calls[*at].call);
         order.iter().try_fold(initial.clone(), step).is_some()
@@ -72,6 +75,8 @@ fn puts(calls: &[Called<Call>]) -> Vec<Put> {
 /// Returns an order of the values that is consistent with the timing of both puts and takes. If
 /// there is none, sorts the values by the completion of their takes.
 fn fifo_order(calls: &[Called<Call>], puts: &[Put]) -> Vec<u32> {
+    // `some_order` puts `a` before `b` whenever `a.enter < b.exit`, so a call that completed before
+    // another began is ordered first.
     let member = |node: usize, call: Option<usize>| Member {
         node: node as u32,
         enter: call.and_then(|call| calls[call].ended).map_or(NEVER_ENTERS, |ended| ended + 1),
@@ -90,10 +95,12 @@ fn lifo_order(calls: &[Called<Call>], puts: &[Put]) -> Vec<u32> {
     sorted(puts, |at| u64::MAX - end_of(calls, puts[at].1))
 }
 
+/// Returns the completion time of a take, or `u64::MAX` if there is none.
 fn end_of(calls: &[Called<Call>], taken: Option<usize>) -> u64 {
     taken.and_then(|taken| calls[taken].ended).unwrap_or(u64::MAX)
 }
 
+/// Returns the indices of `puts`, sorted by the key that `first` gives each index.
 fn sorted(puts: &[Put], first: impl Fn(usize) -> u64) -> Vec<u32> {
     let mut order: Vec<u32> = (0..puts.len() as u32).collect();
     order.sort_by_cached_key(|at| (first(*at as usize), *at));

@@ -65,8 +65,9 @@ use crate::verdict::witness::Orders;
 
 pub use nondeterministic::{AnyOf, NondeterministicModel};
 
-/// The frontier widths to try before an exhaustive search. A narrow search is enough for many
-/// histories, and any order that it finds is valid.
+/// The limits on the number of partial orders that the search tracks at once. They are tried in
+/// turn before an exhaustive search. A small limit is enough for many histories, and any order that
+/// such a search finds is valid.
 const WIDTHS: [usize; 3] = [16, 64, 256];
 /// The maximum number of completed calls, up to the failed call, for which a counterexample is
 /// minimized.
@@ -261,6 +262,8 @@ fn check_calls<M: Model>(
     if let Some(orders) = orders {
         orders.add_longest(&adapter, &initial[0], object, budget);
     }
+    // Minimize the counterexample if it is small enough. Otherwise report all calls that began
+    // before the failed call ended.
     let end = calls[failed].ended.expect("an operation that cannot be linearized has completed");
     let (needed, others): (Vec<usize>, Vec<usize>) = (0..calls.len())
         .filter(|at| calls[*at].began <= end)

@@ -1,4 +1,6 @@
-//! Decides append-only lists and strings without a search when the reads reveal the order.
+//! Decides whether an append-only list or string is linearizable, without a search. This is
+//! possible when the reads reveal the order of the appends. Lists are encoded as strings, and a
+//! *part* is the string that one append added.
 //!
 //! An append-only value only grows, so every read is a prefix of every longer read. If the longest
 //! read can be split into appended parts in exactly one way (`a1` and `a10` can make this
@@ -156,6 +158,7 @@ struct Appended<'c, 's> {
 }
 
 impl Appended<'_, '_> {
+    /// Returns the time by which a call must have taken effect, or `u64::MAX` if it need not.
     fn ended(&self, call: usize) -> u64 {
         self.calls[call].ended.filter(|_| !self.calls[call].optional).unwrap_or(u64::MAX)
     }
@@ -186,6 +189,7 @@ impl Appended<'_, '_> {
         let mut unmatched: BTreeMap<&str, std::vec::IntoIter<usize>> = BTreeMap::new();
         let mut is_unambiguous = true;
         let mut all: Vec<Placed> = Vec::with_capacity(self.calls.len());
+        // The nth append gets position `2 * n`, and a read that ends with it gets `2 * n + 1`.
         let change = |place: usize, call: usize| Placed {
             place: 2 * place as u64,
             is_read: false,
@@ -205,6 +209,7 @@ impl Appended<'_, '_> {
             is_unambiguous &= self.parts.calls[text].len() == 1;
             all.push(change(at, call));
         }
+        // Acknowledged appends that no read contains come after all reads.
         for (text, calls) in &self.parts.calls {
             let unseen: Vec<usize> = unmatched.remove(text).map_or_else(|| calls.clone(), Iterator::collect);
             all.extend(
@@ -352,6 +357,8 @@ impl Appended<'_, '_> {
     /// that was acknowledged before it, and be at least as long as those appends together. It must
     /// not be longer than all appends that had started.
     fn check_contents_and_lengths(&self, work: &mut Work<'_>) -> Option<Decided> {
+        // The start or completion time of each append with its length. The loop below sorts both
+        // lists and turns the lengths into running totals.
         let mut begun: Vec<(u64, u64)> = Vec::new();
         let mut completed: Vec<(u64, u64)> = Vec::new();
         for (text, calls) in &self.parts.calls {
@@ -368,6 +375,7 @@ impl Appended<'_, '_> {
                 *length = sum;
             });
         }
+        // Returns `count` with the total length of the first `count` appends of a list.
         let up_to = |list: &[(u64, u64)], count: usize| if count == 0 { (0, 0) } else { (count, list[count - 1].1) };
         let mut scanned_bytes = 0;
         for (read, text) in &self.reads {
@@ -402,6 +410,7 @@ impl Appended<'_, '_> {
 
     /// Checks each read in isolation, for objects that have puts.
     fn check_each_read(&self, work: &mut Work<'_>) -> Option<Decided> {
+        // The start time, completion time and value of each put.
         let mut puts: Vec<(u64, u64, &str)> = Vec::new();
         for (at, call) in self.calls.iter().enumerate() {
             if let AppendCall::Put(text) = &call.call {
@@ -431,6 +440,7 @@ impl Appended<'_, '_> {
             }
             let call = &self.calls[*read];
             let begun = puts.partition_point(|(began, ..)| Some(*began) <= call.ended);
+            // No put can have replaced an append that started at or after this time.
             let since = if begun == 0 { 0 } else { until[begun - 1].saturating_add(1) };
             // Scanning all appends for each read is quadratic, so it is limited to short histories.
             scanned_bytes += (text.len() * self.parts.calls.len()) as u64;

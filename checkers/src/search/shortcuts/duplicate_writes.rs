@@ -1,19 +1,25 @@
-//! Decides registers with repeated values when timing identifies the write that each read observed.
+//! Decides whether a register is linearizable when the same value is written more than once.
 //!
-//! A read can observe only a write that started before the read completed and that was not
-//! certainly overwritten. A write is certainly overwritten if another write lies entirely between
-//! it and the read. Usually one candidate remains. Versions are then known, as with unique values,
-//! and the register is linearizable unless two versions must each precede the other (Gibbons and
+//! An *access* is a read or write. A *version* is one write together with the reads that observed
+//! it. If the versions are known, the test is simple. One version must precede another if one of
+//! its accesses completed before an access of the other started. The register is linearizable
+//! unless two versions must each precede the other, which is called a *conflict* (Gibbons and
 //! Korach 1997; see [`crate::registers::zones`]).
 //!
-//! - If a read has several candidates, one is guessed. If no conflict results, the guess gives a
-//!   valid linearization.
-//! - Otherwise, only reads with a single candidate are considered. A conflict among them is a
-//!   violation.
-//! - If they have no conflict, the search must decide ([`crate::search::frontier`]).
+//! With repeated values, the value of a read does not identify its write, but timing often does. A
+//! write of that value is a *candidate* if it started before the read completed and was not
+//! certainly overwritten. It was certainly overwritten if another write lies entirely between it
+//! and the read. The algorithm has three steps:
 //!
-//! The algorithm takes O(n log n) time. An indeterminate write that no read observed may be
-//! omitted. Compare-and-set is not supported.
+//! 1. Assign each read to a candidate, and guess if there are several. If no conflict results, the
+//!    register is linearizable.
+//! 2. Otherwise, keep only the reads that have a single candidate. A conflict among them does not
+//!    depend on any guess, so it is a violation.
+//! 3. If those reads have no conflict, a guess may have been wrong. The result is `Ambiguous`, and
+//!    the general search must decide ([`crate::search::frontier`]).
+//!
+//! The algorithm takes O(n log n) time. An indeterminate write need not take effect if no read
+//! observed it. Compare-and-set is not supported.
 
 use std::collections::BTreeMap;
 
@@ -24,14 +30,16 @@ const CANDIDATES_MAX: usize = 32;
 /// The index of the initial version, which precedes all operations.
 const INITIAL: usize = 0;
 
-/// The earliest completion and the latest invocation among a write and its reads.
+/// The time bounds of a version, taken over its write and its reads.
 #[derive(Clone, Copy, Debug)]
 struct Version {
+    /// The earliest completion time.
     first_end: u64,
+    /// The latest invocation time.
     last_begin: u64,
-    /// The access that completes first, or `usize::MAX` if there is none.
+    /// The index of the access that completes first, or `usize::MAX` if there is none.
     first_end_access: usize,
-    /// The access that starts last, or `usize::MAX` if there is none.
+    /// The index of the access that starts last, or `usize::MAX` if there is none.
     last_begin_access: usize,
 }
 
@@ -41,6 +49,7 @@ struct Write {
     began: u64,
     /// The completion time, or `u64::MAX` if the write is indeterminate.
     ended: u64,
+    /// The index of the version that this write created.
     version: usize,
 }
 
@@ -60,6 +69,7 @@ pub(crate) fn decide(accesses: &[Access], initial: Option<u64>) -> TimingResult 
     // Shift times by one, so that 0 precedes every operation.
     let begin = |access: &Access| access.began.saturating_add(1);
     let end = |access: &Access| access.ended.map_or(u64::MAX, |ended| ended.saturating_add(1));
+    // Create the initial version, and then one version for each write.
     let mut versions =
         vec![Version { first_end: 0, last_begin: 0, first_end_access: usize::MAX, last_begin_access: usize::MAX }];
     let mut value_writes: BTreeMap<Option<u64>, ValueWrites> = BTreeMap::new();
@@ -90,15 +100,19 @@ pub(crate) fn decide(accesses: &[Access], initial: Option<u64>) -> TimingResult 
         });
         value_writes.latest = latest.collect();
     }
-    // For each completion time, compute the latest invocation among the writes completed by then.
+    // `completed` holds the completion and invocation time of each completed write. Sort it by
+    // completion, and replace each invocation time with the latest one so far.
     completed.sort_unstable();
     for at in 1..completed.len() {
         completed[at].1 = completed[at].1.max(completed[at - 1].1);
     }
+    // Add the reads. `versions` gets every read, and `certain` gets only those with one candidate.
     let mut certain = versions.clone();
     let mut all_certain = true;
     for (at, read) in accesses.iter().enumerate().filter(|(_, access)| access.is_read) {
         let (began, ended) = (begin(read), end(read));
+        // Among the writes that completed before this read began, find the latest start. Every
+        // write that completed before that time is certainly overwritten.
         let before = completed.partition_point(|(ended, _)| *ended < began);
         let overwritten = if before == 0 { 0 } else { completed[before - 1].1 };
         let (seen, is_certain) =
@@ -109,6 +123,7 @@ pub(crate) fn decide(accesses: &[Access], initial: Option<u64>) -> TimingResult 
                 None | Some(Candidates::Nothing) => return TimingResult::Violated(vec![at]),
             };
         all_certain &= is_certain;
+        // Extends the time bounds of a version to include this read.
         let see = |version: &mut Version| {
             if ended < version.first_end {
                 (version.first_end, version.first_end_access) = (ended, at);
@@ -131,20 +146,26 @@ pub(crate) fn decide(accesses: &[Access], initial: Option<u64>) -> TimingResult 
 
 /// The writes that a read can have observed.
 enum Candidates {
+    /// No write can explain the read.
     Nothing,
+    /// Only the write of this version can explain the read.
     One(usize),
     /// There may be several candidates, and this version is the guess.
     OneOf(usize),
 }
 
 impl ValueWrites {
-    /// Finds the candidates for a read. Writes that completed before `overwritten` are excluded.
+    /// Finds the candidates for a read that ran from `began` to `ended`. Writes that completed
+    /// before the time `overwritten` are excluded.
     fn candidates(&self, began: u64, ended: u64, overwritten: u64) -> Candidates {
+        // Count the writes of each kind that started before the read completed.
         let indeterminate = self.indeterminate.partition_point(|write| write.began <= ended);
         let begun = self.completed.partition_point(|write| write.began <= ended);
         let mut possible = 0;
         let mut best: Option<Write> = None;
         let mut examined = 0;
+        // Scan the completed writes from the newest to the oldest, until all remaining ones are
+        // overwritten.
         for at in (0..begun).rev() {
             if self.latest[at] < overwritten {
                 break;
@@ -171,6 +192,7 @@ impl ValueWrites {
             (Some(write), 1) => Candidates::One(write.version),
             (Some(write), _) => Candidates::OneOf(write.version),
             (None, 0) => Candidates::Nothing,
+            // The scan reached its limit before it found a candidate, so guess the newest write.
             (None, _) => Candidates::OneOf(self.completed[begun - 1].version),
         }
     }
@@ -181,7 +203,8 @@ fn contradiction(versions: &[Version]) -> Option<Vec<usize>> {
     let mut by_end: Vec<u32> = (0..versions.len() as u32).collect();
     by_end.sort_by_cached_key(|at| (versions[*at as usize].first_end, *at));
     let version_at = |at: u32| &versions[at as usize];
-    // For each prefix of `by_end`, the two versions with the latest invocations.
+    // For each prefix of `by_end`, the two versions with the latest invocations. The second is
+    // needed because a version must not be compared with itself.
     let mut last: Vec<[u32; 2]> = Vec::with_capacity(by_end.len());
     for at in &by_end {
         let [first, second] = last.last().copied().unwrap_or([*at, *at]);
@@ -197,6 +220,9 @@ fn contradiction(versions: &[Version]) -> Option<Vec<usize>> {
     }
     for at in &by_end {
         let version = version_at(*at);
+        // The first `before` versions must precede this version. There is a conflict if this
+        // version must also precede one of them, and the one that starts last is the best one to
+        // test.
         let before = by_end.partition_point(|other| version_at(*other).first_end < version.last_begin);
         let Some([first, second]) = before.checked_sub(1).map(|place| last[place]) else { continue };
         let other = if first == *at { second } else { first };

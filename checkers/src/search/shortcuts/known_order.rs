@@ -1,9 +1,10 @@
 //! Checks a known order of operations against real time, in O(n log n).
 //!
 //! Some histories reveal their order: append-only values ([`crate::search::shortcuts::appends`])
-//! and registers with versions ([`crate::search::shortcuts::versioned`]). The order is valid unless
-//! an operation completed before an earlier-ordered operation started. Without such a pair,
-//! nondecreasing linearization points can be chosen within the operations' intervals.
+//! and registers with versions ([`crate::search::shortcuts::versioned`]). Such an order contradicts
+//! real time if it puts `a` before `b` although `b` completed before `a` started. If there is no
+//! such pair, each operation can take effect at an instant between its start and its end, in the
+//! given order. The history is then linearizable.
 
 use crate::search::counterexample::{Core, Why};
 
@@ -12,7 +13,8 @@ use crate::search::counterexample::{Core, Why};
 pub(crate) enum Decided {
     /// A linearization exists.
     Holds,
-    /// These operations contradict each other.
+    /// No linearization exists. `core` lists the calls that contradict each other, and `failed` is
+    /// the last of them.
     Violated { failed: usize, core: Core },
     /// The shortcut is inconclusive, so the search must decide.
     Open,
@@ -51,7 +53,9 @@ pub(crate) struct Placed {
 /// `early` started. Returns the pair that is easiest to explain. Sorts `all` by position.
 pub(crate) fn contradiction(all: &mut [Placed]) -> Option<(Placed, Placed)> {
     all.sort_unstable_by_key(|call| (call.place, call.began, call.call));
-    // The change and the read that completed first among the later positions.
+    // The loop visits the positions from last to first. Among the positions visited so far, entry 0
+    // is the change (any call but a read) that completed first, and entry 1 is the read that
+    // completed first.
     let mut first: [Option<Placed>; 2] = [None; 2];
     let mut found: Option<(Placed, Placed)> = None;
     let explanation_cost = |(early, late): &(Placed, Placed)| {

@@ -1,13 +1,21 @@
 //! Decides 2-atomicity of a register with unique values in O(n log n). The algorithm follows
 //! *forward zones first* (Golab, Hurwitz and Li, *On the k-atomicity-verification problem*, 2013).
 //!
-//! The *zone* of a version is bounded by the earliest completion (`first_end`) and the latest
-//! invocation (`last_begin`) of its write and reads. An order of versions is *viable* if the writes
-//! can be given nondecreasing times such that each lies between the write's invocation and its
-//! `first_end`, and no read of a version starts after the write two positions later. Every read can
-//! then be given a time too. So `a` may precede `b` unless `b.first_end` is before the invocation
-//! of `a`'s write. It may precede `b` by two or more positions unless `b.first_end` is before
-//! `a.last_begin`.
+//! A register is *2-atomic* if its operations have an order that respects real time and in which
+//! each read returns one of the last two versions. A *version* is the state that one write
+//! produced. Its *zone* consists of two times, taken over its write and its reads: the earliest
+//! completion (`first_end`) and the latest invocation (`last_begin`).
+//!
+//! An order of versions is *viable* if each write can be given a time at which it takes effect,
+//! such that:
+//!
+//! - The times do not decrease along the order.
+//! - Each time lies between the write's invocation and the `first_end` of its version.
+//! - No read of a version starts after the time of the write two positions later.
+//!
+//! Every read can then be given a time too, so the register is 2-atomic. It follows that `a` may
+//! precede `b` unless `b.first_end` is before the invocation of `a`'s write. Version `a` may
+//! precede `b` by two or more positions unless `b.first_end` is before `a.last_begin`.
 //!
 //! A zone is *forward* if `first_end < last_begin`. Two overlapping forward zones must be adjacent
 //! in the order, because each ends before the other's last invocation. A *chunk* is a maximal set
@@ -52,6 +60,7 @@ pub(crate) struct Access {
 struct Zone {
     /// The invocation time of the write.
     written: u64,
+    /// The earliest completion time of the write or a read.
     first_end: u64,
     /// The latest invocation time of a read, or 0 if the version was not read.
     last_read: u64,
@@ -182,6 +191,8 @@ fn order(zones: &[Zone]) -> Result<(), Vec<u32>> {
     }
     forward.sort_by_cached_key(|at| (zone_at(*at).first_end, *at));
     others.sort_by_cached_key(|at| (zone_at(*at).last_begin(), *at));
+    // Each iteration forms one chunk. It consists of `forward[from..to]`, which spans the times
+    // `begin..end`, and of the other zones `within` that span.
     let (mut from, mut next_other) = (0, 0);
     while from < forward.len() {
         let begin = zone_at(forward[from]).first_end;
@@ -258,6 +269,8 @@ fn path(zones: &[Zone], forward: &[u32]) -> Result<Vec<u32>, Vec<u32>> {
 
 /// Returns true if the writes can be given nondecreasing times in this order.
 fn is_viable<'z>(order: impl Iterator<Item = &'z Zone>) -> bool {
+    // `now` is the earliest time for the current write. `reads` and `reads_before` are the starts
+    // of the last reads of the versions one and two positions earlier.
     let (mut now, mut reads_before, mut reads) = (0, 0, 0);
     for zone in order {
         now = now.max(zone.written).max(reads_before);

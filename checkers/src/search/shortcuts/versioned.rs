@@ -1,4 +1,5 @@
-//! Decides registers whose operations carry version numbers, in O(n log n).
+//! Decides in O(n log n) whether a register is linearizable, if the system reported a version
+//! number with its operations.
 //!
 //! The version increases with each write of a key. It has gaps if the system counts all keys
 //! together, as etcd's revisions do. A read reports either the version of its value or the store's
@@ -99,6 +100,9 @@ pub(crate) fn decide(register: Register<'_>) -> Decided {
 /// `Open` if the versions seem unrelated to the values.
 fn check_version_values(register: Register<'_>, sorted: &[Versioned]) -> Result<(), Decided> {
     let call = |at: &Versioned| register.calls[at.call].call;
+    // Count the reads that agree and disagree with the value of their version. `twice` is the first
+    // pair of writes that share a version, and `first` is the first pair that disagrees about a
+    // value. `written` counts the versions that have a write.
     let (mut right, mut wrong) = (0, 0);
     let mut twice: Option<[usize; 2]> = None;
     let mut first: Option<[usize; 2]> = None;
@@ -227,16 +231,24 @@ impl<'c> VersionOrder<'c> {
                 by_value.entry(value).or_default().push(at);
             }
         }
+        // For each value, the index in its `by_value` list of the first change that may still be
+        // usable.
         let mut next: BTreeMap<u32, usize> = BTreeMap::new();
         let mut used = vec![false; calls.len()];
+        // Each entry is a position in `sorted`, a role, a start time and a call. Sorting gives the
+        // order.
         let mut order: Vec<(usize, Role, u64, usize)> = Vec::with_capacity(calls.len());
         // The ranges of positions during which the register held each value.
         let mut value_spans: BTreeMap<u32, Vec<(usize, usize)>> = BTreeMap::new();
+        // The current value, the position since which the register has held it, and the last
+        // versioned write.
         let (mut value, mut since, mut written_by) = (initial, 0, None);
         for (at, Versioned { call, version }) in self.sorted.iter().enumerate() {
             // An inserted write needs an unused version between this call and the previous one.
             let own = u64::from(!is_read(calls[*call].call));
             let has_version_gap = at == 0 || version - self.sorted[at - 1].version > own;
+            // If the call found a value other than the current one, an unversioned write must have
+            // stored it.
             if let Some(needed) = found(calls[*call].call).filter(|needed| *needed != value) {
                 let all = by_value.get(&needed).map_or(&[][..], Vec::as_slice);
                 let first = next.entry(needed).or_insert(0);
@@ -287,6 +299,8 @@ impl<'c> VersionOrder<'c> {
         for (at, Versioned { call, .. }) in self.sorted.iter().enumerate().rev() {
             next_overwrite[at] = if found(calls[*call].call).is_none() { at } else { next_overwrite[at + 1] };
         }
+        // Place the remaining unversioned calls that must take effect. Real time allows each of
+        // them the positions `from..to`.
         for (at, call) in calls.iter().enumerate().filter(|(at, _)| versions[*at].is_none() && !used[*at]) {
             if call.ended.is_none() || call.optional {
                 continue;
