@@ -28,9 +28,6 @@ pub(crate) mod transactions_items {
     pub use crate::verdict::options::TransactionOptions;
 }
 
-// The next two modules forward to `hearsay_support`. They define wrappers because
-// cargo-semver-checks reports a re-export from another crate as a removal.
-
 /// A parallel map. New code should use [`hearsay_support::parallel`].
 pub mod parallel {
     /// Applies `work` to every item on up to `threads` threads, and keeps the order of the items.

@@ -41,7 +41,8 @@ pub(crate) static OPERATIONS: Vocabulary = Vocabulary { conflicts, ..Vocabulary:
 
 const SIGNATURES: &[Signature] = &[
     Signature::any(names_accounts),
-    // The model explains itself why it cannot use a read as balances.
+    // Accept any result here, because `check_key` gives a better message for a result that is not a
+    // list of balances.
     Signature { matches: |op| is_read(op.f()), argument: Shape::Nothing, result: Shape::Any },
     Signature {
         matches: |op| op.f() == "transfer",
@@ -107,6 +108,7 @@ fn check(case: &Case, options: &CheckOptions) -> Verdict {
     per_key::check_each_key(CHECKER.name, case, |operations, verdict| check_key(operations, verdict, &options.data))
 }
 
+/// The kinds of violation, in order of priority. `check_key` refers to them by index.
 const KINDS: [&str; 4] = ["unexpected-account", "missing-balance", "wrong-total", "negative-balance"];
 
 /// Accounts and their balances, sorted by account.
@@ -156,6 +158,7 @@ pub(crate) fn are_named_balances(value: &Datum) -> bool {
     value.entries().is_some_and(|entries| !entries.is_empty() && entries.iter().all(is_balance))
 }
 
+/// Checks every successful read of one bank against the expected accounts and total.
 fn check_key(operations: &[RecordedOperation<'_>], mut verdict: Verdict, options: &DataOptions) -> Verdict {
     let ok_reads = operations.iter().filter(|operation| is_read(operation.f()) && operation.is_ok());
     let mut reads: Vec<(&RecordedOperation<'_>, Balances<'_>)> = Vec::new();
@@ -192,6 +195,7 @@ fn check_key(operations: &[RecordedOperation<'_>], mut verdict: Verdict, options
     }
     let transfers =
         || operations.iter().filter(|transfer| transfer.f() == "transfer" && transfer.outcome != Outcome::Fail);
+    // The accounts that transfers name.
     let named = transfers().flat_map(|transfer| [transfer.argument(), transfer.value()]).filter_map(parties).flatten();
     let named: BTreeSet<String> = named.collect::<BTreeSet<_>>().into_iter().map(account_name).collect();
     // If a transfer does not name its accounts, it may have opened any account.

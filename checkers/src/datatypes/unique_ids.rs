@@ -34,8 +34,11 @@ fn check(case: &Case, _options: &CheckOptions) -> Verdict {
     per_key::check_each_key(CHECKER.name, case, check_key)
 }
 
+/// Reports the IDs that more than one successful operation returned.
 fn check_key(operations: &[RecordedOperation<'_>], mut verdict: Verdict) -> Verdict {
     let generates = || operations.iter().filter(|operation| operation.f() == "generate");
+    // `first` maps each ID to the first operation that returned it, and `again` maps it to the
+    // later ones.
     let mut first: BTreeMap<&Datum, &RecordedOperation<'_>> = BTreeMap::new();
     let mut again: BTreeMap<&Datum, Vec<&RecordedOperation<'_>>> = BTreeMap::new();
     for operation in generates().filter(|operation| operation.is_ok()) {

@@ -1,8 +1,14 @@
 //! Checks each object of a history for linearizability, and combines the results into a verdict.
 //!
-//! Linearizability is local (Herlihy and Wing 1990), so each key is checked separately. The
-//! shortcuts run first: recorded versions, then timing. The search runs only if no shortcut decides
-//! the key.
+//! Linearizability is local (Herlihy and Wing 1990), so each key is checked separately. The state
+//! of a key is an *object*, and its operations are *calls*. Two fast *shortcuts* run first. One
+//! uses the order of the writes, if version numbers or the reads of a list reveal it. The other
+//! uses timing to identify the write that each read observed. The general search runs only if
+//! neither decides the key.
+//!
+//! An *observation* is a read that started after some change had completed. A history without
+//! observations is no evidence, so its verdict is `unknown`. Two calls are *tied* if one starts at
+//! the instant at which the previous call of the same client ended.
 
 use std::collections::BTreeMap;
 
@@ -44,6 +50,7 @@ pub(crate) enum ObjectResult {
     Violated {
         /// The index of the call whose result is impossible.
         failed: usize,
+        /// The counterexample.
         core: Core,
     },
     Unknown(Inconclusive),
@@ -268,8 +275,11 @@ fn check_linearizability(objects: &[Object], options: &CheckOptions, verdict: Ve
 /// The algorithm that decided a key.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Method {
+    /// Version numbers or the reads of a list revealed the order of the writes.
     Versions,
+    /// Timing identified the write that each read observed.
     Time,
+    /// The general search was needed.
     Search,
 }
 
@@ -427,6 +437,8 @@ fn check_register(register: &Calls, any_nil: bool, budget: &Budget) -> (ObjectRe
         }
     }
     let by_time = |initial: u32| by_time(calls, tied_calls, initial);
+    // The initial value and the calls of a violation. It is kept only if timing rules out every
+    // possible initial value.
     let mut broken = None;
     for initial in initial_values {
         match by_time(initial) {

@@ -48,10 +48,7 @@ pub(crate) enum Calls {
         versions: Vec<Option<u64>>,
     },
     /// A string or list with appends.
-    Text {
-        calls: Vec<Called<AppendCall>>,
-        elements: Elements,
-    },
+    Text { calls: Vec<Called<AppendCall>>, elements: Elements },
 }
 
 /// The meaning of the characters in an appendable value.

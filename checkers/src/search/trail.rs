@@ -88,6 +88,10 @@ impl Trails {
 
 /// Expands a trail to an order of all calls. Optional, indeterminate and `skipped` calls are
 /// included only if they are on the trail.
+///
+/// The trail lacks two kinds of required calls, which the search does not apply one by one. A read
+/// is inserted as soon as it has started and the state matches it. A write whose value was never
+/// observed is inserted just before the next write that replaces the state.
 pub(crate) fn order<M: SequentialModel>(
     model: &M,
     initial: &M::State,
@@ -99,6 +103,7 @@ pub(crate) fn order<M: SequentialModel>(
     trail.iter().map(|(call, _)| call).chain(skipped).for_each(|call| is_placed[*call as usize] = true);
     // The calls are sorted by invocation time.
     let mut others = (0..calls.len() as u32).filter(|call| !is_placed[*call as usize]).peekable();
+    // The calls that have started and are not on the trail, but have no position yet.
     let mut waiting: Vec<u32> = Vec::new();
     let mut state = initial.clone();
     let mut order = Vec::with_capacity(calls.len());

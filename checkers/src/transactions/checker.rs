@@ -1,4 +1,9 @@
-//! Exposes each isolation level as a checker in the registry.
+//! Connects the isolation levels to the *registry*, the list of all models that a user can select
+//! by name.
+//!
+//! Each level, such as `serializable`, gets one entry. The entry takes the transactions from a
+//! *case*, which is the input of a check. It runs the check of its level, and converts the result
+//! to the `Verdict` type that all models return. The check itself is in `isolation`.
 
 use std::borrow::Cow;
 
@@ -13,7 +18,8 @@ use crate::verdict::Verdict;
 use crate::verdict::options::CheckOptions;
 use crate::verdict::reason::{Inconclusive, Reason};
 
-/// Returns the registry entry of `Level::ALL[LEVEL]`.
+/// Returns the registry entry of the level with the index `LEVEL` in `Level::ALL`. The index is a
+/// const parameter because `check` is a function pointer, which cannot capture a variable.
 pub(crate) const fn checker<const LEVEL: usize>() -> Checker {
     let level = Level::ALL[LEVEL];
     Checker {
@@ -26,7 +32,8 @@ pub(crate) const fn checker<const LEVEL: usize>() -> Checker {
     }
 }
 
-/// Returns the transactions of a case, or the reason why it has none.
+/// Returns the transactions of a case, or the reason why it has none. If the case has only an
+/// imported history (a *recording*), this function converts it.
 pub(crate) fn transactions(case: &Case) -> Result<Cow<'_, TransactionHistory>, Inconclusive> {
     let no_transactions = || Inconclusive::new(Reason::NotApplicable, "The history has no transactions.");
     match (&case.transactions, &case.recording) {
@@ -45,16 +52,21 @@ pub(crate) fn has_transactions(case: &Case) -> bool {
     transactions(case).map_or_else(|why| why.reason != Reason::NotApplicable, |_| true)
 }
 
+/// Checks a case against one level, and builds the verdict with its evidence, assumptions and
+/// explanation.
 fn check(level: Level, case: &Case, options: &CheckOptions) -> Verdict {
     let mut verdict = Verdict::new(level.name());
     let history = match transactions(case) {
         Ok(history) => history,
         Err(why) => return verdict.inconclusive(why),
     };
+    // The import skipped an operation that may have affected the data, so no result is reliable.
     if let Some(skipped) = &history.skipped {
         return verdict.unknown(Reason::Ambiguous, skipped);
     }
     let level_checker = LevelChecker::new(&history, &options.transactions);
+    // The user may allow some anomalies, which the check then ignores. `seen` counts how often each
+    // of them occurred.
     let ExemptedVerdict { verdict: found, seen } = check_with_exemptions(&level_checker, level, options);
     let (transactions, indeterminate) = level_checker.counts();
     let (reads, writes) = level_checker.operations();
@@ -73,12 +85,15 @@ fn check(level: Level, case: &Case, options: &CheckOptions) -> Verdict {
     if history.has_versions() && options.transactions.versions {
         verdict.assumptions.push("Versions are commit numbers, and a later commit has a higher number.".to_owned());
     }
+    // Report each allowed anomaly with its number of occurrences.
     for anomaly in options.transactions.allow.iter() {
         let count = seen.iter().filter(|(seen, _)| anomaly.is_kind_of(**seen)).map(|(_, count)| count).sum();
         let times = if count == 0 { "not found".to_owned() } else { format!("found {}", counted(count, "time")) };
         verdict.assumptions.push(format!("Allowed: {anomaly} ({}), {times}.", anomaly.meaning()));
         verdict.count(format!("allowed {anomaly}"), count);
     }
+    // `broken_by` is the anomaly that violates the level. Without one, the level holds or is
+    // undecided.
     let Some(finding) = found.broken_by else {
         return match found.unknown {
             Some(reason) => verdict.unknown(reason, found.reason),

@@ -1,4 +1,4 @@
-//! Converts a recording to a transaction history.
+//! Converts an imported history (a *recording*) to a transaction history.
 //!
 //! An operation is a transaction if its value is a list of micro-operations, as in Jepsen's
 //! `[[:append 5 1] [:r 5 [1]] [:w 6 2]]`. A micro-operation has a function, a key and a value,
@@ -95,6 +95,7 @@ pub(crate) static OPERATIONS: Vocabulary =
 /// Finds the transactions that contain anything other than reads, writes and appends of single
 /// keys.
 fn conflicts(operations: &[RecordedOperation<'_>]) -> Vec<Conflict> {
+    // Whether some write stores a collection. Only then may a read return a map or a set.
     let writes_collections = std::cell::LazyCell::new(|| {
         let all = operations.iter().flat_map(micro_operations).filter_map(parse_micro_operation);
         all.into_iter().any(|(f, _, value)| matches!(f, Function::Write) && is_composite(value))
@@ -144,10 +145,12 @@ const SMALL_KEYS: i64 = 1 << 16;
 #[derive(Default)]
 pub(crate) struct Converter {
     pub(crate) builder: TransactionHistoryBuilder,
+    /// The interned key for each integer below `SMALL_KEYS`, once it has been used.
     small_keys: Vec<Option<Key>>,
 }
 
 impl Converter {
+    /// Adds one recorded operation to the history as a transaction.
     fn add(&mut self, operation: &RecordedOperation<'_>) -> Result<(), TransactionsError> {
         let began = u64::from(operation.began);
         match operation.process() {
@@ -205,6 +208,7 @@ impl Converter {
         self.builder.push(operation);
     }
 
+    /// Interns a key. Small integers use the cache, which avoids formatting them.
     fn key(&mut self, key: &Datum) -> Key {
         let small = key.as_int().filter(|number| (0..SMALL_KEYS).contains(number));
         let Some(small) = small else { return self.builder.key(&text(key)) };

@@ -226,14 +226,17 @@ impl Level {
         TimeOrder::Known { in_sessions }
     }
 
+    /// Returns true if the level guarantees real-time order.
     pub(crate) fn is_real_time(self) -> bool {
         self.scope() == Scope::RealTime
     }
 
+    /// Returns true if the level guarantees the order of each client's transactions.
     pub(crate) fn keeps_sessions(self) -> bool {
         self.scope() != Scope::Plain
     }
 
+    /// Returns the class of cycles that the level forbids.
     pub(crate) fn cycles(self) -> Cycles {
         match self {
             Level::ReadUncommitted => Cycles::Writes,

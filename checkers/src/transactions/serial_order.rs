@@ -5,6 +5,10 @@
 //! returned. Weaker levels have no such witness. Neither do histories that contain allowed
 //! anomalies ([`crate::verdict::allowed_anomalies::Allowed`]), because no order explains all of
 //! their reads.
+//!
+//! A *witness* is an order that a user can replay to confirm the verdict. The *scope* of a level is
+//! the order that it guarantees in addition: none, the order within each session (the transactions
+//! of one client), or real time.
 
 use super::checker::transactions;
 use super::isolation::check::LevelChecker;
@@ -42,6 +46,7 @@ pub(crate) fn order(case: &Case, level: Level, options: &CheckOptions) -> Option
 /// `scope`.
 fn is_valid_order(history: &TransactionHistory, order: &[u32], scope: Scope) -> bool {
     let mut state: Vec<Vec<Value>> = vec![Vec::new(); history.key_count()];
+    // The latest invocation time so far, and the highest transaction ID so far in each session.
     let (mut invoked, mut last_of_session) = (0, vec![0; history.session_count()]);
     order.iter().all(|id| {
         let transaction = history.transaction(TransactionId(*id));

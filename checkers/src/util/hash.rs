@@ -1,4 +1,5 @@
-//! Hash tables for interning, built on [`hashbrown::HashTable`].
+//! Hash tables for *interning*, which gives each distinct item a small number. They are built on
+//! [`hashbrown::HashTable`].
 //!
 //! The hash functions have no random seed, and the tables offer no iteration. Items are numbered in
 //! the order of their insertion, so no result depends on the layout of a table.
@@ -80,6 +81,7 @@ pub(crate) fn hash_pair(a: u64, b: u64) -> u64 {
 pub(crate) struct Interner {
     texts: Vec<Box<str>>,
     table: Table,
+    /// The number that the last lookup returned.
     last: u32,
 }
 
@@ -130,6 +132,7 @@ pub(crate) struct PairInterner {
 }
 
 impl PairInterner {
+    /// Returns the number of a pair, or `None` if it has not been interned.
     pub(crate) fn find(&self, first: u64, second: u64) -> Option<u32> {
         self.table.find(hash_pair(first, second), |index| self.pairs[index as usize] == (first, second))
     }

@@ -1,13 +1,17 @@
 //! Finds a total order that satisfies a set of constraints, or a short cycle if there is none.
 //!
-//! The constraints are *threshold families*. Each member of a family has an `enter` and an `exit`
-//! value, and `a` must precede `b` if and only if `enter(a) < exit(b)`. All constraints on versions
-//! have this form, whether the values are positions in a session or the times of reads and writes.
-//! A family of n members represents up to n*n edges, which are never expanded. Topological sorting
-//! and breadth-first search both work on the sorted thresholds, so they take O(m log m) time for m
-//! memberships.
+//! The constraints are given as *families*. Each member of a family is a node with two numbers,
+//! `enter` and `exit`. Within a family, node `a` must precede another node `b` if and only if
+//! `a.enter < b.exit`. For example, let `enter` be the time at which an operation completed and
+//! `exit` the time at which it started. The family then orders each operation before all operations
+//! that started after it completed.
 //!
-//! The caller defines what nodes and families mean.
+//! A family of n members represents up to n*n edges, which are never expanded. Topological sorting
+//! and breadth-first search both work on the members sorted by `enter` and by `exit`. They take O(m
+//! log m) time, where m is the total number of members.
+//!
+//! The topological sort *removes* one node at a time. A member is *free* once no remaining member
+//! of its family must precede it. A node can be removed when it is free in all of its families.
 
 /// An `enter` value with which a member precedes no other.
 pub(crate) const NEVER_ENTERS: u64 = u64::MAX;
@@ -36,9 +40,9 @@ pub(crate) struct Edge {
     pub(crate) family: u32,
 }
 
-/// Returns a cycle, or `None` if some order satisfies all families. The cycle is the shortest
-/// through any of `hints` or a sample of the nodes on one cycle. Its edges are in order, and the
-/// last leads back to the first.
+/// Returns a short cycle, or `None` if some order satisfies all families. The function first finds
+/// any cycle. It then looks for shorter cycles through the nodes in `hints` and through the nodes
+/// of that cycle, up to a limit. The edges are in order, and the last leads back to the first.
 pub(crate) fn find_cycle(nodes: usize, families: &[Vec<Member>], hints: &[u32]) -> Option<Vec<Edge>> {
     let mut order = Order::new(nodes, families);
     order.remove_all_free();
@@ -82,6 +86,7 @@ pub(crate) fn some_order(nodes: usize, families: &[Vec<Member>], first: &[u64]) 
     (placed.len() == nodes).then_some(placed)
 }
 
+/// A reference to one of a node's entries in the families.
 #[derive(Clone, Copy, Debug)]
 struct Membership {
     family: u32,
@@ -89,23 +94,27 @@ struct Membership {
     position: u32,
 }
 
-/// A family with its two sorted views.
+/// A family, with its progress in the topological sort.
 #[derive(Debug)]
 struct Thresholds<'f> {
     members: &'f [Member],
+    /// The positions of the members, sorted by `enter`.
     by_enter: Vec<u32>,
+    /// The positions of the members, sorted by `exit`.
     by_exit: Vec<u32>,
+    /// Whether each member is free.
     free: Vec<bool>,
     /// Position in `by_enter` of the first remaining member, and of the second.
     first: usize,
     second: usize,
-    /// Members in `by_exit` before this are free.
+    /// The number of members at the start of `by_exit` that are known to be free.
     freed: usize,
 }
 
 /// The state of a topological sort.
 struct Order<'f> {
     families: Vec<Thresholds<'f>>,
+    /// For each node, its entries in the families.
     memberships: Vec<Vec<Membership>>,
     /// For each node, the number of families in which it still has a predecessor.
     blockers: Vec<u32>,
@@ -225,6 +234,8 @@ impl<'f> Order<'f> {
     /// The shortest cycle through `start` of at most `length_max` edges.
     fn shortest_through(&self, start: u32, length_max: usize) -> Option<Vec<Edge>> {
         let mut reached_by: Vec<Option<Edge>> = vec![None; self.removed.len()];
+        // For each family, the number of members at the start of `by_exit` that are not yet
+        // reached.
         let mut unexpanded: Vec<usize> = self.families.iter().map(|family| family.members.len()).collect();
         let mut exit_of_start = vec![NEVER_EXITS; self.families.len()];
         for membership in &self.memberships[start as usize] {

@@ -3,6 +3,9 @@
 //! The names are those that verdicts print (`internal`, `G-single-realtime`), in any letter case. A
 //! name without `-process` or `-realtime` covers its entire family. An unknown name is an error,
 //! because a misspelling would otherwise silently allow nothing.
+//!
+//! A *family* is an anomaly together with its two variants. The `-process` variant relies on the
+//! order of each client's transactions, and the `-realtime` variant relies on real-time order.
 
 use std::collections::BTreeSet;
 
@@ -89,6 +92,7 @@ fn family_list() -> String {
     format!("{}; most also accept the suffix -process or -realtime", families.join(", "))
 }
 
+/// Returns the help text for an unknown name, with the nearest valid name if there is one.
 fn suggestion(name: &str) -> String {
     let names = anomaly_names();
     match suggest::nearest(name.trim(), names.iter().map(String::as_str)) {

@@ -1,4 +1,9 @@
 //! The anomalies that a transaction history can contain.
+//!
+//! Many anomalies are cycles of dependencies between transactions. An edge between two transactions
+//! is *ww* if the second wrote a later version of a key, *wr* if the second read a write of the
+//! first, and *rw* if the first read a version that the second overwrote. The names G0, G1a and so
+//! on follow Adya, *Weak consistency*, 1999.
 
 use std::fmt;
 
@@ -29,7 +34,7 @@ pub enum Anomaly {
     DuplicateElements,
     /// Two reads of a list where neither is a prefix of the other.
     IncompatibleOrder,
-    /// The version order of a key, as inferred from the assumptions about keys, has a cycle.
+    /// The order of the writes to a key, as inferred from the reads, has a cycle.
     CyclicVersions,
     /// A transaction read a value from an aborted transaction.
     G1a,
@@ -138,6 +143,7 @@ impl Anomaly {
         }
     }
 
+    /// Returns the family name and the scope.
     fn parts(self) -> (&'static str, Scope) {
         match self {
             Anomaly::GarbageRead => ("garbage-read", Scope::Plain),

@@ -1,4 +1,6 @@
-//! Write skew through predicate reads (G2), as Jepsen's `tests.adya` detects it.
+//! Detects write skew through predicate reads, as Jepsen's `tests.adya` does. Adya calls this
+//! anomaly G2. In *write skew*, two transactions each miss the other's write. A *predicate read* is
+//! a query for all rows that match a condition.
 //!
 //! For each key, two transactions check that neither of two tables has a row for the key, and then
 //! each inserts a row into one of the tables. An operation is `insert [key [a b]]`, where exactly
@@ -39,6 +41,7 @@ pub(crate) static OPERATIONS: Vocabulary = Vocabulary::of(&[Signature {
     result: Shape::Acknowledgement,
 }]);
 
+/// Returns true if the history consists of this workload's inserts.
 fn applies(workload: &Workload<'_>) -> bool {
     workload.has_only(|f| f == "insert")
         && workload
@@ -61,6 +64,7 @@ fn check(case: &Case, _options: &CheckOptions) -> Verdict {
     per_key::check_each_key(CHECKER.name, case, check_key)
 }
 
+/// Reports the keys for which more than one insert committed.
 fn check_key(operations: &[RecordedOperation<'_>], mut verdict: Verdict) -> Verdict {
     let mut by_key: BTreeMap<&Datum, Vec<&RecordedOperation<'_>>> = BTreeMap::new();
     for insert in operations {
@@ -68,6 +72,8 @@ fn check_key(operations: &[RecordedOperation<'_>], mut verdict: Verdict) -> Verd
             by_key.entry(key).or_default().push(insert);
         }
     }
+    // `contested` counts the keys with a committed insert and another attempt. `skewed` lists the
+    // keys with two committed inserts.
     let (mut contested, mut skewed) = (0_u64, Vec::new());
     for (key, inserts) in &by_key {
         let committed: Vec<_> = inserts.iter().filter(|insert| insert.is_ok()).collect();

@@ -44,10 +44,14 @@ fn check(case: &Case, _options: &CheckOptions) -> Verdict {
 /// The keys and values that one read returned, sorted by key. `nil` means not written yet.
 type State<'d> = Vec<(&'d Datum, &'d Datum)>;
 
+/// Groups the reads by the keys that they read, and checks that the reads of each group form a
+/// chain.
 fn check_key(operations: &[RecordedOperation<'_>], mut verdict: Verdict) -> Verdict {
+    // For each group of keys, the distinct results, each with the first read that returned it.
     let mut groups: BTreeMap<Vec<&Datum>, BTreeMap<State<'_>, &RecordedOperation<'_>>> = BTreeMap::new();
     let mut written: BTreeMap<&Datum, &RecordedOperation<'_>> = BTreeMap::new();
     let (mut reads, mut others) = (0_u64, 0_u64);
+    // The number of reads of each group, including reads with equal results.
     let mut reads_of: BTreeMap<Vec<&Datum>, u64> = BTreeMap::new();
     for operation in operations {
         let Some(all) = micro_operations(operation.value()).filter(|all| !all.is_empty()) else { continue };
@@ -86,6 +90,8 @@ fn check_key(operations: &[RecordedOperation<'_>], mut verdict: Verdict) -> Verd
     }
     let mut explained = false;
     for states in groups.values() {
+        // Sort the results by the number of writes that they saw. They form a chain exactly if each
+        // result includes the writes of the previous one.
         let seen = |state: &State<'_>| state.iter().filter(|(_, value)| !value.is_nil()).count();
         let mut chain: Vec<(&State<'_>, &RecordedOperation<'_>)> =
             states.iter().map(|(state, read)| (state, *read)).collect();

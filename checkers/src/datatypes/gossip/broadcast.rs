@@ -64,8 +64,9 @@ struct Message<'r> {
     /// The position of its first publish.
     began: usize,
     publish: &'r Record,
+    /// Whether some publish of the message succeeded.
     acknowledged: bool,
-    /// The node, with its process if that is known.
+    /// The node that the message was submitted to, with its process if that is known.
     origin: String,
 }
 
@@ -94,7 +95,8 @@ fn node_of(record: &Record) -> String {
     }
 }
 
-/// The messages of a delivery, each with its hops.
+/// Returns the messages in a delivery record. Each comes with the number of network hops that it
+/// took, if the record has one.
 fn parse_messages(value: &Datum) -> Vec<(&Datum, Option<i64>)> {
     match (value.get("message"), value.items()) {
         (Some(message), _) => vec![(message, value.get("hops").and_then(Datum::as_int))],

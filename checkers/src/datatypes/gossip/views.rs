@@ -11,6 +11,11 @@
 //! are counted but not checked. The evidence includes the in-degree, the clustering coefficient and
 //! the mean path length (from at most 64 sources) of the last active views. The verdict is unknown
 //! if there are fewer than two nodes.
+//!
+//! A *view* is the set of peers that a node knows. The *active* view holds the peers to which the
+//! node is connected, and the *passive* view holds replacements for them. Active views are
+//! *symmetric* if each node appears in the active views of all its active peers. The *in-degree* of
+//! a node is the number of active views that contain it.
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
@@ -57,10 +62,12 @@ struct Sample<'r> {
     passive: Vec<String>,
 }
 
+/// Returns a node name as text.
 fn name(datum: &Datum) -> String {
     datum.as_name().map_or_else(|| datum.to_string(), str::to_owned)
 }
 
+/// Returns the name of the node that reported a record.
 fn node_of(record: &Record) -> String {
     match (&record.node, &record.process) {
         (Some(node), _) => node.to_string(),
@@ -70,6 +77,7 @@ fn node_of(record: &Record) -> String {
     }
 }
 
+/// Checks each sample by itself, and then checks and measures the graph of the last active views.
 fn check_views(recording: &Recording, options: &DataOptions, mut verdict: Verdict) -> Verdict {
     let mut last: BTreeMap<String, Sample<'_>> = BTreeMap::new();
     let mut samples = 0_u64;
@@ -172,6 +180,7 @@ struct Violations<'v> {
 }
 
 impl Violations<'_> {
+    /// Counts a violation. Only the first violation keeps its message and records.
     fn found(&mut self, kind: &str, records: &[&Record], message: String) {
         self.verdict.found(kind, 1);
         if self.message.is_none() {
@@ -180,6 +189,8 @@ impl Violations<'_> {
         }
     }
 
+    /// Checks one sample for the node itself, duplicates, excess size and overlap between the
+    /// views.
     fn sample(&mut self, node: &str, sample: &Sample<'_>, options: &DataOptions) {
         let index = sample.record.op_index();
         let sets = [
@@ -213,6 +224,7 @@ impl Violations<'_> {
     }
 }
 
+/// Returns the connected components of an undirected graph.
 fn components(neighbors: &[BTreeSet<usize>]) -> Vec<Vec<usize>> {
     let mut seen = vec![false; neighbors.len()];
     let mut components = Vec::new();
@@ -250,7 +262,8 @@ fn clustering(neighbors: &[BTreeSet<usize>]) -> f64 {
     neighbors.iter().map(coefficient).sum::<f64>() / neighbors.len() as f64
 }
 
-/// Mean and longest shortest path between nodes that reach each other.
+/// Returns the mean and the maximum distance between nodes that can reach each other. Returns
+/// `None` if there is no such pair.
 fn path_length(neighbors: &[BTreeSet<usize>]) -> Option<(f64, u64)> {
     let step = neighbors.len().div_ceil(PATH_SOURCES_MAX).max(1);
     let (mut sum, mut pairs, mut longest) = (0_u64, 0_u64, 0_u64);

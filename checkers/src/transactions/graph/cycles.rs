@@ -7,6 +7,13 @@
 //! runs out.
 //!
 //! Invariant: a returned cycle contains each transaction at most once.
+//!
+//! An edge between two transactions is *ww* if the second wrote a later version of a key, *wr* if
+//! the second read a write of the first, and *rw* if the first read a version that the second
+//! overwrote. A *class* is the set of cycles that an isolation level forbids. The *scope* of a
+//! level is the order that it guarantees in addition: none, the order within each session (the
+//! transactions of one client), or real time. A *walk* is a path that may repeat nodes, and a
+//! `mask` is a set of edge kinds as bits.
 
 use std::collections::VecDeque;
 
@@ -26,7 +33,9 @@ pub(crate) const ONE_RW_STEPS_MAX: u64 = 400_000_000;
 pub(crate) struct Step {
     pub(crate) from: u32,
     pub(crate) to: u32,
+    /// The kind of dependency, such as `WW`, possibly with the `INFERRED` flag.
     pub(crate) kind: u8,
+    /// The key that causes the dependency, or the index of the inferred order.
     pub(crate) origin: u32,
 }
 
@@ -131,7 +140,8 @@ pub(crate) fn simple_cycle(mut walk: Vec<Step>, accept: &dyn Fn(&[Step]) -> bool
     }
 }
 
-/// A 0-1 breadth-first search over (node, state) pairs. `PASS` edges have no cost.
+/// A breadth-first search over (node, state) pairs, in which `PASS` edges have length 0 and all
+/// other edges have length 1. The state summarizes the edge kinds of the walk so far.
 struct Search<'a, 'b> {
     graph: &'a Graph,
     mask: u8,
@@ -140,6 +150,7 @@ struct Search<'a, 'b> {
     visited: Vec<(u32, u32)>,
     /// For each pair, its predecessor and the index of the edge from there.
     parent: Vec<(u32, u32)>,
+    /// The number of searches so far. It lets each search reuse `visited` without clearing it.
     rounds: u32,
     step_budget: StepBudget<'b>,
 }
@@ -150,7 +161,9 @@ impl<'a, 'b> Search<'a, 'b> {
         Search { graph, mask, states, visited: vec![(0, 0); size], parent: vec![(0, 0); size], rounds: 0, step_budget }
     }
 
-    /// Returns the shortest walk from a start pair to a goal, as (node, edge index) pairs.
+    /// Returns the shortest walk from a start pair to a goal, as (node, edge index) pairs. `step`
+    /// returns the state after an edge, or `None` if the edge is not allowed. `may_visit` restricts
+    /// the intermediate pairs.
     fn walk(
         &mut self,
         (node, state): (u32, u32),
@@ -264,6 +277,8 @@ pub(crate) fn one_rw(graph: &Graph, components: &Components, step_budget: StepBu
     let mut search = Search::new(graph, mask, 1, step_budget);
     for from in components.members.iter().flatten().copied().filter(|node| *node < graph.transactions) {
         for (at, arc) in (0_u32..).zip(graph.outgoing(from)) {
+            // The return path has no rw edges, and the depth grows along every such path. So it can
+            // exist only if the target is less deep than the source.
             let may_close = depths[arc.to as usize] < depths[from as usize];
             if arc.kind & RW == 0 || !components.same_component(from, arc.to) || !may_close {
                 continue;
@@ -284,11 +299,17 @@ pub(crate) fn one_rw(graph: &Graph, components: &Components, step_budget: StepBu
 }
 
 // The state bits with which the search for a named anomaly summarizes its walk.
+/// The walk contains a wr edge.
 const SEEN_WR: u32 = 1;
+/// The walk contains the session or real-time edge that the scope requires.
 const SEEN_SCOPE: u32 = 2;
+/// The last edge of the walk is an rw edge.
 const AFTER_RW: u32 = 4;
+/// The walk contains an rw edge after its first edge.
 const MANY_RW: u32 = 8;
+/// The walk contains two rw edges in a row.
 const ADJACENT: u32 = 16;
+/// The number of combinations of these bits.
 const STATES: u32 = 32;
 
 /// Returns a short cycle that is exactly this anomaly. `components` must be computed over all edges

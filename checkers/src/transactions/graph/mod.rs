@@ -6,9 +6,10 @@
 //! and to the transactions that start after it ([`crate::transactions::graph::precedence`]).
 //! Real-time order thus needs only a linear number of edges.
 //!
-//! Some levels forbid only cycles with a certain pattern of rw edges. A `Rule` is a two-state
-//! automaton for such a pattern, and components are computed on the product of the graph and the
-//! automaton.
+//! Some isolation levels forbid only cycles with a certain pattern of rw edges (see `RW`). A `Rule`
+//! is a two-state automaton that recognizes such a pattern. Its state is called the *phase*.
+//! Components are computed over pairs of a node and a phase, so they contain only the cycles that
+//! match the pattern. A `mask` is a set of edge kinds as bits.
 
 pub(crate) mod cycles;
 pub(crate) mod precedence;
@@ -78,10 +79,12 @@ impl Rule {
     }
 }
 
-/// A graph in compressed sparse row form.
+/// A graph whose edges are stored in one vector, grouped by source node.
 #[derive(Debug)]
 pub(crate) struct Graph {
+    /// The number of nodes that are transactions.
     pub(crate) transactions: u32,
+    /// The index in `arcs` at which the outgoing edges of each node start.
     offsets: Vec<u32>,
     arcs: Vec<Arc>,
 }
@@ -188,10 +191,13 @@ struct Tarjan<'a> {
     discovered: Vec<u32>,
     /// The low-link value of each state, or `DONE` once its component is complete.
     low: Vec<u32>,
+    /// The visited states that are not yet assigned to a component.
     stack: Vec<u32>,
     /// The search path, as each state and the index of its next edge.
     path: Vec<(u32, u32)>,
+    /// The number of states visited so far.
     count: u32,
+    /// The components found so far that have more than one member.
     members: Vec<Vec<u32>>,
 }
 
@@ -231,6 +237,7 @@ impl<'a> Tarjan<'a> {
         Components { rule: self.rule, mask: self.mask, component_of, members: self.members }
     }
 
+    /// Visits a state for the first time.
     fn discover(&mut self, state: u32) {
         self.count += 1;
         self.discovered[state as usize] = self.count;
@@ -239,6 +246,7 @@ impl<'a> Tarjan<'a> {
         self.path.push((state, 0));
     }
 
+    /// Runs a depth-first search from an unvisited state.
     fn search(&mut self, root: u32) {
         self.discover(root);
         while let Some((state, next)) = self.path.last_mut() {
@@ -262,6 +270,8 @@ impl<'a> Tarjan<'a> {
         }
     }
 
+    /// Finishes a state whose edges are all explored. If it is the root of a component, removes
+    /// that component from the stack.
     fn leave(&mut self, state: u32) {
         self.path.pop();
         let low = self.low[state as usize];

@@ -3,6 +3,11 @@
 //! A transaction follows the earlier committed transactions of its session. It does not follow an
 //! indeterminate transaction, which may still take effect later. Real time is encoded as a chain of
 //! time nodes (see [`crate::transactions::graph`]). Equal times are concurrent.
+//!
+//! A *session* is the sequence of transactions of one client. A *time node* stands for the
+//! completion of one committed transaction. It leads to the next time node, and to the transactions
+//! that start between the two. `participates` says for each transaction whether it committed or had
+//! a write that was read. Other transactions get no edges.
 
 use super::{Edge, PASS, SESSION, TIME};
 use crate::history::event::Outcome;

@@ -1,9 +1,11 @@
 //! Infers version orders for the isolation levels that can be checked in polynomial time without a
 //! known version order. The *version order* of a key is the order in which its writes took effect.
 //!
-//! The axiom is: if S reads x from T, and another transaction T' that writes x is visible to S,
-//! then T' precedes T. The level holds exactly if these edges, session order and reads-from are
-//! acyclic. The level defines when T' is visible:
+//! Each of these levels is defined by one rule, its *axiom*. Suppose that transaction S reads key x
+//! from transaction T, and that another writer T' of x is *visible* to S. Then T' must precede T,
+//! or else S would have read a stale value. The level holds exactly if there is no cycle among
+//! these edges, the order within each session (the transactions of one client), and the edges from
+//! each writer to its readers. The levels differ in when T' is visible:
 //!
 //! - Read committed: S read from T' earlier in the transaction.
 //! - Read atomic: S read from T' at any point.
@@ -23,6 +25,7 @@ use crate::transactions::graph::Graph;
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct Inferred {
     pub(crate) key: u32,
+    /// The writer that must come first.
     pub(crate) earlier: u32,
     /// The later writer. [`INITIAL`] means that the level is violated.
     pub(crate) later: u32,
@@ -87,6 +90,8 @@ pub(crate) fn direct(history: &TransactionHistory, observed: &Observed, in_order
                     out.push(Inferred { key: read.key, earlier: *earlier, later: read.from, reader: id.0 });
                 }
             };
+            // Find the reads of keys that `earlier` wrote, by iterating over the shorter of the two
+            // lists.
             if rest.len() <= 2 * writes.len() {
                 rest.iter().filter(|read| writes.binary_search(&read.key).is_ok()).for_each(&mut found);
                 continue;
@@ -109,6 +114,7 @@ pub(crate) fn session(history: &TransactionHistory, observed: &Observed, out: &m
     for (id, transaction) in history.iter().filter(|(id, _)| observed.participates[id.0 as usize]) {
         by_session[transaction.session as usize].push(id.0);
     }
+    // For each key, the session and ID of the last committed writer that the loop has visited.
     let mut last = vec![(NONE, NONE); history.key_count()];
     for (session, transactions) in (0_u32..).zip(&by_session) {
         for id in transactions {
@@ -127,7 +133,8 @@ pub(crate) fn session(history: &TransactionHistory, observed: &Observed, out: &m
     }
 }
 
-/// The number of vector clock entries that one pass computes.
+/// The number of vector clock entries that one pass computes. More chains take several passes,
+/// which bounds the memory.
 const COLUMNS: usize = 16;
 
 /// The version orders that `closure` reports.
@@ -155,6 +162,8 @@ pub(crate) fn closure(
     step_budget: &mut StepBudget<'_>,
 ) -> bool {
     let order = topological_order(before, mask);
+    // Each node gets a vector clock, which counts the visible transactions of each chain. One pass
+    // computes the entries for one block of `COLUMNS` chains.
     let chains = Chains::new(history, observed);
     let mut clocks = vec![[0_u32; COLUMNS]; before.nodes() as usize];
     for block in 0..chains.count.div_ceil(COLUMNS as u32) {
@@ -200,6 +209,8 @@ pub(crate) fn closure(
             if extent == Extent::New {
                 continue;
             }
+            // For `Extent::Writers`, also order this transaction after the visible writers of its
+            // own keys.
             let own = chains.positions[id.0 as usize];
             for key in observed.writes.of(id.0) {
                 for group in chains.groups(*key, block) {
@@ -266,6 +277,7 @@ struct ChainWriter {
 #[derive(Clone, Copy)]
 struct Group {
     chain: u32,
+    /// The start of the group's range in `Chains::writers`. `to` is the exclusive end.
     from: u32,
     to: u32,
 }
@@ -337,8 +349,9 @@ impl Chains {
     }
 }
 
-/// Counts the writers before position `seen`. Writers are usually spread evenly, so this
-/// interpolates a position and gallops from there.
+/// Counts the writers before position `seen`. Writers are usually spread evenly, so this guesses
+/// the answer by interpolation. It then takes growing steps from the guess, and ends with a binary
+/// search.
 fn partition_near(writers: &[ChainWriter], seen: u32) -> usize {
     let Some(last) = writers.last() else { return 0 };
     if seen > last.position {

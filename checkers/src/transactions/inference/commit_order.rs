@@ -1,5 +1,11 @@
 //! Derives version orders from the commit numbers in a history. The *version order* of a key is the
 //! order in which its writes took effect.
+//!
+//! A *commit number* is a number that the database reports with a transaction, and that is higher
+//! for later commits. For a read-only transaction, it identifies the snapshot that was read. The
+//! numbers order a key only if the reads do not contradict them. An edge between two transactions
+//! is *ww* if the second wrote a later version of a key, *wr* if the second read a write of the
+//! first, and *rw* if the first read a version that the second overwrote.
 
 use super::findings::{Findings, key_text, transaction_name};
 use super::lists::Lists;
@@ -25,6 +31,7 @@ pub(crate) fn order(history: &TransactionHistory, observed: &mut Observed, lists
     check_reads(history, observed, &commits, findings, &mut is_contradicted);
     for (key, commits) in (0_u32..).zip(&commits) {
         check_session_and_time_order(history, Key(key), commits, findings);
+        // Skip a key whose numbers are contradicted, missing or not distinct.
         if is_contradicted[key as usize] || commits.is_empty() || !commits.windows(2).all(|pair| pair[0].0 < pair[1].0)
         {
             continue;
@@ -165,8 +172,10 @@ fn check_reads(
 fn check_session_and_time_order(history: &TransactionHistory, key: Key, commits: &[Commit], findings: &mut Findings) {
     let transaction = |id: u32| history.transaction(TransactionId(id));
     let completed = |id: u32| transaction(id).completed.filter(|_| transaction(id).outcome == Outcome::Ok);
-    // The higher-numbered commit that completed first.
+    // The loop visits the commits from the highest number down. Among those visited so far, this is
+    // the one that completed first, with its completion time.
     let mut first: Option<(u64, Commit)> = None;
+    // The session, ID and commit number of each writer.
     let mut by_session: Vec<(u32, u32, u64)> = Vec::new();
     for (version, id) in commits.iter().rev() {
         let began = transaction(*id).invoked;

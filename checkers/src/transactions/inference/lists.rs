@@ -4,6 +4,12 @@
 //! A list contains its own history, so every read must be a prefix of the longest read. Appends
 //! that no read contains come after the longest read, in an unknown order. Elements of aborted
 //! transactions are anomalies and are excluded from the order.
+//!
+//! The *version order* of a key is the order in which its writes took effect. A *run* is a sequence
+//! of consecutive elements that one transaction appended. A writer is *unseen* or *unobserved* if
+//! its appends are missing from the longest read. An edge between two transactions is *ww* if the
+//! second wrote a later version of a key, *wr* if the second read a write of the first, and *rw* if
+//! the first read a version that the second overwrote.
 
 use std::collections::BTreeSet;
 
@@ -60,6 +66,7 @@ pub(crate) fn order(history: &TransactionHistory, observed: &mut Observed, findi
     // The sort is stable, so the reads of each key stay in history order.
     let mut reads: Vec<ListRead> = observed.list_reads.clone();
     reads.sort_by_key(|read| read.key);
+    // For each write, the number of the last `check_elements` call that encountered its element.
     let mut seen_in = vec![0_u32; observed.writers.by_number.len()];
     let mut passes = 0;
     for reads in reads.chunk_by(|first, other| first.key == other.key) {
@@ -75,6 +82,7 @@ pub(crate) fn order(history: &TransactionHistory, observed: &mut Observed, findi
             lists.repeated.insert(longest.key);
         }
         let order = history.list(longest.list);
+        // The length of the prefix on which all reads of the key agree.
         let mut agreed = order.len();
         for read in reads {
             let list = history.list(read.list);
@@ -99,6 +107,7 @@ pub(crate) fn order(history: &TransactionHistory, observed: &mut Observed, findi
     lists
 }
 
+/// Describes two reads of a list of which neither is a prefix of the other.
 fn incompatible(history: &TransactionHistory, longest: ListRead, read: ListRead) -> String {
     let key = key_text(history, Key(read.key));
     let (long, short) = (history.list(longest.list), history.list(read.list));
@@ -144,6 +153,8 @@ fn check_elements(
                 continue;
             }
             let Writer { transaction, previous, .. } = writer;
+            // If the writer appended to this key before, that element must occur earlier in the
+            // list.
             if seen_in.get(previous as usize).is_some_and(|seen| *seen != pass) {
                 findings.add(Anomaly::IncompatibleOrder, &[TransactionId(transaction), reader], || {
                     let (writer, element) = (transaction_name(history, TransactionId(transaction)), history.value_text(*element));

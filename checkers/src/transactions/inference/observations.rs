@@ -74,6 +74,7 @@ impl Writers {
         Writers { places: WriteIndex::new(written), by_number }
     }
 
+    /// Returns the index in `by_number` of the write of `value` to `key`.
     pub(crate) fn number(&self, key: u32, value: Value) -> Option<u32> {
         self.places.find(key, value.0, |number| self.by_number[number as usize].key)
     }
@@ -93,6 +94,7 @@ impl Writers {
 #[derive(Debug)]
 pub(crate) struct ByTransaction<T> {
     items: Vec<T>,
+    /// The index in `items` at which each transaction's slice starts, followed by the total length.
     offsets: Vec<u32>,
 }
 
@@ -101,10 +103,13 @@ impl<T> ByTransaction<T> {
         ByTransaction { items: Vec::new(), offsets: vec![0] }
     }
 
+    /// Ends the slice of the current transaction, which consists of the items added since the last
+    /// call.
     fn end_transaction(&mut self) {
         self.offsets.push(self.items.len() as u32);
     }
 
+    /// Returns the items of one transaction.
     pub(crate) fn of(&self, transaction: u32) -> &[T] {
         let at = transaction as usize;
         &self.items[self.offsets[at] as usize..self.offsets[at + 1] as usize]
@@ -119,6 +124,7 @@ impl<T> ByTransaction<T> {
 #[derive(Debug)]
 pub(crate) struct Observed {
     pub(crate) writers: Writers,
+    /// The external reads of each transaction.
     pub(crate) reads: ByTransaction<ExternalRead>,
     /// The sorted, distinct keys that each participating transaction wrote. Valid after
     /// [`resolve_participants`].
@@ -159,6 +165,7 @@ impl Observed {
 
 /// A map from keys to values that is valid for one transaction and needs no clearing.
 struct Scratch<T> {
+    /// For each key, the transaction that last set a value, and that value.
     slots: Vec<(u32, T)>,
 }
 
@@ -274,6 +281,8 @@ fn collect_writes(history: &TransactionHistory, observed: &mut Observed) {
     }
 }
 
+/// Records the external reads of each committed transaction, and reports the anomalies that they
+/// show.
 fn collect_reads(history: &TransactionHistory, observed: &mut Observed, allowed: &Allowed, findings: &mut Findings) {
     let keys = history.key_count();
     let mut scratch = ReadScratch {
@@ -309,17 +318,22 @@ fn collect_reads(history: &TransactionHistory, observed: &mut Observed, allowed:
 enum Seen {
     Nothing,
     Value(Option<Value>),
+    /// The list that was read, and its length without the transaction's own appends.
     List(Option<List>, u32),
 }
 
+/// The state that is tracked while the reads of one transaction are processed.
 struct ReadScratch {
     /// The transaction's own last write to each key. The value is `None` for an append.
     own: Scratch<Option<Value>>,
+    /// The transaction's previous external read of each key.
     seen: Scratch<Seen>,
     /// Whether a read that misses its own transaction's writes counts as external.
     may_miss_own: bool,
 }
 
+/// Processes one read of a register. Compares it with the transaction's own writes and earlier
+/// reads, and records its writer if the read is external.
 fn read_register(
     history: &TransactionHistory,
     observed: &mut Observed,
@@ -344,7 +358,8 @@ fn read_register(
                 text(value)
             )
         });
-        // A read of an own overwritten value says nothing about other transactions.
+        // A read of a value that this transaction wrote and then overwrote says nothing about other
+        // transactions.
         let number = |value: Option<Value>| value.and_then(|value| observed.writers.number(key.0, value));
         let is_own = number(value).is_some_and(|number_read| {
             observed.writers.by_number[number_read as usize].transaction == id.0 && Some(number_read) < number(own)
@@ -378,8 +393,11 @@ fn read_register(
     }
 }
 
-/// Returns the transaction that wrote a value that was read. If it has no valid writer, reports an
-/// anomaly and returns `None`.
+/// Returns the transaction that wrote a value that was read. If the value has no valid writer,
+/// reports an anomaly and returns `None`.
+///
+/// `is_last` is true for a register value or the last element of a list. Such a value must be its
+/// writer's final write to the key. `shown` formats the read for an explanation.
 #[expect(clippy::too_many_arguments, reason = "two callers; a struct of them would be named once")]
 pub(crate) fn source(
     history: &TransactionHistory,
@@ -459,6 +477,8 @@ pub(crate) fn value_of(history: &TransactionHistory, observed: &Observed, number
     })
 }
 
+/// Processes the read of a list at position `at` of transaction `id`. The list must end with the
+/// transaction's own appends. The elements before them are the external part of the read.
 fn read_list(
     history: &TransactionHistory,
     observed: &mut Observed,

@@ -1,11 +1,21 @@
 //! Derives partial version orders for registers, whose reads reveal a writer but not the order of
 //! versions.
 //!
-//! Suppose that T' and T both write x. The version of T' is earlier if T' precedes T in the order
-//! that the level guarantees (reads-from, sessions or real time). It is also earlier if a
-//! transaction that follows T' reads x from T. Every reader of the earlier version then precedes T.
-//! These rules are sound for consistent view and stronger levels. The remaining orders are left to
+//! The *version order* of a key is the order in which its writes took effect. Suppose that
+//! transactions T' and T both write key x. The version of T' is the earlier one in two cases:
+//!
+//! - T' precedes T in the order that the isolation level guarantees. That order consists of the
+//!   edges from writers to their readers and of the level's *scope*: session order, real time or
+//!   neither.
+//! - A transaction that follows T' in that order reads x from T.
+//!
+//! Every reader of the earlier version then precedes T. These rules are sound for the level
+//! consistent view and for stronger levels. The remaining orders are left to
 //! [`crate::transactions::isolation::search`].
+//!
+//! An edge between two transactions is *ww* if the second wrote a later version of a key, *wr* if
+//! the second read a write of the first, and *rw* if the first read a version that the second
+//! overwrote.
 //!
 //! Sources: Kingsbury and Alvaro, Elle, 2020, section 5 (registers); Biswas and Enea 2019.
 
@@ -63,8 +73,9 @@ pub(crate) fn derive(
         axioms::closure(history, observed, before, mask, extent, max, &mut inferred, &mut step_budget);
     }
     inferred.retain(|order| !observed.is_ordered[order.key as usize]);
-    // If the scope orders two writers and a read implies the opposite, trust the scope, so that the
-    // reader gets the blame. The earlier transaction has the smaller ID.
+    // A read may imply an order of two writers that contradicts session order or real time. Reverse
+    // such an order, so that the reported cycle goes through the faulty read. Transaction IDs
+    // follow invocation order, so only an order with `later < earlier` can be affected.
     for order in inferred.iter_mut().filter(|order| order.later < order.earlier && order.reader != order.later) {
         if is_before(history, scope, order.later, order.earlier) {
             *order = Inferred { key: order.key, earlier: order.later, later: order.earlier, reader: order.earlier };
@@ -75,7 +86,8 @@ pub(crate) fn derive(
         (order.key, order.earlier, order.later, order.reader != order.later, order.reader)
     });
     inferred.dedup_by_key(|order| (order.key, order.earlier, order.later));
-    // Drop an order that a direct order contradicts, because its reader is then on a shorter cycle.
+    // An order is *direct* if it needs no third transaction as its reader. Drop any other order
+    // that contradicts a direct one, because its reader is then on a shorter cycle.
     let direct_orders: Vec<(u32, u32, u32)> = inferred
         .iter()
         .filter(|order| order.reader == order.later)
@@ -84,6 +96,7 @@ pub(crate) fn derive(
     inferred.retain(|order| {
         order.reader == order.later || direct_orders.binary_search(&(order.key, order.later, order.earlier)).is_err()
     });
+    // The key, writer and reader of each read of a register without a known order.
     let mut readers: Vec<(u32, u32, u32)> = Vec::new();
     for (id, _) in history.iter() {
         let reads = observed.reads.of(id.0).iter().filter(|read| !observed.is_ordered[read.key as usize]);
@@ -92,6 +105,7 @@ pub(crate) fn derive(
     readers.sort_unstable();
     readers.dedup();
     let mut edges = Vec::new();
+    // Adds an edge, unless it is a loop or a limit has been reached.
     let mut link = |edge: Edge| {
         if edge.from != edge.to && edges.len() < max && step_budget.spend(1) {
             edges.push(edge);
@@ -164,6 +178,7 @@ pub(crate) fn lost_updates(
     findings: &mut Findings,
 ) -> Vec<(u32, u32)> {
     let mut lost = Vec::new();
+    // The key, writer and reader of each read whose transaction also wrote the key.
     let mut updates: Vec<(u32, u32, u32)> = Vec::new();
     for (id, _) in history.iter() {
         let writes = observed.writes.of(id.0);

@@ -1,4 +1,5 @@
-//! Maps each written (key, value) pair to its write, by direct addressing if the values are dense.
+//! Finds the write that stored a given value in a given key. If the values lie close together, the
+//! index is an array with one *slot* for each possible value, which is faster than a hash table.
 //!
 //! Clients usually write counter values, so operations that are close in time use nearby slots.
 //! Each key gets its own range of slots if the ranges together are not much larger than the number
@@ -9,6 +10,7 @@ use crate::util::hash::PairInterner;
 
 /// The maximum number of table slots per write.
 const SLOTS_PER_VALUE: u64 = 4;
+/// Marks an empty slot.
 const NONE: u32 = u32::MAX;
 
 /// The number of writes and the range of their values.
@@ -39,6 +41,7 @@ impl ValueRanges {
 pub(crate) struct WriteIndex {
     /// For each key, its minimum value, the slot of that value, and the number of slots.
     parts: Vec<(i64, u32, u32)>,
+    /// The write index in each slot.
     table: Vec<u32>,
     /// The pairs that are not in `table`. `numbers` holds their write indices.
     others: PairInterner,
@@ -46,6 +49,7 @@ pub(crate) struct WriteIndex {
 }
 
 impl WriteIndex {
+    /// Creates an empty index, and chooses its layout from the ranges of the written values.
     pub(crate) fn new(written: ValueRanges) -> WriteIndex {
         let length = |(min, max): (i64, i64)| match max.checked_sub(min) {
             _ if min > max => 0,
@@ -72,6 +76,7 @@ impl WriteIndex {
         WriteIndex { parts, table: vec![NONE; places as usize], others: PairInterner::default(), numbers: Vec::new() }
     }
 
+    /// Returns the slot of a pair, or `None` if the value is outside the key's range of slots.
     fn slot(&self, key: u32, value: i64) -> Option<usize> {
         let (min, first, length) = self.parts[key as usize];
         let at = value.checked_sub(min).filter(|at| (0..i64::from(length)).contains(at))?;

@@ -1,11 +1,23 @@
 //! Decides one isolation level by searching the dependency graph for forbidden cycles.
 //!
-//! If all version orders are known (lists, or commit numbers), the level holds exactly if the graph
-//! has no forbidden cycle. For other registers, the levels up to causal are decided by axioms
-//! ([`crate::transactions::inference::axioms`]). For stronger levels the graph has only the edges
-//! that every version order implies. A cycle then proves a violation, but its absence proves
-//! nothing, so a budgeted search must find a valid order of the transactions. If neither succeeds,
-//! the verdict is unknown.
+//! The nodes of the graph are transactions. An edge between two transactions is *ww* if the second
+//! wrote a later version of a key, *wr* if the second read a write of the first, and *rw* if the
+//! first read a version that the second overwrote. A *class* is the set of cycles that a level
+//! forbids. The *scope* of a level is the order that it guarantees in addition: none, the order
+//! within each session (the transactions of one client), or real time.
+//!
+//! The *version order* of a key is the order in which its writes took effect. There are three
+//! cases:
+//!
+//! - All version orders are known, from lists or commit numbers. The level then holds exactly if
+//!   the graph has no forbidden cycle.
+//! - Some version order is unknown, and the level is causal consistency or weaker. The level's
+//!   rule, or *axiom*, then infers all edges that matter
+//!   ([`crate::transactions::inference::axioms`]).
+//! - Some version order is unknown, and the level is stronger. The graph then has only the edges
+//!   that every version order implies. A cycle proves a violation, but its absence proves nothing.
+//!   So a search must find a valid order of the transactions. If the search exceeds its budget, the
+//!   verdict is unknown.
 //!
 //! Once a violation is proven, [`crate::transactions::isolation::shortest_cycle`] looks for a
 //! shorter cycle to report. If the budget runs out, the cycle at hand is reported.
@@ -39,8 +51,11 @@ use crate::verdict::{Judgement, budget};
 /// The facts inferred from a history, which the checks of all levels share.
 pub(crate) struct LevelChecker<'a> {
     pub(crate) history: &'a TransactionHistory,
+    /// The reads and writes of each transaction.
     pub(crate) observed: Observed,
+    /// The known version orders and their edges.
     pub(crate) lists: Lists,
+    /// The anomalies that are not cycles.
     pub(crate) findings: BTreeMap<Anomaly, Finding>,
     /// The wr edges of the registers.
     reads_from: Vec<Edge>,
@@ -50,7 +65,9 @@ pub(crate) struct LevelChecker<'a> {
 
 /// The result of a search for violations of a level.
 enum Found {
+    /// The level holds.
     Nothing,
+    /// The graph has a forbidden cycle.
     Cycle(ProvenCycle),
     /// A transaction read the initial state of a key although a write of that key was visible to
     /// it.
@@ -64,6 +81,7 @@ enum Found {
 /// A forbidden cycle, with the data that is needed to explain it.
 struct ProvenCycle {
     cycle: Vec<Step>,
+    /// The inferred version orders to which the edges of the cycle refer.
     inferred: Vec<Inferred>,
     /// The class whose axiom names the anomaly, or `None` if the edge kinds name it.
     named: Option<Cycles>,
@@ -116,7 +134,8 @@ impl<'a> LevelChecker<'a> {
         LevelChecker { history, observed, lists, findings: findings.into_findings(history), reads_from, has_registers }
     }
 
-    /// Returns the number of participating transactions, and how many of them are indeterminate.
+    /// Returns the number of transactions that committed or whose writes were read, and how many of
+    /// them are indeterminate.
     pub(crate) fn counts(&self) -> (u64, u64) {
         let participates = self.history.iter().filter(|(id, _)| self.observed.participates[id.0 as usize]);
         let (mut all, mut indeterminate) = (0, 0);
@@ -127,7 +146,8 @@ impl<'a> LevelChecker<'a> {
         (all, indeterminate)
     }
 
-    /// Returns the number of external reads, and the number of (transaction, key) pairs written.
+    /// Returns the number of reads that can observe other transactions, and the number of
+    /// (transaction, key) pairs written.
     pub(crate) fn operations(&self) -> (u64, u64) {
         (self.observed.reads.all().len() as u64, self.observed.writes.all().len() as u64)
     }
@@ -181,6 +201,7 @@ impl<'a> LevelChecker<'a> {
         }
     }
 
+    /// Returns the explanation for a level that holds.
     fn holds(&self, level: Level) -> String {
         let ((all, indeterminate), (reads, writes)) = (self.counts(), self.operations());
         let indeterminate =
@@ -208,6 +229,8 @@ impl<'a> LevelChecker<'a> {
         open.map(|key| format!("no read shows the order of several appends to {}", key_text(self.history, key)))
     }
 
+    /// Searches for a forbidden cycle. The cheap tests run first, and version orders are inferred
+    /// only if the class needs them.
     fn find_violation(&self, level: Level, scope: Scope, options: &CheckOptions) -> Found {
         let class = level.cycles();
         if class <= Cycles::AtomicReads && self.lists.edges.is_empty() && scope != Scope::RealTime {
@@ -278,6 +301,7 @@ impl<'a> LevelChecker<'a> {
         self.proven(class, scope, found_cycle, Derived { inferred, edges }, options)
     }
 
+    /// Derives the version orders of registers that reachability in the graph `before` implies.
     fn derive(&self, scope: Scope, before: &Graph, mask: u8, options: &CheckOptions) -> Derived {
         if !self.has_registers {
             return Derived::default();
@@ -363,7 +387,8 @@ impl<'a> LevelChecker<'a> {
         }
     }
 
-    /// Searches for a cycle with at most one rw edge, using the order from [`lists::first_unseen`].
+    /// Searches for a cycle with at most one rw edge, after ordering some appends that no other
+    /// transaction read. [`lists::first_unseen`] explains why that order may be assumed.
     fn find_cycle_after_read_prefixes(&self, scope: Scope, derived: &Derived, options: &CheckOptions) -> Option<Found> {
         let mut edges = lists::first_unseen(self.history, &self.observed, &self.lists);
         if edges.is_empty() {
@@ -426,6 +451,8 @@ impl<'a> LevelChecker<'a> {
         })
     }
 
+    /// Returns the session and real-time edges of a scope, and the number of nodes that a graph
+    /// with these edges has.
     fn scope_edges(&self, scope: Scope) -> (Vec<Edge>, u32) {
         let mut nodes = self.history.transactions().len() as u32;
         let mut edges = Vec::new();
@@ -626,6 +653,7 @@ fn reads_of(proven: &ProvenCycle) -> Vec<(u32, u32)> {
     reads
 }
 
+/// Converts each inferred order to a ww edge whose `origin` is the index of that order.
 fn inferred_edges(inferred: &[Inferred]) -> Vec<Edge> {
     let numbered = (0_u32..).zip(inferred);
     let edge =
@@ -644,6 +672,7 @@ fn renamed(cycle: &[Step], anomaly: Anomaly) -> Anomaly {
     if is_version_cycle(cycle) { Anomaly::CyclicVersions } else { anomaly }
 }
 
+/// Returns the anomaly that a violation of the class's axiom represents.
 fn axiom_anomaly(class: Cycles, scope: Scope) -> Anomaly {
     match class {
         Cycles::CommittedReads => Anomaly::NonMonotonicRead(scope),

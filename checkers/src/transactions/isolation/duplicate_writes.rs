@@ -1,12 +1,14 @@
 //! Checks transactions that write the same value to a key more than once.
 //!
 //! A read then does not identify its writer, so there is no dependency graph. Instead, a
-//! depth-first search executes the transactions in every admissible serial order (Wing and Gong,
-//! 1993, with Lowe's memoization). If it finds an order, the level holds. If there is none, the
-//! serializable levels are violated, and the weaker levels stay undecided.
+//! depth-first search executes the transactions one at a time, in every order that the level allows
+//! (Wing and Gong, 1993). It remembers the states that it has explored, as Lowe proposed. If some
+//! serial order explains every read, the level holds. If there is none, the serializable levels are
+//! violated, and the weaker levels stay undecided.
 //!
-//! Groups of transactions that share no key (and no session, where sessions matter) are searched
-//! separately.
+//! The *scope* of a level says whether the order must also respect real time, or the order within
+//! each session (the transactions of one client). Groups of transactions that share no key are
+//! searched separately. If the scope is sessions, the groups must also share no session.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -38,6 +40,7 @@ pub(crate) enum Searched {
     Order(Vec<u32>),
     /// No order exists. The longest attempt could not execute this transaction.
     Blocked(u32),
+    /// The search reached its step limit or deadline.
     OutOfBudget,
 }
 
@@ -92,6 +95,8 @@ pub(crate) fn check_level(
     }
 }
 
+/// Builds the finding for a history without a serial order. `blocked` is the transaction that the
+/// longest attempt could not execute.
 fn finding(history: &TransactionHistory, scope: Scope, blocked: TransactionId) -> Finding {
     let mut finding = Finding::new(Anomaly::NoOrder(scope));
     let constraint = match scope {
@@ -119,13 +124,19 @@ pub(crate) fn order(history: &TransactionHistory, scope: Scope, options: &CheckO
     search(history, scope, steps(history, options), &options.budget)
 }
 
+/// Returns the step limit of a search, which grows with the history and is capped by the memory
+/// limit.
 fn steps(history: &TransactionHistory, options: &CheckOptions) -> u64 {
     let extra = STEPS_PER_TRANSACTION * history.transactions().len() as u64;
     options.transactions.search_steps_max.saturating_add(extra).min(options.budget.memory_bytes_max / BYTES_PER_STEP)
 }
 
-/// Each group gets `steps` for a real-time order, which is the quickest to find and satisfies every
-/// scope. All groups share another `steps` for the orders of a weaker scope.
+/// Searches each group for a serial order, and merges the orders of all groups.
+///
+/// An order that respects real time is the quickest to find and satisfies every scope. So each
+/// group first gets `steps` steps to find one. If that fails and the scope is weaker, the group is
+/// searched again under that scope. All groups share another `steps` steps for these second
+/// searches.
 fn search(history: &TransactionHistory, scope: Scope, steps: u64, budget: &Budget) -> Searched {
     let keys = history.key_count();
     let mut state = State { values: vec![Vec::new(); keys], hashes: vec![0; keys], hash: 0 };
@@ -153,6 +164,7 @@ fn search(history: &TransactionHistory, scope: Scope, steps: u64, budget: &Budge
     if is_complete { Searched::Order(all.into_iter().map(|(_, id)| id).collect()) } else { Searched::OutOfBudget }
 }
 
+/// Returns true if the transaction writes or appends to some key.
 fn writes(history: &TransactionHistory, id: u32) -> bool {
     history.operations(TransactionId(id)).iter().any(|item| matches!(item, MicroOp::Write(..) | MicroOp::Append(..)))
 }
@@ -167,6 +179,7 @@ fn groups(history: &TransactionHistory, scope: Scope) -> Vec<Vec<u32>> {
         }
         node
     }
+    // A union-find structure whose nodes are the keys, followed by the sessions.
     let mut parents: Vec<usize> = (0..history.key_count() + history.session_count()).collect();
     let mut members = Vec::new();
     for (id, transaction) in history.iter() {
@@ -197,7 +210,9 @@ fn mix(hash: u128, number: u64) -> u128 {
 
 /// The contents of the database. A register is a list of at most one value.
 struct State {
+    /// The contents of each key.
     values: Vec<Vec<Value>>,
+    /// The hash of each key's contents.
     hashes: Vec<u128>,
     /// The combination of all `hashes` and of the committed transactions that have been executed.
     hash: u128,
@@ -239,6 +254,7 @@ impl State {
         Some(undo)
     }
 
+    /// Reverts the writes that `execute` made.
     fn undo(&mut self, undo: Vec<Undo>) {
         for (key, hash, previous) in undo.into_iter().rev() {
             self.set_hash(key, hash);
@@ -266,8 +282,9 @@ struct Search<'h> {
     previous: BTreeMap<u32, u32>,
     /// The indeterminate transactions that have been executed.
     used: BTreeSet<u32>,
-    /// For each state, the values of `used` with which it was reached. Reaching it with a superset
-    /// cannot help.
+    /// For each state hash, the values of `used` with which the state was reached. Reaching the
+    /// state again with a superset cannot help, because fewer indeterminate transactions then
+    /// remain available.
     visited: BTreeMap<u128, Vec<Vec<u32>>>,
 }
 
@@ -288,6 +305,7 @@ impl<'h> Search<'h> {
         search
     }
 
+    /// Returns the completion time of a committed transaction, or `u64::MAX` if there is none.
     fn end(&self, id: u32) -> u64 {
         let transaction = self.history.transaction(TransactionId(id));
         transaction.completed.filter(|_| transaction.outcome == Outcome::Ok).unwrap_or(u64::MAX)
@@ -312,6 +330,8 @@ impl<'h> Search<'h> {
 
     /// Returns the transactions to try next, the most promising one last.
     fn candidates(&self, state: &mut State, step_budget: &mut StepBudget<'_>) -> Vec<u32> {
+        // In real time, the next transaction must have started before the first waiting one
+        // completed.
         let deadline =
             self.required.first().filter(|_| self.scope == Scope::RealTime).map_or(u64::MAX, |(end, _)| *end);
         let mut candidates = Vec::new();
@@ -344,7 +364,9 @@ impl<'h> Search<'h> {
         is_new
     }
 
+    /// Runs the depth-first search until all committed transactions are executed.
     fn run(mut self, state: &mut State, step_budget: &mut StepBudget<'_>) -> Searched {
+        // Each entry is an executed transaction, the data to undo it, and the untried alternatives.
         let mut path: Vec<(u32, Vec<Undo>, Vec<u32>)> = Vec::new();
         let mut candidates = self.candidates(state, step_budget);
         let mut furthest = (0, 0);

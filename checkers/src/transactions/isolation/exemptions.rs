@@ -1,10 +1,11 @@
-//! Checks a level while ignoring the allowed anomalies
+//! Checks an isolation level while ignoring the anomalies that the user has allowed
 //! ([`Allowed`](crate::verdict::allowed_anomalies::Allowed)).
 //!
+//! Some anomalies are cycles of dependencies between transactions. When the check finds an allowed
+//! cycle, the reads on which the cycle depends are *exempted*, that is, removed. The history is
+//! then checked again, until no allowed cycle remains. An exempt read therefore cannot reappear as
+//! another anomaly, and violations among the other reads are still found.
 //! [`crate::transactions::inference::observations`] handles allowed anomalies that are not cycles.
-//! For an allowed cycle, the reads on which it depends are removed and the history is checked
-//! again, until no allowed cycle remains. An allowed read therefore cannot reappear as another
-//! anomaly, and violations among the other reads are still found.
 //!
 //! Invariant: `holds` applies to all reads except the exempt ones, and the verdict reports their
 //! number.
@@ -64,6 +65,8 @@ pub(crate) fn check_with_exemptions(
             let mut reads;
             (verdict, reads) = rechecked.as_ref().unwrap_or(level_checker).check(level, scope, options);
             let Some(anomaly) = is_allowed(&verdict) else { break };
+            // This anomaly is a stale read. Exempt all stale reads at once instead of one per
+            // round.
             if anomaly == Anomaly::GSingle(Scope::RealTime)
                 || (round > SINGLE_ROUNDS_MAX && allowed.covers(Anomaly::GSingle(Scope::RealTime)))
             {
@@ -122,8 +125,9 @@ fn stale_reads(level_checker: &LevelChecker<'_>) -> Vec<(u32, u32)> {
     for (id, _) in history.iter() {
         observed.writes.of(id.0).iter().for_each(|key| writers[*key as usize].push(id.0));
     }
-    // For each position in a key's version order, the earliest completion of a writer from that
-    // position on.
+    // For a key with a known order of writers, returns one time for each position in that order:
+    // the earliest completion among the writers from that position on. A read is stale if it
+    // started after the time at the first position that it missed.
     let earliest = |key: usize| {
         let unseen = level_checker.lists.unseen[key].iter().filter_map(|id| ended(*id)).min();
         let mut ends = vec![unseen.unwrap_or(u64::MAX)];
@@ -134,8 +138,8 @@ fn stale_reads(level_checker: &LevelChecker<'_>) -> Vec<(u32, u32)> {
         ends.reverse();
         ends
     };
-    // For a register without a known order, the sorted completion times with the latest invocation
-    // so far.
+    // For a register without a known order, returns the completion times of its writers, sorted.
+    // Each is paired with the latest invocation among the writers that had completed by then.
     let by_end = |key: usize| {
         let mut ends: Vec<(u64, u64)> =
             writers[key].iter().filter_map(|id| Some((ended(*id)?, transaction(*id).invoked))).collect();
@@ -152,6 +156,7 @@ fn stale_reads(level_checker: &LevelChecker<'_>) -> Vec<(u32, u32)> {
         keys.clone().map(|key| if observed.is_ordered[key] { earliest(key) } else { Vec::new() }).collect();
     let spans: Vec<Vec<(u64, u64)>> =
         keys.clone().map(|key| if observed.is_ordered[key] { Vec::new() } else { by_end(key) }).collect();
+    // For each list and each prefix length, the number of writers that the prefix shows.
     let seen: Vec<Vec<u32>> = keys
         .map(|key| {
             if observed.is_list[key] {
@@ -175,6 +180,8 @@ fn stale_reads(level_checker: &LevelChecker<'_>) -> Vec<(u32, u32)> {
             let is_stale = if observed.is_ordered[key] {
                 ends[key][commit_order::seen(history, &level_checker.lists.writers[key], read.from)] < reader.invoked
             } else {
+                // The read is stale if some writer ran entirely between the read's source and the
+                // read.
                 let before = spans[key].partition_point(|(end, _)| *end < reader.invoked);
                 let last = before.checked_sub(1).map(|at| spans[key][at].1);
                 let replaced = if read.from == INITIAL { Some(0) } else { ended(read.from).map(|end| end + 1) };

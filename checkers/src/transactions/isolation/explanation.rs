@@ -1,5 +1,13 @@
-//! Explains a cycle in sentences: the transactions, the reason for each edge, and the
-//! contradiction.
+//! Explains a cycle of dependencies between transactions in sentences: the transactions, the reason
+//! for each edge, and the contradiction.
+//!
+//! A `Step` is one edge of the cycle. An edge between two transactions is *ww* if the second wrote
+//! a later version of a key, *wr* if the second read a write of the first, and *rw* if the first
+//! read a version that the second overwrote.
+//!
+//! An *inferred order* says that one writer of a key precedes another. It is inferred when a reader
+//! could see the `earlier` writer but read from the `later` one. Its *visibility path* is the chain
+//! of edges that shows why the reader could see the earlier writer.
 
 use std::collections::BTreeMap;
 
@@ -15,8 +23,11 @@ use crate::util::text::capitalized;
 /// The data that is needed to explain edges.
 pub(crate) struct Reasons<'a> {
     pub(crate) history: &'a TransactionHistory,
+    /// The known order of the writers of each key.
     pub(crate) lists: &'a Lists,
+    /// Whether each key holds a list.
     pub(crate) is_list: &'a [bool],
+    /// The inferred orders. The `origin` of an inferred edge is an index into this list.
     pub(crate) inferred: &'a [Inferred],
     /// The visibility path of each inferred order, keyed by its earlier writer and its reader.
     pub(crate) paths: BTreeMap<(u32, u32), Vec<Step>>,
@@ -95,6 +106,7 @@ impl Reasons<'_> {
         mentioned.into_iter().map(|transaction| transaction_text(self.history, TransactionId(transaction))).collect()
     }
 
+    /// Returns the sentence for one edge of a visibility path.
     fn follows(&self, step: Step) -> String {
         let (from, to) = (self.name(step.from), self.name(step.to));
         capitalized(&format!("{to} follows {from}, because {}.", self.why(step)))
@@ -143,6 +155,7 @@ impl Reasons<'_> {
                 }
             }
             _ => {
+                // This is a ww edge. Cite the commit numbers, unless a read shows the order.
                 let key = self.key(step.origin);
                 let first = self.value(self.writes(step.from, step.origin).last().copied());
                 let second = self.value(self.writes(step.to, step.origin).first().copied());
@@ -176,6 +189,7 @@ impl Reasons<'_> {
         self.history.version(TransactionId(transaction))
     }
 
+    /// Returns the reason for an edge that comes from an inferred order, as a clause.
     fn why_inferred(&self, step: Step) -> String {
         let inference = self.inferred[step.origin as usize];
         let (earlier, later, reader) =
@@ -225,6 +239,7 @@ impl Reasons<'_> {
         }
     }
 
+    /// Formats a value, or returns the word `value` if it is unknown.
     fn value(&self, value: Option<Value>) -> String {
         value.map_or_else(|| "value".to_owned(), |value| self.history.value_text(value))
     }
@@ -246,6 +261,7 @@ impl Reasons<'_> {
         })
     }
 
+    /// Returns true if some read of the key in this transaction returned or contained the value.
     fn has_read(&self, transaction: u32, key: u32, value: Value) -> bool {
         self.reads(transaction, key, Some(value)).any(|(_, has)| has)
     }

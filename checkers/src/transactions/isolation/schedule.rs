@@ -1,15 +1,20 @@
-//! Sorts transactions topologically by session order, reads-from and extra edges, without building
-//! a graph.
+//! Sorts transactions topologically without building a graph. Each transaction must follow the
+//! earlier transactions of its session, the transactions that it read from, and its predecessors in
+//! a list of extra edges.
 //!
 //! A *session* is the sequence of transactions of one client. Each session runs until its next
 //! transaction needs a predecessor that is not yet scheduled, and resumes when that predecessor is
 //! scheduled. The algorithm visits each read once. Success proves that the edges are acyclic. On
 //! failure, [`crate::transactions::graph`] is needed to identify a cycle.
+//!
+//! A transaction *participates* if it committed, or if it is indeterminate and one of its writes
+//! was read. Only participating transactions are sorted.
 
 use crate::history::transactions::TransactionHistory;
 use crate::transactions::graph::Edge;
 use crate::transactions::inference::observations::{INITIAL, Observed};
 
+/// Marks the absence of a transaction or session.
 const NONE: u32 = u32::MAX;
 
 /// Orders the participating transactions so that each follows its writers, its session predecessors
@@ -108,6 +113,7 @@ impl Predecessors {
         Predecessors { offsets, from }
     }
 
+    /// Returns the sources of the edges that lead to a node.
     fn of(&self, node: u32) -> &[u32] {
         if self.from.is_empty() {
             return &[];

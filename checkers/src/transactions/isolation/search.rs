@@ -12,6 +12,11 @@
 //!
 //! Placing a read-only transaction, or a commit under snapshot isolation, never rules out an order.
 //! Such moves are made without backtracking.
+//!
+//! A *version* is one state of a key: its initial state, or the last write of one transaction. To
+//! *place* an event is to append it to the order. An edge between two transactions is *ww* if the
+//! second wrote a later version of a key, *wr* if the second read a write of the first, and *rw* if
+//! the first read a version that the second overwrote.
 
 use std::collections::BTreeSet;
 use std::ops::Bound::{Excluded, Unbounded};
@@ -36,7 +41,10 @@ pub(crate) enum Outcome {
 /// The kind of order to search for.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum OrderKind {
+    /// Transactions run one at a time.
     Serial,
+    /// Transactions have separate start and commit events. `writers_overlap` says whether two
+    /// writers of a key may run concurrently.
     Snapshots { writers_overlap: bool },
 }
 
@@ -91,9 +99,10 @@ struct Placed {
 }
 
 impl Search {
-    /// Prepares a search for an order that rules out cycles of `class`. The class with one rw edge
-    /// uses snapshot isolation, which is stronger. `scope` is the mask of session and real-time
-    /// edges.
+    /// Prepares a search for an order that proves that the history has no cycle of `class`, the set
+    /// of cycles that a level forbids. For `Cycles::OneRw`, the search looks for an order under
+    /// snapshot isolation, which is a stronger level. `scope` is the mask of the session and
+    /// real-time edges that the order must respect.
     pub(crate) fn new(
         history: &TransactionHistory,
         observed: &Observed,
@@ -192,6 +201,7 @@ impl Search {
         let transactions = graph.transactions;
         let serial = self.kind == OrderKind::Serial;
         let first_time_node = self.first_time_node;
+        // These closures map a graph node to its start event and its commit event.
         let start = |node: u32| match node {
             moment if moment >= transactions => first_time_node + moment - transactions,
             node if serial => node,
@@ -222,6 +232,7 @@ impl Search {
         let dead_ends_max = options.budget.memory_bytes_max / DEAD_END_BYTES;
         let mut dead_ends: BTreeSet<u128> = BTreeSet::new();
         let mut path: Vec<Placed> = Vec::new();
+        // After backtracking, the move that was just undone. The search resumes with the next one.
         let mut last: Option<(u64, Event)> = None;
         let mut steps = 0;
         loop {
@@ -270,6 +281,8 @@ impl Search {
         (if self.kind == OrderKind::Serial { event } else { event / 2 }) as usize
     }
 
+    /// Returns true for a commit event. Start events have even numbers, and commit events have odd
+    /// numbers.
     fn is_commit(&self, event: Event) -> bool {
         self.kind != OrderKind::Serial && event % 2 == 1
     }

@@ -1,6 +1,18 @@
 //! Finds the shortest forbidden cycle of dependencies between transactions, so that a violation is
 //! easy to read. A *class* is the set of cycles that an isolation level forbids. A *scope* says
 //! whether cycles may also use session edges or real-time edges.
+//!
+//! An edge between two transactions is *ww* if the second wrote a later version of a key, *wr* if
+//! the second read a write of the first, and *rw* if the first read a version that the second
+//! overwrote.
+//!
+//! A writer precedes all later writers of its key, and a transaction precedes all later
+//! transactions of its session. Storing these edges would take quadratic space. Instead, each such
+//! sequence gets a *chain* of *helper nodes*. Each helper node leads to one transaction and to the
+//! next helper node. These edges are *free*: they add nothing to the length of a cycle.
+//!
+//! Some classes restrict the number or position of rw edges. A small automaton tracks this
+//! restriction, so the searches run on pairs of a node and an automaton state.
 
 use crate::history::event::Outcome;
 use crate::history::transactions::TransactionHistory;
@@ -16,7 +28,7 @@ use crate::verdict::anomaly::Scope;
 /// The base limit on the number of edges that the search for a short cycle visits.
 pub(crate) const STEPS_MAX: u64 = 40_000_000;
 
-/// The length limits for iterative deepening.
+/// The limits on the cycle length. The search tries each in turn, because short searches are cheap.
 const LENGTHS: [u32; 5] = [2, 3, 5, 9, u32::MAX];
 
 /// The dependency graph, with version orders and sessions as chains of helper nodes.
@@ -48,6 +60,7 @@ impl<'a> Proof<'a> {
             let (order, unseen) = (&lists.writers[key as usize], &lists.unseen[key as usize]);
             let first = chains.versions(key, order, unseen);
             first_nodes.push(first);
+            // For each prefix length of the list, the number of writers that the prefix shows.
             let seen =
                 if observed.is_list[key as usize] { lists::runs(history, observed, lists, key).1 } else { Vec::new() };
             let longest = history.list(lists.longest[key as usize]);
@@ -61,6 +74,7 @@ impl<'a> Proof<'a> {
                 }
             }
         }
+        // Add the rw edges of the registers whose writers are ordered by commit numbers.
         let is_numbered = |key: u32| observed.is_ordered[key as usize] && !observed.is_list[key as usize];
         for (id, _) in history.iter().filter(|_| history.has_versions()) {
             for read in observed.reads.of(id.0).iter().filter(|read| is_numbered(read.key)) {
@@ -125,6 +139,10 @@ impl<'a> Proof<'a> {
     }
 
     /// Returns the shortest cycle that contains a real-time edge.
+    ///
+    /// Such a cycle is a path from a transaction to another one that completed before the first was
+    /// invoked. Each round extends the paths by one edge, and tracks only the earliest completion
+    /// that each node reaches.
     fn shortest_real_time_cycle(&self, class: Cycles, step_budget: &mut StepBudget<'_>) -> Option<Vec<Step>> {
         let (transactions, nodes, states) = (self.graph.transactions, self.graph.nodes(), states(class));
         let mask = mask(class) | SESSION | PASS;
@@ -230,6 +248,7 @@ fn step(class: Cycles, state: u32, kind: u8) -> Option<u32> {
 
 /// A builder for chains of helper nodes.
 struct Chains {
+    /// The number of nodes so far, which is also the ID of the next helper node.
     nodes: u32,
     edges: Vec<Edge>,
 }
@@ -273,10 +292,12 @@ impl Chains {
     }
 }
 
-/// A 0-1 breadth-first search in which edges along chains are free.
+/// A breadth-first search for shortest walks, in which edges along chains have length 0 and all
+/// other edges have length 1.
 struct WalkSearch<'a> {
     graph: &'a Graph,
     class: Cycles,
+    /// The number of automaton states.
     states: u32,
     /// The edge kinds that a walk may use.
     mask: u8,
