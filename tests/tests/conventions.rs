@@ -254,10 +254,12 @@ fn deterministic_crates_use_no_clocks_threads_or_random_seeds() {
             // This one file checks keys in parallel. It returns the results in key order, so they
             // stay deterministic.
             let is_parallel = relative(&path) == "support/src/parallel.rs";
+            // `password_env` is an input of a subject, like its file. Subjects are never simulated.
+            let reads_password = relative(&path) == "harness/plan/src/subject/password.rs";
             for (number, line) in shipped.lines().enumerate() {
                 let code = line.split("//").next().unwrap_or("");
                 for word in forbidden {
-                    let is_exempt = is_parallel && word == "std::thread";
+                    let is_exempt = (is_parallel && word == "std::thread") || (reads_password && word == "std::env");
                     assert!(
                         is_exempt || !code.contains(word),
                         "{}:{}: `{word}` is not allowed in a deterministic crate",

@@ -147,7 +147,13 @@ fn naive_set_full(recording: &Recording, linearizable: bool) -> Judgement {
         broken |= added.len() < items.len();
         broken |= added.iter().collect::<BTreeSet<_>>().len() < added.len();
     }
-    judgement(broken, stable == 0)
+    // An acknowledged element that was never read may be lost if all reads after the last add failed.
+    let acknowledged = || with_function(&operations, "add").filter(|add| add.is_ok());
+    let last_add = acknowledged().filter_map(|add| add.ended).max();
+    let final_reads: Vec<_> = with_function(&operations, "read").filter(|read| Some(read.began) > last_add).collect();
+    let final_reads_failed = !final_reads.is_empty() && final_reads.iter().all(|read| !read.is_ok());
+    let has_unread = acknowledged().any(|add| !reads.iter().any(|read| holds(read, add.argument())));
+    judgement(broken, stable == 0 || (final_reads_failed && has_unread))
 }
 
 fn counter_operation() -> impl Strategy<Value = Planned> {

@@ -17,10 +17,11 @@ mod retire;
 mod slow_disk;
 mod wipe;
 
+pub use crate::failure_mode::FailureMode;
 pub use bit_rot::BitRot;
 pub use clock::Clock;
 pub use crash::Crash;
-pub use failing_disk::{FailingDisk, FailureMode};
+pub use failing_disk::FailingDisk;
 pub use full_disk::FullDisk;
 pub use join::Join;
 pub use leave::Leave;

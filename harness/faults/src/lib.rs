@@ -18,6 +18,7 @@ pub mod clock_readings;
 mod clock_skew;
 mod compat;
 mod evidence;
+mod failure_mode;
 mod injector;
 pub mod kind;
 pub mod kinds;

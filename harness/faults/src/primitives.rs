@@ -11,7 +11,7 @@ use async_trait::async_trait;
 use futures::future::LocalBoxFuture;
 use hearsay_core::{ClientRequest, ClientResponse, NodeId};
 
-use super::kinds::FailureMode;
+use super::failure_mode::FailureMode;
 use super::link::LinkConditions;
 use super::{ClockSkew, Evidence, Pair, Reading};
 

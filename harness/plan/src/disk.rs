@@ -12,8 +12,6 @@ use hearsay_faults::kinds::FailureMode;
 use hearsay_faults::reading::{DURATION_MAX_MS, Fields, KeySpec, Mistake, Node, Reader, Shape, Value};
 use serde::{Deserialize, Serialize};
 
-use crate::Subject;
-
 const MIB: u64 = 1 << 20;
 const GIB: u64 = 1 << 30;
 const SIZES_ALLOWED: &str = "an integer with the unit MiB or GiB, from 1MiB to 1024GiB";
@@ -187,14 +185,19 @@ pub(crate) fn read_values(fields: &Fields<'_>, reader: &mut Reader) -> DiskSetti
     }
 }
 
-/// Reads a campaign's `disk` map, if it has one, and combines it with the subject's.
-pub(crate) fn read_settings(node: Option<&Node>, subject: Option<&Subject>, reader: &mut Reader) -> DiskSettings {
-    if let Some(node) = node.filter(|_| subject.is_some_and(|subject| subject.maelstrom().is_some())) {
+/// Reads a campaign's `disk` map, if it has one, and combines it with the subject's `defaults`.
+pub(crate) fn read_settings(
+    node: Option<&Node>,
+    defaults: DiskSettings,
+    is_maelstrom: bool,
+    reader: &mut Reader,
+) -> DiskSettings {
+    if let Some(node) = node.filter(|_| is_maelstrom) {
         reader.note(Mistake::new(node.place, MAELSTROM_HAS_NO_DISK.0).help(MAELSTROM_HAS_NO_DISK.1));
     }
     let fields = node.and_then(|node| reader.section(node, "disk", DISK_KEYS));
     let settings = fields.map(|fields| read_values(&fields, reader)).unwrap_or_default();
-    settings.or(subject.map(|subject| subject.disk).unwrap_or_default())
+    settings.or(defaults)
 }
 
 /// Returns the `mode` of the `failing-disk` faults in a campaign's `faults` map. The parser of the

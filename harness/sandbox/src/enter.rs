@@ -54,10 +54,7 @@ use super::netlink::{Batch, Netlink, NetlinkError};
 use super::network::{push, without_ipv6};
 use super::progress::print_line;
 
-pub use super::inside::Sandbox;
-
-/// The environment variable that tells a re-executed program its step. Nodes do not inherit it.
-pub const MARKER: &str = "HEARSAY_SANDBOX";
+pub use super::inside::{MARKER, Sandbox};
 
 /// The sandbox mounts a tmpfs here. The host's subdirectories stay visible, because one of them may
 /// contain the user's store.

@@ -146,7 +146,7 @@ async fn start_run_and_stop<S: System>(
     while let Some(died) = watch.next_death() {
         note_death(outcome, &died);
     }
-    crate::host::report::record_problems(system.nodes(), outcome);
+    crate::process::report::record_problems(system.nodes(), outcome);
     let writer = processes.recording.get().and_then(|(_, writer)| writer.borrow_mut().take());
     let written = writer.map_or(Ok(()), |writer| writer.finish().map(drop));
     stopped?;

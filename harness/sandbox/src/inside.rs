@@ -6,6 +6,9 @@ use std::path::Path;
 
 pub(super) const SCRATCH: &str = "/run/hearsay";
 
+/// The environment variable that tells a re-executed program its step. Nodes do not inherit it.
+pub const MARKER: &str = "HEARSAY_SANDBOX";
+
 /// Proof that the process is inside a sandbox.
 #[derive(Debug)]
 pub struct Sandbox {

@@ -7,43 +7,33 @@ use std::os::unix::fs::FileExt;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-use anyhow::Context;
-use hearsay_core::NodeId;
-use hearsay_engine::store::RunDirectory;
-
 use super::disk::Disk;
 use super::disk::damage::{Damage, DamageKind};
-use super::process::{DiskPlace, Nodes};
 
-impl Nodes {
-    /// Returns whether the nodes' disks are plain directories.
-    pub fn has_plain_disks(&self) -> bool {
-        self.served_disks().next().is_none()
+/// A node's disk.
+#[derive(Clone, Debug)]
+pub enum DiskPlace {
+    /// A plain directory, which never loses data.
+    Plain(PathBuf),
+    /// A FUSE disk, which loses unsynced data in a power cut.
+    Served(Arc<Disk>),
+}
+
+impl DiskPlace {
+    /// Returns the directory in which the node sees the disk.
+    pub fn path(&self) -> &Path {
+        match self {
+            DiskPlace::Plain(path) => path,
+            DiskPlace::Served(disk) => disk.path(),
+        }
     }
 
-    /// Returns the nodes that ran out of disk space at some point.
-    pub fn full_disks(&self) -> Vec<NodeId> {
-        self.served_disks().filter(|(_, disk)| disk.was_full()).map(|(node, _)| node).collect()
-    }
-
-    /// Copies the contents of all FUSE disks into the run's data directory for inspection.
+    /// Returns true if the disk contains no files.
     ///
     /// # Errors
-    /// Returns an error if a copy cannot be written.
-    pub fn export_disks(&self, directory: &RunDirectory) -> anyhow::Result<()> {
-        for (node, disk) in self.served_disks() {
-            let to = directory.data().join(node.to_string());
-            let copied = fs::create_dir_all(&to).and_then(|()| disk.export(&to));
-            copied.with_context(|| format!("cannot copy the disk of {node} to {}", to.display()))?;
-        }
-        Ok(())
-    }
-
-    fn served_disks(&self) -> impl Iterator<Item = (NodeId, Arc<Disk>)> {
-        self.all().into_iter().filter_map(|node| match self.places(node)?.disk {
-            DiskPlace::Served(disk) => Some((node, disk)),
-            DiskPlace::Plain(_) => None,
-        })
+    /// Returns an error if the directory cannot be read.
+    pub fn is_empty(&self) -> io::Result<bool> {
+        Ok(contents(self)?.files == 0)
     }
 }
 

@@ -10,7 +10,9 @@
 //! - **An unexpected exit is reported at once**, with an excerpt of the log. An exit that differs
 //!   from the requested one is unexpected too, such as a panic just before a SIGKILL.
 
+mod disks;
 mod log;
+pub(crate) mod report;
 mod sidecars;
 mod types;
 
@@ -30,15 +32,15 @@ use nix::sys::wait::{Id, WaitPidFlag, waitid};
 use nix::unistd::Pid;
 use tokio::sync::mpsc;
 
-use super::enter::MARKER;
 use super::host::Host;
-use super::inside::Sandbox;
+use super::inside::{MARKER, Sandbox};
 use super::procfs;
 use sidecars::{STATUS_VARIABLE, StatusFile};
 
+pub use crate::node_disk::DiskPlace;
 pub use log::log_tail;
 pub use sidecars::{SidecarFailure, sidecar_script};
-pub use types::{CommandFactory, DiskPlace, Ended, Here, NodeDied, NodePlaces, Place, ProcessError, Standing};
+pub use types::{CommandFactory, Ended, Here, NodeDied, NodePlaces, Place, ProcessError, Standing};
 
 /// The longest wait for a killed process to be reaped, or for a paused process to stop.
 const SIGNAL_TIMEOUT: Duration = Duration::from_secs(5);

@@ -8,9 +8,6 @@ use std::fs::{self, File};
 use std::io::{self, BufRead, BufReader, BufWriter, Write};
 use std::path::Path;
 
-use futures::FutureExt;
-use futures::future::BoxFuture;
-use hearsay_core::NodeId;
 use hearsay_engine::RunOutcome;
 use hearsay_engine::report::ProblemKind;
 use hearsay_engine::store::RunDirectory;
@@ -18,33 +15,7 @@ use hearsay_plan::Plan;
 use hearsay_plan::subject::Password;
 use serde_json::Value;
 
-use crate::{Answer, Request, Session, Trouble};
-
-/// A session whose errors do not contain the password.
-pub(crate) struct RedactedSession {
-    pub(crate) session: Box<dyn Session>,
-    pub(crate) password: Password,
-}
-
-impl Session for RedactedSession {
-    fn ask<'a>(&'a mut self, node: NodeId, request: &'a Request) -> BoxFuture<'a, Answer> {
-        let password = &self.password;
-        let redact = |answer| match answer {
-            Answer::Ok(value) => Answer::Ok(value),
-            Answer::Fail(reason) => Answer::Fail(password.redact(&reason)),
-            Answer::Unknown(reason) => Answer::Unknown(password.redact(&reason)),
-        };
-        self.session.ask(node, request).map(redact).boxed()
-    }
-
-    fn leads(&mut self, node: NodeId) -> BoxFuture<'_, Option<u64>> {
-        self.session.leads(node)
-    }
-
-    fn forget(&mut self, node: NodeId) {
-        self.session.forget(node);
-    }
-}
+use crate::Trouble;
 
 fn password_of(plan: &Plan) -> Option<Password> {
     plan.subject.as_ref()?.password().ok()?

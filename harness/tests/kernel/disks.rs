@@ -108,14 +108,14 @@ fn python(script: &str, arguments: &[&str]) {
 /// Returns Python statements with a prelude that enters the disk and opens `file` as `fd`.
 fn script(statements: &str) -> String {
     format!(
-        "import errno, mmap, os, sys, time\nos.chdir(sys.argv[1])\nfd = os.open('file', os.O_RDWR | os.O_CREAT)\n\
+        "import errno, mmap, os, signal, sys, time\nos.chdir(sys.argv[1])\nfd = os.open('file', os.O_RDWR | os.O_CREAT)\n\
          def fails(call):\n  try: call()\n  except OSError as error: return error.errno\n{statements}"
     )
 }
 
 /// Starts a [`script`], and waits until it has executed the statements. It then keeps running.
 fn start_script(disk: &Disk, statements: &str) -> Child {
-    let script = script(&format!("{statements}\nprint('ready', flush=True); time.sleep(60)"));
+    let script = script(&format!("{statements}\nprint('ready', flush=True); signal.alarm(60); signal.pause()"));
     let mut command = python_command();
     let mut child = command.args(["-c", &script, path(disk)]).stdout(Stdio::piped()).spawn().expect("python3");
     let mut line = String::new();

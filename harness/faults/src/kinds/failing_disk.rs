@@ -14,6 +14,7 @@ use super::super::kind::{AT_LEAST, FOR, FaultContext, Kind, NODES, QUIET, WEIGHT
 use super::super::nodes::node_names;
 use super::super::{DiskMode, Done, Evidence, Size};
 use super::slow_disk::PLAIN;
+use crate::failure_mode::FailureMode;
 use crate::reading::{Fields, KeyDoc, KeySpec, Reader, Shape, join};
 use crate::{key, key_docs};
 
@@ -38,32 +39,6 @@ const PARAMETERS: &[KeySpec] = &[
     AT_LEAST,
     WEIGHT,
 ];
-
-/// The behavior of a disk during a `failing-disk` fault. It is the same for all faults of a run.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(rename_all = "kebab-case")]
-#[non_exhaustive]
-pub enum FailureMode {
-    /// Every sync fails. The nodes are rebooted when the fault ends.
-    Permanent,
-    /// A sync that has dirty pages to write fails and marks them clean, so a retry succeeds. Only
-    /// the nodes that exited are rebooted when the fault ends.
-    Transient,
-    /// Syncs fail as in [`FailureMode::Transient`], but all nodes are rebooted when the fault ends.
-    TransientReboot,
-}
-
-impl FailureMode {
-    /// Returns the mode that has this name in a campaign.
-    pub fn named(name: &str) -> Option<FailureMode> {
-        match name {
-            "permanent" => Some(FailureMode::Permanent),
-            "transient" => Some(FailureMode::Transient),
-            "transient-reboot" => Some(FailureMode::TransientReboot),
-            _ => None,
-        }
-    }
-}
 
 /// A fault that makes syncs fail with `EIO`. Healing it restarts the nodes that exited.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]

@@ -17,7 +17,6 @@
 
 mod dns;
 pub(crate) mod names;
-pub(crate) mod report;
 mod seccomp;
 mod sync_calls;
 mod temporary;
@@ -33,7 +32,7 @@ use nix::mount::{MntFlags, MsFlags, mount, umount2};
 use nix::sched::{CloneFlags, setns, unshare};
 
 use crate::inside::Sandbox;
-use crate::process::DiskPlace;
+use crate::node_disk::DiskPlace;
 
 /// The directory in the sandbox's scratch space that contains the mount points of all FUSE disks.
 const DISKS: &str = "disks";

@@ -19,7 +19,7 @@ use nix::sched::{CloneFlags, unshare};
 
 use super::seccomp::{Call, Event, Listener};
 use crate::disk::Disk;
-use crate::process::DiskPlace;
+use crate::node_disk::DiskPlace;
 use crate::procfs;
 
 pub(super) const INTERRUPTED: &str = "a signal interrupted one of these calls before Hearsay could complete it";

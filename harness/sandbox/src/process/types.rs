@@ -1,7 +1,7 @@
 //! The types that describe where node processes run and what happened to them.
 
 use std::io;
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 use std::process::{Child, Command, ExitStatus};
 use std::sync::Arc;
 use std::time::Duration;
@@ -10,9 +10,8 @@ use hearsay_core::NodeId;
 use nix::sys::signal::Signal;
 use serde::{Deserialize, Serialize};
 
-use crate::disk::Disk;
 use crate::network::Network;
-use crate::node_disk::contents;
+use crate::node_disk::DiskPlace;
 
 /// A function that builds the command that starts a node.
 pub type CommandFactory = Arc<dyn Fn(NodeId) -> Command + Send + Sync>;
@@ -68,33 +67,6 @@ pub struct NodePlaces {
     pub log: PathBuf,
     /// The node's disk. A wipe empties it, so keys and configuration files belong elsewhere.
     pub disk: DiskPlace,
-}
-
-/// A node's disk.
-#[derive(Clone, Debug)]
-pub enum DiskPlace {
-    /// A plain directory, which never loses data.
-    Plain(PathBuf),
-    /// A FUSE disk, which loses unsynced data in a power cut.
-    Served(Arc<Disk>),
-}
-
-impl DiskPlace {
-    /// Returns the directory in which the node sees the disk.
-    pub fn path(&self) -> &Path {
-        match self {
-            DiskPlace::Plain(path) => path,
-            DiskPlace::Served(disk) => disk.path(),
-        }
-    }
-
-    /// Returns true if the disk contains no files.
-    ///
-    /// # Errors
-    /// Returns an error if the directory cannot be read.
-    pub fn is_empty(&self) -> io::Result<bool> {
-        Ok(contents(self)?.files == 0)
-    }
 }
 
 /// A node process that exited unexpectedly.

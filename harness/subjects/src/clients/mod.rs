@@ -7,6 +7,7 @@ mod nats;
 mod postgres;
 mod program;
 mod program_process;
+mod redacted;
 mod redis;
 mod zookeeper;
 
@@ -19,7 +20,7 @@ use hearsay_plan::Subject;
 use hearsay_plan::subject::{Client, Place};
 
 use self::connections::Connections;
-use crate::redaction::RedactedSession;
+use self::redacted::RedactedSession;
 use crate::{Answer, Endpoints, Request};
 
 /// The connections of one client, which sends one request at a time.

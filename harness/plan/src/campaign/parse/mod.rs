@@ -154,7 +154,10 @@ fn read_campaign(root: &Node, directory: &Path, reader: &mut Reader) -> Option<C
     };
     let limits =
         fields.get("limits").map_or(Some(BTreeMap::new()), |node| read_limits(node, subject.is_some(), reader));
-    let disk = crate::disk::read_settings(fields.get("disk"), subject.as_ref().and_then(Option::as_ref), reader);
+    let loaded_subject = subject.as_ref().and_then(Option::as_ref);
+    let disk_defaults = loaded_subject.map(|subject| subject.disk).unwrap_or_default();
+    let is_maelstrom = loaded_subject.is_some_and(|subject| subject.maelstrom().is_some());
+    let disk = crate::disk::read_settings(fields.get("disk"), disk_defaults, is_maelstrom, reader);
     let disk_failure = crate::disk::read_failure_mode(fields.get("faults"), reader);
     Some(Campaign {
         name: name?,

@@ -354,7 +354,9 @@ fn the_campaign_and_fault_tables_match_the_parser() {
     }
     let echo = changed(&load(json!({"read": 1, "write": 1})), json!({"workload": "echo"}));
     documents.push(changed(&on_subject, json!({"subject": maelstrom, "workload": {"maelstrom": echo}})));
-    let parse = |text: &str| debug(campaign::parse("test.yaml", text));
+    // Warnings depend on which keys are spelled out, so they must not count as an effect.
+    let without_warnings = |parsed| campaign::Campaign { warnings: Vec::new(), ..parsed };
+    let parse = |text: &str| debug(campaign::parse("test.yaml", text).map(without_warnings));
     check_format(
         CAMPAIGN_KEYS,
         &Format { parse: &parse, listed_keys: campaign_fields, lists_aliases: false },
@@ -398,8 +400,14 @@ fn the_subject_table_matches_the_parser() {
     });
     let with_client = |client| changed(&base, json!({"client": client}));
     let with_disk = changed(&base, json!({"disk": {"size": "1GiB"}}));
-    let documents =
-        [with_client(json!({"maelstrom": {}})), with_client(json!({"name": "postgres"})), with_disk, base.clone()];
+    let with_names = changed(&with_client(json!({"maelstrom": {}})), json!({"node_names": ["n0", "n1", "n2"]}));
+    let documents = [
+        with_client(json!({"maelstrom": {}})),
+        with_client(json!({"name": "postgres"})),
+        with_disk,
+        base.clone(),
+        with_names,
+    ];
     check_format(
         SUBJECT_KEYS,
         &Format { parse: &parse, listed_keys: serde_fields::<Subject>, lists_aliases: true },

@@ -15,7 +15,7 @@ use alloc::vec::Vec;
 
 use super::*;
 use crate::api::io::Link;
-use crate::api::peer::dissemination::BATCH_BYTES_MAX;
+use crate::api::peer::dissemination::{BATCH_BYTES_MAX, IDS_MAX};
 use crate::api::peer::dissemination::{
     DisseminationMessage, ExchangeMessage, HyParViewMessage, Message, MessageId, Payload, PlumtreeMessage, Priority,
     RumorMessage,
@@ -25,7 +25,6 @@ use crate::config::dissemination::{
     BroadcastKind, DisseminationConfig, ExchangeConfig, HyParViewConfig, MembershipKind, RumorConfig,
 };
 use crate::planted::Planted;
-use crate::ring::topology::IDS_MAX;
 
 /// A node under test, with its clock and the messages that it sent.
 struct TestNode {

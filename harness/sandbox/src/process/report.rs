@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use hearsay_engine::RunOutcome;
 use hearsay_engine::report::{Problem, ProblemKind};
 
-use crate::process::Nodes;
+use super::Nodes;
 
 /// Records what went wrong on the nodes' machines, apart from exits of their main processes.
 pub(crate) fn record_problems(nodes: &Nodes, outcome: &mut RunOutcome) {

@@ -1,0 +1,44 @@
+//! Operations on the disks of all nodes of a run.
+
+use std::fs;
+use std::sync::Arc;
+
+use anyhow::Context;
+use hearsay_core::NodeId;
+use hearsay_engine::store::RunDirectory;
+
+use super::Nodes;
+use crate::disk::Disk;
+use crate::node_disk::DiskPlace;
+
+impl Nodes {
+    /// Returns whether the nodes' disks are plain directories.
+    pub fn has_plain_disks(&self) -> bool {
+        self.served_disks().next().is_none()
+    }
+
+    /// Returns the nodes that ran out of disk space at some point.
+    pub fn full_disks(&self) -> Vec<NodeId> {
+        self.served_disks().filter(|(_, disk)| disk.was_full()).map(|(node, _)| node).collect()
+    }
+
+    /// Copies the contents of all FUSE disks into the run's data directory for inspection.
+    ///
+    /// # Errors
+    /// Returns an error if a copy cannot be written.
+    pub fn export_disks(&self, directory: &RunDirectory) -> anyhow::Result<()> {
+        for (node, disk) in self.served_disks() {
+            let to = directory.data().join(node.to_string());
+            let copied = fs::create_dir_all(&to).and_then(|()| disk.export(&to));
+            copied.with_context(|| format!("cannot copy the disk of {node} to {}", to.display()))?;
+        }
+        Ok(())
+    }
+
+    fn served_disks(&self) -> impl Iterator<Item = (NodeId, Arc<Disk>)> {
+        self.all().into_iter().filter_map(|node| match self.places(node)?.disk {
+            DiskPlace::Served(disk) => Some((node, disk)),
+            DiskPlace::Plain(_) => None,
+        })
+    }
+}
