@@ -26,7 +26,7 @@ pub(crate) const CHECKER: Checker = Checker {
     meaning: "Fencing tokens increase: each acquire returns a higher token than every acquire that completed \
         before it began, unless the holder re-enters the lock, and no two owners receive the same token.",
     source: "Kleppmann, How to do distributed locking, 2016; Kingsbury, Jepsen: hazelcast (fenced lock), 2019",
-    domain: Domain::Exclusive { applies: applies, compatible: &[] },
+    domain: Domain::Exclusive { applies, compatible: &[] },
     order: TimeOrder::Needed,
     check,
 };

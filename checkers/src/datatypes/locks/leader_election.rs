@@ -30,7 +30,7 @@ pub(crate) const CHECKER: Checker = Checker {
     name: "leader-election",
     meaning: "Election safety: no term has more than one leader.",
     source: "Ongaro and Ousterhout, In search of an understandable consensus algorithm, 2014 (election safety)",
-    domain: Domain::Exclusive { applies: applies, compatible: &[] },
+    domain: Domain::Exclusive { applies, compatible: &[] },
     order: TimeOrder::Needed,
     check,
 };

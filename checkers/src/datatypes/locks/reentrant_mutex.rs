@@ -18,7 +18,7 @@ pub(crate) const CHECKER: Checker = Checker {
     meaning: "At most one owner holds a lock at any time. The holder may acquire the lock again, and must \
         release it once for each acquire.",
     source: "Kingsbury, Jepsen: hazelcast (reentrant CP lock), 2019",
-    domain: Domain::Exclusive { applies: applies, compatible: &[] },
+    domain: Domain::Exclusive { applies, compatible: &[] },
     order: TimeOrder::Needed,
     check,
 };

@@ -26,7 +26,7 @@ pub(crate) const CHECKER: Checker = Checker {
     meaning: "The number of permits held at any time never exceeds the number that the semaphore has, and only \
         acquired permits are released.",
     source: "Dijkstra, Cooperating sequential processes, 1965; Kingsbury, Jepsen: hazelcast (CP semaphore), 2019",
-    domain: Domain::Exclusive { applies: applies, compatible: &[] },
+    domain: Domain::Exclusive { applies, compatible: &[] },
     order: TimeOrder::Needed,
     check,
 };

@@ -40,7 +40,7 @@ pub(crate) const CHECKER: Checker = Checker {
     name: "comments",
     meaning: "A read that sees a write also sees every write that was acknowledged before that write began.",
     source: "Kingsbury, Jepsen: cockroachdb comments, tests.causal-reverse",
-    domain: Domain::Exclusive { applies: applies, compatible: &[set::CHECKER.name, set_full::CHECKER.name] },
+    domain: Domain::Exclusive { applies, compatible: &[set::CHECKER.name, set_full::CHECKER.name] },
     order: TimeOrder::Needed,
     check,
 };

@@ -58,7 +58,7 @@ pub(crate) const CHECKER: Checker = Checker {
     meaning: "A Kafka-style log: each message has one offset and each offset one message, committed messages are \
         not lost, and consumers poll them in offset order without skipping any.",
     source: "Kingsbury, Jepsen: tests.kafka; Kreps et al., Kafka, 2011",
-    domain: Domain::Exclusive { applies: applies, compatible: &[] },
+    domain: Domain::Exclusive { applies, compatible: &[] },
     order: TimeOrder::Needed,
     check,
 };

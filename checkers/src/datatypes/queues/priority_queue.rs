@@ -41,7 +41,7 @@ pub(crate) const CHECKER: Checker = Checker {
         priority in the queue (the largest, if a function name ends in `max`).",
     source: "Herlihy and Wing, Linearizability, 1990; Bouajjani, Enea and Wang, Checking linearizability of concurrent \
                  priority queues, 2017",
-    domain: Domain::Exclusive { applies: applies, compatible: &[] },
+    domain: Domain::Exclusive { applies, compatible: &[] },
     order: TimeOrder::Needed,
     check,
 };

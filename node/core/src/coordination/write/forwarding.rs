@@ -76,6 +76,7 @@ impl Coordinator {
     }
 
     /// Handles a write that another node forwarded to this replica.
+    #[expect(clippy::too_many_arguments, reason = "the arguments are the sender and the fields of its message")]
     pub(in crate::coordination) fn on_forward(
         &mut self,
         cx: &mut Context<'_>,
