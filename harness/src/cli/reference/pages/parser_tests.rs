@@ -287,6 +287,9 @@ fn the_campaign_and_fault_tables_match_the_parser() {
     let directory = tempfile::tempdir().unwrap();
     let maelstrom = directory.path().join("maelstrom.yaml");
     std::fs::write(&maelstrom, "subject: nodes\nstart: [node]\nclient: maelstrom\n").unwrap();
+    // Unlike a built-in client, a client program supports every workload.
+    let program = directory.path().join("program.yaml");
+    std::fs::write(&program, "subject: any\nstart: [node]\nclient: {program: [client]}\nleader: client\n").unwrap();
     // The maximums of `keys` and `clients` let `hot.keys` and `sticky` reach theirs.
     let load = |mix: Value| {
         let hot = json!({"keys": 1, "share": 9});
@@ -339,7 +342,7 @@ fn the_campaign_and_fault_tables_match_the_parser() {
         ));
     }
     let on_subject =
-        changed(&base, json!({"subject": "etcd", "cluster": {"arguments": ["-v"]}, "expect": {"restarts": "holds"}}));
+        changed(&base, json!({"subject": program, "cluster": {"arguments": ["-v"]}, "expect": {"restarts": "holds"}}));
     documents.push(changed(&on_subject, with_faults(json!([{"crash": sized}]), 0)));
     for (name, mix) in [
         ("cas", json!({"read": 1, "write": 1})),
@@ -353,7 +356,10 @@ fn the_campaign_and_fault_tables_match_the_parser() {
         documents.push(changed(&on_subject, json!({"workload": {name: load(mix)}})));
     }
     let echo = changed(&load(json!({"read": 1, "write": 1})), json!({"workload": "echo"}));
-    documents.push(changed(&on_subject, json!({"subject": maelstrom, "workload": {"maelstrom": echo}})));
+    documents.push(changed(
+        &on_subject,
+        json!({"subject": maelstrom, "workload": {"maelstrom": echo}, "expect": {"availability": "holds"}}),
+    ));
     // Warnings depend on which keys are spelled out, so they must not count as an effect.
     let without_warnings = |parsed| campaign::Campaign { warnings: Vec::new(), ..parsed };
     let parse = |text: &str| debug(campaign::parse("test.yaml", text).map(without_warnings));
