@@ -3,6 +3,14 @@
 //! A *configuration* is one candidate state of the linearizability search, and the *frontier* is
 //! the set of current configurations. The *trail* of a configuration is the sequence of calls that
 //! led to it.
+//!
+//! The search does not apply reads or unobserved overwrites explicitly, so a trail omits them.
+//! Reconstruction inserts a read where the state matches it, and an unobserved overwrite just
+//! before another overwrite. Each call thereby gets a point within its interval, so the order
+//! respects real time.
+//!
+//! Memory use is linear in the number of calls. The configurations of a frontier share most of
+//! their trails, and unreachable steps are collected periodically.
 
 use super::frontier::{Called, Effect, SequentialModel};
 

@@ -208,8 +208,8 @@ mod tests {
         let (mut stdin, stdout) = (child.stdin.take().expect("piped"), child.stdout.take().expect("piped"));
         let mut lines = BufReader::new(stdout).lines();
         let mut off_by_s = || {
-            writeln!(stdin, "now").expect("it reads");
-            let line = lines.next().expect("it answers").expect("it is text");
+            writeln!(stdin, "now").expect("the child reads its input");
+            let line = lines.next().expect("the child responds").expect("the response is text");
             let reported: f64 = line.split(' ').next().and_then(|word| word.parse().ok()).expect("a time");
             (reported - SystemTime::now().duration_since(UNIX_EPOCH).expect("after 1970").as_secs_f64()).round()
         };
@@ -217,13 +217,13 @@ mod tests {
         // The process is blocked on its input, so it is safe to patch.
         let pid = child.id();
         for seconds in [3_600, -90] {
-            skew(pid, seconds * SECOND_NS + 250).expect("it can be put off");
-            assert_eq!(offset_ns(pid).expect("it can be looked at"), seconds * SECOND_NS + 250);
+            skew(pid, seconds * SECOND_NS + 250).expect("the clock can be skewed");
+            assert_eq!(offset_ns(pid).expect("the offset can be read"), seconds * SECOND_NS + 250);
             assert_eq!(off_by_s(), seconds as f64);
         }
-        assert!(restore(pid).expect("it can be set right"));
-        assert!(!restore(pid).expect("it is right"));
-        assert_eq!((off_by_s(), offset_ns(pid).expect("it can be looked at")), (0.0, 0));
-        child.kill().and_then(|()| child.wait()).expect("it ends");
+        assert!(restore(pid).expect("the clock can be restored"));
+        assert!(!restore(pid).expect("a correct clock can be restored"));
+        assert_eq!((off_by_s(), offset_ns(pid).expect("the offset can be read")), (0.0, 0));
+        child.kill().and_then(|()| child.wait()).expect("the child exits");
     }
 }

@@ -17,7 +17,7 @@ pub(super) struct StoreArgs {
     /// The directory in which runs are stored
     #[arg(value_name = "STORE", default_value = "store")]
     place: PathBuf,
-    /// The same as STORE, spelled as in `hearsay run`
+    /// An alternative to the STORE argument, spelled as in `hearsay run`
     #[arg(long, value_name = "DIR", conflicts_with = "place")]
     store: Option<PathBuf>,
 }

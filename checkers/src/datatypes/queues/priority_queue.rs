@@ -5,7 +5,7 @@
 //! priority is definitely inside. These moments can be chosen independently: a valid history stays
 //! valid if all operations on some elements are removed, so the queue of higher-priority elements
 //! can be empty whenever none is definitely inside. The check is therefore exact and near-linear.
-//! The same rule applies to peeks and to removals that find the queue empty.
+//! Peeks, and removals that find the queue empty, are checked like other removals.
 //!
 //! The priority is the value itself, the first item of `[priority value]`, or `:priority` in a map.
 //! The smallest comes first, unless a function name ends in `max`. Equal priorities come in any

@@ -6,6 +6,15 @@
 //! numbers order a key only if the reads do not contradict them. An edge between two transactions
 //! is *ww* if the second wrote a later version of a key, *wr* if the second read a write of the
 //! first, and *rw* if the first read a version that the second overwrote.
+//!
+//! Some systems count per key and others globally. Some give a reader the number of the version
+//! that it read, and others the number of the entire store. This module concludes only what holds
+//! under every convention: it compares the writers of a single key, and a reader with the writers
+//! of the keys that it read.
+//!
+//! The numbers come from the system under test, so they are validated against list contents,
+//! reads-from, sessions and real time. If every writer of a register has a distinct valid number,
+//! its version order is known and no search is needed.
 
 use super::findings::{Findings, key_text, transaction_name};
 use super::lists::Lists;

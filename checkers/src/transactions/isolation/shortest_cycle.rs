@@ -13,6 +13,10 @@
 //!
 //! Some classes restrict the number or position of rw edges. A small automaton tracks this
 //! restriction, so the searches run on pairs of a node and an automaton state.
+//!
+//! Invariants: a returned cycle is simple and belongs to the requested class. Among equally short
+//! cycles, a weaker scope is preferred. If the budget runs out, the result may be a longer cycle or
+//! none.
 
 use crate::history::event::Outcome;
 use crate::history::transactions::TransactionHistory;

@@ -424,7 +424,7 @@ pub const CASES: [Case; Bug::ALL.len()] = [
     Case::of(Bug::OtherViewServed, "stale-views", "limits", 5),
     // A member that left and was garbage-collected returns when a peer still lists it.
     Case::of(Bug::CollectedMemberRevived, "departures", "limits", 3),
-    // Of two states of a member in the same incarnation, the last to arrive wins.
+    // If two states of a member have the same incarnation, the last to arrive wins.
     Case::of(Bug::StateMovesBackward, "departures", "limits", 8),
     // A node raises the incarnation number of another member when it hears from that member again.
     Case::of(Bug::ForeignIncarnation, "failure-marks", "limits", 3),
