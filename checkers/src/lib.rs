@@ -110,7 +110,7 @@ pub use render::timeline::{timeline_svg, verdicts_svg, violation_svg};
 pub use selection::aliases::model_aliases;
 pub use selection::applicable::{applicable, closest_model, models_for, models_of};
 pub use selection::check::judge;
-pub use selection::lattice::{Lattice, Standing, strongest, strongest_by};
+pub use selection::lattice::{Lattice, Standing, implies, strongest, strongest_by};
 pub use selection::linearization::linearizations;
 pub use selection::register_models::{REGISTER_MODELS, RegisterModel};
 pub use selection::registry::{UnknownChecker, checkers, find};

@@ -5,6 +5,7 @@
 mod anomaly_shrinking;
 mod clients;
 mod clocks_and_leaves;
+mod cluster_description;
 mod command_line;
 mod conventions;
 mod disks;

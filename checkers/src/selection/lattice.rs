@@ -69,6 +69,22 @@ fn models_of(case: &Case) -> Vec<(&'static str, Vec<&'static str>)> {
     Level::ALL.into_iter().rev().map(|level| (level.name(), weaker(level))).collect()
 }
 
+/// Returns whether a history that satisfies the model `stronger` also satisfies `weaker`. Only
+/// register models and isolation levels imply models other than themselves.
+///
+/// ```
+/// assert!(hearsay_checkers::implies("linearizable", "monotonic-reads"));
+/// assert!(hearsay_checkers::implies("serializable", "read-committed"));
+/// assert!(!hearsay_checkers::implies("sequential", "linearizable"));
+/// ```
+pub fn implies(stronger: &str, weaker: &str) -> bool {
+    let register_models =
+        MODELS.iter().filter(|(model, _)| *model == stronger).flat_map(|(_, implied)| implied.iter().copied());
+    let levels = Level::ALL.into_iter().filter(|level| level.name() == stronger);
+    let isolation_levels = levels.flat_map(|level| level.implies().iter().map(|implied| implied.name()));
+    stronger == weaker || register_models.chain(isolation_levels).any(|implied| implies(implied, weaker))
+}
+
 /// Checks a case against every register model, or every isolation level if it has transactions.
 ///
 /// ```

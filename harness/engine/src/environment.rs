@@ -20,6 +20,11 @@ pub trait Environment {
     /// Returns the primitive operations on nodes, network, disks and clocks.
     fn primitives(&self) -> &dyn Primitives;
 
+    /// Forms a cluster out of the started nodes. The error is a message for the user.
+    async fn set_up(&self) -> Result<(), String> {
+        Ok(())
+    }
+
     /// Returns the maximum time to wait for all nodes to become ready.
     fn ready_within(&self) -> Duration;
 

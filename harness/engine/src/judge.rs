@@ -186,8 +186,14 @@ pub fn about(plan: &Plan) -> String {
     // Shrunk plans often have counts of 1, so handle the singular.
     let counted = |count: usize, noun: &str| if count == 1 { format!("1 {noun}") } else { format!("{count} {noun}s") };
     let nodes = counted(cluster.members.len(), "node");
+    let (read_level, write_level) = plan.level_names();
     let system = match &plan.subject {
-        Some(subject) => format!("{} on {nodes}", subject.name),
+        Some(subject) => {
+            let roles = subject.roles.iter().map(|(name, role)| format!(", {} as {name}", role.nodes));
+            let parameters =
+                subject.parameters.iter().map(|(name, value)| format!(", {name}={}", value.escape_debug()));
+            format!("{} on {nodes}{}", subject.name, roles.chain(parameters).collect::<String>())
+        }
         None => {
             let replicas = counted(cluster.replication.into(), "replica");
             format!(
@@ -197,11 +203,9 @@ pub fn about(plan: &Plan) -> String {
         }
     };
     format!(
-        "{system}; {}, {}, read level {}, write level {}; {}, {}{planted}",
+        "{system}; {}, {}, read level {read_level}, write level {write_level}; {}, {}{planted}",
         counted(register.clients as usize, "client"),
         counted(register.keys as usize, "key"),
-        register.read_level,
-        register.write_level,
         counted(plan.operations.len(), "operation"),
         counted(plan.faults.len(), "fault"),
     ) + &drawn

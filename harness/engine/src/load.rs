@@ -40,7 +40,7 @@ impl Load {
             overdue_skip_ms: workload.overdue_skip_ms,
         };
         let timeout = Duration::from_millis(workload.client_timeout_ms);
-        let members = members_at_end(plan);
+        let members: Vec<NodeId> = members_at_end(plan).into_iter().filter(|node| plan.serves_clients(*node)).collect();
         let count = members.len().min(READERS_MAX);
         let readers = (0..count).map(|reader| members[reader * members.len() / count]).collect();
         Load { settings, is_sloppy: plan.cluster.sloppy, timeout, clients: workload.clients, readers }

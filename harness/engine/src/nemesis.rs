@@ -76,6 +76,8 @@ pub(super) struct Nemesis<'a> {
     faults_end: u64,
     /// Whether single-node faults target the leader.
     at_leader: bool,
+    /// The IDs of the faults that target the leader even without `at_leader`.
+    leader_faults: &'a [String],
     has_found_leader: bool,
     /// The ids of the faults for which no leader was available.
     leader_misses: Vec<&'a str>,
@@ -102,6 +104,7 @@ impl<'a> Nemesis<'a> {
             faults: &plan.faults,
             faults_end: plan.phases.faults_until_ms() * MILLISECOND,
             at_leader: plan.at_leader,
+            leader_faults: &plan.leader_faults,
             has_found_leader: false,
             leader_misses: Vec::new(),
             is_unreplicated: plan.cluster.replication == 1 && environment.primitives().nodes_tell(),
@@ -279,7 +282,7 @@ impl<'a> Nemesis<'a> {
     /// Returns a copy of a single-node fault that targets the leader. Returns `None` if the planned
     /// fault is to be used.
     async fn aimed_at_leader(&mut self, planned: &'a PlannedFault) -> Option<Fault> {
-        let node = planned.fault.only_node().filter(|_| self.at_leader)?;
+        let node = planned.fault.only_node().filter(|_| self.at_leader || self.leader_faults.contains(&planned.id))?;
         let leader = self.environment.primitives().leader().await;
         self.has_found_leader |= leader.is_some();
         // Another fault may already have taken the leader out of service.

@@ -36,7 +36,8 @@ use crate::report::ProblemKind;
 use hearsay_faults::{Done, HarnessError};
 use hearsay_plan::Plan;
 
-/// The maximum time to wait for the cluster to recover after all faults are healed.
+/// The maximum time to wait for the cluster to recover after all faults are healed. A subject
+/// gets `converge_within` instead if that is longer.
 const RECOVERY_TIMEOUT: Duration = Duration::from_secs(30);
 /// The number of nodes sampled at once. Thousands of statuses would not fit in the CPU cache.
 const SAMPLED_AT_ONCE: usize = 256;
@@ -53,10 +54,15 @@ pub fn run<'a>(plan: &'a Plan, environment: &'a dyn Environment) -> LocalBoxFutu
 async fn run_when_ready(plan: &Plan, environment: &dyn Environment) -> RunOutcome {
     let mut outcome = RunOutcome::default();
     let probe = ClusterProbe::new(plan, environment.primitives(), environment.look_interval());
-    match unless_ended(environment, probe.wait_until_healthy(environment.ready_within())).await {
+    let startup = async {
+        environment.set_up().await?;
+        let readiness = probe.wait_until_healthy(environment.ready_within()).await;
+        readiness.map_err(|missing| format!("the cluster was not ready to serve {missing}"))
+    };
+    match unless_ended(environment, startup).await {
         None => return outcome,
-        Some(Err(missing)) => {
-            outcome.problem(ProblemKind::Cluster, format!("the cluster was not ready to serve {missing}"));
+        Some(Err(message)) => {
+            outcome.problem(ProblemKind::Cluster, message);
             return outcome;
         }
         Some(Ok(_)) => {}
@@ -137,7 +143,9 @@ impl Run<'_> {
         let recovery = async {
             let faults_end = self.plan.phases.faults_until_ms() * NS_PER_MS;
             self.environment.primitives().sleep_until(faults_end).await;
-            self.probe.wait_until_healthy(RECOVERY_TIMEOUT).await
+            // Some systems reconnect to a peer only after a long delay, which their campaigns allow for.
+            let allowed_ms = self.plan.subject.as_ref().map_or(0, |_| self.plan.phases.converge_within_ms);
+            self.probe.wait_until_healthy(RECOVERY_TIMEOUT.max(Duration::from_millis(allowed_ms))).await
         };
         Ok(match unless_ended(self.environment, recovery).await {
             None => Ok(None),

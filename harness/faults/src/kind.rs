@@ -41,6 +41,9 @@ pub(super) const AT_LEAST_ONE: KeySpec =
     key!("at_least", COUNT, default "1", "The minimum number of these faults in every run.");
 pub(super) const WEIGHT: KeySpec = key!("weight", Shape::Integer(0, WEIGHT_MAX), default "1",
     "The relative frequency of this fault among those that fill the rest of the fault phase.");
+pub(super) const TARGET: KeySpec = key!("target", Shape::OneOrMore(&Shape::Text("`any`, `leader`, node or role")),
+    unset "`faults.target`",
+    "The nodes among which the fault chooses, such as `leader`, `n2`, `replica` or `[n1, n2]`. `nodes` counts within them.");
 pub(super) const NODES: KeySpec = key!(
     "nodes",
     Shape::OneOrMore(&Shape::Either(&[
@@ -51,7 +54,7 @@ pub(super) const NODES: KeySpec = key!(
     "How many nodes the fault affects: `one`, `minority`, `majority`, `all`, a number, or a list of these."
 );
 /// The parameters of a fault that only needs a number of nodes.
-pub(super) const NODES_PARAMETERS: &[KeySpec] = &[NODES, FOR, QUIET, AT_LEAST, WEIGHT];
+pub(super) const NODES_PARAMETERS: &[KeySpec] = &[NODES, TARGET, FOR, QUIET, AT_LEAST, WEIGHT];
 
 /// A kind of fault. The default items suit most kinds.
 #[expect(async_fn_in_trait, reason = "a run is one task: its futures never move between threads")]

@@ -31,6 +31,7 @@ mod ring_change;
 mod targets;
 
 pub use active::{ActiveFaults, Pair};
+pub use aim::Target;
 pub use clock_readings::{Reading, Readings, still_off};
 pub use clock_skew::{CLOCK_DRIFT_MAX_PPB, CLOCK_OFFSET_MAX_NS, CLOCK_SKEW_MIN_NS, ClockSkew};
 pub use evidence::micros;

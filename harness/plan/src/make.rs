@@ -15,14 +15,21 @@ use crate::campaign::Campaign;
 pub fn make_plan(campaign: &Campaign, seed: u64) -> Plan {
     let nodes = campaign.nodes();
     let spares = campaign.faults.as_ref().map_or(0, |schedule| schedule.spares);
-    let generated = campaign.workload.generate(nodes + spares, campaign.phases.load_ms(), seed);
+    let serves_clients = |node: &NodeId| campaign.subject.as_ref().is_none_or(|subject| subject.serves_clients(*node));
+    let servers: Vec<NodeId> = (1..=nodes + spares).map(NodeId).filter(serves_clients).collect();
+    let server_count = u16::try_from(servers.len()).expect("the number of nodes fits in a u16");
+    let generated = campaign.workload.generate(server_count, campaign.phases.load_ms(), seed);
     let operations = generated.into_iter().map(|operation| PlannedOperation {
         at_ms: operation.at_ms,
         client: operation.client,
-        node: NodeId(operation.node + 1),
+        node: servers[usize::from(operation.node)],
         action: operation.action,
     });
-    let faults = campaign.faults.as_ref();
+    let schedule = campaign.faults.as_ref();
+    let (faults, leader_faults) =
+        schedule.map(|schedule| generate_faults(schedule, &campaign.phases, nodes, seed)).unwrap_or_default();
+    let at_leader =
+        schedule.is_some_and(|schedule| schedule.at_leader && schedule.kinds.iter().all(|kind| kind.target.is_none()));
     let mut plan = Plan {
         format: FORMAT,
         campaign: campaign.name.clone(),
@@ -38,8 +45,9 @@ pub fn make_plan(campaign: &Campaign, seed: u64) -> Plan {
         expect: campaign.expect.clone(),
         limits: campaign.limits.clone(),
         planted: None,
-        at_leader: faults.is_some_and(|schedule| schedule.at_leader),
-        faults: faults.map_or_else(Vec::new, |schedule| generate_faults(schedule, &campaign.phases, nodes, seed)),
+        at_leader,
+        leader_faults: if at_leader { Vec::new() } else { leader_faults },
+        faults,
         operations: operations.collect(),
     };
     redirect_operations_to_members(&mut plan);

@@ -18,6 +18,8 @@ mod background;
 
 use std::collections::BTreeMap;
 
+use hearsay_core::NodeId;
+use hearsay_faults::Target;
 use hearsay_workloads::stream;
 use rand::{Rng, RngExt};
 
@@ -28,8 +30,13 @@ use crate::campaign::{FAULTS_MAX, FaultKind, FaultSchedule, Span, Variant};
 /// The fault phase counts as full after this many consecutive random faults fail to fit.
 const MISSES_MAX: u32 = 16;
 
-/// Returns all faults of a run, sorted by start time.
-pub(super) fn generate_faults(schedule: &FaultSchedule, phases: &Phases, nodes: u16, seed: u64) -> Vec<PlannedFault> {
+/// Returns all faults of a run, sorted by start time, and the IDs of those that target the leader.
+pub(super) fn generate_faults(
+    schedule: &FaultSchedule,
+    phases: &Phases,
+    nodes: u16,
+    seed: u64,
+) -> (Vec<PlannedFault>, Vec<String>) {
     let mut sampler = FaultSampler { nodes, seed, occurrences: BTreeMap::new() };
     let mut all = background::place_background(schedule, phases, &mut sampler);
     let schedule = &schedule.only(false);
@@ -38,9 +45,12 @@ pub(super) fn generate_faults(schedule: &FaultSchedule, phases: &Phases, nodes: 
     fill(schedule, &mut sampler, &mut timeline, FAULTS_MAX - all.len());
     all.append(&mut timeline.placed);
     all.sort_by_key(|placed| placed.from_ms);
+    let id = |position: usize| format!("f{}", position + 1);
+    let at_leader = all.iter().enumerate().filter(|(_, placed)| placed.at_leader).map(|(position, _)| id(position));
+    let at_leader = at_leader.collect();
     let placed = all.into_iter().enumerate();
     let planned = placed.map(|(position, placed)| PlannedFault {
-        id: format!("f{}", position + 1),
+        id: id(position),
         at_ms: placed.from_ms,
         duration_ms: placed.until_ms - placed.from_ms,
         fault: placed.fault,
@@ -49,13 +59,14 @@ pub(super) fn generate_faults(schedule: &FaultSchedule, phases: &Phases, nodes: 
     if schedule.spares > 0 || planned.iter().any(|planned| planned.fault.changes_ring()) {
         assign_members(&mut planned, nodes, schedule.spares, seed);
     }
-    planned
+    (planned, at_leader)
 }
 
 /// A sampled fault that has no start time yet.
 #[derive(Clone)]
 struct SampledFault {
     fault: Fault,
+    at_leader: bool,
     duration: Span,
     quiet_ms: u64,
     /// The length, sampled from `duration`.
@@ -80,7 +91,13 @@ impl FaultSampler {
         let index = variant.code() << 32 | *occurrence;
         *occurrence += 1;
         SampledFault {
-            fault: variant.draw(self.nodes, &mut stream(self.seed, "fault-target", index)),
+            fault: sample_fault(
+                variant,
+                self.nodes,
+                kind.target.as_ref(),
+                &mut stream(self.seed, "fault-target", index),
+            ),
+            at_leader: kind.target.as_ref().map_or(schedule.at_leader, |target| *target == Target::Leader),
             duration: kind.duration,
             quiet_ms: kind.quiet_ms,
             length_ms: sample_span(kind.duration, &mut stream(self.seed, "fault-length", index)),
@@ -88,6 +105,21 @@ impl FaultSampler {
             order: stream(self.seed, "fault-order", index).next_u64(),
         }
     }
+}
+
+/// Samples a fault in a cluster of `nodes` nodes, limited to `target` if that names nodes.
+fn sample_fault(variant: Variant, nodes: u16, target: Option<&Target>, rng: &mut impl Rng) -> Fault {
+    let mut fault = variant.draw(nodes, rng);
+    let Some(Target::Nodes(candidates)) = target else { return fault };
+    if !fault.processes().is_empty() {
+        // Sizes such as `majority` count within the target, so sample as if it were the cluster.
+        fault = variant.draw(u16::try_from(candidates.len()).expect("a target is part of the cluster"), rng);
+        let chosen: Vec<NodeId> = fault.processes().iter().map(|node| candidates[usize::from(node.0) - 1]).collect();
+        fault.set_processes(&chosen);
+    } else if let Some(node) = fault.only_node() {
+        fault.exchange(node, candidates[rng.random_range(0..candidates.len())]);
+    }
+    fault
 }
 
 fn sample_span(span: Span, rng: &mut impl Rng) -> u64 {
@@ -162,6 +194,14 @@ struct Placed {
     until_ms: u64,
     quiet_ms: u64,
     fault: Fault,
+    at_leader: bool,
+}
+
+impl Placed {
+    fn new(sampled: SampledFault, from_ms: u64) -> Placed {
+        let SampledFault { fault, at_leader, quiet_ms, length_ms, .. } = sampled;
+        Placed { from_ms, until_ms: from_ms + length_ms, quiet_ms, fault, at_leader }
+    }
 }
 
 /// The faults placed in the fault phase so far, sorted by start time.
@@ -199,7 +239,7 @@ impl Timeline {
         if until_ms + self.gap_min_ms.max(sampled.quiet_ms) > self.until_ms {
             return false;
         }
-        self.placed.push(Placed { from_ms, until_ms, quiet_ms: sampled.quiet_ms, fault: sampled.fault.clone() });
+        self.placed.push(Placed::new(sampled.clone(), from_ms));
         true
     }
 

@@ -8,10 +8,11 @@ use std::fmt;
 use std::str::FromStr;
 
 use hearsay_core::{ClusterConfig, NodeId};
-use hearsay_workloads::ACTIONS_ALLOWED;
+use hearsay_workloads::{ACTIONS_ALLOWED, Level};
 use serde::{Deserialize, Serialize};
 
 use crate::campaign::Phases;
+use crate::subject::Levels;
 use hearsay_faults::Fault;
 use hearsay_faults::nodes::parse_number;
 
@@ -60,6 +61,9 @@ pub struct Plan {
     /// Whether single-node faults target the current leader, if the system can name one.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub at_leader: bool,
+    /// The IDs of the faults that target the current leader even without `at_leader`.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub leader_faults: Vec<String>,
     /// The faults, sorted by start time.
     pub faults: Vec<PlannedFault>,
     /// The operations, sorted by client and then by time.
@@ -148,6 +152,21 @@ fn is_zero(number: &u16) -> bool {
 }
 
 impl Plan {
+    /// Returns whether clients send operations to a node. A subject can have roles that serve none.
+    pub fn serves_clients(&self, node: NodeId) -> bool {
+        self.subject.as_ref().is_none_or(|subject| subject.serves_clients(node))
+    }
+
+    /// Returns the names of the read level and the write level, as the clients receive them.
+    pub fn level_names(&self) -> (String, String) {
+        let levels = self.subject.as_ref().map(|subject| &subject.levels);
+        let name = |named: Option<&str>, standard: Level| named.map_or_else(|| standard.to_string(), str::to_owned);
+        (
+            name(levels.and_then(Levels::read_level), self.workload.read_level()),
+            name(levels.and_then(Levels::write_level), self.workload.write_level()),
+        )
+    }
+
     /// Checks that the plan can be simulated. Only Hearsay's own node runs in the simulator.
     ///
     /// # Errors

@@ -3,11 +3,12 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use hearsay_core::{NodeId, Planted};
-use hearsay_workloads::{OPERATIONS_MAX, RESTARTS};
+use hearsay_workloads::{Level, OPERATIONS_MAX, RESTARTS};
 
 use super::schedule::exclude_each_other;
 use super::{Endpoint, Plan, PlannedFault};
 use crate::campaign::{FAULTS_MAX, NODES_MAX, is_campaign_name};
+use crate::subject::Direction;
 use hearsay_faults::Pairs;
 
 /// The maximum number of problems to report. Further problems are only counted.
@@ -19,6 +20,7 @@ impl Plan {
     pub fn validate(&self) -> Vec<String> {
         let mut problems = Problems::default();
         self.validate_cluster(&mut problems);
+        self.validate_subject(&mut problems);
         self.validate_planted(&mut problems);
         self.validate_phases(&mut problems);
         self.validate_expectations(&mut problems);
@@ -72,6 +74,23 @@ impl Plan {
             let needed = level.needed(replication);
             if needed > replication {
                 problems.add(format!("{name} {level} needs {needed} replicas, but the replication is {replication}"));
+            }
+        }
+    }
+
+    /// Checks that the cluster and the workload agree with the subject's roles and levels.
+    fn validate_subject(&self, problems: &mut Problems) {
+        let Some(subject) = &self.subject else { return };
+        let mut members = self.cluster.members.iter().filter(|_| !subject.roles.is_empty());
+        if let Some(node) = members.find(|node| subject.role_of(**node).is_none()) {
+            problems.add(format!("{node} has no role; raise `nodes` of one of the subject's roles"));
+        }
+        for (direction, level) in
+            Direction::BOTH.into_iter().zip([self.workload.read_level(), self.workload.write_level()])
+        {
+            if subject.levels.selected(direction).is_some() && level != Level::Quorum {
+                let key = direction.key();
+                problems.add(format!("the workload's {key} has no effect on this subject; set subject.levels.{key}"));
             }
         }
     }

@@ -178,6 +178,10 @@ impl<S: System> Environment for ProcessEnvironment<'_, S> {
         &self.machine
     }
 
+    async fn set_up(&self) -> Result<(), String> {
+        self.system.set_up().await
+    }
+
     fn ready_within(&self) -> Duration {
         self.system.ready_within()
     }

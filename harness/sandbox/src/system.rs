@@ -26,6 +26,12 @@ pub trait System {
     /// Returns the fault primitives for this system.
     fn machine(&self, firewall: Box<dyn Firewall>) -> Machine;
 
+    /// Forms a cluster out of the started nodes. The error is a message for the user. By default it
+    /// returns immediately.
+    fn set_up(&self) -> impl Future<Output = Result<(), String>> {
+        std::future::ready(Ok(()))
+    }
+
     /// Returns the maximum time to wait for all nodes to become ready.
     fn ready_within(&self) -> Duration;
 

@@ -63,7 +63,13 @@ async fn start_and_probe(
     let began = Instant::now();
     let started = Cluster::start(plan, directory, sandbox, DiskKind::Auto);
     let (cluster, mut died) = started.map_err(|error| trouble("start", format!("{error:#}")))?;
-    let mut result = wait_until_ready(&cluster, &mut died, within).await;
+    let mut result = tokio::select! {
+        setup = cluster.run_setup(within) => setup.map_err(|message| trouble("setup", message)),
+        Some(node) = died.recv() => Err(exited(node)),
+    };
+    if result.is_ok() {
+        result = wait_until_ready(&cluster, &mut died, within).await;
+    }
     let took = began.elapsed();
     if result.is_ok() {
         result = write_and_read(&cluster).await;
@@ -87,6 +93,10 @@ async fn start_and_probe(
     Ok(took)
 }
 
+fn exited(NodeDied { node, status, log_tail, .. }: NodeDied) -> Trouble {
+    Trouble { key: "start", message: format!("{node} exited unexpectedly ({status})"), log: log_tail }
+}
+
 async fn wait_until_ready(cluster: &Cluster, died: &mut Receiver<NodeDied>, within: Duration) -> Result<(), Trouble> {
     let began = Instant::now();
     for node in cluster.nodes().all() {
@@ -98,9 +108,8 @@ async fn wait_until_ready(cluster: &Cluster, died: &mut Receiver<NodeDied>, with
                     Ok(()) => break,
                 },
             };
-            if let Ok(NodeDied { node, status, log_tail, .. }) = died.try_recv() {
-                let message = format!("{node} exited unexpectedly ({status})");
-                return Err(Trouble { key: "start", message, log: log_tail });
+            if let Ok(node) = died.try_recv() {
+                return Err(exited(node));
             }
             let waited = began.elapsed();
             if waited > within {
@@ -115,7 +124,7 @@ async fn wait_until_ready(cluster: &Cluster, died: &mut Receiver<NodeDied>, with
 
 async fn write_and_read(cluster: &Cluster) -> Result<(), Trouble> {
     let mut session = (cluster.operator.clients)();
-    let nodes = cluster.nodes().all();
+    let nodes: Vec<NodeId> = cluster.operator.places.servers().collect();
     let request = |number| Request::probe(&cluster.operator.workload, "hearsay-check", number);
     let mut ask = async |node: NodeId, request: Request| {
         let client_error = |problem: String| {

@@ -114,7 +114,7 @@ impl Cluster {
         disks: DiskKind,
     ) -> anyhow::Result<(Cluster, mpsc::Receiver<NodeDied>)> {
         let subject = plan.subject.as_ref().context("the plan does not specify a subject")?;
-        let subject = subject.with_password_filled_in()?;
+        let subject = subject.filled_in()?;
         let members = &plan.cluster.members;
         let network = Arc::new(Network::create(sandbox, members).context("could not create the network")?);
         let endpoints = Endpoints::new(Arc::clone(&network), members);
@@ -132,17 +132,21 @@ impl Cluster {
             node_places.insert(node, NodePlaces { log: logs.join(format!("{name}.log")), disk });
         }
         let members = endpoints.all().map(|(node, address)| (node, address.to_string())).collect();
-        let places = Arc::new(Places { subject, members, folders });
+        let scripts = sandbox.scratch().join("scripts");
+        if subject.uses_scripts() {
+            write_scripts(&scripts).with_context(|| format!("could not write to {}", scripts.display()))?;
+        }
+        let places = Arc::new(Places::new(subject, members, folders, &scripts.display().to_string()));
         for (&node, (_, files)) in &places.folders {
-            for (name, text) in &places.subject.files {
+            for (name, text) in &places.subject_of(node).files {
                 let path = Path::new(files).join(name);
                 fs::write(&path, places.of(node).fill(text))
                     .with_context(|| format!("could not write {}", path.display()))?;
             }
         }
         let (first, log) = (places.of(places.members[0].0), logs.join("clients.log"));
-        let clients =
-            clients::of(&places.subject, &first, endpoints.clone(), log.clone()).map_err(anyhow::Error::msg)?;
+        let clients = clients::of(places.subject_of(first.node), &first, endpoints.clone(), log.clone())
+            .map_err(anyhow::Error::msg)?;
         let (nodes, died) = Nodes::new(
             Arc::new(NodeNamespaces(Arc::clone(&network), places.subject.stop_signal)),
             start_command_factory(&places, &node_places),
@@ -157,6 +161,25 @@ impl Cluster {
         let within = Duration::from_millis(plan.phases.converge_within_ms);
         let convergence = plan.expect.contains_key("eventual").then(|| (keys_of(plan), within));
         Ok((Cluster { network, nodes, operator, plain_disks, convergence }, died))
+    }
+}
+
+/// Writes the embedded client programs to a new directory.
+fn write_scripts(directory: &Path) -> io::Result<()> {
+    fs::create_dir_all(directory)?;
+    hearsay_workloads::scripts().iter().try_for_each(|(name, text)| fs::write(directory.join(name), text))
+}
+
+impl Cluster {
+    /// Runs the subject's `setup` commands. The error is a message for the user.
+    pub(crate) async fn run_setup(&self, listen_within: Duration) -> Result<(), String> {
+        if self.operator.places.subject.setup.is_empty() {
+            return Ok(());
+        }
+        self.operator.set_up(listen_within).await.map_err(|error| error.to_string())?;
+        // In production, the setup has reached the disk long before the first power cut. Some systems
+        // rely on that, and never sync their identity or their layout.
+        self.nodes.sync_disks().map_err(|error| format!("could not sync the disks after the setup: {error}"))
     }
 }
 
@@ -175,7 +198,7 @@ fn start_command_factory(places: &Arc<Places>, node_places: &BTreeMap<NodeId, No
             false if disks[&node].is_empty().unwrap_or(false) => Start::Wiped,
             false => Start::Again,
         };
-        start_command(&places.subject, &places.of(node), start)
+        start_command(places.subject_of(node), &places.of(node), start)
     })
 }
 
@@ -194,14 +217,17 @@ impl System for Cluster {
         Machine::new(firewall, self.nodes.clone()).with_operator(self.operator.clone())
     }
 
+    async fn set_up(&self) -> Result<(), String> {
+        self.run_setup(READY_TIMEOUT).await
+    }
+
     fn ready_within(&self) -> Duration {
         READY_TIMEOUT
     }
 
     async fn settle(&self) {
         let Some((keys, within)) = &self.convergence else { return };
-        let read_all_replicas =
-            || join_all(self.operator.endpoints.all().map(|(node, _)| self.operator.held(node, keys)));
+        let read_all_replicas = || join_all(self.operator.places.servers().map(|node| self.operator.held(node, keys)));
         settle::until_equal(*within, SETTLED_FOR, read_all_replicas).await;
     }
 

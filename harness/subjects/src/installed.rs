@@ -12,15 +12,40 @@ pub fn missing(subject: &Subject) -> Option<String> {
     if let Err(problem) = crate::clients::validate(subject) {
         return Some(problem);
     }
-    let all = [&subject.start].into_iter().chain(&subject.beside).chain(&subject.prepare);
-    let all = all.chain(&subject.ready.run).chain(subject.client.program());
-    let programs = all.filter_map(|words| words.first());
-    let program = programs.filter(|program| !program.contains('{')).find(|program| !is_installed(subject, program))?;
-    let name = &subject.name;
-    Some(match subject.install.as_str() {
-        "" => format!("{name} needs the program `{program}`, which is not installed\nhelp: install it"),
-        install => format!("{name} needs the program `{program}`, which is not installed\nhelp: {install}"),
-    })
+    let subject = subject.filled_in().ok()?;
+    let missing_program = subject.for_each_role().iter().find_map(|role| missing_program(role));
+    let problem = missing_program
+        .map(|program| format!("needs the program `{program}`, which is not installed"))
+        .or_else(|| subject.requires.iter().find_map(|requirement| unmet(&subject, requirement)))?;
+    let install = if subject.install.is_empty() { "install it" } else { &subject.install };
+    let message = format!("{} {problem}\nhelp: {install}", subject.name);
+    Some(subject.password().ok().flatten().map_or_else(|| message.clone(), |password| password.redact(&message)))
+}
+
+/// Returns the first program that a node needs and that is not installed.
+fn missing_program(subject: &Subject) -> Option<String> {
+    let on_node =
+        [&subject.start].into_iter().chain(&subject.first_start).chain(&subject.beside).chain(&subject.prepare);
+    let listening = subject.listening.iter().flat_map(|checks| &checks.run);
+    let on_host = subject.setup.iter().chain(listening).chain(&subject.ready.run).chain(&subject.requires);
+    let programs = on_node.chain(on_host).chain(subject.client.program()).filter_map(|command| command.first());
+    programs.filter(|program| !program.contains('{')).find(|program| !is_installed(subject, program)).cloned()
+}
+
+/// Runs one of the subject's `requires` commands, and describes its failure.
+fn unmet(subject: &Subject, requirement: &[String]) -> Option<String> {
+    let reason = match command(subject, requirement).stdin(Stdio::null()).output() {
+        Ok(output) if output.status.success() => return None,
+        Ok(output) => {
+            let errors = String::from_utf8_lossy(&output.stderr);
+            let last_line = errors.lines().map(str::trim).rfind(|line| !line.is_empty());
+            let printable = |line: &str| line.chars().filter(|letter| !letter.is_control()).take(200).collect();
+            last_line.map_or_else(|| output.status.to_string(), printable)
+        }
+        Err(error) => error.to_string(),
+    };
+    let line = shlex::try_join(requirement.iter().map(String::as_str)).unwrap_or_default();
+    Some(format!("is not completely installed: `{line}` failed: {reason}"))
 }
 
 fn is_installed(subject: &Subject, program: &str) -> bool {
@@ -36,7 +61,7 @@ fn is_installed(subject: &Subject, program: &str) -> bool {
 /// Returns the first line of output of the subject's `version` command, if there is any.
 pub fn version(subject: &Subject) -> Option<String> {
     subject.version.first()?;
-    let subject = &subject.with_password_filled_in().ok()?;
+    let subject = &subject.filled_in().ok()?;
     let output = command(subject, &subject.version).stdin(Stdio::null()).output().ok()?;
     let printed = [output.stdout, output.stderr].concat();
     let text = String::from_utf8_lossy(&printed);

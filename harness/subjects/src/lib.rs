@@ -27,6 +27,7 @@ mod operator;
 mod redaction;
 mod request;
 mod settle;
+mod setup;
 
 pub use check::{Trouble, check};
 pub use clients::{CLIENTS, Session};

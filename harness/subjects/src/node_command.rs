@@ -30,11 +30,11 @@ pub(crate) fn search_path() -> OsString {
     path
 }
 
-/// Builds the command that starts a node. If the node has setup commands or sidecars, a shell runs
+/// Builds the command that starts a node, from the settings of its role. If the node has `prepare` commands or sidecars, a shell runs
 /// them and then executes the main program, so that signals reach that program directly.
 pub(crate) fn start_command(subject: &Subject, place: &Place<'_>, start: Start) -> Command {
     let (before, main) = match (start, &subject.rejoin) {
-        (Start::First, _) => (subject.prepare.as_slice(), &subject.start),
+        (Start::First, _) => (subject.prepare.as_slice(), subject.first_start.as_ref().unwrap_or(&subject.start)),
         (Start::Wiped, Some(rejoin)) => (rejoin.before.as_slice(), &rejoin.start),
         (Start::Wiped, None) => (subject.prepare.as_slice(), &subject.start),
         (Start::Again, _) => (&[] as &[Vec<String>], &subject.start),

@@ -13,7 +13,7 @@ use futures::FutureExt;
 use futures::future::{BoxFuture, join_all};
 use hearsay_core::NodeId;
 use hearsay_plan::Subject;
-use hearsay_plan::subject::{LeaderQuery, Place};
+use hearsay_plan::subject::{LeaderQuery, Place, Ready};
 use hearsay_sandbox::Operator;
 use hearsay_workloads::{Level, WorkloadSpec};
 use serde_json::Value;
@@ -45,13 +45,40 @@ const PROBED_KEY: &str = "hearsay-probe";
 /// The values for the placeholders in a subject's commands.
 #[derive(Debug)]
 pub(crate) struct Places {
+    /// The subject with its roles. [`Places::subject_of`] returns the settings of one node.
     pub(crate) subject: Subject,
+    node_subjects: BTreeMap<NodeId, Subject>,
     pub(crate) members: Vec<(NodeId, String)>,
     /// Each node's data directory and directory of generated files.
     pub(crate) folders: BTreeMap<NodeId, (String, String)>,
 }
 
 impl Places {
+    /// Fills in the placeholders that are the same for every node. `scripts` is the directory of the
+    /// embedded client programs.
+    pub(crate) fn new(
+        mut subject: Subject,
+        members: Vec<(NodeId, String)>,
+        folders: BTreeMap<NodeId, (String, String)>,
+        scripts: &str,
+    ) -> Places {
+        let (first, member) = (members[0].0, subject.member.clone());
+        let (data, files) = &folders[&first];
+        subject.fill_in_cluster(&Place { node: first, data, files, members: &members, member: &member }, scripts);
+        let node_subjects = members.iter().map(|&(node, _)| (node, subject.for_node(node).into_owned())).collect();
+        Places { subject, node_subjects, members, folders }
+    }
+
+    /// Returns the subject with a node's role applied.
+    pub(crate) fn subject_of(&self, node: NodeId) -> &Subject {
+        &self.node_subjects[&node]
+    }
+
+    /// Returns the nodes to which clients send operations.
+    pub(crate) fn servers(&self) -> impl Iterator<Item = NodeId> {
+        self.members.iter().map(|(node, _)| *node).filter(|node| self.subject.serves_clients(*node))
+    }
+
     pub(crate) fn of(&self, node: NodeId) -> Place<'_> {
         let (data, files) = &self.folders[&node];
         Place { node, data, files, members: &self.members, member: &self.subject.member }
@@ -78,10 +105,10 @@ impl Operator for SubjectOperator {
     }
 
     fn leader(&self) -> BoxFuture<'_, Option<NodeId>> {
-        if let Some(query) = &self.places.subject.leader {
-            return leader::elect(&self.places.members, move |node| self.leader_seen_by(node, query)).boxed();
+        if self.places.subject.leader.is_some() {
+            return leader::elect(&self.places.members, move |node| self.leader_seen_by(node)).boxed();
         }
-        let asked = self.endpoints.all().map(move |(node, _)| async move {
+        let asked = self.places.servers().map(move |node| async move {
             let term = tokio::time::timeout(LEADER_WITHIN, (self.clients)().leads(node)).await.ok()??;
             Some((term, node))
         });
@@ -89,7 +116,7 @@ impl Operator for SubjectOperator {
     }
 
     fn decommission(&self, node: NodeId) -> Option<BoxFuture<'_, Result<(), String>>> {
-        let commands = &self.places.subject.leave;
+        let commands = &self.places.subject_of(node).leave;
         let all = async move {
             for arguments in commands {
                 self.run(node, arguments, LEAVE_WITHIN, Stdio::null()).await?;
@@ -103,7 +130,12 @@ impl Operator for SubjectOperator {
 impl SubjectOperator {
     /// Runs the checks in the subject's `ready` key. The error describes the first one that failed.
     pub(crate) async fn is_ready(&self, node: NodeId) -> Result<(), String> {
-        let (ready, place) = (&self.places.subject.ready, self.places.of(node));
+        self.passes(node, &self.places.subject_of(node).ready).await
+    }
+
+    /// Runs some checks for a node. The error describes the first one that failed.
+    pub(crate) async fn passes(&self, node: NodeId, ready: &Ready) -> Result<(), String> {
+        let place = self.places.of(node);
         if let Some(address) = &ready.tcp {
             self.connect(node, &place.fill(address)).await?;
         }
@@ -116,8 +148,12 @@ impl SubjectOperator {
         Ok(())
     }
 
-    /// Checks that a node responds to a client's read. The error describes the failure.
+    /// Checks that a node responds to a client's read, if its role serves clients. The error
+    /// describes the failure.
     pub(crate) async fn reads(&self, node: NodeId) -> Result<(), String> {
+        if !self.places.subject.serves_clients(node) {
+            return Ok(());
+        }
         let startup_time = self.places.subject.client.program().map_or(Duration::ZERO, |_| START_WITHIN);
         let (mut session, read) = ((self.clients)(), Request::probe(&self.workload, PROBED_KEY, None));
         match within(startup_time + ANSWER_WITHIN, session.ask(node, &read)).await.unwrap_or_else(Answer::Unknown) {
@@ -140,14 +176,17 @@ impl SubjectOperator {
     }
 
     /// Asks one node which node is the leader, and returns the text of its answer.
-    async fn leader_seen_by(&self, node: NodeId, query: &LeaderQuery) -> Option<String> {
-        if let LeaderQuery::Command(command) = query {
+    async fn leader_seen_by(&self, node: NodeId) -> Option<String> {
+        if let Some(LeaderQuery::Command(command)) = &self.places.subject_of(node).leader {
             let (reader, writer) = std::io::pipe().ok()?;
             let mut reader = pipe::Receiver::from_owned_fd(reader.into()).ok()?;
             self.run(node, command, LEADER_QUERY_TIMEOUT, writer.into()).await.ok()?;
             let mut output = Vec::with_capacity(LEADER_OUTPUT_MAX);
             within(LEADER_WITHIN, reader.read_buf(&mut output)).await.ok()?.ok()?;
             return Some(String::from_utf8_lossy(&output).into_owned());
+        }
+        if !self.places.subject.serves_clients(node) {
+            return None;
         }
         let request =
             Request { f: "leader", data: "cluster", key: String::new(), value: Value::Null, level: Level::One };
@@ -177,9 +216,15 @@ impl SubjectOperator {
     }
 
     /// Runs a command for a node and waits until it exits or `within` has passed.
-    async fn run(&self, node: NodeId, arguments: &[String], within: Duration, stdout: Stdio) -> Result<(), String> {
+    pub(crate) async fn run(
+        &self,
+        node: NodeId,
+        arguments: &[String],
+        within: Duration,
+        stdout: Stdio,
+    ) -> Result<(), String> {
         let failed = |error: std::io::Error| format!("cannot run `{}`: {error}", arguments[0]);
-        let (subject, place) = (&self.places.subject, self.places.of(node));
+        let (subject, place) = (self.places.subject_of(node), self.places.of(node));
         let log = File::options().create(true).append(true).open(&self.log).map_err(failed)?;
         let mut command = command(subject, &place.command(arguments));
         command.envs(subject.environment.iter().map(|(name, value)| (name, place.fill(value))));

@@ -73,6 +73,14 @@ impl Request {
         Request { f, data, key: key.to_owned(), value, level: Level::Quorum }
     }
 
+    /// Returns whether the request only reads, so that the read level applies to it.
+    pub(crate) fn is_read(&self) -> bool {
+        match self.f {
+            "txn" => self.value.as_array().is_some_and(|steps| steps.iter().all(|step| step[0] == "r")),
+            f => matches!(f, "read" | "revision" | "final-watch" | "leader"),
+        }
+    }
+
     /// Returns whether a node may respond from its local, possibly stale data.
     pub fn is_local(&self) -> bool {
         matches!(self.level, Level::One | Level::Any)

@@ -140,6 +140,10 @@ impl Search<'_> {
 
     /// Removes nodes, down to the replication factor.
     fn drop_nodes(&mut self) {
+        // Renumbering the nodes would change their roles.
+        if self.best().subject.as_ref().is_some_and(|subject| !subject.roles.is_empty()) {
+            return;
+        }
         while self.best().cluster.members.len() > usize::from(self.best().cluster.replication) {
             let members = self.best().cluster.members.clone();
             // Each node gives two candidates: its operations are dropped, or move to another node.

@@ -11,7 +11,7 @@ use rand::Rng;
 use serde::{Deserialize, Serialize};
 
 use super::super::kind::{
-    AT_LEAST_ONE, EMPTY_QUIET_MS, FOR, FaultContext, Kind, QUIET_WHEN_EMPTIED, WEIGHT, draw_nodes,
+    AT_LEAST_ONE, EMPTY_QUIET_MS, FOR, FaultContext, Kind, QUIET_WHEN_EMPTIED, TARGET, WEIGHT, draw_nodes,
 };
 use super::super::nodes::node_name;
 use super::super::{Done, Evidence, KillTime, Size};
@@ -36,7 +36,7 @@ pub struct BitRot {
 }
 
 /// The keys that a campaign file (a test specification) may set for this fault.
-const PARAMETERS: &[KeySpec] = &[FOR, QUIET_WHEN_EMPTIED, AT_LEAST_ONE, WEIGHT];
+const PARAMETERS: &[KeySpec] = &[TARGET, FOR, QUIET_WHEN_EMPTIED, AT_LEAST_ONE, WEIGHT];
 
 impl Kind for BitRot {
     const NAME: &'static str = "bit-rot";

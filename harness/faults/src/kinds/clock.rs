@@ -12,7 +12,7 @@ use serde::{Deserialize, Serialize};
 
 use super::super::clock_readings::{FOLLOWED_WITHIN, note_end, note_made, show_the_skew};
 use super::super::kind::{
-    AT_LEAST, FOR, FaultContext, Kind, NODES, QUIET, WEIGHT, draw_nodes, milliseconds, read_sizes, size_code,
+    AT_LEAST, FOR, FaultContext, Kind, NODES, QUIET, TARGET, WEIGHT, draw_nodes, milliseconds, read_sizes, size_code,
 };
 use super::super::{
     ActiveFaults, CLOCK_DRIFT_MAX_PPB, CLOCK_OFFSET_MAX_NS, CLOCK_SKEW_MIN_NS, ClockSkew, Done, Evidence, Readings,
@@ -63,6 +63,7 @@ const PARAMETERS: &[KeySpec] = &[
     key!("drift", Shape::Range(&DRIFT_SHAPE), default "0ppm",
         "How fast each clock gains time, or loses it if negative, such as `[-500ppm, 500ppm]`. Not available for a \
          subject."),
+    TARGET,
     FOR,
     QUIET,
     AT_LEAST,

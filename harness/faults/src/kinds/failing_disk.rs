@@ -10,7 +10,9 @@ use hearsay_core::NodeId;
 use rand::Rng;
 use serde::{Deserialize, Serialize};
 
-use super::super::kind::{AT_LEAST, FOR, FaultContext, Kind, NODES, QUIET, WEIGHT, draw_nodes, read_sizes, size_code};
+use super::super::kind::{
+    AT_LEAST, FOR, FaultContext, Kind, NODES, QUIET, TARGET, WEIGHT, draw_nodes, read_sizes, size_code,
+};
 use super::super::nodes::node_names;
 use super::super::{DiskMode, Done, Evidence, Size};
 use super::slow_disk::PLAIN;
@@ -34,6 +36,7 @@ const PARAMETERS: &[KeySpec] = &[
          sync that has data to write fails and drops that data, so a retry succeeds; a node that does not exit keeps \
          running. `transient-reboot`: like `transient`, but the node is rebooted when the fault ends, which exposes \
          the dropped data."),
+    TARGET,
     FOR,
     QUIET,
     AT_LEAST,

@@ -16,7 +16,8 @@ use rand::Rng;
 use serde::{Deserialize, Serialize};
 
 use super::super::kind::{
-    AT_LEAST, EMPTY_QUIET_MS, FOR, FaultContext, Kind, NODES, WEIGHT, draw_nodes, milliseconds, read_sizes, size_code,
+    AT_LEAST, EMPTY_QUIET_MS, FOR, FaultContext, Kind, NODES, TARGET, WEIGHT, draw_nodes, milliseconds, read_sizes,
+    size_code,
 };
 use super::super::nodes::node_names;
 use super::super::{Disk, Done, Evidence, Primitives, Requirements, Size};
@@ -67,6 +68,7 @@ const PARAMETERS: &[KeySpec] = &[
     NODES,
     key!("join", Shape::OneOrMore(&Shape::Word(&["kept", "empty"])), default "kept",
         "Whether the nodes return with their data (`kept`) or an empty disk (`empty`). `empty` requires `nodes: one`."),
+    TARGET,
     FOR,
     key!("quiet", Shape::duration_from(0), derived "3s with `join: empty`, otherwise 0s",
         "How long no other fault is active before and after this one."),

@@ -9,7 +9,7 @@ use hearsay_core::NodeId;
 use rand::Rng;
 use serde::{Deserialize, Serialize};
 
-use super::super::kind::{AT_LEAST, FOR, FaultContext, Kind, Pairs, QUIET, WEIGHT, read_variants};
+use super::super::kind::{AT_LEAST, FOR, FaultContext, Kind, Pairs, QUIET, TARGET, WEIGHT, read_variants};
 use super::super::nodes::pairs;
 use super::super::partition_shape::draw_blocked;
 use super::super::{ActiveFaults, Done, Evidence, Pair, PartitionShape, Requirements};
@@ -52,6 +52,7 @@ const PARAMETERS: &[KeySpec] = &[
         "The partition shapes: `halves`, `random-halves`, `isolate-one`, `majorities-ring`, `bridge`, \
          `one-way` or `clients`."
     ),
+    TARGET,
     FOR,
     QUIET,
     AT_LEAST,

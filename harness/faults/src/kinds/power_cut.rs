@@ -13,7 +13,9 @@ use hearsay_core::NodeId;
 use rand::{Rng, RngExt};
 use serde::{Deserialize, Serialize};
 
-use super::super::kind::{AT_LEAST, FOR, FaultContext, Kind, NODES, QUIET, WEIGHT, draw_nodes, read_sizes, size_code};
+use super::super::kind::{
+    AT_LEAST, FOR, FaultContext, Kind, NODES, QUIET, TARGET, WEIGHT, draw_nodes, read_sizes, size_code,
+};
 use super::super::nodes::node_names;
 use super::super::{DiskMode, Done, Evidence, KillTime, Size};
 use super::slow_disk::DISK_WAIT_MAX_MS;
@@ -51,7 +53,7 @@ pub struct PowerCut {
 }
 
 /// The keys that a campaign file (a test specification) may set for this fault.
-const PARAMETERS: &[KeySpec] = &[NODES, FOR, TORN, QUIET, AT_LEAST, WEIGHT];
+const PARAMETERS: &[KeySpec] = &[NODES, TARGET, FOR, TORN, QUIET, AT_LEAST, WEIGHT];
 
 impl Kind for PowerCut {
     const NAME: &'static str = "power-cut";

@@ -9,7 +9,7 @@ use rand::{Rng, RngExt};
 use serde::{Deserialize, Serialize};
 
 use super::super::kind::{
-    AT_LEAST, FOR, FaultContext, Kind, NODES, QUIET, WEIGHT, draw_nodes, milliseconds, read_sizes, size_code,
+    AT_LEAST, FOR, FaultContext, Kind, NODES, QUIET, TARGET, WEIGHT, draw_nodes, milliseconds, read_sizes, size_code,
 };
 use super::super::nodes::node_names;
 use super::super::{DiskMode, Done, Evidence, Requirements, Size, Syncs};
@@ -40,6 +40,7 @@ const PARAMETERS: &[KeySpec] = &[
     NODES,
     key!("sync", Shape::Range(&Shape::Duration(1, DISK_WAIT_MAX_MS)), default "[5ms, 50ms]",
         "The delay that is added to each sync."),
+    TARGET,
     FOR,
     QUIET,
     AT_LEAST,

@@ -9,7 +9,7 @@ use hearsay_faults::reading::{Mistake, Node, Place, Reader, Value};
 use hearsay_workloads::{DataSpec, DataType, Level, MaelstromWorkload, WorkloadSpec, stream};
 
 use super::types::Campaign;
-use crate::subject::{Client, Subject};
+use crate::subject::Subject;
 
 /// The keys under `swarm` that configure Hearsay's own node or need its guarantees.
 const NODE_SWARM_KEYS: [&str; 13] = [
@@ -66,6 +66,7 @@ pub(super) fn audit(root: &Node, campaign: &Campaign, reader: &mut Reader) -> Ve
     if let Some(subject) = &campaign.subject {
         audit.check_workload_keys(subject);
         audit.check_level_keys(subject);
+        audit.check_role_keys(subject);
         audit.check_fault_keys(subject);
         audit.check_maelstrom_subject(subject);
     }
@@ -78,15 +79,6 @@ fn find_key<'a>(node: &'a Node, path: &[&str]) -> Option<(Place, &'a Node)> {
     let (Value::Map(entries), [name, rest @ ..]) = (&node.value, path) else { return None };
     let (key, value) = entries.iter().find(|(key, _)| *name == "*" || key.name == *name)?;
     if rest.is_empty() { Some((key.place, value)) } else { find_key(value, rest) }
-}
-
-/// Returns the name of the subject's client if it is built into Hearsay.
-fn built_in_client(subject: &Subject) -> Option<&str> {
-    match &subject.client {
-        Client::BuiltIn(name) => Some(name),
-        Client::Configured(client) => Some(&client.name),
-        Client::Maelstrom(_) | Client::Program { .. } => None,
-    }
 }
 
 /// Collects the diagnostics about one campaign.
@@ -129,7 +121,7 @@ impl Audit<'_> {
     /// Checks that the subject's client supports the workload and its settings.
     fn check_workload_keys(&mut self, subject: &Subject) {
         let workload = &self.campaign.workload;
-        let supported = BUILT_IN_WORKLOADS.iter().find(|(client, _)| built_in_client(subject) == Some(client));
+        let supported = BUILT_IN_WORKLOADS.iter().find(|(client, _)| subject.client.built_in() == Some(client));
         if let Some((client, supported)) = supported.filter(|(_, supported)| !supported.contains(&workload.name())) {
             let message = format!("the `{client}` client does not support the `{}` workload", workload.name());
             let help = format!("use one of {}, or write a client program", supported.join(", "));
@@ -158,7 +150,7 @@ impl Audit<'_> {
         let workload = &self.campaign.workload;
         for (key, level) in [("read_level", workload.read_level()), ("write_level", workload.write_level())] {
             let has_local_reads = key == "read_level" && matches!(workload.name(), "register" | "cas" | "revision");
-            match built_in_client(subject) {
+            match subject.client.built_in() {
                 Some("etcd") if has_local_reads && matches!(level, Level::One | Level::Quorum) => {}
                 Some("etcd") if has_local_reads => self.warn(key, "etcd has only the levels `one` and `quorum`"),
                 Some(client) => self.warn(key, &format!("the `{client}` client has no levels for these operations")),
@@ -168,6 +160,13 @@ impl Audit<'_> {
                 // A client program receives the level with each request.
                 None => {}
             }
+        }
+    }
+
+    fn check_role_keys(&mut self, subject: &Subject) {
+        if !subject.roles.is_empty() {
+            let message = "`swarm.nodes` cannot vary the size of a subject that has roles";
+            self.refuse(&["swarm", "nodes"], message, "remove `nodes`");
         }
     }
 
@@ -181,16 +180,18 @@ impl Audit<'_> {
             return;
         }
         let path = ["faults", "target"];
-        let has_single_target = schedule.kinds.iter().flat_map(|kind| &kind.variants).any(|variant| {
+        let untargeted = schedule.kinds.iter().filter(|kind| kind.target.is_none());
+        let has_single_target = untargeted.flat_map(|kind| &kind.variants).any(|variant| {
             let sample = |index| variant.draw(self.campaign.nodes(), &mut stream(0, "fault-sample", index));
             (0..TARGET_SAMPLES).any(|index| sample(index).only_node().is_some())
         });
-        if subject.leader.is_none() && built_in_client(subject).is_none() {
+        if !subject.can_name_leader() {
             let message =
                 format!("`target: leader` needs a subject that can name its leader, but {} cannot", subject.name);
             self.refuse(&path, &message, "add a `leader` key to the subject file, or remove `target`");
         } else if !has_single_target {
-            let message = "`target: leader` has no effect, because none of the faults affects a single node";
+            let message = "`target: leader` has no effect, because none of the faults affects a single node and \
+                           lacks its own `target`";
             self.refuse(&path, message, "add a fault such as `crash: {nodes: one, for: 1s}`, or remove `target`");
         }
     }
@@ -198,6 +199,9 @@ impl Audit<'_> {
     /// Refuses the keys of a subject file that the runner of Maelstrom nodes does not use.
     fn check_maelstrom_subject(&mut self, subject: &Subject) {
         let keys = [
+            ("roles", !subject.roles.is_empty()),
+            ("first_start", subject.first_start.is_some()),
+            ("setup", !subject.setup.is_empty()),
             ("sidecars", !subject.beside.is_empty()),
             ("prepare", !subject.prepare.is_empty()),
             ("leave", !subject.leave.is_empty()),

@@ -36,7 +36,7 @@ pub(super) fn place_background(schedule: &FaultSchedule, phases: &Phases, sample
     let mut place = |(sampled, delay_ms): (SampledFault, u64)| {
         let from_ms = taken_ms + delay_ms;
         taken_ms += sampled.length_ms + gap_ms;
-        Placed { from_ms, until_ms: from_ms + sampled.length_ms, quiet_ms: sampled.quiet_ms, fault: sampled.fault }
+        Placed::new(sampled, from_ms)
     };
     sampled.into_iter().zip(delays_ms).map(&mut place).collect()
 }

@@ -6,6 +6,7 @@
 use hearsay_faults::key;
 use hearsay_faults::reading::{KeySpec, Shape};
 
+use super::setup::SETUP_WITHIN_MIN_MS;
 use crate::bounds::{NAME, PROCESSES_MAX};
 
 const COMMAND: Shape = Shape::List(&Shape::Scalar);
@@ -15,12 +16,27 @@ const COMMANDS: Shape = Shape::List(&COMMAND);
 pub const SUBJECT_KEYS: &[KeySpec] = &[
     key!("subject", NAME, required, "The name of the system under test."),
     key!("about", Shape::Scalar, unset "no description", "One sentence that describes the system."),
+    key!("parameters", Shape::Dictionary("name", &Shape::Scalar), default "{}",
+        "Parameters with their default values. `{NAME}` stands for the value in commands, files, environment variables \
+         and readiness checks. A campaign or `--set` can change it."),
+    key!("roles", Shape::Dictionary("role", &Shape::Map(ROLE_KEYS)), default "{}",
+        "Groups of nodes with their own settings. Nodes are numbered in the order of the roles."),
     key!("nodes", Shape::Integer(1, PROCESSES_MAX as u64), default "3",
-        "The number of nodes, unless the campaign sets `cluster.nodes`."),
+        "The number of nodes, unless the subject has `roles` or the campaign sets `cluster.nodes`."),
     key!("node_names", Shape::List(&Shape::Scalar), default "[]",
         "With the `maelstrom` client, the name of each node in messages, such as `[n0, n1, n2]`. By default, and in \
          all reports, the nodes are `n1` to `nN`."),
-    key!("start", COMMAND, required, "The command that starts a node. The process must stay in the foreground."),
+    key!("start", COMMAND, unset "required, unless every role has its own",
+        "The command that starts a node. The process must stay in the foreground."),
+    key!("first_start", COMMAND, unset "`start`",
+        "The command that starts a node for the first time. It is not used again, even if the disk is emptied."),
+    key!("setup", COMMANDS, default "[]",
+        "Commands that form the cluster. They run once, in order, on the clients' network, after every node listens. \
+         Each command is retried until it succeeds."),
+    key!("setup_within", Shape::duration_from(SETUP_WITHIN_MIN_MS), default "60s",
+        "The time within which all `setup` commands must succeed."),
+    key!("listening", Shape::Map(READY_KEYS), unset "the port of `ready.tcp` or `ready.http` is open",
+        "The checks that every node must pass before `setup` runs."),
     key!("stop_signal", Shape::Word(&["SIGTERM", "SIGINT", "SIGQUIT"]), unset "SIGTERM",
         "The signal that makes a node shut down gracefully."),
     key!("sidecars", COMMANDS, default "[]",
@@ -57,6 +73,11 @@ pub const SUBJECT_KEYS: &[KeySpec] = &[
     key!("promises", Shape::Dictionary("workload", &Shape::Text("checker")), default "{}",
         "The system's guarantee for each workload, such as `{register: linearizable}`. A campaign without `expect` \
          requires it to hold."),
+    key!("levels", Shape::Map(LEVELS_KEYS), default "{}",
+        "The system's own consistency levels and their guarantees. The client program receives their names."),
+    key!("requires", COMMANDS, default "[]",
+        "Commands that must succeed on the host before a run, such as `[python3, -c, import pymongo]`. If one fails, \
+         Hearsay shows `install`."),
     key!("version", COMMAND, default "[]", "A command that prints the system's version, for the report."),
     key!("install", Shape::Scalar, unset "no hint",
         "The shell command that installs the system. Hearsay shows it if the program is missing, but never runs it."),
@@ -66,6 +87,39 @@ pub const SUBJECT_KEYS: &[KeySpec] = &[
     key!("not_root", Shape::Boolean, default "false",
         "Whether the processes see themselves as the user `nobody`, for programs that refuse to run as root. They \
          still own their files."),
+];
+
+pub(super) const ROLE_KEYS: &[KeySpec] = &[
+    key!("nodes", Shape::Integer(1, PROCESSES_MAX as u64), default "1",
+        "The number of nodes, unless the campaign sets `cluster.roles`."),
+    key!("clients", Shape::Boolean, default "true", "Whether clients send operations to these nodes."),
+    key!("start", COMMAND, unset "the top-level key",
+        "The command that starts these nodes. The top-level `first_start` and `rejoin` then do not apply to them."),
+    key!("first_start", COMMAND, unset "the top-level key", "The command that starts these nodes for the first time."),
+    key!("sidecars", COMMANDS, unset "the top-level key", "Commands for additional processes of these nodes."),
+    key!("prepare", COMMANDS, unset "the top-level key", "Commands that run on these nodes before their first start."),
+    key!("leave", COMMANDS, unset "the top-level key", "Commands that remove one of these nodes from the cluster."),
+    key!("rejoin", Shape::Map(REJOIN_KEYS), unset "the top-level key",
+        "How to start one of these nodes after its disk was emptied."),
+    key!("files", Shape::Dictionary("file name", &Shape::Scalar), default "{}",
+        "Files in addition to the top-level files. They replace files of the same name."),
+    key!("environment", Shape::Dictionary("variable", &Shape::Scalar), default "{}",
+        "Environment variables in addition to the top-level variables. They replace variables of the same name."),
+    key!("listening", Shape::Map(READY_KEYS), unset "the top-level key",
+        "The checks that these nodes must pass before `setup` runs."),
+    key!("ready", Shape::Map(READY_KEYS), unset "the top-level key",
+        "The readiness checks of these nodes. The top-level `listening` then does not apply to them."),
+];
+
+const LEVELS: Shape =
+    Shape::Dictionary("level", &Shape::Dictionary("workload", &Shape::OneOrMore(&Shape::Text("checker"))));
+
+const LEVELS_KEYS: &[KeySpec] = &[
+    key!("read", LEVELS, default "{}",
+        "The read levels, each with the checkers that hold at that level, such as `{local: {set: set}}`."),
+    key!("write", LEVELS, default "{}", "The write levels, each with the checkers that hold at that level."),
+    key!("read_level", Shape::Scalar, unset "the first read level", "The read level, unless the campaign sets one."),
+    key!("write_level", Shape::Scalar, unset "the first write level", "The write level, unless the campaign sets one."),
 ];
 
 const REJOIN_KEYS: &[KeySpec] = &[

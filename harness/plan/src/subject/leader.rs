@@ -18,15 +18,6 @@ pub enum LeaderQuery {
     Command(Command),
 }
 
-impl LeaderQuery {
-    pub(super) fn command(&self) -> Option<&Command> {
-        match self {
-            LeaderQuery::Command(command) => Some(command),
-            LeaderQuery::Client => None,
-        }
-    }
-}
-
 // A derived implementation would refuse numbers among the arguments of a command.
 impl<'de> Deserialize<'de> for LeaderQuery {
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<LeaderQuery, D::Error> {

@@ -78,14 +78,26 @@ fn parse(file: &str, text: &str) -> Result<Subject, SubjectError> {
         file: file.to_owned(),
         message: without_source_lines(&message, text),
     };
-    let subject: Subject = serde_yaml::from_str(text).map_err(|error| {
+    let mut subject: Subject = serde_yaml::from_str(text).map_err(|error| {
         malformed(key_errors(file, text).unwrap_or_else(|| {
             let message = error.to_string();
             cut_lines(message.strip_prefix("error: ").unwrap_or(&message))
         }))
     })?;
-    let problems = subject.problems();
+    let stated_nodes = subject.nodes;
+    subject.count_nodes_of_roles();
+    let mut problems = subject.problems();
+    if subject.nodes != stated_nodes && has_key(text, "nodes") {
+        let total = subject.nodes;
+        problems.push(format!("`nodes` is {stated_nodes}, but the roles have {total} nodes\nhelp: remove `nodes`"));
+    }
     if problems.is_empty() { Ok(subject) } else { Err(malformed(problems.join(&format!("\nerror: {file}: ")))) }
+}
+
+/// Returns whether a YAML document has this top-level key.
+pub(super) fn has_key(text: &str, name: &str) -> bool {
+    let Ok(Node { value: Value::Map(entries), .. }) = Node::parse(text) else { return false };
+    entries.iter().any(|(key, _)| key.name == name)
 }
 
 /// Reports all unknown, missing and doubly named keys in the same format as for campaigns, without
@@ -109,10 +121,15 @@ fn check_keys(node: &Node, name: &str, keys: &[KeySpec], reader: &mut Reader) {
     }
     for key in keys {
         let value = if key.omitted == Omitted::Required { fields.need(key.name, reader) } else { fields.get(key.name) };
-        if let Some(value @ Node { value: Value::Map(_), .. }) = value
-            && let Shape::Map(nested) | Shape::Either(&[.., Shape::Map(nested)]) = key.shape
-        {
-            check_keys(value, key.name, nested, reader);
+        let Some(value @ Node { value: Value::Map(entries), .. }) = value else { continue };
+        match key.shape {
+            Shape::Map(nested) | Shape::Either(&[.., Shape::Map(nested)]) => {
+                check_keys(value, key.name, nested, reader)
+            }
+            Shape::Dictionary(_, &Shape::Map(nested)) => {
+                entries.iter().for_each(|(key, entry)| check_keys(entry, &key.name, nested, reader));
+            }
+            _ => {}
         }
     }
 }

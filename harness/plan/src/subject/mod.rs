@@ -9,27 +9,40 @@
 mod client;
 mod keys;
 mod leader;
+mod levels;
 mod load;
 mod maelstrom;
+mod ordered;
 mod password;
 mod place;
+mod placeholders;
 mod ready;
+mod roles;
+mod setup;
 mod standard;
+#[cfg(test)]
+mod tests;
+mod texts;
+mod validate;
 
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 
-use hearsay_faults::reading::join;
 use serde::{Deserialize, Serialize};
 
 pub use client::{Client, ConfiguredClient};
 pub use keys::SUBJECT_KEYS;
 pub use leader::LeaderQuery;
+pub(crate) use levels::Direction;
+pub use levels::Levels;
 pub use load::{SubjectError, load};
 pub use maelstrom::{LatencyDistribution, MaelstromNetwork, Topology};
+pub use ordered::OrderedMap;
 pub use password::{Password, PasswordError};
 pub use place::{PLACEHOLDERS, Place};
 pub use ready::Ready;
+pub use roles::Role;
+pub use setup::SetupTimeout;
 pub(crate) use standard::{is_subject, standard_campaign};
 
 /// A program followed by its arguments.
@@ -45,15 +58,35 @@ pub struct Subject {
     /// One sentence that describes the system.
     #[serde(default, skip_serializing_if = "String::is_empty")]
     pub about: String,
-    /// The number of nodes, unless the campaign overrides it.
+    /// The value of each parameter. `{name}` stands for the value in commands, files and settings.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub parameters: BTreeMap<String, String>,
+    /// The groups of nodes that have their own settings. Nodes are numbered in this order.
+    #[serde(default, skip_serializing_if = "OrderedMap::is_empty")]
+    pub roles: OrderedMap<Role>,
+    /// The number of nodes, unless the campaign overrides it. With roles, it is their total.
     #[serde(default = "default_three")]
     pub nodes: u16,
     /// The names that Maelstrom nodes have in messages. If the list is empty, they are `n1` to
     /// `nN`.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub node_names: Vec<String>,
-    /// The command that starts a node. The process must stay in the foreground.
+    /// The command that starts a node. The process must stay in the foreground. It is empty if every
+    /// role has its own.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub start: Command,
+    /// The command that replaces `start` when a node starts for the first time.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub first_start: Option<Command>,
+    /// The commands that form the cluster. They run once, in order, after every node listens.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub setup: Vec<Command>,
+    /// The time for which the `setup` commands are retried.
+    #[serde(default, skip_serializing_if = "SetupTimeout::is_default")]
+    pub setup_within: SetupTimeout,
+    /// The checks that a node must pass before `setup`. By default, the port of `ready` must be open.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub listening: Option<Ready>,
     /// The signal that shuts a node down gracefully. The default is SIGTERM.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub stop_signal: Option<StopSignal>,
@@ -95,6 +128,12 @@ pub struct Subject {
     /// unless the campaign has its own expectations.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub promises: BTreeMap<String, String>,
+    /// The system's own consistency levels, with the guarantees of each.
+    #[serde(default, skip_serializing_if = "Levels::is_empty")]
+    pub levels: Levels,
+    /// The commands that succeed on the host if the system and its client are installed.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub requires: Vec<Command>,
     /// The command that prints the system's version for the report.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub version: Command,
@@ -157,75 +196,20 @@ impl Subject {
         }
     }
 
-    /// Returns the command arguments and settings whose placeholders are validated, each with its
-    /// key.
-    fn texts(&self) -> impl Iterator<Item = (&'static str, &String)> {
-        let rejoin = self.rejoin.iter().flat_map(|rejoin| rejoin.before.iter().flatten().chain(&rejoin.start));
-        let ready = self.ready.tcp.iter().chain(&self.ready.http).chain(self.ready.run.iter().flatten());
-        let named = |name: &'static str| move |text| (name, text);
-        (self.start.iter().map(named("start")))
-            .chain(self.beside.iter().flatten().map(named("sidecars")))
-            .chain(self.prepare.iter().flatten().map(named("prepare")))
-            .chain(self.leave.iter().flatten().map(named("leave")))
-            .chain(rejoin.map(named("rejoin")))
-            .chain(self.environment.values().map(named("environment")))
-            .chain(std::iter::once(&self.member).map(named("member")))
-            .chain(ready.map(named("ready")))
-            .chain(self.leader.iter().filter_map(LeaderQuery::command).flatten().map(named("leader")))
-            .chain(self.client.program().into_iter().flatten().map(named("client")))
+    /// Returns whether Hearsay can find the leader.
+    pub(crate) fn can_name_leader(&self) -> bool {
+        self.leader.is_some() || self.client.built_in().is_some()
     }
 
-    /// Returns one message for each problem that makes the subject unusable.
-    pub fn problems(&self) -> Vec<String> {
-        let mut problems = Vec::new();
-        if !crate::bounds::is_campaign_name(&self.name) {
-            let name = &self.name;
-            problems.push(format!("invalid subject name `{name}`\nhelp: use {}", crate::bounds::NAMES_ALLOWED));
+    /// Returns every command that starts the main process of a node.
+    pub(crate) fn start_commands(&mut self) -> Vec<&mut Command> {
+        let mut commands: Vec<&mut Command> = Vec::new();
+        commands.extend(Some(&mut self.start).filter(|start| !start.is_empty()));
+        commands.extend(self.first_start.iter_mut().chain(self.rejoin.as_mut().map(|rejoin| &mut rejoin.start)));
+        for (_, role) in self.roles.iter_mut() {
+            commands.extend(role.start.iter_mut().chain(&mut role.first_start));
+            commands.extend(role.rejoin.as_mut().map(|rejoin| &mut rejoin.start));
         }
-        if !(1..=crate::bounds::PROCESSES_MAX).contains(&self.nodes) {
-            problems.push(format!(
-                "`nodes` cannot be {}\nhelp: use a number from 1 to {}",
-                self.nodes,
-                crate::bounds::PROCESSES_MAX
-            ));
-        }
-        let commands = [("start", &self.start)].into_iter();
-        let commands = commands.chain(self.beside.iter().map(|command| ("sidecars", command)));
-        let commands = commands.chain(self.prepare.iter().map(|command| ("prepare", command)));
-        let commands = commands.chain(self.leave.iter().map(|command| ("leave", command)));
-        let rejoin = self.rejoin.iter().flat_map(|rejoin| rejoin.before.iter().chain([&rejoin.start]));
-        let commands = commands.chain(rejoin.map(|command| ("rejoin", command)));
-        let commands = commands.chain(self.ready.run.iter().map(|command| ("ready", command)));
-        let commands = commands.chain(self.client.program().map(|command| ("client", command)));
-        let commands = commands.chain(self.leader.iter().filter_map(|query| Some(("leader", query.command()?))));
-        if self.leader == Some(LeaderQuery::Client) && self.client.program().is_none() {
-            problems
-                .push("`leader: client` needs a client program\nhelp: remove `leader`, or give a command".to_owned());
-        }
-        problems.extend(self.ready.problem());
-        if self.maelstrom().is_some() && !self.disk.is_empty() {
-            let (error, help) = crate::disk::MAELSTROM_HAS_NO_DISK;
-            problems.push(format!("{error}\nhelp: {help}"));
-        }
-        problems.extend(maelstrom::node_names_problem(self));
-        for (key, _) in commands.filter(|(_, command)| command.first().is_none_or(String::is_empty)) {
-            problems.push(format!("`{key}` has an empty command\nhelp: give a list of the program and its arguments"));
-        }
-        for (key, text) in self.texts() {
-            for unknown in place::unknown_placeholders(text) {
-                let hint = hearsay_checkers::nearest(unknown, PLACEHOLDERS.iter().map(|(name, _)| *name));
-                let hint = hint.map_or_else(
-                    || format!("the placeholders are {}", join(PLACEHOLDERS.iter().map(|(name, _)| *name))),
-                    |suggestion| format!("did you mean `{{{suggestion}}}`?"),
-                );
-                problems.push(format!("unknown placeholder `{{{unknown}}}` in `{key}`\nhelp: {hint}"));
-            }
-        }
-        for name in self.files.keys().filter(|name| name.is_empty() || name.contains('/') || name.starts_with('.')) {
-            problems.push(format!(
-                "invalid file name `{name}` in `files`\nhelp: use a name without `/` that does not start with `.`"
-            ));
-        }
-        problems
+        commands
     }
 }

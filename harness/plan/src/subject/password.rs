@@ -12,7 +12,8 @@ use serde::ser::SerializeMap;
 use serde::{Deserialize, Serialize, Serializer};
 
 use super::load::FILE_SIZE_MAX;
-use super::{Client, Command, LeaderQuery, PLACEHOLDERS, Subject};
+use super::texts::Texts;
+use super::{Client, PLACEHOLDERS, Subject};
 
 const PLACEHOLDER: &str = "{password}";
 const REDACTED: &str = "[redacted]";
@@ -138,7 +139,7 @@ impl Subject {
             Some(password) => {
                 subject.edit_texts(|text| replace_outside_variables(text, PLACEHOLDER, password.expose()));
             }
-            None if self.texts().any(|(_, text)| replace_outside_variables(text, PLACEHOLDER, "") != *text) => {
+            None if self.placeholders().iter().any(|(key, name)| key != "files" && name == "password") => {
                 return Err(PasswordError::Missing);
             }
             None => {}
@@ -169,17 +170,12 @@ impl Subject {
 
     /// Rewrites every text that may contain the password.
     fn edit_texts(&mut self, edit: impl Fn(&str) -> String) {
-        let mut commands: Vec<&mut Command> = vec![&mut self.start, &mut self.version];
-        commands.extend(self.beside.iter_mut().chain(&mut self.prepare).chain(&mut self.leave));
-        commands.extend(self.rejoin.iter_mut().flat_map(|rejoin| rejoin.before.iter_mut().chain([&mut rejoin.start])));
-        commands.extend(&mut self.ready.run);
-        if let Some(LeaderQuery::Command(command)) = &mut self.leader {
-            commands.push(command);
-        }
+        self.about = edit(&self.about);
+        self.parameters.values_mut().for_each(|value| *value = edit(value));
+        let Texts { commands, settings } = self.texts();
         // The name of a program is no secret, even if it equals a password such as `postgres`.
-        let arguments = commands.into_iter().flat_map(|command| command.iter_mut().skip(1));
-        let texts = arguments.chain(self.files.values_mut()).chain(self.environment.values_mut());
-        for text in texts.chain(&mut self.ready.http).chain([&mut self.member]) {
+        let arguments = commands.into_iter().flat_map(|(_, command)| command.iter_mut().skip(1));
+        for text in arguments.chain(settings.into_iter().map(|(_, text)| text)) {
             *text = edit(text);
         }
     }

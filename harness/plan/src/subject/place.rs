@@ -11,6 +11,9 @@ pub const PLACEHOLDERS: &[(&str, &str)] = &[
     ("files", "the directory that contains the node's `files`"),
     ("members", "the `member` template filled in for every node, separated by commas"),
     ("others", "the same list as `{members}`, without this node"),
+    ("addresses", "the addresses of all nodes, separated by commas; not available in `files`"),
+    ("role", "the node's role; `{members.ROLE}` and `{addresses.ROLE}` list only the nodes of one role"),
+    ("scripts", "the directory that contains the client programs of the shipped subjects; not available in `files`"),
     ("first", "the address of the first node; `{n2}` is the address of the second, and so on"),
     ("password", "the password of the built-in client"),
 ];
@@ -93,18 +96,8 @@ fn placeholder_name_at(text: &str) -> Option<&str> {
     (!inside.is_empty() && inside.chars().all(is_allowed)).then_some(inside)
 }
 
-fn node_named(name: &str) -> Option<NodeId> {
+pub(super) fn node_named(name: &str) -> Option<NodeId> {
     name.strip_prefix('n')?.parse().ok().map(NodeId)
-}
-
-/// Returns the names in braces that are not placeholders. `${name}` is ignored, because it is a
-/// shell variable.
-pub(super) fn unknown_placeholders(text: &str) -> Vec<&str> {
-    let names = text
-        .match_indices('{')
-        .filter(|(at, _)| !text[..*at].ends_with('$'))
-        .filter_map(|(at, _)| placeholder_name_at(&text[at..]));
-    names.filter(|name| !PLACEHOLDERS.iter().any(|(known, _)| known == name) && node_named(name).is_none()).collect()
 }
 
 #[cfg(test)]
@@ -127,6 +120,5 @@ mod tests {
         for (text, filled) in cases {
             assert_eq!(place.fill(text), filled, "{text}");
         }
-        assert_eq!(unknown_placeholders("{node} {adress} {n3} {\"x\"}"), ["adress"]);
     }
 }

@@ -27,20 +27,20 @@ impl Ready {
         *self == Ready::default()
     }
 
-    /// Returns an error message if the checks could never pass.
-    pub(super) fn problem(&self) -> Option<String> {
+    /// Returns an error message if the checks under `key` could never pass.
+    pub(super) fn problem(&self, key: &str) -> Option<String> {
         match (&self.tcp, &self.http, self.status) {
             (Some(address), ..) if !address.contains(':') => {
-                Some(format!("the address `{address}` in `ready.tcp` has no port\nhelp: write \"{{address}}:PORT\""))
+                Some(format!("the address `{address}` in `{key}.tcp` has no port\nhelp: write \"{{address}}:PORT\""))
             }
             (_, Some(url), _) if !url.starts_with("http://") => Some(format!(
-                "the URL `{url}` in `ready.http` does not begin with http://\nhelp: for TLS, use `run: [curl, ...]`"
+                "the URL `{url}` in `{key}.http` does not begin with http://\nhelp: for TLS, use `run: [curl, ...]`"
             )),
             (_, None, Some(_)) => {
-                Some("`ready` has a `status` but no `http`\nhelp: add `http`, or remove `status`".to_owned())
+                Some(format!("`{key}` has a `status` but no `http`\nhelp: add `http`, or remove `status`"))
             }
             (.., Some(status @ (..100 | 600..))) => {
-                Some(format!("`ready.status` cannot be {status}\nhelp: use a status from 100 to 599"))
+                Some(format!("`{key}.status` cannot be {status}\nhelp: use a status from 100 to 599"))
             }
             _ => None,
         }

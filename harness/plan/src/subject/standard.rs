@@ -1,26 +1,24 @@
 //! Generates the standard campaign for a subject. It checks one of the subject's guarantees under
 //! faults that apply to any program.
 
-use hearsay_faults::reading::{Node, Value};
-
 use super::Subject;
+use super::load::has_key;
 
 /// Returns whether `text` is a subject file rather than a campaign file.
 pub(crate) fn is_subject(text: &str) -> bool {
-    let Ok(Node { value: Value::Map(entries), .. }) = Node::parse(text) else { return false };
-    let has = |name: &str| entries.iter().any(|(key, _)| key.name == name);
-    (has("start") || has("client")) && !has("campaign")
+    (has_key(text, "start") || has_key(text, "client")) && !has_key(text, "campaign")
 }
 
 /// Returns the YAML text of the standard campaign. `path` is the path of the subject file.
 pub(crate) fn standard_campaign(subject: &Subject, path: &str) -> String {
     // Prefer a workload whose guarantee any fault can violate.
     let preferred = ["register", "cas", "set", "counter", "list-append"];
-    let promised = preferred.into_iter().find(|workload| subject.promises.contains_key(*workload));
-    let workload = promised.or(subject.promises.keys().next().map(String::as_str)).unwrap_or("register");
+    let promised = subject.promised_workloads();
+    let workload = preferred.into_iter().find(|workload| promised.contains(workload));
+    let workload = workload.or(promised.first().copied()).unwrap_or("register");
     // A subject without guarantees can still be tried out. It is checked for linearizability, the
     // most commonly intended model.
-    let expect = if subject.promises.is_empty() { "expect: {linearizable: holds}\n" } else { "" };
+    let expect = if promised.is_empty() { "expect: {linearizable: holds}\n" } else { "" };
     let multi_node_faults = if subject.nodes > 1 {
         "    - partition: {shapes: [isolate-one, halves], for: [3s, 6s]}\n    - pause: {nodes: one, for: [1s, 4s]}\n"
     } else {

@@ -1,7 +1,7 @@
 //! Operations on the disks of all nodes of a run.
 
-use std::fs;
 use std::sync::Arc;
+use std::{fs, io};
 
 use anyhow::Context;
 use hearsay_core::NodeId;
@@ -20,6 +20,14 @@ impl Nodes {
     /// Returns the nodes that ran out of disk space at some point.
     pub fn full_disks(&self) -> Vec<NodeId> {
         self.served_disks().filter(|(_, disk)| disk.was_full()).map(|(node, _)| node).collect()
+    }
+
+    /// Makes everything that the nodes have written to their disks durable.
+    ///
+    /// # Errors
+    /// Returns an error if a disk is failing.
+    pub fn sync_disks(&self) -> io::Result<()> {
+        self.served_disks().try_for_each(|(_, disk)| disk.sync_all())
     }
 
     /// Copies the contents of all FUSE disks into the run's data directory for inspection.

@@ -99,7 +99,7 @@ pub(crate) fn of(subject: &Subject, place: &Place<'_>, endpoints: Endpoints, log
 /// Returns the first problem, with a `help:` line.
 pub(crate) fn validate(subject: &Subject) -> Result<(), String> {
     subject.client.built_in().map(built_in).transpose()?;
-    subject.with_password_filled_in().map_err(|error| error.to_string())?;
+    subject.filled_in().map_err(|error| error.to_string())?;
     let Client::Configured(options) = &subject.client else { return Ok(()) };
     let name = options.name.as_str();
     if options.database.is_some() && name != "postgres" {

@@ -70,16 +70,24 @@ struct ProgramClient {
 
 impl ProgramClient {
     async fn answer(&self, node: NodeId, request: &Request) -> Answer {
-        let line = json!({
+        let levels = &self.program.subject.levels;
+        let named_level = if request.is_read() { levels.read_level() } else { levels.write_level() };
+        let mut line = json!({
             "client": self.number,
             "op": request.f,
             "data": request.data,
             "key": request.key,
             "value": request.value,
-            "level": request.level.to_string(),
+            "level": named_level.map_or_else(|| request.level.to_string(), str::to_owned),
             "node": node.to_string(),
             "address": self.program.endpoints.address(node).to_string(),
         });
+        // A transaction both reads and writes, so its client needs both levels.
+        for (field, name) in [("read_level", levels.read_level()), ("write_level", levels.write_level())] {
+            if let Some(name) = name {
+                line[field] = name.into();
+            }
+        }
         let answer = match &mut *self.process.lock().await {
             Some(process) if !process.has_ended() => process.ask(line),
             slot => match self.program.start() {

@@ -98,7 +98,7 @@ impl Cluster {
         router: Router,
         kafka_logs: Logs,
     ) -> anyhow::Result<(Cluster, mpsc::Receiver<NodeDied>)> {
-        let subject = plan.subject.clone().context("the plan does not specify a subject")?;
+        let subject = plan.subject.as_ref().context("the plan does not specify a subject")?.filled_in()?;
         let members = &plan.cluster.members;
         let network = Arc::new(Network::create(sandbox, members).context("could not create the network")?);
         let (data, logs) = (std::path::absolute(directory.data())?, std::path::absolute(directory.logs())?);

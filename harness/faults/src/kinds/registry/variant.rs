@@ -3,6 +3,7 @@
 use rand::Rng;
 
 use super::fault::Fault;
+use crate::Target;
 use crate::kind::{AT_LEAST_MAX, FAULT_MIN_MS, Kind, WEIGHT_MAX};
 use crate::kinds::bit_rot::BitRot;
 use crate::kinds::clock::Clock;
@@ -161,6 +162,8 @@ pub struct FaultKind {
     pub at_least: u32,
     /// The relative probability of this kind among the faults that fill the rest of the phase.
     pub weight: u32,
+    /// The nodes among which the faults choose. `None` leaves that to the schedule.
+    pub target: Option<Target>,
 }
 
 impl FaultKind {
@@ -200,5 +203,7 @@ fn read<K: Kind>(
         quiet_ms: quiet_ms?,
         at_least: at_least?,
         weight: weight?,
+        // The campaign parser reads `target`, because only it knows the subject's roles.
+        target: None,
     })
 }

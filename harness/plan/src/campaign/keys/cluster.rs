@@ -20,6 +20,8 @@ pub(super) const UP_TO_A_YEAR: Shape = Shape::Duration(1, YEAR_MS);
 /// The keys under `cluster` in a campaign that has a subject.
 pub(in crate::campaign) const SUBJECT_CLUSTER_KEYS: &[KeySpec] = &[
     key!("nodes", Shape::Integer(1, PROCESSES_MAX as u64), derived "the subject's `nodes`", "The number of nodes."),
+    key!("roles", Shape::Dictionary("role", &Shape::Integer(1, PROCESSES_MAX as u64)), unset "the subject's sizes",
+        "The number of nodes of some of the subject's roles, such as `{replica: 4}`. It replaces `nodes`."),
     key!("arguments", Shape::List(&Shape::Scalar), unset "no extra arguments",
         "Arguments to append to the commands that start a node, such as `[--snapshot-count=100]`."),
 ];

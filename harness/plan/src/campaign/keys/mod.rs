@@ -32,6 +32,8 @@ pub const CAMPAIGN_KEYS: &[KeySpec] = &[
         "One sentence that describes what the campaign tests."),
     key!("subject", Shape::Text("name or path"), unset "Hearsay's own node",
         "The system under test: the name of a shipped subject, or the path of a subject file relative to this file."),
+    key!("parameters", Shape::Dictionary("name", &Shape::Scalar), unset "the subject's defaults",
+        "Values for the subject's parameters, such as `{fsync: true}`."),
     key!("cluster", Shape::Either(&[Shape::Map(CLUSTER_KEYS), Shape::Map(SUBJECT_CLUSTER_KEYS)]),
         unset "the subject's settings",
         "The size and configuration of the cluster. Required unless the campaign has a `subject`."),
@@ -69,7 +71,8 @@ pub(super) const PHASES_KEYS: &[KeySpec] = &[
     key!("healed", Shape::duration_from(0), default "0s", "How long the workload runs after all faults are healed."),
     key!("converge_within", Shape::duration_from(0), default "30s",
         "The maximum time to wait for the replicas to converge after the workload ends. For a subject, the final \
-         reads are repeated until they succeed and show all acknowledged data, or until this time has passed."),
+         reads are repeated until they succeed and show all acknowledged data, or until this time has passed. \
+         A subject also has this long, but at least 30s, to recover after the fault phase."),
 ];
 
 /// The keys under `faults`.
@@ -87,7 +90,8 @@ pub(super) const FAULTS_KEYS: &[KeySpec] = &[
     key!("spares", Shape::Integer(0, SPARES_MAX), default "0",
         "The number of extra nodes that are not members at the start. Each `join` and `replace` fault uses one."),
     key!("target", Shape::Word(&["any", "leader"]), default "any",
-        "The node that single-node faults affect. `leader` requires a subject with a built-in client or a `leader` key."),
+        "The node that single-node faults affect. `leader` requires a subject with a built-in client or a `leader` key. \
+         A fault's own `target` takes precedence."),
     key!(
         "kinds",
         Shape::List(&Shape::Choice(FAULT_SPECS)),

@@ -13,6 +13,7 @@ pub(super) const READ_LEVELS: Shape =
     Shape::Either(&[Shape::Word(&["one", "two", "three", "quorum", "all"]), Shape::Integer(1, 255)]);
 pub(super) const WRITE_LEVELS: Shape =
     Shape::Either(&[Shape::Word(&["any", "one", "two", "three", "quorum", "all"]), Shape::Integer(1, 255)]);
+const NAMED_LEVEL: Shape = Shape::Text("one of the subject's `levels`");
 const WEIGHT: Shape = Shape::Integer(0, 1_000_000);
 
 /// The keys under `workload`.
@@ -75,11 +76,12 @@ const CLIENTS: KeySpec =
     key!("clients", CLIENT_COUNT, required, "The number of clients. Each client performs one operation at a time.");
 const RATE: KeySpec =
     key!("rate", RATE_RANGE, required, "The total number of operations per second, over all clients.");
-const READ_LEVEL: KeySpec = key!("read_level", READ_LEVELS, default "quorum",
-    "The number of replicas that a read contacts (R). For a subject, the level is passed to its client.");
-const WRITE_LEVEL: KeySpec = key!("write_level", WRITE_LEVELS, default "quorum",
+const READ_LEVEL: KeySpec = key!("read_level", Shape::Either(&[READ_LEVELS, NAMED_LEVEL]), default "quorum",
+    "The number of replicas that a read contacts (R). For a subject, the level is passed to its client. A subject \
+     with `levels` has its own default.");
+const WRITE_LEVEL: KeySpec = key!("write_level", Shape::Either(&[WRITE_LEVELS, NAMED_LEVEL]), default "quorum",
     "The number of replicas that must acknowledge a write or delete (W). With `any`, a hint counts too. For a \
-     subject, the level is passed to its client.");
+     subject, the level is passed to its client. A subject with `levels` has its own default.");
 const STICKY: KeySpec = key!("sticky", Shape::Integer(0, 10_000), default "0",
     "How many of the clients always use the same node. The others move between nodes.");
 const KEY_LIFE: KeySpec = key!("key_life", KEY_LIFETIME, unset "keys are never replaced",

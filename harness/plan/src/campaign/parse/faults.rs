@@ -3,13 +3,15 @@
 //! A *spare* is a node that is not a member initially and can join later.
 
 use super::ring::check_spares;
+use super::target::{Entry, read_target};
 use crate::bounds::FAULTS_MAX;
 use crate::campaign::keys::{CONCURRENT_MAX, FAULTS_KEYS, SPARES_MAX};
 use crate::campaign::types::FaultSchedule;
-use hearsay_faults::FaultKind;
+use crate::subject::Subject;
 use hearsay_faults::kind::FAULT_MIN_MS;
 use hearsay_faults::kinds::{self, FAULT_KINDS};
 use hearsay_faults::reading::{DURATION_MAX_MS, Mistake, Node, Place, Reader, show_ms};
+use hearsay_faults::{FaultKind, Target, Variant};
 
 const KINDS_EXAMPLE: &str = "a list such as [{crash: {nodes: one, for: 2s}}, {wipe: {for: 2s}}]";
 
@@ -18,6 +20,7 @@ const KINDS_EXAMPLE: &str = "a list such as [{crash: {nodes: one, for: 2s}}, {wi
 pub(super) fn read_faults(
     node: &Node,
     nodes: Option<u16>,
+    subject: Option<&Subject>,
     phase: Option<(u64, Place)>,
     reader: &mut Reader,
 ) -> Option<FaultSchedule> {
@@ -31,7 +34,7 @@ pub(super) fn read_faults(
     };
     let items = fields.need("kinds", reader).and_then(|node| reader.list(node, "kinds", KINDS_EXAMPLE));
     let kinds: Vec<FaultKind> =
-        items.unwrap_or_default().iter().filter_map(|item| read_kind(item, nodes, reader)).collect();
+        items.unwrap_or_default().iter().filter_map(|item| read_kind(item, nodes, subject, reader)).collect();
     let spares = match fields.get("spares") {
         Some(node) => reader.number(node, "spares", 0..=SPARES_MAX),
         None => Some(0),
@@ -47,6 +50,13 @@ pub(super) fn read_faults(
     let (between, at_once, spares, at_leader) = (between?, at_once?, spares?, at_leader?);
     let schedule = FaultSchedule { between, at_once, spares, at_leader, kinds };
     check_spares(&schedule, node, reader);
+    let changes_ring = |variant: &Variant| matches!(variant, Variant::Join | Variant::Retire | Variant::Replace);
+    if schedule.kinds.iter().any(|kind| matches!(kind.target, Some(Target::Nodes(_))))
+        && (spares > 0 || schedule.kinds.iter().flat_map(|kind| &kind.variants).any(changes_ring))
+    {
+        let error = Mistake::new(node.place, "a fault cannot name its `target` if the ring's members change");
+        reader.note(error.help("remove `target`, or remove `spares` and the `join`, `retire` and `replace` faults"));
+    }
     if reader.mistakes.len() > errors_before {
         return None;
     }
@@ -74,7 +84,12 @@ pub(super) fn read_faults(
     Some(schedule)
 }
 
-fn read_kind(item: &Node, nodes: Option<u16>, reader: &mut Reader) -> Option<FaultKind> {
-    let (kind, parameters) = reader.choice(item, "fault", FAULT_KINDS)?;
-    kinds::read_kind(&kind.name, parameters, nodes, reader)
+fn read_kind(item: &Node, nodes: Option<u16>, subject: Option<&Subject>, reader: &mut Reader) -> Option<FaultKind> {
+    let (key, parameters) = reader.choice(item, "fault", FAULT_KINDS)?;
+    let errors_before = reader.mistakes.len();
+    let mut kind = kinds::read_kind(&key.name, parameters, nodes, reader)?;
+    if let Some(nodes) = nodes.filter(|_| reader.mistakes.len() == errors_before) {
+        kind.target = read_target(&Entry { name: &key.name, parameters, kind: &kind, nodes, subject }, reader);
+    }
+    Some(kind)
 }

@@ -10,7 +10,9 @@ mod faults;
 mod gossip;
 mod ring;
 mod subject;
+mod subject_settings;
 mod swarm;
+mod target;
 mod workload;
 
 use std::collections::BTreeMap;
@@ -26,6 +28,7 @@ use self::ring::check_ring;
 use self::subject::{
     check_maelstrom, check_subject, read_subject, read_subject_cluster, requires_own_node, subject_expectations,
 };
+use self::subject_settings::{read_parameters, take_named_levels};
 use self::swarm::{SwarmContext, read_swarm};
 use self::workload::read_workload;
 use crate::bounds::{NAMES_ALLOWED, NODES_MAX, PROCESSES_MAX, is_campaign_name};
@@ -52,7 +55,7 @@ pub fn parse(file: &str, text: &str) -> Result<Campaign, Mistakes> {
 pub(super) fn parse_in(file: &str, text: &str, directory: &Path) -> Result<Campaign, Mistakes> {
     let mut reader = Reader::default();
     let campaign = match Node::parse(text) {
-        Ok(root) => read_campaign(&root, directory, &mut reader).map(|mut campaign| {
+        Ok(root) => read_campaign(&root, text, directory, &mut reader).map(|mut campaign| {
             if reader.mistakes.is_empty() {
                 let format = |warning| Mistakes::new(file, text, vec![warning]).to_string();
                 campaign.warnings = audit(&root, &campaign, &mut reader).into_iter().map(format).collect();
@@ -70,7 +73,7 @@ pub(super) fn parse_in(file: &str, text: &str, directory: &Path) -> Result<Campa
     }
 }
 
-fn read_campaign(root: &Node, directory: &Path, reader: &mut Reader) -> Option<Campaign> {
+fn read_campaign(root: &Node, text: &str, directory: &Path, reader: &mut Reader) -> Option<Campaign> {
     let fields = reader.section(root, "the campaign", CAMPAIGN_KEYS)?;
     let name = fields.need("campaign", reader).and_then(|node| read_name(node, reader));
     let about = match fields.get("about") {
@@ -85,12 +88,20 @@ fn read_campaign(root: &Node, directory: &Path, reader: &mut Reader) -> Option<C
         }
     }
     let mut subject = fields.get("subject").map(|node| read_subject(node, directory, reader));
+    match (fields.get("parameters"), &mut subject) {
+        (None, _) | (_, Some(None)) => {}
+        (Some(node), subject) => read_parameters(node, text, subject.as_mut().and_then(Option::as_mut), reader),
+    }
     let cluster = match &mut subject {
         Some(subject) => read_subject_cluster(&fields, subject.as_mut(), reader),
         None => fields.need("cluster", reader).and_then(|node| read_cluster(node, reader)),
     };
     let config = cluster.as_ref();
-    let workload = fields.need("workload", reader).and_then(|node| read_workload(node, config, reader));
+    let workload = fields.need("workload", reader).and_then(|node| {
+        let node = take_named_levels(node, subject.as_mut().and_then(Option::as_mut), reader);
+        read_workload(&node, config, reader)
+    });
+    let loaded_subject = subject.as_ref().and_then(Option::as_ref);
     let phases = fields.need("phases", reader).and_then(|node| read_phases(node, fields.get("faults"), reader));
     if let (Some(workload), Some((phases, place))) = (&workload, &phases) {
         check_operation_count(&workload.spec, workload.rate_place, phases, *place, reader);
@@ -99,7 +110,7 @@ fn read_campaign(root: &Node, directory: &Path, reader: &mut Reader) -> Option<C
         Some(node) => {
             let nodes = config.and_then(|config| u16::try_from(config.members.len()).ok());
             let phase = phases.as_ref().map(|(phases, place)| (phases.faults_ms, *place));
-            let schedule = read_faults(node, nodes, phase, reader);
+            let schedule = read_faults(node, nodes, loaded_subject, phase, reader);
             if let (Some(schedule), Some(config)) = (&schedule, config) {
                 check_ring(schedule, config, fields.get("swarm"), node, reader);
             }
@@ -137,24 +148,26 @@ fn read_campaign(root: &Node, directory: &Path, reader: &mut Reader) -> Option<C
     if subject.is_some() {
         let faults = faults.as_ref().and_then(Option::as_ref).zip(fields.get("faults"));
         check_subject(workload_spec.zip(fields.get("workload")), faults, reader);
-        check_maelstrom(
-            subject.as_ref().and_then(Option::as_ref),
-            workload_spec.zip(fields.get("workload")),
-            faults,
-            reader,
-        );
+        check_maelstrom(loaded_subject, workload_spec.zip(fields.get("workload")), faults, reader);
     }
     let swarm = match (fields.get("swarm"), &cluster, &workload, &phases, &expect) {
         (None, ..) => Some(Swarm::default()),
         (Some(node), Some(cluster), Some(workload), Some((phases, place)), Some(expect)) => {
-            let context = SwarmContext { cluster, workload: &workload.spec, phases, place: *place, expect, by_promise };
+            let context = SwarmContext {
+                cluster,
+                subject: loaded_subject,
+                workload: &workload.spec,
+                phases,
+                place: *place,
+                expect,
+                by_promise,
+            };
             read_swarm(node, &context, fields.get("faults"), reader)
         }
         _ => None,
     };
     let limits =
         fields.get("limits").map_or(Some(BTreeMap::new()), |node| read_limits(node, subject.is_some(), reader));
-    let loaded_subject = subject.as_ref().and_then(Option::as_ref);
     let disk_defaults = loaded_subject.map(|subject| subject.disk).unwrap_or_default();
     let is_maelstrom = loaded_subject.is_some_and(|subject| subject.maelstrom().is_some());
     let disk = crate::disk::read_settings(fields.get("disk"), disk_defaults, is_maelstrom, reader);

@@ -7,6 +7,7 @@ use std::path::Path;
 use hearsay_core::{ClusterConfig, NodeId};
 use hearsay_workloads::{Expectation, WorkloadSpec};
 
+use super::subject_settings::read_role_sizes;
 use super::with_help;
 use crate::bounds::PROCESSES_MAX;
 use crate::campaign::keys::cluster::SUBJECT_CLUSTER_KEYS;
@@ -42,9 +43,18 @@ pub(super) fn read_subject_cluster(
     if let (Some(node), Some(subject)) = (given("arguments"), &mut subject) {
         add_arguments(node, subject, reader);
     }
+    if let (Some(node), Some(subject)) = (given("roles"), &mut subject) {
+        read_role_sizes(node, subject, reader);
+    }
     let nodes: u16 = match given("nodes") {
         Some(node) => {
             let nodes = reader.number(node, "nodes", 1..=PROCESSES_MAX.into())?;
+            if let Some(subject) =
+                subject.as_ref().filter(|subject| !subject.roles.is_empty() && subject.nodes != nodes)
+            {
+                let message = format!("`nodes` is {nodes}, but the subject's roles have {} nodes", subject.nodes);
+                reader.note(Mistake::new(node.place, message).help("remove `nodes`, and set `cluster.roles` instead"));
+            }
             let names = subject.map_or(0, |subject| subject.node_names.len());
             if (1..usize::from(nodes)).contains(&names) {
                 let message = format!("the cluster has {nodes} nodes, but the subject's `node_names` lists {names}");
@@ -65,16 +75,15 @@ fn add_arguments(node: &Node, subject: &mut Subject, reader: &mut Reader) {
             Value::Integer(number) => Some(number.to_string()),
             _ => reader.text(item, "arguments", "a string; put the value in quotes").map(str::to_owned),
         };
-        subject.rejoin.iter_mut().for_each(|rejoin| rejoin.start.extend(argument.clone()));
-        subject.start.extend(argument);
+        subject.start_commands().into_iter().for_each(|command| command.extend(argument.clone()));
     }
     subject.conceal_password();
     subject.problems().into_iter().for_each(|problem| reader.note(with_help(node.place, &problem)));
 }
 
-/// Returns the default expectations of a subject, which are its guarantee for this workload. If
-/// there is no guarantee that can be checked, reports an error at the workload's `node`, because
-/// every run would pass.
+/// Returns the default expectations of a subject, which are its guarantees for this workload at the
+/// selected levels. The guarantees of other levels are checked without an expectation. If there is
+/// nothing to check, reports an error at the workload's `node`, because every run would pass.
 pub(super) fn subject_expectations(
     subject: &Subject,
     (workload, node): (&WorkloadSpec, &Node),
@@ -85,23 +94,21 @@ pub(super) fn subject_expectations(
     let (system, data) = (&subject.name, workload.name());
     let error_with_choices =
         |message: String| Mistake::new(node.place, message).allowed(join(available.iter().copied()));
-    match subject.promises.get(data) {
-        Some(model) if available.contains(&model.as_str()) => {
-            return Some([(model.clone(), Expectation::Holds)].into());
-        }
-        Some(model) => {
-            let message =
-                format!("the subject {system} promises `{model}`, but the `{data}` workload has no such checker");
-            reader.note_nearest(error_with_choices(message), model, &available);
-        }
-        None => reader.note(
-            error_with_choices(format!(
-                "the subject {system} promises nothing for the `{data}` workload, so nothing would be checked"
-            ))
-            .help("add a checker to `expect` in this campaign, or to `promises` in the subject file"),
-        ),
+    let promised = subject.promised_checkers(data);
+    if promised.is_empty() {
+        let message =
+            format!("the subject {system} promises nothing for the `{data}` workload, so nothing would be checked");
+        let help = "add a checker to `expect` in this campaign, or to `promises` in the subject file";
+        reader.note(error_with_choices(message).help(help));
+        return None;
     }
-    None
+    if let Some(model) = promised.keys().find(|model| !available.contains(model)) {
+        let message = format!("the subject {system} promises `{model}`, but the `{data}` workload has no such checker");
+        reader.note_nearest(error_with_choices(message), model, &available);
+        return None;
+    }
+    let expectation = |must_hold| if must_hold { Expectation::Holds } else { Expectation::Any };
+    Some(promised.into_iter().map(|(model, must_hold)| (model.to_owned(), expectation(must_hold))).collect())
 }
 
 /// Reports the workloads and faults that only Hearsay's own node supports.

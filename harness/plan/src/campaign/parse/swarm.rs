@@ -11,6 +11,7 @@ use crate::bounds::NODES_MAX;
 use crate::campaign::keys::SWARM_KEYS;
 use crate::campaign::keys::cluster::YEAR_MS;
 use crate::campaign::types::{Phases, Swarm};
+use crate::subject::Subject;
 use hearsay_faults::kind::read_variants;
 use hearsay_faults::reading::{DURATION_MAX_MS, Fields, Mistake, Node, Place, Reader};
 
@@ -24,6 +25,7 @@ const KEYS_AFFECTING_GUARANTEES: [&str; 5] = ["read_level", "write_level", "hint
 /// The other sections of the campaign, against which `swarm` is validated.
 pub(super) struct SwarmContext<'a> {
     pub(super) cluster: &'a ClusterConfig,
+    pub(super) subject: Option<&'a Subject>,
     pub(super) workload: &'a WorkloadSpec,
     pub(super) phases: &'a Phases,
     /// The position of the fault phase's length in the file.
@@ -97,7 +99,7 @@ pub(super) fn read_swarm(
         // cluster.
         for nodes in [lower, upper] {
             let error_count = reader.mistakes.len();
-            read_faults(faults, Some(nodes), Some((context.phases.faults_ms, context.place)), reader);
+            read_faults(faults, Some(nodes), context.subject, Some((context.phases.faults_ms, context.place)), reader);
             for mistake in &mut reader.mistakes[error_count..] {
                 mistake.what = format!("with {nodes} nodes, which `swarm.nodes` allows: {}", mistake.what);
                 mistake.mend =

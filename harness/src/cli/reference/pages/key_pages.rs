@@ -101,7 +101,9 @@ its alias.
     text += &(key_table(SUBJECT_KEYS) + &nested_sections(2, "", SUBJECT_KEYS));
     text += "## Placeholders\n\nHearsay replaces these placeholders in commands, files, \
         environment variables and readiness\n\
-             checks. In YAML, quote a string that starts with `{`.\n\n";
+             checks. In YAML, quote a string that starts with `{`.\n\n\
+             An argument that consists only of `{members...}` or `{addresses...}`, with or without a role, becomes\n\
+             one argument for each node.\n\n";
     let placeholder = |(name, meaning): &(&str, &str)| [format!("`{{{name}}}`"), sentence(meaning)];
     text += &table(["Placeholder", "Value"], PLACEHOLDERS.iter().map(placeholder));
     text += "## Built-in clients\n\nFor any other system, write a client program \
@@ -194,8 +196,15 @@ fn section(level: usize, path: &str, keys: &[KeySpec]) -> String {
 }
 
 fn nested_sections(level: usize, prefix: &str, keys: &[KeySpec]) -> String {
-    let maps = keys.iter().filter(|key| !nested_keys(key).is_empty());
-    maps.map(|key| section(level, &format!("{prefix}{}", key.name), nested_keys(key))).collect()
+    let nested_section = |key: &KeySpec| match key.shape {
+        // The maps inside an entry are the same as those at the top level, so they are not repeated.
+        Shape::Dictionary(_, &Shape::Map(keys)) => {
+            format!("{} `{prefix}{}.NAME`\n\n{}", "#".repeat(level), key.name, key_table(keys))
+        }
+        _ if nested_keys(key).is_empty() => String::new(),
+        _ => section(level, &format!("{prefix}{}", key.name), nested_keys(key)),
+    };
+    keys.iter().map(nested_section).collect()
 }
 
 /// Renders a table of keys with their types, defaults and descriptions.

@@ -341,6 +341,23 @@ fn the_campaign_and_fault_tables_match_the_parser() {
             }),
         ));
     }
+    // `target` accepts only faults that have a single node or that affect processes.
+    let aimed = |fault: &Value| changed(fault, json!({"target": "n2"}));
+    let one = aimed(&json!({"nodes": "one", "for": "1s"}));
+    documents.push(changed(
+        &base,
+        with_faults(
+            json!([
+                {"partition": aimed(&json!({"shapes": "isolate-one", "for": "1s"}))},
+                {"crash": one}, {"pause": one}, {"power-cut": one}, {"leave": one},
+                {"slow-disk": one}, {"failing-disk": one}, {"full-disk": one},
+                {"wipe": aimed(&json!({"for": "1s"}))}, {"bit-rot": aimed(&json!({"for": "1s"}))},
+                {"clock": changed(&one, json!({"offset": "2s"}))},
+                {"links": aimed(&json!({"between": "one-node", "latency": "5ms", "for": "1s"}))},
+            ]),
+            0,
+        ),
+    ));
     let on_subject =
         changed(&base, json!({"subject": program, "cluster": {"arguments": ["-v"]}, "expect": {"restarts": "holds"}}));
     documents.push(changed(&on_subject, with_faults(json!([{"crash": sized}]), 0)));
@@ -407,7 +424,13 @@ fn the_subject_table_matches_the_parser() {
     let with_client = |client| changed(&base, json!({"client": client}));
     let with_disk = changed(&base, json!({"disk": {"size": "1GiB"}}));
     let with_names = changed(&with_client(json!({"maelstrom": {}})), json!({"node_names": ["n0", "n1", "n2"]}));
+    let with_setup = changed(&base, json!({"setup": [["form"]], "listening": {"http": "http://{address}"}}));
+    let with_levels =
+        changed(&base, json!({"levels": {"read": {"a": {}, "other": {}}, "write": {"a": {}, "other": {}}}}));
     let documents = [
+        with_setup,
+        with_levels,
+        changed(&base, json!({"roles": {"only": {"nodes": 3, "start": ["server"]}}})),
         with_client(json!({"maelstrom": {}})),
         with_client(json!({"name": "postgres"})),
         with_disk,

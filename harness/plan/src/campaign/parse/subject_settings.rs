@@ -1,0 +1,92 @@
+//! Parses the keys with which a campaign configures its subject: `parameters`, `cluster.roles` and
+//! the named levels of the workload.
+
+use hearsay_faults::reading::{Mistake, Node, Place, Reader, Value, join};
+
+use super::with_help;
+use crate::bounds::PROCESSES_MAX;
+use crate::subject::{Direction, Subject};
+
+/// Sets the subject's parameters. `text` is the campaign file.
+pub(super) fn read_parameters(node: &Node, text: &str, subject: Option<&mut Subject>, reader: &mut Reader) {
+    let Some(subject) = subject else {
+        let error = Mistake::new(node.place, "`parameters` needs a `subject` that declares them");
+        return reader.note(error.help("remove `parameters`; the settings of Hearsay's own node are under `cluster`"));
+    };
+    let entries = reader.map(node, "parameters", "a map from the subject's parameters to values");
+    for (key, value) in entries.unwrap_or_default() {
+        if !subject.parameters.contains_key(&key.name) {
+            let known: Vec<&str> = subject.parameters.keys().map(String::as_str).collect();
+            let error =
+                Mistake::new(key.place, format!("the subject {} has no parameter `{}`", subject.name, key.name));
+            match known.as_slice() {
+                [] => reader.note(error.help("declare it under `parameters` in the subject file")),
+                _ => reader.note_nearest(error.allowed(join(known.iter().copied())), &key.name, &known),
+            }
+            continue;
+        }
+        let spelled = match &value.value {
+            Value::Text(text) => text.clone(),
+            Value::Bool(flag) => spelling(value, text).unwrap_or_else(|| flag.to_string()),
+            Value::Integer(number) => spelling(value, text).unwrap_or_else(|| number.to_string()),
+            Value::Float(number) => spelling(value, text).unwrap_or_else(|| number.to_string()),
+            Value::Null | Value::List(_) | Value::Map(_) => {
+                reader.wrong_type(value, &key.name, "a string, a number or a boolean");
+                continue;
+            }
+        };
+        subject.parameters.insert(key.name.clone(), spelled);
+    }
+    subject.conceal_password();
+    subject.problems().into_iter().for_each(|problem| reader.note(with_help(node.place, &problem)));
+}
+
+/// Returns a number or a boolean as the file spells it, so that a version such as `1.10` does not
+/// become `1.1`.
+fn spelling(node: &Node, text: &str) -> Option<String> {
+    let Place { line, column } = node.place;
+    let index = |position: u64| usize::try_from(position.checked_sub(1)?).ok();
+    let rest = text.lines().nth(index(line)?)?.chars().skip(index(column)?);
+    let word: String = rest.take_while(|letter| letter.is_ascii_alphanumeric() || "+-._".contains(*letter)).collect();
+    (Node::parse(&word).ok()?.value == node.value).then_some(word)
+}
+
+/// Sets the number of nodes of some roles.
+pub(super) fn read_role_sizes(node: &Node, subject: &mut Subject, reader: &mut Reader) {
+    for (key, value) in reader.map(node, "roles", "a map from roles to numbers of nodes").unwrap_or_default() {
+        let size = reader.number(value, &key.name, 1..=PROCESSES_MAX.into());
+        if let Some((_, role)) = subject.roles.iter_mut().find(|(name, _)| *name == key.name) {
+            role.nodes = size.unwrap_or(role.nodes);
+            continue;
+        }
+        let error = Mistake::new(key.place, format!("the subject {} has no role `{}`", subject.name, key.name));
+        match subject.roles.names().as_slice() {
+            [] => reader.note(error.help("set `cluster.nodes` instead")),
+            known => reader.note_nearest(error.allowed(join(known.iter().copied())), &key.name, known),
+        }
+    }
+    subject.count_nodes_of_roles();
+    if subject.nodes > PROCESSES_MAX {
+        let message = format!("the roles have {} nodes in total, but the limit is {PROCESSES_MAX}", subject.nodes);
+        reader.note(Mistake::new(node.place, message).help("use fewer nodes"));
+    }
+}
+
+/// Selects the named levels that a `workload` section specifies. Returns the section without those
+/// keys, because the workload's parser knows only the standard levels.
+pub(super) fn take_named_levels(workload: &Node, subject: Option<&mut Subject>, reader: &mut Reader) -> Node {
+    let mut workload = workload.clone();
+    let (Some(subject), Value::Map(kinds)) = (subject, &mut workload.value) else { return workload };
+    let Some((_, Node { value: Value::Map(keys), .. })) = kinds.first_mut() else { return workload };
+    for direction in Direction::BOTH {
+        let names = subject.levels.names(direction);
+        let position = keys.iter().position(|(key, _)| key.name == direction.key());
+        let Some(position) = position.filter(|_| !names.is_empty()) else { continue };
+        let (_, value) = keys.remove(position);
+        let listed = |name: &str| names.contains(&name).then(|| name.to_owned());
+        if let Some(name) = reader.word(&value, direction.key(), &join(names.iter().copied()), listed) {
+            subject.levels.select(direction, name);
+        }
+    }
+    workload
+}

@@ -1,0 +1,138 @@
+//! Lists every text of a subject that can contain placeholders, and replaces placeholders in them.
+//!
+//! Parameters, passwords and validation all use these lists. A new key of the subject file must be
+//! added here.
+
+use std::collections::BTreeMap;
+
+use super::{Client, Command, LeaderQuery, Ready, Rejoin, Subject};
+
+/// Mutable references to the texts of a subject, each with the key that contains it.
+#[derive(Default)]
+pub(super) struct Texts<'a> {
+    pub(super) commands: Vec<(&'static str, &'a mut Command)>,
+    /// The texts that are not part of a command.
+    pub(super) settings: Vec<(&'static str, &'a mut String)>,
+}
+
+impl<'a> Texts<'a> {
+    fn add_commands(&mut self, key: &'static str, commands: impl IntoIterator<Item = &'a mut Command>) {
+        self.commands.extend(commands.into_iter().map(|command| (key, command)));
+    }
+
+    fn add_settings(&mut self, key: &'static str, texts: impl IntoIterator<Item = &'a mut String>) {
+        self.settings.extend(texts.into_iter().map(|text| (key, text)));
+    }
+
+    fn add_checks(&mut self, key: &'static str, checks: Option<&'a mut Ready>) {
+        if let Some(Ready { tcp, http, run, .. }) = checks {
+            self.add_settings(key, tcp.iter_mut().chain(http));
+            self.add_commands(key, run);
+        }
+    }
+
+    fn add_rejoin(&mut self, rejoin: &'a mut Option<Rejoin>) {
+        if let Some(Rejoin { before, start }) = rejoin {
+            self.add_commands("rejoin", before.iter_mut().chain([start]));
+        }
+    }
+
+    fn add_maps(&mut self, files: &'a mut BTreeMap<String, String>, environment: &'a mut BTreeMap<String, String>) {
+        self.add_settings("files", files.values_mut());
+        self.add_settings("environment", environment.values_mut());
+    }
+
+    /// Returns every argument of every command, and every setting.
+    pub(super) fn all(self) -> impl Iterator<Item = (&'static str, &'a mut String)> {
+        let arguments =
+            self.commands.into_iter().flat_map(|(key, command)| command.iter_mut().map(move |text| (key, text)));
+        arguments.chain(self.settings)
+    }
+}
+
+impl Subject {
+    pub(super) fn texts(&mut self) -> Texts<'_> {
+        let mut texts = Texts::default();
+        // An empty `start` or `version` means that the key was omitted.
+        texts.add_commands("start", Some(&mut self.start).filter(|command| !command.is_empty()));
+        texts.add_commands("version", Some(&mut self.version).filter(|command| !command.is_empty()));
+        texts.add_commands("first_start", &mut self.first_start);
+        texts.add_commands("sidecars", &mut self.beside);
+        texts.add_commands("prepare", &mut self.prepare);
+        texts.add_commands("setup", &mut self.setup);
+        texts.add_commands("leave", &mut self.leave);
+        texts.add_commands("requires", &mut self.requires);
+        texts.add_rejoin(&mut self.rejoin);
+        texts.add_maps(&mut self.files, &mut self.environment);
+        texts.add_settings("member", [&mut self.member]);
+        texts.add_checks("listening", self.listening.as_mut());
+        texts.add_checks("ready", Some(&mut self.ready));
+        if let Some(LeaderQuery::Command(command)) = &mut self.leader {
+            texts.add_commands("leader", [command]);
+        }
+        if let Client::Program { command, .. } = &mut self.client {
+            texts.add_commands("client", [command]);
+        }
+        for (_, role) in self.roles.iter_mut() {
+            texts.add_commands("start", &mut role.start);
+            texts.add_commands("first_start", &mut role.first_start);
+            texts.add_commands("sidecars", role.sidecars.iter_mut().flatten());
+            texts.add_commands("prepare", role.prepare.iter_mut().flatten());
+            texts.add_commands("leave", role.leave.iter_mut().flatten());
+            texts.add_rejoin(&mut role.rejoin);
+            texts.add_maps(&mut role.files, &mut role.environment);
+            texts.add_checks("listening", role.listening.as_mut());
+            texts.add_checks("ready", role.ready.as_mut());
+        }
+        texts
+    }
+
+    /// Replaces each `{name}` for which `value` returns a text. `value` receives the key of the
+    /// text and the name. Replacements are not searched again.
+    pub(super) fn replace_placeholders(&mut self, mut value: impl FnMut(&str, &str) -> Option<String>) {
+        for (key, text) in self.texts().all() {
+            *text = replace_in(text, |name| value(key, name));
+        }
+    }
+
+    /// Returns the name inside every pair of braces that could be a placeholder, with the key of
+    /// its text.
+    pub(super) fn placeholders(&self) -> Vec<(String, String)> {
+        let mut found = Vec::new();
+        self.clone().replace_placeholders(|key, name| {
+            found.push((key.to_owned(), name.to_owned()));
+            None
+        });
+        found
+    }
+}
+
+/// Replaces the placeholders in one text. `${name}` is left unchanged, because it is a shell
+/// variable.
+fn replace_in(text: &str, mut value: impl FnMut(&str) -> Option<String>) -> String {
+    let is_in_name = |letter: char| letter.is_ascii_lowercase() || letter.is_ascii_digit() || "_-.".contains(letter);
+    let (mut result, mut copied) = (String::new(), 0);
+    for (open, _) in text.match_indices('{').filter(|(open, _)| !text[..*open].ends_with('$')) {
+        let rest = &text[open + 1..];
+        let name = &rest[..rest.find(|letter| !is_in_name(letter)).unwrap_or(rest.len())];
+        if !name.is_empty()
+            && rest[name.len()..].starts_with('}')
+            && let Some(value) = value(name)
+        {
+            result.extend([&text[copied..open], &value]);
+            copied = open + name.len() + 2;
+        }
+    }
+    result + &text[copied..]
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_known_names_outside_shell_variables_are_replaced() {
+        let value = |name: &str| (name == "a_b").then(|| "{a_b}!".to_owned());
+        assert_eq!(replace_in("{a_b} ${a_b} {c} {{a_b}} {a_b {}", value), "{a_b}! ${a_b} {c} {{a_b}!} {a_b {}");
+    }
+}

@@ -1,0 +1,63 @@
+//! Finds the problems that make a subject unusable.
+
+use super::{LeaderQuery, Subject, maelstrom};
+use crate::bounds::{NAMES_ALLOWED, PROCESSES_MAX, is_campaign_name};
+
+impl Subject {
+    /// Returns one message for each problem that makes the subject unusable.
+    pub fn problems(&self) -> Vec<String> {
+        let mut problems = Vec::new();
+        if !is_campaign_name(&self.name) {
+            problems.push(format!("invalid subject name `{}`\nhelp: use {NAMES_ALLOWED}", self.name));
+        }
+        if !(1..=PROCESSES_MAX).contains(&self.nodes) {
+            problems.push(format!("`nodes` cannot be {}\nhelp: use a number from 1 to {PROCESSES_MAX}", self.nodes));
+        }
+        if self.start.is_empty() && self.roles.is_empty() {
+            problems.push(
+                "the key `start` is missing or empty\nhelp: give a list of the program and its arguments".to_owned(),
+            );
+        }
+        if self.leader == Some(LeaderQuery::Client) && self.client.program().is_none() {
+            problems
+                .push("`leader: client` needs a client program\nhelp: remove `leader`, or give a command".to_owned());
+        }
+        if self.maelstrom().is_some() && !self.disk.is_empty() {
+            let (error, help) = crate::disk::MAELSTROM_HAS_NO_DISK;
+            problems.push(format!("{error}\nhelp: {help}"));
+        }
+        problems.extend(maelstrom::node_names_problem(self));
+        problems.extend(self.role_problems());
+        problems.extend(self.level_problems());
+        problems.extend(self.placeholder_problems());
+        let mut filled = self.with_parameters_filled_in();
+        for (key, _) in
+            filled.texts().commands.iter().filter(|(_, command)| command.first().is_none_or(String::is_empty))
+        {
+            problems.push(format!("`{key}` has an empty command\nhelp: give a list of the program and its arguments"));
+        }
+        for problem in filled.for_each_role().iter().flat_map(|node| node.node_problems()) {
+            // Roles share the top-level settings, and therefore also their problems.
+            if !problems.contains(&problem) {
+                problems.push(problem);
+            }
+        }
+        problems
+    }
+
+    /// Returns the problems with the settings that a role can change.
+    fn node_problems(&self) -> Vec<String> {
+        let mut problems: Vec<String> = self.ready.problem("ready").into_iter().collect();
+        problems.extend(self.listening.as_ref().and_then(|checks| checks.problem("listening")));
+        let setup_keys = [("listening", self.listening.is_some()), ("setup_within", !self.setup_within.is_default())];
+        for (key, _) in setup_keys.iter().filter(|(_, is_set)| *is_set && self.setup.is_empty()) {
+            problems.push(format!("`{key}` has no effect without `setup`\nhelp: add `setup`, or remove `{key}`"));
+        }
+        for name in self.files.keys().filter(|name| name.is_empty() || name.contains('/') || name.starts_with('.')) {
+            problems.push(format!(
+                "invalid file name `{name}` in `files`\nhelp: use a name without `/` that does not start with `.`"
+            ));
+        }
+        problems
+    }
+}

@@ -1,0 +1,24 @@
+//! The client programs of the built-in subjects, which are embedded in the binary. A subject refers
+//! to their directory as `{scripts}`. To add one, create a file in `subjects/scripts/` and list it
+//! here.
+
+const SCRIPTS: &[(&str, &str)] = &[("client_protocol.py", include_str!("../subjects/scripts/client_protocol.py"))];
+
+/// Returns the file name and the text of every embedded program, sorted by name.
+pub fn scripts() -> &'static [(&'static str, &'static str)] {
+    SCRIPTS
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn every_file_is_registered() {
+        let directory = std::fs::read_dir(concat!(env!("CARGO_MANIFEST_DIR"), "/subjects/scripts")).unwrap();
+        let files = directory.map(|entry| entry.unwrap().file_name().into_string().unwrap());
+        let mut files: Vec<String> = files.filter(|name| name.ends_with(".py")).collect();
+        files.sort();
+        assert_eq!(files, scripts().iter().map(|(name, _)| *name).collect::<Vec<_>>());
+    }
+}
