@@ -2,7 +2,13 @@
 //! to their directory as `{scripts}`. To add one, create a file in `subjects/scripts/` and list it
 //! here.
 
-const SCRIPTS: &[(&str, &str)] = &[("client_protocol.py", include_str!("../subjects/scripts/client_protocol.py"))];
+const SCRIPTS: &[(&str, &str)] = &[
+    ("client_protocol.py", include_str!("../subjects/scripts/client_protocol.py")),
+    ("couchdb.py", include_str!("../subjects/scripts/couchdb.py")),
+    ("garage.py", include_str!("../subjects/scripts/garage.py")),
+    ("http_request.py", include_str!("../subjects/scripts/http_request.py")),
+    ("mongodb.py", include_str!("../subjects/scripts/mongodb.py")),
+];
 
 /// Returns the file name and the text of every embedded program, sorted by name.
 pub fn scripts() -> &'static [(&'static str, &'static str)] {

@@ -2,7 +2,10 @@
 //! one, create a file in `subjects/` and list it here.
 
 const SUBJECTS: &[(&str, &str)] = &[
+    ("couchdb", include_str!("../subjects/couchdb.yaml")),
     ("etcd", include_str!("../subjects/etcd.yaml")),
+    ("garage", include_str!("../subjects/garage.yaml")),
+    ("mongodb", include_str!("../subjects/mongodb.yaml")),
     ("nats", include_str!("../subjects/nats.yaml")),
     ("nats-cluster", include_str!("../subjects/nats-cluster.yaml")),
     ("postgres", include_str!("../subjects/postgres.yaml")),
