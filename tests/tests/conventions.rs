@@ -113,7 +113,7 @@ fn crates_depend_only_on_the_allowed_crates() {
         ("harness/report", &["checkers", "engine", "workloads"]),
         // The overlay simulator uses `checkers` only for the SVG frame of its diagrams.
         ("harness/overlay", &["checkers", "core"]),
-        ("harness/inputs", &["checkers", "engine"]),
+        ("harness/inputs", &["checkers", "engine", "workloads"]),
         ("harness/analysis", &["checkers", "core", "engine", "plan", "sim", "workloads"]),
         ("harness/batch", &["analysis", "checkers", "engine", "plan", "report", "sim", "workloads"]),
         ("harness/runs", &["analysis", "checkers", "engine", "plan", "report", "workloads"]),

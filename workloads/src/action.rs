@@ -1,14 +1,17 @@
 //! Client operations and their text form in plans.
 //!
 //! Registers use `read k7`, `write k7=311` and `delete k7`. Sets and counters use `add k7=311`,
-//! `update k7=311` and `remove k7`. Range scans use `scan k=20`.
+//! `update k7=311` and `remove k7`. Range scans use `scan k=20`. Custom operations use
+//! `call push k7=[1,"a"]`, with a JSON value and a key that may be empty.
 
 use std::fmt;
 use std::str::FromStr;
 
+use crate::{Call, CustomOperation};
+
 /// The valid actions, for error messages.
 pub const ACTIONS_ALLOWED: &str = "`read KEY`, `write KEY=NUMBER`, `delete KEY`, `add KEY=NUMBER`, `update KEY=NUMBER`, \
-                                   `remove KEY` or `scan PREFIX=LIMIT`";
+                                   `remove KEY`, `scan PREFIX=LIMIT` or `call NAME KEY=JSON`";
 
 /// The maximum length of a key, in bytes.
 pub const KEY_LENGTH_MAX: usize = 128;
@@ -61,6 +64,8 @@ pub enum Action {
         /// The maximum number of rows.
         limit: u64,
     },
+    /// Execute an operation of a custom workload.
+    Call(Box<Call>),
 }
 
 impl Action {
@@ -70,6 +75,7 @@ impl Action {
             Action::Read { key } | Action::Write { key, .. } | Action::Delete { key } => key,
             Action::Add { key, .. } | Action::Update { key, .. } | Action::Remove { key } => key,
             Action::Scan { key, .. } => key,
+            Action::Call(call) => &call.key,
         }
     }
 }
@@ -84,6 +90,7 @@ impl fmt::Display for Action {
             Action::Update { key, value } => write!(f, "update {key}={value}"),
             Action::Remove { key } => write!(f, "remove {key}"),
             Action::Scan { key, limit } => write!(f, "scan {key}={limit}"),
+            Action::Call(call) => write!(f, "call {} {}={}", call.name, call.key, call.value),
         }
     }
 }
@@ -97,6 +104,15 @@ impl FromStr for Action {
             "read" => Ok(Action::Read { key: parse_key(rest)? }),
             "delete" => Ok(Action::Delete { key: parse_key(rest)? }),
             "remove" => Ok(Action::Remove { key: parse_key(rest)? }),
+            "call" => {
+                let named = rest.split_once(' ').filter(|(name, _)| CustomOperation::is_valid_name(name));
+                let (name, rest) = named.ok_or_else(invalid_action)?;
+                let (key, value) = rest.split_once('=').ok_or_else(invalid_action)?;
+                let key = if key.is_empty() { String::new() } else { parse_key(key)? };
+                let value =
+                    serde_json::from_str(value).map_err(|error| format!("invalid JSON in `{text}`: {error}"))?;
+                Ok(Action::Call(Box::new(Call { name: name.to_owned(), key, value })))
+            }
             "write" | "add" | "update" | "scan" => {
                 let (key, value) = rest.split_once('=').ok_or_else(invalid_action)?;
                 let invalid_number =

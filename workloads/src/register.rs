@@ -126,7 +126,7 @@ impl RegisterSpec {
         assert!(nodes > 0 && self.keys > 0 && self.clients > 0 && self.rate_per_s > 0, "an empty workload: {self:?}");
         assert!(self.sticky_clients <= self.clients, "more clients stick than there are: {self:?}");
         assert!(load_ms.saturating_mul(u64::from(self.rate_per_s)) / 1000 <= OPERATIONS_MAX, "too many: {self:?}");
-        let keys = Weighted::new((0..self.keys).map(|key| (key, self.key_weight(key))));
+        let keys = self.weighted_keys();
         let first_sticky_node = stream(seed, "register-home", 0).random_range(0..u32::from(nodes));
         let mut operations = Vec::new();
         for client in 0..self.clients {
@@ -182,6 +182,11 @@ impl RegisterSpec {
         }
     }
 
+    /// Returns the distribution of the keys that are in use at one time.
+    pub(crate) fn weighted_keys(&self) -> Weighted<u32> {
+        Weighted::new((0..self.keys.max(1)).map(|key| (key, self.key_weight(key))))
+    }
+
     fn key_weight(&self, key: u32) -> u64 {
         if let Some(Hot { keys, share_percent }) = self.hot {
             // Divide each share equally among its keys. Cross-multiplying avoids rounding.
@@ -202,13 +207,13 @@ fn is_zero(number: &u64) -> bool {
 }
 
 /// Items for weighted sampling, each with the cumulative weight up to and including it.
-struct Weighted<T> {
+pub(crate) struct Weighted<T> {
     cumulative: Vec<(u64, T)>,
     total: u64,
 }
 
 impl<T: Copy> Weighted<T> {
-    fn new(weights: impl IntoIterator<Item = (T, u64)>) -> Weighted<T> {
+    pub(crate) fn new(weights: impl IntoIterator<Item = (T, u64)>) -> Weighted<T> {
         let mut total = 0;
         let cumulative = weights.into_iter().map(|(item, weight)| {
             total += weight;
@@ -219,7 +224,7 @@ impl<T: Copy> Weighted<T> {
         Weighted { cumulative, total }
     }
 
-    fn draw(&self, random: &mut impl Rng) -> T {
+    pub(crate) fn draw(&self, random: &mut impl Rng) -> T {
         let at = random.random_range(0..self.total);
         let position = self.cumulative.partition_point(|(until, _)| *until <= at);
         self.cumulative[position].1
@@ -233,7 +238,7 @@ enum Kind {
     Delete,
 }
 
-fn key_name(key: u64) -> String {
+pub(crate) fn key_name(key: u64) -> String {
     format!("k{key}")
 }
 

@@ -4,7 +4,10 @@
 use hearsay_checkers::{DataOptions, GossipBounds};
 use serde::{Deserialize, Serialize};
 
-use crate::{Action, CounterSpec, DataSpec, DataType, Level, PublishSpec, RegisterSpec, ScanSpec, SetSpec};
+use crate::{
+    Action, CounterSpec, CustomSpec, DataSpec, DataType, Level, MembershipSpec, PublishSpec, RegisterSpec, ScanSpec,
+    SetSpec,
+};
 
 /// The maximum number of operations in a run, because a plan is held in memory and stored with the
 /// run.
@@ -28,6 +31,10 @@ pub enum WorkloadSpec {
     Options(PublishSpec),
     /// Data types that only third-party systems have.
     Data(DataSpec),
+    /// Polls of each node's view of the cluster's members.
+    Membership(MembershipSpec),
+    /// Operations that the campaign defines.
+    Custom(CustomSpec),
 }
 
 /// The checkers of the nodes' end state, which apply to every workload. The state is collected only
@@ -88,6 +95,8 @@ impl WorkloadSpec {
         ("lock", DataType::ALL[5].1),
         ("watch", DataType::ALL[6].1),
         ("revision", DataType::ALL[7].1),
+        ("membership", "polls of the members that each node considers alive"),
+        ("custom", "operations that the campaign defines, checked by a model program"),
     ];
 
     /// Returns the name used in campaigns.
@@ -100,6 +109,8 @@ impl WorkloadSpec {
             WorkloadSpec::Broadcast(_) => "broadcast",
             WorkloadSpec::Options(_) => "options",
             WorkloadSpec::Data(data) => data.data.name(),
+            WorkloadSpec::Membership(_) => "membership",
+            WorkloadSpec::Custom(_) => "custom",
         }
     }
 
@@ -112,6 +123,8 @@ impl WorkloadSpec {
             WorkloadSpec::Scan(scan) => &scan.load,
             WorkloadSpec::Broadcast(publish) | WorkloadSpec::Options(publish) => &publish.load,
             WorkloadSpec::Data(data) => &data.load,
+            WorkloadSpec::Membership(membership) => &membership.load,
+            WorkloadSpec::Custom(custom) => &custom.load,
         }
     }
 
@@ -124,6 +137,8 @@ impl WorkloadSpec {
             WorkloadSpec::Scan(scan) => &mut scan.load,
             WorkloadSpec::Broadcast(publish) | WorkloadSpec::Options(publish) => &mut publish.load,
             WorkloadSpec::Data(data) => &mut data.load,
+            WorkloadSpec::Membership(membership) => &mut membership.load,
+            WorkloadSpec::Custom(custom) => &mut custom.load,
         }
     }
 
@@ -149,7 +164,11 @@ impl WorkloadSpec {
     /// Returns the kind of data that the keys hold.
     pub fn kind(&self) -> DataKind {
         match self {
-            WorkloadSpec::Register(_) | WorkloadSpec::Scan(_) | WorkloadSpec::Data(_) => DataKind::Register,
+            WorkloadSpec::Register(_)
+            | WorkloadSpec::Scan(_)
+            | WorkloadSpec::Data(_)
+            | WorkloadSpec::Membership(_)
+            | WorkloadSpec::Custom(_) => DataKind::Register,
             WorkloadSpec::Set(_) => DataKind::Set,
             WorkloadSpec::Counter(_) => DataKind::Counter,
             WorkloadSpec::Broadcast(_) => DataKind::Broadcast,
@@ -166,6 +185,18 @@ impl WorkloadSpec {
             WorkloadSpec::Scan(_) => ScanSpec::CHECKERS,
             WorkloadSpec::Broadcast(_) | WorkloadSpec::Options(_) => PublishSpec::CHECKERS,
             WorkloadSpec::Data(data) => data.data.checkers(),
+            WorkloadSpec::Membership(_) => MembershipSpec::CHECKERS,
+            WorkloadSpec::Custom(_) => CustomSpec::CHECKERS,
+        }
+    }
+
+    /// Returns the checker that is the purpose of this workload. It is expected to hold unless the
+    /// campaign expects otherwise.
+    pub fn main_checker(&self) -> Option<&'static str> {
+        match self {
+            WorkloadSpec::Membership(_) => Some(crate::MEMBERSHIP),
+            WorkloadSpec::Custom(_) => Some(crate::MODEL_PROGRAM),
+            _ => None,
         }
     }
 
@@ -181,10 +212,21 @@ impl WorkloadSpec {
             .collect()
     }
 
+    /// Returns whether clients can read without changing the state. Only a custom workload may have
+    /// no such operation.
+    pub fn has_reads(&self) -> bool {
+        !matches!(self, WorkloadSpec::Custom(custom) if custom.read().is_none())
+    }
+
     /// Returns whether this workload can contain `action`.
     pub fn allows(&self, action: &Action) -> bool {
         match action {
+            Action::Call(call) => {
+                matches!(self, WorkloadSpec::Custom(custom) if custom.operation(&call.name).is_some())
+            }
+            _ if matches!(self, WorkloadSpec::Custom(_)) => false,
             Action::Read { .. } => true,
+            _ if matches!(self, WorkloadSpec::Membership(_)) => false,
             Action::Write { .. } => matches!(self.kind(), DataKind::Register | DataKind::Options),
             Action::Delete { .. } => self.kind() == DataKind::Register,
             Action::Add { .. } => self.kind() != DataKind::Register,
@@ -246,6 +288,8 @@ impl WorkloadSpec {
             WorkloadSpec::Scan(scan) => scan.generate(nodes, load_ms, seed),
             WorkloadSpec::Broadcast(publish) | WorkloadSpec::Options(publish) => publish.generate(nodes, load_ms, seed),
             WorkloadSpec::Data(data) => data.generate(nodes, load_ms, seed),
+            WorkloadSpec::Membership(membership) => membership.load.generate(nodes, load_ms, seed),
+            WorkloadSpec::Custom(custom) => custom.generate(nodes, load_ms, seed),
         }
     }
 }

@@ -6,11 +6,12 @@ use std::time::Duration;
 
 use async_trait::async_trait;
 use futures::future::{Either, select};
-use hearsay_checkers::FinalState;
+use hearsay_checkers::{Case, FinalState};
 use hearsay_core::NodeId;
 
 use super::metrics::Sample;
 use super::{FaultLine, Undone};
+use crate::gossip::{Observation, Reply, Topic};
 use crate::store::Observed;
 use hearsay_faults::{Done, Primitives};
 
@@ -51,6 +52,17 @@ pub trait Environment {
     /// Reads every key through every node, or through a subset of a very large cluster.
     async fn final_reads(&self) -> Done<()>;
 
+    /// Asks a node of a subject for its local state. `keys` are the registers to read for
+    /// [`Topic::Replicas`], and `timeout` applies to each request.
+    async fn inspect(&self, _node: NodeId, _topic: Topic, _keys: &[&str], _timeout: Duration) -> Reply {
+        Reply::Silent("this environment cannot poll nodes".to_owned())
+    }
+
+    /// Returns the history recorded so far. It is needed only for a subject.
+    async fn history(&self) -> Done<Case> {
+        Ok(Case::default())
+    }
+
     // Results, which are stored as the run proceeds.
 
     /// Appends a line to `faults.jsonl`.
@@ -58,6 +70,11 @@ pub trait Environment {
 
     /// Appends a line to `metrics.jsonl`.
     fn keep_sample(&self, sample: &Sample<'_>) -> Done<()>;
+
+    /// Appends a line to `observations.jsonl`.
+    fn keep_observation(&self, _observation: &Observation) -> Done<()> {
+        Ok(())
+    }
 
     /// Stores the phases and fault windows observed so far.
     fn keep_observed(&self, observed: &Observed) -> Done<()>;

@@ -5,10 +5,11 @@ use std::collections::BTreeMap;
 use std::path::Path;
 
 use hearsay_checkers::{
-    AvailabilityBounds, Case, CheckOptions, Judgement, Operation, Outcome as OperationOutcome, UnknownChecker, judge,
+    AvailabilityBounds, Case, CheckOptions, Judgement, Operation, Outcome as OperationOutcome, Reason, UnknownChecker,
+    Verdict, judge,
 };
 use hearsay_core::Conflict;
-use hearsay_workloads::{DataKind, Expectation, RESTARTS};
+use hearsay_workloads::{DataKind, Expectation, MEMBERSHIP, MODEL_PROGRAM, RESTARTS, WorkloadSpec};
 
 use crate::report::{JudgedVerdict, Problem, ProblemKind, RunReport, operations_of_case, outcome_of, required_outcome};
 use crate::store::{RunDirectory, load_case, open_lines, plain_or_compressed};
@@ -16,6 +17,7 @@ use hearsay_faults::ActiveFaults;
 use hearsay_plan::Plan;
 
 use super::final_reads::require_final_reads;
+use super::gossip::{self, Topic, load_observations};
 use super::limits::judge_limits;
 use super::metrics::{sampled_counters, sampled_marks};
 use super::restarts::judge_restarts;
@@ -34,15 +36,53 @@ pub fn judge_case(
     expect: &BTreeMap<String, Expectation>,
     options: impl Fn(&str) -> CheckOptions,
 ) -> Result<Vec<JudgedVerdict>, UnknownChecker> {
+    judge_case_with(case, expect, options, &[])
+}
+
+/// Runs the checkers like [`judge_case`]. `given` holds the verdicts of checkers that need more than
+/// the case, such as the polls of the nodes or a model program.
+///
+/// # Errors
+/// Returns an error if a name is not a checker.
+pub fn judge_case_with(
+    case: &Case,
+    expect: &BTreeMap<String, Expectation>,
+    options: impl Fn(&str) -> CheckOptions,
+    given: &[Verdict],
+) -> Result<Vec<JudgedVerdict>, UnknownChecker> {
     let mut judged = Vec::new();
     for (name, &expectation) in expect.iter().filter(|(name, _)| *name != RESTARTS) {
-        for verdict in judge(case, &[name], &options(name))? {
+        let verdicts = match given.iter().find(|verdict| verdict.checker == *name) {
+            Some(verdict) => vec![verdict.clone()],
+            None if [MEMBERSHIP, MODEL_PROGRAM].contains(&name.as_str()) => vec![not_checked(name)],
+            None => judge(case, &[name], &options(name))?,
+        };
+        for verdict in verdicts {
             let verdict = require_final_reads(case, verdict);
             let outcome = required_outcome(expectation, &verdict);
             judged.push(JudgedVerdict { expectation, outcome, verdict });
         }
     }
     Ok(judged)
+}
+
+fn not_checked(checker: &str) -> Verdict {
+    Verdict {
+        checker: checker.to_owned(),
+        judgement: Judgement::Unknown,
+        liveness: false,
+        explanation: vec!["This checker needs a complete run of its own workload.".to_owned()],
+        operations: Vec::new(),
+        violations: 0,
+        evidence: [(Reason::NotObserved.name().to_owned(), 1.0)].into(),
+        kinds: Vec::new(),
+        assumptions: Vec::new(),
+    }
+}
+
+/// Returns whether a checker of this plan needs more than the run's [`Case`].
+pub fn needs_more_than_case(plan: &Plan, checker: &str) -> bool {
+    checker == MODEL_PROGRAM || Topic::of(plan).is_some_and(|topic| topic.checkers().contains(&checker))
 }
 
 /// Returns a checker's options for a run of `plan` that ended at `ended` nanoseconds.
@@ -86,7 +126,18 @@ const ABOUT_REAL_TIME: [&str; 2] = ["acknowledged-writes", "linearizable"];
 
 /// Builds the report of a complete or partial run from its directory. `options` holds the
 /// command-line options that a replay needs, each preceded by a space.
-pub fn report_of(plan: &Plan, directory: &RunDirectory, options: &str, mut run_outcome: RunOutcome) -> RunReport {
+pub fn report_of(plan: &Plan, directory: &RunDirectory, options: &str, run_outcome: RunOutcome) -> RunReport {
+    report_with(plan, directory, options, run_outcome, Vec::new())
+}
+
+/// Builds a report like [`report_of`]. `given` holds the verdict of the plan's model program.
+pub fn report_with(
+    plan: &Plan,
+    directory: &RunDirectory,
+    options: &str,
+    mut run_outcome: RunOutcome,
+    mut given: Vec<Verdict>,
+) -> RunReport {
     run_outcome.marks = sampled_marks(&directory.metrics());
     if !plan.limits.is_empty() {
         run_outcome.counted = open_lines(&directory.metrics()).map(sampled_counters).unwrap_or_default();
@@ -96,7 +147,12 @@ pub fn report_of(plan: &Plan, directory: &RunDirectory, options: &str, mut run_o
     let case = has_history.then(|| load_case(directory.path()).map_err(|error| error.to_string()));
     let case = case.as_ref().map(Result::as_ref);
     let replay = format!("hearsay run --plan {}{options}", shell_word(&directory.plan()));
-    judged_report(plan, case, (directory.path().display().to_string(), replay), run_outcome)
+    match (case, load_observations(directory)) {
+        (Some(Ok(case)), Ok(observations)) => given.extend(gossip::verdicts(plan, case, &observations)),
+        (_, Err(error)) => run_outcome.problem(ProblemKind::Harness, error.to_string()),
+        _ => {}
+    }
+    judged_report_with(plan, case, (directory.path().display().to_string(), replay), run_outcome, &given)
 }
 
 /// Builds the report of a run from its case, or from the error of loading it. `directory` is the
@@ -106,6 +162,17 @@ pub fn judged_report(
     case: Option<Result<&Case, &String>>,
     (directory, replay): (String, String),
     run_outcome: RunOutcome,
+) -> RunReport {
+    judged_report_with(plan, case, (directory, replay), run_outcome, &[])
+}
+
+/// Builds a report like [`judged_report`], with the `given` verdicts of [`judge_case_with`].
+pub fn judged_report_with(
+    plan: &Plan,
+    case: Option<Result<&Case, &String>>,
+    (directory, replay): (String, String),
+    run_outcome: RunOutcome,
+    given: &[Verdict],
 ) -> RunReport {
     let mut problems = run_outcome.problems;
     // Restarts are checked only if a fault was injected. A node that never ran is not a finding.
@@ -124,7 +191,7 @@ pub fn judged_report(
                 problems.push(Problem { kind: ProblemKind::NothingRan, message });
             }
             let ended = run_outcome.phases.last().map_or(0, |phase| phase.to);
-            match judge_case(case, &plan.expect, |checker| options_of(plan, ended, checker)) {
+            match judge_case_with(case, &plan.expect, |checker| options_of(plan, ended, checker), given) {
                 Ok(judged) => verdicts = judged,
                 Err(error) => problems.push(Problem { kind: ProblemKind::Harness, message: error.to_string() }),
             }
@@ -202,12 +269,26 @@ pub fn about(plan: &Plan) -> String {
             )
         }
     };
+    let faults = counted(plan.faults.len(), "fault");
+    match (Topic::of(plan), &plan.workload) {
+        (_, WorkloadSpec::Membership(membership)) => {
+            return format!("{system}; views polled every {} ms; {faults}{planted}{drawn}", membership.interval_ms);
+        }
+        (Some(Topic::Deliveries), _) => {
+            let (clients, messages) = (register.clients as usize, plan.operations.len());
+            return format!(
+                "{system}; {}; {}, {faults}{drawn}",
+                counted(clients, "client"),
+                counted(messages, "broadcast")
+            );
+        }
+        _ => {}
+    }
     format!(
-        "{system}; {}, {}, read level {read_level}, write level {write_level}; {}, {}{planted}",
+        "{system}; {}, {}, read level {read_level}, write level {write_level}; {}, {faults}{planted}",
         counted(register.clients as usize, "client"),
         counted(register.keys as usize, "key"),
         counted(plan.operations.len(), "operation"),
-        counted(plan.faults.len(), "fault"),
     ) + &drawn
 }
 

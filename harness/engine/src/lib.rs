@@ -13,6 +13,8 @@
 //! - [`convergence`] compares the replicas, [`pending`] explains differences, and [`end_state`] and
 //!   [`final_reads`] define the final observations.
 //!
+//! [`gossip`] polls each node for its view, its deliveries or its replica, and checks the answers.
+//!
 //! [`store`] and [`metrics`] read and write a run's files. [`judge`] runs the checkers
 //! and produces a [`report`], whose outcome maps to an [`exit`] code.
 
@@ -24,6 +26,7 @@ pub mod end_state;
 mod environment;
 pub mod exit;
 pub mod final_reads;
+pub mod gossip;
 mod ineffective_sync;
 pub mod judge;
 mod limits;

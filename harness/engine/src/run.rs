@@ -28,6 +28,7 @@ use super::convergence::{differing, final_entries, stores_hints, undelivered_hin
 use super::end_state::{self, Pruning};
 use super::environment::{Environment, unless_ended};
 use super::final_reads;
+use super::gossip::Observer;
 use super::metrics::Sample;
 use super::nemesis::Nemesis;
 use super::outcome::{RunOutcome, phases_until, tombstones_collected};
@@ -100,8 +101,12 @@ impl Run<'_> {
     /// reads. The nemesis injects and heals the faults.
     async fn run_phases(&self, outcome: &mut RunOutcome) -> Done<()> {
         let mut nemesis = Nemesis::new(self.plan, self.environment, self.probe);
-        let (faults, unstarted_operations, ()) =
-            join3(self.execute_faults(&mut nemesis), self.environment.clients(), self.announce_phases()).await;
+        let observer = Observer::new(self.plan, self.environment, self.probe);
+        let load = join3(self.execute_faults(&mut nemesis), self.environment.clients(), self.announce_phases());
+        let ((faults, unstarted_operations, ()), polled) = match &observer {
+            Some(observer) => observer.during(load).await,
+            None => (load.await, Ok(())),
+        };
         let load_ended = self.now();
         nemesis.report_leader_misses(outcome);
         outcome.faults = nemesis.into_reports();
@@ -115,6 +120,11 @@ impl Run<'_> {
         if let Err(missing) = faults? {
             let message = format!("all faults were healed, but the cluster had not recovered {missing}");
             outcome.problem(ProblemKind::HealNotProven, message);
+        }
+        polled?;
+        if let Some(observer) = &observer {
+            let Some(polled) = unless_ended(self.environment, observer.await_agreement()).await else { return Ok(()) };
+            polled?;
         }
         if self.environment.primitives().nodes_tell() {
             let Some((state, explanation)) = unless_ended(self.environment, self.await_convergence()).await else {

@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use hearsay_core::{NodeId, Planted};
-use hearsay_workloads::{Level, OPERATIONS_MAX, RESTARTS};
+use hearsay_workloads::{Level, OPERATIONS_MAX, RESTARTS, WorkloadSpec};
 
 use super::schedule::exclude_each_other;
 use super::{Endpoint, Plan, PlannedFault};
@@ -113,6 +113,10 @@ impl Plan {
 
     /// Checks that every expected verdict names a checker of the workload.
     fn validate_expectations(&self, problems: &mut Problems) {
+        let has_client_program = self.subject.as_ref().is_some_and(|subject| subject.client.program().is_some());
+        if matches!(self.workload, WorkloadSpec::Custom(_)) && !has_client_program {
+            problems.add("the `custom` workload needs a subject with a client program".to_owned());
+        }
         let known = [self.workload.checkers(), &self.workload.checkers_on_demand(), &[RESTARTS]].concat();
         for checker in self.expect.keys().filter(|checker| !known.contains(&checker.as_str())) {
             problems.add(format!(

@@ -10,6 +10,7 @@ pub mod batch;
 mod compat;
 mod digest;
 pub mod escape;
+mod figures;
 mod layout;
 pub mod page;
 mod plural;

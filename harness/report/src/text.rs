@@ -11,6 +11,7 @@ use hearsay_engine::report::{FaultReport, JudgedVerdict, Problem, RunReport, Sim
 use hearsay_workloads::Expectation;
 
 use self::table::Table;
+use crate::figures::{self, gossip_figures};
 use crate::layout::Layout;
 
 /// The most characters of unverified evidence that a fault's row shows. The problems have all of
@@ -69,6 +70,7 @@ impl Layout {
         let mut text = ReportWriter::new(self);
         text.faults(&report.faults);
         text.operations(report);
+        text.gossip(&report.verdicts);
         text.add_verdict_table(&report.verdicts);
         text.problems(&report.problems);
         if !report.pending.is_empty() {
@@ -109,6 +111,7 @@ impl Layout {
         outcome: Outcome,
     ) -> String {
         let mut text = ReportWriter::with_title(self, title, notes);
+        text.gossip(verdicts);
         text.add_verdict_table(verdicts);
         text.problems(problems);
         text.end(&format!("\nverdict: {} (exit code {})", outcome.words(), outcome.exit_code()))
@@ -225,6 +228,15 @@ impl ReportWriter {
                 "planned operations not started before the load ended: {}",
                 report.operations_remaining
             ));
+        }
+    }
+
+    /// Adds the measurements of the gossip checkers, if the run has any.
+    fn gossip(&mut self, verdicts: &[JudgedVerdict]) {
+        let figures = gossip_figures(verdicts);
+        if !figures.is_empty() {
+            self.add_section(figures::HEADING);
+            figures.iter().for_each(|(name, value)| self.item(&format!("{name}: {value}")));
         }
     }
 

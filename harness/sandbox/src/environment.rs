@@ -7,7 +7,8 @@ use std::time::{Duration, Instant};
 
 use anyhow::Context;
 use async_trait::async_trait;
-use hearsay_checkers::FinalState;
+use hearsay_checkers::{Case, FinalState};
+use hearsay_core::NodeId;
 use tokio::sync::{mpsc, watch};
 
 use super::Sandbox;
@@ -22,11 +23,12 @@ use super::system::System;
 use crate::disk::DiskKind;
 use crate::progress::Progress;
 use crate::recorder::{Recorder, RecorderError, RecorderWriter};
+use hearsay_engine::gossip::{Observation, Reply, Topic};
 use hearsay_engine::load::Load;
 use hearsay_engine::metrics::Sample;
 use hearsay_engine::non_members::all_nodes;
 use hearsay_engine::report::ProblemKind;
-use hearsay_engine::store::{JsonLines, Observed, RunDirectory, StoreError, write_json};
+use hearsay_engine::store::{JsonLines, Observed, RunDirectory, StoreError, load_case, write_json};
 use hearsay_engine::{Environment, FaultLine, RunOutcome, Undone};
 use hearsay_faults::{Done, HarnessError, Primitives};
 use hearsay_plan::Plan;
@@ -51,6 +53,8 @@ struct ProcessEnvironment<'a, S> {
     recording: OnceCell<(Recorder, RefCell<Option<RecorderWriter>>)>,
     faults: RefCell<JsonLines>,
     metrics: RefCell<JsonLines>,
+    /// The file of observations, if the run polls its nodes.
+    observations: RefCell<Option<JsonLines>>,
 }
 
 /// Executes a plan on real processes. Failures are reported as problems in the outcome.
@@ -113,6 +117,7 @@ async fn start_run_and_stop<S: System>(
         recording: OnceCell::new(),
         faults: RefCell::new(JsonLines::create(&directory.faults())?),
         metrics: RefCell::new(JsonLines::create(&directory.metrics())?),
+        observations: RefCell::new(Topic::of(plan).map(|_| JsonLines::create(&directory.observations())).transpose()?),
     };
     *outcome = {
         let mut run = hearsay_engine::run(plan, &processes);
@@ -220,6 +225,19 @@ impl<S: System> Environment for ProcessEnvironment<'_, S> {
 
     async fn final_reads(&self) -> Done<()> {
         crate::final_reads::run(self.plan, self.directory, self.system, self.recorder()).await.map_err(harness_error)
+    }
+
+    async fn inspect(&self, node: NodeId, topic: Topic, keys: &[&str], timeout: Duration) -> Reply {
+        self.system.inspect(node, topic, keys, timeout).await
+    }
+
+    async fn history(&self) -> Done<Case> {
+        self.recorder().flush().await.map_err(harness_error)?;
+        load_case(self.directory.path()).map_err(harness_error)
+    }
+
+    fn keep_observation(&self, observation: &Observation) -> Done<()> {
+        self.observations.borrow_mut().iter_mut().try_for_each(|file| file.append(observation)).map_err(harness_error)
     }
 
     fn keep_fault_line(&self, line: &FaultLine<'_>) -> Done<()> {

@@ -34,6 +34,9 @@ pub(crate) async fn run<S: System>(
     system: &S,
     recorder: &Recorder,
 ) -> anyhow::Result<()> {
+    if !plan.workload.has_reads() {
+        return Ok(());
+    }
     let timeout = Duration::from_millis(plan.phases.converge_within_ms);
     let deadline = Instant::now() + timeout;
     system.settle().await;

@@ -5,7 +5,9 @@ use std::collections::VecDeque;
 use std::sync::Arc;
 use std::time::Duration;
 
+use hearsay_core::NodeId;
 use hearsay_engine::client::{ClientSettings, Next};
+use hearsay_engine::gossip::{Reply, Topic};
 use hearsay_plan::PlannedOperation;
 
 use crate::firewall::Firewall;
@@ -39,6 +41,12 @@ pub trait System {
     /// the plan allows. By default it returns immediately.
     fn settle(&self) -> impl Future<Output = ()> {
         std::future::ready(())
+    }
+
+    /// Asks a node of a third-party system for its local state. `keys` are the registers to read,
+    /// and `timeout` applies to each request.
+    fn inspect(&self, _node: NodeId, _topic: Topic, _keys: &[&str], _timeout: Duration) -> impl Future<Output = Reply> {
+        std::future::ready(Reply::Silent("this system's client cannot read a node's local state".to_owned()))
     }
 
     /// Returns the reason why the nodes use plain directories, if emulated disks were wanted.

@@ -4,11 +4,13 @@ use std::fmt;
 use std::time::{Duration, Instant};
 
 use hearsay_core::NodeId;
+use hearsay_engine::gossip::{Item, Topic};
 use hearsay_engine::store::RunDirectory;
 use hearsay_plan::Plan;
 use hearsay_sandbox::disk::DiskKind;
 use hearsay_sandbox::process::log_tail;
 use hearsay_sandbox::{NodeDied, Sandbox, System};
+use hearsay_workloads::WorkloadSpec;
 use serde_json::Value;
 use tokio::sync::mpsc::Receiver;
 
@@ -138,6 +140,17 @@ async fn write_and_read(cluster: &Cluster) -> Result<(), Trouble> {
             Err(_) => Err(client_error(format!("got no response within {} s", RESPONSE_TIMEOUT.as_secs()))),
         }
     };
+    match *cluster.operator.workload {
+        // Only the model program knows what a custom operation must return.
+        WorkloadSpec::Custom(_) => return Ok(()),
+        WorkloadSpec::Membership(_) => {
+            for &node in &nodes {
+                wait_for_complete_view(cluster, node, async || ask(node, request(None)).await).await?;
+            }
+            return Ok(());
+        }
+        _ => {}
+    }
     for (index, &node) in nodes.iter().enumerate() {
         // Reading from a queue removes the value, so it must be written again for each node.
         if index == 0 || request(None).data == "queue" {
@@ -157,6 +170,27 @@ async fn write_and_read(cluster: &Cluster) -> Result<(), Trouble> {
         }
     }
     Ok(())
+}
+
+/// Waits until a node's view contains every other node.
+async fn wait_for_complete_view(
+    cluster: &Cluster,
+    node: NodeId,
+    mut read_view: impl AsyncFnMut() -> Result<Value, Trouble>,
+) -> Result<(), Trouble> {
+    let (members, began) = (&cluster.operator.places.members, Instant::now());
+    let trouble = |message| Trouble { key: "client", message, log: cluster.nodes().log_tail(node) };
+    loop {
+        let result = read_view().await?;
+        let view = crate::inspect::parse(Topic::Views, "", &result, members).map_err(trouble)?;
+        let is_missing = |peer: &NodeId| *peer != node && !view.contains(&Item::Number(peer.0.into()));
+        let Some(peer) = members.iter().map(|(peer, _)| *peer).find(is_missing) else { return Ok(()) };
+        if began.elapsed() >= RESPONSE_TIMEOUT {
+            let waited = RESPONSE_TIMEOUT.as_secs();
+            return Err(trouble(format!("after {waited} s, the view of {node} still lacks {peer}: {result}")));
+        }
+        tokio::time::sleep(POLL_INTERVAL).await;
+    }
 }
 
 /// Returns whether the result of a read is the test value or contains it.

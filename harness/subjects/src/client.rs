@@ -50,10 +50,10 @@ impl SubjectClient {
         }
     }
 
-    /// Returns the process number for an operation with function `f`.
-    fn process(&mut self, f: &str) -> ProcessId {
+    /// Returns the process number for a request.
+    fn process(&mut self, request: &Request) -> ProcessId {
         let next = self.schedule.process();
-        if f != "final-watch" {
+        if request.f != "final-watch" || request.is_custom() {
             return next;
         }
         *self.watcher.get_or_insert_with(|| {
@@ -63,13 +63,13 @@ impl SubjectClient {
     }
 
     /// Completes the open operation and returns its record.
-    fn complete(&mut self, answer: Answer) -> Record {
+    fn complete(&mut self, request: &Request, answer: Answer) -> Record {
         let mut record = self.open.take().expect("only an open operation completes");
         let error = |reason: String| Some(Box::new(Datum::text(&reason)));
         match answer {
             // A client that tries to release a lock no longer holds it, even if the system did not
             // get the request.
-            Answer::Unknown(reason) | Answer::Fail(reason) if record.f.as_ref() == "release" => {
+            Answer::Unknown(reason) | Answer::Fail(reason) if request.data == "lock" && request.f == "release" => {
                 (record.kind, record.error) = (EventType::Info, error(reason));
                 self.schedule.retire_process();
             }
@@ -78,11 +78,15 @@ impl SubjectClient {
                 // A write keeps the value from its invocation, because systems return arbitrary
                 // responses to writes.
                 let returns_value = matches!(record.f.as_ref(), "txn" | "echo" | "send" | "poll" | "read");
-                if record.value.is_nil() || returns_value {
+                if record.value.is_nil() || returns_value || request.is_custom() {
                     record.value = datum(&value);
                 }
             }
             Answer::Fail(reason) => (record.kind, record.error) = (EventType::Fail, error(reason)),
+            // A read-only operation without a result had no effect, and need not be linearized.
+            Answer::Unknown(reason) if request.is_custom() && request.is_read() => {
+                (record.kind, record.error) = (EventType::Fail, error(reason));
+            }
             Answer::Unknown(reason) => {
                 self.watcher.take_if(|_| record.f.as_ref() == "final-watch");
                 (record.kind, record.error) = (EventType::Info, error(reason));
@@ -105,7 +109,7 @@ impl hearsay_sandbox::Client for SubjectClient {
         };
         let planned = (operation.node, Request::of(operation.action, &self.workload));
         let (node, request) = self.release.take().unwrap_or(planned);
-        let process = Process::Client(self.process(request.f).0);
+        let process = Process::Client(self.process(&request).0);
         // The process number identifies the holder of a lock, so the token is not recorded.
         let value = if request.data == "lock" { Datum::Nil } else { datum(&request.value) };
         let mut invocation = Record::new(EventType::Invoke, process, request.f, value);
@@ -127,10 +131,10 @@ impl hearsay_sandbox::Client for SubjectClient {
                 Answer::Unknown(format!("no response within {} ms", timeout.as_millis()))
             }
         };
-        if request.f == "acquire" && matches!(answer, Answer::Ok(_)) {
-            self.release = Some((node, Request { f: "release", ..request }));
+        if request.data == "lock" && request.f == "acquire" && matches!(answer, Answer::Ok(_)) {
+            self.release = Some((node, Request { f: "release", ..request.clone() }));
         }
-        self.complete(answer).into()
+        self.complete(&request, answer).into()
     }
 
     fn skipped(&self) -> u64 {

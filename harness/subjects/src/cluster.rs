@@ -14,6 +14,7 @@ use futures::future::join_all;
 use hearsay_core::NodeId;
 use hearsay_engine::RunOutcome;
 use hearsay_engine::client::ClientSettings;
+use hearsay_engine::gossip::{Reply, Topic};
 use hearsay_engine::load::keys_of;
 use hearsay_engine::store::RunDirectory;
 use hearsay_plan::subject::StopSignal;
@@ -31,6 +32,7 @@ use tokio::sync::mpsc;
 use crate::Endpoints;
 use crate::client::SubjectClient;
 use crate::clients;
+use crate::inspect::Inspector;
 use crate::maelstrom;
 use crate::node_command::{Start, start_command};
 use crate::operator::{Places, SubjectOperator};
@@ -95,6 +97,7 @@ pub struct Cluster {
     network: Arc<Network>,
     nodes: Nodes,
     pub(crate) operator: Arc<SubjectOperator>,
+    inspector: Inspector,
     plain_disks: Option<String>,
     /// The keys on which all nodes must converge at the end, and the timeout for convergence.
     convergence: Option<(BTreeSet<String>, Duration)>,
@@ -160,7 +163,7 @@ impl Cluster {
         let operator = Arc::new(SubjectOperator { places, workload, endpoints, clients, log });
         let within = Duration::from_millis(plan.phases.converge_within_ms);
         let convergence = plan.expect.contains_key("eventual").then(|| (keys_of(plan), within));
-        Ok((Cluster { network, nodes, operator, plain_disks, convergence }, died))
+        Ok((Cluster { network, nodes, operator, inspector: Inspector::default(), plain_disks, convergence }, died))
     }
 }
 
@@ -229,6 +232,10 @@ impl System for Cluster {
         let Some((keys, within)) = &self.convergence else { return };
         let read_all_replicas = || join_all(self.operator.places.servers().map(|node| self.operator.held(node, keys)));
         settle::until_equal(*within, SETTLED_FOR, read_all_replicas).await;
+    }
+
+    async fn inspect(&self, node: NodeId, topic: Topic, keys: &[&str], timeout: Duration) -> Reply {
+        self.inspector.inspect(&self.operator, node, (topic, keys), timeout).await
     }
 
     fn plain_disks(&self) -> Option<&str> {

@@ -30,7 +30,7 @@ where
 }
 
 /// Returns the first member whose name or address occurs in `answer` as a complete word.
-fn named_member(members: &[(NodeId, String)], answer: &str) -> Option<NodeId> {
+pub(crate) fn named_member(members: &[(NodeId, String)], answer: &str) -> Option<NodeId> {
     let mut words = answer.split(|letter: char| !letter.is_ascii_alphanumeric() && letter != '.');
     let member = |word: &str| members.iter().find(|(node, address)| address == word || node.to_string() == word);
     words.find_map(|word| member(word.trim_end_matches('.'))).map(|(node, _)| *node)

@@ -19,6 +19,7 @@ mod cluster;
 mod endpoints;
 mod group;
 mod http;
+mod inspect;
 mod installed;
 mod leader;
 mod maelstrom;

@@ -148,10 +148,10 @@ impl SubjectOperator {
         Ok(())
     }
 
-    /// Checks that a node responds to a client's read, if its role serves clients. The error
-    /// describes the failure.
+    /// Checks that a node responds to a client's read, if its role serves clients and the workload
+    /// has reads. The error describes the failure.
     pub(crate) async fn reads(&self, node: NodeId) -> Result<(), String> {
-        if !self.places.subject.serves_clients(node) {
+        if !self.places.subject.serves_clients(node) || !self.workload.has_reads() {
             return Ok(());
         }
         let startup_time = self.places.subject.client.program().map_or(Duration::ZERO, |_| START_WITHIN);

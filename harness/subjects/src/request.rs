@@ -1,9 +1,17 @@
 //! The system-independent requests and responses of clients, named as in Jepsen's histories.
 
+use std::collections::BTreeSet;
+use std::sync::{Mutex, PoisonError};
+
 use hearsay_checkers::export;
 use hearsay_checkers::record::Datum;
-use hearsay_workloads::{Action, DataType, Level, WorkloadSpec};
+use hearsay_workloads::{Action, CustomSpec, DataType, Level, WorkloadSpec};
 use serde_json::{Value, json};
+
+/// The data type of a custom operation that may change the state.
+const CUSTOM: &str = "custom";
+/// The data type of a read-only custom operation. A client program sees it as [`CUSTOM`].
+const CUSTOM_READ: &str = "custom-read";
 
 /// A request for one operation.
 #[derive(Clone, Debug, PartialEq)]
@@ -19,8 +27,12 @@ pub struct Request {
     /// - `acquire` or `release`, with a token that is unique to the holder
     /// - `final-watch`, which returns the writes since this client's previous watch
     /// - `revision`, which returns the revision of the entire store
+    /// - `read-local`, which returns the value in the node's own replica
+    /// - `publish`, which broadcasts a message
+    /// - the name of an operation of a custom workload
     pub f: &'static str,
-    /// The data type: `register`, `set`, `counter`, `list`, `bank`, `queue` or `lock`.
+    /// The data type: `register`, `set`, `counter`, `list`, `bank`, `queue`, `lock`, `broadcast`,
+    /// `membership`, `custom` or, for a read-only custom operation, `custom-read`.
     pub data: &'static str,
     /// The key, which is empty for a transaction.
     pub key: String,
@@ -43,20 +55,46 @@ impl Request {
             let value = serde_json::from_str(&export::json(&operation.value)).expect("data is JSON");
             return request(operation.f, operation.key.unwrap_or_default(), value, level);
         }
-        match action {
-            Action::Read { key } | Action::Remove { key } | Action::Scan { key, .. } => {
+        match (action, workload) {
+            (Action::Call(call), _) => Request::custom(&call.name, call.key, call.value, workload),
+            (Action::Read { key }, WorkloadSpec::Custom(custom)) => Request::custom_read(custom, &key, workload),
+            (Action::Add { key, value }, WorkloadSpec::Broadcast(_)) => {
+                request("publish", key, value.into(), write_level)
+            }
+            (Action::Read { key } | Action::Remove { key } | Action::Scan { key, .. }, _) => {
                 request("read", key, Value::Null, read_level)
             }
-            Action::Write { key, value } => request("write", key, value.into(), write_level),
-            Action::Delete { key } => request("delete", key, Value::Null, write_level),
-            Action::Add { key, value } | Action::Update { key, value } => {
+            (Action::Write { key, value }, _) => request("write", key, value.into(), write_level),
+            (Action::Delete { key }, _) => request("delete", key, Value::Null, write_level),
+            (Action::Add { key, value } | Action::Update { key, value }, _) => {
                 request("add", key, value.into(), write_level)
             }
         }
     }
 
+    /// Returns a request for an operation of a custom workload.
+    fn custom(name: &str, key: String, value: Value, workload: &WorkloadSpec) -> Request {
+        let is_read_only = |custom: &CustomSpec| custom.operation(name).is_some_and(|operation| operation.read_only);
+        let (data, level) = match workload {
+            WorkloadSpec::Custom(custom) if is_read_only(custom) => (CUSTOM_READ, workload.read_level()),
+            _ => (CUSTOM, workload.write_level()),
+        };
+        Request { f: intern(name), data, key, value, level }
+    }
+
+    /// Returns the first read-only operation of a custom workload. Callers check that there is one.
+    fn custom_read(custom: &CustomSpec, key: &str, workload: &WorkloadSpec) -> Request {
+        let (name, value) =
+            custom.read().map_or(("read", Value::Null), |read| (&read.name, custom.example_value(read)));
+        let key = if custom.has_independent_keys() { key } else { "" };
+        Request::custom(name, key.to_owned(), value, workload)
+    }
+
     /// Returns a read of `key`, or with `number` a change to it, for the workload's data type.
     pub(crate) fn probe(workload: &WorkloadSpec, key: &str, number: Option<u64>) -> Request {
+        if let WorkloadSpec::Custom(custom) = workload {
+            return Request::custom_read(custom, key, workload);
+        }
         let data = data_type_name(workload);
         let (f, key, value) = match (data, number) {
             ("list", None) => ("txn", "", json!([["r", key, null]])),
@@ -66,6 +104,7 @@ impl Request {
             ("queue", None) => ("drain", key, Value::Null),
             ("queue", Some(number)) => ("enqueue", key, number.into()),
             ("lock", Some(number)) => ("acquire", key, number.into()),
+            ("broadcast", Some(number)) => ("publish", key, number.into()),
             (_, None) => ("read", key, Value::Null),
             ("register", Some(number)) => ("write", key, number.into()),
             (_, Some(number)) => ("add", key, number.into()),
@@ -76,9 +115,21 @@ impl Request {
     /// Returns whether the request only reads, so that the read level applies to it.
     pub(crate) fn is_read(&self) -> bool {
         match self.f {
+            _ if self.is_custom() => self.data == CUSTOM_READ,
             "txn" => self.value.as_array().is_some_and(|steps| steps.iter().all(|step| step[0] == "r")),
-            f => matches!(f, "read" | "revision" | "final-watch" | "leader"),
+            f => matches!(f, "read" | "read-local" | "revision" | "final-watch" | "leader"),
         }
+    }
+
+    /// Returns whether the operation belongs to a custom workload. Its name then has no built-in
+    /// meaning.
+    pub(crate) fn is_custom(&self) -> bool {
+        matches!(self.data, CUSTOM | CUSTOM_READ)
+    }
+
+    /// Returns the data type that a client program receives.
+    pub(crate) fn data_name(&self) -> &'static str {
+        if self.is_custom() { CUSTOM } else { self.data }
     }
 
     /// Returns whether a node may respond from its local, possibly stale data.
@@ -87,11 +138,25 @@ impl Request {
     }
 }
 
+/// Returns a static copy of the name of a custom operation. Each distinct name is allocated once.
+fn intern(name: &str) -> &'static str {
+    static NAMES: Mutex<BTreeSet<&'static str>> = Mutex::new(BTreeSet::new());
+    let mut names = NAMES.lock().unwrap_or_else(PoisonError::into_inner);
+    if let Some(known) = names.get(name) {
+        return known;
+    }
+    let name: &'static str = name.to_owned().leak();
+    names.insert(name);
+    name
+}
+
 /// Returns the name of a workload's data type.
 fn data_type_name(workload: &WorkloadSpec) -> &'static str {
     match workload {
         WorkloadSpec::Set(_) => "set",
         WorkloadSpec::Counter(_) => "counter",
+        WorkloadSpec::Broadcast(_) => "broadcast",
+        WorkloadSpec::Membership(_) => "membership",
         WorkloadSpec::Data(spec) => match spec.data {
             DataType::ListAppend => "list",
             DataType::Bank => "bank",

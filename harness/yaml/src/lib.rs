@@ -18,4 +18,4 @@ pub use mistakes::{Mistake, Mistakes, Place};
 pub use reader::{DURATION_MAX_MS, join, show_ms};
 pub use reader::{Fields, KeyDoc, Reader, Span};
 pub use spec::{KeySpec, Omitted, Shape};
-pub use tree::{Node, Value};
+pub use tree::{Key, Node, Value};

@@ -78,6 +78,8 @@ pub enum Shape {
     Choice(&'static [KeySpec]),
     /// A map with arbitrary keys. The first field names the kind of the keys.
     Dictionary(&'static str, &'static Shape),
+    /// Any value. The field names its kind.
+    Any(&'static str),
     /// Any of these types.
     Either(&'static [Shape]),
 }
@@ -170,7 +172,7 @@ impl fmt::Display for Shape {
             Shape::Integer(min, u64::MAX) => write!(f, "integer, {min} or more"),
             Shape::Integer(min, max) => write!(f, "integer, {min} to {max}"),
             Shape::Duration(min_ms, max_ms) => write!(f, "duration, {} to {}", show_ms(min_ms), show_ms(max_ms)),
-            Shape::Text(label) | Shape::Pattern { label, .. } => f.write_str(label),
+            Shape::Text(label) | Shape::Any(label) | Shape::Pattern { label, .. } => f.write_str(label),
             Shape::Scalar => f.write_str("string"),
             Shape::Word(words) => f.write_str(&quoted(words)),
             Shape::FormerWord(words) => write!(f, "the aliases {}", quoted(words)),

@@ -16,7 +16,7 @@ use hearsay_engine::report::{Problem, ProblemKind, RunReport};
 use hearsay_engine::store::{RunDirectory, load_case, load_json};
 use hearsay_plan::Plan;
 
-use super::witness::{is_limit_violation, witness_from_report, witness_of};
+use super::witness::{needs_report, witness_from_report, witness_of};
 use super::{Anomaly, Trial, Witness};
 
 /// The interval at which a child is polled for its exit.
@@ -147,7 +147,7 @@ impl RealProcesses {
 
 /// Locates the anomaly in a stored run. Returns `None` if the run does not have it.
 fn stored_witness(plan: &Plan, directory: &RunDirectory, report: &RunReport, anomaly: &Anomaly) -> Option<Witness> {
-    if is_limit_violation(anomaly) {
+    if needs_report(plan, anomaly) {
         return witness_from_report(plan, report, anomaly);
     }
     let case = load_case(directory.path()).ok();

@@ -3,7 +3,7 @@
 use hearsay_plan::Plan;
 use hearsay_sim::{Settings, simulate};
 
-use super::witness::{is_limit_violation, witness_from_report, witness_of};
+use super::witness::{needs_report, witness_from_report, witness_of};
 use super::{Anomaly, Witness};
 
 /// An environment in which candidate plans run.
@@ -30,7 +30,7 @@ impl Trial for Simulator {
         let case = simulated.case.as_ref().and_then(|case| case.as_ref().ok());
         let ended = simulated.ran.phases.last().map_or(0, |phase| phase.to);
         let events = simulated.ran.simulation.as_ref().map_or(0, |simulation| simulation.events);
-        let witness = if is_limit_violation(anomaly) {
+        let witness = if needs_report(plan, anomaly) {
             witness_from_report(plan, &simulated.report(plan, String::new(), String::new()), anomaly)?
         } else {
             witness_of(plan, case, ended, &simulated.ran.problems, anomaly)?

@@ -4,7 +4,7 @@
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
 use hearsay_checkers::{Case, FinalEntry, Function, Judgement, KindCount, Operation, Verdict};
-use hearsay_engine::judge::{judge_case, options_of};
+use hearsay_engine::judge::{judge_case, needs_more_than_case, options_of};
 use hearsay_engine::load::Load;
 use hearsay_engine::report::{Problem, ProblemKind, RunReport};
 use hearsay_plan::{Plan, PlannedOperation};
@@ -93,10 +93,10 @@ pub fn witness_of(
     }
 }
 
-/// Whether the anomaly violates one of the campaign's limits. Such violations are not visible in
-/// the history.
-pub(super) fn is_limit_violation(anomaly: &Anomaly) -> bool {
-    matches!(anomaly, Anomaly::Violation { checker, .. } if checker == LIMITS)
+/// Whether the anomaly cannot be found from the history alone, such as a violation of the campaign's
+/// limits.
+pub(super) fn needs_report(plan: &Plan, anomaly: &Anomaly) -> bool {
+    matches!(anomaly, Anomaly::Violation { checker, .. } if checker == LIMITS || needs_more_than_case(plan, checker))
 }
 
 /// Returns a witness that covers the entire plan if the report contains the anomaly.

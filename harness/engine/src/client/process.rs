@@ -193,6 +193,7 @@ impl ClientProcess {
                 let range = KeyRange::prefix(key.as_bytes());
                 (Function::Scan, key, Some(limit), ClientRequest::Scan { range, limit: rows, level: read_level })
             }
+            Action::Call(_) => unreachable!("a valid plan has custom operations only for a subject"),
         };
         let invocation = Event {
             index: 0,

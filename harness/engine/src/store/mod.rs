@@ -7,6 +7,7 @@
 //!   history.jsonl      the clients' operations
 //!   faults.jsonl       each fault step, with its evidence
 //!   metrics.jsonl      the nodes' counters, sampled every second
+//!   observations.jsonl the nodes' answers to polls, in the gossip workloads
 //!   phases.json        phases and fault windows, for the checkers
 //!   final_state.json   the final contents of each node
 //!   verdict.json       the machine-readable report
@@ -18,7 +19,7 @@
 //! store/latest         a link to the newest run
 //! ```
 //!
-//! After a run is checked, two files are compressed to `history.jsonl.gz` and `metrics.jsonl.gz`.
+//! After a run is checked, the history, the metrics and the observations are compressed with gzip.
 
 mod case;
 mod compression;
@@ -142,6 +143,10 @@ impl RunDirectory {
     pub fn metrics(&self) -> PathBuf {
         self.path.join("metrics.jsonl")
     }
+    /// Returns the path of the nodes' answers to polls, which are compressed like the history.
+    pub fn observations(&self) -> PathBuf {
+        self.path.join("observations.jsonl")
+    }
     /// Returns the path of the phases and fault windows.
     pub fn phases(&self) -> PathBuf {
         self.path.join("phases.json")
@@ -175,12 +180,12 @@ impl RunDirectory {
         self.path.join("data")
     }
 
-    /// Compresses the history and the counter samples.
+    /// Compresses the history, the counter samples and the observations.
     ///
     /// # Errors
     /// Returns an error if a compressed file cannot be written. The original file is then kept.
     pub fn pack(&self) -> Result<(), StoreError> {
-        compression::compress(&self.history()).and_then(|()| compression::compress(&self.metrics()))
+        [self.history(), self.metrics(), self.observations()].iter().try_for_each(|path| compression::compress(path))
     }
 
     /// Removes the nodes' data.

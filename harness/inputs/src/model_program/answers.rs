@@ -130,6 +130,16 @@ impl ProgramModel {
         Ok(())
     }
 
+    /// Sends each operation of the case in the initial state, one request at a time.
+    ///
+    /// # Errors
+    /// Returns the first failure or invalid response.
+    pub(super) fn try_each_call(&self) -> Result<(), String> {
+        let cache = &mut *self.cache();
+        let calls = (0..).take(cache.calls.len());
+        calls.into_iter().try_for_each(|call| self.request_steps(cache, self.initial, &[call]).map(drop))
+    }
+
     /// Returns the last line of the program's standard error.
     pub(super) fn stderr_tail(&self) -> Option<String> {
         self.cache().child_process.stderr_tail()

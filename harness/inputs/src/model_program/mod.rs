@@ -39,6 +39,7 @@
 
 mod answers;
 mod process;
+mod workload;
 
 use std::time::Duration;
 
@@ -47,9 +48,10 @@ use hearsay_checkers::{Case, CheckOptions, Judgement, Verdict};
 
 use answers::ProgramModel;
 use process::ModelProcess;
+pub use workload::{check_run, verify_model};
 
 /// The name of the model in verdicts.
-pub const NAME: &str = "model-program";
+pub const NAME: &str = hearsay_workloads::MODEL_PROGRAM;
 
 /// The time limits of a model program.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -82,26 +84,37 @@ pub fn judge_by_program(
     let Some((program, arguments)) = argv.split_first() else {
         return Err("the model program command is empty\nhelp: give a command, such as 'python3 stack.py'".to_owned());
     };
-    let child_process = ModelProcess::start(program, arguments).map_err(|error| {
+    let child_process = ModelProcess::start(program, arguments, None).map_err(|error| {
         format!(
             "cannot start the model program `{program}`: {error}\n\
              help: give a command that exists, such as 'python3 stack.py'"
         )
     })?;
+    Ok(check_with_process(command, child_process, case, options, limits))
+}
+
+/// Checks a case against a running model program. `command` names the program in messages.
+fn check_with_process(
+    command: &str,
+    child_process: ModelProcess,
+    case: &Case,
+    options: &CheckOptions,
+    limits: ProgramLimits,
+) -> Verdict {
     let timeout = Duration::from_millis(limits.answer_ms_max);
     let model = match ProgramModel::new(command, child_process, case, options.budget.clone(), timeout) {
         Ok(model) => AnyOf(model),
-        Err(failure) => return Ok(unknown(failure)),
+        Err(failure) => return unknown(failure),
     };
     let mut verdict = judge_model(NAME, &model, case, options);
     if let Err(failure) = model.0.verify_deterministic() {
-        return Ok(unknown(failure));
+        return unknown(failure);
     }
     verdict.assumptions.push(format!("`{command}` defines the semantics of each operation."));
     if let Some(stderr_line) = model.0.stderr_tail() {
         verdict.assumptions.push(format!("The model program wrote to standard error: {stderr_line}"));
     }
-    Ok(verdict)
+    verdict
 }
 
 fn unknown(reason: String) -> Verdict {

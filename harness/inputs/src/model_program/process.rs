@@ -6,6 +6,7 @@
 use std::io::{ErrorKind, Read, Write};
 use std::os::fd::AsFd;
 use std::os::unix::process::CommandExt;
+use std::path::Path;
 use std::process::{Child, ChildStderr, ChildStdin, ChildStdout, Command, Stdio};
 use std::time::{Duration, Instant};
 
@@ -60,8 +61,16 @@ pub(super) struct ModelProcess {
 
 impl ModelProcess {
     /// Starts the program and its watchdog, and makes the pipes non-blocking.
-    pub(super) fn start(program: &str, arguments: &[String]) -> std::io::Result<ModelProcess> {
+    /// Without a `directory`, the program runs in the current directory.
+    pub(super) fn start(
+        program: &str,
+        arguments: &[String],
+        directory: Option<&Path>,
+    ) -> std::io::Result<ModelProcess> {
         let mut command = Command::new(program);
+        if let Some(directory) = directory {
+            command.current_dir(directory);
+        }
         command.args(arguments).process_group(0);
         let mut program = command.stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::piped()).spawn()?;
         let mut watchdog = Command::new("sh");

@@ -13,7 +13,9 @@ pub(crate) fn is_subject(text: &str) -> bool {
 pub(crate) fn standard_campaign(subject: &Subject, path: &str) -> String {
     // Prefer a workload whose guarantee any fault can violate.
     let preferred = ["register", "cas", "set", "counter", "list-append"];
-    let promised = subject.promised_workloads();
+    let mut promised = subject.promised_workloads();
+    // Only a campaign can define the operations of a custom workload.
+    promised.remove("custom");
     let workload = preferred.into_iter().find(|workload| promised.contains(workload));
     let workload = workload.or(promised.first().copied()).unwrap_or("register");
     // A subject without guarantees can still be tried out. It is checked for linearizability, the
@@ -24,16 +26,22 @@ pub(crate) fn standard_campaign(subject: &Subject, path: &str) -> String {
     } else {
         ""
     };
+    // A gossip layer may write nothing to its disk, and a power cut would then have no effect.
+    let (parameters, last_faults, last_fault) = match workload {
+        "membership" => ("{}", "graceful restarts", "leave: {nodes: one"),
+        "broadcast" => ("{clients: 3, rate: 10}", "graceful restarts", "leave: {nodes: one"),
+        _ => ("{keys: 5, clients: 6, rate: 100}", "power cuts", "power-cut: {nodes: [one, all]"),
+    };
     let path = format!("{path:?}");
     format!(
         "campaign: {name}\n\
-         about: checks the guarantees of {name} under partitions, crashes, pauses and power cuts\n\
+         about: checks the guarantees of {name} under partitions, crashes, pauses and {last_faults}\n\
          subject: {path}\n\
-         workload:\n  {workload}: {{keys: 5, clients: 6, rate: 100}}\n\
+         workload:\n  {workload}: {parameters}\n\
          phases: {{warmup: 3s, faults: 40s, healed: 5s}}\n\
          faults:\n  between: [1s, 3s]\n  kinds:\n{multi_node_faults}\
          \x20   - crash: {{nodes: [one, all], for: [1s, 3s]}}\n\
-         \x20   - power-cut: {{nodes: [one, all], for: [1s, 3s]}}\n{expect}",
+         \x20   - {last_fault}, for: [1s, 3s]}}\n{expect}",
         name = subject.name,
     )
 }

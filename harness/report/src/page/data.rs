@@ -8,9 +8,10 @@ use hearsay_workloads::Expectation;
 use serde::Serialize;
 
 use super::arrows::{Arrow, arrows};
-use super::series::{Samples, Series};
+use super::series::{Chart, Samples, Series};
 use super::{Page, PageOperation};
 use hearsay_engine::exit::Outcome;
+use hearsay_engine::gossip::Curve;
 use hearsay_engine::report::{FaultReport, JudgedVerdict, RunReport};
 
 /// The maximum number of operations on a page. For a longer history, the page keeps the operations
@@ -116,6 +117,16 @@ impl<'a> Data<'a> {
         };
         data.fill_columns(page.slots, &included.iter().map(|&position| &all[position]).collect::<Vec<_>>());
         data
+    }
+
+    /// Adds a chart for each curve, before the charts of the nodes' metrics.
+    pub(super) fn add_curves(&mut self, curves: &[Curve]) {
+        let chart = |curve: &Curve| {
+            let (times, values) = curve.points.iter().map(|&(time, value)| (time, Some(value))).unzip();
+            Chart { name: curve.name, unit: "", times: Some(times), lines: vec![(String::new(), values)] }
+        };
+        self.samples.charts.splice(..0, curves.iter().map(chart));
+        self.end = curves.iter().flat_map(|curve| &curve.points).map(|(time, _)| *time).fold(self.end, u64::max);
     }
 
     /// Encodes the operations as columns. A process belongs to the client `process % slots`.

@@ -17,7 +17,9 @@ use super::document::{command, document, tone};
 use super::plots::{self, Plots, short};
 use super::series::{Chart, longest_outage};
 use super::{Drawing, OPERATIONS_MAX, Page, SmallerPlan};
+use crate::figures::{self, gossip_figures};
 use hearsay_engine::exit::Outcome;
+use hearsay_engine::gossip::Curve;
 use hearsay_engine::report::{FaultReport, JudgedVerdict, PhaseOperations, RunReport};
 
 const SCRIPT: &str = concat!(include_str!("page.js"), include_str!("input.js"));
@@ -26,8 +28,14 @@ const DIAGRAM_BYTES_MAX: usize = 512 << 10;
 
 /// Renders the complete HTML page.
 pub fn render_page(page: &Page<'_>) -> String {
+    render_page_with(page, &[])
+}
+
+/// Renders the page like [`render_page`], with an additional plot for each curve.
+pub fn render_page_with(page: &Page<'_>, curves: &[Curve]) -> String {
     let report = page.report;
-    let data = Data::of(page);
+    let mut data = Data::of(page);
+    data.add_curves(curves);
     let json = data.to_json();
     let simulated = if report.simulation.is_some() { ", simulated" } else { "" };
     let headline = headline(report);
@@ -45,6 +53,7 @@ pub fn render_page(page: &Page<'_>) -> String {
         }
         main {
             (render_verdict_table(report))
+            (render_gossip_figures(report))
             (render_violations(report, &data))
             (render_problems_and_notes(report))
             // The shrunk plan comes first, because it is the easiest to understand.
@@ -137,6 +146,19 @@ fn render_verdict_table(report: &RunReport) -> Markup {
                 @if report.verdicts.iter().any(|judged| judged.expectation == Expectation::Any) {
                     p.soft { "A checker whose expectation is “any” is informational: its verdict does not affect the result." }
                 }
+            }
+        }
+    }
+}
+
+/// Renders the measurements of the gossip checkers, if the run has any.
+fn render_gossip_figures(report: &RunReport) -> Markup {
+    let figures = gossip_figures(&report.verdicts);
+    html! {
+        @if !figures.is_empty() {
+            section {
+                h2 { (figures::HEADING) }
+                table { tbody { @for (name, value) in &figures { tr { th scope="row" { (name) } td { (value) } } } } }
             }
         }
     }
@@ -287,7 +309,7 @@ fn render_metrics(data: &Data<'_>, faults: &[FaultReport]) -> Markup {
                 (figure("series", "Operations per second: ok (area), fail (solid line), info (dashed line). Brief peaks are clipped.", plots.rates(&data.series)))
                 (figure("series", "Latency of successful operations: p50 (thick line), p95 (thin line), p99 (dashed line)", plots.latency(&data.series)))
                 @for (number, chart) in data.samples.charts.iter().enumerate() {
-                    (figure(&number.to_string(), &caption(chart), plots.samples(&data.samples.times, chart)))
+                    (figure(&number.to_string(), &caption(chart), plots.samples(chart.times.as_ref().unwrap_or(&data.samples.times), chart)))
                 }
             }
             p.soft { @if !faults.is_empty() { "Shaded bands show active faults. " } "Drag across a plot to show that range on the timeline." }

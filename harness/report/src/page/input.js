@@ -161,7 +161,7 @@
       const counts = ["ok", "fail", "info"].map((name) => [name, series[name][at]]);
       return [`${moment(at * step)} to ${moment((at + 1) * step)}`, [...counts, ...["p50", "p95", "p99"].map(latency)]];
     }
-    const { name, unit, lines } = data.samples.charts[plot], { times } = data.samples;
+    const { name, unit, lines, times = data.samples.times } = data.samples.charts[plot];
     const after = Math.min(firstAtLeast(times, wanted), times.length - 1);
     const at = after > 0 && wanted - times[after - 1] < times[after] - wanted ? after - 1 : after;
     const value = (values) => (values[at] === null ? "no data" : `${values[at]} ${unit}`);

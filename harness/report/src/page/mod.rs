@@ -24,7 +24,7 @@ mod series;
 mod types;
 
 pub use data::OPERATIONS_MAX;
-pub use html::render_page;
+pub use html::{render_page, render_page_with};
 pub use types::{Drawing, Page, PageOperation, Sample, SmallerPlan};
 
 #[cfg(test)]

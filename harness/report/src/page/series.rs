@@ -84,6 +84,9 @@ pub(super) struct Chart {
     pub(super) name: &'static str,
     /// The unit, such as `B/s`.
     pub(super) unit: &'static str,
+    /// The time of each sample, if the chart does not use [`Samples::times`].
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(super) times: Option<Vec<u64>>,
     /// The name of each series and its value in each sample.
     pub(super) lines: Vec<(String, Vec<Option<u64>>)>,
 }
@@ -114,7 +117,7 @@ impl Samples {
             let values = samples.iter().map(|sample| sample.sent.get(*sender).copied()).collect();
             (sender.to_string(), values)
         };
-        let chart = |name, unit, lines| Chart { name, unit, lines };
+        let chart = |name, unit, lines| Chart { name, unit, times: None, lines };
         // A single state means that no node diverges.
         let divergent_states =
             |sample: &Sample| sample.states.map(|states| states - 1).filter(|_| sample.differing.is_none());

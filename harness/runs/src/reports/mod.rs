@@ -13,12 +13,13 @@ use hearsay_checkers::record::Recording;
 use hearsay_checkers::{Judgement, Phase, Verdict};
 use hearsay_engine::RunOutcome;
 use hearsay_engine::exit::Outcome;
+use hearsay_engine::gossip::{curves, load_observations};
 use hearsay_engine::judge::report_of;
 use hearsay_engine::load::Load;
 use hearsay_engine::report::{JudgedVerdict, Problem, ProblemKind, RunReport};
 use hearsay_engine::store::{Observed, RunDirectory, StoreError, load_case, load_json, write_atomically, write_json};
 use hearsay_plan::Plan;
-use hearsay_report::page::{Page, render_page};
+use hearsay_report::page::{Page, render_page, render_page_with};
 use hearsay_report::{escape, render};
 use hearsay_workloads::Expectation;
 
@@ -41,7 +42,7 @@ pub fn write_reports(run: &RunDirectory, plan: &Plan, report: &mut RunReport) ->
     write(report)?;
     write_violation_diagram(run, report);
     let page_result = catch_unwind(AssertUnwindSafe(|| {
-        let html = render_stored_run(run, report, Some(Load::of(plan).slots()))?;
+        let html = render_stored_run(run, report, Some(plan))?;
         write_atomically(&run.page(), html.as_bytes())
     }));
     let reason = match page_result {
@@ -73,19 +74,19 @@ pub fn page_of(run: &RunDirectory) -> Result<String, RunsError> {
     let plan = if run.plan().exists() { Plan::load(&run.plan()).map(Some) } else { Ok(None) };
     let report: Option<RunReport> = load_json(&run.verdict())?;
     let (report, plan) = match report {
-        // The plan only maps processes to clients, so the page can be rendered without it.
+        // The plan only maps processes to clients and explains the polls of the nodes, so the page
+        // can be rendered without it.
         Some(report) => (report, plan.unwrap_or_default()),
         None => {
             let plan = plan?;
             (unfinished_report(run, plan.as_ref())?, plan)
         }
     };
-    render_stored_run(run, &report, plan.map(|plan| Load::of(&plan).slots())).map_err(RunsError::Store)
+    render_stored_run(run, &report, plan.as_ref()).map_err(RunsError::Store)
 }
 
-/// Reads a run's history, metrics and shrunk plan, and renders its page. `slots` is the number of
-/// clients.
-fn render_stored_run(run: &RunDirectory, report: &RunReport, slots: Option<u64>) -> Result<String, StoreError> {
+/// Reads a run's history, metrics and shrunk plan, and renders its page.
+fn render_stored_run(run: &RunDirectory, report: &RunReport, plan: Option<&Plan>) -> Result<String, StoreError> {
     let operations = match evidence::operations(run) {
         // Histories of other systems' workloads have another event format.
         Err(error @ StoreError::Damaged { .. }) => match load_case(run.path())?.recording {
@@ -96,14 +97,11 @@ fn render_stored_run(run: &RunDirectory, report: &RunReport, slots: Option<u64>)
     };
     let samples = samples::samples(run)?;
     let smaller = evidence::smaller_plan(run)?;
-    Ok(render_page(&Page {
-        report,
-        operations: &operations,
-        slots,
-        samples: &samples,
-        smaller,
-        drawing: evidence::drawing(run),
-    }))
+    let observations = load_observations(run)?;
+    let slots = plan.map(|plan| Load::of(plan).slots());
+    let page =
+        Page { report, operations: &operations, slots, samples: &samples, smaller, drawing: evidence::drawing(run) };
+    Ok(render_page_with(&page, &plan.map(|plan| curves(plan, &observations)).unwrap_or_default()))
 }
 
 /// Builds the report of an unfinished run by checking the files that it left.

@@ -28,6 +28,7 @@ use crate::run::recording::Recording;
 use crate::settings::{MICROSECOND, MILLISECOND, SECOND};
 use crate::world::{ClientEvent, Event, Step, Wake, World};
 use hearsay_engine::final_reads::reads;
+use hearsay_engine::gossip::Observation;
 use hearsay_engine::load::{Load, keys_of, operations_by_client};
 use hearsay_engine::metrics::Sample;
 use hearsay_engine::store::Observed;
@@ -73,6 +74,8 @@ pub(crate) struct State {
     pub(crate) fault_lines: Vec<u8>,
     /// The samples of the nodes' counters, as JSON lines.
     pub(crate) metrics: Vec<u8>,
+    /// The nodes' answers to polls.
+    pub(crate) observations: Vec<Observation>,
     /// The wakers of futures that wait for a time, by wait ID.
     timers: BTreeMap<u64, Waker>,
     /// The wakers of futures that wait for a condition, by wait ID.
@@ -182,6 +185,7 @@ impl<'a> Simulation<'a> {
             clients: Clients::new(timeout_ms),
             fault_lines: Vec::new(),
             metrics: Vec::new(),
+            observations: Vec::new(),
             timers: BTreeMap::new(),
             conditions: BTreeMap::new(),
             probes: BTreeMap::new(),
@@ -434,6 +438,11 @@ impl Environment for Simulation<'_> {
         let metrics = &mut self.state.borrow_mut().metrics;
         serde_json::to_writer(&mut *metrics, sample).expect("the store's own types always serialize");
         metrics.push(b'\n');
+        Ok(())
+    }
+
+    fn keep_observation(&self, observation: &Observation) -> Done<()> {
+        self.state.borrow_mut().observations.push(observation.clone());
         Ok(())
     }
 

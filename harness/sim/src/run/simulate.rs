@@ -16,7 +16,8 @@ use crate::run::environment::{Simulation, State};
 use crate::settings::{SECOND, Settings};
 use crate::world::{LogLine, World};
 use hearsay_engine::RunOutcome;
-use hearsay_engine::judge::judged_report;
+use hearsay_engine::gossip::{self, Observation};
+use hearsay_engine::judge::judged_report_with;
 use hearsay_engine::metrics::sampled_counters;
 use hearsay_engine::report::marks::by_name;
 use hearsay_engine::report::{ProblemKind, RunReport, Simulation as Summary};
@@ -40,6 +41,7 @@ pub struct Simulated {
     history: Vec<u8>,
     faults: Vec<u8>,
     metrics: Vec<u8>,
+    observations: Vec<Observation>,
     logs: BTreeMap<NodeId, String>,
     /// The phases and faults of the run, with the times at which they happened.
     observed: Observed,
@@ -60,6 +62,11 @@ impl Simulated {
         write_atomically(&directory.history(), &self.history)?;
         write_atomically(&directory.faults(), &self.faults)?;
         write_atomically(&directory.metrics(), &self.metrics)?;
+        if !self.observations.is_empty() {
+            let line = |observation| serde_json::to_string(observation).expect("observations always serialize") + "\n";
+            let lines: String = self.observations.iter().map(line).collect();
+            write_atomically(&directory.observations(), lines.as_bytes())?;
+        }
         for (node, log) in &self.logs {
             write_atomically(&directory.logs().join(format!("{node}.log")), log.as_bytes())?;
         }
@@ -75,7 +82,9 @@ impl Simulated {
     /// Checks the history and returns the report. `directory` is the location of the run's files,
     /// and `replay` is the command that reproduces the run.
     pub fn report(&self, plan: &Plan, directory: String, replay: String) -> RunReport {
-        judged_report(plan, self.case.as_ref().map(Result::as_ref), (directory, replay), self.ran.clone())
+        let case = self.case.as_ref().map(Result::as_ref);
+        let given = case.and_then(Result::ok).map(|case| gossip::verdicts(plan, case, &self.observations));
+        judged_report_with(plan, case, (directory, replay), self.ran.clone(), &given.unwrap_or_default())
     }
 }
 
@@ -98,6 +107,7 @@ pub fn simulate_with(plan: &Plan, settings: Settings, watch: Watch) -> Simulated
                 history: Vec::new(),
                 faults: Vec::new(),
                 metrics: Vec::new(),
+                observations: Vec::new(),
                 logs: BTreeMap::new(),
                 observed: Observed::default(),
             };
@@ -128,7 +138,7 @@ fn join_configurations(plan: &Plan) -> BTreeMap<NodeId, Joining> {
 
 /// Converts the final state of a run into its files and the input for the checkers.
 fn collect_results(state: State, mut ran: RunOutcome) -> Simulated {
-    let State { mut world, recording, fault_lines, metrics, .. } = state;
+    let State { mut world, recording, fault_lines, metrics, observations, .. } = state;
     if let Some((node, message)) = world.died() {
         ran.problem(ProblemKind::NodeDied, format!("{node} exited unexpectedly: {message}"));
     }
@@ -156,7 +166,7 @@ fn collect_results(state: State, mut ran: RunOutcome) -> Simulated {
         }
         Err(error) => Err(error.to_string()),
     });
-    Simulated { ran, case, tape, history: recording.lines, faults: fault_lines, metrics, logs, observed }
+    Simulated { ran, case, tape, history: recording.lines, faults: fault_lines, metrics, observations, logs, observed }
 }
 
 /// Formats each node's log in the wording of the real node.

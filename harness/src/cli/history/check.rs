@@ -8,9 +8,11 @@ use std::process::ExitCode;
 use clap::Args;
 use hearsay_checkers::{Case, Verdict};
 use hearsay_engine::exit::Outcome;
-use hearsay_engine::judge::{judge_case, options_of};
+use hearsay_engine::gossip;
+use hearsay_engine::judge::{judge_case_with, options_of};
 use hearsay_engine::report::{JudgedVerdict, Problem, ProblemKind, RunReport, outcome_of};
 use hearsay_engine::store::{RunDirectory, load_case, load_json, plain_or_compressed};
+use hearsay_inputs::model_program;
 use hearsay_plan::Plan;
 use hearsay_report::render_judgement;
 use hearsay_workloads::{Expectation, LIMITS, RESTARTS};
@@ -116,7 +118,15 @@ fn check_run(path: &Path, args: &CheckArgs) -> Result<CheckResult, String> {
         None => args.models.options(),
     };
     let expect = expectations(args, &case, plan.as_ref());
-    let mut verdicts = judge_case(&case, &expect, options).map_err(|error| error.to_string())?;
+    let mut given = Vec::new();
+    if let Some(plan) = &plan {
+        let run = RunDirectory::open(path);
+        given = gossip::verdicts(plan, &case, &gossip::load_observations(&run).map_err(|error| error.to_string())?);
+        if expect.contains_key(model_program::NAME) {
+            given.extend(model_program::check_run(&plan.workload, &run, &options(model_program::NAME)));
+        }
+    }
+    let mut verdicts = judge_case_with(&case, &expect, options, &given).map_err(|error| error.to_string())?;
     if let Some(svg) = &args.models.svg {
         // Prefer an unexpected verdict for the diagram.
         let mut diagram_verdicts: Vec<&JudgedVerdict> = verdicts.iter().collect();

@@ -11,7 +11,7 @@ use clap::{Args, ValueEnum};
 use hearsay_faults::reading::{KeySpec, Omitted, Shape};
 use hearsay_plan::campaign::CAMPAIGN_KEYS;
 use hearsay_plan::subject::SUBJECT_KEYS;
-use hearsay_workloads::{RESTARTS, WorkloadSpec};
+use hearsay_workloads::{MEMBERSHIP, MODEL_PROGRAM, RESTARTS, WorkloadSpec};
 use serde_json::{Map, Value, json};
 
 use crate::cli::output::{failed, print_verbatim};
@@ -126,6 +126,7 @@ fn shape_schema(shape: &Shape) -> Value {
             Some(names) => json!({"enum": names.iter().map(|(name, _)| name).collect::<Vec<_>>()}),
             None => json!({"type": "string"}),
         },
+        Shape::Any(_) => json!({}),
         Shape::Scalar => json!({"type": ["string", "number", "boolean"]}),
         Shape::Pattern { regex, example, .. } => json!({"type": "string", "pattern": regex, "examples": [example]}),
         Shape::Word(words) => {
@@ -174,7 +175,12 @@ fn registered_names(kind: &str) -> Option<Vec<(&'static str, &'static str)>> {
     match kind {
         "checker" => {
             let checkers = hearsay_checkers::checkers().iter().map(|checker| (checker.name, checker.meaning));
-            Some(checkers.chain([(RESTARTS, "Every node of a subject starts again after a fault.")]).collect())
+            let others = [
+                (RESTARTS, "Every node of a subject starts again after a fault."),
+                (MEMBERSHIP, "After all faults are healed, every node's view contains exactly the members."),
+                (MODEL_PROGRAM, "The history of a custom workload is linearizable for its model program."),
+            ];
+            Some(checkers.chain(others).collect())
         }
         "workload" => Some(WorkloadSpec::ALL.to_vec()),
         "built-in client" => {

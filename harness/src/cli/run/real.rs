@@ -6,10 +6,12 @@ use clap::ValueEnum;
 use hearsay_batch::campaigns::fits_processes;
 use hearsay_batch::seeds::real::Job;
 use hearsay_batch::{Children, seeds};
+use hearsay_checkers::CheckOptions;
 use hearsay_engine::exit::Outcome;
-use hearsay_engine::judge::{about, report_of};
+use hearsay_engine::judge::{about, report_with};
 use hearsay_engine::report::RunReport;
 use hearsay_engine::store::RunDirectory;
+use hearsay_inputs::model_program;
 use hearsay_plan::Plan;
 use hearsay_report::header;
 use hearsay_runs::make_directory;
@@ -33,6 +35,11 @@ pub(super) fn run(args: &RunArgs, plan: &Plan, inside: Option<Sandbox>) -> ExitC
         return report_usage_error(&missing);
     }
     if let Err(error) = fits_processes(plan) {
+        return report_usage_error(&error);
+    }
+    if inside.is_none()
+        && let Err(error) = model_program::verify_model(&plan.workload)
+    {
         return report_usage_error(&error);
     }
     if args.runs_max().is_some() {
@@ -90,7 +97,8 @@ fn run_inside(args: &RunArgs, plan: &Plan, sandbox: &Sandbox) -> ExitCode {
         outcome.notes.push(format!("subject version: {version}"));
     }
     progress.phase("checking", None);
-    let mut report = report_of(plan, &directory, &args.replay_options(), outcome);
+    let model = model_program::check_run(&plan.workload, &directory, &CheckOptions::default());
+    let mut report = report_with(plan, &directory, &args.replay_options(), outcome, Vec::from_iter(model));
     progress.clear();
     let stored = store_results((args, plan), &directory, &mut report);
     if args.json {

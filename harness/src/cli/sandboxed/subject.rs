@@ -11,6 +11,7 @@ use hearsay_engine::store::RunDirectory;
 use hearsay_node::cli::parse_time;
 use hearsay_plan::{Plan, campaign, make_plan};
 use hearsay_sandbox::Sandbox;
+use hearsay_workloads::WorkloadSpec;
 
 use crate::cli::output::{failed, print_error, print_result, report_usage_error};
 
@@ -80,8 +81,15 @@ fn check(name: &Path, plan: &Plan, sandbox: &Sandbox, wait: Duration) -> ExitCod
                 1 => "1 node".to_owned(),
                 nodes => format!("{nodes} nodes"),
             };
+            let tested = match &plan.workload {
+                WorkloadSpec::Membership(_) => ", and each listed all members",
+                WorkloadSpec::Broadcast(_) => ", and each delivered a broadcast",
+                WorkloadSpec::Custom(custom) if custom.read().is_some() => ", and each served a read",
+                WorkloadSpec::Custom(_) => "",
+                _ => ", and each served a write and a read",
+            };
             print_result(&format!(
-                "{}{version} works: {nodes} became ready in {:.1} s, and each served a write and a read.\n",
+                "{}{version} works: {nodes} became ready in {:.1} s{tested}.\n",
                 subject.name,
                 startup_time.as_secs_f64()
             ));

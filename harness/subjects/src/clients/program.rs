@@ -75,7 +75,7 @@ impl ProgramClient {
         let mut line = json!({
             "client": self.number,
             "op": request.f,
-            "data": request.data,
+            "data": request.data_name(),
             "key": request.key,
             "value": request.value,
             "level": named_level.map_or_else(|| request.level.to_string(), str::to_owned),

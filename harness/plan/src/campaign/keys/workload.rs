@@ -25,7 +25,8 @@ pub(in crate::campaign) const WORKLOAD_KEYS: &[KeySpec] = &[
     KeySpec::alternative(
         "broadcast",
         BROADCAST_KEYS,
-        "Clients broadcast numbers to all nodes. Requires `cluster.dissemination`, and `replication` equal to `nodes`.",
+        "Clients broadcast numbers to all nodes. A subject needs a client program. Hearsay's own node needs \
+         `cluster.dissemination`, and `replication` equal to `nodes`.",
     ),
     KeySpec::alternative(
         "options",
@@ -63,6 +64,17 @@ pub(in crate::campaign) const WORKLOAD_KEYS: &[KeySpec] = &[
         "maelstrom",
         MAELSTROM_KEYS,
         "Clients run one of Maelstrom's workloads. Requires a subject whose client is `maelstrom`.",
+    ),
+    KeySpec::alternative(
+        "membership",
+        MEMBERSHIP_KEYS,
+        "Hearsay polls each node for the members that it considers alive. A subject needs a client program.",
+    ),
+    KeySpec::alternative(
+        "custom",
+        CUSTOM_KEYS,
+        "Clients run operations that the campaign defines, and a model program checks them. Requires a subject \
+         with a client program.",
     ),
 ];
 
@@ -257,7 +269,8 @@ const MAELSTROM_KEYS: &[KeySpec] = &common_keys_and::<15>(
 );
 
 const AT_MOST: KeySpec = key!("at_most", Shape::Map(AT_MOST_KEYS), unset "no bounds",
-    "Upper bounds on the cost of gossip, as percentages of all deliveries. The `gossip-cost` checker enforces them.");
+    "Upper bounds on the cost of gossip, as percentages of all deliveries. The `gossip-cost` checker enforces them. \
+     Not for a subject.");
 
 /// The keys under `workload.broadcast`.
 pub(in crate::campaign) const BROADCAST_KEYS: &[KeySpec] = &[CLIENTS, RATE, STICKY, AT_MOST, CLIENT_TIMEOUT];
@@ -271,6 +284,56 @@ pub(in crate::campaign) const OPTIONS_KEYS: &[KeySpec] = &[
         "The percentage of changes that go to a few options that all clients share."),
     AT_MOST,
     CLIENT_TIMEOUT,
+];
+
+/// The keys under `workload.membership`.
+pub(in crate::campaign) const MEMBERSHIP_KEYS: &[KeySpec] = &[
+    key!("interval", Shape::Duration(10, 60_000), default "200ms",
+        "The pause between two polls of a node. It limits the precision of the reported times."),
+    key!("detect_within", Shape::duration_from(1), unset "no limit",
+        "The time within which a node that is down, paused or cut off must leave the view of every other node."),
+    key!("clients", CLIENT_COUNT, default "1", "The number of clients that send reads in addition to the polls."),
+    key!("rate", RATE_RANGE, default "5", "The total number of reads per second, over all clients."),
+    CLIENT_TIMEOUT,
+];
+
+/// The keys under `workload.custom`.
+pub(in crate::campaign) const CUSTOM_KEYS: &[KeySpec] = &[
+    key!(
+        "operations",
+        Shape::Dictionary("operation", &Shape::Map(OPERATION_KEYS)),
+        required,
+        "The operations by name, such as `{push: {weight: 2, value: unique}, pop: {}}`. Each can have a `weight`, a \
+         generator for its `value`, and `read_only`."
+    ),
+    key!(
+        "model",
+        Shape::List(&Shape::Scalar),
+        required,
+        "The model program and its arguments, such as `[python3, model.py]`. It runs in the campaign's directory."
+    ),
+    key!("keys", KEY_COUNT, default "1", "The number of keys in use at a time."),
+    CLIENTS,
+    RATE,
+    READ_LEVEL,
+    WRITE_LEVEL,
+    STICKY,
+    KEY_LIFE,
+    KEY_CHOICE,
+    CLIENT_TIMEOUT,
+    OVERDUE_SKIP,
+    HOT,
+];
+
+/// The keys of an operation under `workload.custom.operations`.
+pub(in crate::campaign) const OPERATION_KEYS: &[KeySpec] = &[
+    key!("weight", WEIGHT, default "1", "The relative frequency of the operation."),
+    key!("value", Shape::Any("generator"), default "null",
+        "The generator of the argument: a constant, `unique`, `key`, a list of generators, or a map with `range`, \
+         `choice`, `list`, `map` or `const`."),
+    key!("read_only", Shape::Boolean, default "false",
+        "Whether the operation never changes the state. The first such operation is also the readiness probe and \
+         the final read."),
 ];
 
 const COST: Shape = Shape::Pattern { label: "percentage, 0% to 10000%", regex: "^[0-9]+%$", example: "20%" };

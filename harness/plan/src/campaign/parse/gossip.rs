@@ -1,18 +1,22 @@
-//! Parses the gossip settings of a campaign: `cluster.dissemination`, and the `broadcast` and
-//! `options` workloads.
+//! Parses the gossip settings of a campaign: `cluster.dissemination`, and the `broadcast`,
+//! `options` and `membership` workloads.
 
 use hearsay_checkers::GossipBounds;
 use hearsay_core::ClusterConfig;
 use hearsay_core::dissemination::{BroadcastKind, DisseminationConfig, MembershipKind};
-use hearsay_workloads::{KeyChoice, Level, Mix, PublishSpec, RegisterSpec, WorkloadSpec};
+use hearsay_workloads::{KeyChoice, Level, MembershipSpec, Mix, PublishSpec, RegisterSpec, WorkloadSpec};
 
 use super::with_help;
 use super::workload::ParsedWorkload;
 use crate::campaign::keys::cluster::DISSEMINATION_KEYS;
-use crate::campaign::keys::workload::{AT_MOST_KEYS, BROADCAST_KEYS, OPTIONS_KEYS};
-use hearsay_faults::reading::{DURATION_MAX_MS, Mistake, Node, Reader};
+use crate::campaign::keys::workload::{AT_MOST_KEYS, BROADCAST_KEYS, MEMBERSHIP_KEYS, OPTIONS_KEYS};
+use hearsay_faults::reading::{DURATION_MAX_MS, Fields, Mistake, Node, Reader};
 
 const OVERDUE_SKIP_DEFAULT_MS: u64 = 1_000;
+const POLL_INTERVAL_DEFAULT_MS: u64 = 200;
+const MEMBERSHIP_RATE_DEFAULT: u32 = 5;
+/// The largest cluster for the `membership` workload, whose cost grows with the square of its size.
+const MEMBERSHIP_NODES_MAX: usize = 250;
 
 /// Reads `cluster.dissemination`.
 pub(super) fn read_dissemination(node: &Node, reader: &mut Reader) -> Option<DisseminationConfig> {
@@ -65,6 +69,7 @@ pub(super) fn read_publish_workload(
     name: &str,
     node: &Node,
     cluster: Option<&ClusterConfig>,
+    is_subject: bool,
     reader: &mut Reader,
 ) -> Option<ParsedWorkload> {
     let keys = if name == "options" { OPTIONS_KEYS } else { BROADCAST_KEYS };
@@ -83,15 +88,16 @@ pub(super) fn read_publish_workload(
         None => Some(0),
     };
     let at_most = match fields.get("at_most") {
+        Some(node) if is_subject => {
+            let message = "`at_most` cannot be checked, because the nodes of a subject report no counters";
+            reader.note(Mistake::new(node.place, message).help("remove `at_most`"));
+            None
+        }
         Some(node) => read_at_most(node, reader),
         None => Some(GossipBounds::default()),
     };
-    let timeout_default_ms = cluster.map_or(1, |cluster| cluster.request_timeout_ms.saturating_mul(2));
-    let client_timeout_ms = match fields.get("client_timeout") {
-        Some(node) => reader.duration_ms(node, "client_timeout", 1..=DURATION_MAX_MS),
-        None => Some(timeout_default_ms),
-    };
-    if let Some(cluster) = cluster {
+    let client_timeout_ms = read_client_timeout(&fields, cluster, reader);
+    if let Some(cluster) = cluster.filter(|_| !is_subject) {
         let nodes = cluster.members.len();
         if cluster.dissemination.is_none() {
             let error = Mistake::new(node.place, format!("the `{name}` workload needs `cluster.dissemination`"));
@@ -110,14 +116,67 @@ pub(super) fn read_publish_workload(
         }
     }
     let (rate_per_s, rate_place) = rate?;
-    let load = RegisterSpec {
+    let load = single_key_load(Mix { read: 0, write: 1, delete: 0 }, clients?, rate_per_s, client_timeout_ms?);
+    let load = RegisterSpec { sticky_clients: sticky_clients?, ..load };
+    let spec = PublishSpec { load, shared_percent: shared_percent?, at_most: at_most? };
+    let spec = if name == "options" { WorkloadSpec::Options(spec) } else { WorkloadSpec::Broadcast(spec) };
+    Some(ParsedWorkload { spec, rate_place })
+}
+
+/// Reads `workload.membership`.
+pub(super) fn read_membership_workload(
+    node: &Node,
+    cluster: Option<&ClusterConfig>,
+    is_subject: bool,
+    reader: &mut Reader,
+) -> Option<ParsedWorkload> {
+    let fields = reader.section(node, "membership", MEMBERSHIP_KEYS)?;
+    let clients = fields.get("clients").map_or(Some(1), |node| reader.number(node, "clients", 1..=10_000));
+    let rate_place = fields.get("rate").map_or(node.place, |node| node.place);
+    let rate_per_s =
+        fields.get("rate").map_or(Some(MEMBERSHIP_RATE_DEFAULT), |node| reader.number(node, "rate", 1..=1_000_000));
+    let interval_ms = match fields.get("interval") {
+        Some(node) => reader.duration_ms(node, "interval", 10..=60_000),
+        None => Some(POLL_INTERVAL_DEFAULT_MS),
+    };
+    let detect_within_ms = match fields.get("detect_within") {
+        Some(node) => reader.duration_ms(node, "detect_within", 1..=DURATION_MAX_MS).map(Some),
+        None => Some(None),
+    };
+    let client_timeout_ms = read_client_timeout(&fields, cluster, reader);
+    if let Some(cluster) = cluster {
+        let nodes = cluster.members.len();
+        if !(2..=MEMBERSHIP_NODES_MAX).contains(&nodes) {
+            let message = format!("the `membership` workload needs 2 to {MEMBERSHIP_NODES_MAX} nodes, not {nodes}");
+            reader.note(Mistake::new(node.place, message).help("change `cluster.nodes`"));
+        } else if !is_subject && cluster.dissemination.is_none() && !cluster.is_full_mesh(nodes) {
+            let message = format!("in a cluster of {nodes} nodes, a node watches only some of its peers");
+            let help = "add `dissemination: {}` to `cluster`, so that the nodes gossip about failures";
+            reader.note(Mistake::new(node.place, message).help(help));
+        }
+    }
+    let load = single_key_load(Mix { read: 1, write: 0, delete: 0 }, clients?, rate_per_s?, client_timeout_ms?);
+    let spec = WorkloadSpec::Membership(MembershipSpec::new(load, interval_ms?, detect_within_ms?));
+    Some(ParsedWorkload { spec, rate_place })
+}
+
+fn read_client_timeout(fields: &Fields<'_>, cluster: Option<&ClusterConfig>, reader: &mut Reader) -> Option<u64> {
+    match fields.get("client_timeout") {
+        Some(node) => reader.duration_ms(node, "client_timeout", 1..=DURATION_MAX_MS),
+        None => Some(cluster.map_or(1, |cluster| cluster.request_timeout_ms.saturating_mul(2))),
+    }
+}
+
+/// Returns the timing of a workload that has one key and no consistency levels.
+fn single_key_load(mix: Mix, clients: u32, rate_per_s: u32, client_timeout_ms: u64) -> RegisterSpec {
+    RegisterSpec {
         keys: 1,
-        clients: clients?,
+        clients,
         rate_per_s,
-        mix: Mix { read: 0, write: 1, delete: 0 },
+        mix,
         read_level: Level::One,
         write_level: Level::One,
-        sticky_clients: sticky_clients?,
+        sticky_clients: 0,
         key_choice: KeyChoice::Uniform,
         key_life_ms: 0,
         hot: None,
@@ -125,12 +184,9 @@ pub(super) fn read_publish_workload(
         read_primaries: None,
         write_primaries: None,
         success_in_faults_percent: None,
-        client_timeout_ms: client_timeout_ms?,
+        client_timeout_ms,
         overdue_skip_ms: OVERDUE_SKIP_DEFAULT_MS,
-    };
-    let spec = PublishSpec { load, shared_percent: shared_percent?, at_most: at_most? };
-    let spec = if name == "options" { WorkloadSpec::Options(spec) } else { WorkloadSpec::Broadcast(spec) };
-    Some(ParsedWorkload { spec, rate_place })
+    }
 }
 
 /// Reads `at_most`. Each bound is a percentage of the deliveries and may exceed 100%.

@@ -6,6 +6,7 @@
 //! A *subject* is a third-party system under test. `dcc` (dotted causal containers) is the conflict
 //! mode that keeps concurrent values.
 
+mod custom;
 mod faults;
 mod gossip;
 mod ring;
@@ -37,6 +38,7 @@ use crate::campaign::keys::cluster::{CLUSTER_KEYS, YEAR_MS};
 use crate::campaign::keys::{CAMPAIGN_KEYS, PHASES_KEYS};
 use crate::campaign::types::{Campaign, Phases, Swarm};
 use crate::campaign::unused_keys::{audit, refuse_node_keys};
+use crate::subject::Subject;
 use hearsay_faults::reading::{DURATION_MAX_MS, Mistake, Mistakes, Node, Place, Reader, Value, join, show_ms};
 
 const CONVERGE_WITHIN_DEFAULT_MS: u64 = 30_000;
@@ -99,7 +101,7 @@ fn read_campaign(root: &Node, text: &str, directory: &Path, reader: &mut Reader)
     let config = cluster.as_ref();
     let workload = fields.need("workload", reader).and_then(|node| {
         let node = take_named_levels(node, subject.as_mut().and_then(Option::as_mut), reader);
-        read_workload(&node, config, reader)
+        read_workload(&node, config, (subject.is_some(), directory), reader)
     });
     let loaded_subject = subject.as_ref().and_then(Option::as_ref);
     let phases = fields.need("phases", reader).and_then(|node| read_phases(node, fields.get("faults"), reader));
@@ -121,6 +123,7 @@ fn read_campaign(root: &Node, text: &str, directory: &Path, reader: &mut Reader)
     let workload_spec = workload.as_ref().map(|workload| &workload.spec);
     let by_promise =
         subject.is_none() && fields.get("expect").is_none() && workload_spec.is_some_and(has_derived_expectations);
+    let main_checker = workload_spec.and_then(WorkloadSpec::main_checker);
     let expect = match (&subject, fields.get("expect")) {
         (Some(subject), None) => {
             subject_expectations(subject.as_ref()?, workload_spec.zip(fields.get("workload"))?, reader)
@@ -131,10 +134,17 @@ fn read_campaign(root: &Node, text: &str, directory: &Path, reader: &mut Reader)
             }
             _ => None,
         },
+        (None, None) if main_checker.is_some() => Some(BTreeMap::new()),
         (subject, _) => fields
             .need("expect", reader)
-            .and_then(|node| read_expectations(node, workload_spec, subject.is_some(), reader)),
+            .and_then(|node| read_expectations(node, workload_spec, (subject.is_some(), loaded_subject), reader)),
     };
+    let expect = expect.map(|mut expect| {
+        if let Some(checker) = main_checker {
+            expect.entry(checker.to_owned()).or_insert(Expectation::Holds);
+        }
+        expect
+    });
     if let (None, Some(WorkloadSpec::Data(data)), Some(node)) = (&subject, workload_spec, fields.get("workload")) {
         let message = format!("Hearsay's own node does not support the `{}` workload", data.data.name());
         reader.note(Mistake::new(node.place, message).help("add a `subject`, or use another workload"));
@@ -196,7 +206,8 @@ fn read_campaign(root: &Node, text: &str, directory: &Path, reader: &mut Reader)
 /// Returns whether the expected verdicts of this workload follow from the cluster's guarantees. The
 /// cost and reach of broadcasts depend on more than replicas and levels.
 fn has_derived_expectations(workload: &WorkloadSpec) -> bool {
-    !workload.kind().is_fully_replicated() && !matches!(workload, WorkloadSpec::Data(_))
+    let has_own_checker = matches!(workload, WorkloadSpec::Data(_)) || workload.main_checker().is_some();
+    !workload.kind().is_fully_replicated() && !has_own_checker
 }
 
 fn read_name(node: &Node, reader: &mut Reader) -> Option<String> {
@@ -481,7 +492,7 @@ fn read_limits(node: &Node, is_subject: bool, reader: &mut Reader) -> Option<BTr
 fn read_expectations(
     node: &Node,
     workload: Option<&WorkloadSpec>,
-    is_subject: bool,
+    (is_subject, subject): (bool, Option<&Subject>),
     reader: &mut Reader,
 ) -> Option<BTreeMap<String, Expectation>> {
     let allowed = || join(["holds", "violated", "any"]);
@@ -492,18 +503,25 @@ fn read_expectations(
         // A subject runs only the checkers that its campaign names, and none that need the state
         // reported by Hearsay's own node.
         on_demand.append(&mut checkers);
-        on_demand.retain(|checker| !requires_own_node(checker));
+        on_demand.retain(|checker| !requires_own_node(checker, workload, subject));
         on_demand.push(RESTARTS);
     }
     let mut expect: BTreeMap<String, Expectation> =
         checkers.iter().map(|checker| ((*checker).to_owned(), Expectation::Any)).collect();
+    // The main checker must hold unless the campaign names it.
+    expect.retain(|checker, _| workload.and_then(WorkloadSpec::main_checker) != Some(checker));
     for (checker, value) in entries {
         let expectation = reader.word(value, &checker.name, &allowed(), |word| word.parse().ok());
         if let Some(workload) = workload
             && !checkers.contains(&checker.name.as_str())
             && !on_demand.contains(&checker.name.as_str())
         {
-            let message = match is_subject && requires_own_node(&checker.name) {
+            let message = match is_subject && requires_own_node(&checker.name, Some(workload), subject) {
+                true if checker.name == "convergence" => {
+                    "`convergence` is not applicable to a subject unless it has a \
+                    client program and runs the `register` or `broadcast` workload"
+                        .to_owned()
+                }
                 true => {
                     format!("`{}` is not applicable to a subject, whose nodes do not report their data", checker.name)
                 }

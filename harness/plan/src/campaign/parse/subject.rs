@@ -90,12 +90,12 @@ pub(super) fn subject_expectations(
     reader: &mut Reader,
 ) -> Option<BTreeMap<String, Expectation>> {
     let mut available = [workload.checkers(), &workload.checkers_on_demand()].concat();
-    available.retain(|checker| !requires_own_node(checker));
+    available.retain(|checker| !requires_own_node(checker, Some(workload), Some(subject)));
     let (system, data) = (&subject.name, workload.name());
     let error_with_choices =
         |message: String| Mistake::new(node.place, message).allowed(join(available.iter().copied()));
     let promised = subject.promised_checkers(data);
-    if promised.is_empty() {
+    if promised.is_empty() && workload.main_checker().is_none() {
         let message =
             format!("the subject {system} promises nothing for the `{data}` workload, so nothing would be checked");
         let help = "add a checker to `expect` in this campaign, or to `promises` in the subject file";
@@ -118,12 +118,12 @@ pub(super) fn check_subject(
     reader: &mut Reader,
 ) {
     if let Some((workload, node)) = workload
-        && (workload.kind().is_fully_replicated() || matches!(workload, WorkloadSpec::Scan(_)))
+        && matches!(workload, WorkloadSpec::Options(_) | WorkloadSpec::Scan(_))
     {
         let message = format!("the `{}` workload runs only on Hearsay's own node, not on a subject", workload.name());
         reader.note(
             Mistake::new(node.place, message)
-                .allowed("register, set, counter, cas, list-append, bank, queue, lock, watch, revision"),
+                .allowed("register, set, counter, cas, list-append, bank, queue, lock, watch, revision, broadcast, membership, custom"),
         );
     }
     let Some((schedule, node)) = faults else { return };
@@ -171,9 +171,13 @@ pub(super) fn check_maelstrom(
     }
 }
 
-/// Returns whether a checker needs the final state that the nodes report. The nodes of a subject
-/// never report it.
-pub(super) fn requires_own_node(checker: &str) -> bool {
-    matches!(checker, "convergence" | "acknowledged-writes" | "gossip-cost")
-        || hearsay_workloads::END_CHECKERS.contains(&checker)
+/// Returns whether a checker needs the final state that only Hearsay's own nodes report. A client
+/// program can supply enough of it for `convergence`. `subject` is `None` if it could not be loaded.
+pub(super) fn requires_own_node(checker: &str, workload: Option<&WorkloadSpec>, subject: Option<&Subject>) -> bool {
+    let has_local_reads = matches!(workload, Some(WorkloadSpec::Register(_) | WorkloadSpec::Broadcast(_)))
+        && subject.is_none_or(|subject| subject.client.program().is_some());
+    match checker {
+        "convergence" => !has_local_reads,
+        _ => checker == "acknowledged-writes" || hearsay_workloads::END_CHECKERS.contains(&checker),
+    }
 }

@@ -1,12 +1,15 @@
 //! Parses the `workload` section of a campaign, which specifies the clients' operations and keys.
 
+use std::path::Path;
+
 use hearsay_core::{ClusterConfig, Value};
 use hearsay_workloads::{
     CounterSpec, DataSpec, DataType, Hot, KeyChoice, LEVELS_ALLOWED, Level, MaelstromSpec, MaelstromWorkload, Mix,
     RegisterSpec, ScanSpec, SetSpec, WRITE_LEVELS_ALLOWED, WorkloadSpec,
 };
 
-use super::gossip::read_publish_workload;
+use super::custom::read_custom_workload;
+use super::gossip::{read_membership_workload, read_publish_workload};
 use crate::campaign::keys::workload::{HOT_KEYS, WORKLOAD_KEYS};
 use hearsay_faults::key_docs;
 use hearsay_faults::reading::{DURATION_MAX_MS, Fields, KeySpec, Mistake, Node, Omitted, Place, Reader, Shape};
@@ -23,20 +26,29 @@ pub(super) struct ParsedWorkload {
     pub(super) rate_place: Place,
 }
 
-/// Reads `workload`.
+/// Reads `workload`. `directory` is the directory of the campaign file.
 pub(super) fn read_workload(
     node: &Node,
     cluster: Option<&ClusterConfig>,
+    (is_subject, directory): (bool, &Path),
     reader: &mut Reader,
 ) -> Option<ParsedWorkload> {
     let (kind, parameters) = reader.choice(node, "workload", key_docs!(WORKLOAD_KEYS))?;
     let name = kind.name.as_str();
-    if matches!(name, "broadcast" | "options") {
-        return read_publish_workload(name, parameters, cluster, reader);
+    match name {
+        "broadcast" | "options" => return read_publish_workload(name, parameters, cluster, is_subject, reader),
+        "membership" => return read_membership_workload(parameters, cluster, is_subject, reader),
+        "custom" if !is_subject => {
+            let error = Mistake::new(kind.place, "Hearsay's own node does not support the `custom` workload");
+            reader.note(error.help("add a `subject` with a client program, or use another workload"));
+            return None;
+        }
+        "custom" => return read_custom_workload(parameters, cluster, directory, reader),
+        _ => {}
     }
     let keys = nested_keys(named(WORKLOAD_KEYS, name));
     let fields = reader.section(parameters, name, keys)?;
-    let (load, mix, rate_place) = read_load(&fields, named(keys, "mix"), cluster, reader)?;
+    let (load, mix, rate_place) = read_load(&fields, Some(named(keys, "mix")), cluster, reader)?;
     if let Some(mut data) = DataType::named(name) {
         if let DataType::Maelstrom(maelstrom) = &mut data {
             *maelstrom = read_maelstrom(&fields, reader)?;
@@ -109,20 +121,26 @@ fn percentage_of(part: u32, others: u32) -> u32 {
 }
 
 /// Reads the settings that all workloads share. Also returns the operation weights and the position
-/// of `rate`.
-fn read_load(
+/// of `rate`. Without `mix_key`, the workload consists of reads, and `keys` is optional.
+pub(super) fn read_load(
     fields: &Fields<'_>,
-    mix_key: &KeySpec,
+    mix_key: Option<&KeySpec>,
     cluster: Option<&ClusterConfig>,
     reader: &mut Reader,
 ) -> Option<(RegisterSpec, Weights, Place)> {
-    let keys = fields.need("keys", reader).and_then(|node| reader.number(node, "keys", 1..=1_000_000));
+    let keys = match (mix_key, fields.get("keys")) {
+        (None, None) => Some(1),
+        _ => fields.need("keys", reader).and_then(|node| reader.number(node, "keys", 1..=1_000_000)),
+    };
     let clients = fields.need("clients", reader).and_then(|node| reader.number(node, "clients", 1..=10_000));
     let rate = fields.need("rate", reader).and_then(|node| {
         let rate_per_s = reader.number(node, "rate", 1..=1_000_000)?;
         Some((rate_per_s, node.place))
     });
-    let mix = read_mix(fields.get("mix").unwrap_or(&default_of(mix_key)), nested_keys(mix_key), reader);
+    let mix = match mix_key {
+        Some(key) => read_mix(fields.get("mix").unwrap_or(&default_of(key)), nested_keys(key), reader),
+        None => Some(Weights { read: 1, ..Weights::default() }),
+    };
     let is_register = fields.knows("read_primaries");
     let read_primaries =
         if is_register { read_primaries(fields, "read_primaries", cluster, reader) } else { Some(None) };
@@ -230,7 +248,7 @@ fn read_hot(node: &Node, keys: Option<u32>, reader: &mut Reader) -> Option<Hot> 
 
 /// The weights of the operations. Operations that a workload does not have are zero.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-struct Weights {
+pub(super) struct Weights {
     read: u32,
     write: u32,
     delete: u32,

@@ -372,6 +372,12 @@ fn the_campaign_and_fault_tables_match_the_parser() {
     ] {
         documents.push(changed(&on_subject, json!({"workload": {name: load(mix)}})));
     }
+    let mut custom = changed(&load(json!({})), json!({"model": ["model"], "operations": {"get": {}}}));
+    custom.as_object_mut().unwrap().remove("mix");
+    documents.push(changed(&on_subject, json!({"workload": {"custom": custom}})));
+    let one_key = changed(&custom, json!({"keys": 1}));
+    documents.push(changed(&on_subject, json!({"workload": {"custom": one_key}})));
+    documents.push(changed(&base, json!({"workload": {"membership": {}}})));
     let echo = changed(&load(json!({"read": 1, "write": 1})), json!({"workload": "echo"}));
     documents.push(changed(
         &on_subject,

@@ -3,7 +3,7 @@
 use clap::{Args, Command};
 use hearsay_engine::exit::{EXIT_USAGE, Outcome};
 use hearsay_node::cli::{CertificatesArgs, KvArgs, NodeArgs, RepairArgs, RingArgs};
-use hearsay_workloads::{DataType, END_CHECKERS, MaelstromWorkload};
+use hearsay_workloads::{DataType, END_CHECKERS, MEMBERSHIP, MODEL_PROGRAM, MaelstromWorkload};
 
 use super::markdown::{code_list, table};
 
@@ -29,8 +29,11 @@ With Hearsay's own node, the checkers in the second column always run, and those
     text + &format!(
         "With Hearsay's own node, every campaign may also expect {}.
 
-A subject does not report what its nodes store, so those checkers, `convergence` and
-`acknowledged-writes` are not available for it. A campaign with a subject may expect
+Those checkers and `acknowledged-writes` are not available for a subject. `convergence` is available
+if the subject has a client program and runs the `register` or `broadcast` workload.
+[Test a gossip system](../guides/test-a-gossip-system.md) defines `membership`, and the meaning of
+`broadcast` and `convergence` for a subject. [Write your own model](../guides/write-a-model.md)
+describes `model-program`. A campaign with a subject may expect
 `restarts: violated` if the system is known not to start again after a fault.",
         code_list(END_CHECKERS.iter())
     )
@@ -61,7 +64,9 @@ fn workload_rows() -> Vec<[String; 3]> {
         data_types.map(|(data, _)| [format!("`{}`", data.name()), code_list(data.checkers()), String::new()]);
     let maelstrom = (MaelstromWorkload::ALL.iter())
         .map(|(name, _, checkers)| [format!("`maelstrom`: `{name}`"), code_list(*checkers), String::new()]);
-    own_node.chain(subjects).chain(maelstrom).collect()
+    let others = [("`membership`", MEMBERSHIP), ("`custom`", MODEL_PROGRAM)]
+        .map(|(name, checker)| [name.to_owned(), code_list([checker]), code_list(["availability"])]);
+    own_node.chain(subjects).chain(others).chain(maelstrom).collect()
 }
 
 pub(super) fn exit_codes_page() -> String {

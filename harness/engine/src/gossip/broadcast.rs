@@ -1,0 +1,185 @@
+//! Checks the messages that the nodes of a subject have delivered.
+//!
+//! `broadcast` is reliable broadcast (Cachin, Guerraoui and Rodrigues, 2011, chapter 3), whose
+//! guarantees cover only processes that do not crash. A restarted node counts as a new process. It
+//! has *rejoined* once it delivers a message that another node published after the restart, and it
+//! *owes* only the messages that are published from then on. A node that never restarted owes every
+//! message.
+//!
+//! `convergence` is stronger: all nodes, restarted or not, must end with the same messages.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use hearsay_checkers::{Outcome, Verdict};
+use hearsay_core::NodeId;
+
+use super::changes::{Change, Changes};
+use super::conclusion::{Conclusion, Findings, seconds};
+use super::observation::Item;
+use super::state::{NodeState, State};
+use super::{BROADCAST, CONVERGENCE};
+use crate::proof::counted;
+
+/// The publishes of a history, by message.
+type Publishes<'a> = BTreeMap<u64, &'a Change>;
+
+fn publishes(changes: &Changes) -> Publishes<'_> {
+    changes.0.iter().filter_map(|change| Some((change.value?, change))).collect()
+}
+
+/// Returns each message that a node has ever reported, with the time of the first report.
+fn deliveries(node: &NodeState) -> impl Iterator<Item = (u64, u64)> {
+    node.first_seen.iter().filter_map(|(item, time)| match item {
+        Item::Number(message) => Some((*message, *time)),
+        _ => None,
+    })
+}
+
+/// A node that owes the messages that are published at or after `since`.
+struct Process<'a> {
+    node: NodeId,
+    name: String,
+    state: &'a NodeState,
+    since: u64,
+}
+
+impl Process<'_> {
+    fn delivered_at(&self, message: u64) -> Option<u64> {
+        self.state.first_seen.get(&Item::Number(message)).copied()
+    }
+}
+
+/// Returns the nodes that never restarted or have rejoined.
+fn processes<'a>(state: &'a State, publishes: &Publishes<'_>) -> Vec<Process<'a>> {
+    let process = |(node, state): (NodeId, &'a NodeState)| {
+        let name = node.to_string();
+        let since = match state.restarted {
+            None => 0,
+            Some(restarted) => {
+                let proves_rejoin = |publish: &&Change| publish.invoked > restarted && publish.node != name;
+                let proofs = deliveries(state).filter(|(message, _)| publishes.get(message).is_some_and(proves_rejoin));
+                proofs.map(|(_, time)| time).min()?
+            }
+        };
+        Some(Process { node, name, state, since })
+    };
+    state.members().filter_map(process).collect()
+}
+
+/// Finds the deliveries of messages that were not published.
+fn find_created(state: &State, publishes: &Publishes<'_>, findings: &mut Findings) {
+    for (node, node_state) in state.members() {
+        for (message, time) in deliveries(node_state) {
+            let publish = publishes.get(&message);
+            let problem = match publish {
+                None => "which was never published",
+                Some(publish) if publish.outcome == Outcome::Fail => "although its publish failed",
+                Some(publish) if publish.invoked > time => "before it was published",
+                Some(_) => continue,
+            };
+            findings.add("created", publish.map(|publish| publish.index), || {
+                format!("At {}, {node} had delivered message {message}, {problem}.", seconds(time))
+            });
+        }
+    }
+}
+
+/// Evaluates `broadcast` on the answers so far.
+pub(super) fn delivery(state: &State, changes: &Changes) -> Conclusion {
+    let (mut conclusion, publishes) = (Conclusion::default(), publishes(changes));
+    find_created(state, &publishes, &mut conclusion.definite);
+    for (node, node_state) in state.members() {
+        for item in &node_state.repeated {
+            let Item::Number(message) = item else { continue };
+            let index = publishes.get(message).map(|publish| publish.index);
+            conclusion.definite.add("duplicate", index, || format!("{node} delivered message {message} twice."));
+        }
+    }
+    let processes = processes(state, &publishes);
+    let (mut required, mut missing, mut latencies) = (0, 0, Vec::new());
+    for (&message, publish) in publishes.iter().filter(|(_, publish)| publish.outcome != Outcome::Fail) {
+        let owing: Vec<&Process<'_>> = processes.iter().filter(|process| process.since <= publish.invoked).collect();
+        let deliverer = owing.iter().find(|process| process.delivered_at(message).is_some());
+        let origin = owing.iter().find(|process| process.name == publish.node && publish.outcome == Outcome::Ok);
+        let (witness, reason) = match (deliverer, origin) {
+            (Some(process), _) => (process.node, "delivered it"),
+            (None, Some(process)) => (process.node, "acknowledged it"),
+            (None, None) => continue,
+        };
+        required += usize::from(owing.len() > 1);
+        for process in owing.iter().filter(|process| process.delivered_at(message).is_none()) {
+            missing += 1;
+            conclusion.pending.add("missing", Some(publish.index), || {
+                format!(
+                    "{} never delivered message {message}, which was published through {} at {} ({}), although \
+                     {witness} {reason}. No node involved restarted afterward.",
+                    process.node,
+                    publish.node,
+                    seconds(publish.invoked),
+                    publish.index
+                )
+            });
+        }
+        let times: Option<Vec<u64>> = owing.iter().map(|process| process.delivered_at(message)).collect();
+        let last = times.filter(|times| times.len() > 1).and_then(|times| times.into_iter().max());
+        latencies.extend(last.map(|last| last.saturating_sub(publish.invoked)));
+    }
+    conclusion.count("messages", publishes.len());
+    conclusion.count("messages_checked", required);
+    conclusion.count("missing", missing);
+    conclusion.durations("latency", latencies);
+    conclusion.untested = (required == 0).then_some(
+        "There is nothing to check: no message was published while two nodes were running that did not restart later.",
+    );
+    conclusion.summary = format!(
+        "{required} of {} reached every node that was running from the publish to the end. No delivery was \
+         duplicated or unpublished.",
+        counted(publishes.len() as u64, "message")
+    );
+    conclusion
+}
+
+/// Evaluates `convergence` on the answers so far.
+pub(super) fn convergence(state: &State, changes: &Changes) -> Conclusion {
+    let (mut conclusion, publishes) = (Conclusion::default(), publishes(changes));
+    find_created(state, &publishes, &mut conclusion.definite);
+    let mut messages = BTreeSet::new();
+    for (&message, publish) in &publishes {
+        let has_not_restarted = |node: &NodeState| node.restarted.is_none_or(|time| time < publish.invoked);
+        let is_origin = |node: NodeId| publish.outcome == Outcome::Ok && node.to_string() == publish.node;
+        let holder = state.members().find(|(_, node)| node.has(message));
+        let origin = || state.members().find(|(node, state)| is_origin(*node) && has_not_restarted(state));
+        let Some((witness, _)) = holder.or_else(origin) else { continue };
+        messages.insert(message);
+        for (node, _) in state.members().filter(|(_, node)| !node.has(message)) {
+            conclusion.pending.add("missing", Some(publish.index), || {
+                format!(
+                    "{node} lacks message {message}, which was published through {} at {} ({}), although {witness} {}.",
+                    publish.node,
+                    seconds(publish.invoked),
+                    publish.index,
+                    if holder.is_some() { "has it" } else { "acknowledged it" }
+                )
+            });
+        }
+    }
+    let nodes = state.members().count();
+    conclusion.untested = (messages.is_empty() || nodes < 2)
+        .then_some("There is nothing to compare: fewer than two nodes were polled, or no node has a message.");
+    let after = conclusion.measure_convergence(state, changes);
+    conclusion.summary = format!(
+        "All {nodes} nodes had the same {}, {after} after the last publish or fault.",
+        counted(messages.len() as u64, "message")
+    );
+    conclusion
+}
+
+/// Returns the verdict of `broadcast`.
+pub(super) fn check_delivery(state: &State, changes: &Changes) -> Verdict {
+    delivery(state, changes).verdict(BROADCAST, state)
+}
+
+/// Returns the verdict of `convergence`.
+pub(super) fn check_convergence(state: &State, changes: &Changes) -> Verdict {
+    convergence(state, changes).verdict(CONVERGENCE, state)
+}

@@ -1,0 +1,149 @@
+//! Turns the findings of a gossip checker into a verdict. The rules for `unknown` are the same for
+//! all of them.
+
+use std::collections::BTreeMap;
+
+use hearsay_checkers::{Judgement, KindCount, OpIndex, Reason, Verdict};
+
+use super::changes::Changes;
+use super::state::State;
+
+/// The violations of one kind, with the explanation of the first.
+#[derive(Debug)]
+pub(super) struct Finding {
+    kind: &'static str,
+    count: u64,
+    sentence: String,
+    operation: Option<OpIndex>,
+}
+
+/// Violations, grouped by kind.
+#[derive(Debug, Default)]
+pub(super) struct Findings(Vec<Finding>);
+
+impl Findings {
+    /// Counts a violation. Only the first of each kind is explained.
+    pub(super) fn add(&mut self, kind: &'static str, operation: Option<OpIndex>, sentence: impl FnOnce() -> String) {
+        match self.0.iter_mut().find(|finding| finding.kind == kind) {
+            Some(finding) => finding.count += 1,
+            None => self.0.push(Finding { kind, count: 1, sentence: sentence(), operation }),
+        }
+    }
+
+    pub(super) fn is_empty(&self) -> bool {
+        self.0.is_empty()
+    }
+}
+
+/// The kinds of violation that a slow system can cause.
+const LIVENESS_KINDS: [&str; 5] = ["missing", "replicas-differ", "missing-member", "former-member", "undetected"];
+
+/// The results of a checker, before they are weighed against missing answers.
+#[derive(Debug, Default)]
+pub(super) struct Conclusion {
+    /// The violations that no later answer can undo.
+    pub(super) definite: Findings,
+    /// The violations in the latest answers, which count only once the deadline has passed.
+    pub(super) pending: Findings,
+    /// The reason why the run could not have violated the model, if there is one.
+    pub(super) untested: Option<&'static str>,
+    /// The explanation if the model holds.
+    pub(super) summary: String,
+    pub(super) evidence: BTreeMap<String, f64>,
+}
+
+impl Conclusion {
+    /// Records a count as evidence.
+    pub(super) fn count(&mut self, name: &str, count: usize) {
+        self.evidence.insert(name.to_owned(), count as f64);
+    }
+
+    /// Records the median and the maximum of durations in nanoseconds, if there are any.
+    pub(super) fn durations(&mut self, name: &str, mut durations: Vec<u64>) {
+        durations.sort_unstable();
+        for (suffix, duration) in [("p50", durations.get(durations.len() / 2)), ("max", durations.last())] {
+            self.evidence.extend(duration.map(|duration| (format!("{name}_{suffix}_ms"), *duration as f64 / 1e6)));
+        }
+    }
+
+    /// Records the time from the last change or fault until the nodes agreed, if they did. Returns
+    /// that time as text.
+    pub(super) fn measure_convergence(&mut self, state: &State, changes: &Changes) -> String {
+        let after = state.last_change().saturating_sub(changes.end().max(state.healed));
+        if self.pending.is_empty() && state.waited.is_some() && state.silent().next().is_none() {
+            self.evidence.insert("converged_after_ms".to_owned(), after as f64 / 1e6);
+        }
+        seconds(after)
+    }
+
+    /// Returns the verdict.
+    pub(super) fn verdict(mut self, checker: &str, state: &State) -> Verdict {
+        let polls: u64 = state.polled.values().map(|node| node.answers).sum();
+        self.evidence.insert("polls".to_owned(), polls as f64);
+        let mut verdict = Verdict {
+            checker: checker.to_owned(),
+            judgement: Judgement::Holds,
+            liveness: false,
+            explanation: Vec::new(),
+            operations: Vec::new(),
+            violations: 0,
+            evidence: self.evidence,
+            kinds: Vec::new(),
+            assumptions: Vec::new(),
+        };
+        let mut findings = self.definite.0;
+        let doubt = doubt(state);
+        let is_overdue = doubt.is_none() && !self.pending.is_empty();
+        if is_overdue {
+            findings.extend(self.pending.0);
+        }
+        if findings.is_empty() {
+            let untested = self.untested.map(|sentence| (Reason::NothingToJudge, sentence.to_owned()));
+            return match doubt.or(untested) {
+                Some((reason, sentence)) => unknown(verdict, reason, sentence),
+                None => Verdict { explanation: vec![self.summary], ..verdict },
+            };
+        }
+        verdict.judgement = Judgement::Violated;
+        verdict.liveness = findings.iter().all(|finding| LIVENESS_KINDS.contains(&finding.kind));
+        verdict.operations.extend(findings[0].operation);
+        for Finding { kind, count, sentence, .. } in findings {
+            verdict.violations += count;
+            verdict.kinds.push(KindCount { kind: kind.to_owned(), count });
+            verdict.explanation.push(sentence);
+        }
+        if let Some(waited) = state.waited.filter(|_| is_overdue) {
+            verdict.explanation.push(format!(
+                "The last poll began {} after the workload ended. If the system needs more time, raise \
+                 `phases.converge_within`.",
+                seconds(waited)
+            ));
+        }
+        verdict
+    }
+}
+
+/// Returns the reason why the latest answers cannot decide the verdict, if there is one.
+fn doubt(state: &State) -> Option<(Reason, String)> {
+    if let Some((node, reason)) = &state.invalid {
+        return Some((Reason::Malformed, format!("An answer of {node} is malformed: {reason}.")));
+    }
+    if state.waited.is_none() {
+        return Some((Reason::NotObserved, "The run ended before the last poll of the nodes.".to_owned()));
+    }
+    let (node, reason) = state.silent().next()?;
+    Some((
+        Reason::NotObserved,
+        format!("The final state of {node} is unknown, because its last poll failed: {reason}."),
+    ))
+}
+
+fn unknown(mut verdict: Verdict, reason: Reason, sentence: String) -> Verdict {
+    verdict.evidence.insert(reason.name().to_owned(), 1.0);
+    Verdict { judgement: Judgement::Unknown, explanation: vec![sentence], ..verdict }
+}
+
+/// Formats nanoseconds as seconds.
+pub(super) fn seconds(nanoseconds: u64) -> String {
+    format!("{:.2} s", nanoseconds as f64 / 1e9)
+}

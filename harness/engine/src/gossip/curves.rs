@@ -1,0 +1,82 @@
+//! Computes how far the nodes were from agreement over the course of a run.
+
+use std::collections::BTreeSet;
+
+use hearsay_core::NodeId;
+use hearsay_plan::Plan;
+
+use super::membership::{failed_pairs, lists};
+use super::observation::Observation;
+use super::state::State;
+use super::{NS_PER_MS, Topic, replicas};
+
+/// The maximum number of points of a curve.
+const POINTS_MAX: u64 = 400;
+/// The minimum time between two points.
+const STEP_MIN_NS: u64 = 50 * NS_PER_MS;
+
+/// A count over time.
+#[derive(Clone, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct Curve {
+    /// The title.
+    pub name: &'static str,
+    /// The time in nanoseconds since the start of the run, and the count at that time.
+    pub points: Vec<(u64, u64)>,
+}
+
+fn names(topic: Topic) -> &'static [&'static str] {
+    match topic {
+        Topic::Views => &[
+            "Failed nodes that are still in a view, summed over all views",
+            "Reachable nodes that are missing from a view, summed over all views",
+        ],
+        Topic::Deliveries => &["Messages that a running node lacks although another has them, summed over all nodes"],
+        Topic::Replicas => &["Keys whose running replicas differ"],
+    }
+}
+
+/// Returns the current value of each curve. `failed` lists the peers that have failed for each node.
+fn counts(state: &State, failed: &BTreeSet<(NodeId, NodeId)>) -> Vec<usize> {
+    match state.topic {
+        Topic::Views => {
+            let (mut stale, mut missing) = (0, 0);
+            for (node, view) in state.running() {
+                for &peer in state.all.iter().filter(|peer| **peer != node) {
+                    let has_failed = failed.contains(&(node, peer)) || state.faults.outside.contains(&peer);
+                    stale += usize::from(has_failed && lists(view, peer));
+                    missing += usize::from(!has_failed && !lists(view, peer));
+                }
+            }
+            vec![stale, missing]
+        }
+        Topic::Deliveries => {
+            let messages: BTreeSet<_> = state.running().flat_map(|(_, node)| node.contents.keys()).collect();
+            vec![state.running().map(|(_, node)| messages.len() - node.contents.len()).sum()]
+        }
+        Topic::Replicas => vec![replicas::keys_differing(state)],
+    }
+}
+
+/// Returns the curves of a run, or none if its nodes were not polled.
+pub fn curves(plan: &Plan, observations: &[Observation]) -> Vec<Curve> {
+    let Some((topic, end)) = Topic::of(plan).zip(observations.last().map(Observation::time)) else {
+        return Vec::new();
+    };
+    let mut curves: Vec<Curve> = names(topic).iter().map(|name| Curve { name, points: Vec::new() }).collect();
+    let (mut state, mut failed) = (State::new(plan, topic), BTreeSet::new());
+    let mut remaining = observations.iter().peekable();
+    let step = end.div_ceil(POINTS_MAX).max(STEP_MIN_NS);
+    for time in (1..=end.div_ceil(step).max(1)).map(|point| end.min(point.saturating_mul(step))) {
+        while let Some(observation) = remaining.next_if(|observation| observation.time() <= time) {
+            state.apply(observation);
+            if topic == Topic::Views && matches!(observation, Observation::Faults { .. }) {
+                failed = failed_pairs(&state);
+            }
+        }
+        for (curve, count) in curves.iter_mut().zip(counts(&state, &failed)) {
+            curve.points.push((time, count as u64));
+        }
+    }
+    curves
+}

@@ -1,0 +1,247 @@
+//! Compares each node's view of the cluster with the nodes that are alive, and measures the failure
+//! detector as in Chen, Toueg and Aguilera, *On the quality of service of failure detectors*, 2002.
+//!
+//! A peer has *failed* for a node if no chain of running nodes can carry a packet from the peer to
+//! the node. A partition that leaves an indirect path is therefore not a failure. All pairs that
+//! fail at the same moment count as one failure.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use hearsay_checkers::Verdict;
+use hearsay_core::NodeId;
+use hearsay_plan::Plan;
+use hearsay_workloads::{MEMBERSHIP, WorkloadSpec};
+
+use super::conclusion::{Conclusion, Findings, seconds};
+use super::observation::{Item, Observation};
+use super::state::{NodeState, State};
+use super::{NS_PER_MS, Topic};
+
+/// A suspicion is false only if the two nodes have been up and connected for this long. A detector
+/// may report a real failure shortly after it has ended.
+const GRACE_NS: u64 = 5_000 * NS_PER_MS;
+
+/// A node and one of its peers.
+type Pair = (NodeId, NodeId);
+
+/// Returns the pairs of a running node and a member that has failed for it.
+pub(super) fn failed_pairs(state: &State) -> BTreeSet<Pair> {
+    let faults = &state.faults;
+    let mut failed = BTreeSet::new();
+    for &node in state.all.iter().filter(|node| faults.is_up(**node)) {
+        let mut unheard: Vec<NodeId> = state.all.difference(&faults.outside).copied().collect();
+        unheard.retain(|peer| *peer != node);
+        let mut receivers = vec![node];
+        while let Some(receiver) = receivers.pop() {
+            let is_heard = |peer: &mut NodeId| faults.is_up(*peer) && !faults.blocked.contains(&(*peer, receiver));
+            receivers.extend(unheard.extract_if(.., is_heard));
+        }
+        failed.extend(unheard.into_iter().map(|peer| (node, peer)));
+    }
+    failed
+}
+
+/// Returns whether a node's latest view contains a peer.
+pub(super) fn lists(view: &NodeState, peer: NodeId) -> bool {
+    view.has(peer.0.into())
+}
+
+/// Returns the nodes about which a view is wrong in a cluster without faults.
+fn misjudged(state: &State, node: NodeId, view: &NodeState) -> impl Iterator<Item = NodeId> {
+    let is_wrong = move |peer: &NodeId| *peer != node && lists(view, *peer) == state.faults.outside.contains(peer);
+    state.all.iter().copied().filter(is_wrong)
+}
+
+/// Returns the differences between the latest views and the members.
+pub(super) fn wrong_views(state: &State) -> Findings {
+    let mut findings = Findings::default();
+    for (node, view) in state.members() {
+        for peer in misjudged(state, node, view) {
+            match lists(view, peer) {
+                true => findings.add("former-member", None, || {
+                    format!("The view of {node} still contains {peer}, which is not a member of the cluster.")
+                }),
+                false => findings.add("missing-member", None, || {
+                    format!("The view of {node} lacks {peer}, although both nodes are up and no fault is active.")
+                }),
+            }
+        }
+    }
+    findings
+}
+
+/// A failed peer that is still in a node's view.
+struct Unnoticed {
+    since: u64,
+    /// Whether the node has answered since the failure began.
+    has_answered: bool,
+    is_overdue: bool,
+}
+
+/// The detection of one failure.
+#[derive(Default)]
+struct Failure {
+    /// The time until the latest node removed a failed peer from its view.
+    took: Option<u64>,
+    /// Whether a node still listed a failed peer when the failure ended.
+    was_missed: bool,
+}
+
+/// Measures a failure detector in one pass over the observations.
+struct Measurement {
+    state: State,
+    detect_within: Option<u64>,
+    failed: BTreeSet<Pair>,
+    unnoticed: BTreeMap<Pair, Unnoticed>,
+    /// The failures, by start time.
+    failures: BTreeMap<u64, Failure>,
+    /// The latest time at which a fault justified a suspicion, by pair.
+    disturbed: BTreeMap<Pair, u64>,
+    /// The time at which each node was last asked for a view that it then returned.
+    asked: BTreeMap<NodeId, u64>,
+    /// The end of the latest fault and the nodes that have not had a correct view since, until all
+    /// views are correct.
+    recovering: Option<(u64, BTreeSet<NodeId>)>,
+    heals: usize,
+    recoveries: Vec<u64>,
+    false_suspicions: usize,
+    overdue: Findings,
+}
+
+impl Measurement {
+    /// Returns whether the active faults justify a suspicion between two nodes.
+    fn is_disturbed(&self, (node, peer): Pair) -> bool {
+        let faults = &self.state.faults;
+        let is_affected = |node: NodeId| !faults.is_up(node) || faults.restarting.contains(&node);
+        let is_cut_off = self.failed.contains(&(node, peer)) || self.failed.contains(&(peer, node));
+        faults.other || is_affected(node) || is_affected(peer) || is_cut_off
+    }
+
+    fn apply_faults(&mut self, time: u64, observation: &Observation) {
+        let before = self.state.faults.clone();
+        for &node in self.state.polled.keys() {
+            for &peer in &self.state.all {
+                if self.is_disturbed((node, peer)) {
+                    self.disturbed.insert((node, peer), time);
+                }
+            }
+        }
+        self.state.apply(observation);
+        let failed = failed_pairs(&self.state);
+        for ((node, _), unnoticed) in self.unnoticed.extract_if(.., |pair, _| !failed.contains(pair)) {
+            let failure = self.failures.entry(unnoticed.since).or_default();
+            failure.was_missed |= unnoticed.has_answered && self.state.faults.is_up(node);
+        }
+        for &(node, peer) in failed.difference(&self.failed) {
+            // The view of a node that has just started or resumed is not known yet.
+            if before.is_up(node) && self.state.polled.get(&node).is_some_and(|view| lists(view, peer)) {
+                self.unnoticed.insert((node, peer), Unnoticed { since: time, has_answered: false, is_overdue: false });
+                self.failures.entry(time).or_default();
+            }
+        }
+        self.failed = failed;
+        if !self.state.faults.is_calm() {
+            self.recovering = None;
+        } else if !before.is_calm() || before.outside != self.state.faults.outside {
+            self.heals += 1;
+            self.recovering = Some((time, self.state.members().map(|(node, _)| node).collect()));
+        }
+    }
+
+    /// Updates the figures with an answer that has already been applied to the state.
+    fn measure_answer(&mut self, node: NodeId, (asked, time): (u64, u64), removed: &[Item]) {
+        let Some(view) = self.state.polled.get(&node) else { return };
+        // A peer left the view at some time after the previous poll began.
+        let earliest = self.asked.insert(node, asked).unwrap_or(0);
+        for &peer in self.state.all.iter().filter(|peer| **peer != node) {
+            let pair = (node, peer);
+            if removed.contains(&Item::Number(peer.0.into())) && !lists(view, peer) {
+                let is_recent = |disturbed: &u64| disturbed + GRACE_NS >= earliest;
+                let is_justified = self.is_disturbed(pair) || self.disturbed.get(&pair).is_some_and(is_recent);
+                self.false_suspicions += usize::from(!is_justified);
+            }
+            let Some(unnoticed) = self.unnoticed.get_mut(&pair) else { continue };
+            let since = unnoticed.since;
+            if !lists(view, peer) {
+                self.failures.entry(since).or_default().took = Some(time.saturating_sub(since));
+                self.unnoticed.remove(&pair);
+                continue;
+            }
+            unnoticed.has_answered = true;
+            if let Some(limit) = self.detect_within.filter(|limit| asked >= since + limit && !unnoticed.is_overdue) {
+                unnoticed.is_overdue = true;
+                self.overdue.add("undetected", None, || {
+                    format!(
+                        "{peer} was down, paused or cut off from {node} from {} on, but was still in its view {} \
+                         later. `detect_within` allows {}.",
+                        seconds(since),
+                        seconds(asked - since),
+                        seconds(limit)
+                    )
+                });
+            }
+        }
+        if let Some((healed, wrong)) = self.recovering.as_mut().filter(|(healed, _)| asked >= *healed) {
+            match misjudged(&self.state, node, view).next() {
+                Some(_) => wrong.insert(node),
+                None => wrong.remove(&node),
+            };
+            if wrong.is_empty() {
+                self.recoveries.push(time.saturating_sub(*healed));
+                self.recovering = None;
+            }
+        }
+    }
+}
+
+/// Returns the verdict of `membership`, with the figures of the failure detector as evidence.
+pub(super) fn check(plan: &Plan, observations: &[Observation]) -> Verdict {
+    let detect_within_ms = match &plan.workload {
+        WorkloadSpec::Membership(membership) => membership.detect_within_ms,
+        _ => None,
+    };
+    let mut measurement = Measurement {
+        state: State::new(plan, Topic::Views),
+        detect_within: detect_within_ms.map(|limit| limit.min(u64::from(u32::MAX)) * NS_PER_MS),
+        failed: BTreeSet::new(),
+        unnoticed: BTreeMap::new(),
+        failures: BTreeMap::new(),
+        disturbed: BTreeMap::new(),
+        asked: BTreeMap::new(),
+        recovering: None,
+        heals: 0,
+        recoveries: Vec::new(),
+        false_suspicions: 0,
+        overdue: Findings::default(),
+    };
+    for observation in observations {
+        match observation {
+            Observation::Faults { time, .. } => measurement.apply_faults(*time, observation),
+            Observation::Answer { time, asked, node, removed, .. } => {
+                measurement.state.apply(observation);
+                measurement.measure_answer(*node, (*asked, *time), removed);
+            }
+            _ => measurement.state.apply(observation),
+        }
+    }
+    let Measurement { state, mut failures, unnoticed, heals, recoveries, false_suspicions, overdue, .. } = measurement;
+    for unnoticed in unnoticed.values() {
+        failures.entry(unnoticed.since).or_default().was_missed = true;
+    }
+    let detections: Vec<u64> =
+        failures.values().filter(|failure| !failure.was_missed).filter_map(|failure| failure.took).collect();
+    let mut conclusion = Conclusion { definite: overdue, pending: wrong_views(&state), ..Conclusion::default() };
+    let members = state.all.len() - state.faults.outside.len();
+    conclusion.summary = format!("After all faults were healed, every view contained all {members} members.");
+    if !failures.is_empty() && failures.values().all(|failure| failure.took.is_none()) {
+        conclusion.summary.push_str(" No node ever noticed a failure; set `detect_within` to require that.");
+    }
+    conclusion.count("failures", failures.len());
+    conclusion.count("failures_detected", detections.len());
+    conclusion.durations("detect", detections);
+    conclusion.count("heals", heals);
+    conclusion.count("recoveries", recoveries.len());
+    conclusion.durations("recover", recoveries);
+    conclusion.count("false_suspicions", false_suspicions);
+    conclusion.verdict(MEMBERSHIP, &state)
+}

@@ -1,0 +1,117 @@
+//! Checks that the replicas of a subject's registers converge.
+//!
+//! All replicas of a key must end with the same values, and every value must have been written. The
+//! check does not prescribe which write wins, because systems resolve conflicts in different ways.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use hearsay_checkers::{Outcome, Verdict};
+use hearsay_core::NodeId;
+
+use super::CONVERGENCE;
+use super::changes::{Change, Changes};
+use super::conclusion::{Conclusion, seconds};
+use super::observation::Item;
+use super::state::{NodeState, State};
+use crate::proof::counted;
+
+/// The maximum number of replicas that an explanation lists.
+const LISTED_MAX: usize = 8;
+
+/// Returns a node's values of a key in ascending order, or `None` if it is not a replica of the key.
+fn values(node: &NodeState, key: &str) -> Option<Vec<u64>> {
+    if node.contents.contains_key(&Item::NotStored(key.to_owned())) {
+        return None;
+    }
+    let items = node.contents.range(Item::Value(key.to_owned(), 0)..=Item::Value(key.to_owned(), u64::MAX));
+    Some(items.filter_map(|(item, _)| if let Item::Value(_, value) = item { Some(*value) } else { None }).collect())
+}
+
+/// Returns the values of a key at each of `nodes` that is a replica of it.
+fn replicas<'a>(nodes: impl Iterator<Item = (NodeId, &'a NodeState)>, key: &str) -> Vec<(NodeId, Vec<u64>)> {
+    nodes.filter_map(|(node, state)| Some((node, values(state, key)?))).collect()
+}
+
+fn differ(replicas: &[(NodeId, Vec<u64>)]) -> bool {
+    replicas.iter().any(|(_, values)| *values != replicas[0].1)
+}
+
+/// Returns the number of keys whose running replicas differ in their latest answers.
+pub(super) fn keys_differing(state: &State) -> usize {
+    let items = state.running().flat_map(|(_, node)| node.contents.keys());
+    let keys: BTreeSet<&String> =
+        items.filter_map(|item| if let Item::Value(key, _) = item { Some(key) } else { None }).collect();
+    keys.into_iter().filter(|key| differ(&replicas(state.running(), key))).count()
+}
+
+fn describe(replicas: &[(NodeId, Vec<u64>)]) -> String {
+    let describe = |(node, values): &(NodeId, Vec<u64>)| match values[..] {
+        [] => format!("{node} has no value"),
+        [value] => format!("{node} has {value}"),
+        _ => format!("{node} has {values:?}"),
+    };
+    let rest = if replicas.len() > LISTED_MAX { ", and so on" } else { "" };
+    replicas.iter().take(LISTED_MAX).map(describe).collect::<Vec<_>>().join(", ") + rest
+}
+
+/// Evaluates `convergence` on the answers so far.
+pub(super) fn convergence(state: &State, changes: &Changes) -> Conclusion {
+    let mut conclusion = Conclusion::default();
+    let mut by_key: BTreeMap<&str, Vec<&Change>> = BTreeMap::new();
+    let mut writes = BTreeMap::new();
+    for change in &changes.0 {
+        by_key.entry(&change.key).or_default().push(change);
+        writes.insert((change.key.as_str(), change.value), change);
+    }
+    for (node, node_state) in state.members() {
+        for (item, time) in &node_state.first_seen {
+            let Item::Value(key, value) = item else { continue };
+            let write = writes.get(&(key.as_str(), Some(*value)));
+            let problem = match write {
+                None => "which no client wrote to that key",
+                Some(write) if write.outcome == Outcome::Fail => "although the write of that value failed",
+                Some(_) => continue,
+            };
+            conclusion.definite.add("unwritten-value", write.map(|write| write.index), || {
+                format!("At {}, the replica of {key} on {node} had the value {value}, {problem}.", seconds(*time))
+            });
+        }
+    }
+    let (mut compared, mut differing, mut has_key_without_replica) = (0, 0, false);
+    for (key, changes) in &by_key {
+        let replicas = replicas(state.members(), key);
+        let acknowledged = changes.iter().rfind(|change| change.outcome == Outcome::Ok && change.value.is_some());
+        let may_be_deleted = changes.iter().any(|change| change.value.is_none() && change.outcome != Outcome::Fail);
+        compared += usize::from(replicas.len() > 1 && acknowledged.is_some());
+        has_key_without_replica |= replicas.is_empty() && acknowledged.is_some();
+        if differ(&replicas) {
+            differing += 1;
+            conclusion.pending.add("replicas-differ", acknowledged.map(|write| write.index), || {
+                format!("The replicas of {key} did not converge: {}.", describe(&replicas))
+            });
+        } else if let Some(write) = acknowledged
+            && !may_be_deleted
+            && replicas.first().is_some_and(|(_, values)| values.is_empty())
+        {
+            conclusion.pending.add("lost-write", Some(write.index), || {
+                format!("No replica of {key} has a value, although a write ({}) was acknowledged.", write.index)
+            });
+        }
+    }
+    conclusion.count("keys_compared", compared);
+    conclusion.count("keys_differing", differing);
+    if has_key_without_replica {
+        conclusion.untested = Some("Every node answered `not-a-replica` for a key that was written.");
+    } else if compared == 0 {
+        conclusion.untested = Some("There is nothing to compare: no key that was written has two replicas.");
+    }
+    let after = conclusion.measure_convergence(state, changes);
+    conclusion.summary =
+        format!("The replicas of {} agreed {after} after the last write or fault.", counted(compared as u64, "key"));
+    conclusion
+}
+
+/// Returns the verdict of `convergence`.
+pub(super) fn check(state: &State, changes: &Changes) -> Verdict {
+    convergence(state, changes).verdict(CONVERGENCE, state)
+}

@@ -1,0 +1,149 @@
+//! Replays observations to reconstruct the latest answer of each node.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use hearsay_core::NodeId;
+use hearsay_plan::Plan;
+
+use super::observation::{Faults, Item, Observation};
+use super::{Topic, polled_nodes};
+use crate::non_members::{NonMembers, all_nodes};
+
+/// The knowledge about one polled node.
+#[derive(Debug, Default)]
+pub(super) struct NodeState {
+    /// The items of the latest answer, each with the number of its occurrences.
+    pub(super) contents: BTreeMap<Item, u32>,
+    /// The time of the first answer that had each item.
+    pub(super) first_seen: BTreeMap<Item, u64>,
+    /// The items that occurred twice in one answer, before any restart.
+    pub(super) repeated: BTreeSet<Item>,
+    /// The number of valid answers.
+    pub(super) answers: u64,
+    /// The time of the latest answer that differed from the previous answer.
+    pub(super) changed: u64,
+    /// The error of the latest poll, if it got no valid answer.
+    pub(super) error: Option<String>,
+    /// The latest time at which the node was stopped or restarting.
+    pub(super) restarted: Option<u64>,
+}
+
+impl NodeState {
+    /// Returns the items that `items` adds to the latest answer, and the items that it removes.
+    pub(super) fn difference(&self, items: Vec<Item>) -> (Vec<Item>, Vec<Item>) {
+        let mut unmatched: BTreeMap<&Item, u32> = self.contents.iter().map(|(item, count)| (item, *count)).collect();
+        let mut added = items;
+        added.retain(|item| match unmatched.get_mut(item) {
+            Some(count @ 1..) => {
+                *count -= 1;
+                false
+            }
+            _ => true,
+        });
+        let removed = unmatched.into_iter().flat_map(|(item, count)| (0..count).map(move |_| item.clone()));
+        (added, removed.collect())
+    }
+
+    /// Returns whether the latest answer contains a number.
+    pub(super) fn has(&self, number: u64) -> bool {
+        self.contents.contains_key(&Item::Number(number))
+    }
+
+    fn apply_answer(&mut self, time: u64, added: &[Item], removed: &[Item]) {
+        for item in removed {
+            match self.contents.get_mut(item) {
+                Some(count @ 2..) => *count -= 1,
+                _ => drop(self.contents.remove(item)),
+            }
+        }
+        for item in added {
+            let count = self.contents.entry(item.clone()).or_default();
+            *count += 1;
+            if *count > 1 && self.restarted.is_none() {
+                self.repeated.insert(item.clone());
+            }
+            self.first_seen.entry(item.clone()).or_insert(time);
+        }
+        if !added.is_empty() || !removed.is_empty() {
+            self.changed = time;
+        }
+        self.answers += 1;
+        self.error = None;
+    }
+}
+
+/// The knowledge about a cluster after some of its observations.
+#[derive(Debug)]
+pub(super) struct State {
+    pub(super) topic: Topic,
+    /// All nodes, including those that are not polled.
+    pub(super) all: BTreeSet<NodeId>,
+    pub(super) polled: BTreeMap<NodeId, NodeState>,
+    pub(super) faults: Faults,
+    /// The time at which the latest fault ended.
+    pub(super) healed: u64,
+    /// The first malformed answer.
+    pub(super) invalid: Option<(NodeId, String)>,
+    /// The time between the end of the workload and the last round, once the polls have ended.
+    pub(super) waited: Option<u64>,
+}
+
+impl State {
+    /// Returns the state before the first observation.
+    pub(super) fn new(plan: &Plan, topic: Topic) -> State {
+        State {
+            topic,
+            all: all_nodes(plan),
+            polled: polled_nodes(plan).into_iter().map(|node| (node, NodeState::default())).collect(),
+            faults: Faults { outside: NonMembers::of(plan).nodes().clone(), ..Faults::default() },
+            healed: 0,
+            invalid: None,
+            waited: None,
+        }
+    }
+
+    /// Updates the state with the next observation.
+    pub(super) fn apply(&mut self, observation: &Observation) {
+        match observation {
+            Observation::Faults { time, faults } => {
+                for node in self.faults.stopped().chain(faults.stopped()) {
+                    self.polled.entry(node).and_modify(|state| state.restarted = Some(*time));
+                }
+                (self.faults, self.healed) = (faults.clone(), *time);
+            }
+            Observation::Answer { time, node, added, removed, .. } => {
+                self.polled.entry(*node).and_modify(|state| state.apply_answer(*time, added, removed));
+            }
+            Observation::Silent { node, reason, .. } | Observation::Invalid { node, reason, .. } => {
+                self.polled.entry(*node).and_modify(|state| state.error = Some(reason.clone()));
+                if matches!(observation, Observation::Invalid { .. }) {
+                    self.invalid.get_or_insert_with(|| (*node, reason.clone()));
+                }
+            }
+            Observation::End { waited, .. } => self.waited = Some(*waited),
+        }
+    }
+
+    /// Returns the polled nodes that are members of the cluster.
+    pub(super) fn members(&self) -> impl Iterator<Item = (NodeId, &NodeState)> + Clone {
+        self.polled.iter().filter(|(node, _)| !self.faults.outside.contains(node)).map(|(node, state)| (*node, state))
+    }
+
+    /// Returns the polled nodes that are up and have answered at least once.
+    pub(super) fn running(&self) -> impl Iterator<Item = (NodeId, &NodeState)> + Clone {
+        self.members().filter(|(node, state)| self.faults.is_up(*node) && state.answers > 0)
+    }
+
+    /// Returns the members whose latest poll got no valid answer, each with the reason.
+    pub(super) fn silent(&self) -> impl Iterator<Item = (NodeId, &str)> {
+        self.members().filter_map(|(node, state)| match &state.error {
+            None if state.answers == 0 => Some((node, "it was never polled")),
+            error => Some((node, error.as_deref()?)),
+        })
+    }
+
+    /// Returns the time at which the latest change in any node's answers was seen.
+    pub(super) fn last_change(&self) -> u64 {
+        self.members().map(|(_, state)| state.changed).max().unwrap_or(0)
+    }
+}

@@ -1,0 +1,19 @@
+"""The client of node.py. It forwards each request to its node over a new connection."""
+
+import json
+import socket
+import sys
+
+for line in sys.stdin:
+    request = json.loads(line)
+    outcome = "fail"
+    try:
+        with socket.create_connection((request["address"], 7000), timeout=2) as connection:
+            # From here on, the node may have received the request.
+            outcome = "unknown"
+            fields = [request[name] for name in ("data", "op", "key", "value")]
+            connection.sendall(json.dumps(fields).encode() + b"\n")
+            response = {"ok": json.loads(connection.makefile().readline())}
+    except (OSError, ValueError) as error:
+        response = {outcome: str(error)}
+    print(json.dumps(response), flush=True)

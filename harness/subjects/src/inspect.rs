@@ -1,0 +1,130 @@
+//! Asks a subject's nodes for their local state through its client program: the members that a node
+//! considers alive, the messages that it has delivered, or the values in its replica.
+
+use std::collections::BTreeMap;
+use std::sync::{Mutex, MutexGuard, PoisonError};
+use std::time::Duration;
+
+use hearsay_core::NodeId;
+use hearsay_engine::gossip::{Item, Reply, Topic};
+use hearsay_workloads::{Level, NEWS};
+use serde_json::Value;
+
+use crate::clients::Session;
+use crate::leader::named_member;
+use crate::operator::SubjectOperator;
+use crate::{Answer, Request};
+
+/// The result of `read-local` at a node that does not store the key.
+const NOT_A_REPLICA: &str = "not-a-replica";
+/// The maximum number of characters that an error quotes from a result.
+const QUOTED_MAX: usize = 100;
+
+/// Polls nodes over one session each, which is kept between polls.
+#[derive(Default)]
+pub(crate) struct Inspector {
+    idle: Mutex<BTreeMap<NodeId, Box<dyn Session>>>,
+}
+
+impl Inspector {
+    fn idle(&self) -> MutexGuard<'_, BTreeMap<NodeId, Box<dyn Session>>> {
+        self.idle.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    /// Polls a node. `keys` are the registers to read, and `timeout` applies to each request.
+    pub(crate) async fn inspect(
+        &self,
+        operator: &SubjectOperator,
+        node: NodeId,
+        (topic, keys): (Topic, &[&str]),
+        timeout: Duration,
+    ) -> Reply {
+        let (data, f, keys) = match topic {
+            Topic::Views => ("membership", "read", &[""][..]),
+            Topic::Deliveries => ("broadcast", "read", &[NEWS][..]),
+            _ => ("register", "read-local", keys),
+        };
+        // A session with a request in flight is not idle, so canceling the poll discards it.
+        let mut session = self.idle().remove(&node).unwrap_or_else(|| (operator.clients)());
+        let (mut items, mut failure) = (Vec::new(), None);
+        for key in keys {
+            let request = Request { f, data, key: (*key).to_owned(), value: Value::Null, level: Level::One };
+            let Ok(answer) = tokio::time::timeout(timeout, session.ask(node, &request)).await else {
+                return Reply::Silent(format!("no response within {} ms", timeout.as_millis()));
+            };
+            let parsed = match answer {
+                Answer::Ok(result) => parse(topic, key, &result, &operator.places.members).map_err(Reply::Invalid),
+                Answer::Fail(reason) | Answer::Unknown(reason) => Err(Reply::Silent(reason)),
+            };
+            match parsed {
+                Ok(parsed) => items.extend(parsed),
+                Err(reply) => {
+                    failure = Some(reply);
+                    break;
+                }
+            }
+        }
+        self.idle().insert(node, session);
+        failure.unwrap_or(Reply::Items(items))
+    }
+}
+
+/// Converts the result of a poll to items. The error describes the expected form.
+pub(crate) fn parse(
+    topic: Topic,
+    key: &str,
+    result: &Value,
+    members: &[(NodeId, String)],
+) -> Result<Vec<Item>, String> {
+    let each = |parse_item: &dyn Fn(&Value) -> Option<Item>| result.as_array()?.iter().map(parse_item).collect();
+    let register_value = |value: &Value| Some(Item::Value(key.to_owned(), value.as_u64()?));
+    let member = |name: &Value| Some(Item::Number(named_member(members, name.as_str()?)?.0.into()));
+    let (items, expected): (Option<Vec<Item>>, _) = match topic {
+        Topic::Views => (each(&member), r#"a list of the names or addresses of nodes, such as ["n1", "n2"]"#),
+        Topic::Deliveries => (each(&|message| message.as_u64().map(Item::Number)), "a list of the published integers"),
+        _ => {
+            let items = match result {
+                Value::Null => Some(Vec::new()),
+                Value::String(text) if text == NOT_A_REPLICA => Some(vec![Item::NotStored(key.to_owned())]),
+                Value::Array(_) => each(&register_value),
+                value => register_value(value).map(|item| vec![item]),
+            };
+            (items, r#"the written integer, a list of such integers, null or "not-a-replica""#)
+        }
+    };
+    items.ok_or_else(|| {
+        let text = result.to_string();
+        let quoted: String = text.chars().take(QUOTED_MAX).collect();
+        let rest = if quoted.len() < text.len() { "..." } else { "" };
+        format!("the client returned {quoted}{rest}, but the result must be {expected}")
+    })
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+
+    use super::*;
+
+    #[test]
+    fn results_are_parsed_or_rejected_as_a_whole() {
+        let members = [1, 2].map(|number| (NodeId(number), format!("10.0.0.{number}")));
+        let parse = |topic, result| parse(topic, "k", &result, &members).ok();
+        let numbers = |numbers: &[u64]| Some(numbers.iter().copied().map(Item::Number).collect());
+        assert_eq!(parse(Topic::Views, json!(["n2", "10.0.0.1:7946"])), numbers(&[2, 1]));
+        assert_eq!(parse(Topic::Deliveries, json!([7, 7])), numbers(&[7, 7]));
+        assert_eq!(parse(Topic::Replicas, json!(null)), Some(Vec::new()));
+        assert_eq!(parse(Topic::Replicas, json!(5)), parse(Topic::Replicas, json!([5])));
+        assert_eq!(parse(Topic::Replicas, json!("not-a-replica")), Some(vec![Item::NotStored("k".to_owned())]));
+        for (topic, result) in [
+            (Topic::Views, json!(["n1", "n3"])),
+            (Topic::Views, json!([1])),
+            (Topic::Views, json!(null)),
+            (Topic::Deliveries, json!([1, "2"])),
+            (Topic::Deliveries, json!(null)),
+            (Topic::Replicas, json!("5")),
+        ] {
+            assert_eq!(parse(topic, result.clone()), None, "{result}");
+        }
+    }
+}

@@ -1,0 +1,110 @@
+//! The gossip workloads tell a correct system from a broken one, and report their figures.
+
+use std::fs;
+
+use hearsay_tests::{ProcessOutput, TestDirectory};
+use serde_json::Value;
+
+use crate::conventions::top;
+
+/// One partition, which lasts longer than the example's failure detector needs.
+const PARTITION: &str = "faults: {between: 300ms, kinds: [partition: {shapes: [isolate-one], for: 2s}]}";
+
+/// Runs a workload on the example gossip system. A broken system gets a short deadline.
+fn run_example(workload: &str, expect: &str, is_correct: bool) -> (TestDirectory, ProcessOutput) {
+    let place = TestDirectory::new();
+    let subject = top().join("harness/subjects/examples/gossip/subject.yaml");
+    let deadline = if is_correct { "60s" } else { "500ms" };
+    let campaign = format!(
+        "campaign: gossip\nsubject: {subject:?}\nparameters: {{repair: {is_correct}}}\nworkload: {{{workload}}}\n\
+         phases: {{warmup: 700ms, faults: 2900ms, converge_within: {deadline}}}\n{PARTITION}\n{expect}\n"
+    );
+    place.file("campaign.yaml", &campaign);
+    let output = place.run(&["run", "campaign.yaml", "--seed", "1"]);
+    (place, output)
+}
+
+/// Returns a checker's verdict in the latest run.
+fn verdict(place: &TestDirectory, checker: &str) -> Value {
+    let report: Value = serde_json::from_slice(&fs::read(place.latest().join("verdict.json")).unwrap()).unwrap();
+    let mut verdicts = report["verdicts"].as_array().unwrap().iter().map(|judged| &judged["verdict"]);
+    verdicts.find(|verdict| verdict["checker"] == checker).unwrap_or_else(|| panic!("{report}")).clone()
+}
+
+fn assert_page_has(place: &TestDirectory, text: &str) {
+    assert!(fs::read_to_string(place.latest().join("report.html")).unwrap().contains(text), "the page lacks {text}");
+}
+
+#[test]
+fn views_must_recover_after_a_partition() {
+    let (place, correct) = run_example("membership: {}", "", true);
+    correct.expect_code(0).expect_output("time to detect a failure").expect_output("false suspicions");
+    assert!(verdict(&place, "membership")["evidence"]["recover_max_ms"].is_number());
+    assert_page_has(&place, "Reachable nodes that are missing from a view");
+    let (place, broken) = run_example("membership: {}", "", false);
+    broken.expect_code(3).expect_output("although both nodes are up");
+    place.run(&["check", "store/latest"]).expect_code(3).expect_output("although both nodes are up");
+}
+
+#[test]
+fn broadcasts_must_reach_every_node() {
+    let workload = "broadcast: {clients: 2, rate: 20, client_timeout: 10s}";
+    let (place, correct) = run_example(workload, "expect: {broadcast: holds, convergence: holds}", true);
+    correct.expect_code(0).expect_output("time until all nodes deliver: median");
+    assert_page_has(&place, "Messages that a running node lacks");
+    run_example(workload, "", false).1.expect_code(3).expect_output("never delivered message");
+}
+
+#[test]
+fn replicas_must_converge() {
+    let workload = "register: {keys: 1, key_life: 500ms, clients: 2, rate: 20, mix: {write: 1}, client_timeout: 10s}";
+    let (place, correct) = run_example(workload, "expect: {convergence: holds}", true);
+    correct.expect_code(0).expect_output("time until all nodes agree");
+    assert!(verdict(&place, "convergence")["evidence"]["converged_after_ms"].is_number());
+    assert_page_has(&place, "Keys whose running replicas differ");
+    run_example(workload, "expect: {convergence: holds}", false).1.expect_code(3).expect_output("did not converge");
+}
+
+#[test]
+fn a_silent_node_or_a_malformed_answer_is_unknown() {
+    for (response, expected) in
+        [(r#"{"fail": "busy"}"#, "its last poll failed: busy"), (r#"{"ok": "five"}"#, r#"returned "five""#)]
+    {
+        let place = TestDirectory::new();
+        let script = format!(
+            r#"while read -r line; do case $line in *'"n2"'*read-local*) echo '{response}';; *) echo '{{"ok": null}}';; esac; done"#
+        );
+        place.file("client.sh", &script);
+        place.file("subject.yaml", "subject: idle\nstart: [sleep, 600]\nclient: {program: [sh, client.sh]}\n");
+        let rest = "phases: {warmup: 500ms, converge_within: 0s}\nexpect: {convergence: holds}";
+        let workload = "workload: {register: {keys: 1, clients: 1, rate: 40, mix: {write: 1}, client_timeout: 10s}}";
+        place.file("campaign.yaml", &format!("campaign: idle\nsubject: subject.yaml\n{workload}\n{rest}\n"));
+        place.run(&["run", "campaign.yaml", "--seed", "1"]).expect_code(2).expect_output(expected);
+    }
+}
+
+#[test]
+fn the_own_node_runs_the_membership_workload() {
+    let place = TestDirectory::new();
+    let campaign = |cluster: &str, workload: &str| {
+        let faults =
+            "faults: {between: 2s, kinds: [partition: {shapes: [halves], for: 4s}, crash: {nodes: one, for: 4s}]}";
+        let rest = format!("workload: {{membership: {{{workload}}}}}\nphases: {{warmup: 1s, faults: 15s}}\n{faults}");
+        place.file("campaign.yaml", &format!("campaign: views\ncluster: {{nodes: 4, {cluster}}}\n{rest}\n"));
+        place.run(&["run", "campaign.yaml", "--sim", "--seed", "1"])
+    };
+    for cluster in ["", "dissemination: {}"] {
+        campaign(cluster, "detect_within: 3s").expect_code(0);
+        let evidence = &verdict(&place, "membership")["evidence"];
+        assert_eq!(evidence["failures_detected"], evidence["failures"], "{evidence}");
+        // The nodes notice a partition after the default heartbeat timeout of 1.5 s.
+        assert!((1_000.0..3_000.0).contains(&evidence["detect_max_ms"].as_f64().unwrap()), "{evidence}");
+        assert_page_has(&place, "Failed nodes that are still in a view");
+    }
+    campaign("", "detect_within: 500ms").expect_code(3).expect_output("`detect_within` allows 0.50 s");
+    place.run(&["shrink", "store/latest"]).expect_code(0).expect_output("undetected");
+
+    let phases = "workload: {membership: {}}\nphases: {warmup: 1s}";
+    place.file("real.yaml", &format!("campaign: views\ncluster: {{nodes: 2}}\n{phases}\n"));
+    place.run(&["run", "real.yaml"]).expect_code(0).expect_output("every view contained all 2 members");
+}
