@@ -14,9 +14,10 @@ use hearsay_workloads::{DataKind, Expectation, MEMBERSHIP, MODEL_PROGRAM, RESTAR
 use crate::report::{JudgedVerdict, Problem, ProblemKind, RunReport, operations_of_case, outcome_of, required_outcome};
 use crate::store::{RunDirectory, load_case, open_lines, plain_or_compressed};
 use hearsay_faults::ActiveFaults;
-use hearsay_plan::Plan;
+use hearsay_plan::{FORBIDDEN_LOGS, Plan};
 
 use super::final_reads::require_final_reads;
+use super::forbidden_logs::judge_logs;
 use super::gossip::{self, Topic, load_observations};
 use super::limits::judge_limits;
 use super::metrics::{sampled_counters, sampled_marks};
@@ -26,8 +27,8 @@ use super::{RunOutcome, tombstones_collected};
 
 /// Runs the checkers in `expect` and compares each verdict with its expectation.
 ///
-/// `options` returns the options for a checker's name. The `restarts` pseudo-checker is skipped,
-/// because it does not read the history.
+/// `options` returns the options for a checker's name. The checkers `restarts` and
+/// `forbidden-logs` are skipped, because they do not read the history.
 ///
 /// # Errors
 /// Returns an error if a name is not a checker.
@@ -51,7 +52,7 @@ pub fn judge_case_with(
     given: &[Verdict],
 ) -> Result<Vec<JudgedVerdict>, UnknownChecker> {
     let mut judged = Vec::new();
-    for (name, &expectation) in expect.iter().filter(|(name, _)| *name != RESTARTS) {
+    for (name, &expectation) in expect.iter().filter(|(name, _)| ![RESTARTS, FORBIDDEN_LOGS].contains(&name.as_str())) {
         let verdicts = match given.iter().find(|verdict| verdict.checker == *name) {
             Some(verdict) => vec![verdict.clone()],
             None if [MEMBERSHIP, MODEL_PROGRAM].contains(&name.as_str()) => vec![not_checked(name)],
@@ -179,6 +180,8 @@ pub fn judged_report_with(
     let has_injected_fault = run_outcome.faults.iter().any(|fault| fault.from.is_some());
     let restarts = plan.expect.get(RESTARTS).filter(|_| has_injected_fault);
     let restarts = restarts.map(|&expectation| judge_restarts(expectation, &mut problems));
+    let logs = plan.expect.get(FORBIDDEN_LOGS).copied().or(plan.checks_logs().then_some(Expectation::Holds));
+    let logs = logs.map(|expectation| judge_logs(expectation, run_outcome.log_verdict));
     let mut verdicts = Vec::new();
     let mut operations = Vec::new();
     match case {
@@ -199,7 +202,7 @@ pub fn judged_report_with(
             let is_violated = |judged: &JudgedVerdict| {
                 judged.expectation != Expectation::Any && judged.verdict.judgement == Judgement::Violated
             };
-            if has_success && !verdicts.iter().chain(&restarts).any(is_violated) {
+            if has_success && !verdicts.iter().chain(&restarts).chain(&logs).any(is_violated) {
                 problems.extend(unexercised_operations(case));
             }
         }
@@ -207,6 +210,7 @@ pub fn judged_report_with(
         None => {}
     }
     verdicts.extend(restarts);
+    verdicts.extend(logs);
     crate::withhold_violations(&mut verdicts, &mut problems);
     // An interrupted run may not have reached the lower limits.
     verdicts.extend(
@@ -229,6 +233,7 @@ pub fn judged_report_with(
         simulation: run_outcome.simulation,
         phases: run_outcome.phases,
         faults: run_outcome.faults,
+        versions: run_outcome.versions,
         operations,
         operations_skipped: run_outcome.undone.skipped,
         operations_remaining: run_outcome.undone.remaining,

@@ -26,6 +26,7 @@ pub mod end_state;
 mod environment;
 pub mod exit;
 pub mod final_reads;
+pub mod forbidden_logs;
 pub mod gossip;
 mod ineffective_sync;
 pub mod judge;

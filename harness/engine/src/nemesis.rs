@@ -150,7 +150,12 @@ impl<'a> Nemesis<'a> {
                 }
                 _ => self.take_step(step, index).await?,
             }
-            let took = primitives.now().saturating_sub(due);
+            let mut took = primitives.now().saturating_sub(due);
+            if step == FaultStep::Inject && self.fault(index).is_procedure() {
+                // A procedure is over once it is injected. It is late only by what exceeds its reserved time.
+                self.take_step(FaultStep::Heal, index).await?;
+                took = took.saturating_sub(self.faults[index].duration_ms * MILLISECOND);
+            }
             if !primitives.nodes_tell() && took > SLOW_STEP {
                 delay += took;
             }
@@ -252,6 +257,7 @@ impl<'a> Nemesis<'a> {
             self.incarnations_before.insert(index, known.collect());
         }
         self.environment.fault_begins(id, &format!("{} {}", report.name, report.nodes));
+        let began = self.environment.primitives().now();
         let evidence = self.probe.injector.inject(self.environment.primitives(), id, fault).await?;
         if let Some(reason) = evidence.left_out.clone() {
             self.environment.fault_ends(id);
@@ -265,7 +271,7 @@ impl<'a> Nemesis<'a> {
         if evidence.bit == Some(true) {
             self.probe.non_members.borrow_mut().begin(fault);
         }
-        report.from = Some(self.environment.primitives().now());
+        report.from = Some(if fault.acts_during_injection() { began } else { self.environment.primitives().now() });
         report.bit_evidence = fault.effect_summary(&evidence, None);
         report.bit = evidence.bit.unwrap_or(false);
         self.log_step(&report, "inject", Some(&evidence), None)?;
@@ -308,6 +314,20 @@ impl<'a> Nemesis<'a> {
             let message =
                 "`target: leader` did not take effect: the subject never named a leader; see logs/clients.log";
             outcome.problem(ProblemKind::FaultDidNotBite, message);
+        }
+    }
+
+    /// Reports the procedures that outlasted the workload, so that part of them ran without load.
+    pub(super) fn report_overruns(&self, outcome: &mut RunOutcome, load_ms: u64) {
+        for (_, report) in self.reports.iter().filter(|(index, _)| self.fault(**index).is_procedure()) {
+            if let Some(overrun) = report.to.and_then(|to| to.checked_sub(load_ms * MILLISECOND)) {
+                outcome.notes.push(format!(
+                    "weaker evidence: {} ({}) ended {:.1} s after the workload; raise its `for` and `phases.faults`",
+                    report.id,
+                    report.name,
+                    overrun as f64 / 1e9
+                ));
+            }
         }
     }
 

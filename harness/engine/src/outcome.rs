@@ -2,9 +2,9 @@
 
 use std::collections::BTreeMap;
 
-use hearsay_checkers::{FaultWindow, FinalState, Phase};
+use hearsay_checkers::{FaultWindow, FinalState, Phase, Verdict};
 
-use crate::report::{FaultReport, Problem, ProblemKind, Simulation};
+use crate::report::{FaultReport, Problem, ProblemKind, Simulation, VersionSpan};
 use crate::store::Observed;
 use hearsay_plan::{Phases, Plan};
 
@@ -15,6 +15,10 @@ pub struct RunOutcome {
     pub phases: Vec<Phase>,
     /// The faults that the run reached.
     pub faults: Vec<FaultReport>,
+    /// The versions that each node ran, if the plan has an upgrade.
+    pub versions: Vec<VersionSpan>,
+    /// The verdict on forbidden log lines, if the environment checked the logs.
+    pub log_verdict: Option<Verdict>,
     /// The planned operations that never started.
     pub undone: Undone,
     /// The problems that occurred.

@@ -109,6 +109,7 @@ impl Run<'_> {
         };
         let load_ended = self.now();
         nemesis.report_leader_misses(outcome);
+        nemesis.report_overruns(outcome, self.plan.phases.load_ms());
         outcome.faults = nemesis.into_reports();
         let recovered_at = faults.as_ref().ok().and_then(|recovered_at| recovered_at.as_ref().ok().copied().flatten());
         outcome.phases = phases_until(&self.plan.phases, recovered_at, load_ended);

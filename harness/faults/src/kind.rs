@@ -25,6 +25,10 @@ pub const FAULT_MIN_MS: u64 = 100;
 pub(super) const EMPTY_QUIET_MS: u64 = 3_000;
 
 pub(super) const LENGTH: Shape = Shape::Range(&Shape::Duration(FAULT_MIN_MS, DURATION_MAX_MS));
+pub(super) const SIZES: Shape = Shape::OneOrMore(&Shape::Either(&[
+    Shape::Word(&["one", "minority", "majority", "all"]),
+    Shape::Integer(1, 10_000),
+]));
 pub(super) const COUNT: Shape = Shape::Integer(0, AT_LEAST_MAX);
 
 pub(super) const FOR: KeySpec =
@@ -46,10 +50,7 @@ pub(super) const TARGET: KeySpec = key!("target", Shape::OneOrMore(&Shape::Text(
     "The nodes among which the fault chooses, such as `leader`, `n2`, `replica` or `[n1, n2]`. `nodes` counts within them.");
 pub(super) const NODES: KeySpec = key!(
     "nodes",
-    Shape::OneOrMore(&Shape::Either(&[
-        Shape::Word(&["one", "minority", "majority", "all"]),
-        Shape::Integer(1, 10_000)
-    ])),
+    SIZES,
     required,
     "How many nodes the fault affects: `one`, `minority`, `majority`, `all`, a number, or a list of these."
 );
@@ -76,6 +77,12 @@ pub trait Kind: Clone + Debug + Eq {
     const NEEDS_DISKS: bool = false;
     /// Whether the targets are down while the fault is active and restart when it is healed.
     const TAKES_DOWN: bool = false;
+    /// Whether the injection takes time and already disturbs the cluster. The fault's window then
+    /// begins when the injection does.
+    const ACTS_DURING_INJECTION: bool = false;
+    /// Whether the injection is a procedure that waits for the cluster. The fault ends with the
+    /// procedure, and only background faults may overlap with it.
+    const IS_PROCEDURE: bool = false;
     /// The wording for validation errors, if the targets are directed pairs. Its `pairs` is empty.
     const OF_PAIRS: Option<Pairs<'static>> = None;
 
@@ -238,6 +245,16 @@ pub(super) fn read_sizes(fields: &Fields<'_>, nodes: Option<u16>, reader: &mut R
         }
         Some(size)
     })
+}
+
+/// Parses the key `nodes` of a fault for which it is optional.
+pub(super) fn read_sizes_or(
+    default: Size,
+    fields: &Fields<'_>,
+    nodes: Option<u16>,
+    reader: &mut Reader,
+) -> Option<Vec<Size>> {
+    if fields.get("nodes").is_some() { read_sizes(fields, nodes, reader) } else { Some(vec![default]) }
 }
 
 /// Parses each item of a list and rejects duplicates.

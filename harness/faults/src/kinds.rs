@@ -3,6 +3,7 @@
 mod bit_rot;
 mod clock;
 mod crash;
+mod custom;
 mod failing_disk;
 mod full_disk;
 mod join;
@@ -15,12 +16,14 @@ mod registry;
 mod replace;
 mod retire;
 mod slow_disk;
+mod upgrade;
 mod wipe;
 
 pub use crate::failure_mode::FailureMode;
 pub use bit_rot::BitRot;
 pub use clock::Clock;
 pub use crash::Crash;
+pub use custom::Custom;
 pub use failing_disk::FailingDisk;
 pub use full_disk::FullDisk;
 pub use join::Join;
@@ -34,6 +37,7 @@ pub use registry::{FAULT_KINDS, FAULT_SPECS, Fault, FaultKind, KINDS, KindDoc, V
 pub use replace::Replace;
 pub use retire::Retire;
 pub use slow_disk::SlowDisk;
+pub use upgrade::Upgrade;
 pub use wipe::Wipe;
 
 #[cfg(test)]

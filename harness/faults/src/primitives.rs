@@ -13,7 +13,7 @@ use hearsay_core::{ClientRequest, ClientResponse, NodeId};
 
 use super::failure_mode::FailureMode;
 use super::link::LinkConditions;
-use super::{ClockSkew, Evidence, Pair, Reading};
+use super::{ClockSkew, Evidence, Pair, Reading, Step};
 
 /// An internal failure of the harness. It implies nothing about the cluster.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
@@ -113,6 +113,11 @@ pub trait Primitives {
         self.sleep_until(self.now().saturating_add(nanoseconds)).await;
     }
 
+    /// Returns whether the run is ending early, so that a long step should stop.
+    fn is_ending(&self) -> bool {
+        false
+    }
+
     // Node queries.
 
     /// Returns whether the nodes report their status, ring and stored data, as Hearsay's own node
@@ -182,6 +187,19 @@ pub trait Primitives {
 
     /// Resumes a paused process. Returns `false` if it does not resume.
     async fn resume(&self, evidence: &mut Evidence, node: NodeId) -> Done<bool>;
+
+    // Commands of a subject.
+
+    /// Runs the `inject` or `heal` command of the custom fault `name` for a node. Both results are a
+    /// sentence that quotes the output. Returns `None` if the fault has no `heal` command.
+    async fn run_fault_command(&self, _node: NodeId, _name: &str, _step: Step) -> Option<Result<String, String>> {
+        Some(Err("this environment cannot run custom faults.".to_owned()))
+    }
+
+    /// Makes all later starts of a stopped node use the subject's `upgrade`.
+    fn use_upgrade(&self, node: NodeId) -> Done<()> {
+        Err(HarnessError(format!("this environment cannot upgrade {node}")))
+    }
 
     // The network.
 

@@ -30,12 +30,14 @@ mod bounds;
 pub mod campaign;
 pub mod disk;
 mod file;
+mod log_patterns;
 mod make;
 pub mod promise_trials;
 pub mod promises;
 mod ring;
 mod schedule;
 pub mod subject;
+mod subject_faults;
 mod swarm;
 mod types;
 mod validate;
@@ -54,6 +56,7 @@ pub use hearsay_faults::link::{
 pub use hearsay_faults::{
     CLOCK_DRIFT_MAX_PPB, CLOCK_OFFSET_MAX_NS, CLOCK_SKEW_MIN_NS, ClockSkew, Disk, Endpoint, PartitionShape,
 };
+pub use log_patterns::{FORBIDDEN_LOGS, LogMatcher, LogPatterns};
 pub use make::make_plan;
 pub use ring::{members_at_end, topology_at_end};
 pub use subject::Subject;

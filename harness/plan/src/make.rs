@@ -44,12 +44,16 @@ pub fn make_plan(campaign: &Campaign, seed: u64) -> Plan {
         phases: campaign.phases,
         expect: campaign.expect.clone(),
         limits: campaign.limits.clone(),
+        log_patterns: campaign.log_patterns.clone(),
         planted: None,
         at_leader,
         leader_faults: if at_leader { Vec::new() } else { leader_faults },
         faults,
         operations: operations.collect(),
     };
+    if plan.checks_logs() {
+        plan.expect.entry(crate::FORBIDDEN_LOGS.to_owned()).or_insert(hearsay_workloads::Expectation::Holds);
+    }
     redirect_operations_to_members(&mut plan);
     let problems = plan.validate();
     assert!(problems.is_empty(), "campaign {} with seed {seed} gives a bad plan: {problems:#?}", campaign.name);

@@ -8,6 +8,7 @@
 //! - Faults start in the order of their IDs.
 //! - At most `at_once` faults are active together. They differ in kind and in their processes.
 //! - A wipe overlaps no other fault, and has its quiet time before and after it.
+//! - An upgrade overlaps no other fault.
 //! - Background faults run concurrently with all others ([`background`]).
 //!
 //! The length, gap, targets and order of a fault come from random streams that are keyed by its
@@ -259,6 +260,9 @@ impl Timeline {
 pub(super) fn exclude_each_other(first: &Fault, other: &Fault) -> bool {
     if first.is_background() || other.is_background() {
         return first.same_kind(other);
+    }
+    if first.is_procedure() || other.is_procedure() {
+        return true;
     }
     let shares_process = first.processes().iter().any(|node| other.processes().contains(node));
     first.same_kind(other) || !first.empties().is_empty() || !other.empties().is_empty() || shares_process

@@ -54,6 +54,9 @@ pub struct Plan {
     /// The minimum and maximum of each counter, summed over all processes of all nodes.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub limits: BTreeMap<String, (u64, u64)>,
+    /// The campaign's patterns for the nodes' logs. The subject may add its own.
+    #[serde(default, skip_serializing_if = "crate::LogPatterns::is_empty")]
+    pub log_patterns: crate::LogPatterns,
     /// The name of the bug that is planted in every node. Only builds with the `planted-bugs`
     /// feature can execute such a plan.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -176,6 +179,9 @@ impl Plan {
             None if !self.disk.is_empty() => Err("the `disk` settings have no effect in the simulator".to_owned()),
             None if self.disk_failure.is_some_and(|mode| mode != crate::FailureMode::Permanent) => {
                 Err("the simulator supports only `mode: permanent` of the `failing-disk` fault".to_owned())
+            }
+            None if self.checks_logs() => {
+                Err("`forbidden_logs` cannot be checked in the simulator, whose nodes write no logs".to_owned())
             }
             None => Ok(()),
             Some(subject) => Err(format!("{} cannot be simulated; only Hearsay's own node can", subject.name)),

@@ -21,6 +21,9 @@ impl Plan {
         let mut problems = Problems::default();
         self.validate_cluster(&mut problems);
         self.validate_subject(&mut problems);
+        for problem in self.log_patterns.problems() {
+            problems.add(problem.replace("\nhelp: ", "; "));
+        }
         self.validate_planted(&mut problems);
         self.validate_phases(&mut problems);
         self.validate_expectations(&mut problems);
@@ -117,7 +120,8 @@ impl Plan {
         if matches!(self.workload, WorkloadSpec::Custom(_)) && !has_client_program {
             problems.add("the `custom` workload needs a subject with a client program".to_owned());
         }
-        let known = [self.workload.checkers(), &self.workload.checkers_on_demand(), &[RESTARTS]].concat();
+        let known = [self.workload.checkers(), &self.workload.checkers_on_demand(), &[RESTARTS, crate::FORBIDDEN_LOGS]]
+            .concat();
         for checker in self.expect.keys().filter(|checker| !known.contains(&checker.as_str())) {
             problems.add(format!(
                 "the `{}` workload has no checker `{checker}`; allowed: {}",
@@ -189,6 +193,10 @@ impl Plan {
         }
         for problem in fault.fault.problems(fault.duration_ms) {
             problems.add(format!("{id} {problem}"));
+        }
+        let (targets, subject) = (fault.fault.processes(), self.subject.as_ref());
+        if let Some((message, help)) = crate::subject_faults::problem(&fault.fault, &targets, subject) {
+            problems.add(format!("{id}: {message}; {help}"));
         }
         if fault.fault.empties().len() > 1 {
             problems.add(format!("{id} empties several disks, but only one node may be catching up at a time"));
@@ -287,6 +295,9 @@ fn describe_conflict(earlier: &PlannedFault, later: &PlannedFault) -> Option<Str
     }
     match shared {
         Some(node) => Some(format!("{overlap_message} and both affect {node}")),
+        _ if exclude_each_other(one, other) && (one.is_procedure() || other.is_procedure()) => {
+            Some(format!("{overlap_message}, but only `links` faults may be active during an upgrade"))
+        }
         _ if exclude_each_other(one, other) && !(one.empties().is_empty() && other.empties().is_empty()) => Some(
             format!("{overlap_message}, but no other fault may be active while a node with an empty disk catches up"),
         ),

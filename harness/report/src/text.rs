@@ -7,7 +7,7 @@ mod table;
 use hearsay_checkers::{Judgement, Verdict};
 use hearsay_engine::exit::Outcome;
 use hearsay_engine::report::marks::{marks_count, marks_line};
-use hearsay_engine::report::{FaultReport, JudgedVerdict, Problem, RunReport, Simulation};
+use hearsay_engine::report::{FaultReport, JudgedVerdict, Problem, RunReport, Simulation, VersionSpan};
 use hearsay_workloads::Expectation;
 
 use self::table::Table;
@@ -69,6 +69,7 @@ impl Layout {
     pub fn run_details(self, report: &RunReport, verbose: bool) -> String {
         let mut text = ReportWriter::new(self);
         text.faults(&report.faults);
+        text.versions(&report.versions);
         text.operations(report);
         text.gossip(&report.verdicts);
         text.add_verdict_table(&report.verdicts);
@@ -198,6 +199,23 @@ impl ReportWriter {
             table.add_row(vec![fault.id.clone(), fault.name.clone(), nodes, window], evidence);
         }
         self.table("Faults", &table);
+    }
+
+    /// Adds the table of the versions that each node ran.
+    fn versions(&mut self, versions: &[VersionSpan]) {
+        if versions.is_empty() {
+            return;
+        }
+        let mut table = Table::new(&["node", "time (s)"], "version");
+        for span in versions {
+            // A node's upgraded version follows its original version.
+            let node = if span.upgraded { String::new() } else { span.node.clone() };
+            table.add_row(
+                vec![node, format!("{}-{}", seconds(span.from), seconds(span.to))],
+                vec![span.version.clone()],
+            );
+        }
+        self.table("Versions", &table);
     }
 
     /// Adds the table of operation counts and latencies per phase.

@@ -16,6 +16,7 @@ use super::cluster::{Cluster, STOP_TIMEOUT};
 use super::firewall::{FirewallKind, pairs_max};
 use super::links::BadLinks;
 use super::load;
+use super::log_watch::LogWatch;
 use super::machine::Machine;
 use super::process::NodeDied;
 use super::stop::{Stop, Watch, stop_for, until_ended_early};
@@ -30,7 +31,7 @@ use hearsay_engine::non_members::all_nodes;
 use hearsay_engine::report::ProblemKind;
 use hearsay_engine::store::{JsonLines, Observed, RunDirectory, StoreError, load_case, write_json};
 use hearsay_engine::{Environment, FaultLine, RunOutcome, Undone};
-use hearsay_faults::{Done, HarnessError, Primitives};
+use hearsay_faults::{Done, Fault, HarnessError, Primitives};
 use hearsay_plan::Plan;
 
 /// The time that a node gets to shut down, in addition to the request timeout.
@@ -97,6 +98,7 @@ async fn start_run_and_stop<S: System>(
     let firewall = firewall.open(pairs_max(all_nodes(plan).len())).context("cannot use the firewall")?;
     // The handlers come first, so that Ctrl-C while the nodes start still produces a report.
     let watch = Watch::new(mpsc::channel(1).1).context("cannot install signal handlers")?;
+    let log_watch = plan.checks_logs().then(|| LogWatch::start(plan, &directory.logs())).transpose()?;
     let (system, died) = start()?;
     let mut watch = watch.with_deaths(died);
     let has_bad_links = plan.faults.iter().any(|planned| planned.fault.is_background());
@@ -107,6 +109,7 @@ async fn start_run_and_stop<S: System>(
         machine = machine.with_links(BadLinks::open(Arc::clone(system.network()), plan.seed));
     }
     let stop = watch::Sender::new(None);
+    let machine = machine.with_stop(stop.subscribe());
     let processes = ProcessEnvironment {
         plan,
         directory,
@@ -139,7 +142,14 @@ async fn start_run_and_stop<S: System>(
         // Third-party programs may exit with any code when they are asked to stop.
         system.nodes().all().into_iter().try_for_each(|node| system.nodes().may_end(node, true))?;
     }
+    let (shutdown_began, ended) = (Instant::now(), processes.machine.now());
     let stopped = system.nodes().end(STOP_TIMEOUT).await;
+    let load_began = processes.recording.get().map(|(recorder, _)| recorder.start());
+    outcome.log_verdict = log_watch.and_then(|watch| watch.finish(load_began, shutdown_began));
+    if load_began.is_some() && plan.faults.iter().any(|planned| matches!(planned.fault, Fault::Upgrade { .. })) {
+        outcome.versions = processes.machine.versions(ended).await;
+    }
+    outcome.notes.extend(system.notes().await);
     for node in system.nodes().full_disks() {
         let size = String::from(plan.disk.size.unwrap_or_default());
         outcome.notes.push(format!(

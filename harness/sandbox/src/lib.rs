@@ -6,6 +6,7 @@
 //!   degrades it.
 //! - [`process`] starts and stops nodes, [`disk`] emulates their disks, and [`process_clock`] skews
 //!   their clocks. [`Machine`] combines these into the primitives that faults use.
+//! - [`image`] fetches container images and mounts them for nodes.
 //! - [`execute`] runs a plan by implementing the engine's
 //!   [`Environment`](hearsay_engine::Environment). [`System`] abstracts the system under test, and
 //!   [`cluster`] sets up Hearsay's own nodes.
@@ -31,9 +32,11 @@ mod environment;
 mod final_reads;
 pub mod firewall;
 mod host;
+pub mod image;
 mod inside;
 pub mod links;
 mod load;
+mod log_watch;
 mod machine;
 mod machine_clocks;
 pub(crate) mod netlink;

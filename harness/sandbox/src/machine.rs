@@ -14,6 +14,7 @@
 //! Blocking operations run one at a time on a separate thread.
 
 mod stopping;
+mod subject_faults;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
@@ -26,6 +27,7 @@ use async_trait::async_trait;
 use futures::future::LocalBoxFuture;
 use hearsay_core::{ClientRequest, ClientResponse, NodeId};
 use hearsay_node::clock_correction::Correction;
+use tokio::sync::watch;
 
 use super::addresses;
 use super::firewall::{AddressPair, Firewall};
@@ -34,13 +36,14 @@ use super::node_disk::{contents, damage, empty};
 use super::observer::Observer;
 use super::process::{DiskPlace, Nodes, ProcessError};
 use super::process_clock;
+use super::stop::Stop;
 use crate::Operator;
 use crate::disk::Disk;
 use crate::recorder::Recorder;
 use hearsay_faults::kinds::FailureMode;
 use hearsay_faults::link::LinkConditions;
 use hearsay_faults::{
-    ClockSkew, DiskMode, Done, Evidence, HarnessError, KillTime, Pair, PausedProcess, Primitives, Reading, Syncs,
+    ClockSkew, DiskMode, Done, Evidence, HarnessError, KillTime, Pair, PausedProcess, Primitives, Reading, Step, Syncs,
     micros,
 };
 
@@ -65,6 +68,10 @@ pub struct Machine {
     clock_files: BTreeMap<NodeId, PathBuf>,
     leave_within: Duration,
     recorder: Arc<OnceLock<Recorder>>,
+    /// Announces that the run ends early.
+    stop: Option<watch::Receiver<Option<Stop>>>,
+    /// The time at which each node first started with the subject's upgrade.
+    upgraded_at: Mutex<BTreeMap<NodeId, u64>>,
 }
 
 struct Tools {
@@ -86,6 +93,8 @@ impl Machine {
             clock_files: BTreeMap::new(),
             leave_within: SHUTDOWN_TIMEOUT,
             recorder: Arc::default(),
+            stop: None,
+            upgraded_at: Mutex::default(),
         }
     }
 
@@ -166,6 +175,10 @@ impl Primitives for Machine {
     async fn sleep_until(&self, time: u64) {
         let due = *lock(&self.began) + Duration::from_nanos(time);
         tokio::time::sleep_until(due.into()).await;
+    }
+
+    fn is_ending(&self) -> bool {
+        self.stop.as_ref().is_some_and(|stop| !matches!(*stop.borrow(), None | Some(Stop::LoadEnded)))
     }
 
     fn nodes_tell(&self) -> bool {
@@ -298,6 +311,14 @@ impl Primitives for Machine {
             Err(error) => Err(harness_error(error)),
         };
         self.run_blocking(evidence, resume).await
+    }
+
+    async fn run_fault_command(&self, node: NodeId, name: &str, step: Step) -> Option<Result<String, String>> {
+        self.run_subject_command(node, name, step).await
+    }
+
+    fn use_upgrade(&self, node: NodeId) -> Done<()> {
+        self.switch_to_upgrade(node)
     }
 
     async fn block(&self, evidence: &mut Evidence, pairs: &BTreeSet<Pair>) -> Done<bool> {

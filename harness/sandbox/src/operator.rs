@@ -2,6 +2,7 @@
 
 use futures::future::BoxFuture;
 use hearsay_core::NodeId;
+use hearsay_faults::Step;
 
 /// Administrative operations on a third-party system, which has no status API that Hearsay
 /// understands. Errors are messages for the user.
@@ -18,5 +19,29 @@ pub trait Operator: Send + Sync {
     /// not support that.
     fn decommission(&self, _node: NodeId) -> Option<BoxFuture<'_, Result<(), String>>> {
         None
+    }
+
+    /// Returns a future that runs the `inject` or `heal` command of a custom fault for a node, or
+    /// `None` if the fault has no such command. Both results are a sentence that quotes the output.
+    fn run_fault_command(
+        &self,
+        _node: NodeId,
+        name: &str,
+        _step: Step,
+    ) -> Option<BoxFuture<'_, Result<String, String>>> {
+        Some(Box::pin(std::future::ready(Err(format!("the subject has no fault `{name}`.")))))
+    }
+
+    /// Makes all later starts of a stopped node use the system's second version.
+    ///
+    /// # Errors
+    /// Returns an error if the system has no second version, or if its files cannot be written.
+    fn use_upgrade(&self, node: NodeId) -> Result<(), String> {
+        Err(format!("the subject has no upgrade for {node}"))
+    }
+
+    /// Describes the original or the upgraded version of a node, for the report.
+    fn version(&self, _node: NodeId, _upgraded: bool) -> BoxFuture<'_, Option<String>> {
+        Box::pin(std::future::ready(None))
     }
 }

@@ -18,10 +18,11 @@ mod types;
 
 use std::collections::BTreeMap;
 use std::fs::{self, File, OpenOptions};
-use std::io;
+use std::io::{self, Write};
+use std::os::unix::fs::FileExt;
 use std::os::unix::process::{CommandExt, ExitStatusExt};
 use std::path::Path;
-use std::process::{Child, ExitStatus, Stdio};
+use std::process::{Child, Command, ExitStatus, Stdio};
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Condvar, Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
@@ -33,6 +34,7 @@ use nix::unistd::Pid;
 use tokio::sync::mpsc;
 
 use super::host::Host;
+use super::image::ImageRoot;
 use super::inside::{MARKER, Sandbox};
 use super::procfs;
 use sidecars::{STATUS_VARIABLE, StatusFile};
@@ -141,6 +143,32 @@ impl Nodes {
     pub fn isolate(&self, sandbox: &Sandbox) {
         for (&node, slot) in self.shared.lock().iter_mut() {
             slot.host = Some(Host::new(sandbox, node));
+        }
+    }
+
+    /// Sets the container image that is mounted for an [isolated](Nodes::isolate) node from its next
+    /// start on.
+    pub fn set_image(&self, node: NodeId, image: Option<ImageRoot>) {
+        if let Some(host) = self.shared.lock().get_mut(&node).and_then(|slot| slot.host.as_mut()) {
+            host.image = image;
+        }
+    }
+
+    /// Starts another process on a running node. It sees the node's network, host name and files,
+    /// and it is paused and killed with the node.
+    ///
+    /// # Errors
+    /// Returns an error if the node is not running or the process cannot be started.
+    pub fn spawn_on(&self, node: NodeId, mut command: Command) -> io::Result<Child> {
+        let not_running = || io::Error::other(ProcessError::NotRunning(node));
+        let mut slots = self.shared.lock();
+        let slot = slots.get_mut(&node).ok_or_else(not_running)?;
+        let pid = slot.running.as_ref().ok_or_else(not_running)?.pid;
+        command.env_remove(MARKER);
+        let spawn = |command| self.shared.place.spawn(node, command);
+        match &mut slot.host {
+            Some(host) => host.run_alongside(pid, &slot.places.disk, command, spawn),
+            None => spawn(command),
         }
     }
 
@@ -508,7 +536,16 @@ fn open_log(path: &Path) -> io::Result<File> {
     if let Some(parent) = path.parent() {
         fs::create_dir_all(parent)?;
     }
-    OpenOptions::new().create(true).append(true).open(path)
+    let mut log = OpenOptions::new().create(true).read(true).append(true).open(path)?;
+    // A killed process may have left an incomplete line, which the next process must not continue.
+    let mut last = [b'\n'];
+    if let Some(offset) = log.metadata()?.len().checked_sub(1) {
+        log.read_at(&mut last, offset)?;
+    }
+    if last != [b'\n'] {
+        log.write_all(b"\n")?;
+    }
+    Ok(log)
 }
 
 #[cfg(test)]

@@ -49,6 +49,11 @@ pub trait System {
         std::future::ready(Reply::Silent("this system's client cannot read a node's local state".to_owned()))
     }
 
+    /// Returns notes for the report, after the nodes have stopped. By default there are none.
+    fn notes(&self) -> impl Future<Output = Vec<String>> {
+        std::future::ready(Vec::new())
+    }
+
     /// Returns the reason why the nodes use plain directories, if emulated disks were wanted.
     fn plain_disks(&self) -> Option<&str>;
 

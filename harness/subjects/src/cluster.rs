@@ -37,6 +37,7 @@ use crate::maelstrom;
 use crate::node_command::{Start, start_command};
 use crate::operator::{Places, SubjectOperator};
 use crate::settle;
+use crate::versions::has_upgrade;
 
 /// The startup timeout. A system that is not tuned for tests can take more than a minute to start
 /// on a busy machine.
@@ -139,13 +140,11 @@ impl Cluster {
         if subject.uses_scripts() {
             write_scripts(&scripts).with_context(|| format!("could not write to {}", scripts.display()))?;
         }
-        let places = Arc::new(Places::new(subject, members, folders, &scripts.display().to_string()));
-        for (&node, (_, files)) in &places.folders {
-            for (name, text) in &places.subject_of(node).files {
-                let path = Path::new(files).join(name);
-                fs::write(&path, places.of(node).fill(text))
-                    .with_context(|| format!("could not write {}", path.display()))?;
-            }
+        let mut places = Places::new(subject, members, folders, &scripts.display().to_string(), has_upgrade(plan));
+        places.load_images(sandbox, scripts.exists().then_some(scripts.as_path()).as_slice())?;
+        let places = Arc::new(places);
+        for &(node, _) in &places.members {
+            places.write_files(node, &places.subject_of(node).files)?;
         }
         let (first, log) = (places.of(places.members[0].0), logs.join("clients.log"));
         let clients = clients::of(places.subject_of(first.node), &first, endpoints.clone(), log.clone())
@@ -157,10 +156,19 @@ impl Cluster {
         );
         nodes.isolate(sandbox);
         for &(node, _) in &places.members {
+            nodes.set_image(node, places.versions_of(node).current().image.clone());
             nodes.start(node)?;
         }
         let workload = Arc::new(plan.workload.clone());
-        let operator = Arc::new(SubjectOperator { places, workload, endpoints, clients, log });
+        let operator = Arc::new(SubjectOperator {
+            places,
+            workload,
+            endpoints,
+            clients,
+            log,
+            nodes: nodes.clone(),
+            known_versions: Default::default(),
+        });
         let within = Duration::from_millis(plan.phases.converge_within_ms);
         let convergence = plan.expect.contains_key("eventual").then(|| (keys_of(plan), within));
         Ok((Cluster { network, nodes, operator, inspector: Inspector::default(), plain_disks, convergence }, died))
@@ -186,22 +194,25 @@ impl Cluster {
     }
 }
 
-/// Returns the factory for the commands that start a node for the first time, after a stop, or
-/// after a wipe.
+/// Returns the factory for the commands that start a node for the first time, after a stop, after
+/// a wipe, or after an upgrade.
 fn start_command_factory(places: &Arc<Places>, node_places: &BTreeMap<NodeId, NodePlaces>) -> CommandFactory {
     let places = Arc::clone(places);
     let disks: BTreeMap<NodeId, DiskPlace> =
         node_places.iter().map(|(&node, paths)| (node, paths.disk.clone())).collect();
     let started = Mutex::new(BTreeSet::new());
     Arc::new(move |node| {
-        let is_first = started.lock().unwrap_or_else(PoisonError::into_inner).insert(node);
+        let versions = places.versions_of(node);
+        let is_first = started.lock().unwrap_or_else(PoisonError::into_inner).insert((node, versions.is_upgraded()));
         let start = match is_first {
+            true if versions.is_upgraded() => Start::Upgraded,
             true => Start::First,
             // If the disk cannot be inspected, start normally and let the node report the error.
             false if disks[&node].is_empty().unwrap_or(false) => Start::Wiped,
             false => Start::Again,
         };
-        start_command(places.subject_of(node), &places.of(node), start)
+        let version = versions.current();
+        start_command(&version.subject, version.image.as_ref(), &places.of(node), start)
     })
 }
 
@@ -236,6 +247,10 @@ impl System for Cluster {
 
     async fn inspect(&self, node: NodeId, topic: Topic, keys: &[&str], timeout: Duration) -> Reply {
         self.inspector.inspect(&self.operator, node, (topic, keys), timeout).await
+    }
+
+    async fn notes(&self) -> Vec<String> {
+        self.operator.image_notes().await
     }
 
     fn plain_disks(&self) -> Option<&str> {

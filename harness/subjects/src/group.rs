@@ -2,6 +2,7 @@
 
 use std::io;
 use std::process::{Child, ExitStatus};
+use std::time::{Duration, Instant};
 
 use nix::sys::signal::{Signal, killpg};
 use nix::unistd::Pid;
@@ -20,6 +21,17 @@ impl Group {
         let status = self.0.as_mut().map_or(Ok(None), Child::try_wait)?;
         self.0.take_if(|_| status.is_some());
         Ok(status)
+    }
+
+    /// Waits for the leader to exit. Returns `None` if it is still running after `timeout`.
+    pub(crate) async fn wait(&mut self, timeout: Duration) -> io::Result<Option<ExitStatus>> {
+        let began = Instant::now();
+        loop {
+            match self.try_wait()? {
+                None if began.elapsed() < timeout => tokio::time::sleep(Duration::from_millis(5)).await,
+                status => return Ok(status),
+            }
+        }
     }
 }
 

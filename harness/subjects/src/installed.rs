@@ -26,6 +26,8 @@ pub fn missing(subject: &Subject) -> Option<String> {
 fn missing_program(subject: &Subject) -> Option<String> {
     let on_node =
         [&subject.start].into_iter().chain(&subject.first_start).chain(&subject.beside).chain(&subject.prepare);
+    // `crate::prepare` looks for the programs of an image.
+    let on_node = on_node.filter(|_| subject.image.is_none());
     let listening = subject.listening.iter().flat_map(|checks| &checks.run);
     let on_host = subject.setup.iter().chain(listening).chain(&subject.ready.run).chain(&subject.requires);
     let programs = on_node.chain(on_host).chain(subject.client.program()).filter_map(|command| command.first());
@@ -48,7 +50,7 @@ fn unmet(subject: &Subject, requirement: &[String]) -> Option<String> {
     Some(format!("is not completely installed: `{line}` failed: {reason}"))
 }
 
-fn is_installed(subject: &Subject, program: &str) -> bool {
+pub(crate) fn is_installed(subject: &Subject, program: &str) -> bool {
     let is_executable = |path: &std::path::Path| {
         path.metadata().is_ok_and(|found| found.is_file() && found.permissions().mode() & 0o111 != 0)
     };
@@ -60,7 +62,8 @@ fn is_installed(subject: &Subject, program: &str) -> bool {
 
 /// Returns the first line of output of the subject's `version` command, if there is any.
 pub fn version(subject: &Subject) -> Option<String> {
-    subject.version.first()?;
+    // The command of an image needs the sandbox, so the run itself reports that version.
+    subject.version.first().filter(|_| subject.image.is_none())?;
     let subject = &subject.filled_in().ok()?;
     let output = command(subject, &subject.version).stdin(Stdio::null()).output().ok()?;
     let printed = [output.stdout, output.stderr].concat();

@@ -4,17 +4,20 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs::File;
 use std::os::unix::process::CommandExt;
-use std::path::PathBuf;
-use std::process::Stdio;
+use std::path::{Path, PathBuf};
+use std::process::{Command, Stdio};
 use std::sync::Arc;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
+use anyhow::Context;
 use futures::FutureExt;
 use futures::future::{BoxFuture, join_all};
 use hearsay_core::NodeId;
+use hearsay_faults::Step;
 use hearsay_plan::Subject;
-use hearsay_plan::subject::{LeaderQuery, Place, Ready};
-use hearsay_sandbox::Operator;
+use hearsay_plan::subject::{IN_IMAGE, LeaderQuery, Place, Ready};
+use hearsay_sandbox::image::ImageError;
+use hearsay_sandbox::{Nodes, Operator, Sandbox};
 use hearsay_workloads::{Level, WorkloadSpec};
 use serde_json::Value;
 use tokio::io::AsyncReadExt;
@@ -24,7 +27,8 @@ use crate::clients::Clients;
 use crate::group::Group;
 use crate::http::Http;
 use crate::leader;
-use crate::node_command::command;
+use crate::node_command::helper_command;
+use crate::versions::{KnownVersions, NodeVersions};
 use crate::{Answer, Endpoints, Request};
 
 /// The timeout of a readiness check.
@@ -47,7 +51,7 @@ const PROBED_KEY: &str = "hearsay-probe";
 pub(crate) struct Places {
     /// The subject with its roles. [`Places::subject_of`] returns the settings of one node.
     pub(crate) subject: Subject,
-    node_subjects: BTreeMap<NodeId, Subject>,
+    versions: BTreeMap<NodeId, NodeVersions>,
     pub(crate) members: Vec<(NodeId, String)>,
     /// Each node's data directory and directory of generated files.
     pub(crate) folders: BTreeMap<NodeId, (String, String)>,
@@ -61,17 +65,42 @@ impl Places {
         members: Vec<(NodeId, String)>,
         folders: BTreeMap<NodeId, (String, String)>,
         scripts: &str,
+        has_upgrade: bool,
     ) -> Places {
         let (first, member) = (members[0].0, subject.member.clone());
         let (data, files) = &folders[&first];
         subject.fill_in_cluster(&Place { node: first, data, files, members: &members, member: &member }, scripts);
-        let node_subjects = members.iter().map(|&(node, _)| (node, subject.for_node(node).into_owned())).collect();
-        Places { subject, node_subjects, members, folders }
+        let versions_of = |node| NodeVersions::new(subject.for_node(node).into_owned(), has_upgrade);
+        let versions = members.iter().map(|&(node, _)| (node, versions_of(node))).collect();
+        Places { subject, versions, members, folders }
     }
 
-    /// Returns the subject with a node's role applied.
+    /// Returns the subject with a node's role applied, and its upgrade once that has happened.
     pub(crate) fn subject_of(&self, node: NodeId) -> &Subject {
-        &self.node_subjects[&node]
+        &self.versions[&node].current().subject
+    }
+
+    pub(crate) fn versions_of(&self, node: NodeId) -> &NodeVersions {
+        &self.versions[&node]
+    }
+
+    /// Looks up the nodes' container images. Every image sees the directories `shared`.
+    pub(crate) fn load_images(&mut self, sandbox: &Sandbox, shared: &[&Path]) -> Result<(), ImageError> {
+        let mut all = self.versions.iter_mut();
+        all.try_for_each(|(node, versions)| versions.load_images(sandbox, *node, &self.folders[node], shared))
+    }
+
+    /// Writes files into a node's `{files}` directory, with their placeholders filled in.
+    pub(crate) fn write_files<'a>(
+        &self,
+        node: NodeId,
+        files: impl IntoIterator<Item = (&'a String, &'a String)>,
+    ) -> anyhow::Result<()> {
+        let place = self.of(node);
+        files.into_iter().try_for_each(|(name, text)| {
+            let path = Path::new(place.files).join(name);
+            std::fs::write(&path, place.fill(text)).with_context(|| format!("could not write {}", path.display()))
+        })
     }
 
     /// Returns the nodes to which clients send operations.
@@ -93,6 +122,8 @@ pub(crate) struct SubjectOperator {
     pub(crate) clients: Clients,
     /// The file that receives the standard error of commands run in the clients' namespace.
     pub(crate) log: PathBuf,
+    pub(crate) nodes: Nodes,
+    pub(crate) known_versions: KnownVersions,
 }
 
 impl Operator for SubjectOperator {
@@ -124,6 +155,22 @@ impl Operator for SubjectOperator {
             Ok(())
         };
         (!commands.is_empty()).then(|| all.boxed())
+    }
+
+    fn run_fault_command(&self, node: NodeId, name: &str, step: Step) -> Option<BoxFuture<'_, Result<String, String>>> {
+        let Some((name, fault)) = self.places.subject_of(node).faults.get_key_value(name) else {
+            return Some(std::future::ready(Err(format!("the subject has no fault `{name}` for this node."))).boxed());
+        };
+        let arguments = if step == Step::Inject { &fault.inject } else { fault.heal.as_ref()? };
+        Some(self.run_custom(node, (name, fault), step, arguments).boxed())
+    }
+
+    fn use_upgrade(&self, node: NodeId) -> Result<(), String> {
+        self.switch_to_upgrade(node)
+    }
+
+    fn version(&self, node: NodeId, upgraded: bool) -> BoxFuture<'_, Option<String>> {
+        self.describe_version(node, upgraded).boxed()
     }
 }
 
@@ -215,6 +262,22 @@ impl SubjectOperator {
         self.endpoints.connect(node, port).await.map_err(|error| format!("cannot connect to {address}: {error}"))
     }
 
+    /// Removes the client's password from a text.
+    pub(crate) fn redact(&self, text: &str) -> String {
+        let password = self.places.subject.password().ok().flatten();
+        password.map_or_else(|| text.to_owned(), |password| password.redact(text))
+    }
+
+    /// Builds a command for the clients' network, with the placeholders of a node.
+    pub(crate) fn clients_command(&self, node: NodeId, arguments: &[String]) -> std::io::Result<Command> {
+        let (version, place) = (self.places.versions_of(node).current(), self.places.of(node));
+        let (image, arguments) = match arguments {
+            [first, rest @ ..] if first == IN_IMAGE => (version.mounted_clients_image()?, rest),
+            _ => (None, arguments),
+        };
+        Ok(helper_command(&version.subject, image, &place, &place.command(arguments)))
+    }
+
     /// Runs a command for a node and waits until it exits or `within` has passed.
     pub(crate) async fn run(
         &self,
@@ -223,22 +286,17 @@ impl SubjectOperator {
         within: Duration,
         stdout: Stdio,
     ) -> Result<(), String> {
-        let failed = |error: std::io::Error| format!("cannot run `{}`: {error}", arguments[0]);
-        let (subject, place) = (self.places.subject_of(node), self.places.of(node));
+        let program = arguments.iter().find(|word| *word != IN_IMAGE).unwrap_or(&arguments[0]);
+        let failed = |error: std::io::Error| format!("cannot run `{program}`: {error}");
         let log = File::options().create(true).append(true).open(&self.log).map_err(failed)?;
-        let mut command = command(subject, &place.command(arguments));
-        command.envs(subject.environment.iter().map(|(name, value)| (name, place.fill(value))));
+        let mut command = self.clients_command(node, arguments).map_err(failed)?;
         command.stdin(Stdio::null()).stdout(stdout).stderr(log).process_group(0);
         let mut process = Group::of(self.endpoints.spawn(command).map_err(failed)?);
-        let began = Instant::now();
-        while began.elapsed() < within {
-            match process.try_wait().map_err(failed)? {
-                Some(status) if status.success() => return Ok(()),
-                Some(status) => return Err(format!("`{}` failed with {status}; see logs/clients.log", arguments[0])),
-                None => tokio::time::sleep(Duration::from_millis(5)).await,
-            }
+        match process.wait(within).await.map_err(failed)? {
+            Some(status) if status.success() => Ok(()),
+            Some(status) => Err(format!("`{program}` failed with {status}; see logs/clients.log")),
+            None => Err(format!("`{program}` did not finish within {} s; see logs/clients.log", within.as_secs())),
         }
-        Err(format!("`{}` did not finish within {} s; see logs/clients.log", arguments[0], within.as_secs()))
     }
 }
 

@@ -35,7 +35,8 @@ pub(crate) async fn redacted_run(
     }
     let problems = outcome.problems.iter_mut().map(|problem| &mut problem.message);
     let evidence = outcome.faults.iter_mut().flat_map(|fault| [&mut fault.bit_evidence, &mut fault.heal_evidence]);
-    for text in problems.chain(evidence).chain(&mut outcome.notes).chain(&mut outcome.pending) {
+    let versions = outcome.versions.iter_mut().map(|span| &mut span.version);
+    for text in problems.chain(evidence).chain(versions).chain(&mut outcome.notes).chain(&mut outcome.pending) {
         *text = password.redact(text);
     }
     outcome

@@ -7,8 +7,8 @@ use hearsay_checkers::{Case, FinalEntry, Function, Judgement, KindCount, Operati
 use hearsay_engine::judge::{judge_case, needs_more_than_case, options_of};
 use hearsay_engine::load::Load;
 use hearsay_engine::report::{Problem, ProblemKind, RunReport};
-use hearsay_plan::{Plan, PlannedOperation};
-use hearsay_workloads::{Action, Expectation, LIMITS};
+use hearsay_plan::{FORBIDDEN_LOGS, Plan, PlannedOperation};
+use hearsay_workloads::{Action, Expectation, LIMITS, RESTARTS};
 
 use super::Anomaly;
 use super::anomaly::{anomalies_of, panic_message};
@@ -93,10 +93,11 @@ pub fn witness_of(
     }
 }
 
-/// Whether the anomaly cannot be found from the history alone, such as a violation of the campaign's
-/// limits.
+/// Whether the anomaly is a violation that the history alone does not show, such as an exceeded
+/// limit, a forbidden log line or an unexpected exit.
 pub(super) fn needs_report(plan: &Plan, anomaly: &Anomaly) -> bool {
-    matches!(anomaly, Anomaly::Violation { checker, .. } if checker == LIMITS || needs_more_than_case(plan, checker))
+    let Anomaly::Violation { checker, .. } = anomaly else { return false };
+    [LIMITS, FORBIDDEN_LOGS, RESTARTS].contains(&checker.as_str()) || needs_more_than_case(plan, checker)
 }
 
 /// Returns a witness that covers the entire plan if the report contains the anomaly.

@@ -10,7 +10,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::exit::Outcome;
 
-use super::PhaseOperations;
+use super::{PhaseOperations, VersionSpan};
 
 /// The complete result of a run or a check, which is stored as `verdict.json`.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
@@ -46,6 +46,9 @@ pub struct RunReport {
     pub phases: Vec<Phase>,
     /// The faults, in plan order.
     pub faults: Vec<FaultReport>,
+    /// The versions that each node ran, if the plan has an upgrade.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub versions: Vec<VersionSpan>,
     /// The operation statistics of each phase.
     pub operations: Vec<PhaseOperations>,
     /// Planned operations that were not started because they were overdue.

@@ -41,6 +41,8 @@ pub struct Campaign {
     pub expect: BTreeMap<String, Expectation>,
     /// The minimum and maximum of each counter, summed over all processes of all nodes.
     pub limits: BTreeMap<String, (u64, u64)>,
+    /// The campaign's patterns for the nodes' logs. The subject may add its own.
+    pub log_patterns: crate::LogPatterns,
     /// Whether `expect` was derived from the cluster's guarantees under these faults
     /// ([`crate::promises`]), because the file has no `expect` section.
     pub by_promise: bool,

@@ -63,6 +63,7 @@ pub(super) fn refuse_node_keys(root: &Node, reader: &mut Reader) {
 pub(super) fn audit(root: &Node, campaign: &Campaign, reader: &mut Reader) -> Vec<Mistake> {
     let mut audit = Audit { root, campaign, errors: Vec::new(), warnings: Vec::new() };
     audit.check_common_keys();
+    audit.check_log_keys();
     if let Some(subject) = &campaign.subject {
         audit.check_workload_keys(subject);
         audit.check_level_keys(subject);
@@ -170,6 +171,16 @@ impl Audit<'_> {
         }
     }
 
+    /// Checks that the keys about forbidden log lines have lines to apply to.
+    fn check_log_keys(&mut self) {
+        if !self.campaign.log_patterns.forbids_any(self.campaign.subject.as_ref()) {
+            for path in [&["allowed_logs"][..], &["expect", crate::FORBIDDEN_LOGS]] {
+                let message = format!("`{}` has no effect, because no log lines are forbidden", path.join("."));
+                self.refuse(path, &message, "add `forbidden_logs`, such as `forbidden_logs: [panic]`");
+            }
+        }
+    }
+
     /// Checks the keys `spares` and `target` under `faults`.
     fn check_fault_keys(&mut self, subject: &Subject) {
         let Some(schedule) = &self.campaign.faults else { return };
@@ -211,6 +222,9 @@ impl Audit<'_> {
             ("ready", subject.ready != Default::default()),
             ("stop_signal", subject.stop_signal.is_some()),
             ("leader", subject.leader.is_some()),
+            ("image", subject.image.is_some()),
+            ("faults", !subject.faults.is_empty()),
+            ("upgrade", subject.upgrade.is_some()),
         ];
         for (key, _) in keys.iter().filter(|(_, is_set)| *is_set && subject.maelstrom().is_some()) {
             let message = format!("the subject's key `{key}` has no effect on nodes that use Maelstrom's protocol");

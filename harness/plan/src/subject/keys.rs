@@ -6,6 +6,7 @@
 use hearsay_faults::key;
 use hearsay_faults::reading::{KeySpec, Shape};
 
+use super::custom_fault::TIMEOUT_MIN_MS;
 use super::setup::SETUP_WITHIN_MIN_MS;
 use crate::bounds::{NAME, PROCESSES_MAX};
 
@@ -26,7 +27,7 @@ pub const SUBJECT_KEYS: &[KeySpec] = &[
     key!("node_names", Shape::List(&Shape::Scalar), default "[]",
         "With the `maelstrom` client, the name of each node in messages, such as `[n0, n1, n2]`. By default, and in \
          all reports, the nodes are `n1` to `nN`."),
-    key!("start", COMMAND, unset "required, unless every role has its own",
+    key!("start", COMMAND, unset "required, unless there is an `image` or every role has its own",
         "The command that starts a node. The process must stay in the foreground."),
     key!("first_start", COMMAND, unset "`start`",
         "The command that starts a node for the first time. It is not used again, even if the disk is emptied."),
@@ -87,6 +88,19 @@ pub const SUBJECT_KEYS: &[KeySpec] = &[
     key!("not_root", Shape::Boolean, default "false",
         "Whether the processes see themselves as the user `nobody`, for programs that refuse to run as root. They \
          still own their files."),
+    key!("image", Shape::Text("image"), unset "the host's programs",
+        "The container image in which the commands of a node run, such as `redis:7.2` or `oci-archive:db.tar`. Its \
+         Entrypoint and Cmd are the default for `start`, and a `start` that begins with an option is appended to them."),
+    key!("data_mount", DATA_MOUNT, unset "only `{data}`",
+        "With `image`, a directory of the image at which the node's disk is also mounted."),
+    key!("faults", Shape::Dictionary("fault name", &Shape::Map(FAULT_KEYS)), default "{}",
+        "Faults that the system's own commands inject. A campaign schedules them as `custom: {name: NAME}`."),
+    key!("upgrade", Shape::Map(UPGRADE_KEYS), unset "no upgrade", "The version that the `upgrade` fault starts."),
+    key!("forbidden_logs", Shape::List(&Shape::Scalar), default "[]",
+        "Regular expressions that no line of a node's output may match, such as `[panic, FATAL]`. The checker \
+         `forbidden-logs` reports such lines."),
+    key!("allowed_logs", Shape::List(&Shape::Scalar), default "[]",
+        "Regular expressions for lines that are exempt from `forbidden_logs`."),
 ];
 
 pub(super) const ROLE_KEYS: &[KeySpec] = &[
@@ -109,6 +123,49 @@ pub(super) const ROLE_KEYS: &[KeySpec] = &[
         "The checks that these nodes must pass before `setup` runs."),
     key!("ready", Shape::Map(READY_KEYS), unset "the top-level key",
         "The readiness checks of these nodes. The top-level `listening` then does not apply to them."),
+    key!("image", Shape::Text("image"), unset "the top-level key", "The container image of these nodes."),
+    key!("data_mount", DATA_MOUNT, unset "the top-level key",
+        "A directory of the image at which the disk of these nodes is also mounted."),
+    key!("faults", Shape::Dictionary("fault name", &Shape::Map(FAULT_KEYS)), default "{}",
+        "Faults in addition to the top-level faults. They replace faults of the same name."),
+    key!("upgrade", Shape::Map(UPGRADE_KEYS), unset "the top-level key, unless it replaces this role's `start` or `image`",
+        "The version of these nodes that the `upgrade` fault starts."),
+    key!("forbidden_logs", Shape::List(&Shape::Scalar), default "[]",
+        "Forbidden patterns in addition to the top-level patterns."),
+    key!("allowed_logs", Shape::List(&Shape::Scalar), default "[]",
+        "Allowed patterns in addition to the top-level patterns."),
+];
+
+const DATA_MOUNT: Shape = Shape::Pattern { label: "absolute path", regex: "^[/{]", example: "/var/lib/db" };
+
+const FAULT_KEYS: &[KeySpec] = &[
+    key!(
+        "inject",
+        COMMAND,
+        required,
+        "The command that injects the fault. It runs once for each target, and must succeed."
+    ),
+    key!("heal", COMMAND, unset "nothing to undo", "The command that heals the fault. It also runs if `inject` failed."),
+    key!("run_on", Shape::Word(&["clients", "node"]), default "clients",
+        "Whether the commands run on the clients' network or on the target node."),
+    key!("timeout", Shape::duration_from(TIMEOUT_MIN_MS), default "30s",
+        "The time after which a command is killed and counts as failed."),
+];
+
+const UPGRADE_KEYS: &[KeySpec] = &[
+    key!("start", COMMAND, unset "unchanged", "The command that starts the new version."),
+    key!("image", Shape::Text("image"), unset "unchanged", "The container image of the new version."),
+    key!("version", COMMAND, unset "with a new `image`, the top-level key",
+        "A command that prints the new version, for the report."),
+    key!("before", COMMANDS, default "[]",
+        "Commands that run on each node once, before the new version first starts, such as a migration."),
+    key!("sidecars", COMMANDS, unset "unchanged", "Commands for the additional processes of an upgraded node."),
+    key!("rejoin", Shape::Map(REJOIN_KEYS), unset "as before the upgrade, but with the new `start`",
+        "How to start an upgraded node whose disk was emptied."),
+    key!("files", Shape::Dictionary("file name", &Shape::Scalar), default "{}",
+        "Files to add to the node's `files`. They replace files of the same name."),
+    key!("environment", Shape::Dictionary("variable", &Shape::Scalar), default "{}",
+        "Environment variables to add. They replace variables of the same name."),
 ];
 
 const LEVELS: Shape =

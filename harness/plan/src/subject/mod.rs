@@ -7,6 +7,8 @@
 //! A loaded subject is validated, so its commands contain no unknown placeholders.
 
 mod client;
+mod custom_fault;
+mod image;
 mod keys;
 mod leader;
 mod levels;
@@ -23,6 +25,7 @@ mod standard;
 #[cfg(test)]
 mod tests;
 mod texts;
+mod upgrade;
 mod validate;
 
 use std::collections::BTreeMap;
@@ -31,6 +34,8 @@ use std::path::{Path, PathBuf};
 use serde::{Deserialize, Serialize};
 
 pub use client::{Client, ConfiguredClient};
+pub use custom_fault::{CustomFault, RunOn};
+pub use image::IN_IMAGE;
 pub use keys::SUBJECT_KEYS;
 pub use leader::LeaderQuery;
 pub(crate) use levels::Direction;
@@ -44,6 +49,7 @@ pub use ready::Ready;
 pub use roles::Role;
 pub use setup::SetupTimeout;
 pub(crate) use standard::{is_subject, standard_campaign};
+pub use upgrade::Upgrade;
 
 /// A program followed by its arguments.
 pub type Command = Vec<String>;
@@ -148,6 +154,24 @@ pub struct Subject {
     /// Whether the processes see themselves as another user, because they refuse to run as root.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub not_root: bool,
+    /// The container image in which the commands of a node run.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub image: Option<String>,
+    /// The directory of the image at which the node's disk is also mounted.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub data_mount: Option<String>,
+    /// The faults that the subject's own commands inject, by name.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub faults: BTreeMap<String, CustomFault>,
+    /// The version that the `upgrade` fault starts.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub upgrade: Option<Upgrade>,
+    /// The regular expressions that no line of a node's output may match.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub forbidden_logs: Vec<String>,
+    /// The regular expressions for lines that are exempt from `forbidden_logs`.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub allowed_logs: Vec<String>,
 }
 
 /// The signal that shuts a node down gracefully.
@@ -201,14 +225,23 @@ impl Subject {
         self.leader.is_some() || self.client.built_in().is_some()
     }
 
+    /// Returns whether the top level or a role forbids any log lines.
+    pub(crate) fn forbids_log_lines(&self) -> bool {
+        !self.forbidden_logs.is_empty() || self.roles.iter().any(|(_, role)| !role.forbidden_logs.is_empty())
+    }
+
     /// Returns every command that starts the main process of a node.
     pub(crate) fn start_commands(&mut self) -> Vec<&mut Command> {
         let mut commands: Vec<&mut Command> = Vec::new();
-        commands.extend(Some(&mut self.start).filter(|start| !start.is_empty()));
+        // With an image, an empty `start` stands for the image's own command.
+        let has_image = self.has_image();
+        commands.extend(Some(&mut self.start).filter(|start| has_image || !start.is_empty()));
+        commands.extend(self.upgrade.iter_mut().flat_map(Upgrade::start_commands));
         commands.extend(self.first_start.iter_mut().chain(self.rejoin.as_mut().map(|rejoin| &mut rejoin.start)));
         for (_, role) in self.roles.iter_mut() {
             commands.extend(role.start.iter_mut().chain(&mut role.first_start));
             commands.extend(role.rejoin.as_mut().map(|rejoin| &mut rejoin.start));
+            commands.extend(role.upgrade.iter_mut().flat_map(Upgrade::start_commands));
         }
         commands
     }

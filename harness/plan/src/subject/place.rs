@@ -16,6 +16,8 @@ pub const PLACEHOLDERS: &[(&str, &str)] = &[
     ("scripts", "the directory that contains the client programs of the shipped subjects; not available in `files`"),
     ("first", "the address of the first node; `{n2}` is the address of the second, and so on"),
     ("password", "the password of the built-in client"),
+    ("pid", "the ID of the node's main process; only in `faults`"),
+    ("in_image", "as the first word of a command on the clients' network, runs the program of the node's `image`"),
 ];
 
 /// The values of the placeholders for one node.

@@ -10,7 +10,7 @@ use hearsay_core::NodeId;
 use hearsay_faults::Endpoint;
 use serde::{Deserialize, Serialize};
 
-use super::{Command, OrderedMap, Ready, Rejoin, Subject};
+use super::{Command, CustomFault, OrderedMap, Ready, Rejoin, Subject, Upgrade};
 use crate::bounds::{NAMES_ALLOWED, PROCESSES_MAX, is_campaign_name};
 
 /// A group of nodes. A setting that is `None` is taken from the top level of the subject.
@@ -55,6 +55,24 @@ pub struct Role {
     /// Replaces [`Subject::ready`]. The top-level `listening` then does not apply.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub ready: Option<Ready>,
+    /// Replaces [`Subject::image`].
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub image: Option<String>,
+    /// Replaces [`Subject::data_mount`].
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub data_mount: Option<String>,
+    /// Adds to [`Subject::faults`].
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub faults: BTreeMap<String, CustomFault>,
+    /// Replaces [`Subject::upgrade`].
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub upgrade: Option<Upgrade>,
+    /// Adds to [`Subject::forbidden_logs`].
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub forbidden_logs: Vec<String>,
+    /// Adds to [`Subject::allowed_logs`].
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub allowed_logs: Vec<String>,
 }
 
 fn one() -> u16 {
@@ -109,6 +127,16 @@ impl Subject {
     fn with_role(&self, name: &str, role: &Role) -> Subject {
         let mut subject = Subject { roles: OrderedMap::default(), ..self.clone() };
         let role = role.clone();
+        // The top-level upgrade must not replace the role's own program.
+        subject.upgrade.take_if(|upgrade| {
+            (upgrade.start.is_some() && role.start.is_some()) || (upgrade.image.is_some() && role.image.is_some())
+        });
+        subject.upgrade = role.upgrade.or(subject.upgrade);
+        subject.image = role.image.or(subject.image);
+        subject.data_mount = role.data_mount.or(subject.data_mount);
+        subject.faults.extend(role.faults);
+        subject.forbidden_logs.extend(role.forbidden_logs);
+        subject.allowed_logs.extend(role.allowed_logs);
         if let Some(start) = role.start {
             (subject.start, subject.first_start, subject.rejoin) = (start, None, None);
         }
@@ -144,7 +172,7 @@ impl Subject {
                     role.nodes
                 ));
             }
-            if role.start.is_none() && self.start.is_empty() {
+            if role.start.is_none() && self.start.is_empty() && role.image.is_none() && self.image.is_none() {
                 problems.push(format!(
                     "the role `{name}` has no `start` command\nhelp: add `start` to the role or to the top level"
                 ));

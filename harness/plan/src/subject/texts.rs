@@ -5,7 +5,7 @@
 
 use std::collections::BTreeMap;
 
-use super::{Client, Command, LeaderQuery, Ready, Rejoin, Subject};
+use super::{Client, Command, CustomFault, LeaderQuery, Ready, Rejoin, Subject, Upgrade};
 
 /// Mutable references to the texts of a subject, each with the key that contains it.
 #[derive(Default)]
@@ -42,6 +42,22 @@ impl<'a> Texts<'a> {
         self.add_settings("environment", environment.values_mut());
     }
 
+    fn add_faults(&mut self, faults: &'a mut BTreeMap<String, CustomFault>) {
+        for CustomFault { inject, heal, .. } in faults.values_mut() {
+            self.add_commands("faults", [inject].into_iter().chain(heal));
+        }
+    }
+
+    fn add_upgrade(&mut self, upgrade: &'a mut Option<Upgrade>) {
+        if let Some(Upgrade { start, image, version, before, sidecars, rejoin, files, environment }) = upgrade {
+            self.add_commands("upgrade", start.iter_mut().chain(before).chain(sidecars.iter_mut().flatten()));
+            self.add_commands("version", version);
+            self.add_settings("image", image);
+            self.add_rejoin(rejoin);
+            self.add_maps(files, environment);
+        }
+    }
+
     /// Returns every argument of every command, and every setting.
     pub(super) fn all(self) -> impl Iterator<Item = (&'static str, &'a mut String)> {
         let arguments =
@@ -63,6 +79,10 @@ impl Subject {
         texts.add_commands("leave", &mut self.leave);
         texts.add_commands("requires", &mut self.requires);
         texts.add_rejoin(&mut self.rejoin);
+        texts.add_settings("image", &mut self.image);
+        texts.add_settings("data_mount", &mut self.data_mount);
+        texts.add_faults(&mut self.faults);
+        texts.add_upgrade(&mut self.upgrade);
         texts.add_maps(&mut self.files, &mut self.environment);
         texts.add_settings("member", [&mut self.member]);
         texts.add_checks("listening", self.listening.as_mut());
@@ -80,6 +100,10 @@ impl Subject {
             texts.add_commands("prepare", role.prepare.iter_mut().flatten());
             texts.add_commands("leave", role.leave.iter_mut().flatten());
             texts.add_rejoin(&mut role.rejoin);
+            texts.add_settings("image", &mut role.image);
+            texts.add_settings("data_mount", &mut role.data_mount);
+            texts.add_faults(&mut role.faults);
+            texts.add_upgrade(&mut role.upgrade);
             texts.add_maps(&mut role.files, &mut role.environment);
             texts.add_checks("listening", role.listening.as_mut());
             texts.add_checks("ready", role.ready.as_mut());

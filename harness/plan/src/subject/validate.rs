@@ -13,7 +13,7 @@ impl Subject {
         if !(1..=PROCESSES_MAX).contains(&self.nodes) {
             problems.push(format!("`nodes` cannot be {}\nhelp: use a number from 1 to {PROCESSES_MAX}", self.nodes));
         }
-        if self.start.is_empty() && self.roles.is_empty() {
+        if self.start.is_empty() && self.roles.is_empty() && self.image.is_none() {
             problems.push(
                 "the key `start` is missing or empty\nhelp: give a list of the program and its arguments".to_owned(),
             );
@@ -36,7 +36,13 @@ impl Subject {
         {
             problems.push(format!("`{key}` has an empty command\nhelp: give a list of the program and its arguments"));
         }
-        for problem in filled.for_each_role().iter().flat_map(|node| node.node_problems()) {
+        problems.extend(filled.data_mount_problem());
+        if !self.forbids_log_lines() && filled.for_each_role().iter().any(|node| !node.allowed_logs.is_empty()) {
+            problems
+                .push("`allowed_logs` has no effect without `forbidden_logs`\nhelp: add `forbidden_logs`".to_owned());
+        }
+        let nodes = filled.for_each_role();
+        for problem in nodes.iter().enumerate().flat_map(|(index, node)| node.node_problems(index == 0)) {
             // Roles share the top-level settings, and therefore also their problems.
             if !problems.contains(&problem) {
                 problems.push(problem);
@@ -46,14 +52,20 @@ impl Subject {
     }
 
     /// Returns the problems with the settings that a role can change.
-    fn node_problems(&self) -> Vec<String> {
+    fn node_problems(&self, is_first_role: bool) -> Vec<String> {
         let mut problems: Vec<String> = self.ready.problem("ready").into_iter().collect();
         problems.extend(self.listening.as_ref().and_then(|checks| checks.problem("listening")));
         let setup_keys = [("listening", self.listening.is_some()), ("setup_within", !self.setup_within.is_default())];
         for (key, _) in setup_keys.iter().filter(|(_, is_set)| *is_set && self.setup.is_empty()) {
             problems.push(format!("`{key}` has no effect without `setup`\nhelp: add `setup`, or remove `{key}`"));
         }
-        for name in self.files.keys().filter(|name| name.is_empty() || name.contains('/') || name.starts_with('.')) {
+        problems.extend(self.image_problems(is_first_role));
+        problems.extend(self.fault_problems());
+        problems.extend(self.upgrade_problem());
+        problems.extend(crate::log_patterns::problems("forbidden_logs", &self.forbidden_logs));
+        problems.extend(crate::log_patterns::problems("allowed_logs", &self.allowed_logs));
+        let names = self.files.keys().chain(self.upgrade.iter().flat_map(|upgrade| upgrade.files.keys()));
+        for name in names.filter(|name| name.is_empty() || name.contains('/') || name.starts_with('.')) {
             problems.push(format!(
                 "invalid file name `{name}` in `files`\nhelp: use a name without `/` that does not start with `.`"
             ));

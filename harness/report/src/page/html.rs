@@ -66,6 +66,7 @@ pub fn render_page_with(page: &Page<'_>, curves: &[Curve]) -> String {
                 p.empty { "No operation was recorded." }
             }
             (render_fault_table(page, data.end))
+            (super::versions::render_versions(&report.versions))
             (render_phase_table(report))
             @if let Some(drawing) = &page.drawing && !drawing.is_of_smaller { (render_message_diagram(drawing)) }
         }

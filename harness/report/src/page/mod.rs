@@ -22,6 +22,7 @@ mod plots;
 mod reasons;
 mod series;
 mod types;
+mod versions;
 
 pub use data::OPERATIONS_MAX;
 pub use html::{render_page, render_page_with};

@@ -30,6 +30,7 @@ fn report() -> RunReport {
         phases: Vec::new(),
         faults: Vec::new(),
         operations: Vec::new(),
+        versions: Vec::new(),
         operations_skipped: 0,
         operations_remaining: 0,
         verdicts: Vec::new(),

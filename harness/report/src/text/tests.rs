@@ -73,6 +73,7 @@ fn example() -> RunReport {
             p50_ms: 0.9,
             p99_ms: 12.345,
         }],
+        versions: Vec::new(),
         operations_skipped: 7,
         operations_remaining: 9,
         verdicts: vec![

@@ -137,6 +137,7 @@ fn empty_report(name: String, about: String, outcome: Outcome) -> RunReport {
         phases: Vec::new(),
         faults: Vec::new(),
         operations: Vec::new(),
+        versions: Vec::new(),
         operations_skipped: 0,
         operations_remaining: 0,
         verdicts: Vec::new(),

@@ -5,6 +5,7 @@
 //! | host name | the node's name | the node's name |
 //! | `/tmp` and `/dev/shm` ([`temporary`]) | kept | reset |
 //! | System V IPC objects and POSIX message queues | kept | removed |
+//! | changes to a container image ([`ImageRoot`]) | kept | kept |
 //!
 //! Namespaces and seccomp filters are properties of a thread, and a child process inherits them. A
 //! short-lived thread therefore sets up the environment and starts the node's process.
@@ -31,6 +32,7 @@ use hearsay_core::NodeId;
 use nix::mount::{MntFlags, MsFlags, mount, umount2};
 use nix::sched::{CloneFlags, setns, unshare};
 
+use crate::image::ImageRoot;
 use crate::inside::Sandbox;
 use crate::node_disk::DiskPlace;
 
@@ -46,11 +48,19 @@ pub(crate) struct Host {
     ipc_namespace: Option<File>,
     /// The first reason why a `sync` or `syncfs` call may have had no effect.
     sync_problem: Arc<OnceLock<String>>,
+    /// The container image that is mounted for the next start.
+    pub(crate) image: Option<ImageRoot>,
 }
 
 impl Host {
     pub(crate) fn new(sandbox: &Sandbox, node: NodeId) -> Host {
-        Host { node, scratch: sandbox.scratch().to_owned(), ipc_namespace: None, sync_problem: Arc::default() }
+        Host {
+            node,
+            scratch: sandbox.scratch().to_owned(),
+            ipc_namespace: None,
+            sync_problem: Arc::default(),
+            image: None,
+        }
     }
 
     /// Returns the directory that holds this machine's files in the sandbox's scratch space.
@@ -75,13 +85,34 @@ impl Host {
     pub(crate) fn run<T: Send>(
         &mut self,
         disk: &DiskPlace,
+        command: Command,
+        spawn: impl FnOnce(Command) -> io::Result<T> + Send,
+    ) -> io::Result<T> {
+        self.in_thread(disk, command, |host, command| host.enter(disk, command), spawn)
+    }
+
+    /// Like [`Host::run`], but joins the namespaces of `pid`, which is running on this machine.
+    pub(crate) fn run_alongside<T: Send>(
+        &mut self,
+        pid: u32,
+        disk: &DiskPlace,
+        command: Command,
+        spawn: impl FnOnce(Command) -> io::Result<T> + Send,
+    ) -> io::Result<T> {
+        self.in_thread(disk, command, |_, _| join_namespaces(pid), spawn)
+    }
+
+    fn in_thread<T: Send>(
+        &mut self,
+        disk: &DiskPlace,
         mut command: Command,
+        enter: impl FnOnce(&mut Host, &mut Command) -> io::Result<()> + Send,
         spawn: impl FnOnce(Command) -> io::Result<T> + Send,
     ) -> io::Result<T> {
         // The server starts here, so that its threads have neither the namespaces nor the filter.
         let interceptor = sync_calls::Interceptor::start(disk, Arc::clone(&self.sync_problem))?;
         let enter_and_spawn = || {
-            self.enter(disk, &mut command)?;
+            enter(self, &mut command)?;
             interceptor.attach_to_this_thread();
             spawn(command)
         };
@@ -118,7 +149,10 @@ impl Host {
         if let DiskPlace::Plain(path) = disk {
             shared.push(path);
         }
+        self.image.iter().try_for_each(ImageRoot::mount_image)?;
         temporary::mount_all(&temporary_files, &shared, Path::new(command.get_program()))?;
+        // This comes second, so that the image's `/dev` includes the private `/dev/shm`.
+        self.image.iter().try_for_each(|image| image.mount_directories(&temporary_files))?;
         if let Some(directory) = own_directory {
             // The working directory may still refer to a covered mount. It stays as it is if this
             // user cannot reach it by its path.
@@ -138,6 +172,22 @@ impl Host {
     }
 }
 
+/// Moves the calling thread into the mount, IPC and UTS namespaces of a process.
+fn join_namespaces(pid: u32) -> io::Result<()> {
+    let own_directory = std::env::current_dir();
+    // Threads that share their working directory cannot change their mount namespace.
+    unshare(CloneFlags::CLONE_FS)?;
+    for (name, kind) in
+        [("ipc", CloneFlags::CLONE_NEWIPC), ("uts", CloneFlags::CLONE_NEWUTS), ("mnt", CloneFlags::CLONE_NEWNS)]
+    {
+        let joined = File::open(format!("/proc/{pid}/ns/{name}")).and_then(|namespace| Ok(setns(namespace, kind)?));
+        joined.map_err(context(format!("cannot enter the node's {name} namespace")))?;
+    }
+    // Joining a mount namespace changes the working directory to `/`.
+    let _ = own_directory.and_then(std::env::set_current_dir);
+    Ok(())
+}
+
 /// Makes the parent directory of the disks a mount point, so that one call can detach them all.
 pub(crate) fn prepare_disk_directory(scratch: &Path) -> io::Result<()> {
     let disks = scratch.join(DISKS);
@@ -153,23 +203,23 @@ pub(crate) fn probe(sandbox: &Sandbox) -> io::Result<Option<String>> {
 }
 
 /// Makes `source`, including the mounts below it, visible at `target`.
-fn bind(source: &Path, target: &Path) -> io::Result<()> {
+pub(crate) fn bind(source: &Path, target: &Path) -> io::Result<()> {
     Ok(mount(Some(source), target, None::<&str>, MsFlags::MS_BIND | MsFlags::MS_REC, None::<&str>)?)
 }
 
 /// Opens a path only to refer to it, which needs no permission on the file itself.
-fn open_path(path: &Path, flags: nix::fcntl::OFlag) -> io::Result<File> {
+pub(crate) fn open_path(path: &Path, flags: nix::fcntl::OFlag) -> io::Result<File> {
     let flags = flags | nix::fcntl::OFlag::O_PATH | nix::fcntl::OFlag::O_CLOEXEC;
     Ok(nix::fcntl::open(path, flags, nix::sys::stat::Mode::empty())?.into())
 }
 
 /// Returns a path that leads to an open file even after a mount has covered its name.
-fn descriptor_path(file: &File) -> PathBuf {
+pub(crate) fn descriptor_path(file: &File) -> PathBuf {
     format!("/proc/self/fd/{}", std::os::fd::AsRawFd::as_raw_fd(file)).into()
 }
 
 /// Returns a function that prefixes an error with the step that failed.
-fn context<E: Into<io::Error>>(step: impl std::fmt::Display) -> impl FnOnce(E) -> io::Error {
+pub(crate) fn context<E: Into<io::Error>>(step: impl std::fmt::Display) -> impl FnOnce(E) -> io::Error {
     move |error| {
         let error = error.into();
         io::Error::new(error.kind(), format!("{step}: {error}"))

@@ -8,12 +8,13 @@ use std::process::ExitCode;
 use clap::Args;
 use hearsay_checkers::{Case, Verdict};
 use hearsay_engine::exit::Outcome;
+use hearsay_engine::forbidden_logs::judge_logs;
 use hearsay_engine::gossip;
 use hearsay_engine::judge::{judge_case_with, options_of};
 use hearsay_engine::report::{JudgedVerdict, Problem, ProblemKind, RunReport, outcome_of};
 use hearsay_engine::store::{RunDirectory, load_case, load_json, plain_or_compressed};
 use hearsay_inputs::model_program;
-use hearsay_plan::Plan;
+use hearsay_plan::{FORBIDDEN_LOGS, Plan};
 use hearsay_report::render_judgement;
 use hearsay_workloads::{Expectation, LIMITS, RESTARTS};
 use serde::Serialize;
@@ -146,6 +147,10 @@ fn check_run(path: &Path, args: &CheckArgs) -> Result<CheckResult, String> {
         let stored = stored_results(path).map(|(problems, _)| problems).unwrap_or_default();
         problems.extend(stored.into_iter().find(|problem| problem.kind == ProblemKind::SyncNotHonored));
     }
+    let checks_logs = args.model.is_empty() && plan.as_ref().is_some_and(Plan::checks_logs);
+    if let Some(expectation) = expect.get(FORBIDDEN_LOGS).copied().or(checks_logs.then_some(Expectation::Holds)) {
+        verdicts.push(judge_logs(expectation, stored_log_verdict(path)?));
+    }
     hearsay_engine::withhold_violations(&mut verdicts, &mut problems);
     let outcome = outcome_of(&verdicts, &problems);
     Ok(CheckResult {
@@ -188,6 +193,15 @@ fn expectations(args: &CheckArgs, case: &Case, plan: Option<&Plan>) -> BTreeMap<
         (name, expectation)
     };
     all.map(expected).collect()
+}
+
+/// Returns the run's verdict on forbidden log lines. The stored logs cannot be checked again,
+/// because they have no times, may have been truncated, and have the password removed.
+fn stored_log_verdict(path: &Path) -> Result<Option<Verdict>, String> {
+    let report: Option<RunReport> =
+        load_json(&RunDirectory::open(path).verdict()).map_err(|error| error.to_string())?;
+    let mut verdicts = report.into_iter().flat_map(|report| report.verdicts).map(|judged| judged.verdict);
+    Ok(verdicts.find(|verdict| verdict.checker == FORBIDDEN_LOGS))
 }
 
 /// Returns the run's stored problems and its verdicts on restarts and limits, which cannot be

@@ -179,6 +179,7 @@ fn registered_names(kind: &str) -> Option<Vec<(&'static str, &'static str)>> {
                 (RESTARTS, "Every node of a subject starts again after a fault."),
                 (MEMBERSHIP, "After all faults are healed, every node's view contains exactly the members."),
                 (MODEL_PROGRAM, "The history of a custom workload is linearizable for its model program."),
+                (hearsay_plan::FORBIDDEN_LOGS, "No node logs a line that matches `forbidden_logs`."),
             ];
             Some(checkers.chain(others).collect())
         }

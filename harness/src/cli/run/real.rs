@@ -34,6 +34,11 @@ pub(super) fn run(args: &RunArgs, plan: &Plan, inside: Option<Sandbox>) -> ExitC
     if let Some(missing) = plan.subject.as_ref().and_then(hearsay_subjects::missing) {
         return report_usage_error(&missing);
     }
+    if inside.is_none()
+        && let Err(error) = hearsay_subjects::prepare(plan, |message| announce_wrapped(&format!("{message}\n")))
+    {
+        return report_usage_error(&error);
+    }
     if let Err(error) = fits_processes(plan) {
         return report_usage_error(&error);
     }

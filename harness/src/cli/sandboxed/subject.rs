@@ -13,7 +13,7 @@ use hearsay_plan::{Plan, campaign, make_plan};
 use hearsay_sandbox::Sandbox;
 use hearsay_workloads::WorkloadSpec;
 
-use crate::cli::output::{failed, print_error, print_result, report_usage_error};
+use crate::cli::output::{announce_wrapped, failed, print_error, print_result, report_usage_error};
 
 /// The arguments of `hearsay subject`.
 #[derive(Debug, Args)]
@@ -52,6 +52,11 @@ pub(crate) fn run(args: &SubjectArgs, inside: Option<Sandbox>) -> ExitCode {
     let subject = plan.subject.as_ref().expect("the plan has a subject");
     if let Some(missing) = hearsay_subjects::missing(subject) {
         return report_usage_error(&missing);
+    }
+    if inside.is_none()
+        && let Err(error) = hearsay_subjects::prepare(&plan, |message| announce_wrapped(&format!("{message}\n")))
+    {
+        return report_usage_error(&error);
     }
     match inside {
         Some(sandbox) => check(name, &plan, &sandbox, *wait),

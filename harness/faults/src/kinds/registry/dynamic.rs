@@ -21,6 +21,8 @@ pub(super) struct Constants {
     pub(super) is_background: bool,
     pub(super) needs_disks: bool,
     pub(super) takes_down: bool,
+    pub(super) acts_during_injection: bool,
+    pub(super) is_procedure: bool,
     pub(super) of_pairs: Option<Pairs<'static>>,
 }
 
@@ -31,6 +33,8 @@ impl Constants {
             is_background: K::IS_BACKGROUND,
             needs_disks: K::NEEDS_DISKS,
             takes_down: K::TAKES_DOWN,
+            acts_during_injection: K::ACTS_DURING_INJECTION,
+            is_procedure: K::IS_PROCEDURE,
             of_pairs: K::OF_PAIRS,
         }
     }

@@ -13,6 +13,7 @@ use crate::kind::{FaultContext, Kind, Pairs};
 use crate::kinds::bit_rot::BitRot;
 use crate::kinds::clock::Clock;
 use crate::kinds::crash::Crash;
+use crate::kinds::custom::Custom;
 use crate::kinds::failing_disk::FailingDisk;
 use crate::kinds::full_disk::FullDisk;
 use crate::kinds::join::Join;
@@ -24,11 +25,12 @@ use crate::kinds::power_cut::PowerCut;
 use crate::kinds::replace::Replace;
 use crate::kinds::retire::Retire;
 use crate::kinds::slow_disk::SlowDisk;
+use crate::kinds::upgrade::Upgrade;
 use crate::kinds::wipe::Wipe;
 use crate::link::{LinkConditions, LinkScope};
 use crate::reading::{KeyDoc, KeySpec};
 use crate::targets::Targets;
-use crate::{ActiveFaults, ClockSkew, Disk, Done, Evidence, Pair, PartitionShape, Requirements, RingChange};
+use crate::{ActiveFaults, ClockSkew, Disk, Done, Evidence, FaultName, Pair, PartitionShape, Requirements, RingChange};
 
 /// Defines [`Fault`] from its variants, with the conversions to and from the struct of each kind.
 macro_rules! faults {
@@ -90,6 +92,8 @@ faults! {
     Join { node: NodeId },
     Retire { node: NodeId },
     Replace { node: NodeId, by: NodeId },
+    Custom { nodes: Vec<NodeId>, name: FaultName },
+    Upgrade { nodes: Vec<NodeId>, gap_ms: u64, recover_within_ms: u64 },
 }
 
 /// The documentation of a fault kind.
@@ -135,6 +139,21 @@ impl Fault {
     /// and does not count toward `at_once`.
     pub fn is_background(&self) -> bool {
         self.constants().is_background
+    }
+
+    /// Whether the fault already disturbs the cluster while it is being injected.
+    pub fn acts_during_injection(&self) -> bool {
+        self.constants().acts_during_injection
+    }
+
+    /// Whether the fault is a procedure, which needs no heal and overlaps only background faults.
+    pub fn is_procedure(&self) -> bool {
+        self.constants().is_procedure
+    }
+
+    /// The subject's name for a custom fault.
+    pub fn custom_name(&self) -> Option<&str> {
+        if let Fault::Custom { name, .. } = self { Some(name.as_str()) } else { None }
     }
 
     /// Whether the fault has no effect if the nodes' disks are plain directories.
@@ -203,7 +222,7 @@ impl Fault {
             return self.title();
         }
         let names: Vec<String> = nodes.iter().map(ToString::to_string).collect();
-        format!("{} {}", self.kind(), names.join(" "))
+        format!("{} {}", self.custom_name().unwrap_or(self.kind()), names.join(" "))
     }
 
     /// Whether the fault changes the ring's membership.
@@ -211,9 +230,9 @@ impl Fault {
         self.ring_change().is_some()
     }
 
-    /// Whether both faults are of the same kind.
+    /// Whether both faults are of the same kind. Each custom fault is a kind of its own.
     pub fn same_kind(&self, other: &Fault) -> bool {
-        self.kind() == other.kind()
+        self.kind() == other.kind() && self.custom_name() == other.custom_name()
     }
 }
 

@@ -8,6 +8,7 @@ use crate::kind::{AT_LEAST_MAX, FAULT_MIN_MS, Kind, WEIGHT_MAX};
 use crate::kinds::bit_rot::BitRot;
 use crate::kinds::clock::Clock;
 use crate::kinds::crash::Crash;
+use crate::kinds::custom::Custom;
 use crate::kinds::failing_disk::FailingDisk;
 use crate::kinds::full_disk::FullDisk;
 use crate::kinds::join::Join;
@@ -19,10 +20,11 @@ use crate::kinds::power_cut::PowerCut;
 use crate::kinds::replace::Replace;
 use crate::kinds::retire::Retire;
 use crate::kinds::slow_disk::SlowDisk;
+use crate::kinds::upgrade::Upgrade;
 use crate::kinds::wipe::Wipe;
 use crate::link::LinkScope;
 use crate::reading::{DURATION_MAX_MS, Node, Reader, Span};
-use crate::{Disk, PartitionShape, Size};
+use crate::{Disk, FaultName, PartitionShape, Size};
 
 /// The parameters of a fault, before its targets are chosen.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -60,6 +62,10 @@ pub enum Variant {
     Retire,
     /// A [`Replace`].
     Replace,
+    /// A [`Custom`] fault.
+    Custom(FaultName, Size),
+    /// An [`Upgrade`].
+    Upgrade { size: Size, gap_ms: u64, recover_within_ms: u64 },
 }
 
 /// Calls `function::<K>(variant, arguments...)`, where `K` is the kind and `variant` is its
@@ -83,6 +89,8 @@ macro_rules! dispatch {
             Variant::Join => $function::<Join>(() $(, $argument)*),
             Variant::Retire => $function::<Retire>(() $(, $argument)*),
             Variant::Replace => $function::<Replace>(() $(, $argument)*),
+            Variant::Custom(name, size) => $function::<Custom>((name, size) $(, $argument)*),
+            Variant::Upgrade { size, gap_ms, recover_within_ms } => $function::<Upgrade>((size, gap_ms, recover_within_ms) $(, $argument)*),
         }
     };
 }
@@ -119,6 +127,13 @@ pub fn read_kind(name: &str, parameters: &Node, nodes: Option<u16>, reader: &mut
         Join::NAME => read::<Join>(parameters, nodes, |()| Variant::Join, reader),
         Retire::NAME => read::<Retire>(parameters, nodes, |()| Variant::Retire, reader),
         Replace::NAME => read::<Replace>(parameters, nodes, |()| Variant::Replace, reader),
+        Custom::NAME => read::<Custom>(parameters, nodes, |(name, size)| Variant::Custom(name, size), reader),
+        Upgrade::NAME => read::<Upgrade>(
+            parameters,
+            nodes,
+            |(size, gap_ms, recover_within_ms)| Variant::Upgrade { size, gap_ms, recover_within_ms },
+            reader,
+        ),
         _ => unreachable!("{name} was read as one of the kinds"),
     }
 }

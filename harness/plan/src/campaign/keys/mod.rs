@@ -59,6 +59,11 @@ pub const CAMPAIGN_KEYS: &[KeySpec] = &[
     key!("limits", Shape::Dictionary("counter", &Shape::Range(&Shape::Integer(0, u64::MAX))), unset "no limits",
         "Bounds on the counters in `metrics.jsonl`, summed over all nodes. A single number is a maximum. Not \
          available for a subject."),
+    key!("forbidden_logs", Shape::List(&Shape::Scalar), unset "the subject's patterns",
+        "Regular expressions that no line of a node's output may match, in addition to those of the subject. The \
+         checker `forbidden-logs` reports such lines. Not available with `--sim`."),
+    key!("allowed_logs", Shape::List(&Shape::Scalar), unset "the subject's patterns",
+        "Regular expressions for lines that are exempt from `forbidden_logs`, in addition to those of the subject."),
     key!("swarm", Shape::Map(SWARM_KEYS), unset "only the faults and the operation mix vary",
         "The settings that `--swarm` varies from seed to seed."),
 ];

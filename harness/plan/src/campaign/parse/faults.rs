@@ -85,11 +85,18 @@ pub(super) fn read_faults(
 }
 
 fn read_kind(item: &Node, nodes: Option<u16>, subject: Option<&Subject>, reader: &mut Reader) -> Option<FaultKind> {
+    if let Some(error) = crate::subject_faults::name_used_as_kind(item, subject) {
+        reader.note(error);
+        return None;
+    }
     let (key, parameters) = reader.choice(item, "fault", FAULT_KINDS)?;
     let errors_before = reader.mistakes.len();
     let mut kind = kinds::read_kind(&key.name, parameters, nodes, reader)?;
     if let Some(nodes) = nodes.filter(|_| reader.mistakes.len() == errors_before) {
         kind.target = read_target(&Entry { name: &key.name, parameters, kind: &kind, nodes, subject }, reader);
+        if reader.mistakes.len() == errors_before {
+            crate::subject_faults::check_entry(item, &kind, nodes, subject, reader);
+        }
     }
     Some(kind)
 }

@@ -39,6 +39,7 @@ use crate::campaign::keys::{CAMPAIGN_KEYS, PHASES_KEYS};
 use crate::campaign::types::{Campaign, Phases, Swarm};
 use crate::campaign::unused_keys::{audit, refuse_node_keys};
 use crate::subject::Subject;
+use crate::{FORBIDDEN_LOGS, LogPatterns};
 use hearsay_faults::reading::{DURATION_MAX_MS, Mistake, Mistakes, Node, Place, Reader, Value, join, show_ms};
 
 const CONVERGE_WITHIN_DEFAULT_MS: u64 = 30_000;
@@ -182,6 +183,7 @@ fn read_campaign(root: &Node, text: &str, directory: &Path, reader: &mut Reader)
     let is_maelstrom = loaded_subject.is_some_and(|subject| subject.maelstrom().is_some());
     let disk = crate::disk::read_settings(fields.get("disk"), disk_defaults, is_maelstrom, reader);
     let disk_failure = crate::disk::read_failure_mode(fields.get("faults"), reader);
+    let log_patterns = LogPatterns::read(&fields, reader);
     Some(Campaign {
         name: name?,
         about: about?,
@@ -198,6 +200,7 @@ fn read_campaign(root: &Node, text: &str, directory: &Path, reader: &mut Reader)
         swarm: swarm?,
         expect: expect?,
         limits: limits?,
+        log_patterns,
         by_promise,
         warnings: Vec::new(),
     })
@@ -506,6 +509,7 @@ fn read_expectations(
         on_demand.retain(|checker| !requires_own_node(checker, workload, subject));
         on_demand.push(RESTARTS);
     }
+    on_demand.push(FORBIDDEN_LOGS);
     let mut expect: BTreeMap<String, Expectation> =
         checkers.iter().map(|checker| ((*checker).to_owned(), Expectation::Any)).collect();
     // The main checker must hold unless the campaign names it.

@@ -289,7 +289,7 @@ fn the_campaign_and_fault_tables_match_the_parser() {
     std::fs::write(&maelstrom, "subject: nodes\nstart: [node]\nclient: maelstrom\n").unwrap();
     // Unlike a built-in client, a client program supports every workload.
     let program = directory.path().join("program.yaml");
-    std::fs::write(&program, "subject: any\nstart: [node]\nclient: {program: [client]}\nleader: client\n").unwrap();
+    std::fs::write(&program, "subject: any\nstart: [node]\nclient: {program: [client]}\nleader: client\nupgrade: {start: [new]}\nfaults: {other: {inject: [a]}, redis: {inject: [b]}}\n").unwrap();
     // The maximums of `keys` and `clients` let `hot.keys` and `sticky` reach theirs.
     let load = |mix: Value| {
         let hot = json!({"keys": 1, "share": 9});
@@ -361,6 +361,10 @@ fn the_campaign_and_fault_tables_match_the_parser() {
     let on_subject =
         changed(&base, json!({"subject": program, "cluster": {"arguments": ["-v"]}, "expect": {"restarts": "holds"}}));
     documents.push(changed(&on_subject, with_faults(json!([{"crash": sized}]), 0)));
+    let custom = json!({"name": "other", "nodes": ["one", "all"], "target": ["n1", "n2"], "for": "1s"});
+    let upgrade = aimed(&json!({"for": "1s"}));
+    documents.push(changed(&on_subject, with_faults(json!([{"custom": custom}, {"upgrade": upgrade}]), 0)));
+    documents.push(changed(&base, json!({"forbidden_logs": ["panic"]})));
     for (name, mix) in [
         ("cas", json!({"read": 1, "write": 1})),
         ("list-append", json!({"read": 1, "write": 1})),
@@ -435,6 +439,8 @@ fn the_subject_table_matches_the_parser() {
         changed(&base, json!({"levels": {"read": {"a": {}, "other": {}}, "write": {"a": {}, "other": {}}}}));
     let documents = [
         with_setup,
+        changed(&base, json!({"image": "db", "forbidden_logs": ["panic"]})),
+        changed(&base, json!({"upgrade": {"start": ["new"], "image": "db", "rejoin": {"start": ["new"]}}})),
         with_levels,
         changed(&base, json!({"roles": {"only": {"nodes": 3, "start": ["server"]}}})),
         with_client(json!({"maelstrom": {}})),

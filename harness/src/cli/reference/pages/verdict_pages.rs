@@ -34,7 +34,10 @@ if the subject has a client program and runs the `register` or `broadcast` workl
 [Test a gossip system](../guides/test-a-gossip-system.md) defines `membership`, and the meaning of
 `broadcast` and `convergence` for a subject. [Write your own model](../guides/write-a-model.md)
 describes `model-program`. A campaign with a subject may expect
-`restarts: violated` if the system is known not to start again after a fault.",
+`restarts: violated` if the system is known not to start again after a fault.
+
+`forbidden-logs` checks the nodes' output if the subject or the campaign has
+[`forbidden_logs`](../guides/custom-faults.md#forbidden-log-lines).",
         code_list(END_CHECKERS.iter())
     )
 }

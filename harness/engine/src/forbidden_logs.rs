@@ -1,0 +1,328 @@
+//! Checks the nodes' logs for forbidden lines.
+//!
+//! Log lines have no timestamps that Hearsay understands. The environment therefore passes each
+//! node's output to a [`LogChecker`] during the run, together with the time at which it appeared.
+//!
+//! Invariant: **the verdict is `holds` only if every byte of every log was checked.**
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
+
+use hearsay_checkers::{Judgement, KindCount, Reason, Verdict};
+use hearsay_core::NodeId;
+use hearsay_plan::subject::Password;
+use hearsay_plan::{FORBIDDEN_LOGS, LogMatcher, Plan};
+use hearsay_workloads::Expectation;
+
+use crate::non_members::all_nodes;
+use crate::proof::counted;
+use crate::report::{JudgedVerdict, required_outcome};
+
+/// A longer line is not checked, which bounds the memory for a log without line breaks.
+const LINE_BYTES_MAX: usize = 16 << 20;
+/// The maximum number of lines, and of reasons for an incomplete check, in an explanation.
+const SHOWN_MAX: usize = 5;
+/// The number of bytes of a long line that are shown before and after the start of the match.
+const SHOWN_BYTES: (usize, usize) = (200, 400);
+
+/// Checks the logs of a run as they are written. All times are relative to one arbitrary instant.
+#[derive(Debug)]
+pub struct LogChecker {
+    logs: BTreeMap<NodeId, Log>,
+    findings: Findings,
+}
+
+/// The position in one node's log.
+#[derive(Debug)]
+struct Log {
+    matcher: LogMatcher,
+    /// The number of the current line in the file, starting at 1.
+    line_number: u64,
+    line: Vec<u8>,
+    /// The time at which the current line began. It is `None` between two lines.
+    line_began: Option<Duration>,
+}
+
+#[derive(Debug, Default)]
+struct Findings {
+    password: Option<Password>,
+    patterns: BTreeSet<String>,
+    lines_checked: u64,
+    lines_allowed: u64,
+    /// The first match and the number of matches for each node and pattern.
+    matches: BTreeMap<(NodeId, String), (ForbiddenLine, u64)>,
+    /// The first reason why each node's log was not checked completely.
+    gaps: BTreeMap<NodeId, String>,
+}
+
+#[derive(Debug)]
+struct ForbiddenLine {
+    time: Duration,
+    number: u64,
+    text: String,
+}
+
+impl LogChecker {
+    /// Creates a checker for a plan. The nodes' output starts at line `first_line` of their logs.
+    ///
+    /// # Errors
+    /// Returns an error if a pattern is invalid or the subject's password cannot be found.
+    pub fn new(plan: &Plan, first_line: u64) -> Result<LogChecker, String> {
+        let password = plan.subject.as_ref().map(|subject| subject.password()).transpose();
+        let password = password.map_err(|error| error.to_string())?.flatten();
+        let (mut logs, mut findings) = (BTreeMap::new(), Findings { password, ..Findings::default() });
+        // Nodes with the same patterns have consecutive numbers, and share a compiled matcher.
+        let mut previous = None;
+        for node in all_nodes(plan) {
+            let patterns = plan.log_patterns_of(node);
+            if patterns.forbidden.is_empty() {
+                continue;
+            }
+            let matcher = match previous {
+                Some((same, matcher)) if same == patterns => matcher,
+                _ => patterns.matcher()?,
+            };
+            findings.patterns.extend(patterns.forbidden.iter().cloned());
+            previous = Some((patterns, matcher.clone()));
+            logs.insert(node, Log { matcher, line_number: first_line, line: Vec::new(), line_began: None });
+        }
+        Ok(LogChecker { logs, findings })
+    }
+
+    /// Returns the nodes whose logs must be checked.
+    pub fn nodes(&self) -> Vec<NodeId> {
+        self.logs.keys().copied().collect()
+    }
+
+    /// Checks the next bytes of a node's log, which appeared at `time`.
+    pub fn feed(&mut self, node: NodeId, bytes: &[u8], time: Duration) {
+        let Some(log) = self.logs.get_mut(&node) else { return };
+        for piece in bytes.split_inclusive(|&byte| byte == b'\n') {
+            log.line_began.get_or_insert(time);
+            if log.line.len() <= LINE_BYTES_MAX {
+                log.line.extend_from_slice(piece);
+            }
+            if piece.ends_with(b"\n") {
+                self.findings.end_line(node, log);
+            }
+        }
+    }
+
+    /// Records that part of a node's log cannot be checked. `reason` follows "The log of n1".
+    pub fn note_gap(&mut self, node: NodeId, reason: &str) {
+        self.findings.gaps.entry(node).or_insert_with(|| reason.to_owned());
+    }
+
+    /// Makes the next bytes of a node's log count as its first line, after the file was truncated.
+    pub fn rewind(&mut self, node: NodeId) {
+        let Some(log) = self.logs.get_mut(&node) else { return };
+        self.findings.end_line(node, log);
+        log.line_number = 1;
+    }
+
+    /// Returns the verdict. `load_began` is the start of the workload, if it started, and
+    /// `shutdown_began` is the time at which the nodes were asked to stop at the end of the run.
+    pub fn finish(mut self, load_began: Option<Duration>, shutdown_began: Duration) -> Verdict {
+        self.logs.iter_mut().for_each(|(&node, log)| self.findings.end_line(node, log));
+        let describe_time = |time: Duration| match load_began {
+            Some(began) if time < began => format!("{:.1} s before the workload began", (began - time).as_secs_f64()),
+            Some(began) => {
+                let phase = if time >= shutdown_began { ", during the final shutdown" } else { "" };
+                format!("at {:.1} s{phase}", (time - began).as_secs_f64())
+            }
+            None => format!("{:.1} s after the cluster was started", time.as_secs_f64()),
+        };
+        self.findings.verdict(self.logs.len() as u64, describe_time)
+    }
+}
+
+impl Findings {
+    /// Checks the current line of a log, if there is one, and moves to the next line.
+    fn end_line(&mut self, node: NodeId, log: &mut Log) {
+        let Some(time) = log.line_began.take() else { return };
+        let number = log.line_number;
+        if log.line.len() > LINE_BYTES_MAX {
+            let reason = format!("has a line of more than {} MiB (line {number})", LINE_BYTES_MAX >> 20);
+            self.gaps.entry(node).or_insert(reason);
+        } else {
+            self.lines_checked += 1;
+            let line = String::from_utf8_lossy(&log.line);
+            let line = line.trim_end_matches(['\n', '\r']);
+            match log.matcher.find_forbidden(line) {
+                None => {}
+                Some(_) if log.matcher.allows(line) => self.lines_allowed += 1,
+                Some((pattern, offset)) => {
+                    let first = || ForbiddenLine { time, number, text: excerpt(line, offset, self.password.as_ref()) };
+                    self.matches.entry((node, pattern.to_owned())).or_insert_with(|| (first(), 0)).1 += 1;
+                }
+            }
+        }
+        log.line.clear();
+        log.line_number += 1;
+    }
+
+    fn verdict(&self, logs: u64, describe_time: impl Fn(Duration) -> String) -> Verdict {
+        let mut verdict = empty_verdict();
+        let redact = |text: &str| self.password.as_ref().map_or_else(|| text.to_owned(), |secret| secret.redact(text));
+        let mut matches: Vec<_> = self.matches.iter().collect();
+        matches.sort_by_key(|((node, _), (first, _))| (first.time, *node, first.number));
+        for (position, ((node, pattern), (first, count))) in matches.into_iter().enumerate() {
+            let pattern = redact(pattern);
+            if position < SHOWN_MAX {
+                let more = if *count > 1 { format!(", the first of {count}") } else { String::new() };
+                verdict.explanation.push(format!(
+                    "{node} logged a line that matches `{pattern}` {} (logs/{node}.log:{}{more}): {}",
+                    describe_time(first.time),
+                    first.number,
+                    first.text
+                ));
+            }
+            let kind = kind_of(&pattern);
+            match verdict.kinds.iter_mut().find(|known| known.kind == kind) {
+                Some(known) => known.count += count,
+                None => verdict.kinds.push(KindCount { kind, count: *count }),
+            }
+            verdict.violations += count;
+        }
+        let gaps = self.gaps.iter().take(SHOWN_MAX).map(|(node, reason)| format!("The log of {node} {reason}."));
+        verdict.evidence.insert("lines_checked".to_owned(), self.lines_checked as f64);
+        verdict.evidence.insert("lines_allowed".to_owned(), self.lines_allowed as f64);
+        if verdict.violations > 0 {
+            verdict.judgement = Judgement::Violated;
+        } else if self.gaps.is_empty() {
+            let patterns: Vec<String> = self.patterns.iter().map(|pattern| format!("`{}`", redact(pattern))).collect();
+            let exceptions = match self.lines_allowed {
+                0 => String::new(),
+                lines => format!(", except {} that `allowed_logs` permits", counted(lines, "line")),
+            };
+            verdict.judgement = Judgement::Holds;
+            verdict.explanation.push(format!(
+                "Checked {} of output from {}. No line matches {}{exceptions}.",
+                counted(self.lines_checked, "line"),
+                counted(logs, "node"),
+                patterns.join(" or ")
+            ));
+        } else {
+            verdict.evidence.insert(Reason::NotObserved.name().to_owned(), 1.0);
+            verdict.explanation.push("No forbidden line was found, but some output could not be checked.".to_owned());
+        }
+        verdict.explanation.extend(gaps);
+        verdict
+    }
+}
+
+/// Compares the verdict on a run's logs with its expectation. Without a verdict, the result is
+/// unknown.
+pub fn judge_logs(expectation: Expectation, verdict: Option<Verdict>) -> JudgedVerdict {
+    let verdict = verdict.unwrap_or_else(|| Verdict {
+        explanation: vec!["The logs are checked only by a real run that has `forbidden_logs` and finishes.".to_owned()],
+        evidence: [(Reason::NotObserved.name().to_owned(), 1.0)].into(),
+        ..empty_verdict()
+    });
+    JudgedVerdict { expectation, outcome: required_outcome(expectation, &verdict), verdict }
+}
+
+fn empty_verdict() -> Verdict {
+    Verdict {
+        checker: FORBIDDEN_LOGS.to_owned(),
+        judgement: Judgement::Unknown,
+        liveness: false,
+        explanation: Vec::new(),
+        operations: Vec::new(),
+        violations: 0,
+        evidence: BTreeMap::new(),
+        kinds: Vec::new(),
+        assumptions: Vec::new(),
+    }
+}
+
+/// Names the kind of a violation after its pattern, so that shrinking preserves the pattern.
+fn kind_of(pattern: &str) -> String {
+    // Escapes such as `\b` are not words.
+    let unescaped = pattern.split('\\').enumerate().map(|(index, part)| part.get(index.min(1)..).unwrap_or(part));
+    let words = unescaped.flat_map(|part| part.split(|c: char| !c.is_ascii_alphanumeric()));
+    let words: Vec<&str> = ["logged"].into_iter().chain(words.filter(|word| !word.is_empty()).take(8)).collect();
+    words.join("-").to_ascii_lowercase()
+}
+
+/// Returns the part of a line around `offset`, without the password and without control characters.
+fn excerpt(line: &str, offset: usize, password: Option<&Password>) -> String {
+    // Redaction comes first, because cutting the line could split the password.
+    let redact = |text: &str| password.map_or_else(|| text.to_owned(), |password| password.redact(text));
+    let (offset, line) = (redact(&line[..offset]).len(), redact(line));
+    let from = line.floor_char_boundary(offset.saturating_sub(SHOWN_BYTES.0));
+    let to = line.floor_char_boundary(offset + SHOWN_BYTES.1);
+    let (before, after) = (if from > 0 { "[...] " } else { "" }, if to < line.len() { " [...]" } else { "" });
+    format!("{before}{}{after}", escape_controls(&line[from..to]))
+}
+
+/// Replaces the control characters in a program's output with escapes such as `\t` and `\u{1b}`.
+pub fn escape_controls(text: &str) -> String {
+    text.chars().map(|c| if c.is_control() { c.escape_default().to_string() } else { c.to_string() }).collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use hearsay_plan::{campaign, make_plan};
+
+    use super::*;
+
+    const N1: NodeId = NodeId(1);
+    const N2: NodeId = NodeId(2);
+
+    fn checker() -> LogChecker {
+        let mut plan = make_plan(&campaign::load("quickstart").unwrap(), 1);
+        plan.log_patterns.forbidden = vec!["^panic".to_owned(), r"\bFATAL\b".to_owned(), "lost$".to_owned()];
+        plan.log_patterns.allowed = vec!["starting up".to_owned()];
+        LogChecker::new(&plan, 1).unwrap()
+    }
+
+    fn finish(checker: LogChecker) -> Verdict {
+        checker.finish(Some(Duration::from_secs(2)), Duration::from_secs(9))
+    }
+
+    #[test]
+    fn a_line_is_reported_with_its_node_number_and_time() {
+        let mut checker = checker();
+        checker.feed(N2, b"no panic\nFATAL: starting up\npan", Duration::from_secs(3));
+        checker.feed(N1, b"\xff data lost\r\n", Duration::from_secs(1));
+        checker.feed(N2, b"ic: \x1b[2J\npanic again\n", Duration::from_secs(4));
+        checker.feed(N1, b"FATAL without a line break", Duration::from_secs(10));
+        let verdict = finish(checker);
+        assert_eq!((verdict.judgement, verdict.violations), (Judgement::Violated, 4));
+        assert_eq!(
+            verdict.explanation,
+            [
+                "n1 logged a line that matches `lost$` 1.0 s before the workload began (logs/n1.log:1): \u{fffd} data lost",
+                "n2 logged a line that matches `^panic` at 1.0 s (logs/n2.log:3, the first of 2): panic: \\u{1b}[2J",
+                "n1 logged a line that matches `\\bFATAL\\b` at 8.0 s, during the final shutdown (logs/n1.log:2): FATAL \
+                 without a line break",
+            ]
+        );
+        let kinds: Vec<&str> = verdict.kinds.iter().map(|found| found.kind.as_str()).collect();
+        assert_eq!(kinds, ["logged-lost", "logged-panic", "logged-fatal"]);
+    }
+
+    #[test]
+    fn unchecked_output_is_unknown_unless_a_forbidden_line_is_found() {
+        let with_endless_line = |rest: &[u8]| {
+            let mut checker = checker();
+            (0..20).for_each(|_| checker.feed(N1, &[b'x'; 1 << 20], Duration::ZERO));
+            assert!(checker.logs[&N1].line.len() <= LINE_BYTES_MAX + (1 << 20));
+            checker.feed(N1, rest, Duration::ZERO);
+            finish(checker)
+        };
+        assert_eq!(finish(checker()).judgement, Judgement::Holds);
+        assert_eq!(with_endless_line(b"").reason(), Some(Reason::NotObserved));
+        assert_eq!(with_endless_line(b"\npanic\n").judgement, Judgement::Violated);
+        assert_eq!(judge_logs(Expectation::Holds, None).verdict.reason(), Some(Reason::NotObserved));
+    }
+
+    #[test]
+    fn an_excerpt_shows_the_match_and_no_part_of_the_password() {
+        let password: Password = serde_json::from_str("\"QQQQQQQ\"").unwrap();
+        let line = format!("{0}FATAL{0}", "éQQQQQQQ".repeat(500));
+        let text = excerpt(&line, line.find("FATAL").unwrap(), Some(&password));
+        assert!(text.contains("FATAL") && !text.contains('Q') && text.len() < 620, "{text}");
+    }
+}

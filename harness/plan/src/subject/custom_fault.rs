@@ -1,0 +1,93 @@
+//! The faults that a subject defines with its own commands, under the key `faults`.
+
+use std::time::Duration;
+
+use hearsay_faults::reading::{DURATION_MAX_MS, Node, Reader, join, show_ms};
+use hearsay_faults::{FaultName, KINDS};
+use serde::de::Error;
+use serde::{Deserialize, Deserializer, Serialize, Serializer};
+
+use super::{Command, Subject};
+
+/// The smallest value of `timeout`.
+pub(super) const TIMEOUT_MIN_MS: u64 = 100;
+
+/// A fault that commands inject and heal.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+#[non_exhaustive]
+pub struct CustomFault {
+    /// The command that injects the fault.
+    pub inject: Command,
+    /// The command that heals the fault, if anything must be undone.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub heal: Option<Command>,
+    /// The machine on which the commands run.
+    #[serde(default)]
+    pub run_on: RunOn,
+    /// The time after which a command is killed and counts as failed.
+    #[serde(default = "default_timeout", serialize_with = "write_timeout", deserialize_with = "read_timeout")]
+    pub timeout: Duration,
+}
+
+/// The machine on which the commands of a custom fault run.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "lowercase")]
+#[non_exhaustive]
+pub enum RunOn {
+    /// The clients' machine, which reaches the node over the network.
+    #[default]
+    Clients,
+    /// The node that the fault targets.
+    Node,
+}
+
+fn default_timeout() -> Duration {
+    Duration::from_secs(30)
+}
+
+fn write_timeout<S: Serializer>(timeout: &Duration, serializer: S) -> Result<S::Ok, S::Error> {
+    serializer.serialize_str(&show_ms(u64::try_from(timeout.as_millis()).unwrap_or(u64::MAX)))
+}
+
+fn read_timeout<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Duration, D::Error> {
+    let node = Node::deserialize(deserializer)?;
+    let milliseconds = Reader::default().duration_ms(&node, "timeout", TIMEOUT_MIN_MS..=DURATION_MAX_MS);
+    milliseconds.map(Duration::from_millis).ok_or_else(|| {
+        let (min, max) = (show_ms(TIMEOUT_MIN_MS), show_ms(DURATION_MAX_MS));
+        D::Error::custom(format!("`timeout` must be a duration from {min} to {max}, such as 90s"))
+    })
+}
+
+impl Subject {
+    /// Returns the names of the custom faults of all roles, in alphabetical order.
+    pub(crate) fn fault_names(&self) -> Vec<&str> {
+        let of_roles = self.roles.iter().flat_map(|(_, role)| role.faults.keys());
+        let names: std::collections::BTreeSet<&str> = self.faults.keys().chain(of_roles).map(String::as_str).collect();
+        names.into_iter().collect()
+    }
+
+    /// Returns a suggestion for a campaign that names a fault which no role defines.
+    pub(crate) fn unknown_fault_help(&self, name: &str) -> String {
+        let names = self.fault_names();
+        match hearsay_checkers::nearest(name, names.iter().copied()) {
+            Some(suggestion) => format!("did you mean `{suggestion}`?"),
+            None if names.is_empty() => "define it under `faults` in the subject file".to_owned(),
+            None => format!("the subject defines {}", join(names)),
+        }
+    }
+
+    /// Returns the problems with the custom faults of a subject that has no roles.
+    pub(super) fn fault_problems(&self) -> Vec<String> {
+        let mut problems: Vec<String> = self.faults.keys().filter_map(|name| name.parse::<FaultName>().err()).collect();
+        for kind in KINDS.iter().filter(|kind| self.faults.contains_key(kind.name)) {
+            problems.push(format!("the fault `{}` has the name of a built-in fault\nhelp: rename it", kind.name));
+        }
+        let placeholders = self.placeholders();
+        let is_misplaced = |(key, name): &&(String, String)| name == "pid" && key != "faults" && key != "files";
+        problems.extend(placeholders.iter().filter(is_misplaced).map(|(key, _)| {
+            format!("`{{pid}}` is not available in `{key}`\nhelp: use it only in the commands under `faults`")
+        }));
+        problems
+    }
+}

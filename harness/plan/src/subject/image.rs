@@ -1,0 +1,70 @@
+//! Validates the keys with which a subject runs from a container image.
+
+use std::path::{Component, Path};
+
+use super::Subject;
+
+/// The first word of a command on the clients' network that runs a program of the node's image.
+pub const IN_IMAGE: &str = "{in_image}";
+/// The keys whose commands may begin with [`IN_IMAGE`].
+const HELPER_KEYS: [&str; 6] = ["setup", "listening", "ready", "leader", "leave", "faults"];
+
+/// Returns whether a text has a placeholder that is still unfilled when the nodes start. A password
+/// such as `postgres` is concealed even in the name of an image.
+fn has_placeholder(text: &str) -> bool {
+    text.replace("{password}", "").contains('{')
+}
+
+impl Subject {
+    /// Returns whether the top level or a role names an image.
+    pub(super) fn has_image(&self) -> bool {
+        self.image.is_some() || self.roles.iter().any(|(_, role)| role.image.is_some())
+    }
+
+    /// Returns the problems with the image of a subject that has no roles. `setup` runs only with the
+    /// settings of the first node, which `is_first` indicates.
+    pub(super) fn image_problems(&self, is_first: bool) -> Vec<String> {
+        let mut problems = Vec::new();
+        let upgrade = self.upgrade.as_ref().and_then(|upgrade| upgrade.image.as_ref());
+        let is_invalid = |image: &&String| image.is_empty() || has_placeholder(image);
+        problems.extend(self.image.iter().chain(upgrade).filter(is_invalid).map(|image| {
+            format!(
+                "invalid image {image:?}\nhelp: name an image, such as redis:7.2 or \
+                 oci-archive:redis.tar; it may contain parameters, but no other placeholders"
+            )
+        }));
+        if let Some(path) = &self.data_mount {
+            let names = Path::new(path).components().skip(1);
+            let is_plain =
+                names.clone().next().is_some() && names.clone().all(|name| matches!(name, Component::Normal(_)));
+            if !path.starts_with('/') || !is_plain || has_placeholder(path) {
+                problems
+                    .push(format!("invalid `data_mount` {path:?}\nhelp: give an absolute path, such as /var/lib/db"));
+            }
+        }
+        for (key, command) in self.clone().texts().commands {
+            let may_use_image = HELPER_KEYS.contains(&key) && command.len() > 1;
+            let is_first_word = |(position, word): (usize, &String)| position == 0 && word == IN_IMAGE;
+            match command.iter().enumerate().rfind(|(_, word)| word.contains(IN_IMAGE)) {
+                Some(found) if !may_use_image || !is_first_word(found) => problems.push(format!(
+                    "`{IN_IMAGE}` is misplaced in `{key}`\nhelp: put it before the program of a command in {}",
+                    HELPER_KEYS.map(|key| format!("`{key}`")).join(", ")
+                )),
+                Some(_) if self.image.is_none() && (is_first || key != "setup") => {
+                    problems.push(format!("`{IN_IMAGE}` in `{key}` needs an image\nhelp: add `image`, or remove it"));
+                }
+                _ => {}
+            }
+        }
+        problems
+    }
+
+    /// Returns the problem with a `data_mount` that no image uses.
+    pub(super) fn data_mount_problem(&self) -> Option<String> {
+        let nodes = self.for_each_role();
+        let has_image = |node: &Subject| node.image.is_some() || node.upgrade.iter().any(|new| new.image.is_some());
+        let mut with_mount = nodes.iter().filter(|node| node.data_mount.is_some()).peekable();
+        (with_mount.peek().is_some() && !with_mount.any(|node| has_image(node)))
+            .then(|| "`data_mount` has no effect without `image`\nhelp: use `{data}` in `start` instead".to_owned())
+    }
+}

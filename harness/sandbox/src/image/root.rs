@@ -1,0 +1,150 @@
+//! Mounts an image as a writable root directory, and builds the commands that run inside it.
+//!
+//! The root is an overlay whose upper layer is in the sandbox's memory. It is mounted at a path in
+//! the scratch space, and util-linux's `unshare` changes into it for each command. The shell that
+//! starts a node's sidecars therefore comes from the host, and the image needs no shell.
+
+use std::fs;
+use std::io;
+use std::path::{Path, PathBuf};
+
+use nix::fcntl::OFlag;
+use nix::mount::{MsFlags, mount};
+
+use super::paths::resolve;
+use super::{Image, User};
+use crate::host::{bind, context, descriptor_path, open_path};
+use crate::inside::Sandbox;
+
+const NOBODY: User = User { uid: 65534, gid: 65534 };
+/// The files that are copied from the sandbox, so that the names of the nodes resolve.
+const NAME_FILES: [&str; 2] = ["hosts", "resolv.conf"];
+
+/// A private, writable view of an image.
+#[derive(Clone, Debug)]
+pub struct ImageRoot {
+    image: Image,
+    /// The directory that holds the mount point and the changes to the image's files.
+    storage: PathBuf,
+    host_name: String,
+    /// The directories of the sandbox that are visible in the root, each with its path there.
+    shared: Vec<(PathBuf, PathBuf)>,
+}
+
+impl ImageRoot {
+    /// Describes the root for the machine `host_name`, without mounting it. The changes that a
+    /// machine makes to an image last until the end of the run.
+    pub fn new(sandbox: &Sandbox, image: Image, host_name: &str) -> ImageRoot {
+        let storage = sandbox.scratch().join("images").join(host_name).join(image.digest.replace(':', "-"));
+        ImageRoot { image, storage, host_name: host_name.to_owned(), shared: Vec::new() }
+    }
+
+    /// Makes the directory `source` visible at `target` in the root.
+    pub fn share(&mut self, source: impl Into<PathBuf>, target: impl Into<PathBuf>) {
+        self.shared.push((source.into(), target.into()));
+    }
+
+    /// Returns the image.
+    pub fn image(&self) -> &Image {
+        &self.image
+    }
+
+    /// Returns the name of the machine that uses this root.
+    pub fn host_name(&self) -> &str {
+        &self.host_name
+    }
+
+    /// Returns the options of `unshare` that run a command in the mounted root, in the image's
+    /// working directory and as its user. With `not_root`, `nobody` replaces the root user.
+    pub fn unshare_options(&self, not_root: bool) -> Vec<String> {
+        let process = &self.image.process;
+        let mut options = vec![format!("--root={}", self.path().display()), format!("--wd=/{}", process.cwd.display())];
+        let User { uid, gid } = if not_root && process.user.uid == 0 { NOBODY } else { process.user };
+        if uid != 0 {
+            // In a nested user namespace, the process has this ID and still owns all files.
+            options.extend(["--user".to_owned(), format!("--map-user={uid}"), format!("--map-group={gid}")]);
+        }
+        options.push("--".to_owned());
+        options
+    }
+
+    /// Mounts the root in the calling thread's mount namespace, unless it is already mounted there.
+    ///
+    /// # Errors
+    /// Returns an error if the kernel refuses a mount.
+    pub fn mount(&self) -> io::Result<()> {
+        if self.path().join("proc/self").exists() {
+            return Ok(());
+        }
+        self.mount_image()?;
+        self.mount_directories(&self.storage)
+    }
+
+    /// Mounts the image's files. This must happen before a mount covers the cache.
+    pub(crate) fn mount_image(&self) -> io::Result<()> {
+        self.mount_overlay(&self.image.rootfs, &self.storage.join("changes"), &self.path())?;
+        let etc = self.create_directory(Path::new("/etc"))?;
+        // Removing the image's file first keeps a symbolic link from being followed.
+        let replace = |name: &str, contents: &[u8]| {
+            let _ = fs::remove_file(etc.join(name));
+            let written =
+                fs::File::create_new(etc.join(name)).and_then(|mut file| io::Write::write_all(&mut file, contents));
+            written.map_err(context(format!("cannot write /etc/{name} in the image")))
+        };
+        replace("hostname", format!("{}\n", self.host_name).as_bytes())?;
+        NAME_FILES
+            .iter()
+            .try_for_each(|name| replace(name, &fs::read(Path::new("/etc").join(name)).unwrap_or_default()))
+    }
+
+    /// Mounts the kernel's file systems, `/tmp` and the shared directories in the mounted image. The
+    /// changes to `/tmp` are stored in `temporary_files`.
+    pub(crate) fn mount_directories(&self, temporary_files: &Path) -> io::Result<()> {
+        let tmp = self.create_directory(Path::new("/tmp"))?;
+        let changes = temporary_files.join(format!("tmp-{}", self.image.digest.replace(':', "-")));
+        let original = resolve(&self.image.rootfs, Path::new("/tmp"))?;
+        fs::create_dir_all(&changes)?;
+        fs::set_permissions(&changes, std::os::unix::fs::PermissionsExt::from_mode(0o1777))?;
+        match fs::read_dir(&original).is_ok_and(|mut entries| entries.next().is_some()) {
+            true => self.mount_overlay(&original, &changes, &tmp)?,
+            false => bind(&changes, &tmp)?,
+        }
+        let kernel = ["/proc", "/sys", "/dev"].map(|path| (PathBuf::from(path), PathBuf::from(path)));
+        for (source, target) in kernel.iter().filter(|(source, _)| source.exists()).chain(&self.shared) {
+            let mounted = bind(source, &self.create_directory(target)?);
+            mounted.map_err(context(format!("cannot mount {} in the image", target.display())))?;
+        }
+        self.create_directory(&self.image.process.cwd).map(drop)
+    }
+
+    fn path(&self) -> PathBuf {
+        self.storage.join("root")
+    }
+
+    /// Creates a directory in the mounted root, and returns its location in the sandbox.
+    fn create_directory(&self, path: &Path) -> io::Result<PathBuf> {
+        let created = resolve(&self.path(), path).and_then(|found| fs::create_dir_all(&found).map(|()| found));
+        created.map_err(context(format!("cannot create {} in the image", path.display())))
+    }
+
+    fn mount_overlay(&self, lower: &Path, upper: &Path, target: &Path) -> io::Result<()> {
+        let work = upper.with_extension("work");
+        [upper, &work, target].into_iter().try_for_each(fs::create_dir_all)?;
+        // The path of the cache may contain commas or colons, which separate mount options.
+        let lower = open_path(lower, OFlag::O_DIRECTORY).map_err(context(lower.display()))?;
+        let (lower_path, upper, work) = (descriptor_path(&lower), upper.display(), work.display());
+        let layers = format!("lowerdir={},upperdir={upper},workdir={work},index=off", lower_path.display());
+        let mount_with = |options: &str| {
+            let options = format!("{layers}{options}");
+            mount(Some("hearsay"), target, Some("overlay"), MsFlags::empty(), Some(options.as_str()))
+        };
+        // `redirect_dir` needs real root privileges, whereas a user namespace needs `userxattr`.
+        let mounted = mount_with(",redirect_dir=on").or_else(|_| mount_with(",userxattr")).or_else(|_| mount_with(""));
+        mounted.map_err(|errno| {
+            io::Error::other(format!(
+                "cannot mount the image {} as an overlay: {errno}\nhelp: use Linux 5.11 or later, or run Hearsay as root",
+                self.image.digest
+            ))
+        })
+    }
+}

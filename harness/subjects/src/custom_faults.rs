@@ -1,0 +1,114 @@
+//! Runs the commands of a subject's custom faults, and describes their results as evidence.
+//!
+//! The output of the commands for a node goes to `logs/faults-NODE.log`.
+
+use std::io;
+use std::process::ExitStatus;
+
+use hearsay_core::NodeId;
+use hearsay_engine::forbidden_logs::escape_controls;
+use hearsay_faults::Step;
+use hearsay_plan::subject::{CustomFault, IN_IMAGE, RunOn};
+
+use crate::group::Group;
+use crate::node_command::node_command;
+use crate::operator::SubjectOperator;
+use crate::output::Output;
+
+/// The number of final characters of the output that the evidence of a success quotes.
+const SUCCESS_CHARACTERS_MAX: usize = 100;
+/// The number of final characters of the output that the evidence of a failure quotes.
+const FAILURE_CHARACTERS_MAX: usize = 500;
+
+impl SubjectOperator {
+    /// Runs one command of a fault. Both results are a sentence that quotes the output.
+    pub(crate) async fn run_custom(
+        &self,
+        node: NodeId,
+        (name, fault): (&str, &CustomFault),
+        step: Step,
+        arguments: &[String],
+    ) -> Result<String, String> {
+        let (key, log) = (if step == Step::Inject { "inject" } else { "heal" }, format!("faults-{node}.log"));
+        let cannot_run = |error: io::Error| self.redact(&format!("`{key}` could not be run: {error}."));
+        let output =
+            Output::append_to(&self.log.with_file_name(&log), &format!("{name}: {key}")).map_err(cannot_run)?;
+        let status = self.execute(node, fault, arguments, &output).await.map_err(cannot_run)?;
+        let text = self.redact(&output.text().unwrap_or_default());
+        let failure = match status {
+            Some(status) if status.success() => {
+                return Ok(format!("`{key}` succeeded{}.", quote(&text, SUCCESS_CHARACTERS_MAX)));
+            }
+            Some(status) => format!("failed ({status})"),
+            None => format!("was killed after its timeout of {} s", fault.timeout.as_secs_f64()),
+        };
+        Err(format!("`{key}` {failure}{}; see logs/{log}.", quote(&text, FAILURE_CHARACTERS_MAX)))
+    }
+
+    /// Runs a command and returns its status, or `None` if it was killed after the fault's timeout.
+    async fn execute(
+        &self,
+        node: NodeId,
+        fault: &CustomFault,
+        arguments: &[String],
+        output: &Output,
+    ) -> io::Result<Option<ExitStatus>> {
+        let arguments = with_pid(arguments, self.nodes.pid(node))
+            .ok_or_else(|| io::Error::other(format!("it uses `{{pid}}`, but {node} is not running")))?;
+        let child = if fault.run_on == RunOn::Node {
+            let (version, place) = (self.places.versions_of(node).current(), self.places.of(node));
+            // A command on the node runs in the node's image anyway.
+            let arguments = place.command(&arguments[usize::from(arguments[0] == IN_IMAGE)..]);
+            let mut command = node_command(&version.subject, version.image.as_ref(), &place, &arguments);
+            output.capture(&mut command)?;
+            self.nodes.spawn_on(node, command)?
+        } else {
+            let mut command = self.clients_command(node, &arguments)?;
+            output.capture(&mut command)?;
+            self.endpoints.spawn(command)?
+        };
+        Group::of(child).wait(fault.timeout).await
+    }
+}
+
+/// Replaces `{pid}`, but not the shell variable `${pid}`. Returns `None` if a needed ID is missing.
+fn with_pid(arguments: &[String], pid: Option<u32>) -> Option<Vec<String>> {
+    let fill = |argument: &String| {
+        let parts = argument.split("${pid}").map(|part| match part.contains("{pid}") {
+            true => Some(part.replace("{pid}", &pid?.to_string())),
+            false => Some(part.to_owned()),
+        });
+        Some(parts.collect::<Option<Vec<_>>>()?.join("${pid}"))
+    };
+    arguments.iter().map(fill).collect()
+}
+
+/// Returns a clause that quotes the end of a command's output on one line, if there is any output.
+fn quote(output: &str, characters_max: usize) -> String {
+    let output = output.trim();
+    match output.char_indices().rev().nth(characters_max - 1) {
+        _ if output.is_empty() => String::new(),
+        Some((from, _)) if from > 0 => format!(" and printed \"[...] {}\"", escape_controls(&output[from..])),
+        _ => format!(" and printed \"{}\"", escape_controls(output)),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_shell_variable_is_not_a_placeholder() {
+        let script = ["pid={pid}; kill ${pid}".to_owned()];
+        assert_eq!(with_pid(&script, Some(7)).unwrap(), ["pid=7; kill ${pid}"]);
+        assert_eq!(with_pid(&script, None), None);
+        assert!(with_pid(&["echo ${pid}".to_owned()], None).is_some());
+    }
+
+    #[test]
+    fn output_is_quoted_as_one_short_line() {
+        assert_eq!(quote(" \n", 5), "");
+        assert_eq!(quote("a\n\u{1b}b\n", 5), r#" and printed "a\n\u{1b}b""#);
+        assert_eq!(quote("abcdéfg", 3), r#" and printed "[...] éfg""#);
+    }
+}

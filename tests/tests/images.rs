@@ -1,0 +1,158 @@
+//! Runs Redis from OCI archives that the test builds. No registry is contacted.
+
+use std::fs;
+use std::path::{Path, PathBuf};
+use std::process::{Command, Stdio};
+
+use hearsay_tests::{ProcessOutput, TestDirectory, program, report_skipped, require_tool};
+use serde_json::Value;
+
+/// The image has no shell, and its programs have names that the host lacks.
+const SUBJECT: &str = r#"
+subject: boxed
+nodes: 1
+image: oci-archive:1.tar
+data_mount: /var/db
+files: {note: from the subject}
+prepare: [[boxed-cp, '{files}/note', /etc/release]]
+sidecars: [[boxed-cat, /etc/hosts, /etc/release]]
+ready: {run: ['{in_image}', boxed-cli, -h, '{node}', ping]}
+client: redis
+promises: {register: linearizable}
+version: [boxed-cat, /etc/release]
+upgrade: {image: 'oci-archive:2.tar'}
+faults:
+  inspect: {run_on: node, inject: [boxed-printenv, RELEASE]}
+"#;
+
+fn succeed(directory: &Path, line: &str) -> String {
+    let words: Vec<&str> = line.split_whitespace().collect();
+    let output = Command::new(words[0]).args(&words[1..]).current_dir(directory).output().expect("the tool starts");
+    assert!(output.status.success(), "{line}: {}", String::from_utf8_lossy(&output.stderr));
+    String::from_utf8_lossy(&output.stdout).into_owned()
+}
+
+/// Writes the subject and its archives `1.tar` and `2.tar`. Returns `None` if a tool is missing.
+fn workspace() -> Option<TestDirectory> {
+    let tools = [("skopeo", "skopeo"), ("umoci", "umoci"), ("redis-server", "redis-server")];
+    if !tools.iter().all(|(tool, package)| require_tool(tool, package)) {
+        return None;
+    }
+    let place = TestDirectory::new();
+    let (directory, root) = (place.path(), place.path().join("root"));
+    let copy = |from: &str, to: &str| {
+        let target = root.join(to.trim_start_matches('/'));
+        fs::create_dir_all(target.parent().expect("a parent")).and_then(|()| fs::copy(from, target)).expect("a copy");
+    };
+    for name in ["redis-server", "redis-cli", "cp", "cat", "printenv"] {
+        let path = format!("/usr/bin/{name}");
+        copy(&path, &format!("/opt/bin/boxed-{}", name.trim_start_matches("redis-")));
+        let libraries = succeed(directory, &format!("ldd {path}"));
+        libraries.split_whitespace().filter(|word| word.starts_with('/')).for_each(|library| copy(library, library));
+    }
+    // If Hearsay followed this link on the host, the mount of the disk would be missing in the image.
+    std::os::unix::fs::symlink("/opt/state", root.join("var")).expect("a link");
+    succeed(directory, "umoci init --layout layout");
+    succeed(directory, "umoci new --image layout:db");
+    succeed(directory, "umoci insert --rootless --image layout:db root /");
+    for (release, user) in [(1, "0:0"), (2, "999:999")] {
+        let file = place.file("release", &format!("boxed {release}.0\n"));
+        succeed(directory, &format!("umoci insert --rootless --image layout:db {} /etc/release", file.display()));
+        let arguments = "--protected-mode no --appendonly yes --appendfsync always".split(' ');
+        let arguments: String = arguments.map(|argument| format!(" --config.cmd={argument}")).collect();
+        let config = format!(
+            "umoci config --image layout:db --config.user {user} --config.workingdir /var/db --config.env PATH=/opt/bin \
+             --config.env RELEASE={release} --config.entrypoint boxed-server{arguments}"
+        );
+        succeed(directory, &config);
+        succeed(directory, &format!("skopeo copy --quiet oci:layout:db oci-archive:{release}.tar"));
+    }
+    place.file("subject.yaml", SUBJECT);
+    Some(place)
+}
+
+/// Returns a command that runs `hearsay` with the cache `cache`.
+fn hearsay(place: &TestDirectory, cache: &str, arguments: &[&str]) -> Command {
+    let mut command = place.hearsay(arguments);
+    command.env("XDG_CACHE_HOME", place.path().join(cache));
+    command
+}
+
+fn run(command: &mut Command) -> ProcessOutput {
+    command.output().expect("the program starts").into()
+}
+
+fn cached_images(cache: &Path) -> Vec<PathBuf> {
+    let entries = fs::read_dir(cache.join("hearsay/images")).expect("the cache exists").flatten();
+    entries.map(|entry| entry.path()).filter(|path| path.join("rootfs").exists()).collect()
+}
+
+#[test]
+fn faults_and_upgrades_apply_to_nodes_in_images() {
+    if let Some((reason, _)) = hearsay::sandbox::disk::unavailable() {
+        return report_skipped(&reason);
+    }
+    let Some(place) = workspace() else { return };
+    let clock = if cfg!(target_arch = "x86_64") { "clock: {nodes: one, offset: 1h, for: 1s, weight: 0}," } else { "" };
+    let campaign = format!(
+        "campaign: boxed\nsubject: subject.yaml\nworkload: {{register: {{keys: 3, clients: 2, rate: 100}}}}\n\
+         phases: {{warmup: 1s, faults: 6s, healed: 1s}}\nfaults:\n  between: 500ms\n  kinds: [{clock} \
+         power-cut: {{nodes: one, for: 300ms, weight: 0}}, upgrade: {{for: 500ms}}, \
+         custom: {{name: inspect, for: 100ms, weight: 0}}]\n"
+    );
+    place.file("campaign.yaml", &campaign);
+    run(&mut hearsay(&place, "cache", &["run", "campaign.yaml", "--seed", "1"]))
+        .expect_code(0)
+        .expect_output("image: oci-archive:2.tar (sha256:");
+    let read = |file: &str| fs::read_to_string(place.latest().join(file)).expect("the file exists");
+    let report: Value = serde_json::from_str(&read("verdict.json")).expect("the report is JSON");
+    assert_eq!([&report["versions"][0]["version"], &report["versions"][1]["version"]], ["boxed 1.0", "boxed 2.0"]);
+    assert!(report["faults"].as_array().expect("a list").iter().all(|fault| fault["bit"] == true), "{report}");
+    let log = read("logs/n1.log");
+    assert!(["10.66.0.1 n1", "from the subject", "boxed 2.0"].iter().all(|text| log.contains(text)), "{log}");
+    let images = cached_images(&place.path().join("cache"));
+    assert_eq!(images.len(), 2);
+    for root in images.iter().map(|image| image.join("rootfs")) {
+        assert!(fs::read_to_string(root.join("etc/release")).expect("it exists").starts_with("boxed"));
+        assert!(!root.join("etc/hosts").exists() && !root.join("opt/state").exists());
+    }
+}
+
+#[test]
+fn unprivileged_runs_share_the_cache_and_errors_have_hints() {
+    let Some(place) = workspace() else { return };
+    let arguments = ["subject", "check", "subject.yaml", "--wait", "100s"];
+    let without_tools = run(hearsay(&place, "empty", &arguments).env("PATH", ""));
+    without_tools.expect_code(64).expect_output("apt-get install skopeo umoci");
+    // An interrupted fetch leaves this directory behind.
+    fs::create_dir_all(place.path().join("cache/hearsay/images/partial/bundle")).expect("a directory");
+    let is_root = nix::unistd::Uid::effective().is_root();
+    if is_root {
+        let copy = place.path().join("hearsay");
+        succeed(place.path(), "chown -R 65534:65534 .");
+        fs::hard_link(program(), &copy).or_else(|_| fs::copy(program(), &copy).map(drop)).expect("a copy");
+    }
+    let check = || {
+        let mut command = hearsay(&place, "cache", &arguments);
+        if is_root {
+            command = Command::new("setpriv");
+            command.args(["--reuid=65534", "--regid=65534", "--clear-groups", "./hearsay"]).args(arguments);
+            command.current_dir(place.path()).env_clear().env("PATH", "/usr/bin:/bin").env("HOME", place.path());
+            command.env("XDG_CACHE_HOME", place.path().join("cache"));
+        }
+        command.stdout(Stdio::piped()).stderr(Stdio::piped()).spawn().expect("the program starts")
+    };
+    let finish = |child: std::process::Child| ProcessOutput::from(child.wait_with_output().expect("it exits"));
+    let outputs = [check(), check()].map(finish);
+    let fetched = outputs.iter().filter(|output| output.expect_code(0).stdout.contains("fetching the image"));
+    assert_eq!(fetched.count(), 1);
+    assert_eq!(cached_images(&place.path().join("cache")).len(), 1);
+    for (old, new, error) in [
+        ("prepare:", "start: [redis-server]\n#", "has no program `redis-server`"),
+        ("1.tar", "3.tar", "3.tar: No such file"),
+        ("1.tar", "subject.yaml", "skopeo failed"),
+    ] {
+        place.file("subject.yaml", &SUBJECT.replace(old, new));
+        finish(check()).expect_code(64).expect_output(error);
+    }
+}
