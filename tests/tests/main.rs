@@ -21,6 +21,7 @@ mod imported_logs;
 mod imports;
 mod maelstrom;
 mod manual;
+mod matrix;
 mod model_program;
 mod nightly;
 mod node_hosts;

@@ -1,57 +1,139 @@
-//! Resolves command-line arguments to campaigns: shipped names, files and directories.
+//! Resolves command-line arguments to campaigns: shipped names, files and directories. With
+//! `--matrix`, each campaign becomes one configuration per combination of settings.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
 use std::path::Path;
 
 use hearsay_engine::non_members::all_nodes;
 use hearsay_plan::Plan;
-use hearsay_plan::campaign::{self, Campaign, PROCESSES_MAX};
+use hearsay_plan::campaign::overrides::{Axis, Override, OverrideError, combinations, load_with};
+use hearsay_plan::campaign::{Campaign, PROCESSES_MAX};
+use hearsay_workloads::{Expectation, RESTARTS};
 
 use crate::BatchError;
 
-/// The maximum number of campaigns in one command.
+/// The maximum number of campaigns, or of configurations, in one command.
 const CAMPAIGNS_MAX: usize = 1_000;
 
-/// A campaign that can be run.
-#[derive(Clone, Debug, PartialEq, Eq)]
+/// A campaign that can be run, or one configuration of a matrix.
+#[derive(Clone, Debug)]
 #[non_exhaustive]
 pub struct Chosen {
     /// The argument or file path that named the campaign. Empty if a plan file is run.
     pub typed: String,
-    /// The value of the campaign's `campaign` key.
+    /// The value of the campaign's `campaign` key, followed by the values of the axes.
     pub name: String,
+    /// The campaign with its overrides applied, or `None` if a plan file is run.
+    pub campaign: Option<Campaign>,
+    /// All overrides, including the values of the axes.
+    pub overrides: Vec<Override>,
+    /// The value of each axis.
+    pub combination: Vec<Override>,
+}
+
+/// The options that change the campaigns of a command.
+#[derive(Clone, Copy, Debug)]
+#[non_exhaustive]
+pub struct Variation<'a> {
+    overrides: &'a [Override],
+    axes: &'a [Axis],
+    is_swarm: bool,
+}
+
+impl<'a> Variation<'a> {
+    /// Combines the values of `--set`, `--matrix` and `--swarm`.
+    pub fn new(overrides: &'a [Override], axes: &'a [Axis], is_swarm: bool) -> Variation<'a> {
+        Variation { overrides, axes, is_swarm }
+    }
 }
 
 /// Returns the campaign that a plan file belongs to.
 pub fn of_plan(path: &Path) -> Result<Chosen, BatchError> {
-    Ok(Chosen { typed: String::new(), name: Plan::load(path)?.campaign })
+    let name = Plan::load(path)?.campaign;
+    Ok(Chosen { typed: String::new(), name, campaign: None, overrides: Vec::new(), combination: Vec::new() })
 }
 
-/// Expands directories, loads every campaign and passes it to `check`. This happens before the
-/// first run, so that an error in the last campaign does not appear hours later.
+/// Expands directories and axes, and loads every configuration of every campaign. This happens
+/// before the first run, so that an error in the last one does not appear hours later.
 pub fn choose<'a>(
     arguments: impl IntoIterator<Item = &'a String>,
-    check: impl Fn(&Campaign) -> Result<(), BatchError>,
+    variation: Variation<'_>,
 ) -> Result<Vec<Chosen>, BatchError> {
+    let combinations = combinations(variation.axes)?;
     let mut typed = Vec::new();
     for given in arguments {
         if is_directory(given) { typed.extend(files_in(given)?) } else { typed.push(given.clone()) }
     }
-    if typed.len() > CAMPAIGNS_MAX {
-        return Err(BatchError::TooManyCampaigns(typed.len(), CAMPAIGNS_MAX));
+    if typed.len() * combinations.len() > CAMPAIGNS_MAX {
+        return Err(BatchError::TooManyCampaigns(typed.len() * combinations.len(), CAMPAIGNS_MAX));
     }
-    let mut sources_by_name: BTreeMap<String, String> = BTreeMap::new();
-    let mut chosen = Vec::new();
-    for typed in typed {
-        let campaign = campaign::load(&typed)?;
-        check(&campaign)?;
-        if let Some(other) = sources_by_name.insert(campaign.name.clone(), typed.clone()) {
-            return Err(BatchError::DuplicateName(other, typed, campaign.name));
+    let mut sources_by_name: BTreeMap<String, &String> = BTreeMap::new();
+    let mut all = Vec::new();
+    for source in &typed {
+        let configurations = configure(source, &combinations, variation).map_err(|error| match error {
+            BatchError::Override(error @ OverrideError::Invalid(_)) if typed.len() > 1 => {
+                OverrideError::Invalid(format!("in {source}: {error}")).into()
+            }
+            error => error,
+        })?;
+        for chosen in configurations {
+            if let Some(other) = sources_by_name.insert(chosen.name.clone(), source) {
+                return Err(BatchError::DuplicateName(other.clone(), source.clone(), chosen.name));
+            }
+            all.push(chosen);
         }
-        chosen.push(Chosen { typed, name: campaign.name });
     }
-    Ok(chosen)
+    if !variation.axes.is_empty() {
+        check_the_same_models(&mut all, variation.is_swarm);
+    }
+    Ok(all)
+}
+
+/// Loads one campaign with each combination.
+fn configure(typed: &str, combinations: &[Vec<Override>], variation: Variation<'_>) -> Result<Vec<Chosen>, BatchError> {
+    let options = |combination: &[Override]| combination.iter().map(Override::option).collect::<Vec<_>>().join(" ");
+    let mut all: Vec<Chosen> = Vec::new();
+    for combination in combinations {
+        let overrides = [variation.overrides, combination].concat();
+        let campaign = load_with(typed, &overrides, variation.is_swarm)?;
+        if let Some(other) = all.iter().find(|other| other.campaign.as_ref() == Some(&campaign)) {
+            return Err(BatchError::SameConfiguration(options(combination), options(&other.combination)));
+        }
+        let values: Vec<String> = combination.iter().map(Override::to_string).collect();
+        let name = if values.is_empty() {
+            campaign.name.clone()
+        } else {
+            format!("{} [{}]", campaign.name, values.join(", "))
+        };
+        let (typed, combination) = (typed.to_owned(), combination.clone());
+        all.push(Chosen { typed, name, campaign: Some(campaign), overrides, combination });
+    }
+    Ok(all)
+}
+
+/// Makes every configuration check the models that the others check, without requiring more.
+/// The additions are overrides, so that they are part of the replay commands.
+fn check_the_same_models(all: &mut [Chosen], is_swarm: bool) {
+    let campaigns = all.iter().filter_map(|chosen| chosen.campaign.as_ref());
+    let mut models: BTreeSet<String> = campaigns.flat_map(|campaign| campaign.expect.keys().cloned()).collect();
+    // Without this checker, an unexpected exit fails the run. The expectation `any` would allow it.
+    models.remove(RESTARTS);
+    for chosen in all {
+        for model in &models {
+            let expect = chosen.campaign.as_ref().map(|campaign| &campaign.expect);
+            let Some(expect) = expect.filter(|expect| !expect.contains_key(model)) else { continue };
+            // The derived expectations of Hearsay's own node omit `regular` if it is implied.
+            let is_implied = model == "regular" && expect.get("linearizable") == Some(&Expectation::Holds);
+            let expectation = if is_implied { Expectation::Holds } else { Expectation::Any };
+            let Ok(addition) = format!("expect.{model}={expectation}").parse() else { continue };
+            let overrides = [chosen.overrides.clone(), vec![addition]].concat();
+            // Loading fails if the model does not apply to this configuration.
+            if let Ok(campaign) = load_with(&chosen.typed, &overrides, is_swarm) {
+                (chosen.campaign, chosen.overrides) = (Some(campaign), overrides);
+            }
+        }
+    }
 }
 
 /// Whether the argument names a directory. A shipped campaign takes precedence over a directory of

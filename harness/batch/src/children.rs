@@ -1,22 +1,17 @@
-//! Runs `hearsay` child processes one at a time and forwards signals to them.
+//! Runs `hearsay` child processes and forwards signals to them.
 
+use std::collections::BTreeSet;
 use std::io::Read;
 use std::os::unix::process::{CommandExt, ExitStatusExt};
 use std::process::{Command, ExitStatus};
-use std::sync::mpsc;
+use std::sync::{Arc, Mutex, MutexGuard};
 use std::{fmt, thread};
 
-use nix::sys::signal::{Signal, kill};
+use nix::sys::signal::kill;
 use nix::unistd::Pid;
 
 use crate::BatchError;
 use crate::signals::block_signals;
-
-/// An event that `Children::run` waits for: a signal to forward, or the exit of the child.
-enum Notification {
-    Signal(Signal),
-    Ended(Ended),
-}
 
 /// A process that has ended.
 pub(crate) struct Ended {
@@ -37,57 +32,71 @@ impl fmt::Display for Ended {
     }
 }
 
-/// Starts processes and waits for them.
-pub struct Children {
-    sender: mpsc::Sender<Notification>,
-    notifications: mpsc::Receiver<Notification>,
+/// Starts processes and waits for them. Several threads can do so at the same time.
+#[derive(Clone, Debug)]
+pub(crate) struct Children {
+    state: Arc<Mutex<State>>,
+}
+
+#[derive(Debug, Default)]
+struct State {
+    running: BTreeSet<Pid>,
     /// Whether a signal was received.
-    pub(crate) interrupted: bool,
+    interrupted: bool,
 }
 
 impl Children {
-    /// Creates the runner and permanently blocks SIGINT, SIGTERM and SIGHUP.
-    pub fn new() -> Result<Children, BatchError> {
+    /// Creates the runner and permanently blocks SIGINT, SIGTERM and SIGHUP. It must be called
+    /// before any thread starts.
+    pub(crate) fn new() -> Result<Children, BatchError> {
         let signals = block_signals()?;
-        let (sender, notifications) = mpsc::channel();
-        let for_signals = sender.clone();
+        let children = Children { state: Arc::default() };
+        let shared = children.clone();
         // Lives as long as this process.
         thread::spawn(move || {
             while let Ok(signal) = signals.wait() {
-                if for_signals.send(Notification::Signal(signal)).is_err() {
-                    return;
+                let mut state = shared.lock();
+                state.interrupted = true;
+                for pid in &state.running {
+                    // This fails only if the child has just exited.
+                    let _ = kill(*pid, signal);
                 }
             }
         });
-        Ok(Children { sender, notifications, interrupted: false })
+        Ok(children)
     }
 
-    /// Runs the command to completion. The child exits if this process dies.
-    pub(crate) fn run(&mut self, mut command: Command) -> Result<Ended, BatchError> {
+    fn lock(&self) -> MutexGuard<'_, State> {
+        self.state.lock().expect("the lock is not poisoned")
+    }
+
+    /// Returns whether a signal was received.
+    pub(crate) fn is_interrupted(&self) -> bool {
+        self.lock().interrupted
+    }
+
+    /// Runs the command to completion. The child exits if the calling thread dies. After a signal,
+    /// nothing is started and the result is `None`.
+    pub(crate) fn run(&self, mut command: Command) -> Result<Option<Ended>, BatchError> {
         command.arg("--end-with").arg(std::process::id().to_string());
+        // The lock ensures that a signal either prevents the start or reaches the child.
+        let mut state = self.lock();
+        if state.interrupted {
+            return Ok(None);
+        }
         // In its own process group, the child gets Ctrl-C only when this process forwards it.
         let mut child = command.process_group(0).spawn().map_err(BatchError::Spawn)?;
         let pid = Pid::from_raw(i32::try_from(child.id()).expect("a process ID fits in an i32"));
-        let sender = self.sender.clone();
-        thread::spawn(move || {
-            let mut printed = Vec::new();
-            if let Some(mut stdout) = child.stdout.take() {
-                // Truncated output is detected when it is parsed as JSON.
-                let _ = stdout.read_to_end(&mut printed);
-            }
-            let status = child.wait().ok();
-            let code = status.and_then(|status| status.code()).and_then(|code| u8::try_from(code).ok());
-            let _ = sender.send(Notification::Ended(Ended { code, status, printed }));
-        });
-        loop {
-            match self.notifications.recv().expect("this value holds a sender") {
-                Notification::Signal(signal) => {
-                    self.interrupted = true;
-                    // If the child has already exited, that is the next notification.
-                    let _ = kill(pid, signal);
-                }
-                Notification::Ended(ended) => return Ok(ended),
-            }
+        state.running.insert(pid);
+        drop(state);
+        let mut printed = Vec::new();
+        if let Some(mut stdout) = child.stdout.take() {
+            // Truncated output is detected when it is parsed as JSON.
+            let _ = stdout.read_to_end(&mut printed);
         }
+        let status = child.wait().ok();
+        self.lock().running.remove(&pid);
+        let code = status.and_then(|status| status.code()).and_then(|code| u8::try_from(code).ok());
+        Ok(Some(Ended { code, status, printed }))
     }
 }

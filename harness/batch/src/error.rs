@@ -5,6 +5,7 @@ use std::path::PathBuf;
 
 use hearsay_engine::store::StoreError;
 use hearsay_plan::PlanError;
+use hearsay_plan::campaign::overrides::OverrideError;
 use hearsay_plan::campaign::{CampaignError, PROCESSES_MAX};
 
 /// A batch could not be prepared, run or reported.
@@ -14,11 +15,20 @@ pub enum BatchError {
     /// A campaign is invalid.
     #[error(transparent)]
     Campaign(#[from] CampaignError),
+    /// A campaign is invalid with the settings of `--set` or `--matrix`.
+    #[error(transparent)]
+    Override(#[from] OverrideError),
+    /// Two configurations of a matrix are equal. The fields are their settings.
+    #[error(
+        "{0} gives the same campaign as {1}\n\
+         help: use values that differ, and only keys that affect the runs"
+    )]
+    SameConfiguration(String, String),
     /// A plan file is invalid.
     #[error(transparent)]
     Plan(#[from] PlanError),
     /// The command names too many campaigns. The fields are their number and the limit.
-    #[error("{0} campaigns are too many for one command\nhelp: run at most {1} at a time")]
+    #[error("{0} campaigns or configurations are too many for one command\nhelp: run at most {1} at a time")]
     TooManyCampaigns(usize, usize),
     /// Two arguments refer to campaigns with the same name, which is the third field.
     #[error(

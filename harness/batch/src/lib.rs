@@ -5,7 +5,8 @@
 //! counts the outcomes and findings (unexpected results) of one campaign's runs.
 //!
 //! - [`campaigns`] resolves command-line arguments to campaigns.
-//! - [`runner`] starts one child process per campaign.
+//! - [`runner`] starts one child process per campaign, or schedules the runs of all campaigns
+//!   itself if they run in parallel or form a matrix.
 //! - [`seeds`] runs in that child process and executes the campaign's seeds. A [`Recorder`] counts
 //!   the results and writes the tally to the file named by `--hand-over`, which the parent reads.
 //! - [`reports`] writes the JUnit, Markdown and HTML reports, and merges the results of shards.
@@ -24,7 +25,7 @@ mod shard;
 mod signals;
 mod tally_file;
 
-pub use children::Children;
+use children::Children;
 pub use error::{BatchError, FormatError};
 pub use recorder::Recorder;
 pub use shard::{SHARDS_MAX, Seeds, Shard, ShardError};

@@ -59,34 +59,50 @@ impl Recorder {
         self.tally.add_crash(seed, reason, &replay);
     }
 
-    /// Returns an explanation if too few runs finished for the campaign to count.
-    pub(crate) fn too_few_runs_reason(&self) -> Option<String> {
+    /// Returns an explanation if too few runs finished for the campaign to count. An interruption
+    /// explains by itself why no run was started.
+    pub(crate) fn too_few_runs_reason(&self, interrupted: bool) -> Option<String> {
         let (runs, finished) = (self.tally.runs(), self.tally.finished);
         match self.min_finished_runs {
             Some(minimum) if finished < minimum => {
                 Some(format!("too few runs: {finished} reached a verdict, but --at-least requires {minimum}"))
             }
-            _ if runs == 0 => Some("no run was started".to_owned()),
+            _ if runs == 0 && !interrupted => Some("no run was started".to_owned()),
             _ => None,
         }
     }
 
+    /// Returns the tally of a campaign that ended with this outcome. If not all requested runs took
+    /// place, the tally records the reason.
+    pub(crate) fn tally(&self, outcome: Outcome, interrupted: bool) -> CampaignTally {
+        let mut tally = self.tally.clone();
+        if interrupted {
+            let message = "the campaign was interrupted before all requested runs had finished";
+            tally.record_missing_runs("interrupted", Outcome::Unknown, message);
+        }
+        if let Some(reason) = self.too_few_runs_reason(interrupted) {
+            tally.record_missing_runs("nothing ran", Outcome::NothingRan, &reason);
+        }
+        CampaignTally { outcome, ..tally }
+    }
+
+    /// Returns the tally of a campaign that is still running. It stays in the reports if this
+    /// process is killed.
+    pub(crate) fn unfinished_tally(&self) -> CampaignTally {
+        let mut tally = self.tally.clone();
+        if tally.runs() == 0 {
+            tally.outcome = Outcome::Unknown;
+        }
+        let message = "the campaign did not finish: its process was killed, or the machine went down";
+        tally.record_missing_runs("did not end", Outcome::Unknown, message);
+        tally
+    }
+
     /// Records the outcome of the campaign and writes the tally file, if a parent process expects
-    /// one. If not all requested runs took place, the tally records the reason.
+    /// one.
     pub fn end(mut self, outcome: Outcome, interrupted: bool) -> Result<(), StoreError> {
         self.has_ended = true;
-        if interrupted {
-            self.tally.record_missing_runs(
-                "interrupted",
-                Outcome::Unknown,
-                "the campaign was interrupted before all requested runs had finished",
-            );
-        }
-        if let Some(reason) = self.too_few_runs_reason() {
-            self.tally.record_missing_runs("nothing ran", Outcome::NothingRan, &reason);
-        }
-        self.tally.outcome = outcome;
-        write_tally(&self.tally)
+        write_tally(&self.tally(outcome, interrupted))
     }
 
     /// Returns the command that replays `seed`, or `None` if a plan file is run.

@@ -1,21 +1,28 @@
 //! Runs the campaigns of a command in sequence, each in its own process. Each process returns a
 //! tally, which counts the outcomes of its runs. The reports account for every campaign, however
 //! its process ends.
+//!
+//! [`run_pooled`] instead schedules the single runs of all campaigns, for `--jobs` and `--matrix`.
+
+mod pooled;
 
 use std::path::{Path, PathBuf};
 use std::process::Command;
 use std::time::{Duration, Instant};
 
 use hearsay_engine::exit::{EXIT_USAGE, Outcome};
+use hearsay_report::batch::matrix::Matrix;
 use hearsay_report::batch::{CampaignTally, Night};
 use serde::Serialize;
 use serde_json::Value;
 
-use crate::BatchError;
 use crate::campaigns::Chosen;
 use crate::children::{Children, Ended};
 use crate::reports::{Notice, Outputs, try_to_write};
 use crate::tally_file::{TallyFile, take};
+use crate::{BatchError, Recorder};
+
+pub use pooled::{Entry, run_pooled};
 
 /// The JSON entry of a campaign that printed no result.
 #[derive(Debug, Serialize)]
@@ -54,6 +61,8 @@ pub trait Frontend {
 pub struct Finished {
     /// The tally of each campaign.
     pub batch: Night,
+    /// The results of `--matrix`, which are empty without that option.
+    pub matrix: Matrix,
     /// Whether a signal interrupted the batch.
     pub interrupted: bool,
     /// Whether a child process rejected its command line.
@@ -71,18 +80,30 @@ pub fn run(
     outputs: &mut Outputs,
     frontend: &dyn Frontend,
 ) -> Result<Finished, BatchError> {
-    let tally_path = store.join(format!(".tally-{}.json", std::process::id()));
-    try_to_write(&tally_path).map_err(|error| BatchError::StoreNotWritable(store.to_owned(), error))?;
+    let tally_path = create_tally_file(store)?;
     let mut campaigns = Runner { frontend, time, tally_path, began: Instant::now(), printed: Vec::new(), usage: false };
     let mut batch = Night {
         campaigns: chosen.iter().map(|campaign| campaigns.unfinished_tally(campaign)).collect(),
         ..Night::default()
     };
-    let ran = outputs.write_files(&batch).and_then(|()| campaigns.run(chosen, &mut batch, outputs));
+    let ran = outputs.write_files(&batch, &Matrix::default()).and_then(|()| campaigns.run(chosen, &mut batch, outputs));
     let _ = std::fs::remove_file(&campaigns.tally_path);
     let interrupted = ran?;
     outputs.mark_known(&mut batch);
-    Ok(Finished { batch, interrupted, bad_usage: campaigns.usage, printed: campaigns.printed })
+    Ok(Finished {
+        batch,
+        matrix: Matrix::default(),
+        interrupted,
+        bad_usage: campaigns.usage,
+        printed: campaigns.printed,
+    })
+}
+
+/// Creates the empty tally file of this process, which also shows that the store is writable.
+fn create_tally_file(store: &Path) -> Result<PathBuf, BatchError> {
+    let path = store.join(format!(".tally-{}.json", std::process::id()));
+    try_to_write(&path).map_err(|error| BatchError::StoreNotWritable(store.to_owned(), error))?;
+    Ok(path)
 }
 
 /// The state of a batch while its campaigns run.
@@ -102,50 +123,53 @@ impl Runner<'_> {
     /// Returns the tally of an unfinished campaign. It stays in the reports if this process is
     /// killed.
     fn unfinished_tally(&self, chosen: &Chosen) -> CampaignTally {
-        let mut tally = CampaignTally::new(&chosen.name, &self.frontend.command_line(chosen));
-        let message = "the campaign did not finish: its process was killed, or the machine went down";
-        tally.record_missing_runs("did not end", Outcome::Unknown, message);
-        tally.outcome = Outcome::Unknown;
-        tally
+        Recorder::new(&chosen.name, &self.frontend.command_line(chosen), None, None).unfinished_tally()
     }
 
     /// Runs the campaigns in order and returns whether a signal interrupted them.
     fn run(&mut self, chosen: &[Chosen], batch: &mut Night, outputs: &mut Outputs) -> Result<bool, BatchError> {
-        let mut processes = Children::new()?;
+        let processes = Children::new()?;
         for (at, campaign) in chosen.iter().enumerate() {
             // Time that a campaign does not use goes to the remaining ones.
             let left = u32::try_from(chosen.len() - at).expect("the number of campaigns is limited");
             let time = self.time.map(|time| time.saturating_sub(self.began.elapsed()) / left);
-            let tally = if processes.interrupted {
-                self.skip_campaign(campaign, "interrupted", "the batch was interrupted before this campaign started")
+            let tally = if processes.is_interrupted() {
+                self.skip_after_signal(campaign)
             } else if self.frontend.is_several() && time.is_some_and(|time| time.is_zero()) {
-                self.skip_campaign(
-                    campaign,
-                    "no time",
-                    "the time limit expired before this campaign started; raise --for",
-                )
+                let message = "the time limit expired before this campaign started; raise --for";
+                self.skip_campaign(campaign, "no time", Outcome::NothingRan, message)
             } else {
                 let mut command = self.frontend.child(at, campaign, time);
                 command.arg("--hand-over").arg(&self.tally_path);
                 let _ = std::fs::remove_file(&self.tally_path);
                 let started = Instant::now();
-                let ended = processes.run(command)?;
-                let tally = self.tally(campaign, &ended, processes.interrupted);
+                let tally = match processes.run(command)? {
+                    Some(ended) => self.tally(campaign, &ended, processes.is_interrupted()),
+                    None => self.skip_after_signal(campaign),
+                };
                 CampaignTally { real_s: started.elapsed().as_secs_f64(), ..tally }
             };
             batch.campaigns[at] = tally;
-            if let Err(error) = outputs.write_files(batch) {
+            if let Err(error) = outputs.write_files(batch, &Matrix::default()) {
                 // The disk may have free space again at the end.
                 self.frontend.show(Notice::Warning(&error));
             }
         }
-        Ok(processes.interrupted)
+        Ok(processes.is_interrupted())
+    }
+
+    /// Reports a campaign that a signal prevented. Its outcome is `unknown`, like that of any
+    /// interrupted campaign, so that it does not hide the results of the earlier ones.
+    fn skip_after_signal(&mut self, campaign: &Chosen) -> CampaignTally {
+        let message = "the batch was interrupted before this campaign started";
+        self.skip_campaign(campaign, "interrupted", Outcome::Unknown, message)
     }
 
     /// Reports a campaign that was never started, and returns its tally.
-    fn skip_campaign(&mut self, campaign: &Chosen, kind: &str, message: &str) -> CampaignTally {
+    fn skip_campaign(&mut self, campaign: &Chosen, kind: &str, outcome: Outcome, message: &str) -> CampaignTally {
         let mut tally = CampaignTally::new(&campaign.name, &self.frontend.command_line(campaign));
-        tally.record_missing_runs(kind, Outcome::NothingRan, message);
+        tally.record_missing_runs(kind, outcome, message);
+        tally.outcome = outcome;
         self.report_missing_result(&campaign.name, tally.outcome, message);
         tally
     }
@@ -167,7 +191,9 @@ impl Runner<'_> {
                 tally
             }
         };
-        if ended.code != Some(tally.outcome.exit_code()) && !self.usage {
+        // A signal can end a process that has no tally yet, with any status.
+        let is_cancelled = interrupted && tally.runs() == 0;
+        if ended.code != Some(tally.outcome.exit_code()) && !self.usage && !is_cancelled {
             tally.record_missing_runs(
                 "the harness failed",
                 Outcome::HarnessFailed,

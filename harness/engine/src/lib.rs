@@ -36,6 +36,7 @@ pub mod metrics;
 mod nemesis;
 pub mod non_members;
 mod outcome;
+pub mod overload;
 pub mod pending;
 pub mod proof;
 pub mod report;

@@ -17,10 +17,14 @@ use crate::RunsError;
 /// Returns an error if the store is not writable.
 pub fn make_directory(store: &Path, plan: &Plan) -> Result<RunDirectory, RunsError> {
     let is_new = !store.exists();
-    let time = jiff::Zoned::now().strftime("%Y%m%dT%H%M%S").to_string();
-    let directory = RunDirectory::create(store, &plan.campaign, &time, plan.seed).map_err(RunsError::Create)?;
+    let directory = RunDirectory::create(store, &plan.campaign, &timestamp(), plan.seed).map_err(RunsError::Create)?;
     chown_to_sudo_user(is_new.then_some(store), &store.join("latest"), &directory);
     Ok(directory)
+}
+
+/// Returns the current local time as it appears in the names in a store.
+pub fn timestamp() -> String {
+    jiff::Zoned::now().strftime("%Y%m%dT%H%M%S").to_string()
 }
 
 /// Gives the new directories to the user who invoked sudo. `store` is set only if it is new too.

@@ -11,7 +11,7 @@ mod listing;
 mod reports;
 mod server;
 
-pub use create::make_directory;
+pub use create::{make_directory, timestamp};
 pub use error::RunsError;
 pub use listing::{Listing, Stored, prune, stored};
 pub use reports::{page_of, write_history_page, write_reports};

@@ -45,6 +45,7 @@ mod node_client;
 mod node_disk;
 pub mod observer;
 mod operator;
+pub mod overload;
 pub mod process;
 pub mod process_clock;
 mod procfs;

@@ -6,6 +6,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
 
 use hearsay_report::batch::Night;
+use hearsay_report::batch::matrix::Matrix;
 
 use super::results::{Results, find, read};
 use crate::Shard;
@@ -13,13 +14,17 @@ use crate::Shard;
 /// The results in a file, with the file's path.
 type LoadedResults = (PathBuf, Results);
 
-/// Merges the results files at or below `search_paths`, and returns the batch and the number of
-/// files. `shards` is the number of shards that must be present; by default the files state it.
-pub fn merge(search_paths: &[PathBuf], shards: Option<u64>) -> (Night, usize) {
+/// Merges the results files at or below `search_paths`, and returns the batch, its matrix and the
+/// number of files. `shards` is the number of shards that must be present; by default the files
+/// state it.
+pub fn merge(search_paths: &[PathBuf], shards: Option<u64>) -> (Night, Matrix, usize) {
     let mut batch = Night::default();
     let found = collect(search_paths, &mut batch.problems);
     join(&found, shards, &mut batch);
-    (batch, found.len())
+    let mut matrix = Matrix::default();
+    found.iter().for_each(|(_, results)| matrix.add(results.matrix.clone()));
+    matrix.update_outcomes(&batch);
+    (batch, matrix, found.len())
 }
 
 /// Reads each results file once.

@@ -9,7 +9,8 @@ use std::io::{self, Write};
 use std::path::{Path, PathBuf};
 
 use hearsay_engine::store::write_atomically;
-use hearsay_report::batch::{Night, annotations, html, junit, markdown};
+use hearsay_report::batch::matrix::Matrix;
+use hearsay_report::batch::{Night, annotations, html_with_matrix, junit, markdown_with_matrix};
 
 use super::known::KnownFile;
 use super::results::ResultsFile;
@@ -117,24 +118,30 @@ impl Outputs {
 
     /// Rewrites the files that track the batch's progress. A failure of one does not prevent the
     /// others.
-    pub(crate) fn write_files(&mut self, batch: &Night) -> Result<(), BatchError> {
-        let results = self.results.as_mut().map_or(Ok(()), |file| file.write(batch).map_err(BatchError::WriteResults));
+    pub(crate) fn write_files(&mut self, batch: &Night, matrix: &Matrix) -> Result<(), BatchError> {
+        let results =
+            self.results.as_mut().map_or(Ok(()), |file| file.write(batch, matrix).map_err(BatchError::WriteResults));
         // A pipe gets one report, not one for each campaign.
-        results.and(self.write_reports(batch, |path| !is_stream(path)))
+        results.and(self.write_reports(batch, matrix, |path| !is_stream(path)))
     }
 
     /// Writes the JUnit and HTML reports whose paths satisfy `should_write`.
-    fn write_reports(&self, batch: &Night, should_write: fn(&Path) -> bool) -> Result<(), BatchError> {
+    fn write_reports(&self, batch: &Night, matrix: &Matrix, should_write: fn(&Path) -> bool) -> Result<(), BatchError> {
         let junit =
             self.junit.as_deref().filter(|path| should_write(path)).map_or(Ok(()), |path| write_junit(path, batch));
-        junit.and(self.html.as_deref().filter(|path| should_write(path)).map_or(Ok(()), |path| write_html(path, batch)))
+        junit.and(
+            self.html
+                .as_deref()
+                .filter(|path| should_write(path))
+                .map_or(Ok(()), |path| write_html(path, batch, matrix)),
+        )
     }
 
     /// Writes the final reports. A failure of one does not prevent the others.
-    pub fn end(&mut self, batch: &Night, notify: impl Fn(Notice<'_>)) -> Result<(), BatchError> {
-        let files = self.write_files(batch).and(self.write_reports(batch, is_stream));
-        let summary = self.summary.as_ref().map_or(Ok(()), |path| append_summary(path, batch));
-        if let Some(Err(error)) = self.github_summary.as_ref().map(|path| append_summary(path, batch)) {
+    pub fn end(&mut self, batch: &Night, matrix: &Matrix, notify: impl Fn(Notice<'_>)) -> Result<(), BatchError> {
+        let files = self.write_files(batch, matrix).and(self.write_reports(batch, matrix, is_stream));
+        let summary = self.summary.as_ref().map_or(Ok(()), |path| append_summary(path, batch, matrix));
+        if let Some(Err(error)) = self.github_summary.as_ref().map(|path| append_summary(path, batch, matrix)) {
             notify(Notice::Warning(&error));
         }
         if self.annotates {
@@ -160,8 +167,9 @@ fn write_junit(path: &Path, batch: &Night) -> Result<(), BatchError> {
     write_file(path, junit(batch).as_bytes()).map_err(BatchError::WriteJunit)
 }
 
-fn write_html(path: &Path, batch: &Night) -> Result<(), BatchError> {
-    let page = html(batch, &|directory| relative_path(path, &Path::new(directory).join("report.html")));
+fn write_html(path: &Path, batch: &Night, matrix: &Matrix) -> Result<(), BatchError> {
+    let page =
+        html_with_matrix(batch, matrix, &|directory| relative_path(path, &Path::new(directory).join("report.html")));
     write_file(path, page.as_bytes()).map_err(BatchError::WriteHtml)
 }
 
@@ -191,17 +199,17 @@ pub(super) fn write_file(path: &Path, content: &[u8]) -> io::Result<()> {
 }
 
 /// Appends the Markdown summary. All commands of a GitHub step share the size limit of its file.
-fn append_summary(path: &Path, batch: &Night) -> Result<(), BatchError> {
-    append_within_limit(path, batch, step_summary().is_some_and(|shared| shared == path))
+fn append_summary(path: &Path, batch: &Night, matrix: &Matrix) -> Result<(), BatchError> {
+    append_within_limit(path, batch, matrix, step_summary().is_some_and(|shared| shared == path))
 }
 
 /// Appends the summary. If `is_shared` is set, the existing content counts toward the size limit.
-fn append_within_limit(path: &Path, batch: &Night, is_shared: bool) -> Result<(), BatchError> {
+fn append_within_limit(path: &Path, batch: &Night, matrix: &Matrix, is_shared: bool) -> Result<(), BatchError> {
     let failed = |error| BatchError::WriteSummary(path.to_owned(), error);
     let mut file: File = OpenOptions::new().append(true).create(true).open(path).map_err(failed)?;
     let used_bytes = if is_shared { file.metadata().map_or(0, |metadata| metadata.len()) } else { 0 };
     let capacity = SUMMARY_BYTES_MAX.saturating_sub(usize::try_from(used_bytes).unwrap_or(usize::MAX));
-    match markdown(batch, capacity) {
+    match markdown_with_matrix(batch, matrix, capacity) {
         Some(text) => file.write_all(text.as_bytes()).map_err(failed),
         None => Err(BatchError::SummaryFull(path.to_owned(), SUMMARY_BYTES_MAX)),
     }
@@ -237,11 +245,13 @@ mod tests {
         let place = tempfile::tempdir().expect("a folder");
         let path = place.path().join("summary.md");
         fs::write(&path, "x".repeat(SUMMARY_BYTES_MAX - 260)).expect("it is written");
-        append_within_limit(&path, &Night::default(), true).expect("there is room for a headline");
+        append_within_limit(&path, &Night::default(), &Matrix::default(), true).expect("there is room for a headline");
         assert!(fs::metadata(&path).expect("it is there").len() <= SUMMARY_BYTES_MAX as u64);
-        let error = append_within_limit(&path, &Night::default(), true).expect_err("it is full").to_string();
+        let error = append_within_limit(&path, &Night::default(), &Matrix::default(), true)
+            .expect_err("it is full")
+            .to_string();
         assert!(error.contains("is full"), "{error}");
-        append_within_limit(&path, &Night::default(), false).expect("a file of one's own may grow");
+        append_within_limit(&path, &Night::default(), &Matrix::default(), false).expect("a file of one's own may grow");
     }
 
     #[test]

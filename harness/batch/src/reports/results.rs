@@ -8,6 +8,7 @@ use std::path::{Path, PathBuf};
 
 use hearsay_engine::store::{StoreError, write_json};
 use hearsay_report::batch::Night;
+use hearsay_report::batch::matrix::Matrix;
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 
@@ -41,13 +42,17 @@ pub(super) struct Results {
     pub(super) campaigns: BTreeMap<String, String>,
     /// The tallies of the batch. The field name is part of the file format.
     pub(super) night: Night,
+    /// The results of `--matrix`.
+    #[serde(default, skip_serializing_if = "Matrix::is_empty")]
+    pub(super) matrix: Matrix,
 }
 
 impl Results {
     /// Creates results without a seed description or campaign hashes.
     pub(super) fn of(shard: Shard, night: Night) -> Results {
         let (format, commit) = (FORMAT.to_owned(), hearsay_engine::COMMIT.to_owned());
-        Results { format, version: VERSION, commit, shard, seeds: None, campaigns: BTreeMap::new(), night }
+        let (campaigns, matrix) = (BTreeMap::new(), Matrix::default());
+        Results { format, version: VERSION, commit, shard, seeds: None, campaigns, night, matrix }
     }
 }
 
@@ -84,12 +89,13 @@ impl ResultsFile {
         let failed = |error| BatchError::CreateResults(directory.to_owned(), error);
         fs::create_dir_all(directory)
             .map_err(|error| failed(io::Error::other(format!("cannot create the directory: {error}"))))?;
-        file.write(&Night::default()).map_err(|error| failed(io::Error::other(error)))?;
+        file.write(&Night::default(), &Matrix::default()).map_err(|error| failed(io::Error::other(error)))?;
         Ok(file)
     }
 
     /// Writes the current state of the batch.
-    pub(super) fn write(&mut self, night: &Night) -> Result<(), StoreError> {
+    pub(super) fn write(&mut self, night: &Night, matrix: &Matrix) -> Result<(), StoreError> {
+        self.results.matrix = matrix.clone();
         self.results.night = night.clone();
         write_json(&self.path, &self.results)
     }

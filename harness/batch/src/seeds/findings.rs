@@ -25,6 +25,13 @@ const NO_EFFECT: &str = "a fault never bit";
 const NOT_RECOVERED: &str = "the cluster was not whole again after the faults";
 const PROBES_NOT_HIT: &str = "marks were never hit";
 const NOT_FINISHED: &str = "the run did not end";
+const NOT_READY: &str = "the cluster was not ready to serve";
+const SIDECAR_FAILED: &str = "a sidecar failed";
+const SYNC_IGNORED: &str = "sync calls may have had no effect";
+const NO_SUCCESS: &str = "no operation succeeded";
+const KIND_NEVER_SUCCEEDED: &str = "one kind of operation never succeeded";
+const PROTOCOL_ERROR: &str = "a node broke the protocol";
+const HARNESS_FAILED: &str = "the harness failed";
 
 /// The findings of many runs, by name.
 #[derive(Debug, Default, Serialize)]
@@ -129,13 +136,13 @@ pub(super) fn names(report: &RunReport) -> Vec<String> {
             // These were already added as anomalies.
             ProblemKind::NodeDied | ProblemKind::HealNotProven => continue,
             ProblemKind::FaultDidNotBite => NO_EFFECT.to_owned(),
-            ProblemKind::Cluster => "the cluster was not ready to serve".to_owned(),
-            ProblemKind::SidecarFailed => "a sidecar failed".to_owned(),
-            ProblemKind::SyncNotHonored => "sync calls may have had no effect".to_owned(),
-            ProblemKind::NothingRan => "no operation succeeded".to_owned(),
-            ProblemKind::OperationNeverSucceeded => "one kind of operation never succeeded".to_owned(),
-            ProblemKind::ProtocolError => "a node broke the protocol".to_owned(),
-            ProblemKind::Harness => "the harness failed".to_owned(),
+            ProblemKind::Cluster => NOT_READY.to_owned(),
+            ProblemKind::SidecarFailed => SIDECAR_FAILED.to_owned(),
+            ProblemKind::SyncNotHonored => SYNC_IGNORED.to_owned(),
+            ProblemKind::NothingRan => NO_SUCCESS.to_owned(),
+            ProblemKind::OperationNeverSucceeded => KIND_NEVER_SUCCEEDED.to_owned(),
+            ProblemKind::ProtocolError => PROTOCOL_ERROR.to_owned(),
+            ProblemKind::Harness => HARNESS_FAILED.to_owned(),
             ProblemKind::DidNotEnd => NOT_FINISHED.to_owned(),
             ProblemKind::MarksNotHit => PROBES_NOT_HIT.to_owned(),
         });
@@ -143,6 +150,13 @@ pub(super) fn names(report: &RunReport) -> Vec<String> {
     names.sort();
     names.dedup();
     names
+}
+
+/// Returns the names and titles of the findings that belong to no checker.
+pub(super) fn problem_names() -> impl Iterator<Item = &'static str> {
+    let untitled =
+        [NOT_READY, SIDECAR_FAILED, SYNC_IGNORED, NO_SUCCESS, KIND_NEVER_SUCCEEDED, PROTOCOL_ERROR, HARNESS_FAILED];
+    TITLES.iter().flat_map(|(name, title)| [*name, *title]).chain(untitled)
 }
 
 fn stable_name(anomaly: &Anomaly) -> String {

@@ -1,8 +1,14 @@
-//! Loops that run one campaign with many seeds, in the simulator or on real processes.
+//! Loops that run campaigns with many seeds.
+//!
+//! [`pool`] runs real processes and matrices. [`simulated`] runs one campaign in the simulator, and
+//! also reports coverage and a hash of all runs.
 
+pub mod executors;
 mod findings;
-pub mod real;
+pub mod pool;
+pub mod series;
 pub mod simulated;
+mod stop_on;
 
 use std::time::{Duration, Instant};
 
@@ -11,6 +17,8 @@ use hearsay_engine::report::RunReport;
 use hearsay_report::counted;
 
 use crate::Seeds;
+
+pub use stop_on::parse_stop_on;
 
 /// The maximum number of characters of a reason in a summary.
 const REASON_CHARS_MAX: usize = 300;

@@ -158,7 +158,7 @@ impl Workers {
             }
             Ok(totals)
         })?;
-        totals.too_few = recorder.too_few_runs_reason();
+        totals.too_few = recorder.too_few_runs_reason(self.interrupted.load(Ordering::Relaxed));
         if (totals.hashes.len() as u64) < seed_loop.seeds.count() {
             totals.stopped = totals.stopped.or_else(|| seed_loop.expired(began));
         }
@@ -222,7 +222,8 @@ impl Totals {
         (interrupted, require_coverage): (bool, bool),
         real_s: f64,
     ) -> Summary {
-        let worst = self.by_outcome.keys().max().copied().unwrap_or(Outcome::NothingRan);
+        // Without any run, `too_few` or `interrupted` determines the outcome.
+        let worst = self.by_outcome.keys().max().copied().unwrap_or(Outcome::Unknown);
         // After an interruption, not all requested runs finished.
         let is_incomplete = interrupted || (require_coverage && !never_hit(&self.marks).is_empty());
         let outcome = if is_incomplete { worst.max(Outcome::Unknown) } else { worst };

@@ -237,8 +237,9 @@ fn free_latest_name(store: &Path) -> Result<(), StoreError> {
 
 fn update_latest_link(store: &Path, target: &Path) -> Result<(), StoreError> {
     let latest = store.join(LATEST);
-    // Replace the link by renaming, so that `latest` always exists.
-    let next = store.join(format!(".latest-{}", std::process::id()));
+    // Replace the link by renaming, so that `latest` always exists. The temporary name comes from
+    // the run, because parallel runs have the same process ID in their sandboxes.
+    let next = store.join(format!(".latest-{}", target.to_string_lossy().replace('/', ".")));
     let _ = fs::remove_file(&next);
     std::os::unix::fs::symlink(target, &next).map_err(failed("can't create", &next))?;
     fs::rename(&next, &latest).map_err(|error| {
@@ -264,6 +265,15 @@ mod tests {
         second.remove_data().unwrap();
         second.remove_data().unwrap();
         assert!(!second.data().exists());
+    }
+
+    #[test]
+    fn parallel_runs_with_one_process_id_do_not_collide() {
+        let store = tempfile::tempdir().unwrap();
+        let create = || (0..50).for_each(|_| drop(RunDirectory::create(store.path(), "q", "t", 7).unwrap()));
+        std::thread::scope(|scope| (0..4).for_each(|_| drop(scope.spawn(create))));
+        assert_eq!(fs::read_dir(store.path().join("q")).unwrap().count(), 200);
+        assert_eq!(fs::read_dir(store.path()).unwrap().count(), 2);
     }
 
     #[test]

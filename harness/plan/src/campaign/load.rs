@@ -4,7 +4,7 @@
 
 use std::path::{Path, PathBuf};
 
-use super::parse::{parse, parse_in};
+use super::parse::parse_in;
 use super::types::Campaign;
 use crate::subject::{self, SubjectError, is_subject, standard_campaign};
 use hearsay_faults::reading::{Mistakes, join, read_text};
@@ -58,11 +58,27 @@ fn help_for_unknown(name: &str) -> String {
 ///
 /// Returns an error if the campaign does not exist, cannot be read or is invalid.
 pub fn load(name_or_path: &str) -> Result<Campaign, CampaignError> {
+    let Source { file, text, directory } = find(name_or_path, None)?;
+    Ok(parse_in(&file, &text, &directory)?)
+}
+
+/// The text of a campaign.
+pub(super) struct Source {
+    /// The name to show in errors.
+    pub(super) file: String,
+    pub(super) text: String,
+    /// The directory to which the path of a subject file is relative.
+    pub(super) directory: PathBuf,
+}
+
+/// Returns the text of the campaign that [`load`] parses. `nodes` replaces the subject's number of
+/// nodes, on which the faults of a standard campaign depend.
+pub(super) fn find(name_or_path: &str, nodes: Option<u16>) -> Result<Source, CampaignError> {
     if let Some(text) = hearsay_workloads::campaign(name_or_path) {
-        return Ok(parse(&format!("{name_or_path}.yaml"), text)?);
+        return Ok(Source { file: format!("{name_or_path}.yaml"), text: text.to_owned(), directory: PathBuf::new() });
     }
     if hearsay_workloads::subject(name_or_path).is_some() {
-        return load_standard_campaign(name_or_path, Path::new(""));
+        return generate_standard_campaign(name_or_path, PathBuf::new(), nodes);
     }
     let path = Path::new(name_or_path);
     let looks_like_a_path = name_or_path.contains('/') || path.extension().is_some() || path.exists();
@@ -72,18 +88,23 @@ pub fn load(name_or_path: &str) -> Result<Campaign, CampaignError> {
     }
     let text =
         read_text(path, FILE_SIZE_MAX).map_err(|source| CampaignError::Unreadable { path: path.to_owned(), source })?;
-    let directory = path.parent().unwrap_or(Path::new(""));
+    let directory = path.parent().map(Path::to_owned).unwrap_or_default();
     if is_subject(&text) {
-        return load_standard_campaign(name_or_path, directory);
+        return generate_standard_campaign(name_or_path, directory, nodes);
     }
-    Ok(parse_in(name_or_path, &text, directory)?)
+    Ok(Source { file: name_or_path.to_owned(), text, directory })
 }
 
 /// Loads a subject and returns the standard campaign for it.
-fn load_standard_campaign(name_or_path: &str, directory: &Path) -> Result<Campaign, CampaignError> {
+fn generate_standard_campaign(
+    name_or_path: &str,
+    directory: PathBuf,
+    nodes: Option<u16>,
+) -> Result<Source, CampaignError> {
     let file = Path::new(name_or_path).file_name().map(|name| name.to_string_lossy().into_owned()).unwrap_or_default();
-    let subject = subject::load(&file, directory)?;
+    let mut subject = subject::load(&file, &directory)?;
+    subject.nodes = nodes.unwrap_or(subject.nodes);
     // Line numbers in errors refer to the generated campaign, not to the subject file.
     let name = format!("the standard campaign of {name_or_path}");
-    Ok(parse_in(&name, &standard_campaign(&subject, &file), directory)?)
+    Ok(Source { file: name, text: standard_campaign(&subject, &file), directory })
 }

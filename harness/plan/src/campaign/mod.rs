@@ -9,6 +9,7 @@
 mod expectations;
 mod keys;
 mod load;
+pub mod overrides;
 mod parse;
 mod types;
 mod unused_keys;

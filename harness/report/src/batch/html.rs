@@ -7,6 +7,7 @@ use std::cmp::Reverse;
 use hearsay_engine::exit::Outcome;
 use maud::{Markup, html};
 
+use super::matrix::{Matrix, render_matrix};
 use super::tally::count;
 use super::{CampaignTally, Night, Row};
 use crate::page::document::{command, document, tone};
@@ -17,6 +18,12 @@ const EXPANDED_MAX: usize = 3;
 /// Renders the batch as a self-contained HTML page. `page_of` maps a run's directory to the
 /// relative path of its page, or to `None` if that page is not available.
 pub fn html(batch: &Night, page_of: &dyn Fn(&str) -> Option<String>) -> String {
+    html_with_matrix(batch, &Matrix::default(), page_of)
+}
+
+/// Renders the batch like [`html()`], with the table of a matrix at the top.
+pub fn html_with_matrix(batch: &Night, matrix: &Matrix, page_of: &dyn Fn(&str) -> Option<String>) -> String {
+    let headline = matrix.headline(batch);
     let (outcome, rows) = (batch.outcome(), batch.rows());
     // Missing results come first, because they limit what the findings prove.
     let section_index = |row: &Row<'_>| match (row.finding, row.known_since()) {
@@ -27,10 +34,11 @@ pub fn html(batch: &Night, page_of: &dyn Fn(&str) -> Option<String>) -> String {
     let body = html! {
         header {
             p.run { b { "Hearsay" } " batch report" }
-            h1 { span.badge.(tone(outcome)) { (outcome.words()) } " " (batch.headline()) }
+            h1 { span.badge.(tone(outcome)) { (outcome.words()) } " " (headline) }
             @for note in &batch.notes { p.about { (note) } }
         }
         main {
+            @if !matrix.is_empty() { (render_matrix(matrix, page_of)) }
             @for (number, title) in ["Incomplete results", "Findings", "Known from earlier batches"].iter().enumerate() {
                 @let rows: Vec<&Row<'_>> = rows.iter().filter(|row| section_index(row) == number).collect();
                 @if !rows.is_empty() {
@@ -48,7 +56,7 @@ pub fn html(batch: &Night, page_of: &dyn Fn(&str) -> Option<String>) -> String {
         }
         footer { "Exit code " (outcome.exit_code()) "." }
     };
-    document(&format!("{}: {}", outcome.words(), batch.headline()), &body, "")
+    document(&format!("{}: {headline}", outcome.words()), &body, "")
 }
 
 /// Renders one finding as a collapsible entry. `row.said` is the finding's explanation.
@@ -66,16 +74,19 @@ fn render_finding(row: &Row<'_>, id: &str, is_open: bool, page_of: &dyn Fn(&str)
             @for sentence in row.said.lines() { p { (sentence) } }
             (command(id, "Replay", row.replay()))
             @if let Some(finding) = seeded_finding {
-                @let directory = &finding.example.directory;
-                p.soft {
-                    "Found by " (row.seeds()) ". "
-                    @if !directory.is_empty() {
-                        @match page_of(directory) {
-                            Some(path) => a href=(encode_relative_url(&path)) { "Open the report of this run" },
-                            None => { "The run is stored on the machine that ran it, in " code { (directory) } }
-                        }
-                    }
-                }
+                p.soft { "Found by " (row.seeds()) ". " (render_run_link(&finding.example.directory, page_of)) }
+            }
+        }
+    }
+}
+
+/// Renders a link to the page of a run, or names the run's directory if the page is not available.
+pub(super) fn render_run_link(directory: &str, page_of: &dyn Fn(&str) -> Option<String>) -> Markup {
+    html! {
+        @if !directory.is_empty() {
+            @match page_of(directory) {
+                Some(path) => a href=(encode_relative_url(&path)) { "Open the report of this run" },
+                None => { "The run is stored on the machine that ran it, in " code { (directory) } }
             }
         }
     }

@@ -4,6 +4,7 @@
 
 use std::fmt::Write;
 
+use super::matrix::{Entry, Matrix, Table};
 use super::tally::count;
 use super::{CampaignTally, Night, Row};
 
@@ -15,14 +16,22 @@ const OMISSION_NOTE_BYTES: usize = 200;
 /// Renders the batch in at most `bytes_max` bytes, and counts the rows that do not fit. Returns
 /// `None` if the headline does not fit.
 pub fn markdown(batch: &Night, bytes_max: usize) -> Option<String> {
+    markdown_with_matrix(batch, &Matrix::default(), bytes_max)
+}
+
+/// Renders the batch like [`markdown()`], with the table of a matrix at the top.
+pub fn markdown_with_matrix(batch: &Night, matrix: &Matrix, bytes_max: usize) -> Option<String> {
     let mut page = BoundedText { text: String::new(), bytes_max: bytes_max.saturating_sub(OMISSION_NOTE_BYTES) };
     let outcome = batch.outcome();
-    let head = format!("## Hearsay: {}\n\n{}\n\n", outcome.words(), batch.headline());
+    let head = format!("## Hearsay: {}\n\n{}\n\n", outcome.words(), matrix.headline(batch));
     if !page.push(&head) {
         return None;
     }
     for note in &batch.notes {
         page.push(&format!("{}\n\n", format_cell(note)));
+    }
+    if !matrix.is_empty() {
+        push_matrix(&mut page, &Table::of(matrix));
     }
     let (known, new): (Vec<Row<'_>>, Vec<Row<'_>>) =
         batch.rows().into_iter().partition(|row| row.known_since().is_some());
@@ -41,6 +50,15 @@ pub fn markdown(batch: &Night, bytes_max: usize) -> Option<String> {
         page.table(header, "campaign", tallies.into_iter().map(format_campaign));
     }
     Some(page.text)
+}
+
+fn push_matrix(page: &mut BoundedText, table: &Table<'_>) {
+    let line = |cells: Vec<String>| format!("| {} |\n", cells.join(" | "));
+    let headings = line(table.headings.iter().map(|heading| format_cell(heading)).collect());
+    let header = format!("{headings}|{}\n", "---|".repeat(table.headings.len()));
+    let row = |entries: &Vec<Entry<'_>>| line(entries.iter().map(|entry| format_cell(&entry.text)).collect());
+    page.table(&header, "row", table.rows.iter().map(row));
+    page.push(&format!("{}\n\n", table.legend.join(" ")));
 }
 
 /// Text that grows up to a limit.

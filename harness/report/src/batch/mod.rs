@@ -7,11 +7,12 @@ mod junit;
 mod known;
 mod labels;
 mod markdown;
+pub mod matrix;
 mod tally;
 
 pub use annotations::annotations;
-pub use html::html;
+pub use html::{html, html_with_matrix};
 pub use junit::junit;
 pub use known::{KnownFinding, KnownFindings};
-pub use markdown::markdown;
+pub use markdown::{markdown, markdown_with_matrix};
 pub use tally::{CampaignTally, Check, Example, Finding, Night, RUNS, Retries, Row};

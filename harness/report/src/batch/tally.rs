@@ -16,7 +16,7 @@ use super::labels::label;
 /// The maximum number of seeds recorded per finding.
 const SEEDS_NAMED_MAX: usize = 20;
 /// The maximum number of characters recorded of an explanation.
-const EXPLANATION_CHARS_MAX: usize = 2_000;
+pub(super) const EXPLANATION_CHARS_MAX: usize = 2_000;
 
 /// The name of the check that the requested runs took place. Every campaign has this check.
 pub const RUNS: &str = "runs";
@@ -349,11 +349,12 @@ impl Night {
         self.campaigns.iter().map(CampaignTally::runs).sum()
     }
 
-    /// Returns a summary such as `2 campaigns (1 not as expected), 8 runs`.
-    pub(super) fn headline(&self) -> String {
+    /// Returns a summary such as `2 campaigns (1 not as expected), 8 runs`. `noun` is the name for
+    /// a tally.
+    pub(super) fn headline(&self, noun: &str) -> String {
         let failing = self.campaigns.iter().filter(|tally| tally.outcome != Outcome::AsExpected).count();
         let verdict = if failing == 0 { String::new() } else { format!(" ({failing} not as expected)") };
-        format!("{}{verdict}, {}", count(self.campaigns.len() as u64, "campaign"), count(self.runs(), "run"))
+        format!("{}{verdict}, {}", count(self.campaigns.len() as u64, noun), count(self.runs(), "run"))
     }
 
     /// Returns the new findings, worst first, followed by the known findings, most frequent first.

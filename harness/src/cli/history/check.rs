@@ -11,6 +11,7 @@ use hearsay_engine::exit::Outcome;
 use hearsay_engine::forbidden_logs::judge_logs;
 use hearsay_engine::gossip;
 use hearsay_engine::judge::{judge_case_with, options_of};
+use hearsay_engine::overload::Overload;
 use hearsay_engine::report::{JudgedVerdict, Problem, ProblemKind, RunReport, outcome_of};
 use hearsay_engine::store::{RunDirectory, load_case, load_json, plain_or_compressed};
 use hearsay_inputs::model_program;
@@ -128,6 +129,11 @@ fn check_run(path: &Path, args: &CheckArgs) -> Result<CheckResult, String> {
         }
     }
     let mut verdicts = judge_case_with(&case, &expect, options, &given).map_err(|error| error.to_string())?;
+    let overload: Option<Overload> =
+        load_json(&Overload::path(&RunDirectory::open(path))).map_err(|error| error.to_string())?;
+    if let (Some(overload), Some(plan)) = (&overload, &plan) {
+        overload.withhold_verdicts(plan, &mut verdicts);
+    }
     if let Some(svg) = &args.models.svg {
         // Prefer an unexpected verdict for the diagram.
         let mut diagram_verdicts: Vec<&JudgedVerdict> = verdicts.iter().collect();
@@ -157,7 +163,7 @@ fn check_run(path: &Path, args: &CheckArgs) -> Result<CheckResult, String> {
         path: path.display().to_string(),
         outcome,
         exit_code: outcome.exit_code(),
-        notes: case.history.notes,
+        notes: case.history.notes.into_iter().chain(overload.map(|overload| overload.note())).collect(),
         verdicts,
         problems,
     })

@@ -4,12 +4,14 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use clap::{ArgGroup, Args, ValueEnum};
+use hearsay_batch::campaigns::Chosen;
 use hearsay_batch::reports::OutputPaths;
-use hearsay_batch::seeds::SeedLoop;
+use hearsay_batch::seeds::{SeedLoop, parse_stop_on};
 use hearsay_batch::{Recorder, Seeds, Shard};
 use hearsay_engine::judge::shell_word;
 use hearsay_node::cli::parse_time;
 use hearsay_plan::campaign::Campaign;
+use hearsay_plan::campaign::overrides::{Axis, Override, OverrideError, load_with};
 use hearsay_plan::{Plan, make_plan, make_swarm_plan};
 use hearsay_report::counted;
 
@@ -29,7 +31,7 @@ pub(crate) struct RunArgs {
     /// A built-in campaign (see `hearsay list`), a campaign file, or a stored run such as `latest`
     #[arg(value_name = "CAMPAIGN", required_unless_present = "plan", conflicts_with = "plan")]
     pub(crate) campaign: Option<String>,
-    /// More campaigns, which run one after another. A directory selects all campaign files in it
+    /// More campaigns. A directory selects all campaign files in it
     #[arg(value_name = "CAMPAIGN", conflicts_with = "plan")]
     pub(crate) more: Vec<String>,
     /// The seed that generates the faults and operations. By default, a random seed is chosen and
@@ -43,6 +45,14 @@ pub(crate) struct RunArgs {
     /// settings in its `swarm` section
     #[arg(long, conflicts_with = "plan")]
     pub(crate) swarm: bool,
+    /// Override a key of the campaign or a parameter of its subject, such as write_level=one. KEY is
+    /// a dotted path or its last components, and VALUE is YAML. Can be repeated
+    #[arg(long, value_name = "KEY=VALUE", conflicts_with = "plan")]
+    pub(crate) set: Vec<Override>,
+    /// Run the campaign with each of these values, and print a table that compares the verdicts. If
+    /// repeated, every combination runs
+    #[arg(long, value_name = "KEY=A,B", conflicts_with_all = ["plan", "twice", "events", "require_marks"])]
+    pub(crate) matrix: Vec<Axis>,
     /// Start no new run after this time. Without --seeds, run as many seeds as fit
     #[arg(long = "for", value_name = "TIME", value_parser = parse_time, conflicts_with = "plan")]
     pub(crate) time: Option<Duration>,
@@ -67,15 +77,16 @@ pub(crate) struct RunArgs {
     /// Run in the deterministic simulator, in virtual time, instead of on real processes
     #[arg(long, conflicts_with_all = ["firewall", "disks", "keep_data"])]
     pub(crate) sim: bool,
-    /// The number of simulated runs to execute in parallel. The default is one per CPU core
-    #[arg(long, value_name = "J", value_parser = clap::value_parser!(u16).range(1..=1024), requires_all = ["sim", "many"])]
+    /// The number of runs to execute in parallel. The default is 1 on real processes, and one per CPU
+    /// core with --sim
+    #[arg(long, value_name = "J", value_parser = clap::value_parser!(u16).range(1..=1024), conflicts_with = "plan")]
     pub(crate) jobs: Option<u16>,
     /// Start no new run after K runs had an unexpected result
     #[arg(long, value_name = "K", value_parser = clap::value_parser!(u64).range(1..), requires = "many")]
     pub(crate) stop_after: Option<u64>,
     /// Start no new run after a run shows this finding, even if the campaign expects it. Give a
     /// kind such as stale-read, a checker, or "checker: kind" as in the summary
-    #[arg(long, value_name = "FINDING", requires = "many")]
+    #[arg(long, value_name = "FINDING", value_parser = parse_stop_on, requires = "many")]
     pub(crate) stop_on: Option<String>,
     /// Replay each failed run on real processes N times, and report how often the failure recurs
     #[arg(long, value_name = "N", value_parser = clap::value_parser!(u64).range(1..=1_000), requires = "many", conflicts_with = "sim")]
@@ -136,8 +147,8 @@ pub(crate) struct OutputArgs {
     /// $GITHUB_STEP_SUMMARY, if it is set
     #[arg(long, value_name = "FILE")]
     pub(crate) summary: Option<PathBuf>,
-    /// Write an HTML page with all findings. It links to the reports of the runs that are available
-    /// locally
+    /// Write an HTML page with all findings and the table of --matrix. It links to the reports of the
+    /// runs that are available locally
     #[arg(long, value_name = "FILE")]
     pub(crate) html: Option<PathBuf>,
     /// Track known findings in this file across batches, and report new findings first. A shard
@@ -185,6 +196,33 @@ impl RunArgs {
         self.planted().map_or_else(String::new, |bug| format!(" --plant {bug}"))
     }
 
+    /// Returns the `--set` options, each with a leading space.
+    pub(crate) fn set_options(&self) -> String {
+        self.set.iter().map(|setting| format!(" --set {}", shell_word(Path::new(&setting.to_string())))).collect()
+    }
+
+    /// Appends the `--set` options to the one-line description of a run.
+    pub(crate) fn with_settings(&self, about: String) -> String {
+        if self.set.is_empty() { about } else { format!("{about}; with{}", self.set_options()) }
+    }
+
+    /// Loads a campaign and applies the `--set` options.
+    pub(crate) fn load(&self, campaign: &str) -> Result<Campaign, OverrideError> {
+        load_with(campaign, &self.set, self.swarm)
+    }
+
+    /// Returns the options that run only this campaign or configuration.
+    pub(crate) fn of_configuration(&self, chosen: &Chosen) -> RunArgs {
+        let (campaign, set) = (Some(chosen.typed.clone()), chosen.overrides.clone());
+        RunArgs { campaign, more: Vec::new(), set, matrix: Vec::new(), ..self.clone() }
+    }
+
+    /// Returns how many of `total` runs execute at the same time.
+    pub(crate) fn parallel_runs(&self, total: u64) -> usize {
+        let default = if self.sim { crate::cli::cores() } else { 1 };
+        self.jobs.map_or(default, usize::from).min(usize::try_from(total).unwrap_or(usize::MAX))
+    }
+
     /// Adds the planted bug to the plan.
     pub(crate) fn plant(&self, mut plan: Plan) -> Plan {
         plan.planted = self.planted().or(plan.planted);
@@ -213,12 +251,12 @@ impl RunArgs {
     pub(crate) fn replay_prefix(&self, campaign: &str) -> String {
         let word = shell_word(Path::new(campaign));
         let (sim, swarm) = (if self.sim { " --sim" } else { "" }, if self.swarm { " --swarm" } else { "" });
-        format!("hearsay run {word}{sim}{swarm}{} --seed", self.plant_option())
+        format!("hearsay run {word}{}{sim}{swarm}{} --seed", self.set_options(), self.plant_option())
     }
 
-    /// Returns the seeds of this command from `first` on. The sequence is empty for a single run.
+    /// Returns the seeds of this command from `first` on.
     pub(crate) fn seed_range(&self, first: u64) -> Seeds {
-        Seeds::new(first, self.runs_max().unwrap_or_default(), self.batch.shard)
+        Seeds::new(first, self.runs_max().unwrap_or(1), self.batch.shard)
     }
 
     /// The loop over this command's seeds of the campaign, from `first` on.

@@ -1,34 +1,44 @@
 //! `hearsay run` with several campaigns or with report files. This is called a batch, and a
-//! [`Night`] holds its results. Each campaign runs in a child process.
+//! [`Night`] holds its results. Each campaign runs in a child process, unless the campaigns share
+//! a pool of runs ([`pooled`]).
 
+use std::collections::BTreeSet;
+use std::io::IsTerminal;
 use std::process::{Command, ExitCode, Stdio};
 use std::time::Duration;
 
 use hearsay_batch::BatchError;
-use hearsay_batch::campaigns::{self, Chosen};
-use hearsay_batch::reports::{Notice, Outputs, ResultsFile};
+use hearsay_batch::campaigns::{self, Chosen, Variation};
+use hearsay_batch::reports::{Notice, OutputPaths, Outputs, ResultsFile};
 use hearsay_batch::runner::{self, Finished, Frontend};
 use hearsay_engine::exit::{EXIT_USAGE, Outcome};
+use hearsay_report::batch::matrix::Matrix;
 use hearsay_report::batch::{Night, Row};
-use hearsay_report::counted;
+use hearsay_report::{Layout, counted};
 use serde::Serialize;
 use serde_json::Value;
 
 use super::args::RunArgs;
+use super::pooled;
 use crate::cli::output::{
-    Verbosity, announce_wrapped, exit_after, failed, print, print_json, print_summary, print_verbatim,
+    Verbosity, announce, announce_wrapped, exit_after, failed, print, print_json, print_summary, print_verbatim,
     report_usage_error, verbosity, verbosity_flag, warn,
 };
 use crate::cli::platform;
 
-/// The result of several campaigns, as `--json` prints it.
+/// The result of several campaigns or configurations, as `--json` prints it.
 #[derive(Debug, Serialize)]
-struct Summary {
+struct Summary<'a> {
     outcome: Outcome,
     exit_code: u8,
     interrupted: bool,
-    /// The JSON output of each campaign.
+    /// The JSON output of each campaign or configuration.
     campaigns: Vec<Value>,
+    #[serde(skip_serializing_if = "Matrix::is_empty")]
+    matrix: &'a Matrix,
+    /// The HTML page of the matrix.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    page: Option<String>,
 }
 
 /// Whether the command needs the batch runner, because it has several campaigns or report files.
@@ -38,10 +48,17 @@ pub(super) fn is_needed(args: &RunArgs) -> bool {
     !is_child && (is_several(args) || args.batch.results.is_some() || args.batch.outputs.paths().are_wanted())
 }
 
-/// Whether the command names several campaigns. A directory always counts as several, so that the
-/// shape of the JSON does not depend on its content.
-fn is_several(args: &RunArgs) -> bool {
-    !args.more.is_empty() || args.campaign.as_deref().is_some_and(campaigns::is_directory)
+/// Whether the command names several campaigns or configurations. A directory and a matrix always
+/// count as several, so that the shape of the JSON does not depend on their content.
+pub(super) fn is_several(args: &RunArgs) -> bool {
+    !args.more.is_empty() || !args.matrix.is_empty() || args.campaign.as_deref().is_some_and(campaigns::is_directory)
+}
+
+/// Whether the runs of all campaigns share one pool. The simulated seeds of one campaign already
+/// use every job.
+fn is_pooled(args: &RunArgs) -> bool {
+    let has_idle_jobs = args.jobs.is_some_and(|jobs| jobs > 1) && !(args.sim && args.runs_max().is_some());
+    !args.matrix.is_empty() || (is_several(args) && has_idle_jobs)
 }
 
 /// Runs all campaigns, or the plan.
@@ -50,50 +67,80 @@ pub(super) fn run(args: &RunArgs) -> ExitCode {
     if several && (args.events.is_some() || args.twice) {
         return report_usage_error(&"--events and --twice apply to a single run\nhelp: name only one campaign");
     }
-    let (chosen, mut outputs) = match prepare(args) {
+    if args.require_marks && is_pooled(args) {
+        return report_usage_error(
+            &"--require-coverage cannot be combined with single runs in parallel\nhelp: add --seeds, or remove --jobs",
+        );
+    }
+    let mut paths = args.batch.outputs.paths();
+    let page = (!args.matrix.is_empty())
+        .then(|| paths.html.get_or_insert_with(|| pooled::default_page(args)).display().to_string());
+    let prepared = choose(args).and_then(|chosen| {
+        let outputs = open_outputs(args, &paths, &chosen).map_err(|error| error.to_string())?;
+        Ok((chosen, outputs))
+    });
+    let (chosen, mut outputs) = match prepared {
         Ok(prepared) => prepared,
         Err(error) => return report_usage_error(&error),
     };
-    let frontend = CommandLine { args, several };
-    let Finished { batch, interrupted, bad_usage, printed, .. } =
-        match runner::run(&chosen, &args.store, args.time, &mut outputs, &frontend) {
-            Ok(finished) => finished,
-            Err(error) => return failed(&error),
-        };
+    let finished = match is_pooled(args) {
+        true => pooled::run(args, &chosen, &mut outputs),
+        false => runner::run(&chosen, &args.store, args.time, &mut outputs, &CommandLine { args, several }),
+    };
+    let Finished { batch, matrix, interrupted, bad_usage, printed, .. } = match finished {
+        Ok(finished) => finished,
+        Err(error) => return failed(&error),
+    };
     let outcome = batch.outcome();
     match (args.json, several) {
         (true, true) => {
-            print_json(&Summary { outcome, exit_code: outcome.exit_code(), interrupted, campaigns: printed })
+            let exit_code = outcome.exit_code();
+            print_json(&Summary { outcome, exit_code, interrupted, campaigns: printed, matrix: &matrix, page })
         }
         (true, false) => {}
-        (false, _) if args.batch.outputs.known.is_some() => print_summary(&batch_text(&batch)),
+        (false, _) if args.batch.outputs.known.is_some() || is_pooled(args) => {
+            print_batch(&batch, &matrix, page.as_deref())
+        }
         (false, true) => print_summary(&campaigns_text(&batch)),
         (false, false) => {}
     }
-    match outputs.end(&batch, show) {
+    match outputs.end(&batch, &matrix, show) {
         Ok(()) if bad_usage && outcome != Outcome::Violation => ExitCode::from(EXIT_USAGE),
         written => exit_after(written, outcome),
     }
 }
 
-/// Loads every campaign and opens every report file, so that no error in them appears mid-batch.
-fn prepare(args: &RunArgs) -> Result<(Vec<Chosen>, Outputs), BatchError> {
+/// Loads and validates every campaign and configuration, so that no error appears mid-batch.
+fn choose(args: &RunArgs) -> Result<Vec<Chosen>, String> {
+    let variation = Variation::new(&args.set, &args.matrix, args.swarm);
     let chosen = match &args.plan {
-        Some(path) => vec![campaigns::of_plan(path)?],
-        None => campaigns::choose(args.campaign.iter().chain(&args.more), |campaign| {
-            campaign.warnings.iter().for_each(|warning| warn(warning));
-            match args.sim {
-                true => Ok(()),
-                false => campaigns::fits_processes(&args.plan_of(campaign, args.seed.unwrap_or_default())),
-            }
-        })?,
+        Some(path) => campaigns::of_plan(path).map(|chosen| vec![chosen]),
+        None => campaigns::choose(args.campaign.iter().chain(&args.more), variation),
     };
+    let chosen = chosen.map_err(|error| error.to_string())?;
+    let mut warnings = BTreeSet::new();
+    for (name, campaign) in chosen.iter().filter_map(|chosen| Some((&chosen.name, chosen.campaign.as_ref()?))) {
+        campaign.warnings.iter().filter(|warning| warnings.insert(*warning)).for_each(|warning| warn(warning));
+        let plan = || args.plan_of(campaign, args.seed.unwrap_or_default());
+        // A campaign that has its own process fails without affecting the others.
+        let checked = match (is_pooled(args), args.sim) {
+            (true, true) => super::check_simulated(&plan()),
+            (true, false) => super::real::check_plan(&plan()),
+            (false, true) => Ok(()),
+            (false, false) => campaigns::fits_processes(&plan()).map_err(|error| error.to_string()),
+        };
+        checked.map_err(|error| if is_pooled(args) { format!("{name}: {error}") } else { error })?;
+    }
+    Ok(chosen)
+}
+
+/// Opens every report file, so that no error in them appears mid-batch.
+fn open_outputs(args: &RunArgs, paths: &OutputPaths, chosen: &[Chosen]) -> Result<Outputs, BatchError> {
     let shard = args.batch.shard;
-    let outputs = Outputs::open(&args.batch.outputs.paths(), args.json, shard.is_some())?;
+    let outputs = Outputs::open(paths, args.json, shard.is_some())?;
     let seeds = args.seed.filter(|_| args.runs_max().is_some()).map(|first| args.describe_all_seeds(first));
-    let create = |directory| ResultsFile::create(directory, shard, seeds, &chosen, args.plan.as_deref());
-    let results = args.batch.results.as_deref().map(create).transpose()?;
-    Ok((chosen, outputs.with_results(results)))
+    let create = |directory| ResultsFile::create(directory, shard, seeds, chosen, args.plan.as_deref());
+    Ok(outputs.with_results(args.batch.results.as_deref().map(create).transpose()?))
 }
 
 /// Supplies the batch runner with child processes, and prints its progress.
@@ -151,10 +198,22 @@ pub(super) fn show(notice: Notice<'_>) {
     }
 }
 
-/// Renders the findings, new ones first, followed by the campaigns.
-pub(super) fn batch_text(batch: &Night) -> String {
+/// Prints the findings, new ones first, followed by the table of the matrix or by the campaigns.
+/// `page` is the path of the matrix's HTML page.
+pub(super) fn print_batch(batch: &Night, matrix: &Matrix, page: Option<&str>) {
     let notes = batch.notes.iter().map(|note| format!("{note}\n"));
-    notes.chain(batch.rows().iter().map(finding_text)).collect::<String>() + &campaigns_text(batch)
+    announce_wrapped(&notes.chain(batch.rows().iter().map(finding_text)).collect::<String>());
+    if !matrix.is_empty() {
+        // In a file or a pipe, each configuration stays on one line.
+        let width = std::io::stdout().is_terminal().then(|| Layout::terminal().width());
+        announce(&format!("\n{}", matrix.text(width)));
+    }
+    if let Some(page) = page {
+        announce(&format!("page with the counterexamples: {page}\n"));
+    }
+    // Merged results can have both a matrix and other campaigns.
+    let is_all_shown = !matrix.is_empty() && matrix.configurations.len() == batch.campaigns.len();
+    print_summary(&if is_all_shown { verdict_text(batch) } else { campaigns_text(batch) });
 }
 
 fn finding_text(row: &Row<'_>) -> String {
@@ -176,6 +235,10 @@ fn campaigns_text(batch: &Night) -> String {
         let noun = if runs == 1 { "run" } else { "runs" };
         text += &format!("  {campaign:width$}  {runs:>6} {noun:4}  {words}\n");
     }
+    text + &verdict_text(batch)
+}
+
+fn verdict_text(batch: &Night) -> String {
     let outcome = batch.outcome();
-    text + &format!("verdict: {} (exit code {})\n", outcome.words(), outcome.exit_code())
+    format!("verdict: {} (exit code {})\n", outcome.words(), outcome.exit_code())
 }

@@ -1,14 +1,17 @@
-//! Converts the options of `hearsay run` back to arguments, for the child process that runs one
-//! campaign of a batch.
+//! Converts the options of `hearsay run` back to arguments, for the child processes that run one
+//! campaign of a batch or one seed of a campaign.
 
 use std::ffi::OsString;
 use std::path::Path;
+use std::process::Command;
 use std::time::Duration;
 
 use clap::ValueEnum;
+use hearsay_batch::seeds::executors::Job;
 
 use super::args::RunArgs;
-use crate::cli::platform::{DiskKind, FirewallKind};
+use crate::cli::output::verbosity_flag;
+use crate::cli::platform::{self, DiskKind, FirewallKind};
 
 impl RunArgs {
     /// Returns the arguments that run one campaign, or the plan if `campaign` is `None`, within
@@ -28,7 +31,10 @@ impl RunArgs {
         option("--for", time.map(|time| format!("{}ms", time.as_millis()).into()));
         option("--shard", self.batch.shard.map(|shard| shard.to_string().into()));
         option("--at-least", number(self.batch.at_least));
-        option("--jobs", number(self.jobs.map(u64::from)));
+        option("--jobs", number(self.runs_max().and(self.jobs).map(u64::from)));
+        for setting in &self.set {
+            option("--set", Some(setting.to_string().into()));
+        }
         option("--stop-after", number(self.stop_after));
         option("--retry", number(self.retry));
         option("--stop-on", self.stop_on.as_ref().map(Into::into));
@@ -53,6 +59,27 @@ impl RunArgs {
             }
         }
         arguments
+    }
+
+    /// Returns the child process that executes one real run of several and prints its report as
+    /// JSON. If `is_silent` is set, the child shows no progress of its own.
+    pub(super) fn job_command(&self, job: &Job, is_silent: bool) -> Command {
+        let mut command = platform::own_command();
+        command.args(["run", "--json"]).args(if is_silent { Some("--quiet") } else { verbosity_flag() });
+        match &job.plan {
+            Some(path) => command.arg("--plan").arg(path),
+            None => command
+                .args(&self.campaign)
+                .args(["--seed", &job.seed.to_string()])
+                .args(self.set.iter().map(|setting| format!("--set={setting}")))
+                .args(self.swarm.then_some("--swarm")),
+        };
+        command.arg("--store").arg(&self.store);
+        let firewall = self.firewall.to_possible_value().expect("every kind of firewall has a name");
+        command.args(["--firewall", firewall.get_name(), "--disks", &self.disks.to_string()]);
+        command.args(self.keep_data.then_some("--keep-data"));
+        command.args(self.planted().map(|bug| format!("--plant={bug}")));
+        command
     }
 
     /// Returns the command that runs the campaign without a seed, or that runs the plan.
@@ -87,6 +114,7 @@ mod tests {
             "run q --seed 7 --seeds 20 --for 1500ms --swarm --stop-after 2 --stop-on stale-read --retry 3",
             "run q --sim --seeds 20 --jobs 2 --store-all --require-marks",
             "run q --sim --seed 3 --seeds 20 --shard 2/3 --at-least 5",
+            "run q --seeds 4 --jobs 2 --set rate=5 --set between=[1s,2s]",
             "run q --sim --twice --seed 1",
             "run q --sim --events e.jsonl",
             "run --plan p.yaml --sim",

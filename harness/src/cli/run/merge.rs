@@ -8,12 +8,13 @@ use hearsay_batch::SHARDS_MAX;
 use hearsay_batch::reports::{Outputs, merge};
 use hearsay_engine::exit::Outcome;
 use hearsay_report::batch::Night;
+use hearsay_report::batch::matrix::Matrix;
 use hearsay_report::counted;
 use serde::Serialize;
 
 use super::args::OutputArgs;
-use super::batch::{batch_text, show};
-use crate::cli::output::{exit_after, print_json, print_summary, report_usage_error};
+use super::batch::{print_batch, show};
+use crate::cli::output::{announce, exit_after, print_json, report_usage_error};
 
 /// The arguments of `hearsay merge`.
 #[derive(Clone, Debug, Args)]
@@ -39,6 +40,8 @@ struct Merged<'a> {
     exit_code: u8,
     #[serde(flatten)]
     batch: &'a Night,
+    #[serde(skip_serializing_if = "Matrix::is_empty")]
+    matrix: &'a Matrix,
 }
 
 /// Merges the results and writes the reports.
@@ -47,14 +50,15 @@ pub(crate) fn run(args: &MergeArgs) -> ExitCode {
         Ok(outputs) => outputs,
         Err(error) => return report_usage_error(&error),
     };
-    let (mut batch, files) = merge(&args.places, args.shards);
+    let (mut batch, matrix, files) = merge(&args.places, args.shards);
     outputs.mark_known(&mut batch);
     let outcome = batch.outcome();
     let exit_code = outcome.exit_code();
     if args.json {
-        print_json(&Merged { outcome, exit_code, batch: &batch });
+        print_json(&Merged { outcome, exit_code, batch: &batch, matrix: &matrix });
     } else {
-        print_summary(&format!("hearsay merge, {}\n{}", counted(files as u64, "results file"), batch_text(&batch)));
+        announce(&format!("hearsay merge, {}\n", counted(files as u64, "results file")));
+        print_batch(&batch, &matrix, None);
     }
-    exit_after(outputs.end(&batch, show), outcome)
+    exit_after(outputs.end(&batch, &matrix, show), outcome)
 }

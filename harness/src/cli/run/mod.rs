@@ -5,6 +5,8 @@ mod batch;
 mod child_args;
 mod heartbeat;
 pub(super) mod merge;
+mod pooled;
+mod progress;
 #[cfg_attr(not(sandbox), path = "unsupported.rs")]
 mod real;
 mod simulated;
@@ -13,7 +15,7 @@ use std::hash::{BuildHasher, Hasher, RandomState};
 use std::process::ExitCode;
 
 use hearsay_plan::Plan;
-use hearsay_plan::campaign::{self, Campaign, expects_less};
+use hearsay_plan::campaign::{Campaign, expects_less};
 
 use super::output::{Verbosity, failed, report_usage_error, verbosity, warn};
 use super::paths;
@@ -28,10 +30,11 @@ const RANDOM_SEED_END: u64 = 1_000_000_000;
 /// run then re-executes the program `inside` a sandbox.
 pub(super) fn run(args: &RunArgs, inside: Option<Sandbox>) -> ExitCode {
     if let Some(plan) = args.campaign.as_deref().and_then(paths::plan_of_stored_run) {
-        if args.seed.is_some() || args.runs_max().is_some() || args.swarm || !args.more.is_empty() {
+        let is_varied = args.swarm || !args.set.is_empty() || !args.matrix.is_empty();
+        if args.seed.is_some() || args.runs_max().is_some() || is_varied || !args.more.is_empty() {
             return report_usage_error(&format!(
                 "{} is the plan of a single run, so it cannot be combined with --seed, --seeds, --for, \
-                 --swarm or other campaigns\n\
+                 --swarm, --set, --matrix or other campaigns\n\
                  help: remove those arguments, or name the campaign instead of the run",
                 plan.display()
             ));
@@ -49,6 +52,11 @@ pub(super) fn run(args: &RunArgs, inside: Option<Sandbox>) -> ExitCode {
     if let Err(error) = args.check_shard() {
         return report_usage_error(&error);
     }
+    if args.jobs.is_some() && args.runs_max().is_none() && !batch::is_several(args) {
+        return report_usage_error(
+            &"--jobs has no effect on a single run\nhelp: add --seeds, --for, --matrix or more campaigns",
+        );
+    }
     if !args.sim
         && let Err(error) = platform::require_sandbox("a run on real processes")
     {
@@ -61,13 +69,18 @@ pub(super) fn run(args: &RunArgs, inside: Option<Sandbox>) -> ExitCode {
         Ok(plan) => args.plant(plan),
         Err(error) => return report_usage_error(&error),
     };
-    if let (true, Err(reason)) = (args.sim, plan.can_be_simulated()) {
-        return report_usage_error(&format!("{reason}\nhelp: remove --sim to run on real processes"));
+    if let (true, Err(error)) = (args.sim, check_simulated(&plan)) {
+        return report_usage_error(&error);
     }
     if args.sim {
         return simulated::run(args, &plan);
     }
     real::run(args, &plan, inside)
+}
+
+/// Checks that the simulator supports the plan.
+fn check_simulated(plan: &Plan) -> Result<(), String> {
+    plan.can_be_simulated().map_err(|reason| format!("{reason}\nhelp: remove --sim to run on real processes"))
 }
 
 /// Loads the plan file or generates the campaign's plan. Without `--seed`, each call uses a new
@@ -77,7 +90,7 @@ fn load_plan(args: &RunArgs, is_outside_sandbox: bool) -> Result<Plan, String> {
         return Plan::load(path).map_err(|error| error.to_string());
     }
     let name = args.campaign.as_deref().expect("clap requires a campaign or a plan");
-    let campaign = campaign::load(name).map_err(|error| error.to_string())?;
+    let campaign = args.load(name).map_err(|error| error.to_string())?;
     if is_outside_sandbox && args.end_with.is_none() {
         campaign.warnings.iter().for_each(|warning| warn(warning));
     }

@@ -1,49 +1,53 @@
 //! `hearsay run` on real processes. `unsupported.rs` replaces this file in builds without the sandbox.
 
-use std::process::{Command, ExitCode};
+use std::process::ExitCode;
+use std::time::Duration;
 
-use clap::ValueEnum;
 use hearsay_batch::campaigns::fits_processes;
-use hearsay_batch::seeds::real::Job;
-use hearsay_batch::{Children, seeds};
-use hearsay_checkers::CheckOptions;
+use hearsay_batch::seeds::executors::{Job, Processes};
+use hearsay_batch::seeds::pool::Pool;
+use hearsay_batch::seeds::series::Series;
+use hearsay_checkers::{CheckOptions, Judgement};
 use hearsay_engine::exit::Outcome;
 use hearsay_engine::judge::{about, report_with};
-use hearsay_engine::report::RunReport;
-use hearsay_engine::store::RunDirectory;
+use hearsay_engine::overload::Overload;
+use hearsay_engine::report::{ProblemKind, RunReport, outcome_of};
+use hearsay_engine::store::{RunDirectory, write_json};
 use hearsay_inputs::model_program;
 use hearsay_plan::Plan;
 use hearsay_report::header;
 use hearsay_runs::make_directory;
 use hearsay_sandbox::doctor::examine_for;
+use hearsay_sandbox::overload::Monitor;
 use hearsay_sandbox::progress::Progress;
 use hearsay_sandbox::{Sandbox, execute};
+use hearsay_workloads::Expectation;
 
 use super::args::RunArgs;
-use super::heartbeat::Heartbeat;
+use super::progress::Display;
 use crate::cli::output::{
     Verbosity, announce_wrapped, exit_after, failed, print_json, print_report, print_summary, report_usage_error,
-    verbosity, verbosity_flag,
+    verbosity,
 };
-use crate::cli::platform;
 use crate::cli::store::report::write_reports;
+
+/// Checks that the subject is installed, that the cluster is small enough for real processes, and
+/// that the model program works. Fetches the container images that are not in the cache.
+pub(super) fn check_plan(plan: &Plan) -> Result<(), String> {
+    if let Some(missing) = plan.subject.as_ref().and_then(hearsay_subjects::missing) {
+        return Err(missing);
+    }
+    fits_processes(plan).map_err(|error| error.to_string())?;
+    model_program::verify_model(&plan.workload).map_err(|error| error.to_string())?;
+    hearsay_subjects::prepare(plan, |message| announce_wrapped(&format!("{message}\n")))
+        .map_err(|error| error.to_string())
+}
 
 /// Checks the requirements and enters a sandbox, or runs the plan if this process is already
 /// `inside`.
 pub(super) fn run(args: &RunArgs, plan: &Plan, inside: Option<Sandbox>) -> ExitCode {
-    if let Some(missing) = plan.subject.as_ref().and_then(hearsay_subjects::missing) {
-        return report_usage_error(&missing);
-    }
     if inside.is_none()
-        && let Err(error) = hearsay_subjects::prepare(plan, |message| announce_wrapped(&format!("{message}\n")))
-    {
-        return report_usage_error(&error);
-    }
-    if let Err(error) = fits_processes(plan) {
-        return report_usage_error(&error);
-    }
-    if inside.is_none()
-        && let Err(error) = model_program::verify_model(&plan.workload)
+        && let Err(error) = check_plan(plan)
     {
         return report_usage_error(&error);
     }
@@ -71,7 +75,8 @@ pub(super) fn run(args: &RunArgs, plan: &Plan, inside: Option<Sandbox>) -> ExitC
 
 /// Executes the plan inside the sandbox, checks the history, and stores and prints the report.
 fn run_inside(args: &RunArgs, plan: &Plan, sandbox: &Sandbox) -> ExitCode {
-    announce_wrapped(&format!("{}\n{}\n", header(&plan.campaign, plan.seed, hearsay_engine::COMMIT), about(plan)));
+    let about = args.with_settings(about(plan));
+    announce_wrapped(&format!("{}\n{about}\n", header(&plan.campaign, plan.seed, hearsay_engine::COMMIT)));
     let directory = match make_directory(&args.store, plan) {
         Ok(directory) => directory,
         Err(error) => return failed(&error),
@@ -92,20 +97,29 @@ fn run_inside(args: &RunArgs, plan: &Plan, sandbox: &Sandbox) -> ExitCode {
     };
     let progress = if verbosity() == Verbosity::Quiet { Progress::silent() } else { Progress::new() };
     let _heartbeat = args.single_run_heartbeat(&plan.campaign);
+    let monitor = Monitor::start();
     let mut outcome = runtime.block_on(async {
         match plan.subject {
             Some(_) => hearsay_subjects::execute(plan, &directory, args.firewall, args.disks, sandbox, &progress).await,
             None => execute(plan, &directory, args.firewall, args.disks, sandbox, &progress).await,
         }
     });
+    let overload = monitor.finish(Duration::from_millis(plan.phases.converge_within_ms));
     if let Some(version) = plan.subject.as_ref().and_then(hearsay_subjects::version) {
         outcome.notes.push(format!("subject version: {version}"));
     }
     progress.phase("checking", None);
     let model = model_program::check_run(&plan.workload, &directory, &CheckOptions::default());
     let mut report = report_with(plan, &directory, &args.replay_options(), outcome, Vec::from_iter(model));
+    report.about = about;
+    if let Some(overload) = &overload {
+        overload.apply(plan, &mut report);
+    }
+    if report.interrupted {
+        withhold_premature_failures(&mut report);
+    }
     progress.clear();
-    let stored = store_results((args, plan), &directory, &mut report);
+    let stored = store_results((args, plan), &directory, &mut report, overload);
     if args.json {
         print_json(&report);
     } else {
@@ -117,13 +131,31 @@ fn run_inside(args: &RunArgs, plan: &Plan, sandbox: &Sandbox) -> ExitCode {
     if stored.is_ok() { exit_code } else { exit_after(stored, report.outcome) }
 }
 
+/// Makes the outcome of an interrupted run `unknown` if it failed only because it ended early: no
+/// operation had succeeded yet, or an expected violation had not occurred yet.
+fn withhold_premature_failures(report: &mut RunReport) {
+    report.problems.retain(|problem| problem.kind != ProblemKind::NothingRan);
+    for judged in &mut report.verdicts {
+        if (judged.expectation, judged.verdict.judgement) == (Expectation::Violated, Judgement::Holds) {
+            judged.verdict.explanation.push("The run was interrupted before the expected violation occurred.".into());
+            (judged.verdict.judgement, judged.outcome) = (Judgement::Unknown, Outcome::Unknown);
+        }
+    }
+    report.outcome = outcome_of(&report.verdicts, &report.problems).max(Outcome::Unknown);
+    report.exit_code = report.outcome.exit_code();
+}
+
 /// Writes the reports. The nodes' data is deleted if the run passed, unless `--keep-data` is given.
 fn store_results(
     (args, plan): (&RunArgs, &Plan),
     directory: &RunDirectory,
     report: &mut RunReport,
+    overload: Option<Overload>,
 ) -> Result<(), String> {
     write_reports(directory, plan, report).map_err(|error| error.to_string())?;
+    if let Some(overload) = overload {
+        write_json(&Overload::path(directory), &overload).map_err(|error| error.to_string())?;
+    }
     if !args.keep_data && report.outcome == Outcome::AsExpected {
         directory.remove_data().map_err(|error| error.to_string())?;
     }
@@ -133,54 +165,36 @@ fn store_results(
 /// Runs the campaign with the seeds from `first` on, and prints one summary.
 fn run_seeds(args: &RunArgs, first: u64) -> ExitCode {
     let campaign = args.campaign.as_deref().expect("--seeds requires a campaign");
-    let seed_loop = args.seed_loop(campaign, first);
-    let mut children = match Children::new() {
-        Ok(children) => children,
+    let count = args.seed_range(first).count();
+    let mut pool = Pool::new(args.parallel_runs(count));
+    pool.retries = args.retry.unwrap_or(0);
+    let is_parallel = pool.jobs > 1;
+    let processes = match Processes::new(|job: &Job| args.job_command(job, is_parallel), false) {
+        Ok(processes) => processes,
         Err(error) => return failed(&error),
     };
     announce_wrapped(&format!(
-        "hearsay run {campaign}, {}, commit {}\n\n",
+        "hearsay run {campaign}{}, {}{}, commit {}\n\n",
+        args.set_options(),
         args.describe_seeds(first),
+        if is_parallel { format!(", {} in parallel", pool.jobs) } else { String::new() },
         hearsay_engine::COMMIT
     ));
-    let mut recorder = args.recorder();
-    let heartbeat = Heartbeat::new(campaign);
-    let on_run = |runs: usize, line: &str| {
-        announce_wrapped(line);
-        heartbeat.set(format!("{runs} of {} runs", seed_loop.seeds.count()));
-    };
-    let child = |job: &Job| child(args, campaign, job);
-    let summary = match seeds::real::run(&seed_loop, args.retry, &mut children, &mut recorder, child, on_run) {
-        Ok(summary) => summary,
-        Err(error) => return failed(&error),
-    };
+    let mut series = Series::new(args.seed_loop(campaign, first), args.recorder());
+    let mut display = Display::new(campaign, args.seeds.map(|_| count), Vec::new(), true);
+    if !is_parallel {
+        display.hide_status();
+    }
+    let ran = pool.run(std::slice::from_mut(&mut series), &processes, &mut |progress| display.update(&progress));
+    drop(display);
+    if let Err(error) = ran {
+        return failed(&error);
+    }
     if args.json {
-        print_json(&summary);
+        print_json(series.summary());
     } else {
-        print_summary(&summary.text(&seed_loop));
+        print_summary(&series.text());
     }
-    exit_after(recorder.end(summary.outcome, summary.interrupted), summary.outcome)
-}
-
-/// The child process that executes one run of several seeds.
-fn child(args: &RunArgs, campaign: &str, job: &Job) -> Command {
-    let mut command = platform::own_command();
-    command.args(["run", "--json"]).args(verbosity_flag());
-    match &job.plan {
-        None => command.args([campaign, "--seed", &job.seed.to_string()]),
-        Some(path) => command.arg("--plan").arg(path),
-    };
-    command.arg("--store").arg(&args.store);
-    let firewall = args.firewall.to_possible_value().expect("every kind of firewall has a name");
-    command.args(["--firewall", firewall.get_name(), "--disks", &args.disks.to_string()]);
-    if args.swarm && job.plan.is_none() {
-        command.arg("--swarm");
-    }
-    if args.keep_data {
-        command.arg("--keep-data");
-    }
-    if let Some(bug) = args.planted() {
-        command.arg("--plant").arg(bug);
-    }
-    command
+    let outcome = series.summary().outcome;
+    exit_after(series.end(), outcome)
 }

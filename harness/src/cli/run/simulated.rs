@@ -14,7 +14,7 @@ use hearsay_engine::report::marks::never_hit;
 use hearsay_engine::report::{Problem, ProblemKind, RunReport, outcome_of};
 use hearsay_engine::store::RunDirectory;
 use hearsay_plan::Plan;
-use hearsay_plan::campaign::{self, Campaign};
+use hearsay_plan::campaign::Campaign;
 use hearsay_report::simulated_header;
 use hearsay_runs::make_directory;
 use hearsay_sim::{Settings, Simulated, simulate};
@@ -31,7 +31,7 @@ use crate::cli::store::report::write_reports;
 /// Runs the plan, or with `--seeds` its campaign with the seeds that follow.
 pub(crate) fn run(args: &RunArgs, plan: &Plan) -> ExitCode {
     match (args.runs_max(), &args.campaign) {
-        (Some(_), Some(name)) => match campaign::load(name) {
+        (Some(_), Some(name)) => match args.load(name) {
             Ok(campaign) => run_many(args, name, &campaign, plan.seed),
             Err(error) => report_usage_error(&error),
         },
@@ -44,7 +44,7 @@ fn run_one(args: &RunArgs, plan: &Plan) -> ExitCode {
     announce_wrapped(&format!(
         "{}\n{}\n",
         simulated_header(&plan.campaign, plan.seed, hearsay_engine::COMMIT),
-        about(plan)
+        args.with_settings(about(plan))
     ));
     let directory = match create_run_directory(&args.store, plan) {
         Ok(directory) => directory,
@@ -146,7 +146,12 @@ fn require_marks(report: &mut RunReport) {
 }
 
 /// Stores a run and records its directory in the report.
-fn store_run(args: &RunArgs, plan: &Plan, simulated: &Simulated, report: &mut RunReport) -> Result<(), String> {
+pub(super) fn store_run(
+    args: &RunArgs,
+    plan: &Plan,
+    simulated: &Simulated,
+    report: &mut RunReport,
+) -> Result<(), String> {
     write_run((args, plan), &create_run_directory(&args.store, plan)?, simulated, report)
 }
 
@@ -163,6 +168,7 @@ fn write_run(
     simulated: &Simulated,
     report: &mut RunReport,
 ) -> Result<(), String> {
+    report.about = args.with_settings(std::mem::take(&mut report.about));
     report.directory = directory.path().display().to_string();
     report.replay = format!("hearsay run --sim --plan {}{}", shell_word(&directory.plan()), args.replay_options());
     let written = simulated
@@ -176,7 +182,7 @@ fn write_run(
 fn run_many(args: &RunArgs, name: &str, campaign: &Campaign, first: u64) -> ExitCode {
     let seed_loop = args.seed_loop(name, first);
     let count = seed_loop.seeds.count();
-    let jobs = args.jobs.map_or_else(crate::cli::cores, usize::from).min(usize::try_from(count).unwrap_or(usize::MAX));
+    let jobs = args.parallel_runs(count);
     let mut workers = match Workers::new(jobs) {
         Ok(workers) => workers,
         Err(error) => return failed(&error),
@@ -185,7 +191,10 @@ fn run_many(args: &RunArgs, name: &str, campaign: &Campaign, first: u64) -> Exit
     workers.require_coverage = args.require_marks;
     workers.planted = args.planted();
     let (commit, seed_text) = (hearsay_engine::COMMIT, args.describe_seeds(first));
-    announce_wrapped(&format!("hearsay run {name}, simulated, {seed_text}, {jobs} in parallel, commit {commit}\n"));
+    let settings = args.set_options();
+    announce_wrapped(&format!(
+        "hearsay run {name}{settings}, simulated, {seed_text}, {jobs} in parallel, commit {commit}\n"
+    ));
     let bar = progress_bar(args.seeds.map(|_| count));
     let heartbeat = Heartbeat::new(name);
     let mut recorder = args.recorder();

@@ -9,7 +9,8 @@ use clap::{Args, Subcommand};
 use hearsay_engine::exit::Outcome;
 use hearsay_engine::store::RunDirectory;
 use hearsay_node::cli::parse_time;
-use hearsay_plan::{Plan, campaign, make_plan};
+use hearsay_plan::campaign::overrides::{Override, load_with};
+use hearsay_plan::{Plan, make_plan};
 use hearsay_sandbox::Sandbox;
 use hearsay_workloads::WorkloadSpec;
 
@@ -32,12 +33,15 @@ enum SubjectCommand {
         /// How long to wait for the nodes to become ready
         #[arg(long, value_name = "TIME", default_value = "30s", value_parser = parse_time)]
         wait: Duration,
+        /// Override a parameter of the subject, or a key such as nodes or write_level. Can be repeated
+        #[arg(long, value_name = "KEY=VALUE")]
+        set: Vec<Override>,
     },
 }
 
 pub(crate) fn run(args: &SubjectArgs, inside: Option<Sandbox>) -> ExitCode {
-    let SubjectCommand::Check { subject: name, wait } = &args.command;
-    let loaded = campaign::load(&name.to_string_lossy());
+    let SubjectCommand::Check { subject: name, wait, set } = &args.command;
+    let loaded = load_with(&name.to_string_lossy(), set, false);
     let plan = match loaded.map(|campaign| make_plan(&campaign, 1)) {
         Ok(plan) if plan.subject.is_some() => plan,
         Ok(_) => {

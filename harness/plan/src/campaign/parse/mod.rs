@@ -56,24 +56,23 @@ pub fn parse(file: &str, text: &str) -> Result<Campaign, Mistakes> {
 /// Parses a campaign like [`parse`], and resolves the path of a subject file relative to
 /// `directory`.
 pub(super) fn parse_in(file: &str, text: &str, directory: &Path) -> Result<Campaign, Mistakes> {
+    let parsed = Node::parse(text).map_err(|error| vec![error]).and_then(|root| parse_tree(&root, text, directory));
+    let (mut campaign, warnings) = parsed.map_err(|errors| Mistakes::new(file, text, errors))?;
+    let format = |warning| Mistakes::new(file, text, vec![warning]).to_string();
+    campaign.warnings = warnings.into_iter().map(format).collect();
+    Ok(campaign)
+}
+
+/// Converts the YAML tree of a campaign. Returns the campaign with its warnings, or the errors.
+/// `text` is the file's content, which has the exact spelling of numbers.
+pub(super) fn parse_tree(root: &Node, text: &str, directory: &Path) -> Result<(Campaign, Vec<Mistake>), Vec<Mistake>> {
     let mut reader = Reader::default();
-    let campaign = match Node::parse(text) {
-        Ok(root) => read_campaign(&root, text, directory, &mut reader).map(|mut campaign| {
-            if reader.mistakes.is_empty() {
-                let format = |warning| Mistakes::new(file, text, vec![warning]).to_string();
-                campaign.warnings = audit(&root, &campaign, &mut reader).into_iter().map(format).collect();
-            }
-            campaign
-        }),
-        Err(diagnostic) => {
-            reader.note(diagnostic);
-            None
-        }
+    let Some(campaign) = read_campaign(root, text, directory, &mut reader).filter(|_| reader.mistakes.is_empty())
+    else {
+        return Err(reader.mistakes);
     };
-    match campaign {
-        Some(campaign) if reader.mistakes.is_empty() => Ok(campaign),
-        _ => Err(Mistakes::new(file, text, reader.mistakes)),
-    }
+    let warnings = audit(root, &campaign, &mut reader);
+    if reader.mistakes.is_empty() { Ok((campaign, warnings)) } else { Err(reader.mistakes) }
 }
 
 fn read_campaign(root: &Node, text: &str, directory: &Path, reader: &mut Reader) -> Option<Campaign> {

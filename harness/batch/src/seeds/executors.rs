@@ -1,0 +1,158 @@
+//! Executes single runs for the [`pool`](super::pool): in child processes, or in the simulator.
+
+use std::collections::BTreeMap;
+use std::path::{Path, PathBuf};
+use std::process::{Command, Stdio};
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::{Arc, Mutex};
+
+use hearsay_checkers::Judgement;
+use hearsay_engine::exit::Outcome;
+use hearsay_engine::report::{Problem, ProblemKind, RunReport};
+use hearsay_engine::store::load_case;
+use hearsay_plan::Plan;
+use hearsay_report::batch::matrix::Operations;
+use hearsay_sim::{Settings, Simulated, simulate};
+use hearsay_workloads::Expectation;
+
+use crate::{BatchError, Children, watch_signals};
+
+/// One run to execute.
+#[derive(Clone, Debug)]
+#[non_exhaustive]
+pub struct Job {
+    /// The index of the series to which the run belongs.
+    pub series: usize,
+    /// The seed of the run.
+    pub seed: u64,
+    /// The stored plan, if this job replays a failed run.
+    pub plan: Option<PathBuf>,
+}
+
+/// The result of a job.
+#[derive(Debug)]
+#[non_exhaustive]
+pub enum JobResult {
+    /// The run has a report. Its operations are counted only if the executor was asked to.
+    Reported(Box<RunReport>, Operations),
+    /// The run ended without a report, for this reason.
+    Crashed(String),
+    /// A signal ended the run before it had a report.
+    Cancelled,
+}
+
+/// Executes jobs on several threads.
+pub trait Executor: Sync {
+    /// Executes one job. An error ends the batch.
+    fn execute(&self, job: &Job) -> Result<JobResult, BatchError>;
+
+    /// Returns whether a signal asked the batch to stop.
+    fn is_interrupted(&self) -> bool;
+}
+
+/// Executes each job in a child process, which has its own sandbox.
+pub struct Processes<C> {
+    children: Children,
+    command: C,
+    counts_operations: bool,
+}
+
+impl<C: Fn(&Job) -> Command + Sync> Processes<C> {
+    /// Creates the executor. This blocks signals, so it must be called before any thread starts.
+    /// `command` builds the child process of a job, which must print its report as JSON.
+    pub fn new(command: C, counts_operations: bool) -> Result<Processes<C>, BatchError> {
+        Ok(Processes { children: Children::new()?, command, counts_operations })
+    }
+}
+
+impl<C: Fn(&Job) -> Command + Sync> Executor for Processes<C> {
+    fn execute(&self, job: &Job) -> Result<JobResult, BatchError> {
+        let mut command = (self.command)(job);
+        command.stdout(Stdio::piped());
+        let Some(ended) = self.children.run(command)? else { return Ok(JobResult::Cancelled) };
+        Ok(match serde_json::from_slice::<RunReport>(&ended.printed) {
+            Ok(report) => {
+                // A run whose workload never started has no history.
+                let case = self.counts_operations.then(|| load_case(Path::new(&report.directory)).ok()).flatten();
+                JobResult::Reported(Box::new(report), case.as_ref().map(Operations::of).unwrap_or_default())
+            }
+            Err(_) if self.is_interrupted() => JobResult::Cancelled,
+            Err(_) => {
+                let printed: serde_json::Value = serde_json::from_slice(&ended.printed).unwrap_or_default();
+                let error = printed["error"].as_str().and_then(|error| error.lines().next());
+                let error = error.map_or(String::new(), |error| format!(": {error}"));
+                JobResult::Crashed(format!("{ended} without a verdict{error}"))
+            }
+        })
+    }
+
+    fn is_interrupted(&self) -> bool {
+        self.children.is_interrupted()
+    }
+}
+
+/// Identifies the violations that compete for a cell's counterexample: the series, the model, and
+/// whether the model was promised.
+type CellKey = (usize, String, bool);
+
+/// Executes each job in the simulator. It stores the runs that were not as expected, and the runs
+/// that are the counterexamples of a matrix.
+pub struct Simulations<P, S> {
+    plan_of: P,
+    store: S,
+    store_all: bool,
+    interrupted: Arc<AtomicBool>,
+    lowest_violating_seeds: Mutex<BTreeMap<CellKey, u64>>,
+}
+
+impl<P, S> Simulations<P, S>
+where
+    P: Fn(&Job) -> Plan + Sync,
+    S: Fn(&Job, &Plan, &Simulated, &mut RunReport) -> Result<(), String> + Sync,
+{
+    /// Creates the executor. This blocks signals, so it must be called before any thread starts.
+    /// `store` writes a run to the store and records its directory in the report.
+    pub fn new(plan_of: P, store: S, store_all: bool) -> Result<Simulations<P, S>, BatchError> {
+        let interrupted = watch_signals(Arc::default())?;
+        Ok(Simulations { plan_of, store, store_all, interrupted, lowest_violating_seeds: Mutex::default() })
+    }
+
+    /// Returns whether no run with a lower seed has violated one of the models that this run
+    /// violates.
+    fn is_first_counterexample(&self, job: &Job, report: &RunReport) -> bool {
+        let mut seeds = self.lowest_violating_seeds.lock().expect("the lock is not poisoned");
+        let mut is_first = false;
+        for judged in report.verdicts.iter().filter(|judged| judged.verdict.judgement == Judgement::Violated) {
+            let key = (job.series, judged.verdict.checker.clone(), judged.expectation == Expectation::Holds);
+            let lowest = seeds.entry(key).or_insert(job.seed);
+            *lowest = job.seed.min(*lowest);
+            is_first |= *lowest == job.seed;
+        }
+        is_first
+    }
+}
+
+impl<P, S> Executor for Simulations<P, S>
+where
+    P: Fn(&Job) -> Plan + Sync,
+    S: Fn(&Job, &Plan, &Simulated, &mut RunReport) -> Result<(), String> + Sync,
+{
+    fn execute(&self, job: &Job) -> Result<JobResult, BatchError> {
+        let plan = (self.plan_of)(job);
+        let simulated = simulate(&plan, Settings::default());
+        let mut report = simulated.report(&plan, String::new(), String::new());
+        let must_store =
+            self.is_first_counterexample(job, &report) || self.store_all || report.outcome != Outcome::AsExpected;
+        if must_store && let Err(message) = (self.store)(job, &plan, &simulated, &mut report) {
+            report.problems.push(Problem { kind: ProblemKind::Harness, message });
+            report.outcome = report.outcome.max(Outcome::HarnessFailed);
+            report.exit_code = report.outcome.exit_code();
+        }
+        let case = simulated.case.as_ref().and_then(|case| case.as_ref().ok());
+        Ok(JobResult::Reported(Box::new(report), case.map(Operations::of).unwrap_or_default()))
+    }
+
+    fn is_interrupted(&self) -> bool {
+        self.interrupted.load(Ordering::Relaxed)
+    }
+}

@@ -1,0 +1,89 @@
+//! Validates the argument of `--stop-on`. A misspelled name would never match, so the runs would
+//! not stop.
+
+use hearsay_checkers::transactions::Anomaly;
+use hearsay_checkers::{checkers, nearest};
+use hearsay_workloads::{LIMITS, RESTARTS};
+
+use super::findings::problem_names;
+
+/// The checkers that are not in the registry, because they do not read the history.
+const OTHER_CHECKERS: [&str; 5] = [LIMITS, RESTARTS, "forbidden-logs", "membership", "model-program"];
+
+/// The kinds of violation other than the anomalies of transactions.
+const KINDS: &str = "\
+    G2 acquired-twice append-order asymmetric causal-reverse contradiction created cyclic-causal-order \
+    disconnected duplicate duplicated ended-by-itself equal-no-longer equal-token failed-write-kept \
+    failed-write-read falling-token flawed-tables former-member hints-left inconsistent-offsets initial-read \
+    int-nonmonotonic-poll int-nonmonotonic-send int-poll-skip int-send-skip log-too-long long-fork lost \
+    lost-append lost-update lost-write low-success missed-change missing missing-at-origin missing-balance \
+    missing-member negative-balance no-order nonmonotonic-poll nonmonotonic-send not-2-atomic not-empty not-equal \
+    not-first not-held not-linearizable not-on-top other-answer other-order out-of-order out-of-range outage \
+    over-limit overlap poll-skip precommitted-read read-before-write repeated replicas-differ resurrected \
+    resurrection revision-went-back revived second-exchange self stale stale-read thin-air too-early too-high \
+    too-large too-low too-stale twice two-holders two-leaders unexpected unexpected-account unknown unseen \
+    unwritten unwritten-value vanished version-of-two-values version-order version-written-twice wrong-sum \
+    wrong-total";
+
+/// The beginnings of the names that contain a counter, a log pattern or a panic message.
+const PREFIXES: [&str; 4] = ["too-many-", "too-few-", "logged-", "a node died"];
+
+/// Returns the argument if it can name a finding: a checker, a kind of violation, both, or a
+/// problem of the run.
+///
+/// # Errors
+/// Returns an error with the nearest valid name.
+pub fn parse_stop_on(argument: &str) -> Result<String, String> {
+    let anomalies: Vec<String> = Anomaly::all().iter().map(Anomaly::to_string).collect();
+    let kinds = || KINDS.split(' ').chain(anomalies.iter().map(String::as_str)).chain(["not violated"]);
+    let checkers = || checkers().iter().map(|checker| checker.name).chain(OTHER_CHECKERS);
+    let all = || kinds().chain(checkers()).chain(problem_names().map(|name| -> &str { name }));
+    let has_prefix = |name: &str| PREFIXES.iter().any(|prefix| name.starts_with(prefix));
+    if has_prefix(argument) || all().any(|name| name == argument) {
+        return Ok(argument.to_owned());
+    }
+    let (unknown, suggestion) = match argument.split_once(": ") {
+        Some((checker, _)) if !checkers().any(|name| name == checker) => (checker, nearest(checker, checkers())),
+        // A model program chooses its own kinds, so only a likely misspelling is an error.
+        Some((_, kind)) => match nearest(kind, kinds()).filter(|_| !kinds().any(|name| name == kind)) {
+            None => return Ok(argument.to_owned()),
+            suggestion => (kind, suggestion),
+        },
+        None => (argument, nearest(argument, all())),
+    };
+    let help = suggestion.map_or_else(
+        || "give a checker from `hearsay list --all`, a kind such as stale-read, or \"checker: kind\"".to_owned(),
+        |name| format!("did you mean `{name}`?"),
+    );
+    Err(format!("no checker or kind of finding is named `{unknown}`\nhelp: {help}"))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_misspelled_finding_is_an_error() {
+        for good in [
+            "stale-read",
+            "G-single-realtime",
+            "linearizable",
+            "linearizable: stale-read",
+            "convergence: not violated",
+            "model-program: overdrawn",
+            "too-many-hints-dropped",
+            "a fault did not take effect",
+            "a node died: index # is out of bounds",
+        ] {
+            assert_eq!(parse_stop_on(good).as_deref(), Ok(good));
+        }
+        for (bad, help) in [
+            ("stale-raed", "did you mean `stale-read`?"),
+            ("linearisable: stale-read", "did you mean `linearizable`?"),
+            ("linearizable: stale_read", "did you mean `stale-read`?"),
+            ("frobnicate", "hearsay list"),
+        ] {
+            assert!(parse_stop_on(bad).unwrap_err().contains(help), "{bad}");
+        }
+    }
+}

@@ -1,0 +1,151 @@
+//! Parses the values of `--set` and `--matrix`, and expands a matrix into its combinations.
+
+use std::fmt;
+use std::str::FromStr;
+
+use hearsay_faults::reading::{Node, Value};
+
+use super::OverrideError;
+
+/// The maximum number of combinations in a matrix.
+pub const COMBINATIONS_MAX: usize = 256;
+
+/// A new value for one key of a campaign, written as `key=value`.
+#[derive(Clone, Debug, PartialEq)]
+pub struct Override {
+    /// The option that errors point at.
+    flag: &'static str,
+    key: String,
+    text: String,
+    pub(super) value: Node,
+}
+
+impl Override {
+    fn new(flag: &'static str, key: &str, text: &str) -> Result<Override, String> {
+        let text = text.trim();
+        if text.is_empty() {
+            return Err(format!("a value of `{key}` is missing\nhelp: give a value, or `null` to remove the key"));
+        }
+        let quoting = "help: to pass a string, put it in double quotes, and protect those from the shell";
+        let value = Node::parse(text).map_err(|error| format!("`{text}` is {}\n{quoting}", error.what))?;
+        if value.value == Value::Null && !matches!(text, "null" | "~") {
+            return Err(format!("`{text}` is an empty value in YAML\n{quoting}"));
+        }
+        Ok(Override { flag, key: key.to_owned(), text: text.to_owned(), value })
+    }
+
+    /// Returns the key as it was written.
+    pub fn key(&self) -> &str {
+        &self.key
+    }
+
+    /// Returns the value as it was written.
+    pub fn value(&self) -> &str {
+        &self.text
+    }
+
+    /// Returns the option with its value, such as `--set rate=10`.
+    pub fn option(&self) -> String {
+        format!("{} {self}", self.flag)
+    }
+}
+
+impl fmt::Display for Override {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{}={}", self.key, self.text)
+    }
+}
+
+impl FromStr for Override {
+    type Err = String;
+
+    fn from_str(argument: &str) -> Result<Override, String> {
+        let (key, text) = split_key(argument, "KEY=VALUE, such as write_level=one")?;
+        Override::new("--set", key, text)
+    }
+}
+
+/// One dimension of a matrix: a key and the values that it takes, written as `key=a,b`.
+#[derive(Clone, Debug, PartialEq)]
+pub struct Axis {
+    values: Vec<Override>,
+}
+
+impl FromStr for Axis {
+    type Err = String;
+
+    fn from_str(argument: &str) -> Result<Axis, String> {
+        let (key, list) = split_key(argument, "KEY=VALUE,VALUE, such as write_level=one,quorum")?;
+        let texts = split_values(list);
+        if texts.len() > COMBINATIONS_MAX {
+            return Err(format!("{} values are too many\nhelp: give at most {COMBINATIONS_MAX}", texts.len()));
+        }
+        let mut values: Vec<Override> = Vec::new();
+        for text in texts {
+            let value = Override::new("--matrix", key, text)?;
+            if values.contains(&value) {
+                return Err(format!("the value `{}` is listed twice\nhelp: list each value once", value.text));
+            }
+            values.push(value);
+        }
+        Ok(Axis { values })
+    }
+}
+
+/// Returns every combination of one value from each axis. The last axis varies fastest. Without
+/// axes, there is one empty combination.
+///
+/// # Errors
+/// Returns an error if there are more than [`COMBINATIONS_MAX`] combinations.
+pub fn combinations(axes: &[Axis]) -> Result<Vec<Vec<Override>>, OverrideError> {
+    let sizes = || axes.iter().map(|axis| axis.values.len());
+    if sizes().fold(1, usize::saturating_mul) > COMBINATIONS_MAX {
+        let product = sizes().map(|size| size.to_string()).collect::<Vec<_>>().join(" x ");
+        return Err(OverrideError::Invalid(format!(
+            "--matrix gives {product} combinations, but the limit is {COMBINATIONS_MAX}\n\
+             help: use fewer keys or values, or vary settings randomly with --swarm"
+        )));
+    }
+    let mut all = vec![Vec::new()];
+    for axis in axes {
+        let mut extended = Vec::new();
+        for earlier in &all {
+            extended.extend(axis.values.iter().map(|value| [earlier, std::slice::from_ref(value)].concat()));
+        }
+        all = extended;
+    }
+    Ok(all)
+}
+
+fn split_key<'a>(argument: &'a str, form: &str) -> Result<(&'a str, &'a str), String> {
+    let parts = argument.split_once('=').map(|(key, value)| (key.trim(), value));
+    parts.filter(|(key, _)| !key.split('.').any(str::is_empty)).ok_or_else(|| format!("expected {form}"))
+}
+
+/// Splits at the commas that are outside brackets, braces and quotes.
+fn split_values(list: &str) -> Vec<&str> {
+    let (mut values, mut start, mut depth) = (Vec::new(), 0, 0_usize);
+    let (mut quote, mut is_escaped, mut previous) = (None, false, ',');
+    for (at, character) in list.char_indices() {
+        match (quote, character) {
+            (Some(_), _) if is_escaped => is_escaped = false,
+            (Some('"'), '\\') => is_escaped = true,
+            (Some(open), _) if character == open => quote = None,
+            (Some(_), _) => {}
+            // A quote inside a plain word is an ordinary character. `''` continues a quoted string.
+            (None, '"' | '\'') if ",[{:'".contains(previous) => quote = Some(character),
+            (None, '[' | '{') => depth += 1,
+            (None, ']' | '}') => depth = depth.saturating_sub(1),
+            (None, ',') if depth == 0 => {
+                values.push(&list[start..at]);
+                start = at + 1;
+            }
+            (None, _) => {}
+        }
+        if character != ' ' {
+            previous = character;
+        }
+    }
+    values.push(&list[start..]);
+    values
+}

@@ -1,0 +1,191 @@
+//! Tests `--set`, `--matrix`, real runs in parallel, and the detection of an overloaded machine.
+
+use std::fs;
+use std::process::{Command, Stdio};
+use std::time::Duration;
+
+use hearsay_tests::{ProcessOutput, TestDirectory, processes_naming, require_tool, small_campaign, wait_for};
+use serde_json::Value;
+
+/// A campaign without `expect`, in which reads at level `one` are stale.
+const LEVELS: &str = "campaign: levels\n\
+    cluster: {nodes: 3, read_repair: none, request_timeout: 300ms}\n\
+    workload: {register: {keys: 2, clients: 6, rate: 100, write_level: one}}\n\
+    phases: {faults: 4s}\n\
+    faults: {between: 500ms, kinds: [partition: {shapes: isolate-one, for: 2s}]}\n";
+
+/// A register that returns its first value forever at the read level `cached`, or if the parameter
+/// `broken` is true.
+const CLIENT: &str = r#"
+import json, sys
+first, last = {}, {}
+for line in sys.stdin:
+    request, answer = json.loads(line), None
+    if request["op"] == "write":
+        first.setdefault(request["key"], request["value"])
+        last[request["key"]] = request["value"]
+    else:
+        answer = (first if request["level"] == "cached" or sys.argv[1] == "true" else last).get(request["key"])
+    print(json.dumps({"id": request["id"], "ok": answer}), flush=True)
+"#;
+
+const SUBJECT: &str = "subject: cache\nabout: a register with a cache\nnodes: 1\nparameters: {broken: false}\n\
+    start: [sleep, '600']\nready: {run: ['true']}\n\
+    levels: {read: {fresh: {register: linearizable}, cached: {}}, write: {sync: {register: linearizable}}}\n\
+    client: {program: [python3, client.py, '{broken}'], shared: true}\n";
+
+/// The options that shorten the standard campaign of the subject.
+const SHORT: &str = "--set faults=null --set phases={warmup:\t2s} --set keys=1 --set clients=2";
+
+/// Splits a command line at spaces. A tab stands for a space within an argument.
+fn arguments(line: &str) -> Vec<String> {
+    line.split(' ').map(|argument| argument.replace('\t', " ")).collect()
+}
+
+fn command(workdir: &TestDirectory, line: &str) -> Command {
+    let mut command = workdir.hearsay(&[]);
+    command.args(arguments(line)).stdout(Stdio::piped()).stderr(Stdio::piped());
+    command
+}
+
+fn run(workdir: &TestDirectory, line: &str) -> ProcessOutput {
+    ProcessOutput::from(command(workdir, line).output().expect("the program starts"))
+}
+
+fn json(output: &ProcessOutput) -> Value {
+    serde_json::from_str(&output.stdout).unwrap_or_else(|error| panic!("{error}: {output:?}"))
+}
+
+fn read(workdir: &TestDirectory, name: &str) -> String {
+    fs::read_to_string(workdir.path().join(name)).unwrap_or_else(|error| panic!("{name}: {error}"))
+}
+
+fn signal(name: &str, pids: &[i32]) {
+    let pids: Vec<String> = pids.iter().map(ToString::to_string).collect();
+    Command::new("sh").args(["-c", &format!("kill -{name} {}", pids.join(" "))]).output().expect("there is a shell");
+}
+
+/// Waits until this many runs of the campaigns have recorded operations.
+fn wait_for_operations(workdir: &TestDirectory, campaigns: &[&str], runs: usize) {
+    wait_for("operations in every run", || {
+        let directories = campaigns.iter().flat_map(|name| fs::read_dir(workdir.path().join("store").join(name)));
+        let histories = directories.flatten().flatten().map(|run| fs::read(run.path().join("history.jsonl")));
+        (histories.flatten().filter(|history| !history.is_empty()).count() >= runs).then_some(())
+    });
+}
+
+#[test]
+fn a_simulated_matrix_is_the_same_when_merged_from_shards_and_its_cells_replay() {
+    let workdir = TestDirectory::new();
+    workdir.file("levels.yaml", LEVELS);
+    let line = "run levels.yaml --sim --seed 1 --seeds 2 --set rate=120 --matrix read_level=one,all";
+    let output = run(&workdir, &format!("{line} --json --junit junit.xml"));
+    let whole = json(output.expect_code(0));
+    let [weak, strong] = [0, 1].map(|row| &whole["matrix"]["configurations"][row]);
+    let cell = &weak["models"]["linearizable"];
+    assert_eq!((&cell["violated"], &cell["promised"]), (&2.into(), &0.into()), "{cell}");
+    assert_eq!(strong["models"]["linearizable"]["promised"], 2);
+    assert!(weak["operations"]["availability"].as_f64() > strong["operations"]["availability"].as_f64());
+    assert!(read(&workdir, "junit.xml").contains(r#"<testsuite name="levels [read_level=all]""#));
+    let page = read(&workdir, whole["page"].as_str().expect("there is a page"));
+    assert!(page.contains("href=\"#counterexample-0-") && page.contains("-1/report.html\""), "{page}");
+
+    let replay = cell["counterexample"]["replay"].as_str().expect("a violation has a replay command");
+    assert_eq!(replay, "hearsay run levels.yaml --set rate=120 --set read_level=one --sim --seed 1");
+    let replayed = json(&run(&workdir, &format!("{} --json", &replay["hearsay ".len()..])));
+    let directory = cell["counterexample"]["directory"].as_str().expect("the run is stored");
+    let stored: Value = serde_json::from_str(&read(&workdir, &format!("{directory}/verdict.json"))).expect("JSON");
+    assert_eq!(replayed["simulation"]["run_hash"], stored["simulation"]["run_hash"]);
+
+    for shard in ["1/2", "2/2"] {
+        run(&workdir, &format!("{line} --shard {shard} --results results")).expect_code(0);
+    }
+    let merged = json(run(&workdir, "merge results --json").expect_code(0));
+    for row in [0, 1] {
+        let operations = |result: &Value| result["matrix"]["configurations"][row]["operations"].clone();
+        assert_eq!(operations(&merged), operations(&whole));
+    }
+    run(&workdir, "merge results").expect_code(0).expect_output("(violated 2/2)").expect_output("availability p99");
+}
+
+#[test]
+fn invalid_settings_are_refused_before_anything_starts() {
+    let workdir = TestDirectory::new();
+    workdir.file("levels.yaml", LEVELS);
+    for (options, error) in [
+        ("--set write_levl=one", "--set write_levl=one: the campaign has no key"),
+        ("--matrix read_level=one,many", "--matrix read_level=many: `read_level` cannot be `many`"),
+        ("--matrix nodes=3,251", "has 251 nodes"),
+        ("--matrix request_timeout=1s,1000ms", "gives the same campaign as --matrix request_timeout=1s"),
+        ("--matrix rate=1,2 --set rate=3", "is already set by --set rate=3"),
+        ("--jobs 2", "--jobs has no effect on a single run"),
+        ("--seeds 2 --stop-on stale-raed", "did you mean `stale-read`?"),
+    ] {
+        run(&workdir, &format!("run levels.yaml {options}")).expect_code(64).expect_output(error);
+    }
+    assert!(!workdir.path().join("store").exists());
+}
+
+/// Writes the subject and its client. Returns `None` if Python is missing.
+fn cache_subject() -> Option<TestDirectory> {
+    let workdir = require_tool("python3", "python3").then(TestDirectory::new)?;
+    workdir.file("client.py", CLIENT);
+    workdir.file("cache.yaml", SUBJECT);
+    Some(workdir)
+}
+
+#[test]
+fn a_matrix_of_named_levels_and_parameters_separates_broken_promises_from_allowed_violations() {
+    let Some(workdir) = cache_subject() else { return };
+    let axes = "--matrix broken=false,true --matrix read_level=fresh,cached";
+    let output = run(&workdir, &format!("run cache.yaml {SHORT} {axes} --jobs 4 --seed 1"));
+    output.expect_code(1).expect_output("broken read_level linearizable availability p99 result");
+    for row in ["false fresh holds ", "false cached (violated) ", "true fresh VIOLATED ", "true cached (violated) "] {
+        output.expect_output(row);
+    }
+    output.expect_output("--set broken=true --set read_level=fresh --seed 1");
+}
+
+#[test]
+fn ctrl_c_reports_the_parallel_runs_and_leaves_no_process() {
+    for jobs in [1, 2] {
+        let workdir = TestDirectory::new();
+        for name in ["a", "b", "c"] {
+            // An expected violation that had no time to occur is not a failure.
+            let campaign = small_campaign("", "{warmup: 5m}").replace("convergence: holds", "linearizable: violated");
+            workdir.file(&format!("{name}.yaml"), &campaign.replace("small", name));
+        }
+        let line = format!("run a.yaml b.yaml c.yaml --seeds 2 --jobs {jobs} --json");
+        let batch = command(&workdir, &line).spawn().expect("the program starts");
+        wait_for_operations(&workdir, &["a", "b", "c"], jobs);
+        signal("INT", &[batch.id() as i32]);
+        let output = ProcessOutput::from(batch.wait_with_output().expect("the program ends"));
+        let result = json(output.expect_code(2));
+        let runs = |campaign: &Value| campaign["finished"].as_u64().unwrap_or(0);
+        let runs: u64 = result["campaigns"].as_array().expect("a list").iter().map(runs).sum();
+        assert_eq!((runs, &result["interrupted"]), (jobs as u64, &true.into()), "{result}");
+        assert_eq!(processes_naming(workdir.path()), []);
+    }
+}
+
+#[test]
+fn a_stall_makes_a_missed_limit_unknown_but_not_a_stale_read() {
+    let Some(workdir) = cache_subject() else { return };
+    workdir.file("small.yaml", &small_campaign("", "{warmup: 3s}"));
+    let lines = [
+        "run small.yaml --set limits.messages_not_owned=[1000000,2000000] --store store/own".to_owned(),
+        format!("run cache.yaml {} --set broken=true", SHORT.replace("2s", "3s")),
+    ];
+    let [limit, stale] = [(&lines[0], "own/small"), (&lines[1], "cache")].map(|(line, campaign)| {
+        let child = command(&workdir, line).spawn().expect("the program starts");
+        wait_for_operations(&workdir, &[campaign], 1);
+        let pids: Vec<i32> = processes_naming(workdir.path()).into_iter().map(|(pid, _)| pid).collect();
+        signal("STOP", &pids);
+        std::thread::sleep(Duration::from_secs(1)); // the case itself
+        signal("CONT", &pids);
+        ProcessOutput::from(child.wait_with_output().expect("the program ends"))
+    });
+    limit.expect_code(2).expect_output("the machine was overloaded").expect_output("depends on timing");
+    stale.expect_code(1).expect_output("the machine was overloaded");
+    run(&workdir, "check store/own/latest").expect_code(2).expect_output("the machine was overloaded");
+}
