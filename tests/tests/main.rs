@@ -6,6 +6,7 @@ mod anomaly_shrinking;
 mod clients;
 mod clocks_and_leaves;
 mod cluster_description;
+mod clusters;
 mod command_line;
 mod conventions;
 mod custom_faults;

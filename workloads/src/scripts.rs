@@ -8,6 +8,8 @@ const SCRIPTS: &[(&str, &str)] = &[
     ("garage.py", include_str!("../subjects/scripts/garage.py")),
     ("http_request.py", include_str!("../subjects/scripts/http_request.py")),
     ("mongodb.py", include_str!("../subjects/scripts/mongodb.py")),
+    ("redis_cluster.py", include_str!("../subjects/scripts/redis_cluster.py")),
+    ("serf.py", include_str!("../subjects/scripts/serf.py")),
 ];
 
 /// Returns the file name and the text of every embedded program, sorted by name.

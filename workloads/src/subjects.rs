@@ -10,8 +10,10 @@ const SUBJECTS: &[(&str, &str)] = &[
     ("nats-cluster", include_str!("../subjects/nats-cluster.yaml")),
     ("postgres", include_str!("../subjects/postgres.yaml")),
     ("redis", include_str!("../subjects/redis.yaml")),
+    ("redis-cluster", include_str!("../subjects/redis-cluster.yaml")),
     ("redis-sentinel", include_str!("../subjects/redis-sentinel.yaml")),
     ("redis-synced", include_str!("../subjects/redis-synced.yaml")),
+    ("serf", include_str!("../subjects/serf.yaml")),
     ("zookeeper", include_str!("../subjects/zookeeper.yaml")),
 ];
 
