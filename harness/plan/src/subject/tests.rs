@@ -91,8 +91,8 @@ fn faults_affect_only_their_targets() {
         let plan = stored_plan("", faults, seed);
         assert!(!plan.at_leader);
         for planned in &plan.faults {
-            assert_eq!(plan.leader_faults.contains(&planned.id), planned.fault.name() == "pause");
-            match planned.fault.name().as_str() {
+            assert_eq!(plan.leader_faults.contains(&planned.id), planned.fault.kind() == "pause");
+            match planned.fault.kind() {
                 "crash" => crashed.extend([planned.fault.processes().iter().map(|node| node.0).collect::<Vec<_>>()]),
                 "partition" => isolated.extend(planned.fault.only_node().map(|node| node.0)),
                 _ => {}
