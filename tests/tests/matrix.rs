@@ -119,11 +119,11 @@ fn invalid_settings_are_refused_before_anything_starts() {
         ("--matrix request_timeout=1s,1000ms", "gives the same campaign as --matrix request_timeout=1s"),
         ("--matrix rate=1,2 --set rate=3", "is already set by --set rate=3"),
         ("--jobs 2", "--jobs has no effect on a single run"),
-        ("--seeds 2 --stop-on stale-raed", "did you mean `stale-read`?"),
     ] {
         run(&workdir, &format!("run levels.yaml {options}")).expect_code(64).expect_output(error);
     }
     assert!(!workdir.path().join("store").exists());
+    run(&workdir, "run levels.yaml --sim --seeds 1 --stop-on stale-raed").expect_output("did you mean `stale-read`?");
 }
 
 /// Writes the subject and its client. Returns `None` if Python is missing.

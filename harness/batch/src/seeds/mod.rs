@@ -18,7 +18,7 @@ use hearsay_report::counted;
 
 use crate::Seeds;
 
-pub use stop_on::parse_stop_on;
+pub use stop_on::stop_on_warning;
 
 /// The maximum number of characters of a reason in a summary.
 const REASON_CHARS_MAX: usize = 300;

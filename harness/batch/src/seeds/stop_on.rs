@@ -1,5 +1,6 @@
-//! Validates the argument of `--stop-on`. A misspelled name would never match, so the runs would
-//! not stop.
+//! Detects a misspelled argument of `--stop-on`, which would never match, so the runs would not stop.
+//! The result is only a warning, because checkers and model programs may have kinds that are not
+//! listed here.
 
 use hearsay_checkers::transactions::Anomaly;
 use hearsay_checkers::{checkers, nearest};
@@ -21,32 +22,29 @@ const KINDS: &str = "\
     not-first not-held not-linearizable not-on-top other-answer other-order out-of-order out-of-range outage \
     over-limit overlap poll-skip precommitted-read read-before-write repeated replicas-differ resurrected \
     resurrection revision-went-back revived second-exchange self stale stale-read thin-air too-early too-high \
-    too-large too-low too-stale twice two-holders two-leaders unexpected unexpected-account unknown unseen \
+    too-large too-low too-stale twice two-holders two-leaders undetected unexpected unexpected-account unknown unseen \
     unwritten unwritten-value vanished version-of-two-values version-order version-written-twice wrong-sum \
     wrong-total";
 
 /// The beginnings of the names that contain a counter, a log pattern or a panic message.
 const PREFIXES: [&str; 4] = ["too-many-", "too-few-", "logged-", "a node died"];
 
-/// Returns the argument if it can name a finding: a checker, a kind of violation, both, or a
-/// problem of the run.
-///
-/// # Errors
-/// Returns an error with the nearest valid name.
-pub fn parse_stop_on(argument: &str) -> Result<String, String> {
+/// Returns a warning with the nearest known name, unless the argument names a checker, a kind of
+/// violation, both, or a problem of the run.
+pub fn stop_on_warning(argument: &str) -> Option<String> {
     let anomalies: Vec<String> = Anomaly::all().iter().map(Anomaly::to_string).collect();
     let kinds = || KINDS.split(' ').chain(anomalies.iter().map(String::as_str)).chain(["not violated"]);
     let checkers = || checkers().iter().map(|checker| checker.name).chain(OTHER_CHECKERS);
     let all = || kinds().chain(checkers()).chain(problem_names().map(|name| -> &str { name }));
     let has_prefix = |name: &str| PREFIXES.iter().any(|prefix| name.starts_with(prefix));
     if has_prefix(argument) || all().any(|name| name == argument) {
-        return Ok(argument.to_owned());
+        return None;
     }
     let (unknown, suggestion) = match argument.split_once(": ") {
         Some((checker, _)) if !checkers().any(|name| name == checker) => (checker, nearest(checker, checkers())),
-        // A model program chooses its own kinds, so only a likely misspelling is an error.
+        // A model program chooses its own kinds, so only a likely misspelling is reported.
         Some((_, kind)) => match nearest(kind, kinds()).filter(|_| !kinds().any(|name| name == kind)) {
-            None => return Ok(argument.to_owned()),
+            None => return None,
             suggestion => (kind, suggestion),
         },
         None => (argument, nearest(argument, all())),
@@ -55,7 +53,7 @@ pub fn parse_stop_on(argument: &str) -> Result<String, String> {
         || "give a checker from `hearsay list --all`, a kind such as stale-read, or \"checker: kind\"".to_owned(),
         |name| format!("did you mean `{name}`?"),
     );
-    Err(format!("no checker or kind of finding is named `{unknown}`\nhelp: {help}"))
+    Some(format!("--stop-on: `{unknown}` is not a known checker or kind of finding\nhelp: {help}"))
 }
 
 #[cfg(test)]
@@ -63,7 +61,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_misspelled_finding_is_an_error() {
+    fn a_misspelled_finding_gets_a_warning() {
         for good in [
             "stale-read",
             "G-single-realtime",
@@ -75,7 +73,7 @@ mod tests {
             "a fault did not take effect",
             "a node died: index # is out of bounds",
         ] {
-            assert_eq!(parse_stop_on(good).as_deref(), Ok(good));
+            assert_eq!(stop_on_warning(good), None);
         }
         for (bad, help) in [
             ("stale-raed", "did you mean `stale-read`?"),
@@ -83,7 +81,7 @@ mod tests {
             ("linearizable: stale_read", "did you mean `stale-read`?"),
             ("frobnicate", "hearsay list"),
         ] {
-            assert!(parse_stop_on(bad).unwrap_err().contains(help), "{bad}");
+            assert!(stop_on_warning(bad).unwrap().contains(help), "{bad}");
         }
     }
 }

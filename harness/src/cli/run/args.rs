@@ -6,7 +6,7 @@ use std::time::Duration;
 use clap::{ArgGroup, Args, ValueEnum};
 use hearsay_batch::campaigns::Chosen;
 use hearsay_batch::reports::OutputPaths;
-use hearsay_batch::seeds::{SeedLoop, parse_stop_on};
+use hearsay_batch::seeds::SeedLoop;
 use hearsay_batch::{Recorder, Seeds, Shard};
 use hearsay_engine::judge::shell_word;
 use hearsay_node::cli::parse_time;
@@ -86,7 +86,7 @@ pub(crate) struct RunArgs {
     pub(crate) stop_after: Option<u64>,
     /// Start no new run after a run shows this finding, even if the campaign expects it. Give a
     /// kind such as stale-read, a checker, or "checker: kind" as in the summary
-    #[arg(long, value_name = "FINDING", value_parser = parse_stop_on, requires = "many")]
+    #[arg(long, value_name = "FINDING", requires = "many")]
     pub(crate) stop_on: Option<String>,
     /// Replay each failed run on real processes N times, and report how often the failure recurs
     #[arg(long, value_name = "N", value_parser = clap::value_parser!(u64).range(1..=1_000), requires = "many", conflicts_with = "sim")]
@@ -166,6 +166,11 @@ impl OutputArgs {
 }
 
 impl RunArgs {
+    /// Whether another `hearsay run` started this process.
+    pub(crate) fn is_child(&self) -> bool {
+        self.batch.hand_over.is_some() || self.end_with.is_some()
+    }
+
     /// Returns the options that a replay needs in addition to the plan, each with a leading space.
     pub(crate) fn replay_options(&self) -> String {
         let mut options = String::new();

@@ -44,8 +44,7 @@ struct Summary<'a> {
 /// Whether the command needs the batch runner, because it has several campaigns or report files.
 pub(super) fn is_needed(args: &RunArgs) -> bool {
     // A child process leaves the reports to its parent.
-    let is_child = args.batch.hand_over.is_some() || args.end_with.is_some();
-    !is_child && (is_several(args) || args.batch.results.is_some() || args.batch.outputs.paths().are_wanted())
+    !args.is_child() && (is_several(args) || args.batch.results.is_some() || args.batch.outputs.paths().are_wanted())
 }
 
 /// Whether the command names several campaigns or configurations. A directory and a matrix always

@@ -57,6 +57,12 @@ pub(super) fn run(args: &RunArgs, inside: Option<Sandbox>) -> ExitCode {
             &"--jobs has no effect on a single run\nhelp: add --seeds, --for, --matrix or more campaigns",
         );
     }
+    if let Some(warning) = args.stop_on.as_deref().and_then(hearsay_batch::seeds::stop_on_warning)
+        && inside.is_none()
+        && !args.is_child()
+    {
+        crate::cli::output::warn(&warning);
+    }
     if !args.sim
         && let Err(error) = platform::require_sandbox("a run on real processes")
     {
