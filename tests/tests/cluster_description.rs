@@ -7,7 +7,7 @@ use hearsay_tests::TestDirectory;
 /// A node that logs its arguments and listens on a port. It never syncs its identity file, and it
 /// refuses to restart without that file.
 const NODE: &str = r#"
-import os, socket, sys
+import contextlib, os, socket, sys
 address, data, *arguments = sys.argv[1:]
 print("started", *arguments, os.environ["COLOR"], flush=True)
 if "first" in arguments:
@@ -15,8 +15,12 @@ if "first" in arguments:
         file.write("complete")
 assert open(data + "/identity").read() == "complete"
 server = socket.create_server((address, 7000))
+server.settimeout(0.1)
 while True:
-    server.accept()[0].close()
+    # A power cut takes effect only if it loses something.
+    with open(data + "/unsynced", "a") as file, contextlib.suppress(TimeoutError):
+        file.write(".")
+        server.accept()[0].close()
 "#;
 
 /// A client program that stores a set in a file. It loses odd elements at the write level `fast`.
@@ -98,7 +102,7 @@ fn a_run_sets_up_the_cluster_and_aims_faults_at_roles_and_at_the_leader() {
 fn a_violation_fails_the_run_only_at_levels_that_promise_the_model() {
     let phases = "phases: {warmup: 2s, converge_within: 500ms}";
     let run = |subject: &str| directory(subject, "write_level: fast", phases).run(&["run", "campaign.yaml"]);
-    run(SUBJECT).expect_code(0).expect_output("write level fast").expect_output("lost");
+    run(SUBJECT).expect_code(0).expect_output("write level fast").expect_output("set: violated");
     run(&SUBJECT.replace("fast: {}", "fast: {set: set}")).expect_code(1);
 }
 
@@ -107,7 +111,7 @@ fn a_failing_setup_and_a_missing_requirement_are_explained() {
     let failing = SUBJECT.replace("test $(wc -l <setup) = 3", "echo no quorum; false") + "setup_within: 3s\n";
     let directory = directory(&failing, "", "phases: {warmup: 1s}");
     let run = directory.run(&["run", "campaign.yaml"]);
-    run.expect_code(4).expect_output("setup command 1 did not succeed within 3 s").expect_output("no quorum");
+    run.expect_code(70).expect_output("setup command 1 did not succeed within 3 s").expect_output("no quorum");
     directory.run(&["subject", "check", "subject.yaml"]).expect_code(1).expect_output("`setup`: setup command 1");
 
     directory.file(

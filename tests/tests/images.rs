@@ -93,7 +93,7 @@ fn faults_and_upgrades_apply_to_nodes_in_images() {
         return report_skipped(&reason);
     }
     let Some(place) = workspace() else { return };
-    let clock = if cfg!(target_arch = "x86_64") { "clock: {nodes: one, offset: 1h, for: 1s, weight: 0}," } else { "" };
+    let clock = if cfg!(target_arch = "x86_64") { "clock: {nodes: one, offset: 60s, for: 1s, weight: 0}," } else { "" };
     let campaign = format!(
         "campaign: boxed\nsubject: subject.yaml\nworkload: {{register: {{keys: 3, clients: 2, rate: 100}}}}\n\
          phases: {{warmup: 1s, faults: 6s, healed: 1s}}\nfaults:\n  between: 500ms\n  kinds: [{clock} \

@@ -154,3 +154,21 @@ fn the_table_of_role_keys_matches_the_parser() {
     let fields: BTreeSet<&str> = error.split('`').skip(3).step_by(2).collect();
     assert_eq!(fields, ROLE_KEYS.iter().map(|key| key.name).collect());
 }
+
+#[test]
+fn named_levels_give_a_valid_plan_with_every_workload() {
+    let workloads = ["membership", "broadcast", "set", "counter", "cas", "list-append", "bank", "queue", "lock"];
+    for workload in workloads {
+        let keys = if ["membership", "broadcast"].contains(&workload) {
+            "{clients: 2, rate: 5}"
+        } else {
+            "{keys: 2, clients: 2, rate: 5}"
+        };
+        let text = format!(
+            "campaign: c\nsubject: redis-cluster\nworkload: {{{workload}: {keys}}}\nphases: {{warmup: 1s}}\n\
+             expect: {{restarts: any}}"
+        );
+        let campaign = campaign::parse("c.yaml", &text).unwrap_or_else(|error| panic!("{workload}: {error}"));
+        assert_eq!(make_plan(&campaign, 1).validate(), [] as [String; 0], "{workload}");
+    }
+}

@@ -29,7 +29,7 @@ use self::ring::check_ring;
 use self::subject::{
     check_maelstrom, check_subject, read_subject, read_subject_cluster, requires_own_node, subject_expectations,
 };
-use self::subject_settings::{read_parameters, take_named_levels};
+use self::subject_settings::{read_parameters, take_named_levels, use_default_levels};
 use self::swarm::{SwarmContext, read_swarm};
 use self::workload::read_workload;
 use crate::bounds::{NAMES_ALLOWED, NODES_MAX, PROCESSES_MAX, is_campaign_name};
@@ -101,7 +101,9 @@ fn read_campaign(root: &Node, text: &str, directory: &Path, reader: &mut Reader)
     let config = cluster.as_ref();
     let workload = fields.need("workload", reader).and_then(|node| {
         let node = take_named_levels(node, subject.as_mut().and_then(Option::as_mut), reader);
-        read_workload(&node, config, (subject.is_some(), directory), reader)
+        let mut workload = read_workload(&node, config, (subject.is_some(), directory), reader)?;
+        subject.iter().flatten().for_each(|subject| use_default_levels(&mut workload.spec, subject));
+        Some(workload)
     });
     let loaded_subject = subject.as_ref().and_then(Option::as_ref);
     let phases = fields.need("phases", reader).and_then(|node| read_phases(node, fields.get("faults"), reader));

@@ -2,6 +2,7 @@
 //! the named levels of the workload.
 
 use hearsay_faults::reading::{Mistake, Node, Place, Reader, Value, join};
+use hearsay_workloads::{Level, WorkloadSpec};
 
 use super::with_help;
 use crate::bounds::PROCESSES_MAX;
@@ -89,4 +90,15 @@ pub(super) fn take_named_levels(workload: &Node, subject: Option<&mut Subject>, 
         }
     }
     workload
+}
+
+/// Sets the workload's standard level to the default wherever a named level replaces it. Workloads
+/// without level keys would otherwise have another level, which a plan must not combine with a name.
+pub(super) fn use_default_levels(workload: &mut WorkloadSpec, subject: &Subject) {
+    let load = workload.load_mut();
+    for (direction, level) in Direction::BOTH.into_iter().zip([&mut load.read_level, &mut load.write_level]) {
+        if subject.levels.selected(direction).is_some() {
+            *level = Level::Quorum;
+        }
+    }
 }
