@@ -364,6 +364,8 @@ fn the_campaign_and_fault_tables_match_the_parser() {
     let custom = json!({"name": "other", "nodes": ["one", "all"], "target": ["n1", "n2"], "for": "1s"});
     let upgrade = aimed(&json!({"for": "1s"}));
     documents.push(changed(&on_subject, with_faults(json!([{"custom": custom}, {"upgrade": upgrade}]), 0)));
+    let without_target = json!([{"custom": {"name": "other", "for": "1s"}}, {"upgrade": {"for": "1s"}}]);
+    documents.push(changed(&on_subject, with_faults(without_target, 0)));
     documents.push(changed(&base, json!({"forbidden_logs": ["panic"]})));
     for (name, mix) in [
         ("cas", json!({"read": 1, "write": 1})),

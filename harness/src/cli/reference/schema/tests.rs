@@ -57,7 +57,7 @@ faults: {between: 1s, kinds: [{crash: {nodes: one, for: 2s}}]}
         ("cluster: {nodes: 3}", "", false),
         ("keys: 5, ", "", false),
         ("rate: 100", "rate: 100, mix: {add: 1}", false),
-        ("rate: 100", "rate: 100, read_level: any", false),
+        ("rate: 100", "rate: 100, read_level: [one]", false),
         ("10s", "10", false),
         ("10s", "\"10\"", false),
         ("for: 2s", "for: [1s, 2s, 3s]", false),
