@@ -96,8 +96,8 @@ fn faults_and_upgrades_apply_to_nodes_in_images() {
     let clock = if cfg!(target_arch = "x86_64") { "clock: {nodes: one, offset: 60s, for: 1s, weight: 0}," } else { "" };
     let campaign = format!(
         "campaign: boxed\nsubject: subject.yaml\nworkload: {{register: {{keys: 3, clients: 2, rate: 100}}}}\n\
-         phases: {{warmup: 1s, faults: 6s, healed: 1s}}\nfaults:\n  between: 500ms\n  kinds: [{clock} \
-         power-cut: {{nodes: one, for: 300ms, weight: 0}}, upgrade: {{for: 500ms}}, \
+         phases: {{warmup: 1s, faults: 12s, healed: 1s}}\nfaults:\n  between: 500ms\n  kinds: [{clock} \
+         power-cut: {{nodes: one, for: 300ms, weight: 0}}, upgrade: {{for: 3s}}, \
          custom: {{name: inspect, for: 100ms, weight: 0}}]\n"
     );
     place.file("campaign.yaml", &campaign);
