@@ -8,7 +8,8 @@ pub const NODES_MAX: u16 = 10_000;
 /// The maximum number of nodes that run as processes. Larger clusters can only be simulated.
 pub const PROCESSES_MAX: u16 = 250;
 
-/// The maximum number of faults in a plan. An hour is too short for more faults of a useful length.
+/// The maximum number of faults in a plan. The longest fault phase lasts an hour, so this limit
+/// still leaves less than two seconds for each fault.
 pub const FAULTS_MAX: usize = 2_000;
 
 const NAME_LENGTH_MAX: usize = 64;

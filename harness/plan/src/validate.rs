@@ -13,6 +13,7 @@ use hearsay_faults::Pairs;
 
 /// The maximum number of problems to report. Further problems are only counted.
 const PROBLEMS_MAX: usize = 20;
+/// The maximum length of a phase.
 const PHASE_MAX_MS: u64 = 3_600_000;
 
 impl Plan {

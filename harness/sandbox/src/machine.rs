@@ -1,15 +1,15 @@
 //! Implements the fault primitives for real processes and their network, disks and clocks.
 //!
-//! Invariants: **a change of the blocked pairs is one atomic kernel transaction**, and every
-//! primitive verifies its effect by reading back kernel or process state.
+//! The trait [`Primitives`] documents each operation. A change of the blocked pairs is one atomic
+//! kernel transaction. The following primitives verify their effect:
 //!
-//! | primitive | evidence |
+//! | Primitive | Evidence |
 //! |---|---|
-//! | kill, cut power | the process's status says signal 9; what the disk had not synced |
-//! | terminate | ended within the time for it, our own nodes with exit code 0 |
-//! | pause | all threads stopped; CPU time the same at the end as at the start |
-//! | block | the kernel's set, read back; packets dropped, by pair |
-//! | bad links | packets held, lost and doubled; no rule left, nothing held, probes quick ([`super::links`]) |
+//! | Kill, cut power | The process exited with signal 9. The disk reports the unsynced data that it lost |
+//! | Terminate | The process exited in time. Hearsay's own node must also exit with code 0 |
+//! | Pause | All threads stopped, and the process used no CPU time until the end of the pause |
+//! | Block | The kernel's rules match the request. The firewall counts the dropped packets of each pair |
+//! | Impair links | [`super::links`] counts the delayed, lost and duplicated packets, and probes the restored links |
 //!
 //! Blocking operations run one at a time on a separate thread.
 
@@ -155,7 +155,8 @@ impl Machine {
         self.clock_files.get(&node).map(PathBuf::as_path).ok_or_else(missing)
     }
 
-    fn served(&self, nodes: &[NodeId]) -> Option<Vec<Arc<Disk>>> {
+    /// Returns the emulated disks of the nodes, or `None` if a node uses a plain directory.
+    fn emulated_disks(&self, nodes: &[NodeId]) -> Option<Vec<Arc<Disk>>> {
         nodes.iter().map(|&node| served(&self.nodes, node)).collect()
     }
 }
@@ -368,7 +369,7 @@ impl Primitives for Machine {
                 .tools
                 .links
                 .as_mut()
-                .expect("they were made bad here")
+                .expect("only links that this machine impaired are restored")
                 .heal(evidence, &blocked)
                 .map_err(harness_error)
         };
@@ -409,7 +410,7 @@ impl Primitives for Machine {
     }
 
     async fn set_disks(&self, nodes: &[NodeId], mode: DiskMode) -> Done<Option<Syncs>> {
-        let Some(disks) = self.served(nodes) else { return Ok(None) };
+        let Some(disks) = self.emulated_disks(nodes) else { return Ok(None) };
         let mut syncs = Syncs::default();
         for disk in disks {
             syncs = syncs.and(disk.set_mode(mode).map_err(|error| failed("a disk", error))?);
@@ -423,7 +424,7 @@ impl Primitives for Machine {
     }
 
     fn has_unsynced(&self, nodes: &[NodeId]) -> bool {
-        self.served(nodes).is_some_and(|disks| disks.iter().any(|disk| disk.has_unsynced()))
+        self.emulated_disks(nodes).is_some_and(|disks| disks.iter().any(|disk| disk.has_unsynced()))
     }
 
     async fn cut_power(&self, evidence: &mut Evidence, nodes: &[NodeId], torn: Option<u64>) -> Done<bool> {

@@ -24,7 +24,8 @@ pub(crate) const RW: u8 = 4;
 pub(crate) const SESSION: u8 = 8;
 /// An edge from a transaction to the time node of its completion.
 pub(crate) const TIME: u8 = 16;
-/// An edge that leaves a helper node. It continues the preceding edge and adds no length.
+/// An edge that leaves a node that is not a transaction, such as a time node. It continues the
+/// preceding edge and adds no length.
 pub(crate) const PASS: u8 = 32;
 /// A flag on [`WW`] or [`RW`]: `origin` is the index of an inferred version order instead of a key.
 pub(crate) const INFERRED: u8 = 64;
@@ -160,7 +161,9 @@ impl Graph {
 /// The strongly connected components that have more than one member.
 #[derive(Debug)]
 pub(crate) struct Components {
+    /// The rule that the cycles obey.
     pub(crate) rule: Rule,
+    /// The kinds of edge that the cycles may use.
     pub(crate) mask: u8,
     /// For each state (`node * phases + phase`), its component's index plus 1, or 0 if it is in no
     /// cycle.

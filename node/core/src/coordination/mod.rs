@@ -280,7 +280,8 @@ impl Coordinator {
         }
     }
 
-    /// Restarts the requests in flight with the replicas of the new view and a new deadline.
+    /// Restarts the requests in flight with the replicas of the new view and a new deadline. Scans
+    /// fail instead.
     fn restart_operations<P: Policy>(&mut self, cx: &mut Context<'_>) {
         // A forwarded write is not forwarded again, because its recipient may still execute it.
         let is_coordinated_here = |operation: &Operation<P>| !matches!(operation.work, Work::Forwarded(_));

@@ -85,7 +85,7 @@ mod tests {
     use super::*;
 
     fn ranges() -> impl Strategy<Value = Vec<TokenRange>> {
-        // Near zero on both sides, where pieces are cut.
+        // The tokens are close to zero, where a range wraps around and is split in two.
         let token = (0_u64..40).prop_map(|token| token.wrapping_sub(20));
         prop::collection::vec((token.clone(), token), 0..5)
             .prop_map(|ends| ends.into_iter().map(|(after, until)| TokenRange { after, until }).collect())

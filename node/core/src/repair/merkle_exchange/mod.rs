@@ -111,11 +111,11 @@ counters! {
     sessions_started,
     /// Sessions finished as initiator.
     sessions_finished,
-    /// Sessions given up as initiator: no answer in time, or the peer went away.
+    /// Sessions that the initiator abandoned, because the peer timed out or disconnected.
     sessions_abandoned,
     /// Ranges found to differ as initiator.
     ranges_differing,
-    /// Leaves compared to their end as initiator.
+    /// Leaves whose keys the initiator compared completely.
     leaves_compared,
     /// Versions sent in either role.
     keys_sent,
