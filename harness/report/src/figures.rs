@@ -27,7 +27,7 @@ fn figures(verdict: &Verdict) -> Vec<(&'static str, String)> {
             vec![
                 (
                     "time to detect a failure",
-                    format!("{}; every node detected {detected} of {failures}", times("detect")),
+                    format!("{}; {detected} of {failures} failures were detected by every node", times("detect")),
                 ),
                 (
                     "time to recover",

@@ -21,10 +21,18 @@ pub(crate) fn standard_campaign(subject: &Subject, path: &str) -> String {
     // A subject without guarantees can still be tried out. It is checked for linearizability, the
     // most commonly intended model.
     let expect = if promised.is_empty() { "expect: {linearizable: holds}\n" } else { "" };
+    // A failure detector needs several seconds to notice a failure.
+    let (fault_phase, [partition, pause, crash]) = match workload {
+        "membership" => ("70s", ["[10s, 12s]"; 3]),
+        _ => ("40s", ["[3s, 6s]", "[1s, 4s]", "[1s, 3s]"]),
+    };
     let multi_node_faults = if subject.nodes > 1 {
-        "    - partition: {shapes: [isolate-one, halves], for: [3s, 6s]}\n    - pause: {nodes: one, for: [1s, 4s]}\n"
+        format!(
+            "    - partition: {{shapes: [isolate-one, halves], for: {partition}}}\n\
+             \x20   - pause: {{nodes: one, for: {pause}}}\n"
+        )
     } else {
-        ""
+        String::new()
     };
     // A gossip layer may write nothing to its disk, and a power cut would then have no effect.
     let (parameters, last_faults, last_fault) = match workload {
@@ -38,9 +46,9 @@ pub(crate) fn standard_campaign(subject: &Subject, path: &str) -> String {
          about: checks the guarantees of {name} under partitions, crashes, pauses and {last_faults}\n\
          subject: {path}\n\
          workload:\n  {workload}: {parameters}\n\
-         phases: {{warmup: 3s, faults: 40s, healed: 5s}}\n\
+         phases: {{warmup: 3s, faults: {fault_phase}, healed: 5s}}\n\
          faults:\n  between: [1s, 3s]\n  kinds:\n{multi_node_faults}\
-         \x20   - crash: {{nodes: [one, all], for: [1s, 3s]}}\n\
+         \x20   - crash: {{nodes: [one, all], for: {crash}}}\n\
          \x20   - {last_fault}, for: [1s, 3s]}}\n{expect}",
         name = subject.name,
     )
