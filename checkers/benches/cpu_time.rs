@@ -11,6 +11,7 @@
 #[path = "../tests/support/database.rs"]
 mod database;
 mod histories;
+mod usage;
 
 use std::fs::{self, File};
 use std::hint::black_box;
@@ -23,6 +24,7 @@ use hearsay_checkers::import::{ImportOptions, read_recording, read_transactions}
 use hearsay_checkers::stream::judge_jsonl;
 use hearsay_checkers::transactions::TransactionHistory;
 use hearsay_checkers::{Case, CheckOptions, Judgement, Verdict, find, registers_from_jsonl};
+use usage::{cpu_seconds, peak_mb};
 
 const LISTS: Shape = Shape {
     isolation: Isolation::Serializable,
@@ -252,23 +254,4 @@ fn count_lines(path: &Path) -> usize {
             read => lines += buffer[..read].iter().filter(|byte| **byte == b'\n').count(),
         }
     }
-}
-
-/// Returns the CPU seconds of this process's live threads. Threads that have exited are not
-/// counted.
-fn cpu_seconds() -> f64 {
-    let mut sum = 0;
-    for task in fs::read_dir("/proc/self/task").expect("this is Linux").flatten() {
-        let text = fs::read_to_string(task.path().join("schedstat")).unwrap_or_default();
-        sum += text.split(' ').next().and_then(|part| part.parse::<u64>().ok()).unwrap_or_default();
-    }
-    sum as f64 / 1e9
-}
-
-/// Returns the peak memory of this process in megabytes.
-fn peak_mb() -> f64 {
-    let status = fs::read_to_string("/proc/self/status").expect("this is Linux");
-    let line = status.lines().find_map(|line| line.strip_prefix("VmHWM:")).expect("the kernel says");
-    let kb: f64 = line.trim().trim_end_matches("kB").trim().parse().expect("a number");
-    kb / 1e3
 }

@@ -1,0 +1,149 @@
+//! Measures the CPU time and peak memory from a file of one million operations to its verdicts.
+//!
+//! Run `cargo bench -p hearsay-checkers --bench large`. Add `-- NAME` to select a history, and
+//! `-- --keep DIRECTORY` to keep the files, for example to profile `hearsay check` on them.
+//!
+//! Each history is checked in its own process, with the default models and the allocator of
+//! `hearsay check`. The benchmark needs Linux's /proc.
+
+#![expect(clippy::disallowed_methods, reason = "a benchmark reads files")]
+
+#[path = "../../tests/support/database.rs"]
+mod database;
+#[path = "../histories/mod.rs"]
+mod histories;
+#[path = "../usage/mod.rs"]
+mod usage;
+mod workloads;
+
+use std::fs::{self, File};
+use std::io::{BufReader, BufWriter, Write};
+use std::path::{Path, PathBuf};
+use std::process::Command;
+
+use database::{Isolation, Shape};
+use hearsay_checkers::import::Settings;
+use hearsay_checkers::{Case, CheckOptions, Judgement, Verdict, judge, models_for, read_jsonl, strongest};
+
+#[global_allocator]
+static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
+
+const OPERATIONS: usize = 1_000_000;
+
+const LISTS: Shape = Shape {
+    isolation: Isolation::Serializable,
+    lists: true,
+    transactions: OPERATIONS,
+    operations: 4,
+    processes: 20,
+    keys: 100,
+    writes_per_key: 16,
+    seed: 1,
+};
+
+/// A history, and the calls with which `hearsay check` reaches its verdicts.
+struct Benchmark {
+    file: &'static str,
+    write: fn(&mut BufWriter<File>),
+    check: fn(File) -> Vec<Verdict>,
+}
+
+const BENCHMARKS: [Benchmark; 5] = [
+    Benchmark {
+        file: "list-append.edn",
+        write: |out| {
+            out.write_all(database::edn(&database::simulate(LISTS)).as_bytes()).expect("the history is written");
+        },
+        check: |file| check_hierarchy(import(file)),
+    },
+    Benchmark {
+        file: "log.edn",
+        write: |out| workloads::write_log(OPERATIONS, out),
+        check: |file| check_each_model(import(file)),
+    },
+    Benchmark {
+        file: "set.edn",
+        write: |out| workloads::write_set(OPERATIONS, out),
+        check: |file| check_each_model(import(file)),
+    },
+    Benchmark {
+        file: "registers.edn",
+        write: |out| workloads::write_registers(OPERATIONS, out),
+        check: |file| check_hierarchy(import(file)),
+    },
+    Benchmark {
+        file: "registers.jsonl",
+        write: |out| histories::write_jsonl(OPERATIONS as u64, 100, 10, 0, 0, out),
+        check: |file| {
+            let history = read_jsonl(BufReader::with_capacity(1 << 18, file)).expect("the history is valid");
+            strongest(Box::leak(Box::new(Case { history, ..Case::default() })), &CheckOptions::default()).verdicts()
+        },
+    },
+];
+
+/// Reads a history. Like the command, the benchmark never frees it.
+fn import(mut file: File) -> &'static Case {
+    let mut settings = Settings::default();
+    // With a limit, the importer measures every record, as it does for the command.
+    settings.memory_bytes_max = 1 << 40;
+    let recording = settings.read(&mut [("", &mut file)]).recording.expect("the history is valid");
+    recording.operations().expect("the records can be paired");
+    Box::leak(Box::new(Case { recording: Some(recording), ..Case::default() }))
+}
+
+/// Checks the register models or the isolation levels, strongest first.
+fn check_hierarchy(case: &Case) -> Vec<Verdict> {
+    let options = CheckOptions::default();
+    assert!(models_for(case, &options).len() > 1, "several models apply");
+    strongest(case, &options).verdicts()
+}
+
+fn check_each_model(case: &Case) -> Vec<Verdict> {
+    let options = CheckOptions::default();
+    let check = |model| judge(case, &[model], &options).expect("the model exists");
+    models_for(case, &options).into_iter().flat_map(check).collect()
+}
+
+fn main() {
+    let mut arguments: Vec<String> = std::env::args().skip(1).filter(|argument| argument != "--bench").collect();
+    if let [mode, path] = arguments.as_slice()
+        && mode == "--measure"
+    {
+        return measure(Path::new(path));
+    }
+    let kept = arguments.iter().position(|argument| argument == "--keep").map(|at| {
+        assert!(at + 1 < arguments.len(), "--keep needs a directory");
+        arguments.remove(at);
+        PathBuf::from(arguments.remove(at))
+    });
+    let temporary = std::env::temp_dir().join(format!("hearsay-large-{}", std::process::id()));
+    let directory = kept.as_ref().unwrap_or(&temporary);
+    fs::create_dir_all(directory).expect("the directory is created");
+    println!("{:<16} {:>8} {:>8} {:>8}", "history", "file MB", "CPU s", "peak MB");
+    let mut has_failed = false;
+    for benchmark in BENCHMARKS.iter().filter(|benchmark| arguments.iter().all(|name| benchmark.file.contains(name))) {
+        let path = directory.join(benchmark.file);
+        let mut out = BufWriter::new(File::create(&path).expect("the file is created"));
+        (benchmark.write)(&mut out);
+        out.flush().expect("the history is written");
+        let program = std::env::current_exe().expect("the benchmark has a path");
+        has_failed |= !Command::new(program).arg("--measure").arg(&path).status().is_ok_and(|status| status.success());
+    }
+    if kept.is_none() {
+        fs::remove_dir_all(&temporary).expect("the temporary directory is removed");
+    }
+    assert!(!has_failed, "a measurement failed");
+}
+
+/// Checks one history and prints its row.
+fn measure(path: &Path) {
+    let benchmark = BENCHMARKS.iter().find(|benchmark| path.ends_with(benchmark.file)).expect("a benchmark's file");
+    let file = File::open(path).expect("the file exists");
+    let file_mb = file.metadata().expect("the file has a size").len() as f64 / 1e6;
+    let verdicts = (benchmark.check)(file);
+    assert!(!verdicts.is_empty(), "no model applies");
+    for verdict in verdicts {
+        assert_eq!(verdict.judgement, Judgement::Holds, "{}: {:?}", verdict.checker, verdict.explanation);
+    }
+    println!("{:<16} {file_mb:>8.0} {:>8.2} {:>8.0}", benchmark.file, usage::cpu_seconds(), usage::peak_mb());
+}
