@@ -44,5 +44,7 @@ const MAY_READ: [&str; 4] = ["checkpoint", "refresh", "snapshot", "sync"];
 /// Whether the name of the operation says that it neither changes nor reads data.
 pub(crate) fn is_ignorable(operation: &RecordedOperation<'_>) -> bool {
     let returns_data = || operation.result().is_some_and(|result| !is_acknowledgement(result, operation));
-    IGNORABLE.contains(&operation.f()) && !(MAY_READ.contains(&operation.f()) && returns_data())
+    // Model selection asks this for every operation, so the most common functions skip the search.
+    let is_common = matches!(operation.f(), "read" | "write" | "cas" | "add" | "txn" | "send" | "poll");
+    !is_common && IGNORABLE.contains(&operation.f()) && !(MAY_READ.contains(&operation.f()) && returns_data())
 }

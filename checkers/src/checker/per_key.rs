@@ -56,17 +56,17 @@ pub(crate) fn check_each_key_filtered(
     check: &dyn Fn(&[RecordedOperation<'_>], Verdict) -> Verdict,
 ) -> Verdict {
     let verdict = Verdict::new(name);
-    let operations = match case.recorded_operations() {
-        Ok(operations) => operations,
+    let mut operations = match case.recorded_operations() {
+        Ok(operations) => operations.all,
         Err(reason) => return verdict.inconclusive(reason),
     };
-    let mut keys: BTreeMap<Option<&Datum>, Vec<RecordedOperation<'_>>> = BTreeMap::new();
-    for operation in operations.all.into_iter().filter(|operation| includes(operation.f())) {
-        keys.entry(operation.key()).or_default().push(operation);
+    operations.retain(|operation| includes(operation.f()));
+    if operations.iter().all(|operation| operation.key() == operations[0].key()) {
+        return check(&operations, verdict);
     }
-    if keys.len() <= 1 {
-        let only = keys.into_values().next().unwrap_or_default();
-        return check(&only, verdict);
+    let mut keys: BTreeMap<Option<&Datum>, Vec<RecordedOperation<'_>>> = BTreeMap::new();
+    for operation in operations {
+        keys.entry(operation.key()).or_default().push(operation);
     }
     let key_verdicts = keys.iter().map(|(key, operations)| {
         let key_verdict = check(operations, Verdict::new(name));
@@ -148,7 +148,9 @@ fn merge_key_verdicts(mut verdict: Verdict, key_verdicts: Vec<(Option<&Datum>, V
 pub(crate) fn function_names(recording: &Recording) -> Vec<&str> {
     let mut names: Vec<&str> = Vec::new();
     for record in recording.client_records() {
-        if !names.contains(&record.f.as_ref()) && names.len() < 64 {
+        // Imported records share their names, so comparing addresses usually avoids comparing text.
+        let is_known = names.iter().any(|name| std::ptr::eq(*name, &*record.f)) || names.contains(&&*record.f);
+        if !is_known && names.len() < 64 {
             names.push(&record.f);
         }
     }
@@ -178,7 +180,7 @@ pub(crate) fn ms_between(from: Option<u64>, to: Option<u64>) -> Option<f64> {
 
 /// Records the median, 99th percentile and maximum of latencies in milliseconds as evidence.
 pub(crate) fn record_distribution(verdict: &mut Verdict, name: &str, mut latencies: Vec<f64>) {
-    latencies.sort_by(f64::total_cmp);
+    latencies.sort_unstable_by(f64::total_cmp);
     for (percent, suffix) in [(50, "p50_ms"), (99, "p99_ms"), (100, "max_ms")] {
         let rank = (latencies.len() * percent).div_ceil(100).max(1);
         if let Some(latency) = latencies.get(rank - 1) {

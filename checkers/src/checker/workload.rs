@@ -7,8 +7,10 @@ use super::per_key::function_names;
 use super::read_results::{self, is_read, is_write, results};
 use crate::history::event::EventType;
 use crate::history::recording::datum::Datum;
+use crate::history::recording::intern::ValueInterner;
 use crate::history::recording::{Record, Recording};
 use crate::history::transactions::micro_operations;
+use crate::util::hash::PairInterner;
 
 /// The facts from which a model decides whether it applies to a recording. Facts that require a
 /// scan of all records are cached.
@@ -81,9 +83,15 @@ fn is_transaction(record: &Record) -> bool {
 
 /// Whether two invocations of `f` have the same key and value.
 pub(crate) fn has_repeated_operation(recording: &Recording, f: &str) -> bool {
-    let mut seen = BTreeSet::new();
+    let records = recording.records.len();
+    let (mut keys, mut values) = (ValueInterner::expecting(records), ValueInterner::expecting(records));
+    let mut seen = PairInterner::default();
     let begins = |record: &&Record| record.kind == EventType::Invoke && record.f.as_ref() == f;
-    !recording.client_records().filter(begins).all(|record| seen.insert((&record.key, &record.value)))
+    !recording.client_records().filter(begins).all(|record| {
+        let key = record.key.as_ref().map_or(u64::MAX, |key| u64::from(keys.number(key)));
+        let (_, is_new) = seen.number(key, u64::from(values.number(&record.value)));
+        is_new
+    })
 }
 
 /// Whether the history is Jepsen's long-fork workload: each key is set to 1 by a single write, and

@@ -14,6 +14,9 @@ pub(crate) struct KeyHistory<'h> {
     pub(crate) operations: &'h [Operation],
     /// Successful and indeterminate writes, sorted by value.
     pub(crate) writes: Vec<u32>,
+    /// The value of each entry of `writes`. A search here has far fewer cache misses than a search
+    /// through the operations.
+    written_values: Vec<Option<u64>>,
     /// Writes that definitely failed, sorted by value.
     pub(crate) failed_writes: Vec<u32>,
     /// Successful and indeterminate deletes, sorted by invocation time.
@@ -60,6 +63,7 @@ pub(crate) fn by_key(history: &History) -> Vec<KeyHistory<'_>> {
                     key: name,
                     operations,
                     writes: Vec::new(),
+                    written_values: Vec::new(),
                     failed_writes: Vec::new(),
                     deletes: Vec::new(),
                     reads: Vec::new(),
@@ -84,11 +88,9 @@ pub(crate) fn by_key(history: &History) -> Vec<KeyHistory<'_>> {
         key.writes.sort_by_cached_key(|position| (operation(position).value, *position));
         key.failed_writes.sort_by_cached_key(|position| (operation(position).value, *position));
         key.deletes.sort_by_cached_key(|position| (operation(position).invoked, *position));
-        key.duplicate = key
-            .writes
-            .windows(2)
-            .find(|pair| operation(&pair[0]).value == operation(&pair[1]).value)
-            .map(|pair| (pair[0], pair[1]));
+        key.written_values = key.writes.iter().map(|write| operation(write).value).collect();
+        let repeated = key.written_values.windows(2).position(|pair| pair[0] == pair[1]);
+        key.duplicate = repeated.map(|at| (key.writes[at], key.writes[at + 1]));
     }
     keys
 }
@@ -101,11 +103,11 @@ impl<'h> KeyHistory<'h> {
 
     /// Returns the source of a value that was observed no later than `seen` (in nanoseconds).
     pub(crate) fn origin(&self, value: u64, seen: u64) -> Origin {
-        let find = |writes: &[u32]| writes.binary_search_by_key(&Some(value), |write| self.operation(*write).value);
-        match find(&self.writes) {
+        match self.written_values.binary_search(&Some(value)) {
             Ok(at) if self.operation(self.writes[at]).invoked > seen => Origin::LaterWrite(self.writes[at]),
             Ok(at) => Origin::Written(at as u32),
-            Err(_) => match find(&self.failed_writes) {
+            Err(_) => match self.failed_writes.binary_search_by_key(&Some(value), |write| self.operation(*write).value)
+            {
                 Ok(at) => Origin::FailedWrite(self.failed_writes[at]),
                 Err(_) => Origin::Unwritten,
             },

@@ -24,9 +24,13 @@ use crate::history::recording::datum::Datum;
 use crate::history::recording::interpretation::NilReads;
 use crate::history::recording::{Record, Recording};
 use crate::history::registers::from_recording::{INITIAL_ZERO_ASSUMPTION, begins_as_zero};
+use crate::history::transactions::TransactionHistory;
 use crate::registers::atomicity::linearizable;
+use crate::transactions::checker::{check_transactions, transactions};
+use crate::transactions::level::Level;
 use crate::util::text::counted;
 use crate::verdict::options::CheckOptions;
+use crate::verdict::reason::Inconclusive;
 use crate::verdict::{Judgement, Verdict};
 
 /// A case as the models see it.
@@ -45,6 +49,8 @@ struct Prepared<'c> {
     unfit: Vec<Mismatch<'c>>,
     /// The case that the model gets, if it differs from the original.
     filtered: Option<Case>,
+    /// The transactions of that case, which all isolation levels share.
+    transactions: OnceCell<Result<TransactionHistory, Inconclusive>>,
 }
 
 impl<'c> Prepared<'c> {
@@ -63,7 +69,7 @@ impl<'c> Prepared<'c> {
             }
             Case { recording: Some(filtered), ..Case::default() }
         });
-        Prepared { vocabulary, unfit, filtered }
+        Prepared { vocabulary, unfit, filtered, transactions: OnceCell::new() }
     }
 }
 
@@ -113,8 +119,16 @@ impl<'c> PreparedCase<'c> {
         };
         let first = self.first.get_or_init(|| Prepared::new(recording, vocabulary));
         let other = (!std::ptr::eq(first.vocabulary, vocabulary)).then(|| Prepared::new(recording, vocabulary));
-        let Prepared { unfit, filtered, .. } = other.as_ref().unwrap_or(first);
-        let verdict = self.check_case(checker, filtered.as_ref().unwrap_or(self.case), options);
+        let Prepared { unfit, filtered, transactions: converted, .. } = other.as_ref().unwrap_or(first);
+        let case = filtered.as_ref().unwrap_or(self.case);
+        let level = Level::ALL.into_iter().find(|level| level.name() == checker.name);
+        let verdict = match level.filter(|_| case.transactions.is_none()) {
+            Some(level) => uncertain_order::check_model_with(checker, case, options, &|| {
+                let history = converted.get_or_init(|| transactions(case).map(Cow::into_owned));
+                check_transactions(level, history.as_ref(), options)
+            }),
+            None => self.check_case(checker, case, options),
+        };
         unrecognized::account_for_mismatches(verdict, checker, (recording, vocabulary), unfit, options)
     }
 

@@ -50,6 +50,17 @@ fn orders_versions(checker: &Checker) -> bool {
 
 /// Checks a case against one model.
 pub(crate) fn check_model(checker: &Checker, case: &Case, options: &CheckOptions) -> Verdict {
+    check_model_with(checker, case, options, &|| (checker.check)(case, options))
+}
+
+/// Like [`check_model`], but calls `check_as_recorded` in place of the checker where the case and
+/// the options are unchanged. The caller can thus share work between models.
+pub(crate) fn check_model_with(
+    checker: &Checker,
+    case: &Case,
+    options: &CheckOptions,
+    check_as_recorded: &dyn Fn() -> Verdict,
+) -> Verdict {
     let recording = case.recording.as_ref();
     let is_recorded = case.history.operations.is_empty() && case.registers.is_none() && case.transactions.is_none();
     if let Some(recording) = recording.filter(|_| is_recorded && checker.order == TimeOrder::Sessions)
@@ -70,7 +81,8 @@ pub(crate) fn check_model(checker: &Checker, case: &Case, options: &CheckOptions
     if options.clock_error > 0 && has_order {
         return check_with_clock_error(checker, case, options);
     }
-    let verdict = check(checker, case, options);
+    let mut verdict = check_as_recorded();
+    Relabeler::new(case, checker.name).verdict(&mut verdict);
     if verdict.judgement != Judgement::Violated || !has_order || !is_recorded {
         return verdict;
     }
@@ -91,13 +103,6 @@ pub(crate) fn check_model(checker: &Checker, case: &Case, options: &CheckOptions
         None => return verdict,
     };
     confirm_violation(checker, case, options, verdict, message)
-}
-
-/// Runs the checker and relabels its explanation.
-fn check(checker: &Checker, case: &Case, options: &CheckOptions) -> Verdict {
-    let mut verdict = (checker.check)(case, options);
-    Relabeler::new(case, checker.name).verdict(&mut verdict);
-    verdict
 }
 
 /// Returns the verdict of a session model if some operation has no process, and `None` otherwise.

@@ -7,11 +7,13 @@
 
 use std::borrow::Cow;
 
+use super::from_recording::is_transaction;
 use super::isolation::check::LevelChecker;
 use super::isolation::exemptions::{ExemptedVerdict, check_with_exemptions};
 use super::level::Level;
 use crate::checker::case::Case;
 use crate::checker::{Checker, Domain};
+use crate::history::recording::Recording;
 use crate::history::transactions::TransactionHistory;
 use crate::util::text::counted;
 use crate::verdict::Verdict;
@@ -49,22 +51,33 @@ pub(crate) fn transactions(case: &Case) -> Result<Cow<'_, TransactionHistory>, I
 
 /// Returns true if the case contains transactions, even malformed ones.
 pub(crate) fn has_transactions(case: &Case) -> bool {
-    transactions(case).map_or_else(|why| why.reason != Reason::NotApplicable, |_| true)
+    let has_any = |recording: &Recording| {
+        recording.operations().map_or(true, |operations| operations.all.iter().any(is_transaction))
+    };
+    case.transactions.is_some() || case.recording.as_ref().is_some_and(has_any)
 }
 
-/// Checks a case against one level, and builds the verdict with its evidence, assumptions and
-/// explanation.
 fn check(level: Level, case: &Case, options: &CheckOptions) -> Verdict {
+    check_transactions(level, transactions(case).as_deref(), options)
+}
+
+/// Checks the result of [`transactions`] against one level, and builds the verdict with its
+/// evidence, assumptions and explanation.
+pub(crate) fn check_transactions(
+    level: Level,
+    history: Result<&TransactionHistory, &Inconclusive>,
+    options: &CheckOptions,
+) -> Verdict {
     let mut verdict = Verdict::new(level.name());
-    let history = match transactions(case) {
+    let history = match history {
         Ok(history) => history,
-        Err(why) => return verdict.inconclusive(why),
+        Err(why) => return verdict.inconclusive(why.clone()),
     };
     // The import skipped an operation that may have affected the data, so no result is reliable.
     if let Some(skipped) = &history.skipped {
         return verdict.unknown(Reason::Ambiguous, skipped);
     }
-    let level_checker = LevelChecker::new(&history, &options.transactions);
+    let level_checker = LevelChecker::new(history, &options.transactions);
     // The user may allow some anomalies, which the check then ignores. `seen` counts how often each
     // of them occurred.
     let ExemptedVerdict { verdict: found, seen } = check_with_exemptions(&level_checker, level, options);

@@ -133,13 +133,13 @@ fn micro_operations<'r>(operation: &RecordedOperation<'r>) -> &'r [Datum] {
 }
 
 /// Whether the operation is a transaction, even if some of its micro-operations are unknown.
-fn is_transaction(operation: &RecordedOperation<'_>) -> bool {
+pub(crate) fn is_transaction(operation: &RecordedOperation<'_>) -> bool {
     let is_named = |value: &Datum| operation.f() == "txn" && value.untagged().as_list().is_some();
     [operation.argument(), operation.value()].into_iter().any(|value| is_named(value) || has_micro_operations(value))
 }
 
 /// Integer keys below this limit are cached in an array.
-const SMALL_KEYS: i64 = 1 << 16;
+const SMALL_KEYS: i64 = 1 << 20;
 
 /// Builds a transaction history from `Datum` keys and values.
 #[derive(Default)]
@@ -147,6 +147,8 @@ pub(crate) struct Converter {
     pub(crate) builder: TransactionHistoryBuilder,
     /// The interned key for each integer below `SMALL_KEYS`, once it has been used.
     small_keys: Vec<Option<Key>>,
+    /// A buffer for the elements of one list read.
+    elements: Vec<Value>,
 }
 
 impl Converter {
@@ -182,8 +184,11 @@ impl Converter {
                 (Function::Read, _) if !has_results => self.builder.push(MicroOp::Unread(key)),
                 (Function::Read, Datum::Nil) => self.builder.push(MicroOp::Read(key, None)),
                 (Function::Read, Datum::List(elements)) => {
-                    let elements: Vec<Value> = elements.iter().map(|element| self.value(element)).collect();
-                    self.builder.read_list(key, elements);
+                    for element in elements {
+                        let value = self.value(element);
+                        self.elements.push(value);
+                    }
+                    self.builder.read_list(key, self.elements.drain(..));
                 }
                 (Function::Read, value) => {
                     let value = self.value(value);
@@ -220,6 +225,7 @@ impl Converter {
         *self.small_keys[small].get_or_insert_with(|| builder.key(&small.to_string()))
     }
 
+    #[inline]
     fn value(&mut self, value: &Datum) -> Value {
         match value {
             Datum::Int(number) => self.builder.integer(*number),

@@ -21,7 +21,6 @@
 //!
 //! Removals are not supported. The verdict is unknown if no read had any required element.
 
-use super::intern::ValueInterner;
 use crate::checker::case::Case;
 use crate::checker::workload::Workload;
 use crate::checker::{Checker, Domain, TimeOrder, per_key};
@@ -29,6 +28,7 @@ use crate::datatypes::sets::{set, set_full};
 use crate::history::event::{EventType, Outcome};
 use crate::history::recording::Record;
 use crate::history::recording::datum::Datum;
+use crate::history::recording::intern::ValueInterner;
 use crate::history::recording::pairing::RecordedOperation;
 use crate::util::text::{capitalized, counted};
 use crate::verdict::options::CheckOptions;

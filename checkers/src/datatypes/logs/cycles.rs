@@ -41,9 +41,11 @@ struct Edge {
 /// that needs a real-time edge.
 pub(super) fn find_cycle(messages: &Messages<'_, '_>, order: &Order) -> Option<PollCycle> {
     let edges = build_edges(messages, order);
-    let outgoing_edges = |from: usize| &edges[edges.partition_point(|edge| edge.from < from)..];
-    let outgoing_edges = |from: usize| outgoing_edges(from).iter().take_while(move |edge| edge.from == from);
     let steps = messages.steps.len();
+    // The index in `edges` of each step's first outgoing edge, or the end if the step has none.
+    let mut first_edge = vec![edges.len(); steps];
+    edges.iter().enumerate().rev().for_each(|(at, edge)| first_edge[edge.from] = at);
+    let outgoing_edges = |from: usize| edges[first_edge[from]..].iter().take_while(move |edge| edge.from == from);
     let mut in_degree = vec![0_u32; steps];
     edges.iter().for_each(|edge| in_degree[edge.to] += 1);
     // For each step, the latest start among it and its predecessors, and the edge that leads there.

@@ -34,7 +34,7 @@
 //! [`crate::datatypes::logs::sessions`] finds the jumps. The verdict is unknown if no message
 //! appears in two operations, or if an operation cannot be parsed.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 
 use super::cycles::{self, PollCycle};
 use super::messages::{self, Action, Messages, Occurrence, Start, Step};
@@ -212,18 +212,18 @@ impl Log<'_, '_, '_> {
     /// Counts the messages that appear in at least two operations.
     fn count_messages_in_several_steps(&self) -> u64 {
         let mut first = vec![usize::MAX; self.messages.all.len()];
-        let mut twice = BTreeSet::new();
+        let mut is_in_several = vec![false; self.messages.all.len()];
         for (at, step) in self.messages.steps.iter().enumerate() {
             for occurrence in self.messages.occurrences_of(step) {
                 let first = &mut first[occurrence.message as usize];
                 if *first == usize::MAX {
                     *first = at;
                 } else if *first != at {
-                    twice.insert(occurrence.message);
+                    is_in_several[occurrence.message as usize] = true;
                 }
             }
         }
-        twice.len() as u64
+        is_in_several.into_iter().map(u64::from).sum()
     }
 
     /// Counts the messages that match `predicate`, and explains the first.
@@ -419,6 +419,9 @@ impl Log<'_, '_, '_> {
         let mut found = Findings::default();
         for (at, step) in self.messages.steps.iter().enumerate() {
             let occurrences = self.messages.occurrences_of(step);
+            if occurrences.iter().all(|occurrence| occurrence.is_send) {
+                continue;
+            }
             let mut sent: BTreeMap<u32, u32> = BTreeMap::new();
             for own in occurrences.iter().filter(|occurrence| occurrence.is_send) {
                 *sent.entry(own.message).or_default() += u32::from(step.operation.outcome != Outcome::Fail);

@@ -15,10 +15,10 @@
 use std::collections::BTreeMap;
 use std::ops::Range;
 
-use super::intern::ValueInterner;
 use crate::checker::per_key;
 use crate::history::recording::Process;
 use crate::history::recording::datum::Datum;
+use crate::history::recording::intern::ValueInterner;
 use crate::history::recording::pairing::RecordedOperation;
 use crate::util::hash::{Interner, Table, hash_pair};
 use crate::util::text::capitalized;
@@ -80,7 +80,9 @@ pub(super) struct Messages<'o, 'r> {
     pub(super) occurrences: Vec<Occurrence>,
     /// The key number and value number of each distinct message.
     pub(super) all: Vec<(u32, u32)>,
-    /// A hash table of indices into `all`.
+    /// For each value number, the first message with that value. Values are usually unique.
+    first_with_value: Vec<u32>,
+    /// A hash table of the indices into `all` that are not in `first_with_value`.
     table: Table,
     keys: Interner,
     values: ValueInterner<'r>,
@@ -124,7 +126,8 @@ pub(super) fn micro_operations(value: &Datum) -> Option<&[Datum]> {
 impl<'o, 'r> Messages<'o, 'r> {
     /// Parses all operations. An error describes the first one that is invalid.
     pub(super) fn read(operations: &'o [RecordedOperation<'r>]) -> Result<Messages<'o, 'r>, String> {
-        let mut messages = Messages::default();
+        let (steps, values) = (Vec::with_capacity(operations.len()), ValueInterner::expecting(operations.len()));
+        let mut messages = Messages { steps, values, ..Messages::default() };
         let keyed_sends = sends_are_keyed(operations);
         for operation in operations {
             let from = messages.occurrences.len();
@@ -176,6 +179,7 @@ impl<'o, 'r> Messages<'o, 'r> {
     fn key(&mut self, key: Option<&Datum>) -> u32 {
         match key {
             None => self.keys.number(""),
+            Some(Datum::Int(key)) => self.keys.number(itoa::Buffer::new().format(*key)),
             Some(key) => match key.as_name() {
                 Some(name) => self.keys.number(name),
                 None => self.keys.number(&key.to_string()),
@@ -189,7 +193,15 @@ impl<'o, 'r> Messages<'o, 'r> {
         let (all, new) = (&self.all, self.all.len() as u32);
         let hash_of = |(key, value): (u32, u32)| hash_pair(u64::from(key), u64::from(value));
         let matches = |index: u32| all[index as usize] == message;
-        let number = self.table.find_or_insert(hash_of(message), new, matches, |index| hash_of(all[index as usize]));
+        let number = match self.first_with_value.get(message.1 as usize) {
+            Some(&first) if matches(first) => first,
+            Some(_) => self.table.find_or_insert(hash_of(message), new, matches, |index| hash_of(all[index as usize])),
+            None => {
+                // Values are numbered consecutively, so a new value has the next index.
+                self.first_with_value.push(new);
+                new
+            }
+        };
         if number == new {
             self.all.push(message);
         }

@@ -2,7 +2,6 @@
 
 pub(crate) mod comments;
 mod cycles;
-mod intern;
 pub(crate) mod log;
 mod messages;
 mod offsets;

@@ -63,19 +63,20 @@ impl Order {
                 }
             }
         }
-        let mut slots = Vec::new();
+        let mut slots = Vec::with_capacity(messages.all.len());
+        // Most occurrences of a message repeat its previous offset, and need not be sorted.
+        let mut previous_offsets = vec![None; messages.all.len()];
         for step in &messages.steps {
             let occurrences = messages.occurrences_of(step);
             let committed = is_committed(step, occurrences, &statuses);
             for occurrence in occurrences.iter().filter(|occurrence| committed || !occurrence.is_send) {
                 statuses[occurrence.message as usize].committed |= occurrence.is_send;
-                let key = messages.key_of(occurrence.message);
-                slots.extend(occurrence.offset.map(|offset| Slot {
-                    key,
-                    offset,
-                    message: occurrence.message,
-                    rank: 0,
-                }));
+                let message = occurrence.message;
+                if let Some(offset) = occurrence.offset
+                    && previous_offsets[message as usize].replace(offset) != Some(offset)
+                {
+                    slots.push(Slot { key: messages.key_of(message), offset, message, rank: 0 });
+                }
             }
         }
         slots.sort_unstable();
@@ -102,6 +103,9 @@ impl Order {
     pub(super) fn slot_of_occurrence(&self, messages: &Messages<'_, '_>, occurrence: &Occurrence) -> Option<&Slot> {
         let (first, _, count) = self.slots_of(occurrence.message)?;
         let Some(offset) = occurrence.offset else { return (count == 1).then_some(first) };
+        if first.offset == offset {
+            return Some(first);
+        }
         let key = messages.key_of(occurrence.message);
         let sought = (key, offset, occurrence.message);
         let at = self.slots.binary_search_by_key(&sought, |slot| (slot.key, slot.offset, slot.message));

@@ -70,24 +70,25 @@ pub(super) struct Sessions {
     pub(super) sends: Jumps,
 }
 
-/// For each process and key, the last step that used the key and the slot at which it ended.
-type Cursors<'r> = BTreeMap<(&'r Process, u32), (usize, Slot)>;
+/// For each key, the last step of one process that used the key and the slot at which it ended.
+type Cursors = BTreeMap<u32, (usize, Slot)>;
 
 impl Sessions {
     /// Finds all jumps in one pass over the operations (steps).
-    pub(super) fn new<'r>(messages: &Messages<'_, 'r>, order: &Order) -> Sessions {
+    pub(super) fn new(messages: &Messages<'_, '_>, order: &Order) -> Sessions {
         let mut found = Sessions::default();
-        let (mut polled, mut sent): (Cursors<'r>, Cursors<'r>) = (BTreeMap::new(), BTreeMap::new());
+        let mut cursors: BTreeMap<&Process, (Cursors, Cursors)> = BTreeMap::new();
         for (step_index, step) in messages.steps.iter().enumerate() {
             let process = step.operation.process();
+            let (polled, sent) = cursors.entry(process).or_default();
             match &step.action {
                 Action::Crash => {
-                    retain_cursors(&mut polled, process, |_| false);
-                    retain_cursors(&mut sent, process, |_| false);
+                    polled.clear();
+                    sent.clear();
                 }
                 Action::Assign { keys, rewinds, .. } if step.operation.outcome != Outcome::Fail => {
-                    retain_cursors(&mut polled, process, |key| !rewinds && keys.contains(&key));
-                    retain_cursors(&mut sent, process, |key| keys.contains(&key));
+                    polled.retain(|key, _| !rewinds && keys.contains(key));
+                    sent.retain(|key, _| keys.contains(key));
                 }
                 Action::Assign { .. } => {}
                 Action::SendOrPoll(from) => {
@@ -97,13 +98,13 @@ impl Sessions {
                         continue;
                     }
                     if *from == Start::Cursor {
-                        advance_cursors(&mut found.polls, &mut polled, step_index, step, &polls);
+                        advance_cursors(&mut found.polls, polled, step_index, step, &polls);
                         if step.operation.outcome == Outcome::Info {
-                            retain_cursors(&mut polled, process, |_| false);
+                            polled.clear();
                         }
                     }
                     if step.operation.outcome != Outcome::Fail {
-                        advance_cursors(&mut found.sends, &mut sent, step_index, step, &sends);
+                        advance_cursors(&mut found.sends, sent, step_index, step, &sends);
                     }
                 }
             }
@@ -140,33 +141,23 @@ impl Sessions {
 }
 
 /// Compares an operation's first slots with its process's cursors, and advances the cursors.
-fn advance_cursors<'r>(
+fn advance_cursors(
     jumps: &mut Jumps,
-    cursors: &mut Cursors<'r>,
+    cursors: &mut Cursors,
     step_index: usize,
-    step: &Step<'_, 'r>,
+    step: &Step<'_, '_>,
     first_and_last_slots: &BTreeMap<u32, (Option<Slot>, Option<Slot>)>,
 ) {
-    let process = step.operation.process();
     for (key, (first, last)) in first_and_last_slots {
-        let before = cursors.get(&(process, *key)).filter(|_| !step.rebalanced.contains(key));
+        let before = cursors.get(key).filter(|_| !step.rebalanced.contains(key));
         if let Some((before, slot)) = before {
             jumps.compare((*before, step_index), Some(slot), first.as_ref());
         }
         if step.operation.is_ok() {
             match last {
-                Some(last) => cursors.insert((process, *key), (step_index, *last)),
-                None => cursors.remove(&(process, *key)),
+                Some(last) => cursors.insert(*key, (step_index, *last)),
+                None => cursors.remove(key),
             };
         }
-    }
-}
-
-/// Removes the process's cursors for the keys that `should_retain` rejects.
-fn retain_cursors<'r>(cursors: &mut Cursors<'r>, process: &'r Process, should_retain: impl Fn(u32) -> bool) {
-    let process_keys = cursors.range((process, 0)..=(process, u32::MAX)).map(|((_, key), _)| *key);
-    let forgotten: Vec<u32> = process_keys.filter(|key| !should_retain(*key)).collect();
-    for key in forgotten {
-        cursors.remove(&(process, key));
     }
 }

@@ -21,6 +21,7 @@ use crate::checker::workload::Workload;
 use crate::checker::{Checker, Domain, TimeOrder, per_key};
 use crate::history::event::Outcome;
 use crate::history::recording::datum::Datum;
+use crate::history::recording::intern::ValueInterner;
 use crate::history::recording::pairing::RecordedOperation;
 use crate::util::text::{capitalized, counted};
 use crate::verdict::options::CheckOptions;
@@ -140,39 +141,52 @@ fn check_read(operations: &[RecordedOperation<'_>], read: &RecordedOperation<'_>
         let reason = format!("{reader} returned {} instead of the elements of the set.", read.value());
         return verdict.unknown(Reason::Malformed, reason);
     };
+    let mut numbers = ValueInterner::expecting(operations.len());
     // For each element, the most certain add, and among acknowledged adds the first to complete.
-    let mut adds: BTreeMap<&Datum, &RecordedOperation<'_>> = BTreeMap::new();
+    // The second field counts how often the read contains the element.
+    let mut adds: Vec<(&RecordedOperation<'_>, u64)> = Vec::new();
     for add in operations.iter().filter(|operation| is_add(operation)) {
-        let best = adds.entry(add.argument()).or_insert(add);
+        let Some((best, _)) = adds.get_mut(numbers.number(add.argument()) as usize) else {
+            adds.push((add, 0));
+            continue;
+        };
         let sooner = best.is_ok() && add.is_ok() && add.ended < best.ended;
         if sooner || certainty(add) > certainty(best) {
             *best = add;
         }
     }
-    let mut found: BTreeMap<&Datum, u64> = BTreeMap::new();
-    elements.iter().for_each(|element| *found.entry(element).or_default() += 1);
-    let acknowledged = adds.values().filter(|add| add.is_ok()).count() as u64;
-    let lost: Vec<_> = adds
-        .iter()
-        .filter(|(element, add)| add.is_ok() && add.ended < Some(read.began) && !found.contains_key(*element))
-        .collect();
-    let required_count = adds.values().filter(|add| add.is_ok() && add.ended < Some(read.began)).count();
-    let unexpected: Vec<&Datum> = found.keys().copied().filter(|element| !adds.contains_key(element)).collect();
-    let present = |outcome: Outcome| {
-        adds.iter().filter(|(element, add)| add.outcome == outcome && found.contains_key(*element)).count() as u64
+    let mut unexpected: BTreeMap<&Datum, u64> = BTreeMap::new();
+    for element in elements {
+        match numbers.find(element) {
+            Some(number) => adds[number as usize].1 += 1,
+            None => *unexpected.entry(element).or_default() += 1,
+        }
+    }
+    // Returns the matching elements in ascending order, each with its add.
+    let sorted = |matches: &dyn Fn(&RecordedOperation<'_>, u64) -> bool| {
+        let matching = adds.iter().filter(|(add, times)| matches(add, *times));
+        let mut matching: Vec<_> = matching.map(|(add, _)| (add.argument(), *add)).collect();
+        matching.sort_unstable_by_key(|(element, _)| *element);
+        matching
     };
-    let duplicated = found.values().filter(|count| **count > 1).count() as u64;
+    let is_required = |add: &RecordedOperation<'_>| add.is_ok() && add.ended < Some(read.began);
+    let lost = sorted(&|add, times| is_required(add) && times == 0);
+    let revived = sorted(&|add, times| add.outcome == Outcome::Fail && times > 0);
+    let acknowledged = adds.iter().filter(|(add, _)| add.is_ok()).count() as u64;
+    let required_count = adds.iter().filter(|(add, _)| is_required(add)).count();
+    let present =
+        |outcome: Outcome| adds.iter().filter(|(add, times)| add.outcome == outcome && *times > 0).count() as u64;
+    let times_read = || adds.iter().map(|(_, times)| times).chain(unexpected.values());
+    let duplicated = times_read().filter(|times| **times > 1).count() as u64;
     let recovered = present(Outcome::Info);
     verdict.count("adds", adds.len() as u64);
     verdict.count("acknowledged", acknowledged);
-    verdict.count("read", found.len() as u64);
+    verdict.count("read", times_read().filter(|times| **times > 0).count() as u64);
     verdict.count("recovered", recovered);
     verdict.count("duplicated", duplicated);
     verdict.count("failed_but_read", present(Outcome::Fail));
     verdict.count("lost", lost.len() as u64);
     verdict.count("unexpected", unexpected.len() as u64);
-    let revived: Vec<_> =
-        adds.iter().filter(|(element, add)| add.outcome == Outcome::Fail && found.contains_key(*element)).collect();
     verdict.violations = (lost.len() + unexpected.len() + revived.len()) as u64;
     let mut problems = Vec::new();
     if let Some((element, add)) = lost.first() {
@@ -182,12 +196,12 @@ fn check_read(operations: &[RecordedOperation<'_>], read: &RecordedOperation<'_>
             "{} added {element}, and the add was acknowledged.",
             capitalized(&per_key::operation_label(add))
         ));
-        let elements = per_key::abbreviated_list(lost.iter().map(|(element, _)| **element));
+        let elements = per_key::abbreviated_list(lost.iter().map(|(element, _)| *element));
         problems.push(format!("is missing {elements} (acknowledged before the read started)"));
     }
     if !unexpected.is_empty() {
         verdict.found("unexpected", unexpected.len() as u64);
-        problems.push(format!("contains {}, which no client added", per_key::abbreviated_list(unexpected)));
+        problems.push(format!("contains {}, which no client added", per_key::abbreviated_list(unexpected.into_keys())));
     }
     if let Some((element, add)) = revived.first() {
         verdict.found("revived", revived.len() as u64);
@@ -196,7 +210,7 @@ fn check_read(operations: &[RecordedOperation<'_>], read: &RecordedOperation<'_>
             "{} tried to add {element}, and the add failed.",
             capitalized(&per_key::operation_label(add))
         ));
-        let elements = per_key::abbreviated_list(revived.iter().map(|(element, _)| **element));
+        let elements = per_key::abbreviated_list(revived.iter().map(|(element, _)| *element));
         problems.push(format!("contains {elements}, which only failed operations added"));
     }
     verdict.involve(read.index());

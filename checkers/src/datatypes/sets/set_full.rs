@@ -28,6 +28,7 @@ use crate::checker::{Checker, Domain, TimeOrder, per_key};
 use crate::history::event::Outcome;
 use crate::history::recording::datum::Datum;
 use crate::history::recording::format::Format;
+use crate::history::recording::intern::ValueInterner;
 use crate::history::recording::pairing::RecordedOperation;
 use crate::util::text::{capitalized, counted};
 use crate::verdict::options::CheckOptions;
@@ -104,15 +105,13 @@ impl<'o, 'r> Element<'o, 'r> {
 /// Follows each element of one set through all reads and classifies it.
 fn check_key(operations: &[RecordedOperation<'_>], mut verdict: Verdict, requirements: Requirements) -> Verdict {
     let Requirements { linearizable, only_added } = requirements;
-    let mut elements: BTreeMap<&Datum, usize> = BTreeMap::new();
-    let mut states: Vec<Element<'_, '_>> = Vec::new();
-    let mut values: Vec<&Datum> = Vec::new();
+    let mut elements = ValueInterner::expecting(operations.len());
+    let mut states: Vec<Element<'_, '_>> = Vec::with_capacity(operations.len());
     for add in operations.iter().filter(|operation| is_add(operation)) {
-        let at = *elements.entry(add.argument()).or_insert_with(|| {
+        let at = elements.number(add.argument()) as usize;
+        if at == states.len() {
             states.push(Element::default());
-            values.push(add.argument());
-            states.len() - 1
-        });
+        }
         states[at].add.get_or_insert(add);
         states[at].may_exist |= add.outcome != Outcome::Fail;
         states[at].writes += u64::from(!matches!(add.f(), "add" | "broadcast"));
@@ -129,14 +128,16 @@ fn check_key(operations: &[RecordedOperation<'_>], mut verdict: Verdict, require
     let mut duplicated: BTreeMap<&Datum, (&RecordedOperation<'_>, u64)> = BTreeMap::new();
     // The reads are in invocation order, so the last one visited is the last to begin.
     for (number, (read, items)) in reads.iter().enumerate() {
-        let number = number + 1;
+        let previous = number.checked_sub(1).map(|previous| reads[previous].0);
+        let (number, ended_at) = (number + 1, read.ended_at());
         for item in *items {
-            let Some(at) = elements.get(item).copied() else {
+            let Some(at) = elements.find(item) else {
                 unexpected.entry(item).or_insert(read);
                 continue;
             };
-            let state = &mut states[at];
-            if std::mem::replace(&mut state.last_read_number, number) == number {
+            let state = &mut states[at as usize];
+            let last_read_number = std::mem::replace(&mut state.last_read_number, number);
+            if last_read_number == number {
                 state.times += 1;
                 let maximum = duplicated.get(item).map_or(1, |(_, times)| *times);
                 if state.times > maximum.max(state.writes) {
@@ -146,11 +147,15 @@ fn check_key(operations: &[RecordedOperation<'_>], mut verdict: Verdict, require
             }
             state.times = 1;
             state.last_present = Some(read);
-            state.record_known(read.ended, read.ended_at());
+            state.record_known(read.ended, ended_at);
+            // Recording an absence only when it ends avoids a pass over all elements for each read.
+            if last_read_number + 1 != number {
+                state.last_absent = previous;
+            }
         }
-        for state in states.iter_mut().filter(|state| state.last_read_number != number) {
-            state.last_absent = Some(read);
-        }
+    }
+    for state in states.iter_mut().filter(|state| state.last_read_number != reads.len()) {
+        state.last_absent = reads.last().map(|(read, _)| *read);
     }
     let began = |read: Option<&RecordedOperation<'_>>| read.map(|read| read.began);
     let (mut stable, mut lost, mut stale, mut never_read) = (0_u64, Vec::new(), Vec::new(), 0_u64);
@@ -203,7 +208,7 @@ fn check_key(operations: &[RecordedOperation<'_>], mut verdict: Verdict, require
             verdict.explanation.push(format!(
                 "{} added {}{acknowledged}.",
                 capitalized(&per_key::operation_label(add)),
-                values[at]
+                elements.datum(at as u32)
             ));
         }
         if let Some(present) = state.last_present {
@@ -216,7 +221,7 @@ fn check_key(operations: &[RecordedOperation<'_>], mut verdict: Verdict, require
             capitalized(&per_key::operation_label(absent))
         ));
     };
-    let elements_of = |these: &[usize]| per_key::abbreviated_list(these.iter().map(|at| values[*at]));
+    let elements_of = |these: &[usize]| per_key::abbreviated_list(these.iter().map(|at| elements.datum(*at as u32)));
     verdict.violations = (lost.len() + duplicated.len() + unexpected.len()) as u64;
     verdict.violations += if linearizable { stale.len() as u64 } else { 0 };
     if let Some(first) = lost.first() {

@@ -230,7 +230,11 @@ impl<'r> Source<'r> {
 }
 
 fn advance(bytes: &[u8], line: &mut u64, column: &mut usize) {
-    // Most forms fit on one line.
+    // Most forms fit on one line, and a single line end separates them.
+    if bytes == b"\n" {
+        (*line, *column) = (*line + 1, 0);
+        return;
+    }
     match memchr::memrchr(b'\n', bytes) {
         None => *column += bytes.len(),
         Some(last) => {

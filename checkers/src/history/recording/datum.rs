@@ -140,7 +140,19 @@ impl Datum {
 }
 
 impl Ord for Datum {
+    // Most comparisons are between integers. This part is small enough to be inlined into sorts.
+    #[inline]
     fn cmp(&self, other: &Datum) -> Ordering {
+        match (self, other) {
+            (Datum::Int(a), Datum::Int(b)) => a.cmp(b),
+            _ => self.compare(other),
+        }
+    }
+}
+
+impl Datum {
+    /// Compares two values of any types.
+    fn compare(&self, other: &Datum) -> Ordering {
         match (self, other) {
             (Datum::Bool(a), Datum::Bool(b)) => a.cmp(b),
             (Datum::Int(a), Datum::Int(b)) => a.cmp(b),

@@ -12,6 +12,7 @@ mod anonymous;
 pub(crate) mod clients;
 pub(crate) mod datum;
 pub(crate) mod format;
+pub(crate) mod intern;
 pub(crate) mod interpretation;
 pub(crate) mod keyed;
 mod known_outcomes;

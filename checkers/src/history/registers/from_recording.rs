@@ -122,7 +122,11 @@ impl Registers {
                 index: operation.index(),
                 process,
                 session: sessions.of(process),
-                key: keys.number(&operation.key().map_or_else(|| "register".to_owned(), ToString::to_string)),
+                key: match operation.key() {
+                    None => keys.number("register"),
+                    Some(Datum::Int(key)) => keys.number(itoa::Buffer::new().format(*key)),
+                    Some(key) => keys.number(&key.to_string()),
+                },
                 f: if f == Function::Write && value.is_none() { Function::Delete } else { f },
                 outcome: operation.outcome,
                 absent: number.is_none(),

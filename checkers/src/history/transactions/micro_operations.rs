@@ -23,7 +23,7 @@ pub(crate) enum Function {
     Read,
 }
 
-/// The function names, most common first.
+/// The function names, which may be written in any letter case.
 const FUNCTIONS: [(&str, Function); 5] = [
     ("append", Function::Append),
     ("r", Function::Read),
@@ -43,6 +43,11 @@ pub(crate) fn parse_micro_operation(micro: &Datum) -> Option<(Function, &Datum, 
         _ => return None,
     };
     let name = f.as_name()?;
-    let (_, function) = FUNCTIONS.into_iter().find(|(known, _)| name.eq_ignore_ascii_case(known))?;
+    let function = match name {
+        "append" => Function::Append,
+        "r" => Function::Read,
+        "w" => Function::Write,
+        _ => FUNCTIONS.iter().find(|(known, _)| name.eq_ignore_ascii_case(known))?.1,
+    };
     Some((function, key, value))
 }

@@ -245,6 +245,7 @@ impl TransactionHistoryBuilder {
     }
 
     /// Returns the value for an integer.
+    #[inline]
     pub fn integer(&mut self, number: i64) -> Value {
         if number >= INTERNED_LIMIT {
             Value(number)

@@ -211,6 +211,9 @@ fn check(case: &Case, options: &CheckOptions) -> Verdict {
 /// among `null` reads that may have observed a delete. If no version order explains those reads,
 /// this function runs the search on their keys.
 fn confirm_null_reads(history: &History, options: &CheckOptions, verdict: Verdict) -> Verdict {
+    if history.operations.iter().all(|operation| operation.f != Function::Delete) {
+        return verdict;
+    }
     let keys = by_key(history);
     let ambiguous_keys = keys.iter().filter(|key| {
         let first = key.deletes.iter().map(|delete| key.operation(*delete).invoked).min();

@@ -285,14 +285,15 @@ impl<'a> Tarjan<'a> {
             return;
         }
         let from = self.stack.iter().rposition(|member| *member == state).expect("it is on the stack until now");
-        let mut members = self.stack.split_off(from);
-        for member in &members {
+        let members = &mut self.stack[from..];
+        for member in &*members {
             self.low[*member as usize] = DONE;
         }
         if members.len() > 1 {
             members.sort_unstable();
-            self.members.push(members);
+            self.members.push(members.to_vec());
         }
+        self.stack.truncate(from);
     }
 }
 

@@ -281,6 +281,10 @@ impl<'a> LevelChecker<'a> {
             }
             Cycles::OneRw | Cycles::Prefix | Cycles::Nonadjacent | Cycles::Any => {
                 let derived = self.derive(scope, &deps, deps_mask & !WW, options);
+                if derived.edges.is_empty() {
+                    drop(extra);
+                    return self.check_with_rw_edges(level, scope, &deps, derived, options);
+                }
                 drop(deps);
                 extra.extend(&derived.edges);
                 let graph = Graph::new(transactions, nodes, &[&self.lists.edges, &self.reads_from, &extra]);

@@ -62,7 +62,9 @@ impl Fields {
     pub(crate) fn predicted(&self, position: usize, bytes: &[u8]) -> Option<(usize, usize)> {
         let field = *self.previous.get(position)?;
         let Field { name, is_simple, .. } = &self.all[field];
-        (*is_simple && bytes.starts_with(name.as_bytes())).then_some((field, name.len()))
+        // For names this short, a loop is faster than the call to `memcmp` that `starts_with` makes.
+        let is_prefix = name.len() <= bytes.len() && name.bytes().zip(bytes).all(|(a, b)| a == *b);
+        (*is_simple && is_prefix).then_some((field, name.len()))
     }
 
     /// The number of a field inside another field.

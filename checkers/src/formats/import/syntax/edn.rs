@@ -21,6 +21,11 @@ pub(crate) fn too_deep<T>(at: usize) -> Parsed<T> {
 /// Any number with at most this many digits fits in 64 bits.
 const SHORT_DIGITS_MAX: usize = 18;
 
+/// The initial capacity of `Cursor::open_items`, which suffices for most records.
+const OPEN_ITEMS_CAPACITY: usize = 16;
+/// A longer outermost collection takes over the memory of `Cursor::open_items` instead of copying.
+const COPIED_ITEMS_MAX: usize = 4_096;
+
 /// A position in a window of a file.
 #[derive(Debug)]
 pub(crate) struct Cursor<'a> {
@@ -28,11 +33,14 @@ pub(crate) struct Cursor<'a> {
     pub(crate) at: usize,
     /// Whether the window reaches the end of the file.
     pub(crate) ended: bool,
+    /// The items of the collections that are open, innermost last. A collection moves its items out
+    /// when it closes, so that it allocates exactly the memory that it needs.
+    open_items: Vec<Datum>,
 }
 
 impl<'a> Cursor<'a> {
     pub(crate) fn new(bytes: &'a [u8], ended: bool) -> Cursor<'a> {
-        Cursor { bytes, at: 0, ended }
+        Cursor { bytes, at: 0, ended, open_items: Vec::new() }
     }
 
     pub(crate) fn peek(&self) -> Parsed<u8> {
@@ -40,7 +48,20 @@ impl<'a> Cursor<'a> {
     }
 
     /// Skips whitespace, comments and discards, up to the end of the window.
+    #[inline]
     pub(crate) fn blank(&mut self, names: &mut Names, depth: usize) -> Parsed<()> {
+        while let Some(b' ' | b',') = self.bytes.get(self.at) {
+            self.at += 1;
+        }
+        match self.bytes.get(self.at) {
+            Some(0..b' ' | b';' | b'#' | 0xef) => self.any_blank(names, depth),
+            _ => Ok(()),
+        }
+    }
+
+    /// Implements [`Cursor::blank`] for every kind of blank, and not only for spaces and commas.
+    #[inline(never)]
+    fn any_blank(&mut self, names: &mut Names, depth: usize) -> Parsed<()> {
         loop {
             match self.bytes.get(self.at) {
                 Some(b' ' | b'\n' | b'\r' | b'\t' | b',' | 0x0b | 0x0c) => self.at += 1,
@@ -151,18 +172,38 @@ impl<'a> Cursor<'a> {
     fn items(&mut self, names: &mut Names, depth: usize, close: u8) -> Parsed<Vec<Datum>> {
         let start = self.at;
         self.at += 1;
-        let mut items = Vec::new();
+        let first = self.open_items.len();
+        self.open_items.reserve(OPEN_ITEMS_CAPACITY);
         loop {
             self.blank(names, depth)?;
+            if depth < DEPTH_MAX
+                && let Some(number) = self.short_integer()
+            {
+                self.open_items.push(Datum::Int(number));
+                continue;
+            }
             match self.peek()? {
                 byte if byte == close => {
                     self.at += 1;
-                    return Ok(items);
+                    return Ok(self.close_items(first));
                 }
                 other @ (b']' | b')' | b'}') => return syntax_error(self.at, self.unclosed(start, other)),
-                _ => items.push(self.datum(names, depth + 1)?),
+                _ => {
+                    let item = self.datum(names, depth + 1)?;
+                    self.open_items.push(item);
+                }
             }
         }
+    }
+
+    /// Removes and returns the open items from index `first` on.
+    fn close_items(&mut self, first: usize) -> Vec<Datum> {
+        if first == 0 && self.open_items.len() > COPIED_ITEMS_MAX {
+            let mut items = std::mem::take(&mut self.open_items);
+            items.shrink_to_fit();
+            return items;
+        }
+        self.open_items.split_off(first)
     }
 
     pub(crate) fn unclosed(&self, start: usize, found: u8) -> String {
@@ -222,6 +263,11 @@ impl<'a> Cursor<'a> {
     fn keyword(&mut self, names: &mut Names) -> Parsed<Datum> {
         let start = self.at;
         let token = self.token()?;
+        if token.len() > 1
+            && let Some(name) = names.cached(&token[1..])
+        {
+            return Ok(Datum::Keyword(name));
+        }
         let name = self.text(start, &token[1..])?;
         if name.is_empty() {
             return syntax_error(start, "expected a name after `:`");
@@ -270,8 +316,17 @@ impl<'a> Cursor<'a> {
     }
 
     fn number(&mut self) -> Parsed<Datum> {
+        match self.short_integer() {
+            Some(number) => Ok(Datum::Int(number)),
+            None => self.long_number(self.at),
+        }
+    }
+
+    /// A fast path for a few decimal digits that a delimiter follows, which most numbers are. For
+    /// any other input, it consumes nothing and returns `None`.
+    #[inline]
+    pub(crate) fn short_integer(&mut self) -> Option<i64> {
         let start = self.at;
-        // Fast path: most numbers are a few digits followed by a delimiter.
         let (mut at, mut number) = (start, 0_i64);
         while let Some(digit @ b'0'..=b'9') = self.bytes.get(at).copied()
             && at - start < SHORT_DIGITS_MAX
@@ -282,9 +337,9 @@ impl<'a> Cursor<'a> {
         let is_decimal = at == start + 1 || (at > start && self.bytes[start] != b'0');
         if is_decimal && self.bytes.get(at).copied().is_some_and(is_delimiter) {
             self.at = at;
-            return Ok(Datum::Int(number));
+            return Some(number);
         }
-        self.long_number(start)
+        None
     }
 
     fn long_number(&mut self, start: usize) -> Parsed<Datum> {
@@ -313,7 +368,7 @@ impl<'a> Cursor<'a> {
             b'{' => {
                 self.at += 1;
                 let mut items = self.items(names, depth, b'}')?;
-                items.sort();
+                sort_elements(&mut items);
                 Ok(Datum::Set(items))
             }
             b'#' => {
@@ -404,6 +459,17 @@ impl<'a> Cursor<'a> {
     }
 }
 
+/// Sorts the elements of a set. Large sets usually hold integers, which sort faster on their own.
+fn sort_elements(elements: &mut [Datum]) {
+    match elements.iter().map(Datum::as_int).collect::<Option<Vec<i64>>>() {
+        Some(mut numbers) => {
+            numbers.sort_unstable();
+            elements.iter_mut().zip(numbers).for_each(|(element, number)| *element = Datum::Int(number));
+        }
+        None => elements.sort(),
+    }
+}
+
 /// Adds the map's namespace to each key that has none.
 fn qualify_keys(space: &str, entries: Vec<(Datum, Datum)>, names: &mut Names) -> Datum {
     let mut qualify = |name: &Text| names.get(&format!("{space}/{name}"));
@@ -418,11 +484,18 @@ fn qualify_keys(space: &str, entries: Vec<(Datum, Datum)>, names: &mut Names) ->
     Datum::Map(entries)
 }
 
+#[inline]
 pub(crate) fn is_delimiter(byte: u8) -> bool {
-    matches!(
-        byte,
-        b' ' | b'\n' | b'\r' | b'\t' | b',' | 0x0b | 0x0c | b'[' | b']' | b'(' | b')' | b'{' | b'}' | b'"' | b';'
-    )
+    const IS_DELIMITER: [bool; 256] = {
+        let delimiters = b" \n\r\t,\x0b\x0c[](){}\";";
+        let (mut table, mut at) = ([false; 256], 0);
+        while at < delimiters.len() {
+            table[delimiters[at] as usize] = true;
+            at += 1;
+        }
+        table
+    };
+    IS_DELIMITER[usize::from(byte)]
 }
 
 /// Formats the character at an offset for an error message.

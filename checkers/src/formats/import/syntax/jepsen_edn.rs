@@ -88,7 +88,10 @@ fn cells(cursor: &mut Cursor<'_>, fields: &mut Fields, row: &mut Row) -> Parsed<
         {
             let at = key_at + length + 2;
             cursor.at = at;
-            row.cells.push(Cell { field, at, value: cursor.datum(&mut fields.names, 1)? });
+            match cursor.short_integer() {
+                Some(number) => row.cells.push(Cell { field, at, value: Datum::Int(number) }),
+                None => row.cells.push(Cell { field, at, value: cursor.datum(&mut fields.names, 1)? }),
+            }
             continue;
         }
         let key;

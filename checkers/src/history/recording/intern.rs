@@ -1,0 +1,116 @@
+//! Gives each distinct value a small number, for models that look up every element of every read.
+//!
+//! Hashing once is faster than comparing values at each level of a tree. The result is
+//! deterministic, because the table is never iterated and the hash has no random seed.
+//!
+//! Clients usually write the values of a counter. Small integers therefore index an array, in which
+//! operations that are close in time use nearby slots.
+
+use std::hash::{DefaultHasher, Hash, Hasher};
+
+use super::datum::Datum;
+use crate::util::hash::{Table, hash_pair};
+
+/// The maximum number of array slots for each value that the caller expects.
+const SLOTS_PER_VALUE: usize = 4;
+/// Marks an empty slot.
+const NONE: u32 = u32::MAX;
+
+/// Assigns consecutive numbers to distinct values.
+#[derive(Default)]
+pub(crate) struct ValueInterner<'d> {
+    /// The distinct values, indexed by their numbers.
+    data: Vec<&'d Datum>,
+    /// The numbers of the integers from 0 to below `slots_max`. The array grows on demand.
+    slots: Vec<u32>,
+    slots_max: usize,
+    /// The hash and the number of every other value.
+    hashed: Vec<(u64, u32)>,
+    /// A hash table of indices into `hashed`.
+    table: Table,
+}
+
+impl<'d> ValueInterner<'d> {
+    /// Creates an interner for about this many values. The estimate affects only speed and memory.
+    pub(crate) fn expecting(values: usize) -> ValueInterner<'d> {
+        ValueInterner { slots_max: values.saturating_mul(SLOTS_PER_VALUE), ..ValueInterner::default() }
+    }
+
+    /// Returns the number of a value, and assigns one if it is new.
+    pub(crate) fn number(&mut self, datum: &'d Datum) -> u32 {
+        if let Some(number) = self.find(datum) {
+            return number;
+        }
+        let new = u32::try_from(self.data.len()).ok().filter(|new| *new != NONE).expect("fewer than 2^32 values");
+        self.data.push(datum);
+        if let Some(slot) = self.slot(datum) {
+            self.slots.resize(self.slots.len().max(slot + 1), NONE);
+            self.slots[slot] = new;
+        } else {
+            let (hashed, hash) = (&self.hashed, hash_of(datum));
+            self.table.find_or_insert(hash, hashed.len() as u32, |_| false, |index| hashed[index as usize].0);
+            self.hashed.push((hash, new));
+        }
+        new
+    }
+
+    /// Returns the number of a value, if one was assigned.
+    #[inline]
+    pub(crate) fn find(&self, datum: &Datum) -> Option<u32> {
+        match self.slot(datum) {
+            Some(slot) => self.slots.get(slot).copied().filter(|number| *number != NONE),
+            None => self.find_hashed(datum),
+        }
+    }
+
+    fn find_hashed(&self, datum: &Datum) -> Option<u32> {
+        let hash = hash_of(datum);
+        let matches = |index: u32| {
+            let (known_hash, number) = self.hashed[index as usize];
+            known_hash == hash && self.datum(number) == datum
+        };
+        self.table.find(hash, matches).map(|index| self.hashed[index as usize].1)
+    }
+
+    /// Returns the value with the given number.
+    pub(crate) fn datum(&self, number: u32) -> &'d Datum {
+        self.data[number as usize]
+    }
+
+    /// Returns the array slot of a value, or `None` if the value belongs in the hash table.
+    fn slot(&self, datum: &Datum) -> Option<usize> {
+        usize::try_from(datum.as_int()?).ok().filter(|slot| *slot < self.slots_max)
+    }
+}
+
+fn hash_of(datum: &Datum) -> u64 {
+    if let Datum::Int(number) = datum {
+        return hash_pair(number.cast_unsigned(), 1);
+    }
+    let mut hasher = DefaultHasher::new();
+    datum.hash(&mut hasher);
+    hasher.finish()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::{Datum, ValueInterner};
+
+    #[test]
+    fn numbers_do_not_depend_on_the_estimate() {
+        let integers = (-50..50).map(|number| number * 7).chain([i64::MIN, i64::MAX]).map(Datum::Int);
+        let others = [Datum::Nil, Datum::Float(7.0), Datum::text("7"), Datum::keyword("7"), Datum::numbers([7])];
+        let values: Vec<Datum> = integers.rev().chain(others).collect();
+        let copies = values.clone();
+        for estimate in [0, 1, 7, 1_000] {
+            let mut interner = ValueInterner::expecting(estimate);
+            for (value, number) in values.iter().zip(0..) {
+                assert_eq!((interner.find(value), interner.number(value)), (None, number), "{value}");
+            }
+            for (copy, number) in copies.iter().zip(0..) {
+                assert_eq!((interner.find(copy), interner.number(copy)), (Some(number), number), "{copy}");
+                assert_eq!(interner.datum(number), copy);
+            }
+        }
+    }
+}
