@@ -16,6 +16,7 @@
 
 mod decompress;
 mod encoding;
+mod progress;
 mod refusal;
 #[cfg(test)]
 mod tests;
@@ -31,6 +32,7 @@ use encoding::Encoding;
 use hearsay_engine::store::plain_or_compressed;
 
 use decompress::{CompressionFormat, Counted};
+pub use progress::ReadProgress;
 use text::{Storage, Writer};
 
 /// The number of leading bytes used to detect a file's format.
@@ -47,6 +49,7 @@ pub struct HistoryFile {
     notes: Vec<String>,
     /// Whether lines end in a bare carriage return, which readers convert to a newline.
     has_cr_line_endings: bool,
+    progress: ReadProgress,
 }
 
 impl HistoryFile {
@@ -76,10 +79,7 @@ impl HistoryFile {
         let is_regular_file = file_metadata.is_file() && file_metadata.len() > from;
         let mut beginning = Vec::new();
         if is_regular_file {
-            let mut reader = HistoryReader {
-                source: Source::File { file: &file, at: from, to: file_metadata.len() },
-                has_cr_line_endings: false,
-            };
+            let mut reader = HistoryReader::raw(&file, from, file_metadata.len());
             (&mut reader).take(BEGINNING_BYTES).read_to_end(&mut beginning).map_err(read_error)?;
         } else {
             (&file).take(BEGINNING_BYTES).read_to_end(&mut beginning).map_err(read_error)?;
@@ -97,21 +97,27 @@ impl HistoryFile {
                 beginning,
                 notes: Vec::new(),
                 has_cr_line_endings: false,
+                progress: ReadProgress::new(to - from),
             });
         }
         let (mut text, mut notes) = (Writer::new(memory_max), Vec::new());
         if is_regular_file {
-            let all = HistoryReader {
-                source: Source::File { file: &file, at: from, to: file_metadata.len() },
-                has_cr_line_endings: false,
-            };
+            let all = HistoryReader::raw(&file, from, file_metadata.len());
             notes.extend(decompress::decompress_into(compression, BufReader::new(Counted::new(all)), &mut text)?);
         } else {
             let all = beginning.as_slice().chain(&file);
             notes.extend(decompress::decompress_into(compression, BufReader::new(Counted::new(all)), &mut text)?);
         }
         let (storage, to) = text.finish()?;
-        let mut opened = HistoryFile { storage, from: 0, to, beginning: Vec::new(), notes, has_cr_line_endings: false };
+        let mut opened = HistoryFile {
+            storage,
+            from: 0,
+            to,
+            beginning: Vec::new(),
+            notes,
+            has_cr_line_endings: false,
+            progress: ReadProgress::new(to),
+        };
         let mut beginning = Vec::new();
         opened.reader().take(BEGINNING_BYTES).read_to_end(&mut beginning).map_err(read_error)?;
         opened.beginning = beginning;
@@ -137,7 +143,12 @@ impl HistoryFile {
             Storage::File(file) => Source::File { file, at: self.from, to: self.to },
             Storage::Memory(text) => Source::Memory(text),
         };
-        HistoryReader { source, has_cr_line_endings: self.has_cr_line_endings }
+        HistoryReader { source, has_cr_line_endings: self.has_cr_line_endings, progress: Some(&self.progress) }
+    }
+
+    /// Returns a handle that follows the position of the readers.
+    pub fn progress(&self) -> ReadProgress {
+        self.progress.clone()
     }
 
     /// Returns the length of the text in bytes.
@@ -161,6 +172,14 @@ impl HistoryFile {
 pub struct HistoryReader<'a> {
     source: Source<'a>,
     has_cr_line_endings: bool,
+    progress: Option<&'a ReadProgress>,
+}
+
+impl HistoryReader<'_> {
+    /// Creates a reader of the unchanged bytes from `at` to `to` of a file.
+    fn raw(file: &File, at: u64, to: u64) -> HistoryReader<'_> {
+        HistoryReader { source: Source::File { file, at, to }, has_cr_line_endings: false, progress: None }
+    }
 }
 
 fn replace_cr_with_lf(text: &mut [u8]) {
@@ -185,6 +204,12 @@ impl Read for HistoryReader<'_> {
             }
             Source::Memory(rest) => rest.read(buffer)?,
         };
+        if let Some(progress) = self.progress {
+            progress.set_unread(match self.source {
+                Source::File { at, to, .. } => to - at,
+                Source::Memory(rest) => rest.len() as u64,
+            });
+        }
         if self.has_cr_line_endings {
             replace_cr_with_lf(&mut buffer[..read]);
         }

@@ -152,3 +152,16 @@ fn decompression_bombs_are_rejected() {
     let problem = open(&compressed.finish().expect("it is packed"), 1 << 20).expect_err("it is refused");
     assert!(problem.contains("over 300 times its size"), "{problem}");
 }
+
+#[test]
+fn progress_follows_the_latest_reader() {
+    let with_mark = format!("\u{feff}{TEXT}").into_bytes();
+    for content in [TEXT.as_bytes().to_vec(), with_mark, gzip(TEXT.as_bytes())] {
+        let opened = open(&content, u64::MAX).expect("the history is valid");
+        let (progress, bytes) = (opened.progress(), TEXT.len() as u64);
+        read(&opened);
+        assert_eq!((progress.bytes_read(), progress.bytes()), (bytes, bytes));
+        opened.reader().read_exact(&mut [0; 10]).expect("the text is longer");
+        assert_eq!(progress.bytes_read(), 10);
+    }
+}

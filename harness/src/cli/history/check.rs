@@ -22,6 +22,7 @@ use serde::Serialize;
 
 use super::input::HistoryArgs;
 use super::models::ModelArgs;
+use super::progress::Progress;
 use super::{check_file, strongest};
 use crate::cli::output::{print_json, print_result, report_usage_error};
 use crate::cli::paths;
@@ -87,17 +88,23 @@ pub(crate) fn run(args: &CheckArgs) -> ExitCode {
             path.display()
         ));
     }
+    let progress = Progress::start();
     if args.models.strongest {
         return match load_case(path) {
             Ok(case) => {
                 let title = format!("hearsay check {}, commit {}", path.display(), hearsay_engine::COMMIT);
                 let (notes, options, svg) = (&case.history.notes, args.models.options(), args.models.svg.as_deref());
-                strongest::check(&title, notes, &case, &options, svg, args.json)
+                strongest::check(&title, notes, &case, &options, svg, args.json, progress)
             }
-            Err(error) => report_usage_error(&error),
+            Err(error) => {
+                drop(progress);
+                report_usage_error(&error)
+            }
         };
     }
-    let result = match check_run(path, args) {
+    let checked = check_run(path, args);
+    drop(progress);
+    let result = match checked {
         Ok(result) => result,
         Err(error) => return report_usage_error(&error),
     };

@@ -27,6 +27,7 @@ use serde::Serialize;
 
 use super::check::CheckArgs;
 use super::input::{self, Input, Loaded};
+use super::progress::Progress;
 use super::strongest;
 use crate::cli::output::{Verbosity, print_json, print_result, report_usage_error, verbosity};
 
@@ -145,13 +146,16 @@ pub(crate) fn run(args: &CheckArgs) -> ExitCode {
 
 /// Streams the history if possible, and otherwise loads and checks it.
 fn check_history(args: &CheckArgs) -> Result<ExitCode, String> {
+    let progress = Progress::start();
     let mut input = Input::open(&args.paths, &args.history, args.models.memory_bytes())?;
+    progress.follow(input.progress());
     let streamed = match (input.own_file(), input.single()) {
         (Some(file), _) => stream_own_history(args, &input, file)?,
         (_, Some(file)) => stream_imported(args, &input, file)?,
         _ => None,
     };
     if let Some(result) = streamed {
+        drop(progress);
         return Ok(result.print_and_exit_code(args));
     }
     let mut loaded = input.load(args.known.as_deref())?;
@@ -173,9 +177,11 @@ fn check_history(args: &CheckArgs) -> Result<ExitCode, String> {
         }
         let title = format!("hearsay check {}, commit {}", input.name(), hearsay_engine::COMMIT);
         let (options, svg) = (args.models.options(), args.models.svg.as_deref());
-        return Ok(strongest::check(&title, &loaded.notes, &loaded.case, &options, svg, args.json));
+        return Ok(strongest::check(&title, &loaded.notes, &loaded.case, &options, svg, args.json, progress));
     }
-    check_loaded(args, &input, loaded, doubt.as_ref()).map(|result| result.print_and_exit_code(args))
+    let result = check_loaded(args, &input, loaded, doubt.as_ref())?;
+    drop(progress);
+    Ok(result.print_and_exit_code(args))
 }
 
 /// Violations that may be artifacts of a file that a crash cut off.
@@ -208,10 +214,10 @@ impl Doubt {
 fn violated_models(args: &CheckArgs, input: &Input, case: &Case, options: CheckOptions) -> Result<Vec<String>, String> {
     let verdicts = match &args.model_program {
         Some(command) => vec![judge_by_program(command, case, &options, ProgramLimits::default())?],
-        None if args.model.is_empty() && has_ordered_models(case, &options) => {
-            strongest_by(case, || options.clone()).verdicts()
-        }
-        None => judge(case, &model_names(args, input, case)?, &options).map_err(|error| error.to_string())?,
+        None => match select_models(args, input, case)? {
+            Selection::Hierarchy => strongest_by(case, || options.clone()).verdicts(),
+            Selection::Models(names) => judge(case, &names, &options).map_err(|error| error.to_string())?,
+        },
     };
     let violated = verdicts.into_iter().filter(|verdict| verdict.judgement == Judgement::Violated);
     Ok(violated.map(|verdict| verdict.checker).collect())
@@ -236,16 +242,32 @@ fn require_time_unit(args: &CheckArgs, input: &Input, loaded: &Loaded) -> Result
     ))
 }
 
-/// The models that the user named, or else those that fit the history.
-fn model_names(args: &CheckArgs, input: &Input, case: &Case) -> Result<Vec<String>, String> {
+/// The models to check.
+enum Selection {
+    /// All register models or all isolation levels, which are ordered by strength.
+    Hierarchy,
+    Models(Vec<String>),
+}
+
+/// Selects the models that the user named, or else those that fit the history.
+fn select_models(args: &CheckArgs, input: &Input, case: &Case) -> Result<Selection, String> {
     if !args.model.is_empty() {
-        return Ok(args.model.clone());
+        return Ok(Selection::Models(args.model.clone()));
+    }
+    if !case.history.operations.is_empty() {
+        return Ok(Selection::Hierarchy);
     }
     let names = models_for(case, &args.models.options());
     if names.is_empty() {
         return Err(input.error(&no_model(case)));
     }
-    Ok(names.into_iter().map(str::to_owned).collect())
+    let is_ordered = |model: &&str| {
+        Level::find(model).is_some() || REGISTER_MODELS.iter().any(|known| known.name == *model && known.unasked)
+    };
+    if names.len() > 1 && names.iter().all(is_ordered) {
+        return Ok(Selection::Hierarchy);
+    }
+    Ok(Selection::Models(names.into_iter().map(str::to_owned).collect()))
 }
 
 /// The error for a history that no model fits.
@@ -277,14 +299,14 @@ fn check_loaded(args: &CheckArgs, input: &Input, loaded: Loaded, doubt: Option<&
         let orders = args.json.then(|| program_orders.clone());
         let options = CheckOptions { orders, ..args.models.options() };
         verdicts.push(judge_by_program(command, &case, &options, ProgramLimits::default())?);
-    } else if args.model.is_empty() && has_ordered_models(&case, &args.models.options()) {
+    } else if let Selection::Models(names) = select_models(args, input, &case)? {
+        for name in &names {
+            verdicts.extend(judge(&case, &[name], &args.models.options()).map_err(|error| error.to_string())?);
+        }
+    } else {
         let found = strongest_by(&case, || args.models.options());
         verdicts = found.verdicts();
         lattice = Some(found);
-    } else {
-        for name in &model_names(args, input, &case)? {
-            verdicts.extend(judge(&case, &[name], &args.models.options()).map_err(|error| error.to_string())?);
-        }
     }
     if doubt.is_some_and(|doubt| doubt.apply(&mut verdicts)) {
         lattice = None;
@@ -316,24 +338,14 @@ fn check_loaded(args: &CheckArgs, input: &Input, loaded: Loaded, doubt: Option<&
         }
         false => Vec::new(),
     };
+    // The process exits after it prints the result. Freeing millions of values would only delay that.
+    std::mem::forget(case);
     let mut result = CheckResult::new(args, format, notes, verdicts);
     match &mut result.verdicts {
         Verdicts::Found(all) => all.iter_mut().zip(orders).for_each(|(entry, order)| entry.linearizations = order),
         Verdicts::Expected(all) => all.iter_mut().zip(orders).for_each(|(entry, order)| entry.linearizations = order),
     }
     Ok(CheckResult { lattice, ..result })
-}
-
-/// Whether all models that fit the history belong to one hierarchy of strength.
-pub(crate) fn has_ordered_models(case: &Case, options: &CheckOptions) -> bool {
-    if !case.history.operations.is_empty() {
-        return true;
-    }
-    let models = models_for(case, options);
-    let is_known = |model: &&str| {
-        Level::find(model).is_some() || REGISTER_MODELS.iter().any(|known| known.name == *model && known.unasked)
-    };
-    models.len() > 1 && models.iter().all(is_known)
 }
 
 /// Whether an option needs the complete history in memory.

@@ -10,7 +10,7 @@ use hearsay_checkers::import::{
 use hearsay_checkers::record::{Datum, Known, Process, Record, Recording};
 use hearsay_checkers::{Case, Function, History, Outcome, ReadError, read_jsonl};
 use hearsay_engine::store::{needs_recording, plain_or_compressed};
-use hearsay_inputs::history_file::{HistoryFile, HistoryReader};
+use hearsay_inputs::history_file::{HistoryFile, HistoryReader, ReadProgress};
 use hearsay_yaml::read_text;
 
 use crate::cli::paths;
@@ -156,6 +156,11 @@ impl Input {
     /// The file, if there is only one.
     pub(crate) fn single(&self) -> Option<&HistoryFile> {
         if let [(_, file)] = self.files.as_slice() { Some(file) } else { None }
+    }
+
+    /// The read position of each file.
+    pub(crate) fn progress(&self) -> Vec<ReadProgress> {
+        self.files.iter().map(|(_, file)| file.progress()).collect()
     }
 
     /// The name of the history in titles and errors.

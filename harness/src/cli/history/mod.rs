@@ -6,4 +6,5 @@ pub(super) mod convert;
 mod input;
 pub(super) mod inspect;
 mod models;
+mod progress;
 mod strongest;

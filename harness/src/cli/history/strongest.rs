@@ -9,6 +9,7 @@ use hearsay_checkers::{Case, CheckOptions, Judgement, Verdict, strongest, verdic
 use hearsay_engine::exit::Outcome;
 use serde::Serialize;
 
+use super::progress::Progress;
 use crate::cli::output::{print, print_json, report_usage_error};
 
 /// The result, as `--json` prints it.
@@ -29,8 +30,10 @@ pub(crate) fn check(
     options: &CheckOptions,
     svg: Option<&Path>,
     json: bool,
+    progress: Progress,
 ) -> ExitCode {
     let lattice = strongest(case, options);
+    drop(progress);
     if let Some(path) = svg
         && let Err(error) = write(path, &lattice.to_svg())
     {
