@@ -460,8 +460,8 @@ fn record(names: bool) -> impl Strategy<Value = hearsay_checkers::record::Record
     // Numbers between these ranges can be taken for Unix milliseconds or microseconds.
     let time = proptest::option::of(prop_oneof![0..1_u64 << 39, 1 << 52..u64::MAX >> 1]);
     let error = proptest::option::of(datum(names).prop_filter("an error of nil is none", |error| !error.is_nil()));
-    // No known function starts with `x`. The importer renames synonyms such as `set`, and it refuses
-    // a history in which no write has a value.
+    // No known function starts with `x`. The importer renames synonyms such as `set`, and it
+    // refuses a history in which no write has a value.
     let f = "x[a-z-]{0,8}";
     (kind, process, f, datum(names), time, proptest::option::of("n[0-9]"), error).prop_map(
         |(kind, process, f, value, time, node, error)| {

@@ -338,7 +338,7 @@ fn check_loaded(args: &CheckArgs, input: &Input, loaded: Loaded, doubt: Option<&
         }
         false => Vec::new(),
     };
-    // The process exits after it prints the result. Freeing millions of values would only delay that.
+    // The process is about to exit, and freeing millions of values would only delay the result.
     std::mem::forget(case);
     let mut result = CheckResult::new(args, format, notes, verdicts);
     match &mut result.verdicts {

@@ -21,7 +21,7 @@ const REDRAW_INTERVAL: Duration = Duration::from_millis(100);
 const READING: &str = "{spinner} reading [{bar:30}] {decimal_bytes} of {decimal_total_bytes}, {elapsed}";
 const CHECKING: &str = "{spinner} checking, {elapsed}";
 
-/// Shows progress until it is dropped. Drop it before printing anything, because that erases the bar.
+/// Shows progress until it is dropped, which erases the bar. Drop it before printing anything.
 pub(crate) struct Progress {
     /// The channel to the drawing thread, and that thread. `None` if progress is not shown.
     drawer: Option<(Sender<Vec<ReadProgress>>, JoinHandle<()>)>,

@@ -62,7 +62,7 @@ impl Fields {
     pub(crate) fn predicted(&self, position: usize, bytes: &[u8]) -> Option<(usize, usize)> {
         let field = *self.previous.get(position)?;
         let Field { name, is_simple, .. } = &self.all[field];
-        // For names this short, a loop is faster than the call to `memcmp` that `starts_with` makes.
+        // For names this short, a loop is faster than the `memcmp` call of `starts_with`.
         let is_prefix = name.len() <= bytes.len() && name.bytes().zip(bytes).all(|(a, b)| a == *b);
         (*is_simple && is_prefix).then_some((field, name.len()))
     }
