@@ -4,6 +4,7 @@ mod broadcast;
 mod cluster;
 mod datagrams;
 mod durability;
+mod reconciliation;
 mod rejections;
 mod ring;
 mod shutdown;

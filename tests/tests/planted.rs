@@ -148,6 +148,9 @@ tests! {
     collected_member_revived = CollectedMemberRevived,
     state_moves_backward = StateMovesBackward,
     foreign_incarnation = ForeignIncarnation,
+    symbols_miss_deletes = SymbolsMissDeletes,
+    symbols_not_rebuilt = SymbolsNotRebuilt,
+    rateless_fallback_skipped = RatelessFallbackSkipped,
     incarnation_not_durable = IncarnationNotDurable,
 }
 

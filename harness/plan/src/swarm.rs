@@ -11,7 +11,7 @@
 
 use std::collections::BTreeSet;
 
-use hearsay_core::{NodeId, ReadRepair};
+use hearsay_core::{NodeId, ReadRepair, Reconciliation};
 use hearsay_faults::{ActiveFaults, Pair, RingChange};
 use hearsay_workloads::{DataKind, Expectation, Level, Mix, stream};
 use rand::RngExt;
@@ -29,6 +29,9 @@ pub fn make_swarm_plan(campaign: &Campaign, seed: u64) -> Plan {
     let drawn = sample_campaign(campaign, seed);
     let mut plan = make_plan(&drawn, seed);
     plan.drawn = describe_settings(&plan);
+    if plan.cluster.reconciliation == Reconciliation::Rateless {
+        plan.drawn.push("rateless reconciliation".to_owned());
+    }
     if campaign.by_promise {
         plan.drawn.push(describe_bounds(&plan));
     }
@@ -70,6 +73,7 @@ fn sample_campaign(campaign: &Campaign, seed: u64) -> Campaign {
     if let Some(span) = swarm.merkle_interval {
         cluster.merkle_interval_ms = length("swarm-merkle", span);
     }
+    cluster.reconciliation = choose(&swarm.reconciliation, seed, "swarm-reconcile").unwrap_or(cluster.reconciliation);
     cluster.hints = choose(&swarm.hints, seed, "swarm-hints").unwrap_or(cluster.hints);
     cluster.sloppy = choose(&swarm.sloppy, seed, "swarm-sloppy").unwrap_or(cluster.sloppy);
     if let Some(span) = swarm.tombstone_grace {
@@ -278,6 +282,24 @@ mod tests {
         for ends in [(3, 3), (7, 3), (7, 5)] {
             assert!(seen.contains(&ends), "{ends:?} was never drawn: {seen:?}");
         }
+    }
+
+    #[test]
+    fn the_reconciliation_method_varies_without_changing_the_rest_of_the_plan() {
+        let (fixed, varied) = (campaign(""), campaign("swarm: {reconciliation: [merkle, rateless]}"));
+        let mut rateless = 0;
+        for seed in 1..=20 {
+            let mut plan = make_swarm_plan(&varied, seed);
+            if plan.cluster.reconciliation == Reconciliation::Rateless {
+                rateless += 1;
+                assert_eq!(Plan::from_yaml(std::path::Path::new("p"), &plan.to_yaml()).unwrap(), plan);
+                assert_eq!(plan.drawn.pop().unwrap(), "rateless reconciliation");
+                plan.cluster.reconciliation = Reconciliation::Merkle;
+            }
+            assert_eq!(plan, make_swarm_plan(&fixed, seed));
+            assert!(!plan.to_yaml().contains("reconciliation"));
+        }
+        assert!((4..=16).contains(&rateless), "{rateless} of 20 plans");
     }
 
     #[test]

@@ -23,7 +23,8 @@
 //! ```
 //!
 //! Relative paths are resolved against the file's directory. `settings` is a [`ClusterConfig`] and
-//! must be the same on every node. Nodes with different settings reject each other.
+//! must be the same on every node, except for `reconciliation`. Nodes with different settings reject
+//! each other.
 
 mod correction;
 mod label;

@@ -58,7 +58,7 @@
 //! | `context` | The identity, timers, counters and output that all layers share |
 //! | `membership` | Failure detection, view changes and links |
 //! | `gossip` | Broadcast protocols, overlays and cluster metadata |
-//! | `repair` | Hinted handoff, Merkle exchange and version-vector exchange |
+//! | `repair` | Hinted handoff, Merkle exchange, rateless reconciliation and version-vector exchange |
 //! | `coordination` | Quorum reads, writes and scans |
 //! | `replica` | [`Replica`], which routes inputs to the layers |
 #![no_std]
@@ -93,7 +93,7 @@ pub use common::coverage::{CoverageCounts, CoverageProbe, Trigger};
 pub use common::key_range::{KeyBound, KeyRange};
 pub use common::types::{Key, NodeId, Now, Time, Value, Version, WallTime};
 pub use compat::*;
-pub use config::{ClusterConfig, ConfigError, Conflict, Detection, Hints, ReadRepair};
+pub use config::{ClusterConfig, ConfigError, Conflict, Detection, Hints, ReadRepair, Reconciliation};
 #[cfg(feature = "planted-bugs")]
 pub use planted::Bug;
 pub use planted::Planted;

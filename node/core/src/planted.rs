@@ -276,6 +276,12 @@ bugs! {
     AnnouncementNotSent = "announcement-not-sent",
     /// new broadcasts are also pushed to lazy neighbors
     LazyNeighbourPushed = "lazy-neighbour-pushed",
+    /// the coded symbols of rateless reconciliation are not updated on a delete
+    SymbolsMissDeletes = "symbols-miss-deletes",
+    /// the coded symbols of rateless reconciliation are not rebuilt when the ranges change
+    SymbolsNotRebuilt = "symbols-not-rebuilt",
+    /// a difference that rateless reconciliation cannot decode is not passed to the Merkle exchange
+    RatelessFallbackSkipped = "rateless-fallback-skipped",
 }
 
 #[cfg(all(test, feature = "planted-bugs"))]

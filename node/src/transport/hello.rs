@@ -1,6 +1,6 @@
 //! The hello message, which is the first frame that each side sends on a peer connection.
 
-use hearsay_core::{ClusterConfig, NodeId, codec};
+use hearsay_core::{ClusterConfig, NodeId, Reconciliation, codec};
 use serde::{Deserialize, Serialize};
 
 /// The sender's identity and configuration. The codec adds the protocol version.
@@ -16,9 +16,10 @@ pub(crate) struct Hello {
     pub(crate) config_digest: [u8; 32],
 }
 
-/// Returns a digest of the configuration that does not depend on the order of the members.
+/// Returns a digest of the configuration that does not depend on the order of the members. It
+/// omits `reconciliation`, so that nodes can change that setting one at a time.
 pub(crate) fn config_digest(config: &ClusterConfig) -> [u8; 32] {
-    let mut config = config.clone();
+    let mut config = ClusterConfig { reconciliation: Reconciliation::Merkle, ..config.clone() };
     config.members.sort_unstable();
     blake3::derive_key("hearsay 2026-11 cluster configuration", &codec::encode(&config))
 }

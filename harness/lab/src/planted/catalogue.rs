@@ -430,6 +430,12 @@ pub const CASES: [Case; Bug::ALL.len()] = [
     Case::of(Bug::ForeignIncarnation, "failure-marks", "limits", 3),
     // A raised incarnation number is announced but not written to disk.
     Case::of(Bug::IncarnationNotDurable, "failure-marks", "limits", 3),
+    // The coded symbols of rateless reconciliation are not updated on a delete.
+    Case::of(Bug::SymbolsMissDeletes, "rateless", "convergence", 2),
+    // The coded symbols of rateless reconciliation are not rebuilt when the ranges change.
+    Case::of(Bug::SymbolsNotRebuilt, "rateless-ring", "convergence", 2),
+    // A difference that rateless reconciliation cannot decode is not passed to the Merkle exchange.
+    Case::of(Bug::RatelessFallbackSkipped, "rateless-ring", "convergence", 2),
 ];
 
 #[cfg(test)]

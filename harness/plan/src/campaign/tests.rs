@@ -276,6 +276,7 @@ fn every_cluster_setting_can_be_set() {
   detection: phi
   phi_threshold: 4
   digest_reads: false
+  reconciliation: rateless
 ";
     let text = BASE.replace("  replication: 3\n", &format!("  replication: 3\n{settings}"));
     let campaign = parse("my.yaml", &text).expect("it is right");
@@ -307,6 +308,7 @@ fn every_cluster_setting_can_be_set() {
         detection: hearsay_core::Detection::Phi,
         phi_threshold: 4,
         digest_reads: false,
+        reconciliation: hearsay_core::Reconciliation::Rateless,
         dissemination: None,
     };
     assert_eq!(campaign.cluster, expected);

@@ -4,7 +4,7 @@
 
 use std::collections::BTreeMap;
 
-use hearsay_core::{ClusterConfig, Hints, ReadRepair};
+use hearsay_core::{ClusterConfig, Hints, ReadRepair, Reconciliation};
 use hearsay_workloads::{Expectation, Level, WorkloadSpec};
 use serde::{Deserialize, Serialize};
 
@@ -134,6 +134,8 @@ pub struct Swarm {
     pub requests_max: Option<(u32, u32)>,
     /// The maximum size of the hints for one other node, in bytes.
     pub hints_bytes: Option<(u64, u64)>,
+    /// The methods by which anti-entropy finds differing keys.
+    pub reconciliation: Vec<Reconciliation>,
 }
 
 /// The kinds of faults in a campaign, and the gaps between them.

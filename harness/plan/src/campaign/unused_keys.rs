@@ -12,12 +12,13 @@ use super::types::Campaign;
 use crate::subject::Subject;
 
 /// The keys under `swarm` that configure Hearsay's own node or need its guarantees.
-const NODE_SWARM_KEYS: [&str; 13] = [
+const NODE_SWARM_KEYS: [&str; 14] = [
     "replication",
     "vnodes",
     "read_repair",
     "merkle_interval",
     "merkle_depth",
+    "reconciliation",
     "read_level",
     "write_level",
     "hints",

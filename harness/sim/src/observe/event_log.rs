@@ -8,7 +8,7 @@ use std::fmt::Write;
 use std::ops::Range;
 use std::sync::mpsc::{Receiver, SyncSender, sync_channel};
 
-use hearsay_core::message::{PeerMessage, ReadAnswer, ScanAnswer, SyncMessage};
+use hearsay_core::message::{PeerMessage, RatelessReply, RatelessRequest, ReadAnswer, ScanAnswer, SyncMessage};
 use hearsay_core::{
     ClientRequest, ClientResponse, Event as NodeEvent, Input, Key, KeyRange, Lane, Link, NodeId, Value, Version,
     WriteBatch, stored_key, stored_version,
@@ -317,6 +317,16 @@ fn describe_sync_message(message: &SyncMessage) -> String {
         }
         SyncMessage::Values { question, entries } => format!("sync {question:x}: sends {}", format_versions(entries)),
         SyncMessage::ValuesAck { question } => format!("sync {question:x}: acknowledged"),
+        SyncMessage::RatelessRequest {
+            question, request: RatelessRequest::Repair { entries, buckets, .. }, ..
+        } => {
+            format!("sync {question:x}: sends {}; {} buckets differ", format_versions(entries), buckets.len())
+        }
+        SyncMessage::RatelessRequest { question, .. } => format!("sync {question:x}: requests coded symbols"),
+        SyncMessage::RatelessReply { question, reply: RatelessReply::Repaired { push, answered, .. }, .. } => {
+            format!("sync {question:x}: sends {} for {answered} buckets", format_versions(push))
+        }
+        SyncMessage::RatelessReply { question, .. } => format!("sync {question:x}: coded symbols"),
     }
 }
 

@@ -13,7 +13,9 @@
 use std::collections::BTreeSet;
 
 use hearsay_checkers::Event as HistoryEvent;
-use hearsay_core::message::{OperationId, PeerMessage, ReadAnswer, ScanAnswer, SyncMessage};
+use hearsay_core::message::{
+    OperationId, PeerMessage, RatelessReply, RatelessRequest, ReadAnswer, ScanAnswer, SyncMessage,
+};
 use hearsay_core::{
     ClientRequest, ClientResponse, Event as NodeEvent, Input, Key, Link, NodeId, RequestId, Version, WriteBatch,
     stored_key, stored_version,
@@ -449,7 +451,12 @@ impl Trace {
                 let wants = want.iter().filter(|key| self.keys.contains(*key)).map(|key| Say::Wants(key.clone()));
                 transferred_versions(push).into_iter().chain(wants).collect()
             }
-            SyncMessage::Values { entries, .. } => transferred_versions(entries),
+            SyncMessage::Values { entries, .. }
+            | SyncMessage::RatelessRequest { request: RatelessRequest::Repair { entries, .. }, .. }
+            | SyncMessage::RatelessReply { reply: RatelessReply::Repaired { push: entries, .. }, .. } => {
+                transferred_versions(entries)
+            }
+            SyncMessage::RatelessRequest { .. } | SyncMessage::RatelessReply { .. } => Vec::new(),
         }
     }
 

@@ -9,7 +9,7 @@ use alloc::format;
 use alloc::string::String;
 
 use super::peer::causal::{CausalAnswer, CausalMessage};
-use super::peer::{PeerMessage, ReadAnswer, SyncMessage};
+use super::peer::{PeerMessage, RatelessReply, RatelessRequest, ReadAnswer, SyncMessage};
 use crate::common::types::NodeId;
 
 /// Declares [`MessageKind`] from a list of variants, each with its doc comment and counter name.
@@ -70,6 +70,10 @@ message_kinds! {
     Metadata = "metadata",
     /// The members of the ring.
     Ring = "ring",
+    /// Rateless reconciliation: coded symbols, and the requests for them.
+    SyncSymbols = "sync_symbols",
+    /// Rateless reconciliation: the differing buckets and their records.
+    SyncBuckets = "sync_buckets",
 }
 
 impl MessageKind {
@@ -114,6 +118,9 @@ impl MessageKind {
             SyncMessage::Nodes { .. } | SyncMessage::NodesDiffer { .. } => MessageKind::SyncHashes,
             SyncMessage::Leaves { .. } | SyncMessage::LeavesReply { .. } => MessageKind::SyncLeaves,
             SyncMessage::Values { .. } | SyncMessage::ValuesAck { .. } => MessageKind::SyncValues,
+            SyncMessage::RatelessRequest { request: RatelessRequest::Repair { .. }, .. }
+            | SyncMessage::RatelessReply { reply: RatelessReply::Repaired { .. }, .. } => MessageKind::SyncBuckets,
+            SyncMessage::RatelessRequest { .. } | SyncMessage::RatelessReply { .. } => MessageKind::SyncSymbols,
         }
     }
 }
@@ -179,7 +186,7 @@ mod tests {
         }
         let counters: Vec<_> = sent.by_name().collect();
         let names: BTreeSet<_> = counters.iter().map(|(name, _)| name).collect();
-        assert_eq!((counters.len(), names.len()), (36, 36));
+        assert_eq!((counters.len(), names.len()), (40, 40));
         assert!(counters.contains(&("sent_exchange_bytes".into(), 23)));
     }
 

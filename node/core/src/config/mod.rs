@@ -1,4 +1,5 @@
-//! The cluster configuration that the protocols use. It must be equal on every node.
+//! The cluster configuration that the protocols use. It must be equal on every node, except for
+//! `reconciliation`.
 //!
 //! The *coordinator* is the node that executes a client's request. A *hint* is a write that a node
 //! stores for an unreachable replica. A *Merkle exchange* finds and repairs differences between two
@@ -64,6 +65,19 @@ pub enum Detection {
     Timeout,
     /// Phi accrual: the timeout adapts to the peer's earlier heartbeats.
     Phi,
+}
+
+/// The method by which anti-entropy finds the keys on which two replicas differ.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "lowercase")]
+#[non_exhaustive]
+pub enum Reconciliation {
+    /// Compare Merkle trees, level by level.
+    #[default]
+    Merkle,
+    /// Subtract the coded symbols of a rateless invertible Bloom lookup table. The cost depends on
+    /// the size of the difference and not on the number of keys. Merkle trees remain the fallback.
+    Rateless,
 }
 
 /// The configuration of a cluster. Durations are in milliseconds on the monotonic clock, unless a
@@ -145,6 +159,15 @@ pub struct ClusterConfig {
     /// reads that fetch the full version from every replica.
     #[serde(skip_serializing_if = "is_true")]
     pub digest_reads: bool,
+    /// The method by which anti-entropy finds differing keys. Nodes may differ in this setting, and
+    /// two nodes use `rateless` only if both select it. `merkle_interval_ms` and
+    /// `merkle_bytes_per_s` apply to both methods.
+    #[serde(skip_serializing_if = "is_merkle")]
+    pub reconciliation: Reconciliation,
+}
+
+fn is_merkle(value: &Reconciliation) -> bool {
+    *value == Reconciliation::Merkle
 }
 
 fn is_true(value: &bool) -> bool {
@@ -182,6 +205,7 @@ impl Default for ClusterConfig {
             exchange_interval_ms: 500,
             dot_log_max: 1_000_000,
             digest_reads: true,
+            reconciliation: Reconciliation::Merkle,
         }
     }
 }

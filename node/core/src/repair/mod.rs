@@ -3,7 +3,7 @@
 //! | Module | Purpose |
 //! |---|---|
 //! | [`handoff`] | Hinted handoff: delivers the writes that a replica missed while it was down |
-//! | [`merkle_exchange`] | Finds differing keys by comparing Merkle trees |
+//! | [`merkle_exchange`] | Finds differing keys by comparing Merkle trees or rateless coded symbols |
 //! | [`vector_exchange`] | Schedules the version-vector exchanges under `dcc` |
 //! | [`on_demand`] | Runs the repairs that clients request |
 //!
@@ -21,12 +21,13 @@ mod store_adapter;
 mod vector_exchange;
 
 use alloc::boxed::Box;
+use alloc::format;
 use alloc::vec::Vec;
 
-use self::merkle_exchange::{AntiEntropy, SyncCounters};
+use self::merkle_exchange::{AntiEntropy, RatelessCounters, SyncCounters};
 use self::on_demand::RepairRequest;
 use self::vector_exchange::VectorExchange;
-use crate::api::io::Link;
+use crate::api::io::{Event, Link};
 use crate::api::peer::SyncMessage;
 use crate::common::rng::sub_stream;
 use crate::common::types::{NodeId, Time};
@@ -90,6 +91,10 @@ impl Repair {
         self.merkle.counters()
     }
 
+    pub(crate) fn rateless_counters(&self) -> &RatelessCounters {
+        self.merkle.rateless_counters()
+    }
+
     /// Returns the peers that the clients' repair requests are waiting for.
     pub(crate) fn requested_peers(&self) -> impl Iterator<Item = NodeId> + '_ {
         self.requests.iter().flat_map(RepairRequest::waiting_for)
@@ -109,13 +114,25 @@ impl Repair {
     /// Handles a message of the Merkle exchange under `lww`.
     pub(crate) fn on_lww_sync(&mut self, cx: &mut Context<'_>, from: NodeId, message: SyncMessage) {
         self.merkle.on_sync(cx.node.now.time, from, message, &mut cx.lww_adapter());
+        self.report_malformed_reply(cx, from);
         self.process_finished_sessions(cx);
     }
 
     /// Handles a message of the Merkle exchange under `dcc`.
     pub(crate) fn on_dcc_sync(&mut self, cx: &mut Context<'_>, from: NodeId, message: SyncMessage<Container>) {
         self.merkle.on_sync(cx.node.now.time, from, message, &mut cx.dcc_adapter());
+        self.report_malformed_reply(cx, from);
         self.process_finished_sessions(cx);
+    }
+
+    /// Logs the error if the message from `peer` was a malformed reply of rateless reconciliation.
+    fn report_malformed_reply(&mut self, cx: &mut Context<'_>, peer: NodeId) {
+        if let Some(defect) = self.merkle.take_malformed_reply() {
+            cx.node.output.events.push(Event::Warning(format!(
+                "rateless reconciliation with {peer} failed, so Merkle trees are compared instead: {defect}\n\
+                 help: if this repeats, restart {peer} or set `reconciliation: merkle`"
+            )));
+        }
     }
 
     /// Handles a link that came up or went down. A node that is catching up uses a new link at once.

@@ -14,7 +14,7 @@ use crate::api::io::{Event, Output};
 use crate::common::coverage::CoverageProbe;
 use crate::common::rng::sub_stream;
 use crate::common::types::{NodeId, Now};
-use crate::config::{ClusterConfig, ConfigError, Conflict, not_a_member_error};
+use crate::config::{ClusterConfig, ConfigError, Conflict, Reconciliation, not_a_member_error};
 use crate::context::NodeContext;
 use crate::context::timers::Timer;
 use crate::coordination::Coordinator;
@@ -135,6 +135,9 @@ impl Replica {
             let causal =
                 CausalConfig { merkle_depth: config.merkle_depth, log_max: config.dot_log_max as usize, planted };
             storage.open_causal(causal, &topology, identity, incarnation, content.causal, &mut node.output.durable);
+        }
+        if config.reconciliation == Reconciliation::Rateless {
+            storage.enable_symbols(config.vnodes);
         }
         let mut hints =
             HintQueues::new(config.hints_bytes_max, config.hint_window_ms, config.tombstone_grace_ms, planted);

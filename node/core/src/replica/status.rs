@@ -13,6 +13,7 @@ use super::Replica;
 use crate::api::status::StatusReport;
 use crate::common::coverage::CoverageCounts;
 use crate::common::types::Now;
+use crate::config::Reconciliation;
 use crate::ring::RangeId;
 use crate::storage::causal::CausalStore;
 
@@ -71,6 +72,9 @@ impl Replica {
         let named = self.node.counters.named().into_iter().chain(self.repair.counters().named());
         let mut counters: BTreeMap<String, u64> = named.map(|(name, count)| (name.into(), count)).collect();
         counters.extend(self.marks().hits().map(|(probe, count)| (format!("mark_{}", probe.name()), count)));
+        if self.node.config.reconciliation == Reconciliation::Rateless {
+            counters.extend(self.repair.rateless_counters().named().map(|(name, count)| (name.into(), count)));
+        }
         counters.insert("requests_in_work".into(), self.coordinator.in_flight() as u64);
         let (keys, state_digest) = match self.causal_store() {
             None => (self.storage.lww().table.len(), self.storage.lww().table.state_digest()),

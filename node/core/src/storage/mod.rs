@@ -5,8 +5,8 @@
 //! an unreachable replica.
 //!
 //! [`lww`] and [`causal`] are the stores of the two conflict policies. Both keep their records in a
-//! [`table`] with one [`merkle`] tree per token range. [`hints`] holds writes for other nodes, and
-//! [`metadata`] holds the replicated cluster metadata.
+//! [`table`] with one [`merkle`] tree per token range, and optionally with coded [`symbols`].
+//! [`hints`] holds writes for other nodes, and [`metadata`] holds the replicated cluster metadata.
 //!
 //! Nothing here sends a message. Every change is added to a [`batch::WriteBatch`], which the driver
 //! makes durable.
@@ -20,6 +20,7 @@ pub(crate) mod lww;
 pub mod merkle;
 pub(crate) mod metadata;
 pub(crate) mod recovery;
+pub(crate) mod symbols;
 pub mod table;
 
 use alloc::boxed::Box;
@@ -97,6 +98,14 @@ impl Storage {
             store = store.in_changed_ring(causal_members(topology, identity), spoken_for);
         }
         self.causal = Some(Box::new(store));
+    }
+
+    /// Makes the store maintain the coded symbols for rateless set reconciliation.
+    pub(crate) fn enable_symbols(&mut self, vnodes: u16) {
+        match &mut self.causal {
+            Some(store) => store.table().enable_symbols(vnodes),
+            None => self.lww.table.enable_symbols(vnodes),
+        }
     }
 
     /// Returns whether the cluster uses the conflict policy `dcc`.

@@ -15,6 +15,7 @@ pub(super) const MERKLE_DEPTH: Shape = Shape::Integer(0, ClusterConfig::MERKLE_D
 pub(super) const REQUESTS: Shape = Shape::Integer(1, 1_000_000);
 pub(super) const READ_REPAIR: Shape = Shape::Word(&["blocking", "async", "none"]);
 pub(super) const HINTS: Shape = Shape::Word(&["none", "coordinator"]);
+pub(super) const RECONCILIATION: Shape = Shape::Word(&["merkle", "rateless"]);
 pub(super) const UP_TO_A_YEAR: Shape = Shape::Duration(1, YEAR_MS);
 
 /// The keys under `cluster` in a campaign that has a subject.
@@ -55,6 +56,10 @@ pub(in crate::campaign) const CLUSTER_KEYS: &[KeySpec] = &[
         "How many descendants of a differing tree node are compared in one round trip."),
     key!("merkle_bytes_per_s", Shape::Integer(0, 1_000_000_000_000), default "0",
         "The rate limit for the Merkle exchanges of a node, in bytes per second. `0` means unlimited."),
+    key!("reconciliation", RECONCILIATION, default "merkle",
+        "How anti-entropy finds differing keys: with Merkle trees (`merkle`), or with rateless set reconciliation \
+         (`rateless`), whose cost depends only on the difference. `merkle_interval` and `merkle_bytes_per_s` apply \
+         to both."),
     key!("conflict", Shape::Word(&["lww", "dcc"]), default "lww",
         "How concurrent writes are resolved: last write wins (`lww`), or dotted causal containers keep them as \
          siblings (`dcc`)."),

@@ -145,6 +145,8 @@ pub(super) const SWARM_KEYS: &[KeySpec] = &[
          `expect`."),
     key!("merkle_depth", Shape::Range(&cluster::MERKLE_DEPTH), unset "not varied",
         "The depth of the Merkle trees. A shallower tree has more keys in each leaf."),
+    key!("reconciliation", Shape::OneOrMore(&cluster::RECONCILIATION), unset "not varied",
+        "The values of `cluster.reconciliation` to choose from."),
     key!("requests_max", Shape::Range(&cluster::REQUESTS), unset "not varied",
         "The maximum number of requests in flight at one coordinator."),
     key!("hints_bytes", Shape::Range(&Shape::Integer(1, ClusterConfig::HINTS_BYTES_MAX)), unset "not varied",

@@ -30,7 +30,7 @@ use self::subject::{
     check_maelstrom, check_subject, read_subject, read_subject_cluster, requires_own_node, subject_expectations,
 };
 use self::subject_settings::{read_parameters, take_named_levels, use_default_levels};
-use self::swarm::{SwarmContext, read_swarm};
+use self::swarm::{SwarmContext, read_reconciliation, read_swarm};
 use self::workload::read_workload;
 use crate::bounds::{NAMES_ALLOWED, NODES_MAX, PROCESSES_MAX, is_campaign_name};
 use crate::campaign::expectations::expected;
@@ -312,6 +312,10 @@ fn read_cluster(node: &Node, reader: &mut Reader) -> Option<ClusterConfig> {
         Some(node) => reader.number(node, "merkle_bytes_per_s", 0..=1_000_000_000_000),
         None => Some(default.merkle_bytes_per_s),
     };
+    let reconciliation = match fields.get("reconciliation") {
+        Some(node) => read_reconciliation(node, reader),
+        None => Some(default.reconciliation),
+    };
     let read_repair = match fields.get("read_repair") {
         Some(node) => reader.word(node, "read_repair", "blocking, async, none", |word| match word {
             "blocking" => Some(ReadRepair::Blocking),
@@ -409,6 +413,7 @@ fn read_cluster(node: &Node, reader: &mut Reader) -> Option<ClusterConfig> {
         detection: detection?,
         phi_threshold: phi_threshold?,
         digest_reads: digest_reads?,
+        reconciliation: reconciliation?,
         dissemination: dissemination?,
     };
     // The checks above give precise positions, but the node's own validation is authoritative.

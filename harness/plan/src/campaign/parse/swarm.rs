@@ -3,7 +3,7 @@
 
 use std::collections::BTreeMap;
 
-use hearsay_core::{ClusterConfig, Hints, ReadRepair, Value};
+use hearsay_core::{ClusterConfig, Hints, ReadRepair, Reconciliation, Value};
 use hearsay_workloads::{Expectation, LEVELS_ALLOWED, Level, OPERATIONS_MAX, WRITE_LEVELS_ALLOWED, WorkloadSpec};
 
 use super::faults::read_faults;
@@ -18,6 +18,7 @@ use hearsay_faults::reading::{DURATION_MAX_MS, Fields, Mistake, Node, Place, Rea
 /// The checkers that hold only with blocking read repair.
 const NEEDS_BLOCKING: [&str; 2] = ["monotonic-quorum-reads", "linearizable"];
 const READ_REPAIRS: &str = "blocking, async, none";
+const RECONCILIATIONS: &str = "merkle, rateless";
 /// The keys that change the cluster's guarantees. They cannot vary if the campaign has explicit
 /// expectations, which were written for one configuration.
 const KEYS_AFFECTING_GUARANTEES: [&str; 5] = ["read_level", "write_level", "hints", "sloppy", "tombstone_grace"];
@@ -77,6 +78,7 @@ pub(super) fn read_swarm(
             .and_then(|node| reader.range(node, "merkle_depth", 0..=ClusterConfig::MERKLE_DEPTH_MAX.into())),
         requests_max: read_range(&fields, "requests_max", 1_000_000, reader),
         hints_bytes: read_range(&fields, "hints_bytes", ClusterConfig::HINTS_BYTES_MAX, reader),
+        reconciliation: read_list(&fields, "reconciliation", RECONCILIATIONS, reader, read_reconciliation),
     };
     for node in KEYS_AFFECTING_GUARANTEES.iter().filter_map(|key| fields.get(key)).filter(|_| !context.by_promise) {
         let mistake =
@@ -124,6 +126,15 @@ fn read_list<T: PartialEq>(
     let Some(node) = fields.get(key) else { return Vec::new() };
     let items = reader.one_or_more(node, key, allowed).unwrap_or_default();
     read_variants(items, reader, read).unwrap_or_default()
+}
+
+/// Reads a value of `reconciliation`, under `cluster` or under `swarm`.
+pub(super) fn read_reconciliation(node: &Node, reader: &mut Reader) -> Option<Reconciliation> {
+    reader.word(node, "reconciliation", RECONCILIATIONS, |word| match word {
+        "merkle" => Some(Reconciliation::Merkle),
+        "rateless" => Some(Reconciliation::Rateless),
+        _ => None,
+    })
 }
 
 fn read_levels(fields: &Fields<'_>, key: &'static str, reader: &mut Reader) -> Vec<Level> {

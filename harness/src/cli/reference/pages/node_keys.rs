@@ -44,7 +44,8 @@ pub(super) const NODE_KEYS: &[KeySpec] = &[
     key!("join", Shape::Map(JOIN_KEYS), unset "this node is an initial member",
         "Makes this node join a running cluster. The node must not be in `members`."),
     key!("settings", Shape::Map(SETTINGS_KEYS), default "{}",
-        "The protocol settings. They must be the same on all nodes; nodes with different settings reject each other."),
+        "The protocol settings. Except for `reconciliation`, they must be the same on all nodes; nodes with \
+         different settings reject each other."),
     key!("clock_correction", PATH, unset "no correction",
         "A file with a correction to apply to the machine's wall clock."),
     key!("log", Shape::Text("log filter"), default "info",
@@ -100,6 +101,10 @@ const SETTINGS_KEYS: &[KeySpec] = &[
     key!("merkle_bytes_per_s", ANY, default "0",
         "The rate limit for the Merkle exchanges of a node, in bytes of keys and values per second. `0` means \
          unlimited."),
+    key!("reconciliation", Shape::Word(&["merkle", "rateless"]), default "merkle",
+        "How anti-entropy finds differing keys: with Merkle trees (`merkle`), or with rateless set reconciliation \
+         (`rateless`), whose cost depends only on the difference. Two nodes use `rateless` only if both select it. \
+         `merkle_interval_ms` and `merkle_bytes_per_s` apply to both methods."),
     key!("tombstone_grace_ms", POSITIVE, default "864000000",
         "The age at which the tombstone of a deleted key is removed (10 days by default). It must be at least \
          `request_timeout_ms`."),

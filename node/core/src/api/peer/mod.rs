@@ -13,6 +13,7 @@
 pub(crate) mod causal;
 pub(crate) mod dissemination;
 pub(crate) mod metadata;
+pub(crate) mod rateless;
 
 use alloc::boxed::Box;
 use alloc::vec::Vec;
@@ -22,6 +23,7 @@ use serde::{Deserialize, Serialize};
 use self::causal::CausalMessage;
 use self::dissemination::DisseminationMessage;
 use self::metadata::MetadataMessage;
+pub use self::rateless::{DifferingBucket, RangeGroup, RatelessReply, RatelessRequest};
 use crate::common::key_range::{KeyBound, KeyRange};
 use crate::common::types::{Key, NodeId, Version};
 use crate::ring::topology::{MemberMap, View};
@@ -279,9 +281,9 @@ pub enum ReadAnswer<V = Option<Version>> {
     CatchingUp,
 }
 
-/// The messages of the Merkle exchange. The initiator drives a session and holds its state. The
-/// responder is stateless and answers each request from its current store. A range is identified by
-/// its end token.
+/// The messages of the Merkle exchange and of rateless set reconciliation. The initiator drives a
+/// session and holds its state. The responder is stateless and answers each request from its
+/// current store. A range is identified by its end token.
 ///
 /// `question` is a request number that the initiator never reuses. The response echoes it, so that
 /// the initiator can recognize late responses.
@@ -333,6 +335,25 @@ pub enum SyncMessage<V = Version> {
     ValuesAck {
         /// The number of the request that this message answers.
         question: u64,
+    },
+    /// From the initiator: a request of rateless set reconciliation. It is sent only after the
+    /// responder has sent a [`SyncMessage::RatelessReply`] in the same session.
+    RatelessRequest {
+        /// The request number.
+        question: u64,
+        /// The ranges that the request is about.
+        group: RangeGroup,
+        /// The request.
+        request: RatelessRequest<V>,
+    },
+    /// From the responder: a reply of rateless set reconciliation.
+    RatelessReply {
+        /// The number of the request that this message answers.
+        question: u64,
+        /// The sum of the digests of the responder's records in the ranges, after the request.
+        fingerprint: [u8; 16],
+        /// The reply.
+        reply: RatelessReply<V>,
     },
 }
 

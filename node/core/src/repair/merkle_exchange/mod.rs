@@ -15,6 +15,9 @@
 //!   -> send the versions that it wants, in chunks -> next leaves, nodes and ranges
 //! ```
 //!
+//! If both tables have coded symbols ([`Table::enable_symbols`]), a session begins with rateless
+//! set reconciliation, and compares the trees only of the ranges that remain.
+//!
 //! Invariants:
 //! - A session has one question in flight. There is one session per peer and at most
 //!   [`SESSIONS_MAX`] in total. Messages stay far below the frame limit, and a session's lists are
@@ -30,6 +33,7 @@
 //! harmless because merging is idempotent.
 
 mod pages;
+mod rateless;
 mod responder;
 mod session;
 #[cfg(test)]
@@ -41,6 +45,8 @@ use alloc::vec::Vec;
 use rand::Rng;
 use rand_chacha::ChaCha8Rng;
 
+pub(crate) use self::rateless::RatelessCounters;
+use self::rateless::{Malformed, UNCONFIRMED_SESSIONS_MAX};
 use self::session::{Next, Session};
 use crate::api::peer::SyncMessage;
 use crate::common::counters::counters;
@@ -160,6 +166,17 @@ pub struct AntiEntropy {
     bytes_per_s: u64,
     /// The earliest time at which the rate limit allows the next question.
     paced_until: Time,
+    rateless: Box<RatelessState>,
+}
+
+/// The state of rateless set reconciliation that outlasts a session.
+#[derive(Debug, Default)]
+struct RatelessState {
+    counters: RatelessCounters,
+    /// For each peer, the number of consecutive sessions that ended with different fingerprints.
+    unconfirmed: NodeMap<u32>,
+    /// The defect of the last malformed reply, until it is reported.
+    malformed_reply: Option<Malformed>,
 }
 
 impl AntiEntropy {
@@ -188,6 +205,7 @@ impl AntiEntropy {
             levels: pages::LEVELS_PER_QUESTION,
             bytes_per_s: 0,
             paced_until: now,
+            rateless: Box::default(),
         };
         anti_entropy.on_ring(now, ring, identity);
         anti_entropy
@@ -209,6 +227,7 @@ impl AntiEntropy {
         self.finished.clear();
         let ranges = |peer| ring.shared_ranges(identity, peer).into_iter().map(RangeId).collect();
         self.shared = ring.neighbours(identity).into_iter().map(|peer| (peer, ranges(peer))).collect();
+        self.rateless.unconfirmed.retain(|peer, _| self.shared.contains_key(peer));
         self.scheduled_at = match self.scheduled_at {
             _ if self.interval_ms == 0 || self.shared.is_empty() => None,
             Some(at) => Some(at),
@@ -252,6 +271,10 @@ impl AntiEntropy {
     /// Handles a message from a peer.
     pub fn on_sync<H: SyncHost>(&mut self, now: Time, from: NodeId, message: SyncMessage<H::Stored>, host: &mut H) {
         let Some(ranges) = self.shared.get(&from) else { return self.count_ignored(CoverageProbe::SyncInvalid) };
+        let rateless = &mut self.rateless.counters;
+        if let Some(answer) = rateless::responder::answer_opening(&message, ranges, host.table_ref(), rateless) {
+            return host.send(from, answer);
+        }
         match message {
             SyncMessage::Nodes { .. } | SyncMessage::Leaves { .. } | SyncMessage::Values { .. } => {
                 match responder::answer(message, ranges, host, &mut self.counters) {
@@ -259,9 +282,28 @@ impl AntiEntropy {
                     None => self.count_ignored(CoverageProbe::SyncInvalid),
                 }
             }
-            SyncMessage::NodesDiffer { .. } | SyncMessage::LeavesReply { .. } | SyncMessage::ValuesAck { .. } => {
-                let session = self.sessions.get_mut(&from);
-                if session.is_some_and(|session| session.apply_answer(message, host, &mut self.counters)) {
+            SyncMessage::RatelessRequest { question, group, request } => {
+                let request = (question, group, request);
+                match rateless::responder::answer(request, ranges, host, &mut self.counters, rateless) {
+                    Some(answer) => host.send(from, answer),
+                    None => {
+                        rateless.malformed += 1;
+                        self.count_ignored(CoverageProbe::SyncInvalid);
+                    }
+                }
+            }
+            SyncMessage::NodesDiffer { .. }
+            | SyncMessage::LeavesReply { .. }
+            | SyncMessage::ValuesAck { .. }
+            | SyncMessage::RatelessReply { .. } => {
+                let applied = match self.sessions.get_mut(&from) {
+                    Some(session) => session.apply_answer(message, host, (&mut self.counters, rateless)),
+                    None => Ok(false),
+                };
+                if let Err(defect) = applied {
+                    self.rateless.malformed_reply = Some(defect);
+                }
+                if applied != Ok(false) {
                     self.charge_rate_limit(now, from);
                     self.advance_session(now, from, host);
                 } else {
@@ -327,6 +369,16 @@ impl AntiEntropy {
         &self.counters
     }
 
+    /// The counters of rateless set reconciliation.
+    pub(crate) fn rateless_counters(&self) -> &RatelessCounters {
+        &self.rateless.counters
+    }
+
+    /// Returns the defect of the last malformed reply of rateless set reconciliation, once.
+    pub(crate) fn take_malformed_reply(&mut self) -> Option<Malformed> {
+        self.rateless.malformed_reply.take()
+    }
+
     /// Counts an ignored message. `marks` holds the hit counts of the coverage probes.
     fn count_ignored(&mut self, probe: CoverageProbe) {
         self.counters.messages_ignored += 1;
@@ -384,7 +436,8 @@ impl AntiEntropy {
 
     fn start_session(&mut self, now: Time, peer: NodeId, host: &mut impl SyncHost) {
         self.counters.sessions_started += 1;
-        let session = Session::new(peer, self.shared[&peer].clone(), self.requested.contains_key(&peer));
+        let is_rateless = host.table_ref().symbol_capacity() > 0;
+        let session = Session::new(peer, self.shared[&peer].clone(), self.requested.contains_key(&peer), is_rateless);
         let before = self.sessions.insert(peer, session);
         assert!(before.is_none(), "two sessions with one peer");
         self.advance_session(now, peer, host);
@@ -409,7 +462,14 @@ impl AntiEntropy {
             return;
         }
         let question = self.question_next;
-        match session.next_question(question, levels, host, &mut self.counters) {
+        let unconfirmed = self.rateless.unconfirmed.get(&peer).copied().unwrap_or(0);
+        let must_confirm = self.requested.contains_key(&peer) || unconfirmed >= UNCONFIRMED_SESSIONS_MAX;
+        let counters = (&mut self.counters, &mut self.rateless.counters);
+        let next = match session.next_rateless_question(question, must_confirm, host, counters) {
+            Some(message) => Next::Ask(message),
+            None => session.next_question(question, levels, host, &mut self.counters),
+        };
+        match next {
             Next::Ask(message) => {
                 self.question_next += 1;
                 session.deadline = now.plus_ms(ANSWER_TIMEOUT_MS);
@@ -418,6 +478,11 @@ impl AntiEntropy {
             Next::Finished => {
                 let session = self.sessions.remove(&peer).expect("it was there just now");
                 self.counters.sessions_finished += 1;
+                if session.is_confirmed {
+                    self.rateless.unconfirmed.remove(&peer);
+                } else {
+                    self.rateless.unconfirmed.insert(peer, unconfirmed + 1);
+                }
                 if session.requested {
                     self.requested.remove(&peer);
                 }

@@ -49,7 +49,7 @@ pub(super) fn answer<H: SyncHost>(
             merge_values(entries, ranges, host, counters)?;
             Some(SyncMessage::ValuesAck { question })
         }
-        SyncMessage::NodesDiffer { .. } | SyncMessage::LeavesReply { .. } | SyncMessage::ValuesAck { .. } => None,
+        _ => None,
     }
 }
 
@@ -186,7 +186,7 @@ fn compare_pages<'a, H: SyncHost>(pages: &[CheckedPage<'_>], host: &'a H) -> Lea
 }
 
 /// Merges the records that the initiator sent. If any is invalid, merges none and returns `None`.
-fn merge_values<H: SyncHost>(
+pub(super) fn merge_values<H: SyncHost>(
     entries: Vec<(Key, H::Stored)>,
     ranges: &[RangeId],
     host: &mut H,

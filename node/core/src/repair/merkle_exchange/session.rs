@@ -18,13 +18,16 @@
 //! The traversal is depth first, so a session stores at most one question's worth of nodes per
 //! level.
 
-use alloc::collections::{BTreeMap, VecDeque};
+use alloc::boxed::Box;
+use alloc::collections::{BTreeMap, BTreeSet, VecDeque};
 use alloc::vec::Vec;
 
 use super::pages::{
     LEAF_ENTRIES_MAX, LEAF_PAGES_MAX, LeafSpan, NODES_MAX, PAYLOAD_MAX, VERSIONS_MAX, is_storable, key_size,
     version_size,
 };
+use super::rateless::session::RatelessSession;
+use super::rateless::{Malformed, RatelessCounters, Statistics};
 use super::{SessionReport, SyncCounters, SyncHost};
 use crate::api::peer::{LeafEntry, LeafPage, Resume, SyncMessage, TreeNode};
 use crate::common::coverage::{CoverageCounts, CoverageProbe};
@@ -47,10 +50,17 @@ pub(super) struct Session {
     pub(super) is_throttled: bool,
     /// The payload bytes in both directions that have not been charged against the rate limit yet.
     pub(super) bytes_moved: u64,
-    /// The shared ranges, ascending.
+    /// Whether the session compares full digests. It is `false` if the rateless phase ended with
+    /// different fingerprints and no Merkle exchange checks its result.
+    pub(super) is_confirmed: bool,
+    /// The rateless phase, while it is in progress.
+    rateless: Option<Box<RatelessSession>>,
+    /// The ranges whose trees are compared, ascending.
     ranges: Vec<RangeId>,
     /// How many of the ranges' roots were asked about.
     ranges_asked: usize,
+    /// The ranges that either phase found to differ.
+    differing_ranges: BTreeSet<RangeId>,
     /// Inner nodes found to differ, the deepest last.
     nodes: Vec<TreeNode>,
     /// The uncompared remainders of the differing leaves.
@@ -86,20 +96,49 @@ pub(super) enum Next<V> {
 }
 
 impl Session {
-    pub(super) fn new(peer: NodeId, ranges: Vec<RangeId>, requested: bool) -> Session {
+    /// Creates a session over the shared `ranges`. `is_rateless` makes it begin with rateless set
+    /// reconciliation.
+    pub(super) fn new(peer: NodeId, ranges: Vec<RangeId>, requested: bool, is_rateless: bool) -> Session {
         Session {
             deadline: Time(0),
             requested,
             report: SessionReport::new(peer),
             is_throttled: false,
             bytes_moved: 0,
+            is_confirmed: true,
+            rateless: is_rateless.then(|| Box::new(RatelessSession::new(ranges.clone()))),
             ranges,
             ranges_asked: 0,
+            differing_ranges: BTreeSet::new(),
             nodes: Vec::new(),
             leaves: VecDeque::new(),
             wanted: VecDeque::new(),
             asked: None,
         }
+    }
+
+    /// Builds the next question of the rateless phase. Returns `None` if that phase is over, after
+    /// which the trees of the remaining ranges are compared. `must_confirm` makes every range remain
+    /// whose fingerprints still differ.
+    pub(super) fn next_rateless_question<H: SyncHost>(
+        &mut self,
+        question: u64,
+        must_confirm: bool,
+        host: &H,
+        (sync, rateless): (&mut SyncCounters, &mut RatelessCounters),
+    ) -> Option<SyncMessage<H::Stored>> {
+        let statistics = &mut Statistics {
+            report: &mut self.report,
+            bytes_moved: &mut self.bytes_moved,
+            differing_ranges: &mut self.differing_ranges,
+            sync,
+            rateless,
+        };
+        let message = self.rateless.as_mut()?.next_question(question, host, statistics);
+        if message.is_none() {
+            (self.ranges, self.is_confirmed) = self.rateless.take()?.finish(must_confirm, host.table_ref(), statistics);
+        }
+        message
     }
 
     /// Builds the next question, with the number `question`, or reports that the session has
@@ -112,7 +151,7 @@ impl Session {
         counters: &mut SyncCounters,
     ) -> Next<H::Stored> {
         assert!(self.asked.is_none(), "a second question while one is in flight");
-        let entries = self.take_wanted_values(host, &mut counters.marks);
+        let entries = take_wanted_values(&mut self.wanted, host, &mut counters.marks);
         let table = host.table();
         let (asked, message) = if !entries.is_empty() {
             if !self.wanted.is_empty() {
@@ -148,7 +187,27 @@ impl Session {
 
     /// Applies an answer if it is valid and matches the question in flight, and returns whether it
     /// did. Any other answer changes nothing.
+    ///
+    /// # Errors
+    /// Returns an error for a malformed reply in the rateless phase. The session can continue.
     pub(super) fn apply_answer<H: SyncHost>(
+        &mut self,
+        message: SyncMessage<H::Stored>,
+        host: &mut H,
+        (sync, rateless): (&mut SyncCounters, &mut RatelessCounters),
+    ) -> Result<bool, Malformed> {
+        let Some(phase) = &mut self.rateless else { return Ok(self.apply_merkle_answer(message, host, sync)) };
+        let statistics = &mut Statistics {
+            report: &mut self.report,
+            bytes_moved: &mut self.bytes_moved,
+            differing_ranges: &mut self.differing_ranges,
+            sync,
+            rateless,
+        };
+        phase.apply_answer(message, host, statistics)
+    }
+
+    fn apply_merkle_answer<H: SyncHost>(
         &mut self,
         message: SyncMessage<H::Stored>,
         host: &mut H,
@@ -197,24 +256,6 @@ impl Session {
             self.asked = None;
         }
         taken.is_some()
-    }
-
-    /// Takes as many of the requested versions as fit in a message, skipping those that no longer
-    /// exist.
-    fn take_wanted_values<H: SyncHost>(&mut self, host: &H, marks: &mut CoverageCounts) -> Vec<(Key, H::Stored)> {
-        let mut entries = Vec::new();
-        let mut bytes = 0;
-        while bytes < PAYLOAD_MAX && entries.len() < VERSIONS_MAX {
-            let Some(key) = self.wanted.pop_front() else { break };
-            // A tombstone may have expired since.
-            let Some(version) = host.outgoing(&key) else {
-                marks.hit(CoverageProbe::WantedGone);
-                continue;
-            };
-            bytes += version_size(&key, &version);
-            entries.push((key, version));
-        }
-        entries
     }
 
     /// Returns the roots of the next ranges.
@@ -281,7 +322,8 @@ impl Session {
     /// Queues the differing tree nodes: leaves for a comparison of their keys, and inner nodes for
     /// further descent.
     fn queue_differing_nodes(&mut self, nodes: Vec<TreeNode>, depth: u8, counters: &mut SyncCounters) {
-        let roots = nodes.iter().filter(|node| node.level == 0).count() as u64;
+        let is_new_root = |node: &&TreeNode| node.level == 0 && self.differing_ranges.insert(RangeId(node.range));
+        let roots = nodes.iter().filter(is_new_root).count() as u64;
         self.report.ranges_differing += roots;
         counters.ranges_differing += roots;
         for node in nodes {
@@ -321,8 +363,30 @@ impl Session {
     }
 }
 
+/// Takes as many of the requested versions as fit in a message, skipping those that no longer
+/// exist.
+pub(super) fn take_wanted_values<H: SyncHost>(
+    wanted: &mut VecDeque<Key>,
+    host: &H,
+    marks: &mut CoverageCounts,
+) -> Vec<(Key, H::Stored)> {
+    let mut entries = Vec::new();
+    let mut bytes = 0;
+    while bytes < PAYLOAD_MAX && entries.len() < VERSIONS_MAX {
+        let Some(key) = wanted.pop_front() else { break };
+        // A tombstone may have expired since.
+        let Some(version) = host.outgoing(&key) else {
+            marks.hit(CoverageProbe::WantedGone);
+            continue;
+        };
+        bytes += version_size(&key, &version);
+        entries.push((key, version));
+    }
+    entries
+}
+
 /// Returns the digest that a table would have for `key` if it stored exactly `record`.
-fn digest_if_stored<V: Record>(key: &Key, record: &V) -> Digest {
+pub(super) fn digest_if_stored<V: Record>(key: &Key, record: &V) -> Digest {
     record_digest(key, Some(record).filter(|record| !record.is_absent()))
 }
 

@@ -8,6 +8,7 @@ mod lww;
 mod metadata;
 #[cfg(feature = "planted-bugs")]
 mod planted;
+mod rateless;
 mod repair;
 mod single;
 

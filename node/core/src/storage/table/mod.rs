@@ -18,9 +18,11 @@
 //! The table is not durable: the replica writes the same versions to its disk. There are no
 //! snapshots, so hashes always reflect the current state.
 
+mod coded;
 #[cfg(test)]
 mod tests;
 
+use alloc::boxed::Box;
 use alloc::collections::BTreeMap;
 use alloc::collections::btree_map::Entry;
 use alloc::vec::Vec;
@@ -28,6 +30,7 @@ use core::fmt;
 use core::ops::Bound;
 
 use super::merkle::{EMPTY, Hash, MerkleTree};
+use super::symbols::SymbolPrefix;
 pub use crate::common::hash::Digest;
 use crate::common::hash::first_bytes;
 use crate::common::key_range::KeyRange;
@@ -153,6 +156,16 @@ struct Stored<V> {
 struct OwnedRange {
     tokens: TokenRange,
     tree: MerkleTree,
+    /// The coded symbols, if the table maintains them and the range has ever held a record.
+    symbols: Option<Box<SymbolPrefix>>,
+}
+
+impl OwnedRange {
+    /// Replaces the digest `before` of the key at `token` with `after` in the tree. `None` means
+    /// that the key is absent.
+    fn change_tree(&mut self, depth: u8, token: Token, before: Option<&Digest>, after: Option<&Digest>) {
+        self.tree.change(leaf_at(self.tokens, depth, token), before, after);
+    }
 }
 
 /// An entry of a Merkle leaf, with the data that two replicas compare.
@@ -180,6 +193,8 @@ pub struct Table<V = Version> {
     /// Owned ranges by their end.
     ranges: BTreeMap<u64, OwnedRange>,
     depth: u8,
+    /// The number of coded symbols per range, or 0 if the table maintains none.
+    symbol_capacity: usize,
     planted: Planted,
 }
 
@@ -189,9 +204,17 @@ impl<V: Record> Table<V> {
     /// # Panics
     /// Panics if `depth` exceeds [`super::merkle::DEPTH_MAX`].
     pub fn new(owned: &[TokenRange], depth: u8) -> Table<V> {
-        let range = |&tokens: &TokenRange| (tokens.until, OwnedRange { tokens, tree: MerkleTree::new(depth) });
+        let range =
+            |&tokens: &TokenRange| (tokens.until, OwnedRange { tokens, tree: MerkleTree::new(depth), symbols: None });
         let ranges = owned.iter().map(range).collect();
-        Table { data: BTreeMap::new(), keys: BTreeMap::new(), ranges, depth, planted: Planted::NONE }
+        Table {
+            data: BTreeMap::new(),
+            keys: BTreeMap::new(),
+            ranges,
+            depth,
+            symbol_capacity: 0,
+            planted: Planted::NONE,
+        }
     }
 
     /// Returns the table with a planted bug enabled.
@@ -209,6 +232,7 @@ impl<V: Record> Table<V> {
     pub fn hold(&mut self, owned: &[TokenRange]) -> Vec<Key> {
         let planted = self.planted;
         let former = core::mem::replace(self, Table::new(owned, self.depth).with(planted));
+        self.symbol_capacity = former.symbol_capacity;
         let mut removed = Vec::new();
         for (sort_key, stored) in former.data {
             let token = Token(sort_key.token);
@@ -216,8 +240,11 @@ impl<V: Record> Table<V> {
                 removed.push(sort_key.key);
                 continue;
             };
-            let tree = &mut self.ranges.get_mut(&range.until).expect("the range was found just now").tree;
-            tree.change(leaf_at(range, self.depth, token), None, Some(&stored.digest));
+            let range = self.ranges.get_mut(&range.until).expect("the range was found just now");
+            range.change_tree(self.depth, token, None, Some(&stored.digest));
+            if !planted!(planted, SymbolsNotRebuilt) {
+                range.change_symbols(self.symbol_capacity, token, None, Some(&stored.digest));
+            }
             self.keys.insert(sort_key.key.clone(), token);
             self.data.insert(sort_key, stored);
         }
@@ -261,7 +288,7 @@ impl<V: Record> Table<V> {
         let token = Token::of_key(&key);
         let stored = Stored { digest: record_digest(&key, Some(&record)), version: record };
         let after = stored.digest;
-        let (tree, leaf) = leaf_of_owned(&mut self.ranges, self.depth, token);
+        let range = owned_range_at(&mut self.ranges, token);
         let before = match self.data.entry(SortKey { token: token.0, key }) {
             Entry::Occupied(mut entry) => Some(entry.insert(stored).digest),
             Entry::Vacant(entry) => {
@@ -270,7 +297,8 @@ impl<V: Record> Table<V> {
                 None
             }
         };
-        tree.change(leaf, before.as_ref(), Some(&after));
+        range.change_tree(self.depth, token, before.as_ref(), Some(&after));
+        range.change_symbols(self.symbol_capacity, token, before.as_ref(), Some(&after));
     }
 
     /// Removes a key and returns its record. Unless the record is an expired tombstone, repair will
@@ -279,8 +307,9 @@ impl<V: Record> Table<V> {
         let token = Token::of_key(key);
         let stored = self.data.remove(&SortKey::of(token, key))?;
         self.keys.remove(key);
-        let (tree, leaf) = leaf_of_owned(&mut self.ranges, self.depth, token);
-        tree.change(leaf, Some(&stored.digest), None);
+        let range = owned_range_at(&mut self.ranges, token);
+        range.change_tree(self.depth, token, Some(&stored.digest), None);
+        range.change_symbols(self.symbol_capacity, token, Some(&stored.digest), None);
         Some(stored.version)
     }
 
@@ -485,7 +514,7 @@ impl Table {
     pub(crate) fn merge_at(&mut self, token: Token, key: Key, version: Version) -> bool {
         let planted = self.planted;
         let is_delete = version.value.is_none();
-        let (tree, leaf) = leaf_of_owned(&mut self.ranges, self.depth, token);
+        let range = owned_range_at(&mut self.ranges, token);
         let (before, after) = match self.data.entry(SortKey { token: token.0, key }) {
             Entry::Occupied(entry) if keeps(planted, &entry.get().version, &version) => return false,
             Entry::Occupied(mut entry) => {
@@ -504,24 +533,26 @@ impl Table {
             }
         };
         if planted!(planted, MerkleMissesDeletes) && is_delete {
-            tree.change_unseen(leaf, before.as_ref(), Some(&after));
+            range.tree.change_unseen(leaf_at(range.tokens, self.depth, token), before.as_ref(), Some(&after));
         } else {
-            tree.change(leaf, before.as_ref(), Some(&after));
+            range.change_tree(self.depth, token, before.as_ref(), Some(&after));
+        }
+        if !(planted!(planted, SymbolsMissDeletes) && is_delete) {
+            range.change_symbols(self.symbol_capacity, token, before.as_ref(), Some(&after));
         }
         true
     }
 }
 
-/// Returns the tree and the leaf that contain `token`.
+/// Returns the owned range that contains `token`.
 ///
 /// # Panics
 /// Panics if the token is not in an owned range.
-fn leaf_of_owned(ranges: &mut BTreeMap<u64, OwnedRange>, depth: u8, token: Token) -> (&mut MerkleTree, u32) {
+fn owned_range_at(ranges: &mut BTreeMap<u64, OwnedRange>, token: Token) -> &mut OwnedRange {
     // This is the same search as in `Table::range_of`.
     let until = ranges.range(token.0..).next().or_else(|| ranges.iter().next()).map(|(&until, _)| until);
     let range = until.and_then(|until| ranges.get_mut(&until)).filter(|range| range.tokens.contains(token));
-    let range = range.expect("a key of another node's range was merged into the table");
-    (&mut range.tree, leaf_at(range.tokens, depth, token))
+    range.expect("a key of another node's range was merged into the table")
 }
 
 /// The leaf that a token of the range lies in.

@@ -1,6 +1,7 @@
 //! A test cluster for Merkle sessions. Every session must end with equal tables or be abandoned.
 
 mod faults;
+mod rateless;
 mod repair;
 mod schedule;
 
@@ -71,6 +72,8 @@ struct TestCluster {
     sent: usize,
     /// The messages, by their number, that get lost.
     lost: BTreeSet<usize>,
+    /// The total length of all frames so far.
+    bytes: usize,
     /// The longest frame so far, in bytes.
     frame_longest: usize,
 }
@@ -97,6 +100,7 @@ impl TestCluster {
             in_flight: VecDeque::new(),
             sent: 0,
             lost: BTreeSet::new(),
+            bytes: 0,
             frame_longest: 0,
         }
     }
@@ -108,6 +112,7 @@ impl TestCluster {
         let result = act(self.now, &mut node.sync, &mut host);
         for (to, message) in host.sent {
             let frame = codec::encode(&PeerMessage::Sync(message.clone()));
+            self.bytes += frame.len();
             self.frame_longest = self.frame_longest.max(frame.len());
             // Every test checks the size bound of each message: the payload, one extra entry, and
             // the envelope.
@@ -118,6 +123,8 @@ impl TestCluster {
                 SyncMessage::Values { .. } => payload + value + envelope,
                 SyncMessage::LeavesReply { .. } => 2 * payload + value + envelope,
                 SyncMessage::ValuesAck { .. } => 16,
+                SyncMessage::RatelessRequest { .. } => payload + value + 32 * 1024 + envelope,
+                SyncMessage::RatelessReply { .. } => 2 * payload + envelope,
             };
             assert!(frame.len() <= bound, "{} bytes, the bound is {bound}", frame.len());
             assert_eq!(codec::decode(&frame), Ok(PeerMessage::Sync(message.clone())), "a frame was not itself again");
