@@ -53,9 +53,18 @@ const PLOT_AREA: (f64, f64, f64, f64) = (64.0, 44.0, 380.0, 250.0);
 
 /// Renders plots side by side as one SVG document.
 pub fn plots(plots: &[Plot]) -> String {
+    render_plots(plots, false)
+}
+
+/// Renders plots like [`plots`], but with logarithmic y axes that start at 1.
+pub fn logarithmic_plots(plots: &[Plot]) -> String {
+    render_plots(plots, true)
+}
+
+fn render_plots(plots: &[Plot], log_y: bool) -> String {
     let panels = html! {
         @for (number, plot) in plots.iter().enumerate() {
-            g transform={ "translate(" (PANEL.0 * number as f64) " 0)" } { (render_plot(plot)) }
+            g transform={ "translate(" (PANEL.0 * number as f64) " 0)" } { (render_plot(plot, log_y)) }
         }
     };
     let titles: Vec<&str> = plots.iter().map(|plot| plot.title.as_str()).collect();
@@ -80,14 +89,17 @@ fn tick_interval(range: f64) -> f64 {
 }
 
 /// Renders the axes, grid, lines and legend of one plot.
-fn render_plot(plot: &Plot) -> Markup {
+fn render_plot(plot: &Plot, log_y: bool) -> Markup {
     let (left, top, width, height) = PLOT_AREA;
     let scale = |x: f64| if plot.log_x { x.max(1e-9).log10() } else { x };
     let all = || plot.lines.iter().flat_map(|line| line.points.iter());
     let min_x = all().map(|(x, _)| scale(*x)).fold(f64::INFINITY, f64::min);
     let max_x = all().map(|(x, _)| scale(*x)).fold(f64::NEG_INFINITY, f64::max);
-    let max_y = all().map(|(_, y)| *y).fold(0.0, f64::max).max(1e-9);
-    let y_step = tick_interval(max_y);
+    let scale_y = |y: f64| if log_y { y.max(1.0).log10() } else { y };
+    let max_y = all().map(|(_, y)| scale_y(*y)).fold(0.0, f64::max).max(1e-9);
+    // A logarithmic axis has one more step, which leaves space for the legend.
+    let (max_y, y_step) = if log_y { (max_y + 1.0, 1.0) } else { (max_y, tick_interval(max_y)) };
+    let y_label = |tick: f64| if log_y { format!("1e{tick}") } else { ((tick * 1e6).round() / 1e6).to_string() };
     let y_steps = (max_y / y_step - 1e-9).ceil() as u32;
     let max_y = f64::from(y_steps) * y_step;
     let to_x = |x: f64| px(left + (scale(x) - min_x) / (max_x - min_x).max(1e-9) * width);
@@ -100,7 +112,8 @@ fn render_plot(plot: &Plot) -> Markup {
         (0..=20).map(|number| f64::from(number) * x_step).filter(|x| *x >= min_x && *x <= max_x).collect()
     };
     let path = |line: &Line| {
-        let points: Vec<String> = line.points.iter().map(|(x, y)| format!("{} {}", to_x(*x), to_y(*y))).collect();
+        let points: Vec<String> =
+            line.points.iter().map(|(x, y)| format!("{} {}", to_x(*x), to_y(scale_y(*y)))).collect();
         format!("M{}", points.join("L"))
     };
     // Place the legend where lines rarely go: bottom right for growth curves, and top left for
@@ -115,7 +128,7 @@ fn render_plot(plot: &Plot) -> Markup {
         text transform={ "translate(16 " (top + height / 2.0) ") rotate(-90)" } text-anchor="middle" { (plot.y) }
         @for tick in (0..=y_steps).map(|number| f64::from(number) * y_step) {
             path d={ "M" (left) " " (to_y(tick)) "h" (width) } stroke="#ddd" {}
-            (render_label(left - 6.0, to_y(tick) + 4.0, "end", &((tick * 1e6).round() / 1e6).to_string()))
+            (render_label(left - 6.0, to_y(tick) + 4.0, "end", &y_label(tick)))
         }
         @for x in ticks {
             path d={ "M" (to_x(x)) " " (top + height) "v5" } stroke="#222" {}

@@ -1,8 +1,8 @@
-//! Tests published claims about anti-entropy and gossip against the node's own code. The claims
-//! come from chapter 12 of *Database Internals*.
+//! Tests published claims about anti-entropy and gossip against the node's own code. Claims 1 to
+//! 18 come from chapter 12 of *Database Internals*.
 //!
 //! Each claim has one file and one line in [`CLAIMS`]. It takes measurements and compares them with
-//! the chapter, with the result *agrees* or *DIFFERS*. A measurement without a numeric criterion
+//! its source, with the result *agrees* or *DIFFERS*. A measurement without a numeric criterion
 //! has no verdict.
 
 mod gossip;
@@ -35,6 +35,7 @@ pub const CLAIMS: &[Claim] = &[
     gossip::spanning_tree::CLAIM,
     gossip::plumtree::CLAIM,
     gossip::hyparview::CLAIM,
+    replication::rateless::CLAIM,
 ];
 
 /// A claim and the function that measures it.

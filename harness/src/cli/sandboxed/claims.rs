@@ -23,7 +23,8 @@ pub(crate) struct ClaimsArgs {
     /// The number of nodes in simulated clusters (claims 1 to 3 and 15 to 18)
     #[arg(long, default_value_t = 10_000)]
     nodes: u16,
-    /// Write plots of rumor spreading by cycles, nodes and fan-out to this file (claim 14)
+    /// Write plots of rumor spreading (claim 14) or of the cost of repair (claim 19) to this file.
+    /// If both claims run, the name of the second file ends in `-19.svg`
     #[arg(long)]
     svg: Option<PathBuf>,
     /// Run on real processes instead of in the simulator. Claims about broadcasts then use 100
@@ -39,7 +40,7 @@ pub(crate) struct ClaimsArgs {
     /// The directory in which runs on real processes are stored
     #[arg(long, value_name = "DIR", default_value = "store")]
     store: PathBuf,
-    /// Enable this planted bug in every node (claims 4 to 13; see `hearsay planted`)
+    /// Enable this planted bug in every node (claims 4 to 13 and 19; see `hearsay planted`)
     #[cfg(feature = "planted-bugs")]
     #[arg(long, value_name = "BUG", value_parser = hearsay_node::cli::bug_name)]
     plant: Option<String>,
@@ -77,7 +78,7 @@ pub(crate) fn run(args: &ClaimsArgs) -> ExitCode {
     let plant = args.plant.clone();
     #[cfg(not(feature = "planted-bugs"))]
     let plant = None;
-    let options = Options {
+    let mut options = Options {
         trials: args.trials,
         nodes: args.nodes,
         svg: args.svg.clone(),
@@ -88,7 +89,16 @@ pub(crate) fn run(args: &ClaimsArgs) -> ExitCode {
         plant,
     };
     let mut all_agree = true;
-    for claim in CLAIMS.iter().filter(|claim| args.claims.is_empty() || args.claims.contains(&claim.number)) {
+    let is_selected = |number: u8| args.claims.is_empty() || args.claims.contains(&number);
+    let mut diagrams = Vec::new();
+    for claim in CLAIMS.iter().filter(|claim| is_selected(claim.number)) {
+        if let Some(path) = options.svg.as_mut().filter(|_| [14, 19].contains(&claim.number)) {
+            if !diagrams.is_empty() {
+                let stem = path.file_stem().unwrap_or_default().to_string_lossy().into_owned();
+                path.set_file_name(format!("{stem}-{}.svg", claim.number));
+            }
+            diagrams.push(path.clone());
+        }
         if !args.json {
             print(&format!("{}. {}\n\n", claim.number, claim.sentence));
         }
@@ -112,7 +122,7 @@ pub(crate) fn run(args: &ClaimsArgs) -> ExitCode {
             section.figures.iter().for_each(print_json);
         }
     }
-    if let (Some(path), false) = (&args.svg, args.json) {
+    for path in diagrams.iter().filter(|_| !args.json) {
         print(&format!("diagram: {}\n", path.display()));
     }
     ExitCode::from(if all_agree { Outcome::AsExpected } else { Outcome::Violation }.exit_code())

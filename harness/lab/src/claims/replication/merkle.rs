@@ -14,9 +14,9 @@ pub(crate) const CLAIM: Claim = Claim {
     run,
 };
 
-const CAMPAIGN: &str = "claims/12-merkle";
+pub(super) const CAMPAIGN: &str = "claims/12-merkle";
 /// Depth and fan-out.
-const TREES: [(u8, u8); 4] = [(4, 16), (8, 16), (12, 16), (12, 2)];
+pub(super) const TREES: [(u8, u8); 4] = [(4, 16), (8, 16), (12, 16), (12, 2)];
 /// Keys that differ.
 const DIFFERING: [usize; 4] = [0, 10, 100, 1_000];
 const KEYS: usize = 10_000;

@@ -1,4 +1,4 @@
-//! Claims about the repair of replicas: numbers 4 to 13.
+//! Claims about the repair of replicas: numbers 4 to 13, and 19.
 
 pub(super) mod any_level;
 mod campaign_runs;
@@ -8,6 +8,7 @@ pub(super) mod hinted_handoff;
 pub(super) mod merge_listener;
 pub(super) mod merkle;
 pub(super) mod monotonic_reads;
+pub(super) mod rateless;
 pub(super) mod read_repair;
 mod scenario;
 pub(super) mod sloppy_quorum;
