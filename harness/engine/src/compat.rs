@@ -11,7 +11,6 @@ use crate::store::StoreError;
 use crate::{ClusterProbe, convergence, end_state, store};
 
 /// The former name of `LastPoll`.
-#[doc(hidden)]
 pub use crate::pending::LastPoll as LastLook;
 
 impl ClusterProbe<'_> {

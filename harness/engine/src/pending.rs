@@ -17,7 +17,6 @@ use hearsay_plan::{Plan, topology_at_end};
 
 use super::proof::{Neighbourhood, Statuses, counted, list, missing};
 
-#[doc(hidden)]
 pub use crate::compat::LastLook;
 
 /// The maximum number of keys listed for each group of nodes.
