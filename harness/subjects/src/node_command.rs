@@ -11,7 +11,8 @@ use hearsay_sandbox::process::sidecar_script;
 /// Builds a command that runs in the subject's working directory.
 pub(crate) fn command(subject: &Subject, argv: &[String]) -> Command {
     let mut command = Command::new(&argv[0]);
-    command.args(&argv[1..]).env("PATH", search_path());
+    // The marker would make a `hearsay` command believe that it is a stage of this run.
+    command.args(&argv[1..]).env("PATH", search_path()).env_remove(hearsay_sandbox::enter::MARKER);
     if !subject.folder.as_os_str().is_empty() {
         command.current_dir(&subject.folder);
     }
