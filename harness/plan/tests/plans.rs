@@ -103,6 +103,7 @@ fn matches_variant(fault: &PlannedFault, variant: Variant, nodes: u16) -> bool {
             clocks.len() == count(size)
                 && clocks.iter().all(|clock| within(offset_ns, clock.offset_ns) && within(drift_ppb, clock.drift_ppb))
         }
+        (Fault::Custom { nodes, .. }, Variant::Custom(_, size)) => nodes.len() == count(size),
         (Fault::Join { .. }, Variant::Join) => true,
         (Fault::Retire { .. }, Variant::Retire) | (Fault::Replace { .. }, Variant::Replace) => true,
         _ => false,
