@@ -35,6 +35,7 @@ pub mod load;
 pub mod metrics;
 mod nemesis;
 pub mod non_members;
+mod observer;
 mod outcome;
 pub mod overload;
 pub mod pending;

@@ -28,9 +28,9 @@ use super::convergence::{differing, final_entries, stores_hints, undelivered_hin
 use super::end_state::{self, Pruning};
 use super::environment::{Environment, unless_ended};
 use super::final_reads;
-use super::gossip::Observer;
 use super::metrics::Sample;
 use super::nemesis::Nemesis;
+use super::observer::Observer;
 use super::outcome::{RunOutcome, phases_until, tombstones_collected};
 use super::pending::{LastPoll, pending};
 use crate::report::ProblemKind;

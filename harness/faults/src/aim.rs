@@ -4,18 +4,6 @@ use hearsay_core::NodeId;
 
 use super::{Endpoint, Fault};
 
-/// The nodes among which one entry of a campaign's faults chooses.
-#[derive(Clone, Debug, PartialEq, Eq)]
-#[non_exhaustive]
-pub enum Target {
-    /// All nodes.
-    Any,
-    /// The leader at the time of the injection.
-    Leader,
-    /// These nodes, in ascending order.
-    Nodes(Vec<NodeId>),
-}
-
 impl Fault {
     /// Returns the nodes whose processes, disks or clocks the fault affects.
     ///

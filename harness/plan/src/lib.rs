@@ -32,6 +32,7 @@ pub mod disk;
 mod file;
 mod log_patterns;
 mod make;
+mod node_logs;
 pub mod promise_trials;
 pub mod promises;
 mod ring;

@@ -1,11 +1,8 @@
 //! The regular expressions that the lines of the nodes' logs must not match.
 
-use hearsay_core::NodeId;
 use hearsay_faults::reading::{Fields, Mistake, Reader};
 use regex::Regex;
 use serde::{Deserialize, Serialize};
-
-use crate::{Plan, Subject};
 
 /// The name of the checker for forbidden log lines.
 pub const FORBIDDEN_LOGS: &str = "forbidden-logs";
@@ -67,28 +64,6 @@ impl LogPatterns {
         };
         LogPatterns { forbidden: read_list("forbidden_logs"), allowed: read_list("allowed_logs") }
     }
-
-    /// Returns whether a campaign with these patterns forbids any line on any node of `subject`.
-    pub(crate) fn forbids_any(&self, subject: Option<&Subject>) -> bool {
-        !self.forbidden.is_empty() || subject.is_some_and(Subject::forbids_log_lines)
-    }
-}
-
-impl Plan {
-    /// Returns whether the campaign or the subject forbids any log lines.
-    pub fn checks_logs(&self) -> bool {
-        self.log_patterns.forbids_any(self.subject.as_ref())
-    }
-
-    /// Returns the patterns for a node's log, from the campaign, the subject and the node's role.
-    pub fn log_patterns_of(&self, node: NodeId) -> LogPatterns {
-        let mut patterns = self.log_patterns.clone();
-        if let Some(subject) = self.subject.as_ref().map(|subject| subject.for_node(node)) {
-            patterns.forbidden.extend_from_slice(&subject.forbidden_logs);
-            patterns.allowed.extend_from_slice(&subject.allowed_logs);
-        }
-        patterns
-    }
 }
 
 /// Compiled [`LogPatterns`]. Matching takes time in proportion to the length of a line.
@@ -143,9 +118,11 @@ fn compile(key: &str, pattern: &str) -> Result<Regex, String> {
 mod tests {
     use hearsay_workloads::Expectation;
 
+    use hearsay_core::NodeId;
+
     use super::*;
     use crate::campaign::parse;
-    use crate::{make_plan, make_swarm_plan};
+    use crate::{Plan, make_plan, make_swarm_plan};
 
     const CAMPAIGN: &str = "campaign: c\ncluster: {nodes: 3}\nworkload: {register: {keys: 1, clients: 1, rate: 5}}\n\
                             phases: {warmup: 1s}\n";

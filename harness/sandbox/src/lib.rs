@@ -39,6 +39,7 @@ mod load;
 mod log_watch;
 mod machine;
 mod machine_clocks;
+mod mounts;
 pub(crate) mod netlink;
 pub mod network;
 mod node_client;

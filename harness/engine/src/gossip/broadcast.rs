@@ -85,7 +85,7 @@ fn find_created(state: &State, publishes: &Publishes<'_>, findings: &mut Finding
 }
 
 /// Evaluates `broadcast` on the answers so far.
-pub(super) fn delivery(state: &State, changes: &Changes) -> Conclusion {
+pub(crate) fn delivery(state: &State, changes: &Changes) -> Conclusion {
     let (mut conclusion, publishes) = (Conclusion::default(), publishes(changes));
     find_created(state, &publishes, &mut conclusion.definite);
     for (node, node_state) in state.members() {
@@ -140,7 +140,7 @@ pub(super) fn delivery(state: &State, changes: &Changes) -> Conclusion {
 }
 
 /// Evaluates `convergence` on the answers so far.
-pub(super) fn convergence(state: &State, changes: &Changes) -> Conclusion {
+pub(crate) fn convergence(state: &State, changes: &Changes) -> Conclusion {
     let (mut conclusion, publishes) = (Conclusion::default(), publishes(changes));
     find_created(state, &publishes, &mut conclusion.definite);
     let mut messages = BTreeSet::new();
@@ -175,11 +175,11 @@ pub(super) fn convergence(state: &State, changes: &Changes) -> Conclusion {
 }
 
 /// Returns the verdict of `broadcast`.
-pub(super) fn check_delivery(state: &State, changes: &Changes) -> Verdict {
+pub(crate) fn check_delivery(state: &State, changes: &Changes) -> Verdict {
     delivery(state, changes).verdict(BROADCAST, state)
 }
 
 /// Returns the verdict of `convergence`.
-pub(super) fn check_convergence(state: &State, changes: &Changes) -> Verdict {
+pub(crate) fn check_convergence(state: &State, changes: &Changes) -> Verdict {
     convergence(state, changes).verdict(CONVERGENCE, state)
 }

@@ -5,26 +5,26 @@ use hearsay_checkers::{Case, OpIndex, Outcome};
 
 /// A publish, a write or a delete.
 #[derive(Debug)]
-pub(super) struct Change {
-    pub(super) index: OpIndex,
-    pub(super) key: String,
+pub(crate) struct Change {
+    pub(crate) index: OpIndex,
+    pub(crate) key: String,
     /// The message or the written value, or `None` for a delete.
-    pub(super) value: Option<u64>,
+    pub(crate) value: Option<u64>,
     /// The name of the node that received the request.
-    pub(super) node: String,
-    pub(super) invoked: u64,
+    pub(crate) node: String,
+    pub(crate) invoked: u64,
     /// The time of the response, or of the invocation if the operation is indeterminate.
-    pub(super) ended: u64,
-    pub(super) outcome: Outcome,
+    pub(crate) ended: u64,
+    pub(crate) outcome: Outcome,
 }
 
 /// The changes of a history, in the order of their invocations.
 #[derive(Debug, Default)]
-pub(super) struct Changes(pub(super) Vec<Change>);
+pub(crate) struct Changes(pub(crate) Vec<Change>);
 
 impl Changes {
     /// Collects the changes of a case, whichever form its history has.
-    pub(super) fn of(case: &Case) -> Changes {
+    pub(crate) fn of(case: &Case) -> Changes {
         let Some(recorded) = case.recording.as_ref().and_then(|recording| recording.operations().ok()) else {
             let changes = case.history.operations.iter().filter(|operation| !operation.f.is_read());
             let changes = changes.map(|operation| Change {
@@ -51,7 +51,7 @@ impl Changes {
     }
 
     /// Returns the time at which the last change that may have taken effect ended.
-    pub(super) fn end(&self) -> u64 {
+    pub(crate) fn end(&self) -> u64 {
         self.0.iter().filter(|change| change.outcome != Outcome::Fail).map(|change| change.ended).max().unwrap_or(0)
     }
 }

@@ -10,7 +10,7 @@ use super::state::State;
 
 /// The violations of one kind, with the explanation of the first.
 #[derive(Debug)]
-pub(super) struct Finding {
+pub(crate) struct Finding {
     kind: &'static str,
     count: u64,
     sentence: String,
@@ -19,18 +19,18 @@ pub(super) struct Finding {
 
 /// Violations, grouped by kind.
 #[derive(Debug, Default)]
-pub(super) struct Findings(Vec<Finding>);
+pub(crate) struct Findings(Vec<Finding>);
 
 impl Findings {
     /// Counts a violation. Only the first of each kind is explained.
-    pub(super) fn add(&mut self, kind: &'static str, operation: Option<OpIndex>, sentence: impl FnOnce() -> String) {
+    pub(crate) fn add(&mut self, kind: &'static str, operation: Option<OpIndex>, sentence: impl FnOnce() -> String) {
         match self.0.iter_mut().find(|finding| finding.kind == kind) {
             Some(finding) => finding.count += 1,
             None => self.0.push(Finding { kind, count: 1, sentence: sentence(), operation }),
         }
     }
 
-    pub(super) fn is_empty(&self) -> bool {
+    pub(crate) fn is_empty(&self) -> bool {
         self.0.is_empty()
     }
 }
@@ -40,26 +40,26 @@ const LIVENESS_KINDS: [&str; 5] = ["missing", "replicas-differ", "missing-member
 
 /// The results of a checker, before they are weighed against missing answers.
 #[derive(Debug, Default)]
-pub(super) struct Conclusion {
+pub(crate) struct Conclusion {
     /// The violations that no later answer can undo.
-    pub(super) definite: Findings,
+    pub(crate) definite: Findings,
     /// The violations in the latest answers, which count only once the deadline has passed.
-    pub(super) pending: Findings,
+    pub(crate) pending: Findings,
     /// The reason why the run could not have violated the model, if there is one.
-    pub(super) untested: Option<&'static str>,
+    pub(crate) untested: Option<&'static str>,
     /// The explanation if the model holds.
-    pub(super) summary: String,
-    pub(super) evidence: BTreeMap<String, f64>,
+    pub(crate) summary: String,
+    pub(crate) evidence: BTreeMap<String, f64>,
 }
 
 impl Conclusion {
     /// Records a count as evidence.
-    pub(super) fn count(&mut self, name: &str, count: usize) {
+    pub(crate) fn count(&mut self, name: &str, count: usize) {
         self.evidence.insert(name.to_owned(), count as f64);
     }
 
     /// Records the median and the maximum of durations in nanoseconds, if there are any.
-    pub(super) fn durations(&mut self, name: &str, mut durations: Vec<u64>) {
+    pub(crate) fn durations(&mut self, name: &str, mut durations: Vec<u64>) {
         durations.sort_unstable();
         for (suffix, duration) in [("p50", durations.get(durations.len() / 2)), ("max", durations.last())] {
             self.evidence.extend(duration.map(|duration| (format!("{name}_{suffix}_ms"), *duration as f64 / 1e6)));
@@ -68,7 +68,7 @@ impl Conclusion {
 
     /// Records the time from the last change or fault until the nodes agreed, if they did. Returns
     /// that time as text.
-    pub(super) fn measure_convergence(&mut self, state: &State, changes: &Changes) -> String {
+    pub(crate) fn measure_convergence(&mut self, state: &State, changes: &Changes) -> String {
         let after = state.last_change().saturating_sub(changes.end().max(state.healed));
         if self.pending.is_empty() && state.waited.is_some() && state.silent().next().is_none() {
             self.evidence.insert("converged_after_ms".to_owned(), after as f64 / 1e6);
@@ -77,7 +77,7 @@ impl Conclusion {
     }
 
     /// Returns the verdict.
-    pub(super) fn verdict(mut self, checker: &str, state: &State) -> Verdict {
+    pub(crate) fn verdict(mut self, checker: &str, state: &State) -> Verdict {
         let polls: u64 = state.polled.values().map(|node| node.answers).sum();
         self.evidence.insert("polls".to_owned(), polls as f64);
         let mut verdict = Verdict {
@@ -144,6 +144,6 @@ fn unknown(mut verdict: Verdict, reason: Reason, sentence: String) -> Verdict {
 }
 
 /// Formats nanoseconds as seconds.
-pub(super) fn seconds(nanoseconds: u64) -> String {
+pub(crate) fn seconds(nanoseconds: u64) -> String {
     format!("{:.2} s", nanoseconds as f64 / 1e9)
 }

@@ -25,7 +25,7 @@ const GRACE_NS: u64 = 5_000 * NS_PER_MS;
 type Pair = (NodeId, NodeId);
 
 /// Returns the pairs of a running node and a member that has failed for it.
-pub(super) fn failed_pairs(state: &State) -> BTreeSet<Pair> {
+pub(crate) fn failed_pairs(state: &State) -> BTreeSet<Pair> {
     let faults = &state.faults;
     let mut failed = BTreeSet::new();
     for &node in state.all.iter().filter(|node| faults.is_up(**node)) {
@@ -42,7 +42,7 @@ pub(super) fn failed_pairs(state: &State) -> BTreeSet<Pair> {
 }
 
 /// Returns whether a node's latest view contains a peer.
-pub(super) fn lists(view: &NodeState, peer: NodeId) -> bool {
+pub(crate) fn lists(view: &NodeState, peer: NodeId) -> bool {
     view.has(peer.0.into())
 }
 
@@ -53,7 +53,7 @@ fn misjudged(state: &State, node: NodeId, view: &NodeState) -> impl Iterator<Ite
 }
 
 /// Returns the differences between the latest views and the members.
-pub(super) fn wrong_views(state: &State) -> Findings {
+pub(crate) fn wrong_views(state: &State) -> Findings {
     let mut findings = Findings::default();
     for (node, view) in state.members() {
         for peer in misjudged(state, node, view) {
@@ -195,7 +195,7 @@ impl Measurement {
 }
 
 /// Returns the verdict of `membership`, with the figures of the failure detector as evidence.
-pub(super) fn check(plan: &Plan, observations: &[Observation]) -> Verdict {
+pub(crate) fn check(plan: &Plan, observations: &[Observation]) -> Verdict {
     let detect_within_ms = match &plan.workload {
         WorkloadSpec::Membership(membership) => membership.detect_within_ms,
         _ => None,

@@ -1,7 +1,7 @@
 //! Checks how quickly and how completely gossip spreads, by polling each node for its local state.
 //!
 //! ```text
-//! observer.rs     polls the nodes during the run, and afterward until they agree
+//! ../observer.rs  polls the nodes during the run, and afterward until they agree
 //! observation.rs  the answers and the active faults, as stored in observations.jsonl
 //! state.rs        replays observations
 //! membership.rs, broadcast.rs, replicas.rs   one checker each; conclusion.rs makes the verdict
@@ -14,15 +14,14 @@
 //! - A model holds only if every polled node gave a valid answer in the last round.
 //! - Disagreement is a violation only in a round that began at or after the deadline.
 
-mod broadcast;
-mod changes;
+pub(crate) mod broadcast;
+pub(crate) mod changes;
 mod conclusion;
 mod curves;
-mod membership;
+pub(crate) mod membership;
 mod observation;
-mod observer;
-mod replicas;
-mod state;
+pub(crate) mod replicas;
+pub(crate) mod state;
 
 use std::collections::BTreeSet;
 
@@ -33,15 +32,14 @@ use hearsay_workloads::{MEMBERSHIP, WorkloadSpec};
 
 pub use self::curves::{Curve, curves};
 pub use self::observation::{Faults, Item, Observation, Reply, load_observations};
-pub(crate) use self::observer::Observer;
 
 use self::changes::Changes;
 use self::state::State;
 use crate::non_members::all_nodes;
 
 const BROADCAST: &str = "broadcast";
-const CONVERGENCE: &str = "convergence";
-const NS_PER_MS: u64 = 1_000_000;
+pub(crate) const CONVERGENCE: &str = "convergence";
+pub(crate) const NS_PER_MS: u64 = 1_000_000;
 
 /// The local state for which a run polls its nodes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

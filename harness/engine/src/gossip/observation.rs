@@ -62,17 +62,17 @@ pub struct Faults {
 
 impl Faults {
     /// Returns whether a node is a member with a process that is not paused.
-    pub(super) fn is_up(&self, node: NodeId) -> bool {
+    pub(crate) fn is_up(&self, node: NodeId) -> bool {
         !(self.down.contains(&node) || self.paused.contains(&node) || self.outside.contains(&node))
     }
 
     /// Returns the nodes whose processes are being replaced.
-    pub(super) fn stopped(&self) -> impl Iterator<Item = NodeId> {
+    pub(crate) fn stopped(&self) -> impl Iterator<Item = NodeId> {
         self.down.union(&self.restarting).copied()
     }
 
     /// Returns whether all members are up and connected.
-    pub(super) fn is_calm(&self) -> bool {
+    pub(crate) fn is_calm(&self) -> bool {
         self.stopped().next().is_none() && self.paused.is_empty() && self.blocked.is_empty() && !self.other
     }
 }

@@ -37,7 +37,7 @@ fn differ(replicas: &[(NodeId, Vec<u64>)]) -> bool {
 }
 
 /// Returns the number of keys whose running replicas differ in their latest answers.
-pub(super) fn keys_differing(state: &State) -> usize {
+pub(crate) fn keys_differing(state: &State) -> usize {
     let items = state.running().flat_map(|(_, node)| node.contents.keys());
     let keys: BTreeSet<&String> =
         items.filter_map(|item| if let Item::Value(key, _) = item { Some(key) } else { None }).collect();
@@ -55,7 +55,7 @@ fn describe(replicas: &[(NodeId, Vec<u64>)]) -> String {
 }
 
 /// Evaluates `convergence` on the answers so far.
-pub(super) fn convergence(state: &State, changes: &Changes) -> Conclusion {
+pub(crate) fn convergence(state: &State, changes: &Changes) -> Conclusion {
     let mut conclusion = Conclusion::default();
     let mut by_key: BTreeMap<&str, Vec<&Change>> = BTreeMap::new();
     let mut writes = BTreeMap::new();
@@ -112,6 +112,6 @@ pub(super) fn convergence(state: &State, changes: &Changes) -> Conclusion {
 }
 
 /// Returns the verdict of `convergence`.
-pub(super) fn check(state: &State, changes: &Changes) -> Verdict {
+pub(crate) fn check(state: &State, changes: &Changes) -> Verdict {
     convergence(state, changes).verdict(CONVERGENCE, state)
 }

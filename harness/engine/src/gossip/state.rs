@@ -11,26 +11,26 @@ use crate::non_members::{NonMembers, all_nodes};
 
 /// The knowledge about one polled node.
 #[derive(Debug, Default)]
-pub(super) struct NodeState {
+pub(crate) struct NodeState {
     /// The items of the latest answer, each with the number of its occurrences.
-    pub(super) contents: BTreeMap<Item, u32>,
+    pub(crate) contents: BTreeMap<Item, u32>,
     /// The time of the first answer that had each item.
-    pub(super) first_seen: BTreeMap<Item, u64>,
+    pub(crate) first_seen: BTreeMap<Item, u64>,
     /// The items that occurred twice in one answer, before any restart.
-    pub(super) repeated: BTreeSet<Item>,
+    pub(crate) repeated: BTreeSet<Item>,
     /// The number of valid answers.
-    pub(super) answers: u64,
+    pub(crate) answers: u64,
     /// The time of the latest answer that differed from the previous answer.
-    pub(super) changed: u64,
+    pub(crate) changed: u64,
     /// The error of the latest poll, if it got no valid answer.
-    pub(super) error: Option<String>,
+    pub(crate) error: Option<String>,
     /// The latest time at which the node was stopped or restarting.
-    pub(super) restarted: Option<u64>,
+    pub(crate) restarted: Option<u64>,
 }
 
 impl NodeState {
     /// Returns the items that `items` adds to the latest answer, and the items that it removes.
-    pub(super) fn difference(&self, items: Vec<Item>) -> (Vec<Item>, Vec<Item>) {
+    pub(crate) fn difference(&self, items: Vec<Item>) -> (Vec<Item>, Vec<Item>) {
         let mut unmatched: BTreeMap<&Item, u32> = self.contents.iter().map(|(item, count)| (item, *count)).collect();
         let mut added = items;
         added.retain(|item| match unmatched.get_mut(item) {
@@ -45,7 +45,7 @@ impl NodeState {
     }
 
     /// Returns whether the latest answer contains a number.
-    pub(super) fn has(&self, number: u64) -> bool {
+    pub(crate) fn has(&self, number: u64) -> bool {
         self.contents.contains_key(&Item::Number(number))
     }
 
@@ -74,23 +74,23 @@ impl NodeState {
 
 /// The knowledge about a cluster after some of its observations.
 #[derive(Debug)]
-pub(super) struct State {
-    pub(super) topic: Topic,
+pub(crate) struct State {
+    pub(crate) topic: Topic,
     /// All nodes, including those that are not polled.
-    pub(super) all: BTreeSet<NodeId>,
-    pub(super) polled: BTreeMap<NodeId, NodeState>,
-    pub(super) faults: Faults,
+    pub(crate) all: BTreeSet<NodeId>,
+    pub(crate) polled: BTreeMap<NodeId, NodeState>,
+    pub(crate) faults: Faults,
     /// The time at which the latest fault ended.
-    pub(super) healed: u64,
+    pub(crate) healed: u64,
     /// The first malformed answer.
-    pub(super) invalid: Option<(NodeId, String)>,
+    pub(crate) invalid: Option<(NodeId, String)>,
     /// The time between the end of the workload and the last round, once the polls have ended.
-    pub(super) waited: Option<u64>,
+    pub(crate) waited: Option<u64>,
 }
 
 impl State {
     /// Returns the state before the first observation.
-    pub(super) fn new(plan: &Plan, topic: Topic) -> State {
+    pub(crate) fn new(plan: &Plan, topic: Topic) -> State {
         State {
             topic,
             all: all_nodes(plan),
@@ -103,7 +103,7 @@ impl State {
     }
 
     /// Updates the state with the next observation.
-    pub(super) fn apply(&mut self, observation: &Observation) {
+    pub(crate) fn apply(&mut self, observation: &Observation) {
         match observation {
             Observation::Faults { time, faults } => {
                 for node in self.faults.stopped().chain(faults.stopped()) {
@@ -125,17 +125,17 @@ impl State {
     }
 
     /// Returns the polled nodes that are members of the cluster.
-    pub(super) fn members(&self) -> impl Iterator<Item = (NodeId, &NodeState)> + Clone {
+    pub(crate) fn members(&self) -> impl Iterator<Item = (NodeId, &NodeState)> + Clone {
         self.polled.iter().filter(|(node, _)| !self.faults.outside.contains(node)).map(|(node, state)| (*node, state))
     }
 
     /// Returns the polled nodes that are up and have answered at least once.
-    pub(super) fn running(&self) -> impl Iterator<Item = (NodeId, &NodeState)> + Clone {
+    pub(crate) fn running(&self) -> impl Iterator<Item = (NodeId, &NodeState)> + Clone {
         self.members().filter(|(node, state)| self.faults.is_up(*node) && state.answers > 0)
     }
 
     /// Returns the members whose latest poll got no valid answer, each with the reason.
-    pub(super) fn silent(&self) -> impl Iterator<Item = (NodeId, &str)> {
+    pub(crate) fn silent(&self) -> impl Iterator<Item = (NodeId, &str)> {
         self.members().filter_map(|(node, state)| match &state.error {
             None if state.answers == 0 => Some((node, "it was never polled")),
             error => Some((node, error.as_deref()?)),
@@ -143,7 +143,7 @@ impl State {
     }
 
     /// Returns the time at which the latest change in any node's answers was seen.
-    pub(super) fn last_change(&self) -> u64 {
+    pub(crate) fn last_change(&self) -> u64 {
         self.members().map(|(_, state)| state.changed).max().unwrap_or(0)
     }
 }

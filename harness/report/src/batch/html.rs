@@ -8,6 +8,7 @@ use hearsay_engine::exit::Outcome;
 use maud::{Markup, html};
 
 use super::matrix::{Matrix, render_matrix};
+use super::run_link::render_run_link;
 use super::tally::count;
 use super::{CampaignTally, Night, Row};
 use crate::page::document::{command, document, tone};
@@ -80,18 +81,6 @@ fn render_finding(row: &Row<'_>, id: &str, is_open: bool, page_of: &dyn Fn(&str)
     }
 }
 
-/// Renders a link to the page of a run, or names the run's directory if the page is not available.
-pub(super) fn render_run_link(directory: &str, page_of: &dyn Fn(&str) -> Option<String>) -> Markup {
-    html! {
-        @if !directory.is_empty() {
-            @match page_of(directory) {
-                Some(path) => a href=(encode_relative_url(&path)) { "Open the report of this run" },
-                None => { "The run is stored on the machine that ran it, in " code { (directory) } }
-            }
-        }
-    }
-}
-
 /// Renders the table of campaigns, worst outcome first.
 fn render_campaigns(batch: &Night) -> Markup {
     let mut tallies: Vec<&CampaignTally> = batch.campaigns.iter().collect();
@@ -115,15 +104,6 @@ fn render_campaigns(batch: &Night) -> Markup {
             }
         }
     }
-}
-
-/// Encodes a relative path as a URL, so that no part is read as a scheme, host or query.
-fn encode_relative_url(path: &str) -> String {
-    let encoded = path.bytes().map(|byte| match byte.is_ascii_alphanumeric() || b"/-_.".contains(&byte) {
-        true => char::from(byte).to_string(),
-        false => format!("%{byte:02X}"),
-    });
-    format!("./{}", encoded.collect::<String>())
 }
 
 #[cfg(test)]

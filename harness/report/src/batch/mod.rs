@@ -8,6 +8,7 @@ mod known;
 mod labels;
 mod markdown;
 pub mod matrix;
+mod run_link;
 mod tally;
 
 pub use annotations::annotations;

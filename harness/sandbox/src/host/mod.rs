@@ -34,6 +34,7 @@ use nix::sched::{CloneFlags, setns, unshare};
 
 use crate::image::ImageRoot;
 use crate::inside::Sandbox;
+use crate::mounts::{bind, context};
 use crate::node_disk::DiskPlace;
 
 /// The directory in the sandbox's scratch space that contains the mount points of all FUSE disks.
@@ -200,28 +201,4 @@ pub(crate) fn probe(sandbox: &Sandbox) -> io::Result<Option<String>> {
     let mut host = Host::new(sandbox, NodeId(1));
     host.run(&DiskPlace::Plain(sandbox.scratch().to_owned()), Command::new("true"), |_| Ok(()))?;
     Ok(host.sync_problem(true).map(str::to_owned))
-}
-
-/// Makes `source`, including the mounts below it, visible at `target`.
-pub(crate) fn bind(source: &Path, target: &Path) -> io::Result<()> {
-    Ok(mount(Some(source), target, None::<&str>, MsFlags::MS_BIND | MsFlags::MS_REC, None::<&str>)?)
-}
-
-/// Opens a path only to refer to it, which needs no permission on the file itself.
-pub(crate) fn open_path(path: &Path, flags: nix::fcntl::OFlag) -> io::Result<File> {
-    let flags = flags | nix::fcntl::OFlag::O_PATH | nix::fcntl::OFlag::O_CLOEXEC;
-    Ok(nix::fcntl::open(path, flags, nix::sys::stat::Mode::empty())?.into())
-}
-
-/// Returns a path that leads to an open file even after a mount has covered its name.
-pub(crate) fn descriptor_path(file: &File) -> PathBuf {
-    format!("/proc/self/fd/{}", std::os::fd::AsRawFd::as_raw_fd(file)).into()
-}
-
-/// Returns a function that prefixes an error with the step that failed.
-pub(crate) fn context<E: Into<io::Error>>(step: impl std::fmt::Display) -> impl FnOnce(E) -> io::Error {
-    move |error| {
-        let error = error.into();
-        io::Error::new(error.kind(), format!("{step}: {error}"))
-    }
 }

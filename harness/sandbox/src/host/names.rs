@@ -15,9 +15,10 @@ use hearsay_core::NodeId;
 use nix::fcntl::OFlag;
 use nix::sched::{CloneFlags, unshare};
 
-use super::{bind, context, descriptor_path, dns, open_path};
+use super::dns;
 use crate::addresses;
 use crate::inside::Sandbox;
+use crate::mounts::{bind, context, descriptor_path, open_path};
 
 /// The host name of client programs and readiness commands.
 pub(crate) const CLIENTS: &str = "clients";

@@ -20,7 +20,7 @@ use std::path::{Path, PathBuf};
 use nix::fcntl::OFlag;
 use nix::mount::{MsFlags, mount};
 
-use super::{bind, context, descriptor_path, open_path};
+use crate::mounts::{bind, context, descriptor_path, open_path};
 
 /// Mounts both directories in the calling thread's mount namespace. Their contents are stored in
 /// `storage`, and `program` stays visible.

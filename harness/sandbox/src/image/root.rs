@@ -13,8 +13,8 @@ use nix::mount::{MsFlags, mount};
 
 use super::paths::resolve;
 use super::{Image, User};
-use crate::host::{bind, context, descriptor_path, open_path};
 use crate::inside::Sandbox;
+use crate::mounts::{bind, context, descriptor_path, open_path};
 
 const NOBODY: User = User { uid: 65534, gid: 65534 };
 /// The files that are copied from the sandbox, so that the names of the nodes resolve.

@@ -5,7 +5,7 @@ use maud::{Markup, html};
 
 use super::table::{Entry, Table};
 use super::{Configuration, Matrix};
-use crate::batch::html::render_run_link;
+use crate::batch::run_link::render_run_link;
 use crate::page::document::command;
 
 /// Renders the matrix. `page_of` maps a run's directory to the relative path of its page.

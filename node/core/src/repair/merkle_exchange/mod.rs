@@ -38,6 +38,7 @@ mod responder;
 mod session;
 #[cfg(test)]
 mod tests;
+mod values;
 
 use alloc::boxed::Box;
 use alloc::vec::Vec;

@@ -28,14 +28,14 @@ use super::pages::{
 };
 use super::rateless::session::RatelessSession;
 use super::rateless::{Malformed, RatelessCounters, Statistics};
+use super::values::{digest_if_stored, take_wanted_values};
 use super::{SessionReport, SyncCounters, SyncHost};
 use crate::api::peer::{LeafEntry, LeafPage, Resume, SyncMessage, TreeNode};
-use crate::common::coverage::{CoverageCounts, CoverageProbe};
-use crate::common::hash::Digest;
+use crate::common::coverage::CoverageProbe;
 use crate::common::types::{Key, NodeId, Time};
 use crate::planted;
 use crate::ring::RangeId;
-use crate::storage::table::{Record, Table, record_digest};
+use crate::storage::table::{Record, Table};
 
 /// A session that this node initiated.
 #[derive(Debug)]
@@ -361,33 +361,6 @@ impl Session {
             self.leaves.push_front(LeafRemainder { range, leaf, after });
         }
     }
-}
-
-/// Takes as many of the requested versions as fit in a message, skipping those that no longer
-/// exist.
-pub(super) fn take_wanted_values<H: SyncHost>(
-    wanted: &mut VecDeque<Key>,
-    host: &H,
-    marks: &mut CoverageCounts,
-) -> Vec<(Key, H::Stored)> {
-    let mut entries = Vec::new();
-    let mut bytes = 0;
-    while bytes < PAYLOAD_MAX && entries.len() < VERSIONS_MAX {
-        let Some(key) = wanted.pop_front() else { break };
-        // A tombstone may have expired since.
-        let Some(version) = host.outgoing(&key) else {
-            marks.hit(CoverageProbe::WantedGone);
-            continue;
-        };
-        bytes += version_size(&key, &version);
-        entries.push((key, version));
-    }
-    entries
-}
-
-/// Returns the digest that a table would have for `key` if it stored exactly `record`.
-pub(super) fn digest_if_stored<V: Record>(key: &Key, record: &V) -> Digest {
-    record_digest(key, Some(record).filter(|record| !record.is_absent()))
 }
 
 /// Returns the nodes at `positions`, or `None` if the positions are out of order or out of bounds.

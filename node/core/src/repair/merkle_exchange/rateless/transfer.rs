@@ -15,7 +15,7 @@ use crate::common::hash::Digest;
 use crate::common::types::Key;
 use crate::repair::merkle_exchange::SyncHost;
 use crate::repair::merkle_exchange::pages::{VERSIONS_MAX, is_storable, version_size};
-use crate::repair::merkle_exchange::session::{digest_if_stored, take_wanted_values};
+use crate::repair::merkle_exchange::values::{digest_if_stored, take_wanted_values};
 use crate::ring::{RangeId, Token};
 use crate::storage::symbols::bucket_of;
 use crate::storage::table::Record;

@@ -15,10 +15,10 @@ use hearsay_faults::{Done, Endpoint, Primitives};
 use hearsay_plan::Plan;
 use hearsay_workloads::{Action, WorkloadSpec};
 
-use super::changes::Changes;
-use super::observation::{Faults, Item, Observation, Reply};
-use super::state::State;
-use super::{CONVERGENCE, NS_PER_MS, Topic, broadcast, membership, replicas};
+use crate::gossip::changes::Changes;
+use crate::gossip::state::State;
+use crate::gossip::{CONVERGENCE, NS_PER_MS, Topic, broadcast, membership, replicas};
+use crate::gossip::{Faults, Item, Observation, Reply};
 use crate::{ClusterProbe, Environment};
 
 /// The pause between two polls of a node, unless the workload sets it.
