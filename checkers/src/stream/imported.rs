@@ -132,6 +132,8 @@ pub(crate) fn survey<R: Read>(
             Ok(Some(Step::Ends(open))) => {
                 let happened = record.kind == EventType::Ok;
                 plain &= is_plain(if happened { &record.value } else { &open.argument });
+                // A write stores its argument, which its result need not repeat.
+                plain &= open.f != Function::Write || is_plain(&open.argument);
                 if record.kind != EventType::Fail {
                     note_zero(&mut zeros, &open);
                 }

@@ -84,9 +84,11 @@ impl Registers {
         let mut keys = Interner::default();
         let mut sessions = Sessions::default();
         // Whether all values are nil or non-negative integers, which can be stored unchanged.
-        let plain = all.iter().all(|operation| match operation.value() {
-            Datum::Nil => true,
-            value => value.as_int().is_some_and(|value| value >= 0),
+        let is_plain = |value: &Datum| matches!(value, Datum::Nil | Datum::Int(0..));
+        let plain = all.iter().all(|operation| {
+            // A write stores its argument, which its result need not repeat.
+            is_plain(operation.value())
+                && (is_plain(operation.argument()) || register_function(operation.f()) != Some(Function::Write))
         });
         let mut texts = Interner::default();
         let zeros = begins_as_zero(recording).then(|| zeros_written(&all));
