@@ -174,7 +174,8 @@ impl Scan {
             let start = self.records as usize;
             match found.records {
                 Decoded::Event(record, has_index) => self.add(record, has_index, sink)?,
-                Decoded::Operation(invocation, completion) => {
+                Decoded::Operation(records) => {
+                    let [invocation, completion] = *records;
                     self.add(invocation, false, sink)?;
                     self.add(completion, false, sink)?;
                 }

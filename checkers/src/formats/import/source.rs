@@ -67,12 +67,24 @@ pub(crate) struct Source<'r> {
     memory_bytes_max: u64,
     /// The number of NUL bytes that were dropped from the end of the file.
     padding: u64,
+    /// The length of the longest form so far.
+    longest_form: usize,
 }
 
 impl<'r> Source<'r> {
     pub(crate) fn new(reader: &'r mut dyn Read, memory_bytes_max: u64) -> Source<'r> {
-        let buffer = Vec::new();
-        Source { reader, buffer, start: 0, line: 1, column: 0, ended: false, drained: 0, memory_bytes_max, padding: 0 }
+        Source {
+            reader,
+            buffer: Vec::new(),
+            start: 0,
+            line: 1,
+            column: 0,
+            ended: false,
+            drained: 0,
+            memory_bytes_max,
+            padding: 0,
+            longest_form: 0,
+        }
     }
 
     /// The number of bytes before the next form on its line.
@@ -123,6 +135,7 @@ impl<'r> Source<'r> {
         loop {
             match parse(&self.buffer[self.start..], self.ended) {
                 Ok((used, form)) => {
+                    self.longest_form = self.longest_form.max(used);
                     self.consume(used);
                     return Ok(Next::Form(form));
                 }
@@ -183,14 +196,18 @@ impl<'r> Source<'r> {
         self.buffer.drain(..self.start);
         self.start = 0;
         // A long form is parsed again from its start, so double the window to keep the cost linear.
-        let wanted = window.max(CHUNK_BYTES);
+        let mut wanted = window.max(CHUNK_BYTES);
+        // Long forms, such as the reads of a set, usually have similar lengths.
+        if window > CHUNK_BYTES && self.always_fits(window + self.longest_form) {
+            wanted = wanted.max(self.longest_form);
+        }
         let read = (&mut self.reader).take(wanted as u64).read_to_end(&mut self.buffer);
         let read = read.map_err(|source: io::Error| ImportError::Io { line: self.line, source })?;
         self.ended = read < wanted;
         if let Some(nul) = memchr::memchr(0, &self.buffer[window..]) {
             self.drop_padding(window + nul)?;
         }
-        if window > CHUNK_BYTES && self.parsed_bytes() > self.memory_bytes_max {
+        if window > CHUNK_BYTES && self.exceeds_memory() {
             return Err(self.error(
                 0,
                 format!(
@@ -203,10 +220,17 @@ impl<'r> Source<'r> {
         Ok(())
     }
 
-    /// An upper estimate of the memory that the window takes as one parsed value.
-    fn parsed_bytes(&self) -> u64 {
+    /// Whether parsing the window could exceed the memory limit.
+    fn exceeds_memory(&self) -> bool {
         let starts_item = |byte: &&u8| matches!(byte, b' ' | b',' | b'\n' | b'\t' | b'\r' | b'[' | b'(' | b'{' | b'"');
-        self.buffer.len() as u64 * 4 + self.buffer.iter().filter(starts_item).count() as u64 * ITEM_BYTES
+        let bytes = self.buffer.len();
+        !self.always_fits(bytes)
+            && parsed_bytes(bytes, self.buffer.iter().filter(starts_item).count()) > self.memory_bytes_max
+    }
+
+    /// Whether a form of this length is within the memory limit, whatever it contains.
+    fn always_fits(&self, bytes: usize) -> bool {
+        parsed_bytes(bytes, bytes) <= self.memory_bytes_max
     }
 
     /// Ends the file at a NUL byte, provided that only NUL bytes and blanks follow.
@@ -227,6 +251,11 @@ impl<'r> Source<'r> {
             }
         }
     }
+}
+
+/// An upper estimate of the memory that a form with this many bytes and items takes once parsed.
+fn parsed_bytes(bytes: usize, items: usize) -> u64 {
+    bytes as u64 * 4 + items as u64 * ITEM_BYTES
 }
 
 fn advance(bytes: &[u8], line: &mut u64, column: &mut usize) {

@@ -22,8 +22,8 @@ use crate::history::recording::{Process, Record};
 pub(crate) enum Decoded {
     /// An event, and whether it has its own index.
     Event(Record, bool),
-    /// An invocation and its completion.
-    Operation(Record, Record),
+    /// An invocation and its completion. Boxing keeps the enum as small as one record.
+    Operation(Box<[Record; 2]>),
 }
 
 /// Decodes the rows of one history.
@@ -105,7 +105,10 @@ impl Decoder {
             Layout::Events => self.event(record, input, result, &mut slots)?,
             Layout::Operations => self.operation(record, input, result, &mut slots)?,
         };
-        let (Decoded::Event(record, _) | Decoded::Operation(_, record)) = &decoded;
+        let record = match &decoded {
+            Decoded::Event(record, _) => record,
+            Decoded::Operation(records) => &records[1],
+        };
         let is_client = match &record.process {
             Process::Named(name) => !is_nemesis(name),
             _ => true,
@@ -319,7 +322,7 @@ impl Decoder {
             ..record.clone()
         };
         record.time = Some(end.unwrap_or(start));
-        Ok(Decoded::Operation(invocation, record))
+        Ok(Decoded::Operation(Box::new([invocation, record])))
     }
 
     /// Sets the type and the value of a completion.

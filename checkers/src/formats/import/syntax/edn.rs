@@ -22,7 +22,7 @@ pub(crate) fn too_deep<T>(at: usize) -> Parsed<T> {
 const SHORT_DIGITS_MAX: usize = 18;
 
 /// The initial capacity of `Cursor::open_items`, which suffices for most records.
-const OPEN_ITEMS_CAPACITY: usize = 16;
+const OPEN_ITEMS_CAPACITY: usize = 32;
 /// A longer outermost collection takes over the memory of `Cursor::open_items` instead of copying.
 const COPIED_ITEMS_MAX: usize = 4_096;
 
@@ -114,10 +114,7 @@ impl<'a> Cursor<'a> {
         self.blank(names, depth)?;
         let start = self.at;
         match self.peek()? {
-            b'[' => match self.digits() {
-                Some(numbers) => Ok(Datum::List(numbers)),
-                None => self.items(names, depth, b']').map(Datum::List),
-            },
+            b'[' => self.items(names, depth, b']').map(Datum::List),
             b'(' => self.items(names, depth, b')').map(Datum::List),
             b'{' => self.map(names, depth),
             b'"' => self.string(),
@@ -149,40 +146,26 @@ impl<'a> Cursor<'a> {
         }
     }
 
-    /// A fast path for a vector of short, space-separated numbers, the usual result of a list read.
-    /// It allocates once. For any other input, it consumes nothing and returns `None`.
-    fn digits(&mut self) -> Option<Vec<Datum>> {
-        let rest = &self.bytes[self.at + 1..];
-        let is_digit_or_space = |byte: &u8| byte.is_ascii_digit() || *byte == b' ';
-        let end = rest.iter().position(|byte| !is_digit_or_space(byte)).filter(|end| *end > 0 && rest[*end] == b']')?;
-        let count = rest[..end].iter().filter(|byte| **byte == b' ').count() + 1;
-        let mut numbers = Vec::with_capacity(count);
-        for token in rest[..end].split(|byte| *byte == b' ') {
-            // A leading zero indicates an octal number.
-            if token.is_empty() || token.len() > SHORT_DIGITS_MAX || (token[0] == b'0' && token.len() > 1) {
-                return None;
-            }
-            let number = token.iter().fold(0, |number, digit| number * 10 + i64::from(digit - b'0'));
-            numbers.push(Datum::Int(number));
-        }
-        self.at += end + 2;
-        Some(numbers)
-    }
-
     fn items(&mut self, names: &mut Names, depth: usize, close: u8) -> Parsed<Vec<Datum>> {
         let start = self.at;
         self.at += 1;
         let first = self.open_items.len();
-        self.open_items.reserve(OPEN_ITEMS_CAPACITY);
+        if self.open_items.capacity() == 0 {
+            self.open_items.reserve(OPEN_ITEMS_CAPACITY);
+        }
         loop {
             self.blank(names, depth)?;
-            if depth < DEPTH_MAX
-                && let Some(number) = self.short_integer()
-            {
-                self.open_items.push(Datum::Int(number));
-                continue;
-            }
             match self.peek()? {
+                // Most items are numbers, keywords and vectors, which need no further dispatch.
+                b'0'..=b'9' if let Some(number) = self.short_integer() => self.open_items.push(Datum::Int(number)),
+                b':' => {
+                    let keyword = self.keyword(names)?;
+                    self.open_items.push(keyword);
+                }
+                b'[' if depth < DEPTH_MAX => {
+                    let items = self.items(names, depth + 1, b']')?;
+                    self.open_items.push(Datum::List(items));
+                }
                 byte if byte == close => {
                     self.at += 1;
                     return Ok(self.close_items(first));
@@ -260,14 +243,22 @@ impl<'a> Cursor<'a> {
         }
     }
 
+    #[inline]
     fn keyword(&mut self, names: &mut Names) -> Parsed<Datum> {
-        let start = self.at;
-        let token = self.token()?;
-        if token.len() > 1
-            && let Some(name) = names.cached(&token[1..])
+        let rest = &self.bytes[self.at + 1..];
+        if let Some(length @ 1..) = rest.iter().position(|byte| is_delimiter(*byte))
+            && let Some(name) = names.cached(&rest[..length])
         {
+            self.at += 1 + length;
             return Ok(Datum::Keyword(name));
         }
+        self.uncached_keyword(names)
+    }
+
+    #[inline(never)]
+    fn uncached_keyword(&mut self, names: &mut Names) -> Parsed<Datum> {
+        let start = self.at;
+        let token = self.token()?;
         let name = self.text(start, &token[1..])?;
         if name.is_empty() {
             return syntax_error(start, "expected a name after `:`");
