@@ -7,6 +7,7 @@
 //! Transactions are in invocation order. `invoked` and `completed` use one scale for all processes:
 //! either positions in the recording or nanoseconds.
 
+mod list_store;
 pub(crate) mod micro_operations;
 pub mod notation;
 
@@ -14,6 +15,7 @@ use thiserror::Error;
 
 use super::event::{OpIndex, Outcome, ProcessId};
 use crate::util::hash::{Interner, PairInterner};
+use list_store::SharedPrefix;
 
 /// An interned key.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -115,7 +117,8 @@ impl Transaction {
 pub struct TransactionHistory {
     transactions: Vec<Transaction>,
     operations: Vec<MicroOp>,
-    /// The elements of all lists that were read. A `List` is a range of this vector.
+    /// The elements of all lists that were read. A `List` is a range of this vector, and the ranges
+    /// of one key may overlap.
     elements: Vec<Value>,
     keys: Interner,
     /// The texts of the values that are not stored as plain integers.
@@ -227,6 +230,8 @@ pub struct TransactionHistoryBuilder {
     /// Whether some transaction was added after one that was invoked later.
     is_unsorted: bool,
     is_too_large: bool,
+    /// For each key, the stored list that its next read is likely to share elements with.
+    prefixes: Vec<SharedPrefix>,
 }
 
 impl TransactionHistoryBuilder {
@@ -296,13 +301,16 @@ impl TransactionHistoryBuilder {
     pub fn read_list(&mut self, key: Key, elements: impl IntoIterator<Item = Value>) {
         let from = self.history.elements.len();
         self.history.elements.extend(elements);
+        let list = List { from: from as u32, len: (self.history.elements.len() - from) as u32 };
         self.is_too_large |= self.history.elements.len() >= u32::MAX as usize - 1;
         if self.is_too_large {
             self.history.elements.truncate(from);
             return;
         }
-        let len = (self.history.elements.len() - from) as u32;
-        self.push(MicroOp::ReadList(key, List { from: from as u32, len }));
+        self.prefixes.resize(self.history.key_count(), SharedPrefix::NONE);
+        let prefix = self.prefixes.get_mut(key.0 as usize);
+        let list = prefix.map_or(list, |prefix| prefix.share(&mut self.history.elements, list));
+        self.push(MicroOp::ReadList(key, list));
     }
 
     /// Ends the current transaction. If this is not called, its outcome is [`Outcome::Info`].
