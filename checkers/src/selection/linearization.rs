@@ -45,7 +45,7 @@ pub fn linearizations(case: &Case, checker: &str, options: &CheckOptions) -> Vec
         registers(case, options)
     } else if let Some(level) = Level::find(checker) {
         transactions(case, level, options).into_iter().collect()
-    } else if let Some(checker) = find(checker) {
+    } else if let Some(checker) = find(checker).filter(|checker| checker.register_properties().is_none()) {
         let orders = Orders::default();
         (checker.check)(case, &CheckOptions { orders: Some(orders.clone()), ..options.clone() });
         orders.take()

@@ -6,8 +6,8 @@ use std::fmt::Write as _;
 use hearsay_checkers::import::{Format, ImportOptions, read_recording};
 use hearsay_checkers::stream::{ForeignFile, JudgedForeign, can_judge, judge_jsonl, judge_records};
 use hearsay_checkers::{
-    Budget, Case, CheckOptions, Event, EventType, Function, Judgement, ProcessId, Verdict, checkers, judge,
-    registers_from_jsonl,
+    Budget, Case, CheckOptions, Event, EventType, FaultWindow, Function, Judgement, ProcessId, Verdict, checkers,
+    judge, read_jsonl, registers_from_jsonl,
 };
 use proptest::prelude::*;
 
@@ -98,6 +98,17 @@ proptest! {
             prop_assert_eq!(streamed.judgement, expected.judgement, "{}", String::from_utf8_lossy(&text));
             prop_assert_eq!(&streamed.operations, &expected.operations, "{}", String::from_utf8_lossy(&text));
         }
+    }
+
+    #[test]
+    fn the_zone_test_gives_the_verdict_of_the_version_graph(steps in steps(80), stale in proptest::collection::vec(1..20_usize, 0..2), at_once in 1..6_u64) {
+        let text = text(history(&steps, &stale, at_once));
+        let case = Case { history: read_jsonl(text.as_slice()).unwrap(), ..Case::default() };
+        // A fault rules out the zone test. This one is too late to change any count.
+        let late_fault = FaultWindow { id: "f0".to_owned(), name: "kill".to_owned(), from: 1 << 60, to: 1 << 60 };
+        let by_graph = Case { faults: vec![late_fault], ..case.clone() };
+        let check = |case| judge(case, &["linearizable"], &CheckOptions::default()).unwrap();
+        prop_assert_eq!(check(&case), check(&by_graph), "{}", String::from_utf8_lossy(&text));
     }
 
     #[test]

@@ -112,7 +112,8 @@ impl Registers {
         let mut keys = Interner::default();
         let mut sessions = Sessions::default();
         let register_operations = history.operations.iter().filter(|operation| operation.f.is_of_register());
-        let ops = register_operations.map(|operation| RegisterOp {
+        let mut ops = Vec::with_capacity(history.operations.len());
+        ops.extend(register_operations.map(|operation| RegisterOp {
             invoked: operation.invoked,
             completed: operation.completed.unwrap_or(OPEN),
             value: operation.value.unwrap_or_default(),
@@ -123,8 +124,7 @@ impl Registers {
             f: operation.f,
             outcome: operation.outcome,
             absent: operation.value.is_none(),
-        });
-        let ops = ops.collect();
+        }));
         Registers {
             ops,
             keys: keys.into_texts(),

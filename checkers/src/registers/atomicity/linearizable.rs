@@ -36,8 +36,10 @@ use crate::history::by_key::by_key;
 use crate::history::event::{Function, History};
 use crate::history::recording::datum::Datum;
 use crate::history::recording::pairing::RecordedOperation;
+use crate::history::registers::Registers;
 use crate::history::registers::from_recording::{begins_as_zero, register_function};
-use crate::registers::versions::check::check_guarantee;
+use crate::registers::fast_path;
+use crate::registers::versions::check::{check_guarantee, initial_verdict};
 use crate::registers::versions::deletes::explains_reads_by_time_order;
 use crate::registers::versions::graph::VersionGraph;
 use crate::search::check::{check_duplicate_writes, check_recording, confirm_by_search};
@@ -125,12 +127,27 @@ fn conflicts(operations: &[RecordedOperation<'_>]) -> Vec<Conflict> {
 /// Every operation must reflect all operations that completed before it, in any session.
 const GUARANTEE: Guarantee = Guarantee { session: SessionGuarantee::Everything, real_time: true };
 
+/// Returns the verdict `holds` if the zone test proves it. This test is several times faster than
+/// the version graph, but it cannot find or explain a violation.
+pub(crate) fn prove_by_zones(registers: &Registers, options: &CheckOptions) -> Option<Verdict> {
+    fast_path::holds(initial_verdict(CHECKER.name, GUARANTEE, options), GUARANTEE, registers)
+}
+
 /// Chooses between the version graph and the search, depending on the form of the history and on
 /// whether its values are unique.
 fn check(case: &Case, options: &CheckOptions) -> Verdict {
     if !options.real_time_writes {
         let reason = "Linearizability requires real-time order, but the option `real_time_writes` is false.";
         return Verdict::new(CHECKER.name).unknown(Reason::NotApplicable, reason);
+    }
+    let has_versions = case.recording.iter().flat_map(|it| &it.records).any(|record| record.version.is_some());
+    // The zone test does not count the reads near faults, and does not validate recorded versions.
+    if case.registers.is_none()
+        && case.faults.is_empty()
+        && !has_versions
+        && let Some(verdict) = case.registers().ok().and_then(|registers| prove_by_zones(&registers, options))
+    {
+        return verdict;
     }
     // The case contains only an imported history.
     if let Some(recording) = &case.recording
@@ -139,7 +156,6 @@ fn check(case: &Case, options: &CheckOptions) -> Verdict {
     {
         // Use the fast version graph only if values are unique, which is rare in imported
         // histories. Recorded versions must be validated, which `check_recording` does.
-        let has_versions = recording.records.iter().any(|record| record.version.is_some());
         return match case.named_history() {
             Ok(history) if !has_versions && by_key(&history).iter().all(|key| key.duplicate.is_none()) => {
                 let case = Case { history: history.into_owned(), ..Case::default() };
