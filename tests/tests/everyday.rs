@@ -182,7 +182,8 @@ fn reads_and_writes_are_compared_with_an_echo_at_each_concurrency() {
     let output = TestDirectory::new().run(&flags);
     let figures = output.stdout.lines().map(|line| serde_json::from_str::<Value>(line).expect("JSON lines"));
     let measured = figures.filter(|figure| figure["ratio"].as_f64().is_some_and(|ratio| ratio > 0.0));
-    assert_eq!(measured.count(), 4, "{output:?}");
+    // The fifth figure compares writes with and without rateless reconciliation.
+    assert_eq!(measured.count(), 5, "{output:?}");
 }
 
 #[test]

@@ -1,5 +1,5 @@
-//! Measures key-value throughput of one node against a bare echo server, and quorum latencies of
-//! three nodes.
+//! Measures key-value throughput of one node against a bare echo server, the cost of rateless
+//! reconciliation for writes, and quorum latencies of three nodes.
 //!
 //! Each round measures the echo, reads and writes in turn, so that all see similar machine load.
 //! The reported ratio is the median over the rounds. Server and client are separate processes on
@@ -10,7 +10,7 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, bail};
-use hearsay_core::{ClientRequest, ClientResponse, Key, Level, NodeId, Value};
+use hearsay_core::{ClientRequest, ClientResponse, ClusterConfig, Key, Level, NodeId, Reconciliation, Value};
 use hearsay_node::client::ClientConnection;
 
 use super::echo::{EchoClient, streams_for};
@@ -22,18 +22,25 @@ use super::{Figure, Options};
 const MESSAGE_LENGTH: usize = 128;
 /// Keys read and written.
 const KEYS: u64 = 1_000;
+/// Keys written to measure rateless reconciliation. With few keys, the symbols that the writes
+/// change would stay in the CPU's cache.
+const RATELESS_KEYS: u64 = 100_000;
 /// A request that takes longer than this fails the benchmark.
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(5);
 
-fn key(number: u64) -> Key {
+fn key(number: u64, keys: u64) -> Key {
     // A fixed stride visits all keys without favoring adjacent ones.
-    Key(format!("key-{:06}", number.wrapping_mul(7_919) % KEYS).into_bytes())
+    Key(format!("key-{:06}", number.wrapping_mul(7_919) % keys).into_bytes())
 }
 
 async fn put(connection: &ClientConnection, number: u64, level: Level) -> Result<()> {
+    put_key(connection, key(number, KEYS), number, level).await
+}
+
+async fn put_key(connection: &ClientConnection, key: Key, number: u64, level: Level) -> Result<()> {
     let mut value = vec![7; MESSAGE_LENGTH];
     value[..8].copy_from_slice(&number.to_be_bytes());
-    let request = ClientRequest::Put { key: key(number), value: Value(value), level };
+    let request = ClientRequest::Put { key, value: Value(value), level };
     match connection.request(&request, REQUEST_TIMEOUT).await? {
         ClientResponse::Written { .. } => Ok(()),
         other => bail!("unexpected response to a write: {other:?}"),
@@ -41,7 +48,7 @@ async fn put(connection: &ClientConnection, number: u64, level: Level) -> Result
 }
 
 async fn get(connection: &ClientConnection, number: u64, level: Level) -> Result<()> {
-    match connection.request(&ClientRequest::Get { key: key(number), level }, REQUEST_TIMEOUT).await? {
+    match connection.request(&ClientRequest::Get { key: key(number, KEYS), level }, REQUEST_TIMEOUT).await? {
         ClientResponse::Read { value: Some(_), .. } => Ok(()),
         other => bail!("unexpected response to a read of an existing key: {other:?}"),
     }
@@ -106,6 +113,40 @@ pub(super) async fn against_echo(options: &Options) -> Result<Vec<Figure>> {
         }
     }
     Ok(figures)
+}
+
+/// Measures durable writes on a node that maintains the symbols of rateless reconciliation, against
+/// a node that does not. It uses the largest number of requests in flight, where the CPU is the
+/// limit.
+///
+/// # Errors
+/// Returns an error if a process does not start or a request fails.
+pub(super) async fn rateless_writes(options: &Options) -> Result<Vec<Figure>> {
+    let in_flight = options.in_flight.iter().copied().max().unwrap_or(1);
+    let measure = async |reconciliation| {
+        let settings = ClusterConfig { replication: 1, reconciliation, ..ClusterConfig::default() };
+        let cluster = LocalCluster::start_with(1, settings).await?;
+        let connection = cluster.connect(NodeId(1)).await?;
+        let write = |number| put_key(&connection, key(number, RATELESS_KEYS), number, Level::One);
+        load(cluster.process(1), in_flight, options.duration, write).await.context("could not measure writes")
+    };
+    let mut rounds: Vec<[Load; 2]> = Vec::new();
+    for _ in 0..options.rounds {
+        rounds.push([measure(Reconciliation::Merkle).await?, measure(Reconciliation::Rateless).await?]);
+    }
+    let describe = |which: usize| {
+        let rate = median(rounds.iter().map(|round| round[which].rate()).collect());
+        format!("{rate:.0}/s, {}", rounds[0][which].cpu_per_request())
+    };
+    let ratio = median(rounds.iter().map(|[merkle, rateless]| rateless.rate() / merkle.rate()).collect());
+    Ok(vec![Figure {
+        what: format!("durable writes with rateless, N=1, {in_flight} in flight"),
+        measured: describe(1),
+        reference: format!("with merkle {}", describe(0)),
+        ratio: Some(ratio),
+        goal: Some("ratio >= 0.9".to_owned()),
+        met: Some(ratio >= 0.9),
+    }])
 }
 
 /// Measures synced one-page appends per second, which bounds the commit rate of any store on this

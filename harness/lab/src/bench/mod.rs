@@ -183,6 +183,7 @@ fn benchmarks<'a>(options: &'a Options, runtime: &'a Runtime) -> Vec<Benchmark<'
         all.push(Benchmark { group, name: name.to_owned(), takes_minutes, measure });
     };
     add(What::KeyValue, "one node", false, Box::new(|| runtime.block_on(key_value::against_echo(options))));
+    add(What::KeyValue, "rateless writes", false, Box::new(|| runtime.block_on(key_value::rateless_writes(options))));
     add(What::Quorum, "a quorum of three nodes", false, Box::new(|| runtime.block_on(key_value::quorum(options))));
     add(What::Hints, "hints", false, Box::new(|| runtime.block_on(hints::replay(options))));
     for (what, sizes) in [(What::Partition, &[5_u16, 200][..]), (What::Cluster, &[5, 50, 200])] {
