@@ -73,7 +73,7 @@
 //! | `cluster` | Availability, convergence and other properties of a cluster's run |
 //! | `selection` | The registry, and the choice of models for a history |
 //! | `formats` | Import and export |
-//! | `stream` | Checks of histories that are larger than memory |
+//! | `stream` | Checks of histories that are too large to keep as records |
 //! | `render` | SVG diagrams |
 //!
 //! `compat.rs` maps these directories to the public module names.

@@ -155,3 +155,23 @@ fn json_verdicts_keep_their_fields() {
     );
     assert_eq!((&imported["verdicts"][0]["checker"], &imported["format"]), (&"linearizable".into(), &"edn".into()));
 }
+
+#[test]
+fn a_large_history_gets_the_same_result_in_less_memory() {
+    let workdir = TestDirectory::new();
+    let record = |kind: &str, f: &str, value: &str| format!("{{:type :{kind}, :process 0, :f :{f}, :value {value}}}\n");
+    let elements: Vec<String> = (0..50_000).map(|element| element.to_string()).collect();
+    let mut history: String =
+        elements.iter().map(|it| record("invoke", "add", it) + &record("ok", "add", it)).collect();
+    history += &record("invoke", "read", "nil");
+    history += &record("ok", "read", &format!("[{}]", elements[1..].join(" ")));
+    assert!(history.len() > 4 << 20, "smaller files have no compact form");
+    workdir.file("set.edn", &history);
+    // A diagram needs all records in memory, and they do not fit into the limit.
+    let of_records = workdir.run(&["check", "set.edn", "--json", "--svg", "set.svg"]);
+    workdir.run(&["check", "set.edn", "--svg", "set.svg", "--memory", "48MB"]).expect_code(64);
+    let compact = workdir.run(&["check", "set.edn", "--json", "--memory", "48MB"]);
+    assert_eq!((compact.code, &compact.stdout), (Some(1), &of_records.stdout), "{compact:?}");
+    assert!(compact.stdout.contains("Permanently lost: 0."), "{compact:?}");
+    workdir.run(&["check", "set.edn", "--memory", "10MB"]).expect_code(2).expect_output("Raise --memory");
+}

@@ -4,7 +4,8 @@
 //! `-- --keep DIRECTORY` to keep the files, for example to profile `hearsay check` on them.
 //!
 //! Each history is checked in its own process, with the default models and the allocator of
-//! `hearsay check`. The benchmark needs Linux's /proc.
+//! `hearsay check`. An imported history is measured twice: in its compact form, as the command checks
+//! it by default, and with all records in memory. The benchmark needs Linux's /proc.
 
 #![expect(clippy::disallowed_methods, reason = "a benchmark reads files")]
 
@@ -14,15 +15,17 @@ mod database;
 mod histories;
 #[path = "../usage/mod.rs"]
 mod usage;
+#[path = "../../tests/support/workloads.rs"]
 mod workloads;
 
 use std::fs::{self, File};
-use std::io::{BufReader, BufWriter, Write};
+use std::io::{BufReader, BufWriter, Read, Write};
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
 use database::{Isolation, Shape};
 use hearsay_checkers::import::Settings;
+use hearsay_checkers::stream::check_compact;
 use hearsay_checkers::{Case, CheckOptions, Judgement, Verdict, judge, models_for, read_jsonl, strongest};
 
 #[global_allocator]
@@ -41,7 +44,11 @@ const LISTS: Shape = Shape {
     seed: 1,
 };
 
-/// A history, and the calls with which `hearsay check` reaches its verdicts.
+/// The forms in which a history can be held in memory.
+const COMPACT: &str = "compact";
+const RECORDS: &str = "records";
+
+/// A history, and the calls that check it with all records in memory.
 struct Benchmark {
     file: &'static str,
     write: fn(&mut BufWriter<File>),
@@ -81,12 +88,23 @@ const BENCHMARKS: [Benchmark; 5] = [
     },
 ];
 
-/// Reads a history. Like the command, the benchmark never frees it.
-fn import(mut file: File) -> &'static Case {
+fn settings() -> Settings {
     let mut settings = Settings::default();
     // With a limit, the importer measures every record, as it does for the command.
     settings.memory_bytes_max = 1 << 40;
-    let recording = settings.read(&mut [("", &mut file)]).recording.expect("the history is valid");
+    settings
+}
+
+fn check_compact_form(path: &Path, bytes: u64) -> Vec<Verdict> {
+    let open = &mut || Ok(Box::new(File::open(path)?) as Box<dyn Read>);
+    check_compact(open, bytes, &settings(), &[], &CheckOptions::default)
+        .expect("the history has a compact form")
+        .verdicts
+}
+
+/// Reads all records of a history. Like the command, the benchmark never frees them.
+fn import(mut file: File) -> &'static Case {
+    let recording = settings().read(&mut [("", &mut file)]).recording.expect("the history is valid");
     recording.operations().expect("the records can be paired");
     Box::leak(Box::new(Case { recording: Some(recording), ..Case::default() }))
 }
@@ -106,10 +124,10 @@ fn check_each_model(case: &Case) -> Vec<Verdict> {
 
 fn main() {
     let mut arguments: Vec<String> = std::env::args().skip(1).filter(|argument| argument != "--bench").collect();
-    if let [mode, path] = arguments.as_slice()
+    if let [mode, path, form] = arguments.as_slice()
         && mode == "--measure"
     {
-        return measure(Path::new(path));
+        return measure(Path::new(path), form);
     }
     let kept = arguments.iter().position(|argument| argument == "--keep").map(|at| {
         assert!(at + 1 < arguments.len(), "--keep needs a directory");
@@ -119,7 +137,7 @@ fn main() {
     let temporary = std::env::temp_dir().join(format!("hearsay-large-{}", std::process::id()));
     let directory = kept.as_ref().unwrap_or(&temporary);
     fs::create_dir_all(directory).expect("the directory is created");
-    println!("{:<16} {:>8} {:>8} {:>8}", "history", "file MB", "CPU s", "peak MB");
+    println!("{:<16} {:<8} {:>8} {:>8} {:>8}", "history", "form", "file MB", "CPU s", "peak MB");
     let mut has_failed = false;
     for benchmark in BENCHMARKS.iter().filter(|benchmark| arguments.iter().all(|name| benchmark.file.contains(name))) {
         let path = directory.join(benchmark.file);
@@ -127,7 +145,11 @@ fn main() {
         (benchmark.write)(&mut out);
         out.flush().expect("the history is written");
         let program = std::env::current_exe().expect("the benchmark has a path");
-        has_failed |= !Command::new(program).arg("--measure").arg(&path).status().is_ok_and(|status| status.success());
+        let is_imported = path.extension().is_some_and(|extension| extension == "edn");
+        for form in [COMPACT, RECORDS].into_iter().filter(|form| is_imported || *form == RECORDS) {
+            let status = Command::new(&program).arg("--measure").arg(&path).arg(form).status();
+            has_failed |= !status.is_ok_and(|status| status.success());
+        }
     }
     if kept.is_none() {
         fs::remove_dir_all(&temporary).expect("the temporary directory is removed");
@@ -136,14 +158,15 @@ fn main() {
 }
 
 /// Checks one history and prints its row.
-fn measure(path: &Path) {
+fn measure(path: &Path, form: &str) {
     let benchmark = BENCHMARKS.iter().find(|benchmark| path.ends_with(benchmark.file)).expect("a benchmark's file");
     let file = File::open(path).expect("the file exists");
-    let file_mb = file.metadata().expect("the file has a size").len() as f64 / 1e6;
-    let verdicts = (benchmark.check)(file);
+    let bytes = file.metadata().expect("the file has a size").len();
+    let verdicts = if form == COMPACT { check_compact_form(path, bytes) } else { (benchmark.check)(file) };
     assert!(!verdicts.is_empty(), "no model applies");
     for verdict in verdicts {
         assert_eq!(verdict.judgement, Judgement::Holds, "{}: {:?}", verdict.checker, verdict.explanation);
     }
-    println!("{:<16} {file_mb:>8.0} {:>8.2} {:>8.0}", benchmark.file, usage::cpu_seconds(), usage::peak_mb());
+    let file_mb = bytes as f64 / 1e6;
+    println!("{:<16} {form:<8} {file_mb:>8.0} {:>8.2} {:>8.0}", benchmark.file, usage::cpu_seconds(), usage::peak_mb());
 }

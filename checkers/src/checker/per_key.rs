@@ -12,6 +12,7 @@ use super::case::Case;
 use crate::history::recording::Recording;
 use crate::history::recording::datum::Datum;
 use crate::history::recording::pairing::RecordedOperation;
+use crate::history::recording::summary::OperationSummary;
 use crate::util::text::{self, counted};
 use crate::verdict::reason::Reason;
 use crate::verdict::{Judgement, Verdict};
@@ -159,8 +160,7 @@ pub(crate) fn function_names(recording: &Recording) -> Vec<&str> {
 
 /// Formats an operation as `process 3 (op 912)` or `process 3 at 12.301 s (op 912)`.
 pub(crate) fn operation_label(operation: &RecordedOperation<'_>) -> String {
-    let at = operation.invoked_at().map_or_else(String::new, |time| format!(" at {}", text::format_seconds(time)));
-    format!("{}{at} ({})", operation.process(), operation.index())
+    OperationSummary::of(operation).label()
 }
 
 /// Formats a list such as `1, 2, 3 and 4 more`.

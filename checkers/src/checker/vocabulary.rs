@@ -94,6 +94,12 @@ impl Vocabulary {
         problems.into_iter().map(|(at, problem)| Mismatch { operation: operations[at], problem }).collect()
     }
 
+    /// Whether the operation would fit as the only operation of a history. This does not apply
+    /// [`accept_constants`], which needs all operations.
+    pub(crate) fn fits_alone(&self, operation: &RecordedOperation<'_>) -> bool {
+        self.problem(operation).is_none() && (self.conflicts)(std::slice::from_ref(operation)).is_empty()
+    }
+
     /// Returns the reason why an operation does not match its signature, if it does not.
     fn problem(&self, operation: &RecordedOperation<'_>) -> Option<Problem> {
         let Some(signature) = self.signatures.iter().find(|signature| (signature.matches)(operation)) else {

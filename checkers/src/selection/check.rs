@@ -19,10 +19,12 @@ pub fn judge<S: AsRef<str>>(case: &Case, names: &[S], options: &CheckOptions) ->
     });
     let checkers = checkers.collect::<Result<Vec<_>, _>>()?;
     let prepared = PreparedCase::of(case);
-    let check = |(checker, name): (&Checker, &S)| {
-        let mut verdict = prepared.check(checker, options);
-        verdict.assumptions.extend(aliases::note(name.as_ref()));
-        verdict
-    };
+    let check = |(checker, name): (&Checker, &S)| note_alias(prepared.check(checker, options), name.as_ref());
     Ok(checkers.into_iter().zip(names).map(check).collect())
+}
+
+/// Adds an assumption to the verdict if the model was requested by an alias.
+pub(crate) fn note_alias(mut verdict: Verdict, requested_name: &str) -> Verdict {
+    verdict.assumptions.extend(aliases::note(requested_name));
+    verdict
 }

@@ -51,6 +51,18 @@ pub struct Standing {
     pub verdict: Option<Verdict>,
 }
 
+impl Standing {
+    /// The result of a model that was checked.
+    fn checked(model: &'static str, verdict: Verdict) -> Standing {
+        Standing { model, judgement: verdict.judgement, follows_from: None, verdict: Some(verdict) }
+    }
+
+    /// The result of a model that holds because `stronger` holds.
+    fn implied(model: &'static str, stronger: &'static str) -> Standing {
+        Standing { model, judgement: Judgement::Holds, follows_from: Some(stronger), verdict: None }
+    }
+}
+
 /// The results of a history for every model.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Lattice {
@@ -60,10 +72,15 @@ pub struct Lattice {
     implied: Vec<Vec<&'static str>>,
 }
 
+/// Returns the register models, strongest first, each with the models that it directly implies.
+fn register_models() -> Vec<(&'static str, Vec<&'static str>)> {
+    MODELS.iter().map(|(model, weaker)| (*model, weaker.to_vec())).collect()
+}
+
 /// Returns the models for a case, strongest first, each with the models that it directly implies.
 fn models_of(case: &Case) -> Vec<(&'static str, Vec<&'static str>)> {
     if !has_transactions(case) {
-        return MODELS.iter().map(|(model, weaker)| (*model, weaker.to_vec())).collect();
+        return register_models();
     }
     let weaker = |level: Level| level.implies().iter().map(|weaker| weaker.name()).collect();
     Level::ALL.into_iter().rev().map(|level| (level.name(), weaker(level))).collect()
@@ -106,8 +123,7 @@ pub fn strongest_by(case: &Case, options: impl Fn() -> CheckOptions) -> Lattice 
     let check_model = |model: &'static str| {
         let mut options = options();
         options.real_time_writes |= model == "linearizable";
-        let verdict = prepared.check(find(model).expect("every model has a checker"), &options);
-        Standing { model, judgement: verdict.judgement, follows_from: None, verdict: Some(verdict) }
+        Standing::checked(model, prepared.check(find(model).expect("every model has a checker"), &options))
     };
     let (models, implied): (Vec<_>, Vec<_>) = models_of(case).into_iter().unzip();
     let strongest_result = check_model(models[0]);
@@ -116,16 +132,20 @@ pub fn strongest_by(case: &Case, options: impl Fn() -> CheckOptions) -> Lattice 
         && models[1..].iter().all(|model| !is_conditional(models[0], model, &common));
     let mut standings = vec![strongest_result];
     for &model in &models[1..] {
-        standings.push(if all_follow {
-            Standing { model, judgement: Judgement::Holds, follows_from: Some(models[0]), verdict: None }
-        } else {
-            check_model(model)
-        });
+        standings.push(if all_follow { Standing::implied(model, models[0]) } else { check_model(model) });
     }
     let mut lattice = Lattice { standings, implied };
     lattice.suspend_implications(&common);
     lattice.propagate();
     lattice
+}
+
+/// Returns the results of all register models, given a verdict that `linearizable` holds.
+pub(crate) fn of_linearizable(verdict: Verdict) -> Lattice {
+    let (models, implied): (Vec<_>, Vec<_>) = register_models().into_iter().unzip();
+    let mut standings = vec![Standing::checked(models[0], verdict)];
+    standings.extend(models[1..].iter().map(|model| Standing::implied(model, models[0])));
+    Lattice { standings, implied }
 }
 
 /// Whether, with these options, `weaker` can be violated although `stronger` holds.

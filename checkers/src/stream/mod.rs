@@ -9,7 +9,8 @@
 //!
 //! This works for `history.jsonl` ([`judge_jsonl`]) and for register histories in any record format
 //! ([`judge_records`]). Other imported histories, including transactions, are `unknown` here
-//! because their models need the complete history.
+//! because their models need the complete history. [`check_compact`] holds such a history in a
+//! fraction of the memory that its records take.
 //!
 //! ```
 //! use hearsay_checkers::{CheckOptions, Judgement, stream::judge_jsonl};
@@ -21,6 +22,7 @@
 //! assert_eq!(judged.verdicts[0].explanation[0], "Key x: process 0 read 7 at 0.000 s (op 0).");
 //! ```
 
+mod compact;
 mod counterexample;
 mod imported;
 mod merge;
@@ -54,6 +56,7 @@ use crate::util::text::counted;
 use crate::verdict::options::CheckOptions;
 use crate::verdict::reason::Reason;
 use crate::verdict::{Judgement, Verdict};
+pub use compact::{CompactCheck, check_compact};
 use imported::{ImportedEvents, StreamError, survey};
 use single_pass::{Linearizability, PassSettings, PassSummary, pass};
 

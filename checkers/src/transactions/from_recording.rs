@@ -153,7 +153,7 @@ pub(crate) struct Converter {
 
 impl Converter {
     /// Adds one recorded operation to the history as a transaction.
-    fn add(&mut self, operation: &RecordedOperation<'_>) -> Result<(), TransactionsError> {
+    pub(crate) fn add(&mut self, operation: &RecordedOperation<'_>) -> Result<(), TransactionsError> {
         let began = u64::from(operation.began);
         match operation.process() {
             Process::Unnamed => self.builder.begin_unnamed(operation.index(), began),

@@ -1,6 +1,7 @@
 //! Tests of reading and writing history files.
 
 mod application_logs;
+mod compact;
 mod equivalence;
 mod fixtures;
 mod import;

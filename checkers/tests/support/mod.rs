@@ -3,3 +3,4 @@
 pub(crate) mod brute_force;
 pub(crate) mod clients;
 pub(crate) mod database;
+pub(crate) mod workloads;

@@ -104,7 +104,7 @@ struct Element<'o, 'r> {
 /// elements, indexed by that number, and the total number of writes.
 fn group_writes_by_element<'o, 'r>(
     operations: &'o [RecordedOperation<'r>],
-    numbers: &mut ValueInterner<'r>,
+    numbers: &mut ValueInterner,
 ) -> (Vec<Element<'o, 'r>>, u64) {
     let mut elements: Vec<Element<'o, 'r>> = Vec::new();
     let mut write_count = 0;

@@ -39,7 +39,7 @@ struct Edge {
 
 /// Returns a short dependency cycle, if there is one. A cycle of poll edges is preferred to a cycle
 /// that needs a real-time edge.
-pub(super) fn find_cycle(messages: &Messages<'_, '_>, order: &Order) -> Option<PollCycle> {
+pub(super) fn find_cycle(messages: &Messages, order: &Order) -> Option<PollCycle> {
     let edges = build_edges(messages, order);
     let steps = messages.steps.len();
     // The index in `edges` of each step's first outgoing edge, or the end if the step has none.
@@ -87,7 +87,7 @@ pub(super) fn find_cycle(messages: &Messages<'_, '_>, order: &Order) -> Option<P
 }
 
 /// Returns the sorted sender-to-poller edges, one per pair of steps.
-fn build_edges(messages: &Messages<'_, '_>, order: &Order) -> Vec<Edge> {
+fn build_edges(messages: &Messages, order: &Order) -> Vec<Edge> {
     const NO_SENDER: usize = usize::MAX;
     // Sentinel values in `senders`, which maps each message to the step that sent it.
     const SEVERAL_SENDERS: usize = usize::MAX - 1;

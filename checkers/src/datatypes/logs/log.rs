@@ -42,7 +42,7 @@ use super::offsets::{Order, Slot, Status};
 use super::sessions::{Jump, JumpTally, Sessions};
 use crate::checker::case::Case;
 use crate::checker::workload::Workload;
-use crate::checker::{Checker, Domain, TimeOrder, per_key};
+use crate::checker::{Checker, Domain, TimeOrder};
 use crate::history::event::{EventType, Outcome};
 use crate::history::recording::Process;
 use crate::history::recording::datum::Datum;
@@ -109,7 +109,7 @@ fn check(case: &Case, _options: &CheckOptions) -> Verdict {
 }
 
 /// Searches the parsed history for every kind of anomaly and records the result in `verdict`.
-fn check_log(messages: &Messages<'_, '_>, mut verdict: Verdict) -> Verdict {
+pub(crate) fn check_log(messages: &Messages, mut verdict: Verdict) -> Verdict {
     let order = Order::new(messages);
     let log = Log { messages, order: &order };
     let sessions = Sessions::new(messages, &order);
@@ -143,7 +143,7 @@ fn check_log(messages: &Messages<'_, '_>, mut verdict: Verdict) -> Verdict {
             Some(example) if is_violation => {
                 verdict.violations += findings.count;
                 verdict.found(kind, findings.count);
-                example.steps.iter().for_each(|step| verdict.involve(messages.steps[*step].operation.index()));
+                example.steps.iter().for_each(|step| verdict.involve(messages.steps[*step].operation.index));
                 let all = if findings.count > 1 { format!(" ({} occurrences)", findings.count) } else { String::new() };
                 verdict.explanation.push(format!("{kind}{all}: {}", example.explanation));
             }
@@ -190,12 +190,12 @@ struct Example {
 }
 
 /// A parsed history with the order of its messages. Each `find_*` method detects one anomaly.
-struct Log<'l, 'o, 'r> {
-    messages: &'l Messages<'o, 'r>,
+struct Log<'l> {
+    messages: &'l Messages,
     order: &'l Order,
 }
 
-impl Log<'_, '_, '_> {
+impl Log<'_> {
     /// Counts the messages whose status matches `predicate`.
     fn count(&self, predicate: impl Fn(&Status) -> bool) -> u64 {
         self.order.statuses.iter().filter(|status| predicate(status)).count() as u64
@@ -234,7 +234,7 @@ impl Log<'_, '_, '_> {
     }
 
     /// Returns the index of the first step that sent or polled a message matching the predicate.
-    fn find_step(&self, is_match: impl Fn(&Step<'_, '_>, &Occurrence) -> bool) -> Option<usize> {
+    fn find_step(&self, is_match: impl Fn(&Step, &Occurrence) -> bool) -> Option<usize> {
         let steps = self.messages.steps.iter();
         steps
             .enumerate()
@@ -244,7 +244,7 @@ impl Log<'_, '_, '_> {
 
     /// Returns a label for a step, such as `process 0 (op 3)`.
     fn label(&self, step: usize) -> String {
-        per_key::operation_label(self.messages.steps[step].operation)
+        self.messages.steps[step].operation.label()
     }
 
     /// Formats a slot as `c at offset 3`.
@@ -341,10 +341,10 @@ impl Log<'_, '_, '_> {
             |message| {
                 let (_, last, _) = self.order.slots_of(message).expect("it has a place");
                 let later_slot = later_polled_slot(message).expect("a consumer polled a later message");
-                let sent = |step: &Step<'_, '_>, occurrence: &Occurrence| {
+                let sent = |step: &Step, occurrence: &Occurrence| {
                     occurrence.is_send && occurrence.message == message && step.operation.outcome != Outcome::Fail
                 };
-                let polled = |step: &Step<'_, '_>, occurrence: &Occurrence| {
+                let polled = |step: &Step, occurrence: &Occurrence| {
                     !occurrence.is_send && occurrence.message == later_slot.message && step.operation.is_ok()
                 };
                 let sender = self.find_step(sent).expect("a committed message was sent");
@@ -365,7 +365,7 @@ impl Log<'_, '_, '_> {
     /// Returns a clause such as `Process 1 (op 3) polled 2 on key x`, and the step, for the first
     /// successful poll of a message.
     fn describe_first_poll(&self, message: u32) -> (String, usize) {
-        let polled = |step: &Step<'_, '_>, occurrence: &Occurrence| {
+        let polled = |step: &Step, occurrence: &Occurrence| {
             !occurrence.is_send && occurrence.message == message && step.operation.is_ok()
         };
         let step = self.find_step(polled).expect("it was polled");
@@ -468,7 +468,7 @@ impl Log<'_, '_, '_> {
         let missed_by = |message: u32| {
             let reader = *final_rewinds_by_key.get(&self.messages.key_of(message))?;
             let sender = senders[message as usize].filter(|_| !self.order.statuses[message as usize].polled)?;
-            let operation = |step: usize| self.messages.steps[step].operation;
+            let operation = |step: usize| &self.messages.steps[step].operation;
             (operation(sender).ended < Some(operation(reader).began)).then_some((sender, reader))
         };
         let missed = self.find_messages(
@@ -499,13 +499,13 @@ impl Log<'_, '_, '_> {
         for (at, step) in self.messages.steps.iter().enumerate().filter(|(_, step)| step.operation.is_ok()) {
             match &step.action {
                 Action::Assign { rewinds: true, .. } => {
-                    rewinds_by_process.insert(step.operation.process(), (at, false, 0));
+                    rewinds_by_process.insert(&step.operation.process, (at, false, 0));
                 }
                 Action::Assign { .. } | Action::Crash => {
-                    rewinds_by_process.remove(step.operation.process());
+                    rewinds_by_process.remove(&step.operation.process);
                 }
                 Action::SendOrPoll(_) => {
-                    if let Some((_, polled, empty_polls)) = rewinds_by_process.get_mut(step.operation.process()) {
+                    if let Some((_, polled, empty_polls)) = rewinds_by_process.get_mut(&step.operation.process) {
                         *empty_polls = if step.occurrences.is_empty() { *empty_polls + 1 } else { 0 };
                         *polled |= !step.occurrences.is_empty();
                     }
@@ -552,7 +552,7 @@ impl Log<'_, '_, '_> {
     fn explain_jumps(&self, found: &JumpTally, action: &str) -> Findings {
         let example = |jump: &Jump| {
             let (first, then) = jump.steps;
-            let index = self.messages.steps[then].operation.index();
+            let index = self.messages.steps[then].operation.index;
             let next = if first == then { String::new() } else { format!(" ({index})") };
             let (label, key) = (capitalized(&self.label(first)), self.messages.format_key_suffix(jump.before.key));
             let between = self.order.between(&jump.before, &jump.after);

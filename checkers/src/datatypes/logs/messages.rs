@@ -20,6 +20,7 @@ use crate::history::recording::Process;
 use crate::history::recording::datum::Datum;
 use crate::history::recording::intern::ValueInterner;
 use crate::history::recording::pairing::RecordedOperation;
+use crate::history::recording::summary::OperationSummary;
 use crate::util::hash::{Interner, Table, hash_pair};
 use crate::util::text::capitalized;
 
@@ -53,7 +54,7 @@ pub(super) enum Action {
     SendOrPoll(Start),
     /// The process polls exactly these keys from now on.
     Assign {
-        keys: Vec<u32>,
+        keys: Box<[u32]>,
         /// Whether this is a subscription, whose keys the system may reassign at any time.
         is_subscription: bool,
         /// Whether the process restarts at the beginning of each log.
@@ -64,19 +65,19 @@ pub(super) enum Action {
 }
 
 /// One parsed client operation.
-pub(super) struct Step<'o, 'r> {
-    pub(super) operation: &'o RecordedOperation<'r>,
+pub(super) struct Step {
+    pub(super) operation: OperationSummary,
     pub(super) action: Action,
     /// The operation's range in [`Messages::occurrences`], in program order.
     pub(super) occurrences: Range<usize>,
     /// The keys that were assigned or revoked during the operation.
-    pub(super) rebalanced: Vec<u32>,
+    pub(super) rebalanced: Box<[u32]>,
 }
 
 /// The parsed operations and messages of a log history.
 #[derive(Default)]
-pub(super) struct Messages<'o, 'r> {
-    pub(super) steps: Vec<Step<'o, 'r>>,
+pub(crate) struct Messages {
+    pub(super) steps: Vec<Step>,
     pub(super) occurrences: Vec<Occurrence>,
     /// The key number and value number of each distinct message.
     pub(super) all: Vec<(u32, u32)>,
@@ -85,7 +86,7 @@ pub(super) struct Messages<'o, 'r> {
     /// A hash table of the indices into `all` that are not in `first_with_value`.
     table: Table,
     keys: Interner,
-    values: ValueInterner<'r>,
+    values: ValueInterner,
 }
 
 /// Whether a function sends one message.
@@ -117,38 +118,47 @@ pub(super) fn poll_has_offsets(result: &Datum) -> bool {
 }
 
 /// The micro-operations of a value, if it is a list of sends and polls.
-pub(super) fn micro_operations(value: &Datum) -> Option<&[Datum]> {
+pub(crate) fn micro_operations(value: &Datum) -> Option<&[Datum]> {
     let all = value.as_list()?;
     let is_one = |item: &Datum| matches!(item.as_list()?.first()?.as_name()?, "send" | "poll").then_some(());
     (!all.is_empty() && all.iter().all(|item| is_one(item).is_some())).then_some(all)
 }
 
-impl<'o, 'r> Messages<'o, 'r> {
+impl Messages {
     /// Parses all operations. An error describes the first one that is invalid.
-    pub(super) fn read(operations: &'o [RecordedOperation<'r>]) -> Result<Messages<'o, 'r>, String> {
-        let (steps, values) = (Vec::with_capacity(operations.len()), ValueInterner::expecting(operations.len()));
-        let mut messages = Messages { steps, values, ..Messages::default() };
+    pub(super) fn read(operations: &[RecordedOperation<'_>]) -> Result<Messages, String> {
+        let mut messages = Messages::expecting(operations.len());
+        messages.steps.reserve_exact(operations.len());
         let keyed_sends = sends_are_keyed(operations);
-        for operation in operations {
-            let from = messages.occurrences.len();
-            let Some(action) = messages.parse_operation(operation, keyed_sends).map_err(|problem| {
-                let line = operation.completion.unwrap_or(operation.invocation).line;
-                let line = if line == 0 { String::new() } else { format!(", line {line}") };
-                format!("{}{line}: {problem}.", capitalized(&per_key::operation_label(operation)))
-            })?
-            else {
-                continue;
-            };
-            let rebalanced = messages.parse_rebalanced_keys(operation);
-            let occurrences = from..messages.occurrences.len();
-            messages.steps.push(Step { operation, action, occurrences, rebalanced });
-        }
+        operations.iter().try_for_each(|operation| messages.push(operation, keyed_sends))?;
         messages.resolve_poll_starts();
         Ok(messages)
     }
 
+    /// Creates an empty history for about this many operations. The estimate affects only speed and
+    /// memory.
+    pub(crate) fn expecting(operations: usize) -> Messages {
+        Messages { values: ValueInterner::expecting(operations), ..Messages::default() }
+    }
+
+    /// Parses the next operation in invocation order. `keyed_sends` is true if the argument of a
+    /// send is a `[key value]` pair. Call [`Messages::resolve_poll_starts`] after the last operation.
+    pub(crate) fn push(&mut self, operation: &RecordedOperation<'_>, keyed_sends: bool) -> Result<(), String> {
+        let from = self.occurrences.len();
+        let action = self.parse_operation(operation, keyed_sends).map_err(|problem| {
+            let line = operation.completion.unwrap_or(operation.invocation).line;
+            let line = if line == 0 { String::new() } else { format!(", line {line}") };
+            format!("{}{line}: {problem}.", capitalized(&per_key::operation_label(operation)))
+        })?;
+        if let Some(action) = action {
+            let (occurrences, rebalanced) = (from..self.occurrences.len(), self.parse_rebalanced_keys(operation));
+            self.steps.push(Step { operation: OperationSummary::of(operation), action, occurrences, rebalanced });
+        }
+        Ok(())
+    }
+
     /// Returns the messages that a step sent or polled.
-    pub(super) fn occurrences_of(&self, step: &Step<'_, '_>) -> &[Occurrence] {
+    pub(super) fn occurrences_of(&self, step: &Step) -> &[Occurrence] {
         &self.occurrences[step.occurrences.clone()]
     }
 
@@ -166,7 +176,7 @@ impl<'o, 'r> Messages<'o, 'r> {
     }
 
     /// The value of a message.
-    pub(super) fn value(&self, message: u32) -> &'r Datum {
+    pub(super) fn value(&self, message: u32) -> &Datum {
         self.values.datum(self.all[message as usize].1)
     }
 
@@ -188,7 +198,7 @@ impl<'o, 'r> Messages<'o, 'r> {
     }
 
     /// Records that the current operation sent or polled a message.
-    fn add(&mut self, is_send: bool, key: u32, offset: Option<i64>, value: &'r Datum) {
+    fn add(&mut self, is_send: bool, key: u32, offset: Option<i64>, value: &Datum) {
         let message = (key, self.values.number(value));
         let (all, new) = (&self.all, self.all.len() as u32);
         let hash_of = |(key, value): (u32, u32)| hash_pair(u64::from(key), u64::from(value));
@@ -209,10 +219,10 @@ impl<'o, 'r> Messages<'o, 'r> {
     }
 
     /// Parses one operation and records its messages. Returns `None` if the model ignores the
-    /// operation. `keyed_sends` is true if the argument of a send is a `[key value]` pair.
+    /// operation.
     fn parse_operation(
         &mut self,
-        operation: &RecordedOperation<'r>,
+        operation: &RecordedOperation<'_>,
         keyed_sends: bool,
     ) -> Result<Option<Action>, String> {
         let argument = operation.argument();
@@ -265,7 +275,7 @@ impl<'o, 'r> Messages<'o, 'r> {
     }
 
     /// Parses one send or poll of a transaction. `argument` is the micro-operation as invoked.
-    fn parse_micro_operation(&mut self, item: &'r Datum, argument: Option<&'r Datum>) -> Result<(), String> {
+    fn parse_micro_operation(&mut self, item: &Datum, argument: Option<&Datum>) -> Result<(), String> {
         match item.as_list().unwrap_or_default() {
             [f, key, result] if f.as_name() == Some("send") => {
                 let argument = argument.and_then(Datum::as_list).and_then(|argument| argument.get(2));
@@ -290,8 +300,8 @@ impl<'o, 'r> Messages<'o, 'r> {
     /// acknowledgment.
     fn parse_send(
         &mut self,
-        operation: &RecordedOperation<'r>,
-        result: &'r Datum,
+        operation: &RecordedOperation<'_>,
+        result: &Datum,
         keyed_sends: bool,
     ) -> Result<(), String> {
         let (mut key, mut argument, mut result) = (operation.key(), operation.argument(), result);
@@ -318,7 +328,7 @@ impl<'o, 'r> Messages<'o, 'r> {
     }
 
     /// Parses a poll's result: messages by key, or the messages of one log.
-    fn parse_poll_result(&mut self, key: Option<u32>, result: &'r Datum) -> Result<(), String> {
+    fn parse_poll_result(&mut self, key: Option<u32>, result: &Datum) -> Result<(), String> {
         let by_key = result.entries().filter(|_| result.get("offset").is_none_or(|offset| offset.as_int().is_none()));
         if let Some(entries) = by_key {
             for (log_key, messages) in entries {
@@ -336,7 +346,7 @@ impl<'o, 'r> Messages<'o, 'r> {
     }
 
     /// Parses the messages that a poll returned for one key.
-    fn parse_polled_messages(&mut self, key: u32, result: &'r Datum) -> Result<(), String> {
+    fn parse_polled_messages(&mut self, key: u32, result: &Datum) -> Result<(), String> {
         let messages = match result {
             Datum::Nil => return Ok(()),
             Datum::List(messages) => messages.as_slice(),
@@ -357,10 +367,10 @@ impl<'o, 'r> Messages<'o, 'r> {
 
     /// Returns the keys in the rebalance log, where Jepsen's clients record assignments and
     /// revocations.
-    fn parse_rebalanced_keys(&mut self, operation: &RecordedOperation<'r>) -> Vec<u32> {
+    fn parse_rebalanced_keys(&mut self, operation: &RecordedOperation<'_>) -> Box<[u32]> {
         let details = operation.completion.and_then(|record| record.details.as_deref());
         let Some(events) = details.and_then(|details| details.get("rebalance-log")).and_then(Datum::items) else {
-            return Vec::new();
+            return Box::default();
         };
         let keys = events.iter().filter_map(|event| event.get("keys")?.items()).flatten();
         keys.map(|key| self.key(Some(key))).collect()
@@ -369,7 +379,7 @@ impl<'o, 'r> Messages<'o, 'r> {
     /// Decides whether the numeric arguments of polls are start offsets. They are only if no poll
     /// returns a lower offset, and polls with the same argument begin with the same message.
     /// Otherwise they are limits or timeouts.
-    fn resolve_poll_starts(&mut self) {
+    pub(crate) fn resolve_poll_starts(&mut self) {
         let mut first_offsets: BTreeMap<(i64, u32), Option<i64>> = BTreeMap::new();
         let are_starts = self.steps.iter().all(|step| match step.action {
             Action::SendOrPoll(Start::Offset(start)) => self.occurrences_of(step).first().is_none_or(|first| {

@@ -3,6 +3,6 @@
 pub(crate) mod comments;
 mod cycles;
 pub(crate) mod log;
-mod messages;
+pub(crate) mod messages;
 mod offsets;
 mod sessions;

@@ -48,7 +48,7 @@ pub(super) struct Order {
 
 impl Order {
     /// Determines the status and the slots of every message from the parsed operations (steps).
-    pub(super) fn new(messages: &Messages<'_, '_>) -> Order {
+    pub(super) fn new(messages: &Messages) -> Order {
         let mut statuses = vec![Status::default(); messages.all.len()];
         for step in &messages.steps {
             let outcome = step.operation.outcome;
@@ -100,7 +100,7 @@ impl Order {
 
     /// Returns the slot at which an operation sent or polled a message. Without an offset, returns
     /// the message's slot if it has exactly one.
-    pub(super) fn slot_of_occurrence(&self, messages: &Messages<'_, '_>, occurrence: &Occurrence) -> Option<&Slot> {
+    pub(super) fn slot_of_occurrence(&self, messages: &Messages, occurrence: &Occurrence) -> Option<&Slot> {
         let (first, _, count) = self.slots_of(occurrence.message)?;
         let Some(offset) = occurrence.offset else { return (count == 1).then_some(first) };
         if first.offset == offset {
@@ -120,7 +120,7 @@ impl Order {
 }
 
 /// Whether an operation's sends definitely took effect.
-fn is_committed(step: &Step<'_, '_>, occurrences: &[Occurrence], statuses: &[Status]) -> bool {
+fn is_committed(step: &Step, occurrences: &[Occurrence], statuses: &[Status]) -> bool {
     match step.operation.outcome {
         Outcome::Ok => true,
         Outcome::Info => {

@@ -75,11 +75,11 @@ type Cursors = BTreeMap<u32, (usize, Slot)>;
 
 impl Sessions {
     /// Finds all jumps in one pass over the operations (steps).
-    pub(super) fn new(messages: &Messages<'_, '_>, order: &Order) -> Sessions {
+    pub(super) fn new(messages: &Messages, order: &Order) -> Sessions {
         let mut found = Sessions::default();
         let mut cursors: BTreeMap<&Process, (Cursors, Cursors)> = BTreeMap::new();
         for (step_index, step) in messages.steps.iter().enumerate() {
-            let process = step.operation.process();
+            let process = &step.operation.process;
             let (polled, sent) = cursors.entry(process).or_default();
             match &step.action {
                 Action::Crash => {
@@ -115,10 +115,10 @@ impl Sessions {
     /// Checks for jumps within an operation. Returns its first and last slot on each key.
     fn check_operation(
         &mut self,
-        messages: &Messages<'_, '_>,
+        messages: &Messages,
         order: &Order,
         step_index: usize,
-        step: &Step<'_, '_>,
+        step: &Step,
         is_send: bool,
     ) -> BTreeMap<u32, (Option<Slot>, Option<Slot>)> {
         let jumps = if is_send { &mut self.sends_within } else { &mut self.polls_within };
@@ -145,7 +145,7 @@ fn advance_cursors(
     jumps: &mut Jumps,
     cursors: &mut Cursors,
     step_index: usize,
-    step: &Step<'_, '_>,
+    step: &Step,
     first_and_last_slots: &BTreeMap<u32, (Option<Slot>, Option<Slot>)>,
 ) {
     for (key, (first, last)) in first_and_last_slots {

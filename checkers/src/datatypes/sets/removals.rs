@@ -15,7 +15,8 @@
 
 use std::collections::BTreeMap;
 
-use super::set::{self, is_add};
+use super::history::is_add;
+use super::set;
 use crate::checker::case::Case;
 use crate::checker::read_results::is_read;
 use crate::checker::shape::Shape;

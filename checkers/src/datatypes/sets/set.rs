@@ -12,6 +12,7 @@
 
 use std::collections::BTreeMap;
 
+use super::history::{Read, SetHistory, is_add};
 use super::removals;
 use crate::checker::case::Case;
 use crate::checker::read_results::{is_final_read, is_read, is_write};
@@ -21,8 +22,8 @@ use crate::checker::workload::Workload;
 use crate::checker::{Checker, Domain, TimeOrder, per_key};
 use crate::history::event::Outcome;
 use crate::history::recording::datum::Datum;
-use crate::history::recording::intern::ValueInterner;
 use crate::history::recording::pairing::RecordedOperation;
+use crate::history::recording::summary::OperationSummary;
 use crate::util::text::{capitalized, counted};
 use crate::verdict::options::CheckOptions;
 use crate::verdict::reason::Reason;
@@ -108,13 +109,8 @@ fn check(case: &Case, _options: &CheckOptions) -> Verdict {
     per_key::check_each_key(CHECKER.name, case, check_key)
 }
 
-/// Whether an operation adds an element. Writes count, because reads return all written values.
-pub(crate) fn is_add(operation: &RecordedOperation<'_>) -> bool {
-    matches!(operation.f(), "add" | "broadcast" | "write" | "w" | "put" | "append" | "insert")
-}
-
 /// Ranks an operation by how certain it is to have taken effect.
-fn certainty(operation: &RecordedOperation<'_>) -> u8 {
+fn certainty(operation: &OperationSummary) -> u8 {
     match operation.outcome {
         Outcome::Fail => 0,
         Outcome::Info => 1,
@@ -122,31 +118,44 @@ fn certainty(operation: &RecordedOperation<'_>) -> u8 {
     }
 }
 
-/// Checks the reads of one set that are marked as final, and its last read.
+/// Checks one set. It converts only the reads that the model examines.
 fn check_key(operations: &[RecordedOperation<'_>], verdict: Verdict) -> Verdict {
-    let reads = || operations.iter().filter(|operation| is_read(operation.f()) && operation.is_ok());
-    let Some(last) = reads().max_by_key(|read| read.ended) else {
+    let reads = operations.iter().filter(|operation| is_read(operation.f()) && operation.is_ok());
+    let last_end = reads.filter_map(|read| read.ended).max();
+    let is_examined = |operation: &&RecordedOperation<'_>| {
+        is_add(operation) || is_final_read(operation.f()) || operation.ended == last_end
+    };
+    check_history(&SetHistory::of(operations.iter().filter(is_examined)), verdict)
+}
+
+/// Checks the reads of one set that are marked as final, and its last read.
+pub(crate) fn check_history(history: &SetHistory, verdict: Verdict) -> Verdict {
+    let reads = || history.reads.iter().filter(|read| read.operation.is_ok());
+    let Some(last) = reads().max_by_key(|read| read.operation.ended) else {
         return verdict.unknown(Reason::NothingToJudge, "The set was never read.");
     };
-    let finals = reads().filter(|read| is_final_read(read.f()));
-    let mut final_verdicts = finals.map(|read| check_read(operations, read, verdict.clone()));
+    let finals = reads().filter(|read| read.is_final);
+    let mut final_verdicts = finals.map(|read| check_read(history, read, verdict.clone()));
     let violated = final_verdicts.find(|verdict| verdict.judgement == Judgement::Violated);
-    violated.unwrap_or_else(|| check_read(operations, last, verdict))
+    violated.unwrap_or_else(|| check_read(history, last, verdict))
 }
 
 /// Compares one read with the adds, and reports lost, unexpected and revived elements.
-fn check_read(operations: &[RecordedOperation<'_>], read: &RecordedOperation<'_>, mut verdict: Verdict) -> Verdict {
-    let reader = format!("The final read, by {},", per_key::operation_label(read));
-    let Some(elements) = read.value().items() else {
-        let reason = format!("{reader} returned {} instead of the elements of the set.", read.value());
-        return verdict.unknown(Reason::Malformed, reason);
+fn check_read(history: &SetHistory, read: &Read, mut verdict: Verdict) -> Verdict {
+    let (result, read) = (history.result(read), &read.operation);
+    let reader = format!("The final read, by {},", read.label());
+    let elements = match result {
+        Ok(elements) => elements,
+        Err(value) => {
+            let reason = format!("{reader} returned {value} instead of the elements of the set.");
+            return verdict.unknown(Reason::Malformed, reason);
+        }
     };
-    let mut numbers = ValueInterner::expecting(operations.len());
     // For each element, the most certain add, and among acknowledged adds the first to complete.
     // The second field counts how often the read contains the element.
-    let mut adds: Vec<(&RecordedOperation<'_>, u64)> = Vec::new();
-    for add in operations.iter().filter(|operation| is_add(operation)) {
-        let Some((best, _)) = adds.get_mut(numbers.number(add.argument()) as usize) else {
+    let mut adds: Vec<(&OperationSummary, u64)> = Vec::with_capacity(history.added as usize);
+    for (add, element) in history.adds.iter().map(|add| (&add.operation, add.element)) {
+        let Some((best, _)) = adds.get_mut(element as usize) else {
             adds.push((add, 0));
             continue;
         };
@@ -157,19 +166,19 @@ fn check_read(operations: &[RecordedOperation<'_>], read: &RecordedOperation<'_>
     }
     let mut unexpected: BTreeMap<&Datum, u64> = BTreeMap::new();
     for element in elements {
-        match numbers.find(element) {
-            Some(number) => adds[number as usize].1 += 1,
-            None => *unexpected.entry(element).or_default() += 1,
+        match adds.get_mut(*element as usize) {
+            Some((_, times)) => *times += 1,
+            None => *unexpected.entry(history.element(*element)).or_default() += 1,
         }
     }
     // Returns the matching elements in ascending order, each with its add.
-    let sorted = |matches: &dyn Fn(&RecordedOperation<'_>, u64) -> bool| {
-        let matching = adds.iter().filter(|(add, times)| matches(add, *times));
-        let mut matching: Vec<_> = matching.map(|(add, _)| (add.argument(), *add)).collect();
+    let sorted = |matches: &dyn Fn(&OperationSummary, u64) -> bool| {
+        let matching = adds.iter().zip(0..).filter(|((add, times), _)| matches(add, *times));
+        let mut matching: Vec<_> = matching.map(|((add, _), element)| (history.element(element), *add)).collect();
         matching.sort_unstable_by_key(|(element, _)| *element);
         matching
     };
-    let is_required = |add: &RecordedOperation<'_>| add.is_ok() && add.ended < Some(read.began);
+    let is_required = |add: &OperationSummary| add.is_ok() && add.ended < Some(read.began);
     let lost = sorted(&|add, times| is_required(add) && times == 0);
     let revived = sorted(&|add, times| add.outcome == Outcome::Fail && times > 0);
     let acknowledged = adds.iter().filter(|(add, _)| add.is_ok()).count() as u64;
@@ -191,11 +200,10 @@ fn check_read(operations: &[RecordedOperation<'_>], read: &RecordedOperation<'_>
     let mut problems = Vec::new();
     if let Some((element, add)) = lost.first() {
         verdict.found("lost", lost.len() as u64);
-        verdict.involve(add.index());
-        verdict.explanation.push(format!(
-            "{} added {element}, and the add was acknowledged.",
-            capitalized(&per_key::operation_label(add))
-        ));
+        verdict.involve(add.index);
+        verdict
+            .explanation
+            .push(format!("{} added {element}, and the add was acknowledged.", capitalized(&add.label())));
         let elements = per_key::abbreviated_list(lost.iter().map(|(element, _)| *element));
         problems.push(format!("is missing {elements} (acknowledged before the read started)"));
     }
@@ -205,15 +213,12 @@ fn check_read(operations: &[RecordedOperation<'_>], read: &RecordedOperation<'_>
     }
     if let Some((element, add)) = revived.first() {
         verdict.found("revived", revived.len() as u64);
-        verdict.involve(add.index());
-        verdict.explanation.push(format!(
-            "{} tried to add {element}, and the add failed.",
-            capitalized(&per_key::operation_label(add))
-        ));
+        verdict.involve(add.index);
+        verdict.explanation.push(format!("{} tried to add {element}, and the add failed.", capitalized(&add.label())));
         let elements = per_key::abbreviated_list(revived.iter().map(|(element, _)| *element));
         problems.push(format!("contains {elements}, which only failed operations added"));
     }
-    verdict.involve(read.index());
+    verdict.involve(read.index);
     if verdict.violations > 0 {
         return verdict.because(Judgement::Violated, format!("{reader} {}.", problems.join(" and ")));
     }

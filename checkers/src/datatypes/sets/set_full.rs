@@ -21,15 +21,14 @@
 
 use std::collections::BTreeMap;
 
-use super::set::{self, is_add};
+use super::history::SetHistory;
+use super::set;
 use crate::checker::case::Case;
-use crate::checker::read_results::is_read;
 use crate::checker::{Checker, Domain, TimeOrder, per_key};
 use crate::history::event::Outcome;
 use crate::history::recording::datum::Datum;
 use crate::history::recording::format::Format;
-use crate::history::recording::intern::ValueInterner;
-use crate::history::recording::pairing::RecordedOperation;
+use crate::history::recording::summary::OperationSummary;
 use crate::util::text::{capitalized, counted};
 use crate::verdict::options::CheckOptions;
 use crate::verdict::reason::Reason;
@@ -47,33 +46,42 @@ pub(crate) const CHECKER: Checker = Checker {
 
 fn check(case: &Case, options: &CheckOptions) -> Verdict {
     let format = case.recording.as_ref().and_then(|recording| recording.format);
-    let is_jepsen_format = matches!(format, Some(Format::Edn | Format::Log));
-    let requirements = Requirements {
-        linearizable: options.data.set_linearizable,
-        only_added: options.data.set_full_unexpected.unwrap_or(!is_jepsen_format),
-    };
-    per_key::check_each_key(CHECKER.name, case, |operations, verdict| check_key(operations, verdict, requirements))
+    let requirements = Requirements::new(format, options);
+    per_key::check_each_key(CHECKER.name, case, |operations, verdict| {
+        check_history(&SetHistory::of(operations.iter()), verdict, requirements)
+    })
 }
 
 /// The optional requirements of the check.
 #[derive(Clone, Copy)]
-struct Requirements {
+pub(crate) struct Requirements {
     /// Whether a stale element is a violation.
     linearizable: bool,
     /// Whether reading an element that was never added is a violation.
     only_added: bool,
 }
 
+impl Requirements {
+    /// Returns the requirements for a history in the given format.
+    pub(crate) fn new(format: Option<Format>, options: &CheckOptions) -> Requirements {
+        let is_jepsen_format = matches!(format, Some(Format::Edn | Format::Log));
+        Requirements {
+            linearizable: options.data.set_linearizable,
+            only_added: options.data.set_full_unexpected.unwrap_or(!is_jepsen_format),
+        }
+    }
+}
+
 /// The adds and reads of one element.
 #[derive(Default)]
-struct Element<'o, 'r> {
-    add: Option<&'o RecordedOperation<'r>>,
+struct Element<'o> {
+    add: Option<&'o OperationSummary>,
     /// The position and time at which the element became known.
     known: Option<(u32, Option<u64>)>,
     /// The last read that contained the element.
-    last_present: Option<&'o RecordedOperation<'r>>,
+    last_present: Option<&'o OperationSummary>,
     /// The last read that lacked the element.
-    last_absent: Option<&'o RecordedOperation<'r>>,
+    last_absent: Option<&'o OperationSummary>,
     /// The number of the last read that contained the element. `times` counts its occurrences
     /// there.
     last_read_number: usize,
@@ -84,7 +92,7 @@ struct Element<'o, 'r> {
     may_exist: bool,
 }
 
-impl<'o, 'r> Element<'o, 'r> {
+impl<'o> Element<'o> {
     /// Records that the element was known at this point, unless it was known earlier.
     fn record_known(&mut self, position: Option<u32>, time: Option<u64>) {
         if let Some(position) = position
@@ -96,46 +104,42 @@ impl<'o, 'r> Element<'o, 'r> {
 
     /// Returns the milliseconds from when the element became known to the start of the read
     /// `until`.
-    fn latency(&self, until: Option<&RecordedOperation<'_>>) -> Option<f64> {
+    fn latency(&self, until: Option<&OperationSummary>) -> Option<f64> {
         let (_, known) = self.known?;
-        until.map_or(Some(0.0), |until| per_key::ms_between(known, until.invoked_at()))
+        until.map_or(Some(0.0), |until| per_key::ms_between(known, until.invoked_at))
     }
 }
 
 /// Follows each element of one set through all reads and classifies it.
-fn check_key(operations: &[RecordedOperation<'_>], mut verdict: Verdict, requirements: Requirements) -> Verdict {
+pub(crate) fn check_history(history: &SetHistory, mut verdict: Verdict, requirements: Requirements) -> Verdict {
     let Requirements { linearizable, only_added } = requirements;
-    let mut elements = ValueInterner::expecting(operations.len());
-    let mut states: Vec<Element<'_, '_>> = Vec::with_capacity(operations.len());
-    for add in operations.iter().filter(|operation| is_add(operation)) {
-        let at = elements.number(add.argument()) as usize;
-        if at == states.len() {
-            states.push(Element::default());
-        }
-        states[at].add.get_or_insert(add);
-        states[at].may_exist |= add.outcome != Outcome::Fail;
-        states[at].writes += u64::from(!matches!(add.f(), "add" | "broadcast"));
-        if add.is_ok() {
-            states[at].record_known(add.ended, add.ended_at());
+    let mut states: Vec<Element<'_>> = (0..history.added).map(|_| Element::default()).collect();
+    for add in &history.adds {
+        let state = &mut states[add.element as usize];
+        state.add.get_or_insert(&add.operation);
+        state.may_exist |= add.operation.outcome != Outcome::Fail;
+        state.writes += u64::from(add.is_write);
+        if add.operation.is_ok() {
+            state.record_known(add.operation.ended, add.ended_at);
         }
     }
-    let reads: Vec<(&RecordedOperation<'_>, &[Datum])> = operations
+    let reads: Vec<(&OperationSummary, Option<u64>, &[u32])> = history
+        .reads
         .iter()
-        .filter(|operation| is_read(operation.f()) && operation.is_ok())
-        .filter_map(|read| Some((read, read.value().items()?)))
+        .filter_map(|read| Some((&read.operation, read.ended_at, history.result(read).ok()?)))
         .collect();
-    let mut unexpected: BTreeMap<&Datum, &RecordedOperation<'_>> = BTreeMap::new();
-    let mut duplicated: BTreeMap<&Datum, (&RecordedOperation<'_>, u64)> = BTreeMap::new();
+    let mut unexpected: BTreeMap<&Datum, &OperationSummary> = BTreeMap::new();
+    let mut duplicated: BTreeMap<&Datum, (&OperationSummary, u64)> = BTreeMap::new();
     // The reads are in invocation order, so the last one visited is the last to begin.
-    for (number, (read, items)) in reads.iter().enumerate() {
+    for (number, &(read, ended_at, items)) in reads.iter().enumerate() {
         let previous = number.checked_sub(1).map(|previous| reads[previous].0);
-        let (number, ended_at) = (number + 1, read.ended_at());
-        for item in *items {
-            let Some(at) = elements.find(item) else {
+        let number = number + 1;
+        for element in items {
+            let item = history.element(*element);
+            let Some(state) = states.get_mut(*element as usize) else {
                 unexpected.entry(item).or_insert(read);
                 continue;
             };
-            let state = &mut states[at as usize];
             let last_read_number = std::mem::replace(&mut state.last_read_number, number);
             if last_read_number == number {
                 state.times += 1;
@@ -155,9 +159,9 @@ fn check_key(operations: &[RecordedOperation<'_>], mut verdict: Verdict, require
         }
     }
     for state in states.iter_mut().filter(|state| state.last_read_number != reads.len()) {
-        state.last_absent = reads.last().map(|(read, _)| *read);
+        state.last_absent = reads.last().map(|(read, ..)| *read);
     }
-    let began = |read: Option<&RecordedOperation<'_>>| read.map(|read| read.began);
+    let began = |read: Option<&OperationSummary>| read.map(|read| read.began);
     let (mut stable, mut lost, mut stale, mut never_read) = (0_u64, Vec::new(), Vec::new(), 0_u64);
     let (mut stable_latencies, mut lost_latencies) = (Vec::new(), Vec::new());
     for (at, state) in states.iter().enumerate() {
@@ -204,24 +208,24 @@ fn check_key(operations: &[RecordedOperation<'_>], mut verdict: Verdict, require
         let Some(absent) = state.last_absent else { return };
         if let Some(add) = state.add {
             let acknowledged = if add.is_ok() { ", and the add was acknowledged" } else { "" };
-            verdict.involve(add.index());
+            verdict.involve(add.index);
             verdict.explanation.push(format!(
                 "{} added {}{acknowledged}.",
-                capitalized(&per_key::operation_label(add)),
-                elements.datum(at as u32)
+                capitalized(&add.label()),
+                history.element(at as u32)
             ));
         }
         if let Some(present) = state.last_present {
-            verdict.involve(present.index());
-            verdict.explanation.push(format!("{} read the element.", capitalized(&per_key::operation_label(present))));
+            verdict.involve(present.index);
+            verdict.explanation.push(format!("{} read the element.", capitalized(&present.label())));
         }
-        verdict.involve(absent.index());
+        verdict.involve(absent.index);
         verdict.explanation.push(format!(
             "{} did not see the element, although it was known to be in the set.",
-            capitalized(&per_key::operation_label(absent))
+            capitalized(&absent.label())
         ));
     };
-    let elements_of = |these: &[usize]| per_key::abbreviated_list(these.iter().map(|at| elements.datum(*at as u32)));
+    let elements_of = |these: &[usize]| per_key::abbreviated_list(these.iter().map(|at| history.element(*at as u32)));
     verdict.violations = (lost.len() + duplicated.len() + unexpected.len()) as u64;
     verdict.violations += if linearizable { stale.len() as u64 } else { 0 };
     if let Some(first) = lost.first() {
@@ -231,31 +235,32 @@ fn check_key(operations: &[RecordedOperation<'_>], mut verdict: Verdict, require
     }
     if let Some((element, (read, times))) = duplicated.first_key_value() {
         verdict.found("duplicated", duplicated.len() as u64);
-        verdict.involve(read.index());
+        verdict.involve(read.index);
         let others = per_key::abbreviated_list(duplicated.keys().copied());
         verdict.explanation.push(format!(
             "{} saw {element} {times} times in one read. Duplicated elements: {others}.",
-            capitalized(&per_key::operation_label(read))
+            capitalized(&read.label())
         ));
     }
     if let Some((element, read)) = unexpected.first_key_value() {
         verdict.found("unexpected", unexpected.len() as u64);
-        verdict.involve(read.index());
+        verdict.involve(read.index);
         let others = per_key::abbreviated_list(unexpected.keys().copied());
-        let reader = capitalized(&per_key::operation_label(read));
+        let reader = capitalized(&read.label());
         verdict
             .explanation
             .push(format!("{reader} read {element}, which no client added. Unexpected elements: {others}."));
     }
-    let revived = states.iter().filter(|state| !state.may_exist);
-    let revived: Vec<_> = revived.filter_map(|state| state.add.zip(state.last_present)).collect();
-    if let Some((add, read)) = revived.first() {
+    let revived = states.iter().zip(0..).filter(|(state, _)| !state.may_exist);
+    let revived: Vec<_> =
+        revived.filter_map(|(state, element)| Some((state.add?, state.last_present?, element))).collect();
+    if let Some((add, read, element)) = revived.first() {
         verdict.violations += revived.len() as u64;
         verdict.found("revived", revived.len() as u64);
-        verdict.involve(add.index());
-        verdict.involve(read.index());
+        verdict.involve(add.index);
+        verdict.involve(read.index);
         let (adder, reader, element) =
-            (capitalized(&per_key::operation_label(add)), capitalized(&per_key::operation_label(read)), add.argument());
+            (capitalized(&add.label()), capitalized(&read.label()), history.element(*element));
         verdict.explanation.push(format!("{adder} tried to add {element}, and the add failed."));
         verdict.explanation.push(format!("{reader} read {element} anyway."));
     }
@@ -269,7 +274,7 @@ fn check_key(operations: &[RecordedOperation<'_>], mut verdict: Verdict, require
         return verdict;
     }
     if stable == 0 {
-        if !operations.iter().any(|operation| is_add(operation) && operation.is_ok()) {
+        if !history.adds.iter().any(|add| add.operation.is_ok()) {
             verdict.count(per_key::IDLE_KEYS, 1);
         }
         let reason = format!(
@@ -278,9 +283,10 @@ fn check_key(operations: &[RecordedOperation<'_>], mut verdict: Verdict, require
         );
         return verdict.unknown(Reason::NothingToJudge, reason);
     }
-    let last_add = operations.iter().filter(|add| is_add(add) && add.is_ok()).filter_map(|add| add.ended).max();
-    let final_reads = || operations.iter().filter(|read| is_read(read.f()) && Some(read.began) > last_add);
-    let is_unread = |state: &Element<'_, '_>| state.known.is_some() && state.last_present.is_none();
+    let last_add =
+        history.adds.iter().map(|add| &add.operation).filter(|add| add.is_ok()).filter_map(|add| add.ended).max();
+    let final_reads = || history.reads.iter().map(|read| &read.operation).filter(|read| Some(read.began) > last_add);
+    let is_unread = |state: &Element<'_>| state.known.is_some() && state.last_present.is_none();
     if final_reads().next().is_some() && !final_reads().any(|read| read.is_ok()) && states.iter().any(is_unread) {
         let reason = "No read succeeded after the last add, so it is unknown whether the last elements were lost.";
         return verdict.unknown(Reason::NotObserved, reason);

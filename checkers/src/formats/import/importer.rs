@@ -64,8 +64,9 @@ pub struct Imported {
 }
 
 /// Properties of a file that matter to a caller who does not hold all of its records.
-#[derive(Clone, Copy, Debug)]
+#[derive(Debug)]
 pub(crate) struct StreamFacts {
+    pub(crate) description: Description,
     pub(crate) has_hints: bool,
     pub(crate) is_textual: bool,
     /// The last record may be cut off.
@@ -149,7 +150,13 @@ pub(crate) fn record_bytes(record: &Record) -> u64 {
     (size_of::<Record>() + parts.into_iter().flatten().map(heap_bytes).sum::<usize>()) as u64
 }
 
+#[inline]
 fn heap_bytes(value: &Datum) -> usize {
+    // Most values are numbers, which should not cost a call.
+    if matches!(value, Datum::Int(_) | Datum::Nil) { 0 } else { allocated_bytes(value) }
+}
+
+fn allocated_bytes(value: &Datum) -> usize {
     match value {
         Datum::List(items) | Datum::Set(items) => {
             items.capacity() * size_of::<Datum>() + items.iter().map(heap_bytes).sum::<usize>()
@@ -304,6 +311,7 @@ impl Settings {
         }
         notes.extend(field_notes(&scan, &description));
         let facts = StreamFacts {
+            description,
             has_hints: scan.hints != Hints::default(),
             is_textual: scan.rows.as_ref().is_some_and(|rows| rows.decoder.is_textual),
             has_unterminated_line: !scan.last_lines.is_empty(),

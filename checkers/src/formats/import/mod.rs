@@ -24,6 +24,7 @@ pub(crate) mod error;
 mod fields;
 pub(crate) mod importer;
 pub(crate) mod metadata;
+pub(crate) mod operations;
 pub(crate) mod options;
 mod rows;
 mod scan;

@@ -18,9 +18,9 @@ const NONE: u32 = u32::MAX;
 
 /// Assigns consecutive numbers to distinct values.
 #[derive(Default)]
-pub(crate) struct ValueInterner<'d> {
+pub(crate) struct ValueInterner {
     /// The distinct values, indexed by their numbers.
-    data: Vec<&'d Datum>,
+    data: Vec<Datum>,
     /// The numbers of the integers from 0 to below `slots_max`. The array grows on demand.
     slots: Vec<u32>,
     slots_max: usize,
@@ -30,19 +30,22 @@ pub(crate) struct ValueInterner<'d> {
     table: Table,
 }
 
-impl<'d> ValueInterner<'d> {
+impl ValueInterner {
     /// Creates an interner for about this many values. The estimate affects only speed and memory.
-    pub(crate) fn expecting(values: usize) -> ValueInterner<'d> {
+    pub(crate) fn expecting(values: usize) -> ValueInterner {
         ValueInterner { slots_max: values.saturating_mul(SLOTS_PER_VALUE), ..ValueInterner::default() }
     }
 
     /// Returns the number of a value, and assigns one if it is new.
-    pub(crate) fn number(&mut self, datum: &'d Datum) -> u32 {
-        if let Some(number) = self.find(datum) {
-            return number;
-        }
+    #[inline]
+    pub(crate) fn number(&mut self, datum: &Datum) -> u32 {
+        self.find(datum).unwrap_or_else(|| self.insert(datum))
+    }
+
+    /// Assigns the next number to a value that has none.
+    fn insert(&mut self, datum: &Datum) -> u32 {
         let new = u32::try_from(self.data.len()).ok().filter(|new| *new != NONE).expect("fewer than 2^32 values");
-        self.data.push(datum);
+        self.data.push(datum.clone());
         if let Some(slot) = self.slot(datum) {
             self.slots.resize(self.slots.len().max(slot + 1), NONE);
             self.slots[slot] = new;
@@ -73,8 +76,13 @@ impl<'d> ValueInterner<'d> {
     }
 
     /// Returns the value with the given number.
-    pub(crate) fn datum(&self, number: u32) -> &'d Datum {
-        self.data[number as usize]
+    pub(crate) fn datum(&self, number: u32) -> &Datum {
+        &self.data[number as usize]
+    }
+
+    /// Returns all values, indexed by their numbers.
+    pub(crate) fn into_values(self) -> Vec<Datum> {
+        self.data
     }
 
     /// Returns the array slot of a value, or `None` if the value belongs in the hash table.

@@ -18,6 +18,7 @@ pub(crate) mod keyed;
 mod known_outcomes;
 pub(crate) mod names;
 pub(crate) mod pairing;
+pub(crate) mod summary;
 mod time_bounds;
 mod versioned;
 

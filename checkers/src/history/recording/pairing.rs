@@ -63,6 +63,23 @@ pub struct Operations<'r> {
 }
 
 impl<'r> RecordedOperation<'r> {
+    /// Creates an operation that is in flight. If it has no invocation, `record` is its completion.
+    pub(crate) fn begun(record: &'r Record, began: u32, code: u32) -> RecordedOperation<'r> {
+        let (completion, ended, outcome) = (None, None, Outcome::Info);
+        RecordedOperation { invocation: record, completion, began, ended, outcome, code, earliest: began }
+    }
+
+    /// Completes the operation with the record at `position`.
+    pub(crate) fn complete(&mut self, record: &'r Record, position: u32) {
+        self.completion = Some(record);
+        (self.outcome, self.ended) = match record.kind {
+            EventType::Ok => (Outcome::Ok, Some(position)),
+            EventType::Fail => (Outcome::Fail, Some(position)),
+            EventType::Info => (Outcome::Info, None),
+            EventType::Invoke => unreachable!("completions only"),
+        };
+    }
+
     /// Returns the index of the invocation, by which explanations refer to the operation.
     pub fn index(&self) -> OpIndex {
         self.invocation.op_index()
@@ -166,16 +183,7 @@ impl<'r> Pairing<'r> {
 
     /// Starts an operation. If it has no invocation, `record` is its completion.
     fn begin(&mut self, record: &'r Record, began: u32, code: u32) -> u32 {
-        let (completion, ended, outcome) = (None, None, Outcome::Info);
-        self.all.push(RecordedOperation {
-            invocation: record,
-            completion,
-            began,
-            ended,
-            outcome,
-            code,
-            earliest: began,
-        });
+        self.all.push(RecordedOperation::begun(record, began, code));
         self.all.len() as u32 - 1
     }
 
@@ -193,13 +201,7 @@ impl<'r> Pairing<'r> {
             );
             return Err(PairingError { line: record.line, problem });
         }
-        operation.completion = Some(record);
-        (operation.outcome, operation.ended) = match record.kind {
-            EventType::Ok => (Outcome::Ok, Some(position)),
-            EventType::Fail => (Outcome::Fail, Some(position)),
-            EventType::Info => (Outcome::Info, None),
-            EventType::Invoke => unreachable!("completions only"),
-        };
+        operation.complete(record, position);
         Ok(())
     }
 
@@ -341,12 +343,7 @@ fn overlap_message(record: &Record, open: &Record) -> String {
 /// Describes the assumptions that pairing made.
 fn notes(all: &[RecordedOperation<'_>], reused: u64, without_invocation: u64) -> Vec<String> {
     let mut notes = Vec::new();
-    let open = all.iter().filter(|operation| operation.completion.is_none()).count();
-    if open > 0 {
-        let they = if open == 1 { "it is" } else { "they are" };
-        let open = counted(open as u64, "operation was", "operations were");
-        notes.push(format!("{open} still in flight at the end of the history, so {they} indeterminate."));
-    }
+    notes.extend(in_flight_note(all.iter().filter(|operation| operation.completion.is_none()).count() as u64));
     notes.extend(reused_note(reused));
     if without_invocation > 0 {
         let completions = counted(without_invocation, "completion has", "completions have");
@@ -355,6 +352,13 @@ fn notes(all: &[RecordedOperation<'_>], reused: u64, without_invocation: u64) ->
         ));
     }
     notes
+}
+
+/// Returns a note about `count` operations that have no completion.
+pub(crate) fn in_flight_note(count: u64) -> Option<String> {
+    let they = if count == 1 { "it is" } else { "they are" };
+    let operations = counted(count, "operation was", "operations were");
+    (count > 0).then(|| format!("{operations} still in flight at the end of the history, so {they} indeterminate."))
 }
 
 /// Returns a note about processes that continued after an indeterminate operation `reused` times.

@@ -81,69 +81,88 @@ impl Registers {
     /// delete.
     pub fn from_recording(recording: &Recording) -> Result<Registers, NotRegisters> {
         let Operations { all, notes, .. } = recording.operations()?;
-        let mut keys = Interner::default();
-        let mut sessions = Sessions::default();
-        // Whether all values are nil or non-negative integers, which can be stored unchanged.
-        let is_plain = |value: &Datum| matches!(value, Datum::Nil | Datum::Int(0..));
-        let plain = all.iter().all(|operation| {
-            // A write stores its argument, which its result need not repeat.
-            is_plain(operation.value())
-                && (is_plain(operation.argument()) || register_function(operation.f()) != Some(Function::Write))
-        });
-        let mut texts = Interner::default();
         let zeros = begins_as_zero(recording).then(|| zeros_written(&all));
-        let mut ops = Vec::with_capacity(all.len());
+        let mut builder = RegistersBuilder::new(all.iter().all(has_plain_value));
+        builder.ops.reserve_exact(all.len());
         for operation in &all {
             let f = register_function(operation.f()).ok_or_else(|| NotRegisters::Function {
                 line: operation.invocation.line,
                 f: operation.f().to_owned(),
             })?;
-            let process = operation.client();
-            let value = match f {
-                Function::Read => operation.result(),
-                Function::Write => Some(operation.argument()),
-                _ => None,
+            let precedes_zero_writes = |zeros: &BTreeMap<_, u32>| {
+                zeros.get(&operation.key()).is_none_or(|written| operation.ended < Some(*written))
             };
-            // Whether this is a read of 0 that completed before any write of 0 began. If registers
-            // start at 0, such a read returned the initial value and is stored as absent.
-            let is_initial = |value: &Datum| {
-                let before = |zeros: &BTreeMap<_, u32>| {
-                    zeros.get(&operation.key()).is_none_or(|written| operation.ended < Some(*written))
-                };
-                f == Function::Read && *value == Datum::Int(0) && zeros.as_ref().is_some_and(before)
-            };
-            let value = value.filter(|value| !value.is_nil() && !is_initial(value));
-            let number = value.map(|value| match value.as_int() {
-                Some(number) if plain => number as u64,
-                _ => u64::from(texts.number(&value.to_string())),
-            });
-            ops.push(RegisterOp {
-                invoked: u64::from(operation.began),
-                completed: operation.ended.map_or(OPEN, u64::from),
-                value: number.unwrap_or_default(),
-                index: operation.index(),
-                process,
-                session: sessions.of(process),
-                key: match operation.key() {
-                    None => keys.number("register"),
-                    Some(Datum::Int(key)) => keys.number(itoa::Buffer::new().format(*key)),
-                    Some(key) => keys.number(&key.to_string()),
-                },
-                f: if f == Function::Write && value.is_none() { Function::Delete } else { f },
-                outcome: operation.outcome,
-                absent: number.is_none(),
-            });
-            if operation.outcome == Outcome::Info {
-                sessions.retire(process);
-            }
+            let reads_initial_zero = f == Function::Read
+                && operation.result() == Some(&Datum::Int(0))
+                && zeros.as_ref().is_some_and(precedes_zero_writes);
+            builder.push(operation, f, reads_initial_zero);
         }
-        Ok(Registers {
-            ops,
-            keys: keys.into_texts(),
-            sessions: sessions.count,
-            values: (!plain).then(|| texts.into_texts()),
-            clock: if recording.no_real_time { Clock::Nothing } else { Clock::Positions },
-            notes: recording.notes.iter().cloned().chain(notes).collect(),
-        })
+        let clock = if recording.no_real_time { Clock::Nothing } else { Clock::Positions };
+        Ok(builder.finish(clock, recording.notes.iter().cloned().chain(notes).collect()))
+    }
+}
+
+/// Whether the values of an operation are nil or non-negative integers, which need no interning.
+pub(crate) fn has_plain_value(operation: &RecordedOperation<'_>) -> bool {
+    let is_plain = |value: &Datum| matches!(value, Datum::Nil | Datum::Int(0..));
+    // A write stores its argument, which its result need not repeat.
+    is_plain(operation.value())
+        && (is_plain(operation.argument()) || register_function(operation.f()) != Some(Function::Write))
+}
+
+/// Builds [`Registers`] from recorded operations in invocation order.
+#[derive(Default)]
+pub(crate) struct RegistersBuilder {
+    /// Whether every operation satisfies [`has_plain_value`].
+    pub(crate) is_plain: bool,
+    ops: Vec<RegisterOp>,
+    keys: Interner,
+    sessions: Sessions,
+    texts: Interner,
+}
+
+impl RegistersBuilder {
+    pub(crate) fn new(is_plain: bool) -> RegistersBuilder {
+        RegistersBuilder { is_plain, ..RegistersBuilder::default() }
+    }
+
+    /// Adds an operation with the function `f`. If `reads_initial_zero` is set, the operation read
+    /// the 0 with which its register started, and is stored as a read of an absent key.
+    pub(crate) fn push(&mut self, operation: &RecordedOperation<'_>, f: Function, reads_initial_zero: bool) {
+        let process = operation.client();
+        let value = match f {
+            Function::Read => operation.result(),
+            Function::Write => Some(operation.argument()),
+            _ => None,
+        };
+        let value = value.filter(|value| !value.is_nil() && !reads_initial_zero);
+        let number = value.map(|value| match value.as_int() {
+            Some(number) if self.is_plain => number as u64,
+            _ => u64::from(self.texts.number(&value.to_string())),
+        });
+        self.ops.push(RegisterOp {
+            invoked: u64::from(operation.began),
+            completed: operation.ended.map_or(OPEN, u64::from),
+            value: number.unwrap_or_default(),
+            index: operation.index(),
+            process,
+            session: self.sessions.of(process),
+            key: match operation.key() {
+                None => self.keys.number("register"),
+                Some(Datum::Int(key)) => self.keys.number(itoa::Buffer::new().format(*key)),
+                Some(key) => self.keys.number(&key.to_string()),
+            },
+            f: if f == Function::Write && value.is_none() { Function::Delete } else { f },
+            outcome: operation.outcome,
+            absent: number.is_none(),
+        });
+        if operation.outcome == Outcome::Info {
+            self.sessions.retire(process);
+        }
+    }
+
+    pub(crate) fn finish(self, clock: Clock, notes: Vec<String>) -> Registers {
+        let values = (!self.is_plain).then(|| self.texts.into_texts());
+        Registers { ops: self.ops, keys: self.keys.into_texts(), sessions: self.sessions.count, values, clock, notes }
     }
 }

@@ -10,7 +10,7 @@ use std::process::ExitCode;
 
 use hearsay_checkers::import::Format;
 use hearsay_checkers::linearization::Orders;
-use hearsay_checkers::stream::{self, JudgeFileError, check_stream, judge_jsonl, whole_bytes};
+use hearsay_checkers::stream::{self, JudgeFileError, check_compact, check_stream, judge_jsonl, whole_bytes};
 use hearsay_checkers::transactions::Level;
 use hearsay_checkers::{
     Case, CheckOptions, Judgement, Lattice, Linearization, REGISTER_MODELS, ReadError, Reason, Verdict, closest_model,
@@ -33,6 +33,8 @@ use crate::cli::output::{Verbosity, print_json, print_result, report_usage_error
 
 /// Hearsay's own histories of at least this size are streamed, if the requested models allow it.
 const STREAM_BYTES_MIN: u64 = 32 << 20;
+/// Imported histories of at least this size are read into a compact form, if there is one.
+const COMPACT_BYTES_MIN: u64 = 4 << 20;
 /// The memory that one of Hearsay's own histories needs per byte of its file, including the models'
 /// data.
 const MEMORY_PER_BYTE: u64 = 4;
@@ -116,6 +118,17 @@ impl CheckResult {
         }
     }
 
+    /// Attaches the linearizations of each verdict, which are given in the order of the verdicts.
+    fn with_orders(mut self, orders: Vec<Vec<Linearization>>) -> CheckResult {
+        match &mut self.verdicts {
+            Verdicts::Found(all) => all.iter_mut().zip(orders).for_each(|(entry, order)| entry.linearizations = order),
+            Verdicts::Expected(all) => {
+                all.iter_mut().zip(orders).for_each(|(entry, order)| entry.linearizations = order)
+            }
+        }
+        self
+    }
+
     /// Prints the result as JSON or text, and returns the exit code.
     fn print_and_exit_code(&self, args: &CheckArgs) -> ExitCode {
         if args.json {
@@ -144,14 +157,17 @@ pub(crate) fn run(args: &CheckArgs) -> ExitCode {
     }
 }
 
-/// Streams the history if possible, and otherwise loads and checks it.
+/// Checks the history while it is read if possible, and otherwise loads and checks it.
 fn check_history(args: &CheckArgs) -> Result<ExitCode, String> {
     let progress = Progress::start();
     let mut input = Input::open(&args.paths, &args.history, args.models.memory_bytes())?;
     progress.follow(input.progress());
     let streamed = match (input.own_file(), input.single()) {
         (Some(file), _) => stream_own_history(args, &input, file)?,
-        (_, Some(file)) => stream_imported(args, &input, file)?,
+        (_, Some(file)) => match check_compact_form(args, &input, file) {
+            None => stream_imported(args, &input, file)?,
+            checked => checked,
+        },
         _ => None,
     };
     if let Some(result) = streamed {
@@ -331,7 +347,7 @@ fn check_loaded(args: &CheckArgs, input: &Input, loaded: Loaded, doubt: Option<&
         )
         .map_err(|error| error.to_string())?;
     }
-    let orders: Vec<Vec<Linearization>> = match args.json {
+    let orders = match args.json {
         true if args.model_program.is_some() => vec![program_orders.take()],
         true => {
             verdicts.iter().map(|verdict| linearizations(&case, &verdict.checker, &args.models.options())).collect()
@@ -340,12 +356,28 @@ fn check_loaded(args: &CheckArgs, input: &Input, loaded: Loaded, doubt: Option<&
     };
     // The process is about to exit, and freeing millions of values would only delay the result.
     std::mem::forget(case);
-    let mut result = CheckResult::new(args, format, notes, verdicts);
-    match &mut result.verdicts {
-        Verdicts::Found(all) => all.iter_mut().zip(orders).for_each(|(entry, order)| entry.linearizations = order),
-        Verdicts::Expected(all) => all.iter_mut().zip(orders).for_each(|(entry, order)| entry.linearizations = order),
+    Ok(CheckResult { lattice, ..CheckResult::new(args, format, notes, verdicts).with_orders(orders) })
+}
+
+/// Checks a large imported history without keeping its records. Returns `None` if the history
+/// should be streamed or loaded instead. Loading it would give the same result.
+fn check_compact_form(args: &CheckArgs, input: &Input, file: &HistoryFile) -> Option<CheckResult> {
+    if file.bytes() < COMPACT_BYTES_MIN || needs_complete_history(args) {
+        return None;
     }
-    Ok(CheckResult { lattice, ..result })
+    let open = &mut || Ok(Box::new(file.reader()) as Box<dyn std::io::Read>);
+    let mut settings = input.settings.clone();
+    if args.json {
+        // Leave memory for the linearizations.
+        settings.memory_bytes_max /= 2;
+    }
+    let checked = check_compact(open, file.bytes(), &settings, &args.model, &|| args.models.options())?;
+    let with_orders = checked.verdicts.iter().filter(|_| args.json);
+    let orders = with_orders.map(|verdict| checked.linearizations(&verdict.checker, &args.models.options())).collect();
+    let mut notes = input.import_notes(checked.format, checked.records, &checked.description);
+    notes.extend(checked.notes);
+    let result = CheckResult::new(args, Some(checked.format), notes, checked.verdicts).with_orders(orders);
+    Some(CheckResult { lattice: checked.lattice, ..result })
 }
 
 /// Whether an option needs the complete history in memory.

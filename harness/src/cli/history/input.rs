@@ -231,16 +231,23 @@ impl Input {
             recording.know(&known).map_err(|error| known_file_error(&error))?;
         }
         let format = recording.format.expect("a recording from a file has a format");
-        notes.push(self.format_note(format, recording.records.len() as u64));
-        if !description.is_standard {
-            notes.push(format!("Fields: {}.", roles(&description)));
-        }
+        let mut notes = self.import_notes(format, recording.records.len() as u64, &description);
         notes.extend(recording.notes.iter().cloned());
         if let Ok(operations) = recording.operations() {
             notes.extend(operations.notes);
         }
         let case = Case { recording: Some(recording), ..Case::default() };
         Ok(Loaded { case, format: Some(format), notes, description })
+    }
+
+    /// The notes about the files, their format and their fields, which precede all other notes.
+    pub(crate) fn import_notes(&self, format: Format, records: u64, description: &Description) -> Vec<String> {
+        let mut notes = self.notes();
+        notes.push(self.format_note(format, records));
+        if !description.is_standard {
+            notes.push(format!("Fields: {}.", roles(description)));
+        }
+        notes
     }
 
     /// Refuses a history without client operations.

@@ -1,4 +1,4 @@
-//! Generates valid histories of a set, a log and registers in Jepsen's EDN.
+//! Generates valid histories of a set, a log and registers in Jepsen's EDN, for tests and benchmarks.
 //!
 //! Clients take random turns, and an operation takes effect when it completes.
 
@@ -6,7 +6,7 @@ use std::collections::BTreeMap;
 use std::fmt::Write as _;
 use std::io::Write;
 
-use crate::database::draw;
+use super::database::draw;
 
 const CLIENTS: usize = 10;
 /// The number of keys of the log that receive messages at any time.

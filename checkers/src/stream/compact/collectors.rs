@@ -1,0 +1,287 @@
+//! Collects the operations of a history into the compact form of its models, and checks that form.
+//!
+//! Models are selected from a sample, but the selection must hold for the complete history. Each
+//! collector therefore accepts only operations that its models understand and that no other model
+//! would recognize as its own. It gives up at the first operation that might be different.
+
+use crate::checker::Checker;
+use crate::checker::case::Case;
+use crate::checker::shape::is_composite;
+use crate::datatypes::logs::log;
+use crate::datatypes::logs::messages::{self, Messages};
+use crate::datatypes::sets::history::SetHistoryBuilder;
+use crate::datatypes::sets::{set, set_full};
+use crate::history::event::{Function, Outcome};
+use crate::history::nil_reads;
+use crate::history::recording::Recording;
+use crate::history::recording::datum::Datum;
+use crate::history::recording::format::Format;
+use crate::history::recording::interpretation::NilReads;
+use crate::history::recording::pairing::RecordedOperation;
+use crate::history::registers::from_recording::{RegistersBuilder, begins_as_zero, has_plain_value};
+use crate::history::registers::{Clock, Registers};
+use crate::history::transactions::micro_operations::{self, list_items, parse_micro_operation};
+use crate::registers::atomicity::linearizable;
+use crate::selection::applicable::{applicable, models_of};
+use crate::selection::check::{judge, note_alias};
+use crate::selection::lattice::{self, Lattice, strongest_by};
+use crate::selection::register_models::REGISTER_MODELS;
+use crate::selection::registry::find;
+use crate::transactions::from_recording::{self, Converter};
+use crate::util::hash::PairInterner;
+use crate::verdict::Verdict;
+use crate::verdict::options::CheckOptions;
+
+/// The models to check, and their options.
+#[derive(Clone, Copy)]
+pub(super) struct Request<'a> {
+    /// The names that the user gave, which may be aliases. Empty for the default models.
+    pub(super) models: &'a [String],
+    pub(super) options: &'a dyn Fn() -> CheckOptions,
+}
+
+impl Request<'_> {
+    /// Whether all requested models are among these.
+    fn asks_only_for(&self, supported: &[&str]) -> bool {
+        self.models.iter().all(|name| find(name).is_some_and(|checker| supported.contains(&checker.name)))
+    }
+
+    /// Calls `check` for each requested model, or for each default model if none was requested.
+    fn check_each(&self, defaults: &[&str], check: impl Fn(&Checker) -> Option<Verdict>) -> Option<Vec<Verdict>> {
+        let requested = self.models.iter().map(String::as_str);
+        let names = requested.chain(defaults.iter().copied().filter(|_| self.models.is_empty()));
+        names.map(|name| Some(note_alias(check(find(name)?)?, name))).collect()
+    }
+}
+
+/// The verdicts on a compact form. See [`super::CompactCheck`] for the fields.
+#[derive(Default)]
+pub(super) struct Checked {
+    pub(super) verdicts: Vec<Verdict>,
+    pub(super) lattice: Option<Lattice>,
+    pub(super) case: Case,
+    pub(super) is_unkeyed_register: bool,
+}
+
+/// Builds and checks the compact form of one kind of history.
+pub(super) trait Collector {
+    /// Adds the next operation in invocation order. Returns `false` to give up.
+    fn add(&mut self, operation: &RecordedOperation<'_>) -> bool;
+
+    /// Checks the operations. Returns `None` if the verdicts need the complete records.
+    fn check(self: Box<Self>, request: Request<'_>) -> Option<Checked>;
+}
+
+const SET_MODELS: [&str; 2] = [set::CHECKER.name, set_full::CHECKER.name];
+const LOG_MODELS: [&str; 1] = [log::CHECKER.name];
+
+/// Returns the collector for a history that starts with `sample`, if one supports the request.
+/// `operations` estimates the length of the history.
+pub(super) fn select(sample: &Recording, operations: usize, request: Request<'_>) -> Option<Box<dyn Collector>> {
+    let options = (request.options)();
+    if options.clock_error > 0 || !options.ignored_functions.is_empty() {
+        return None;
+    }
+    let models = applicable(sample);
+    let levels = models_of(&Case { transactions: Some(Default::default()), ..Case::default() });
+    let register_models = REGISTER_MODELS.iter().filter(|model| model.unasked).map(|model| model.name);
+    if models == levels && request.asks_only_for(&levels) {
+        Some(Box::<TransactionCollector>::default())
+    } else if models.iter().copied().eq(register_models) && request.asks_only_for(&[linearizable::CHECKER.name]) {
+        Some(Box::new(RegisterCollector::new(sample, &options)?))
+    } else if models == SET_MODELS && request.asks_only_for(&SET_MODELS) {
+        let builder = SetHistoryBuilder::expecting(operations);
+        Some(Box::new(SetCollector { builder, format: sample.format, has_result: false }))
+    } else if models == LOG_MODELS && request.asks_only_for(&LOG_MODELS) {
+        Some(Box::new(Messages::expecting(operations)))
+    } else {
+        None
+    }
+}
+
+/// Returns the values of both records of an operation. Model selection also examines the values of
+/// completions that did not succeed.
+fn recorded_values<'r>(operation: &RecordedOperation<'r>) -> impl Iterator<Item = &'r Datum> {
+    std::iter::once(operation.invocation).chain(operation.completion).map(|record| &record.value)
+}
+
+/// Collects `txn` operations that consist of reads, writes and appends.
+#[derive(Default)]
+struct TransactionCollector {
+    converter: Converter,
+    /// Whether some transaction appends, or writes a value other than 1. Jepsen's long-fork
+    /// workload, which has its own model, does neither.
+    rules_out_long_fork: bool,
+}
+
+impl Collector for TransactionCollector {
+    fn add(&mut self, operation: &RecordedOperation<'_>) -> bool {
+        let rules_out_long_fork = |micro: &Datum| match parse_micro_operation(micro) {
+            Some((micro_operations::Function::Append, ..)) => true,
+            Some((micro_operations::Function::Write, _, value)) => *value != Datum::Int(1),
+            _ => false,
+        };
+        self.rules_out_long_fork =
+            self.rules_out_long_fork || list_items(operation.argument()).iter().any(rules_out_long_fork);
+        operation.f() == "txn"
+            && from_recording::OPERATIONS.fits_alone(operation)
+            && recorded_values(operation).all(|value| messages::micro_operations(value).is_none())
+            && self.converter.add(operation).is_ok()
+    }
+
+    fn check(self: Box<Self>, request: Request<'_>) -> Option<Checked> {
+        if !self.rules_out_long_fork {
+            return None;
+        }
+        let case = Case { transactions: Some(self.converter.builder.finish().ok()?), ..Case::default() };
+        let lattice = request.models.is_empty().then(|| strongest_by(&case, request.options));
+        let verdicts = match &lattice {
+            Some(lattice) => lattice.verdicts(),
+            None => request.check_each(&[], |level| judge(&case, &[level.name], &(request.options)()).ok()?.pop())?,
+        };
+        Some(Checked { verdicts, lattice, case, is_unkeyed_register: false })
+    }
+}
+
+/// Collects `read` and `write` operations on scalar values. It only proves linearizability, because
+/// the explanation of a violation quotes the records.
+struct RegisterCollector {
+    builder: RegistersBuilder,
+    has_nil_read: bool,
+    has_zero_read: bool,
+    /// Whether the operations have keys. It must be the same for all of them.
+    has_keys: bool,
+}
+
+impl RegisterCollector {
+    /// Returns `None` unless registers start empty and a read of nil means that a key was absent.
+    fn new(sample: &Recording, options: &CheckOptions) -> Option<RegisterCollector> {
+        let nil_reads = options.nil_reads.unwrap_or_else(|| nil_reads::default_for_recording(sample));
+        let is_plain = sample.operations().ok()?.all.iter().all(has_plain_value);
+        (nil_reads == NilReads::Absent && !begins_as_zero(sample)).then(|| RegisterCollector {
+            builder: RegistersBuilder::new(is_plain),
+            has_nil_read: false,
+            has_zero_read: false,
+            has_keys: sample.client_records().any(|record| record.key.is_some()),
+        })
+    }
+}
+
+impl Collector for RegisterCollector {
+    fn add(&mut self, operation: &RecordedOperation<'_>) -> bool {
+        let f = match operation.f() {
+            "read" => Function::Read,
+            "write" if !operation.argument().is_nil() => Function::Write,
+            _ => return false,
+        };
+        if let Some(result) = operation.result().filter(|_| f == Function::Read) {
+            self.has_nil_read |= result.is_nil();
+            self.has_zero_read |= result.as_int() == Some(0);
+        }
+        let has_version = operation.invocation.version.or(operation.completion.and_then(|end| end.version)).is_some();
+        let is_accepted = !has_version
+            && operation.invocation.key.is_some() == self.has_keys
+            && operation.key().is_some() == self.has_keys
+            && !recorded_values(operation).any(is_composite)
+            && (!self.builder.is_plain || has_plain_value(operation))
+            && linearizable::OPERATIONS.fits_alone(operation);
+        if is_accepted {
+            self.builder.push(operation, f, false);
+        }
+        is_accepted
+    }
+
+    fn check(self: Box<Self>, request: Request<'_>) -> Option<Checked> {
+        let begins_as_zero = self.has_zero_read && !self.has_nil_read;
+        let registers = self.builder.finish(Clock::Positions, Vec::new());
+        let mut options = (request.options)();
+        options.real_time_writes |= request.models.is_empty();
+        if begins_as_zero || !options.real_time_writes || repeats_failed_write(&registers) {
+            return None;
+        }
+        let verdict = linearizable::prove_by_zones(&registers, &options)?;
+        let case = Case { registers: Some(registers), ..Case::default() };
+        let lattice = request.models.is_empty().then(|| lattice::of_linearizable(verdict.clone()));
+        let verdicts = match &lattice {
+            Some(lattice) => lattice.verdicts(),
+            None => request.check_each(&[], |_| Some(verdict.clone()))?,
+        };
+        Some(Checked { verdicts, lattice, case, is_unkeyed_register: !self.has_keys })
+    }
+}
+
+/// Whether a failed write has the key and value of another write. The zone test accepts that, but
+/// a history with a repeated write has different default models.
+fn repeats_failed_write(registers: &Registers) -> bool {
+    let writes = || registers.ops.iter().filter(|op| op.f == Function::Write);
+    let mut failed = PairInterner::default();
+    for write in writes().filter(|op| op.outcome == Outcome::Fail) {
+        let (_, is_new) = failed.number(u64::from(write.key), write.value);
+        if !is_new {
+            return true;
+        }
+    }
+    writes().any(|op| op.outcome != Outcome::Fail && failed.find(u64::from(op.key), op.value).is_some())
+}
+
+/// Collects `add` and `read` operations on one set of scalar values.
+struct SetCollector {
+    builder: SetHistoryBuilder,
+    format: Option<Format>,
+    /// Whether some `read` or `final-read` succeeded. Without a result, the adds may be those of a
+    /// counter.
+    has_result: bool,
+}
+
+impl Collector for SetCollector {
+    fn add(&mut self, operation: &RecordedOperation<'_>) -> bool {
+        let has_scalars_only = || !recorded_values(operation).any(is_composite);
+        let has_expected_values = match (operation.f(), operation.result()) {
+            ("read" | "final-read", Some(result)) => {
+                self.has_result = true;
+                operation.argument().is_nil() && result.items().is_some_and(|items| !items.iter().any(is_composite))
+            }
+            ("add" | "read" | "final-read", _) => has_scalars_only(),
+            _ => false,
+        };
+        let is_accepted = has_expected_values && operation.key().is_none() && set::OPERATIONS.fits_alone(operation);
+        if is_accepted {
+            self.builder.push(operation);
+        }
+        is_accepted
+    }
+
+    fn check(self: Box<Self>, request: Request<'_>) -> Option<Checked> {
+        let SetCollector { builder, format, has_result } = *self;
+        let history = has_result.then(|| builder.finish())?;
+        let verdicts = request.check_each(&SET_MODELS, |checker| {
+            let verdict = Verdict::new(checker.name);
+            Some(if checker.name == set::CHECKER.name {
+                set::check_history(&history, verdict)
+            } else {
+                let requirements = set_full::Requirements::new(format, &(request.options)());
+                set_full::check_history(&history, verdict, requirements)
+            })
+        })?;
+        Some(Checked { verdicts, ..Checked::default() })
+    }
+}
+
+/// Collects the operations of Jepsen's Kafka tests.
+impl Collector for Messages {
+    fn add(&mut self, operation: &RecordedOperation<'_>) -> bool {
+        let is_accepted = match operation.f() {
+            "send" | "poll" | "txn" => messages::micro_operations(operation.argument()).is_some(),
+            f => matches!(f, "assign" | "subscribe" | "crash" | "debug-topic-partitions"),
+        };
+        // Only a send without micro-operations can have a `[key value]` argument.
+        is_accepted && self.push(operation, false).is_ok()
+    }
+
+    fn check(mut self: Box<Self>, request: Request<'_>) -> Option<Checked> {
+        self.resolve_poll_starts();
+        let verdicts =
+            request.check_each(&LOG_MODELS, |checker| Some(log::check_log(&self, Verdict::new(checker.name))))?;
+        Some(Checked { verdicts, ..Checked::default() })
+    }
+}

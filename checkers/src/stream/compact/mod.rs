@@ -1,0 +1,111 @@
+//! Checks a large imported history without holding its records in memory.
+//!
+//! A [`Record`] is general and therefore large. The models of transactions, registers, sets and
+//! logs check compact forms of their own. This module builds such a form directly while the file is
+//! read, which saves most of the memory and much of the time.
+//!
+//! The result is either identical to that of [`Settings::read`] followed by [`judge`] or
+//! [`strongest_by`], or there is no result and the caller must use those functions. Three steps
+//! ensure this:
+//!
+//! 1. The usual model selection runs on the first records, and chooses the compact form.
+//! 2. The importer gives up if the file needs sorting or any other repair.
+//! 3. Each later operation must have a shape that cannot change the selection (`collectors`).
+//!
+//! [`Record`]: crate::record::Record
+//! [`judge`]: crate::judge
+//! [`strongest_by`]: crate::strongest_by
+
+mod collectors;
+
+use std::io::{self, Read};
+
+use crate::checker::case::Case;
+use crate::formats::import::format_of;
+use crate::formats::import::importer::Description;
+use crate::formats::import::operations::{FileSummary, read_operations, read_sample};
+use crate::formats::import::options::Settings;
+use crate::history::recording::format::Format;
+use crate::selection::lattice::Lattice;
+use crate::selection::linearization::{Linearization, linearizations};
+use crate::verdict::Verdict;
+use crate::verdict::options::CheckOptions;
+use collectors::{Checked, Request};
+
+/// A low estimate of the bytes that the two records of an operation take in a file.
+const OPERATION_FILE_BYTES: u64 = 64;
+
+/// The result of [`check_compact`].
+#[derive(Debug)]
+#[non_exhaustive]
+pub struct CompactCheck {
+    /// The format of the file.
+    pub format: Format,
+    /// The number of records in the file.
+    pub records: u64,
+    /// How the fields of the file were understood.
+    pub description: Description,
+    /// Remarks about the records and the operations to show with the verdicts.
+    pub notes: Vec<String>,
+    /// The verdicts, in the order of the requested models or of the default models.
+    pub verdicts: Vec<Verdict>,
+    /// The relations between the verdicts, if the default models are ordered by strength.
+    pub lattice: Option<Lattice>,
+    /// The transactions or registers. Empty for sets and logs, which have no linearizations.
+    case: Case,
+    /// Whether the history has a single register without a key.
+    is_unkeyed_register: bool,
+}
+
+impl CompactCheck {
+    /// Returns the result of [`linearizations`] for this history.
+    pub fn linearizations(&self, model: &str, options: &CheckOptions) -> Vec<Linearization> {
+        let mut orders = linearizations(&self.case, model, options);
+        if self.is_unkeyed_register {
+            // The compact form gives the register a placeholder name.
+            orders.iter_mut().for_each(|order| order.key = None);
+        }
+        orders
+    }
+}
+
+/// Checks a Jepsen-style history of transactions, registers, a set or a log in little memory.
+///
+/// `open` is called several times and returns the file from its start. `bytes` is the size of the
+/// file. If `models` is empty, the default models are checked. `options` is called before each
+/// model, so that each can have its own deadline.
+///
+/// Returns `None` if the history has to be read with [`Settings::read`], which also reports any
+/// error in the file. A history of registers has a result only if it is linearizable.
+///
+/// ```
+/// use hearsay_checkers::stream::check_compact;
+/// use hearsay_checkers::{CheckOptions, Judgement, import::Settings};
+///
+/// let file = "{:process 0, :type :invoke, :f :add, :value 1}
+///             {:process 0, :type :ok, :f :add, :value 1}
+///             {:process 0, :type :invoke, :f :read, :value nil}
+///             {:process 0, :type :ok, :f :read, :value []}\n";
+/// let open = &mut || Ok(Box::new(file.as_bytes()) as Box<dyn std::io::Read>);
+/// let checked = check_compact(open, file.len() as u64, &Settings::default(), &[], &CheckOptions::default);
+/// assert_eq!(checked.unwrap().verdicts[0].judgement, Judgement::Violated);
+/// ```
+pub fn check_compact<'r>(
+    open: &mut dyn FnMut() -> io::Result<Box<dyn Read + 'r>>,
+    bytes: u64,
+    settings: &Settings,
+    models: &[String],
+    options: &dyn Fn() -> CheckOptions,
+) -> Option<CompactCheck> {
+    if !matches!(format_of(&mut open().ok()?, settings).ok()?, Format::Edn | Format::Json | Format::Log) {
+        return None;
+    }
+    let sample = read_sample(&mut open().ok()?, settings)?;
+    let request = Request { models, options };
+    let operations = usize::try_from(bytes / OPERATION_FILE_BYTES).ok()?;
+    let mut collector = collectors::select(&sample.recording, operations, request)?;
+    let FileSummary { format, records, description, notes } =
+        read_operations(&mut open().ok()?, settings, &sample, &mut |operation| collector.add(operation))?;
+    let Checked { verdicts, lattice, case, is_unkeyed_register } = collector.check(request)?;
+    Some(CompactCheck { format, records, description, notes, verdicts, lattice, case, is_unkeyed_register })
+}
