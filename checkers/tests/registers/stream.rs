@@ -281,3 +281,14 @@ fn unsupported_models_and_malformed_input_are_reported() {
     assert!(error.to_string().starts_with("line 1, column"), "{error}");
     assert!(judge_jsonl(|| Ok(text.as_slice()), &["strong"], &CheckOptions::default()).is_err());
 }
+
+#[test]
+fn text_values_are_streamed_if_writes_do_not_return_them() {
+    let text = "{:index 0, :type :invoke, :process 0, :f :write, :value \"a\"}
+                {:index 1, :type :ok, :process 0, :f :write, :value nil}
+                {:index 2, :type :invoke, :process 0, :f :read, :value nil}
+                {:index 3, :type :ok, :process 0, :f :read, :value 7}\n";
+    let file = ForeignFile { open: || Ok(text.as_bytes()), import: ImportOptions::default(), bytes: text.len() as u64 };
+    let streamed = judge_records(file, &["linearizable"], &CheckOptions::default()).unwrap();
+    assert_eq!(streamed.judged.verdicts[0].judgement, Judgement::Violated, "{streamed:?}");
+}

@@ -9,6 +9,9 @@
 //! linearizable if and only if that graph is acyclic and no read completed before its write
 //! started.
 //!
+//! For a history without faults, the checker first tries the faster zone test
+//! ([`crate::registers::fast_path`]), which can only prove that the model holds.
+//!
 //! An indeterminate write counts only if it was read. An acknowledgment counts as an observation of
 //! the written version. So the first read after a crash detects a lost write, even if that write is
 //! overwritten soon afterward.
