@@ -60,7 +60,7 @@ fn read(workdir: &TestDirectory, name: &str) -> String {
     fs::read_to_string(workdir.path().join(name)).unwrap_or_else(|error| panic!("{name}: {error}"))
 }
 
-fn signal(name: &str, pids: &[i32]) {
+pub(crate) fn signal(name: &str, pids: &[i32]) {
     let pids: Vec<String> = pids.iter().map(ToString::to_string).collect();
     Command::new("sh").args(["-c", &format!("kill -{name} {}", pids.join(" "))]).output().expect("there is a shell");
 }
@@ -123,7 +123,9 @@ fn invalid_settings_are_refused_before_anything_starts() {
         run(&workdir, &format!("run levels.yaml {options}")).expect_code(64).expect_output(error);
     }
     assert!(!workdir.path().join("store").exists());
-    run(&workdir, "run levels.yaml --sim --seeds 1 --stop-on stale-raed").expect_output("did you mean `stale-read`?");
+    run(&workdir, "run levels.yaml --sim --seeds 1 --stop-on stale-raed")
+        .expect_code(64)
+        .expect_output("did you mean `stale-read`?");
 }
 
 /// Writes the subject and its client. Returns `None` if Python is missing.

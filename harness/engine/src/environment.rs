@@ -36,6 +36,12 @@ pub trait Environment {
     /// Returns the interval between samples of the nodes' counters.
     fn sample_interval(&self) -> Duration;
 
+    /// Returns the time by which a deadline is extended so far, because the machine has delayed the
+    /// run. The deadline is `limit` after `began`, and all three are in nanoseconds.
+    fn extension(&self, _began: u64, _limit: u64) -> u64 {
+        0
+    }
+
     /// Completes when the run must end early. Otherwise it never completes.
     async fn ended_early(&self);
 

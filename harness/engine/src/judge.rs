@@ -16,13 +16,14 @@ use crate::store::{RunDirectory, load_case, open_lines, plain_or_compressed};
 use hearsay_faults::ActiveFaults;
 use hearsay_plan::{FORBIDDEN_LOGS, Plan};
 
+use super::blame::{Circumstances, Delays};
 use super::final_reads::require_final_reads;
 use super::forbidden_logs::judge_logs;
 use super::gossip::{self, Topic, load_observations};
 use super::limits::judge_limits;
 use super::metrics::{sampled_counters, sampled_marks};
 use super::restarts::judge_restarts;
-use super::unexercised::unexercised_operations;
+use super::unexercised::{unexercised_operations, unexercised_upgrades};
 use super::{RunOutcome, tombstones_collected};
 
 /// Runs the checkers in `expect` and compares each verdict with its expectation.
@@ -109,7 +110,7 @@ pub fn options_of(plan: &Plan, ended: u64, checker: &str) -> CheckOptions {
 }
 
 /// Returns the success rates that the campaign requires.
-fn availability(plan: &Plan) -> AvailabilityBounds {
+pub(crate) fn availability(plan: &Plan) -> AvailabilityBounds {
     let percent = plan.workload.load().success_in_faults_percent;
     let share = percent.map(|percent| f64::from(percent) / 100.0);
     let default = AvailabilityBounds::default();
@@ -148,12 +149,18 @@ pub fn report_with(
     let case = has_history.then(|| load_case(directory.path()).map_err(|error| error.to_string()));
     let case = case.as_ref().map(Result::as_ref);
     let replay = format!("hearsay run --plan {}{options}", shell_word(&directory.plan()));
+
+    let delays = Delays::load(directory).unwrap_or_else(|error| {
+        run_outcome.problem(ProblemKind::Harness, error.to_string());
+        Delays::default()
+    });
     match (case, load_observations(directory)) {
-        (Some(Ok(case)), Ok(observations)) => given.extend(gossip::verdicts(plan, case, &observations)),
+        (Some(Ok(case)), Ok(observations)) => given.extend(gossip::verdicts_with(plan, case, &observations, &delays)),
         (_, Err(error)) => run_outcome.problem(ProblemKind::Harness, error.to_string()),
         _ => {}
     }
-    judged_report_with(plan, case, (directory.path().display().to_string(), replay), run_outcome, &given)
+
+    build_report(plan, case, (directory.path().display().to_string(), replay), run_outcome, &given, &delays)
 }
 
 /// Builds the report of a run from its case, or from the error of loading it. `directory` is the
@@ -175,6 +182,17 @@ pub fn judged_report_with(
     run_outcome: RunOutcome,
     given: &[Verdict],
 ) -> RunReport {
+    build_report(plan, case, (directory, replay), run_outcome, given, &Delays::default())
+}
+
+fn build_report(
+    plan: &Plan,
+    case: Option<Result<&Case, &String>>,
+    (directory, replay): (String, String),
+    mut run_outcome: RunOutcome,
+    given: &[Verdict],
+    delays: &Delays,
+) -> RunReport {
     let mut problems = run_outcome.problems;
     // Restarts are checked only if a fault was injected. A node that never ran is not a finding.
     let has_injected_fault = run_outcome.faults.iter().any(|fault| fault.from.is_some());
@@ -182,6 +200,7 @@ pub fn judged_report_with(
     let restarts = restarts.map(|&expectation| judge_restarts(expectation, &mut problems));
     let logs = plan.expect.get(FORBIDDEN_LOGS).copied().or(plan.checks_logs().then_some(Expectation::Holds));
     let logs = logs.map(|expectation| judge_logs(expectation, run_outcome.log_verdict));
+
     let mut verdicts = Vec::new();
     let mut operations = Vec::new();
     match case {
@@ -205,19 +224,25 @@ pub fn judged_report_with(
             };
             if has_success && !verdicts.iter().chain(&restarts).chain(&logs).any(is_violated) {
                 problems.extend(unexercised_operations(plan, case));
+                problems.extend(unexercised_upgrades(plan, case));
             }
         }
         Some(Err(message)) => problems.push(Problem { kind: ProblemKind::Harness, message: message.clone() }),
         None => {}
     }
+
     verdicts.extend(restarts);
     verdicts.extend(logs);
-    crate::withhold_violations(&mut verdicts, &mut problems);
     // An interrupted run may not have reached the lower limits.
     verdicts.extend(
         (!plan.limits.is_empty() && case.is_some() && !run_outcome.interrupted)
             .then(|| judge_limits(&plan.limits, &run_outcome.counted)),
     );
+
+    let mut circumstances = Circumstances::new(Some(plan), case.and_then(Result::ok), delays);
+    circumstances.interrupted = run_outcome.interrupted;
+    run_outcome.notes.extend(circumstances.assign_blame(&mut verdicts, &mut problems));
+
     let outcome = outcome_of(&verdicts, &problems);
     RunReport {
         outcome,

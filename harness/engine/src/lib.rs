@@ -16,8 +16,10 @@
 //! [`gossip`] polls each node for its view, its deliveries or its replica, and checks the answers.
 //!
 //! [`store`] and [`metrics`] read and write a run's files. [`judge`] runs the checkers
-//! and produces a [`report`], whose outcome maps to an [`exit`] code.
+//! and produces a [`report`], whose outcome maps to an [`exit`] code. [`blame`] decides which
+//! failures belong to the system under test.
 
+pub mod blame;
 pub mod client;
 mod cluster_probe;
 mod compat;
@@ -29,7 +31,6 @@ pub mod exit;
 pub mod final_reads;
 pub mod forbidden_logs;
 pub mod gossip;
-mod ineffective_sync;
 pub mod judge;
 mod limits;
 pub mod load;
@@ -45,14 +46,15 @@ pub mod report;
 mod restarts;
 mod run;
 pub mod settled;
+mod spans;
 pub mod store;
 pub mod timeline;
 mod unexercised;
 
+pub use blame::withhold_violations;
 pub use cluster_probe::ClusterProbe;
 pub use environment::{Environment, unless_ended};
 pub use evidence::require_evidence;
-pub use ineffective_sync::withhold_violations;
 pub use nemesis::FaultLine;
 pub use outcome::{RunOutcome, Undone, tombstones_collected};
 pub use run::run;

@@ -192,6 +192,7 @@ impl<'a> Observer<'a> {
         let (mut late_rounds, mut has_agreed) = (0, false);
         let waited = loop {
             let round = self.primitives().now();
+            let extension = self.environment.extension(began, deadline);
             let answers = join_all(nodes.iter().map(|node| self.poll(*node, timeout, u64::MAX))).await;
             let all_answered = !answers.into_iter().collect::<Done<Vec<bool>>>()?.contains(&false);
             let agree = all_answered && self.agree(&changes);
@@ -199,14 +200,16 @@ impl<'a> Observer<'a> {
             // in flight, so a second round without changes must confirm the agreement.
             let is_confirmed = self.topic == Topic::Views || (has_agreed && self.state.borrow().last_change() < round);
             let waited = round.saturating_sub(began);
-            late_rounds += u32::from(waited >= deadline);
+            late_rounds += u32::from(waited >= deadline + extension);
             let is_over = late_rounds > LATE_ROUNDS_MAX || (late_rounds > 0 && all_answered);
             if (agree && is_confirmed) || is_over || self.state.borrow().invalid.is_some() {
                 break waited;
             }
             has_agreed = agree;
             let next = self.primitives().now() + u64::try_from(self.interval.as_nanos()).unwrap_or(0);
-            self.primitives().sleep_until(if late_rounds > 0 { next } else { next.min(began + deadline) }).await;
+            self.primitives()
+                .sleep_until(if late_rounds > 0 || extension > 0 { next } else { next.min(began + deadline) })
+                .await;
         };
         self.record(&Observation::End { time: self.primitives().now(), waited })
     }
@@ -221,6 +224,7 @@ impl<'a> Observer<'a> {
             // `broadcast` is always awaited, because `hearsay check` may ask for it later.
             Topic::Deliveries => {
                 broadcast::delivery(&state, changes).pending.is_empty()
+                    && !broadcast::awaits_rejoin(&state, changes)
                     && (!runs(CONVERGENCE) || broadcast::convergence(&state, changes).pending.is_empty())
             }
         }

@@ -58,7 +58,7 @@ async fn run_when_ready(plan: &Plan, environment: &dyn Environment) -> RunOutcom
     let probe = ClusterProbe::new(plan, environment.primitives(), environment.look_interval());
     let startup = async {
         environment.set_up().await?;
-        let readiness = probe.wait_until_healthy(environment.ready_within()).await;
+        let readiness = await_readiness(environment, &probe).await;
         readiness.map_err(|missing| format!("the cluster was not ready to serve {missing}"))?;
         environment.prepare_clients().await;
         Ok::<(), String>(())
@@ -79,6 +79,20 @@ async fn run_when_ready(plan: &Plan, environment: &dyn Environment) -> RunOutcom
         outcome.problem(ProblemKind::Harness, error.to_string());
     }
     outcome
+}
+
+/// Waits until the started nodes serve requests. The error lists the unmet requirements.
+async fn await_readiness(environment: &dyn Environment, probe: &ClusterProbe<'_>) -> Result<(), String> {
+    let (primitives, within) = (environment.primitives(), environment.ready_within());
+    let (began, limit) = (primitives.now(), u64::try_from(within.as_nanos()).unwrap_or(u64::MAX));
+    let Err(missing) = probe.wait_until_healthy(within).await else { return Ok(()) };
+
+    while primitives.now() - began < limit + environment.extension(began, limit) {
+        if probe.wait_until_healthy(environment.look_interval()).await.is_ok() {
+            return Ok(());
+        }
+    }
+    Err(missing)
 }
 
 /// A run in progress.
@@ -113,6 +127,7 @@ impl Run<'_> {
         let load_ended = self.now();
         nemesis.report_leader_misses(outcome);
         nemesis.report_idle_partitions(outcome);
+        nemesis.report_untested_faults(outcome);
         nemesis.report_overruns(outcome, self.plan.phases.load_ms());
         outcome.faults = nemesis.into_reports();
         let recovered_at = faults.as_ref().ok().and_then(|recovered_at| recovered_at.as_ref().ok().copied().flatten());
@@ -227,7 +242,7 @@ impl Run<'_> {
             if equal && (!stores_hints(cluster) || undelivered_hints(&statuses().await).is_empty()) {
                 break (scans, Some(waited));
             }
-            if waited >= deadline {
+            if waited >= deadline + self.environment.extension(began, deadline) {
                 break (scans, None);
             }
             if before.is_none() && waited >= deadline / 2 {

@@ -18,12 +18,15 @@ use super::links::BadLinks;
 use super::load;
 use super::log_watch::LogWatch;
 use super::machine::Machine;
-use super::process::NodeDied;
+use super::process::{NodeDied, Nodes};
+use super::run_files;
 use super::stop::{Stop, Watch, stop_for, until_ended_early};
 use super::system::System;
 use crate::disk::DiskKind;
+use crate::overload::{Monitor, nanoseconds};
 use crate::progress::Progress;
 use crate::recorder::{Recorder, RecorderError, RecorderWriter};
+use hearsay_engine::blame::is_crash;
 use hearsay_engine::gossip::{Observation, Reply, Topic};
 use hearsay_engine::load::Load;
 use hearsay_engine::metrics::Sample;
@@ -34,7 +37,7 @@ use hearsay_engine::{Environment, FaultLine, RunOutcome, Undone};
 use hearsay_faults::{Done, Fault, HarnessError, Primitives};
 use hearsay_plan::Plan;
 
-/// The time that a node gets to shut down, in addition to the request timeout.
+/// The time that Hearsay's own node gets to shut down, in addition to the request timeout.
 const LEAVE_MARGIN: Duration = Duration::from_secs(5);
 /// The minimum interval between polls of the cluster.
 const POLL_INTERVAL: Duration = Duration::from_millis(100);
@@ -49,6 +52,7 @@ struct ProcessEnvironment<'a, S> {
     directory: &'a RunDirectory,
     system: &'a S,
     machine: Machine,
+    monitor: Monitor,
     stop: &'a watch::Sender<Option<Stop>>,
     progress: &'a Progress,
     recording: OnceCell<(Recorder, RefCell<Option<RecorderWriter>>)>,
@@ -84,6 +88,7 @@ pub async fn execute_on<S: System>(
     if let Err(error) = start_run_and_stop(plan, directory, firewall, progress, start, &mut outcome).await {
         outcome.problem(ProblemKind::Harness, format_error_chain(&error));
     }
+    run_files::close_logs(directory, &mut outcome);
     outcome
 }
 
@@ -99,13 +104,14 @@ async fn start_run_and_stop<S: System>(
     // The handlers come first, so that Ctrl-C while the nodes start still produces a report.
     let watch = Watch::new(mpsc::channel(1).1).context("cannot install signal handlers")?;
     let log_watch = plan.checks_logs().then(|| LogWatch::start(plan, &directory.logs())).transpose()?;
+    let monitor = Monitor::start();
     let (system, died) = start()?;
     let mut watch = watch.with_deaths(died);
     let has_bad_links = plan.faults.iter().any(|planned| planned.fault.is_background());
-    let mut machine = system
-        .machine(firewall)
-        .with_network(Arc::clone(system.network()))
-        .with_leave_within(Duration::from_millis(plan.cluster.request_timeout_ms) + LEAVE_MARGIN);
+    let stop_timeout = plan.subject.as_ref().map(hearsay_plan::Subject::stop_timeout);
+    let mut machine = system.machine(firewall).with_network(Arc::clone(system.network())).with_leave_within(
+        stop_timeout.unwrap_or(Duration::from_millis(plan.cluster.request_timeout_ms) + LEAVE_MARGIN),
+    );
     if has_bad_links {
         machine = machine.with_links(BadLinks::open(Arc::clone(system.network()), plan.seed));
     }
@@ -116,6 +122,7 @@ async fn start_run_and_stop<S: System>(
         directory,
         system: &system,
         machine,
+        monitor,
         stop: &stop,
         progress,
         recording: OnceCell::new(),
@@ -123,11 +130,14 @@ async fn start_run_and_stop<S: System>(
         metrics: RefCell::new(JsonLines::create(&directory.metrics())?),
         observations: RefCell::new(Topic::of(plan).map(|_| JsonLines::create(&directory.observations())).transpose()?),
     };
+
+    let mut stopped_early = None;
     *outcome = {
         let mut run = hearsay_engine::run(plan, &processes);
         tokio::select! {
             outcome = &mut run => outcome,
             reason = watch.first_reason(processes.recorder_failed()) => {
+                stopped_early = Some(Instant::now());
                 progress.phase("stopping early", None);
                 stop_for(&stop, reason);
                 // The run reacts to the stop signal by healing its faults and saving its results.
@@ -140,12 +150,14 @@ async fn start_run_and_stop<S: System>(
     let reason = stop.borrow().clone();
     note_end(outcome, reason.as_ref());
     if !processes.machine.nodes_tell() {
-        // Third-party programs may exit with any code when they are asked to stop.
+        // Third-party programs may exit with an error code when they are asked to stop.
         system.nodes().all().into_iter().try_for_each(|node| system.nodes().may_end(node, true))?;
     }
+    let running = system.nodes().running();
     let (shutdown_began, ended) = (Instant::now(), processes.machine.now());
-    let stopped = system.nodes().end(STOP_TIMEOUT).await;
+    let stopped = system.nodes().end(stop_timeout.unwrap_or(STOP_TIMEOUT)).await;
     let load_began = processes.recording.get().map(|(recorder, _)| recorder.start());
+    let measured = processes.monitor.delays(load_began, stopped_early.unwrap_or(shutdown_began)).save(directory);
     outcome.log_verdict = log_watch.and_then(|watch| watch.finish(load_began, shutdown_began));
     if load_began.is_some() && plan.faults.iter().any(|planned| matches!(planned.fault, Fault::Upgrade { .. })) {
         outcome.versions = processes.machine.versions(ended).await;
@@ -158,15 +170,18 @@ async fn start_run_and_stop<S: System>(
              --disks plain to get the free space of the store directory"
         ));
     }
+    outcome.problems.extend(run_files::full_store(plan, directory, system.nodes()).map(Into::into));
     let exported = system.nodes().export_disks(directory);
     while let Some(died) = watch.next_death() {
         note_death(outcome, &died);
     }
+    note_shutdown_crashes(outcome, system.nodes(), &running);
     crate::process::report::record_problems(system.nodes(), outcome);
     let writer = processes.recording.get().and_then(|(_, writer)| writer.borrow_mut().take());
     let written = writer.map_or(Ok(()), |writer| writer.finish().map(drop));
     stopped?;
     exported?;
+    measured?;
     // If the recorder failed, its error was already reported as the reason for stopping.
     if !matches!(reason, Some(Stop::Recorder(_))) {
         written?;
@@ -210,6 +225,11 @@ impl<S: System> Environment for ProcessEnvironment<'_, S> {
         SAMPLE_INTERVAL.max(4 * self.look_interval())
     }
 
+    fn extension(&self, began: u64, limit: u64) -> u64 {
+        let elapsed = Duration::from_nanos(self.machine.now().saturating_sub(began));
+        nanoseconds(self.monitor.extension(elapsed, Duration::from_nanos(limit)))
+    }
+
     async fn ended_early(&self) {
         until_ended_early(&mut self.stop.subscribe()).await;
     }
@@ -239,7 +259,9 @@ impl<S: System> Environment for ProcessEnvironment<'_, S> {
     }
 
     async fn final_reads(&self) -> Done<()> {
-        crate::final_reads::run(self.plan, self.directory, self.system, self.recorder()).await.map_err(harness_error)
+        crate::final_reads::run(self.plan, self.directory, self.system, self.recorder(), &self.monitor)
+            .await
+            .map_err(harness_error)
     }
 
     async fn inspect(&self, node: NodeId, topic: Topic, keys: &[&str], timeout: Duration) -> Reply {
@@ -256,7 +278,7 @@ impl<S: System> Environment for ProcessEnvironment<'_, S> {
     }
 
     fn keep_fault_line(&self, line: &FaultLine<'_>) -> Done<()> {
-        self.faults.borrow_mut().append(line).map_err(harness_error)
+        run_files::append_fault_line(&mut self.faults.borrow_mut(), line).map_err(harness_error)
     }
 
     fn keep_sample(&self, sample: &Sample<'_>) -> Done<()> {
@@ -313,6 +335,20 @@ fn note_plain_disks(outcome: &mut RunOutcome, plan: &Plan, system: &impl System)
 
 fn note_death(outcome: &mut RunOutcome, died: &NodeDied) {
     outcome.problem(ProblemKind::NodeDied, died.to_string());
+}
+
+/// Reports the nodes among `stopped` that crashed in the final shutdown, unless their exit has already
+/// been reported.
+fn note_shutdown_crashes(outcome: &mut RunOutcome, nodes: &Nodes, stopped: &[NodeId]) {
+    for &node in stopped {
+        let Some(status) = nodes.last_end(node).map(|status| status.to_string()) else { continue };
+        let exit = format!("{node} exited unexpectedly ({status})");
+        if is_crash(&status) && !outcome.problems.iter().any(|problem| problem.message.starts_with(&exit)) {
+            let log = nodes.log_tail(node);
+            let excerpt = if log.is_empty() { log } else { format!("; from its log:\n{log}") };
+            outcome.problem(ProblemKind::NodeDied, format!("{exit} during the final shutdown{excerpt}"));
+        }
+    }
 }
 
 fn note_end(outcome: &mut RunOutcome, reason: Option<&Stop>) {

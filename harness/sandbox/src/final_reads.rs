@@ -3,6 +3,9 @@
 //! Hearsay's own nodes report when they have converged, so one round of reads is enough. Another
 //! system can only be observed through its reads. They are repeated, and recorded like any other
 //! operation, until they show the expected state or `converge_within` has passed.
+//!
+//! After that deadline, a reader continues only while its node responds. A healthy node may need
+//! any amount of time for many keys, but a node that hangs must not cost a timeout for each key.
 
 use std::collections::{BTreeSet, VecDeque};
 use std::time::Duration;
@@ -16,6 +19,7 @@ use hearsay_engine::store::{RunDirectory, load_case};
 use hearsay_plan::{Plan, PlannedOperation};
 use tokio::time::Instant;
 
+use crate::overload::Monitor;
 use crate::recorder::{Line, Recorder};
 use crate::system::{Client, System};
 
@@ -26,6 +30,10 @@ const ROUNDS_MAX: u64 = 32;
 /// A reader gives up its round after this many client timeouts without a successful read. A run has
 /// many retired keys, and a node that does not respond would otherwise time out on each of them.
 const SILENT_TIMEOUTS_MAX: u32 = 9;
+/// After the deadline, a reader may spend this many client timeouts on failed reads.
+const LATE_TIMEOUTS_MAX: u32 = 2;
+/// This many successful reads allow a reader one more timeout after the deadline.
+const SUCCESSES_PER_TIMEOUT: u32 = 5;
 
 /// The history of a run in progress.
 pub trait LiveHistory {
@@ -63,17 +71,55 @@ impl LiveHistory for StoredHistory<'_> {
     }
 }
 
+/// The end of `converge_within`, which the delays of the machine extend.
+struct Deadline<'a> {
+    began: Instant,
+    limit: Duration,
+    monitor: Option<&'a Monitor>,
+}
+
+impl<'a> Deadline<'a> {
+    fn start(plan: &Plan, monitor: Option<&'a Monitor>) -> Deadline<'a> {
+        Deadline { began: Instant::now(), limit: Duration::from_millis(plan.phases.converge_within_ms), monitor }
+    }
+
+    /// Returns the time that has counted toward the limit.
+    fn used(&self) -> Duration {
+        let elapsed = self.began.elapsed();
+        elapsed.saturating_sub(self.monitor.map_or(Duration::ZERO, |monitor| monitor.extension(elapsed, self.limit)))
+    }
+
+    /// Waits until `pause` more has counted toward the limit, or until the deadline.
+    async fn pause(&self, pause: Duration) {
+        let until = self.limit.min(self.used() + pause);
+        while let Some(rest) = until.checked_sub(self.used()).filter(|rest| !rest.is_zero()) {
+            tokio::time::sleep(rest).await;
+        }
+    }
+}
+
+/// The result of one reader's round.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Round {
+    /// Every key was read.
+    Complete,
+    Incomplete,
+    /// No key was read, and the node still did not respond after the deadline.
+    Silent,
+}
+
 /// Waits for the system to settle, and then performs the final reads.
 pub(crate) async fn run<S: System>(
     plan: &Plan,
     directory: &RunDirectory,
     system: &S,
     recorder: &Recorder,
+    monitor: &Monitor,
 ) -> anyhow::Result<()> {
-    let began = Instant::now();
+    let deadline = Deadline::start(plan, Some(monitor));
     system.settle().await;
     let client = |slot, settings, operations| system.client(slot, settings, operations);
-    read_in_rounds(plan, began, &StoredHistory { recorder, directory }, client).await
+    read_in_rounds(plan, &deadline, &StoredHistory { recorder, directory }, client).await
 }
 
 /// Reads every key of the plan through every node, or through a sample of a large cluster. `client`
@@ -86,17 +132,16 @@ pub async fn read_final_state<C: Client>(
     history: &impl LiveHistory,
     client: impl Fn((u64, u64), ClientSettings, VecDeque<PlannedOperation>) -> C,
 ) -> anyhow::Result<()> {
-    read_in_rounds(plan, Instant::now(), history, client).await
+    read_in_rounds(plan, &Deadline::start(plan, None), history, client).await
 }
 
 async fn read_in_rounds<C: Client>(
     plan: &Plan,
-    began: Instant,
+    deadline: &Deadline<'_>,
     history: &impl LiveHistory,
     client: impl Fn((u64, u64), ClientSettings, VecDeque<PlannedOperation>) -> C,
 ) -> anyhow::Result<()> {
-    let timeout = Duration::from_millis(plan.phases.converge_within_ms);
-    let (from, deadline) = (history.now(), began + timeout);
+    let from = history.now();
     let (load, keys) = (Load::of(plan), keys_of(plan));
     let rounds = if plan.subject.is_some() { ROUNDS_MAX } else { 1 };
     let final_read = |read: PlannedOperation| {
@@ -106,21 +151,25 @@ async fn read_in_rounds<C: Client>(
     let mut pause = FIRST_PAUSE;
     for round in 0..rounds {
         // The last round starts at or after the deadline, so a write that is on time is never missed.
-        let is_last = round + 1 == rounds || Instant::now() >= deadline;
+        let is_last = round + 1 == rounds || deadline.used() >= deadline.limit;
         let readers = load.readers().map(|(node, slot)| {
             let (settings, operations) = reads(slot, load.final_settings(), node, &keys);
             // Each round has its own process numbers, because a process ends with an indeterminate read.
             let slot = (slot + round * load.slots(), rounds * load.slots());
             let operations = operations.into_iter().filter_map(final_read).collect();
-            read_keys(client(slot, settings, operations), history, load.timeout())
+            read_keys(client(slot, settings, operations), history, load.timeout(), deadline)
         });
-        let all_answered = !try_join_all(readers).await?.contains(&false);
-        if is_last || (all_answered && shows_expected_state(plan, history, from).await?) {
+        let results = try_join_all(readers).await?;
+        let all_are = |expected: Round| results.iter().all(|result| *result == expected);
+        if is_last
+            || all_are(Round::Silent)
+            || (all_are(Round::Complete) && shows_expected_state(plan, history, from).await?)
+        {
             break;
         }
 
-        tokio::time::sleep_until(deadline.min(Instant::now() + pause)).await;
-        pause = (2 * pause).min(timeout / 8).max(FIRST_PAUSE);
+        deadline.pause(pause).await;
+        pause = (2 * pause).min(deadline.limit / 8).max(FIRST_PAUSE);
     }
     Ok(())
 }
@@ -135,10 +184,16 @@ async fn shows_expected_state(plan: &Plan, history: &impl LiveHistory, from: u64
     Ok(!is_data_missing(plan, &case))
 }
 
-/// Reads each key until a read succeeds or its attempts run out. Returns whether every key was read.
-async fn read_keys<C: Client>(mut client: C, history: &impl LiveHistory, timeout: Duration) -> anyhow::Result<bool> {
+/// Reads each key until a read succeeds or its attempts run out.
+async fn read_keys<C: Client>(
+    mut client: C,
+    history: &impl LiveHistory,
+    timeout: Duration,
+    deadline: &Deadline<'_>,
+) -> anyhow::Result<Round> {
     let (mut answered, mut failed) = (BTreeSet::new(), BTreeSet::new());
-    let mut last_success = Instant::now();
+    let (mut last_success, mut late_budget) = (Instant::now(), timeout * LATE_TIMEOUTS_MAX);
+
     // Every read is due since the start of the run, so the client never waits.
     while let Next::Start((invocation, call)) = client.next(history.now()) {
         let key = invocation.key().to_owned();
@@ -148,6 +203,7 @@ async fn read_keys<C: Client>(mut client: C, history: &impl LiveHistory, timeout
         }
 
         history.record(invocation)?;
+        let called = Instant::now();
         let completion = client.call(call, timeout).await;
         let has_succeeded = completion.kind() == EventType::Ok;
         history.record(completion)?;
@@ -156,11 +212,18 @@ async fn read_keys<C: Client>(mut client: C, history: &impl LiveHistory, timeout
             failed.remove(&key);
             answered.insert(key);
             last_success = Instant::now();
-        } else if last_success.elapsed() >= timeout * SILENT_TIMEOUTS_MAX {
-            return Ok(false);
-        } else {
-            failed.insert(key);
+            late_budget += timeout / SUCCESSES_PER_TIMEOUT;
+            continue;
+        }
+
+        failed.insert(key);
+        late_budget = late_budget.saturating_sub(called.elapsed().min(deadline.used().saturating_sub(deadline.limit)));
+        if late_budget.is_zero() && answered.is_empty() {
+            return Ok(Round::Silent);
+        }
+        if late_budget.is_zero() || last_success.elapsed() >= timeout * SILENT_TIMEOUTS_MAX {
+            return Ok(Round::Incomplete);
         }
     }
-    Ok(failed.is_empty())
+    Ok(if failed.is_empty() { Round::Complete } else { Round::Incomplete })
 }

@@ -1,165 +1,212 @@
-//! Detects whether the machine was too busy to give a run the CPU time that it needed.
+//! Measures when the machine was too busy to give a run the CPU time that it needed, and extends
+//! deadlines by the lost time.
 //!
 //! Two measurements complement each other:
 //!
-//! - The kernel records how long each thread waited for a CPU (`/proc/PID/task/TID/schedstat`).
-//!   Inside the sandbox, `/proc` lists only the run's own processes, so other load counts only if
-//!   it delays them. A paused node does not wait for a CPU.
+//! - The kernel records how long each thread waited for a CPU, which shows starvation.
 //! - A thread wakes up at short intervals. A late wake-up shows a stall that the kernel does not
 //!   count as waiting, such as a suspended virtual machine.
 
-use std::collections::BTreeMap;
-use std::ffi::OsString;
-use std::fs;
+mod threads;
+
 use std::sync::mpsc::{self, Receiver, RecvTimeoutError, Sender};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::thread::{self, JoinHandle};
 use std::time::{Duration, Instant};
 
+use hearsay_engine::blame::Delays;
 use hearsay_engine::overload::Overload;
+
+use self::threads::Snapshot;
 
 /// The interval between wake-ups.
 const WAKE_UP_INTERVAL: Duration = Duration::from_millis(50);
+/// A wake-up that is this late is a stall.
+const STALL_MIN: Duration = Duration::from_millis(100);
 /// A stall of this length is an overload by itself, because request timeouts can be as short.
-const STALL_MIN: Duration = Duration::from_millis(500);
+const OVERLOADED_STALL: Duration = Duration::from_millis(500);
 /// The interval between readings of the threads' waiting times.
 const SAMPLE_INTERVAL: Duration = Duration::from_secs(1);
-/// An interval is starved if some thread waited for a CPU during this share of it. Such a thread
-/// runs at a quarter of its normal speed or less.
-const STARVED_SHARE: f64 = 0.75;
 /// Less starvation than this is normal while processes start.
 const STARVED_MIN: Duration = Duration::from_secs(2);
 /// Starvation is an overload if it lasts for this share of the run.
 const OVERLOADED_SHARE: f64 = 0.2;
-/// Nodes that had this much usable time after the workload are assumed to have caught up.
-const CATCH_UP_TIME: Duration = Duration::from_secs(5);
-
-/// One interval of a run.
-#[derive(Clone, Copy, Debug)]
-struct Sample {
-    length: Duration,
-    /// The longest time that one thread could not run.
-    waited: Duration,
-}
+/// A deadline is extended by at most this time or its own length, whichever is longer.
+const EXTENSION_MAX: Duration = Duration::from_secs(30);
 
 /// Measures the delays of the processes in the current sandbox.
 #[derive(Debug)]
 pub struct Monitor {
-    /// Dropping the senders stops the threads.
-    running: [Sender<()>; 2],
-    longest_stall: JoinHandle<Duration>,
-    samples: JoinHandle<Vec<Sample>>,
+    began: Instant,
+    measurements: Arc<Mutex<Measurements>>,
+    /// Dropping a sender stops its thread.
+    threads: [(Sender<()>, JoinHandle<()>); 2],
 }
 
 impl Monitor {
     /// Starts the measurements.
     pub fn start() -> Monitor {
-        let [(first, stop_stalls), (second, stop_samples)] = [mpsc::channel(), mpsc::channel()];
-        Monitor {
-            running: [first, second],
-            longest_stall: thread::spawn(move || measure_stalls(&stop_stalls)),
-            samples: thread::spawn(move || sample_waiting_times(&stop_samples)),
-        }
+        let (began, measurements) = (Instant::now(), Arc::<Mutex<Measurements>>::default());
+        let threads = [measure_stalls, measure_starvation].map(|measure| {
+            let ((running, stop), measurements) = (mpsc::channel(), Arc::clone(&measurements));
+            (running, thread::spawn(move || measure(began, &measurements, &stop)))
+        });
+        Monitor { began, measurements, threads }
     }
 
     /// Stops the measurements, and returns the evidence if the machine was overloaded.
     /// `final_wait` is the time that the nodes get to catch up at the end of the run.
     pub fn finish(self, final_wait: Duration) -> Option<Overload> {
-        drop(self.running);
-        let longest_stall = self.longest_stall.join().expect("measuring stalls does not panic");
-        assess(longest_stall, &self.samples.join().expect("sampling does not panic"), final_wait)
+        let delays = self.delays(None, Instant::now());
+        for (running, thread) in self.threads {
+            drop(running);
+            thread.join().expect("measuring does not panic");
+        }
+
+        let (mut overload, final_wait) = (delays.overload?, nanoseconds(final_wait).min(delays.ended));
+        overload.final_wait_starved = delays.lost(delays.ended - final_wait..delays.ended) >= final_wait / 2;
+        Some(overload)
+    }
+
+    /// Returns the extension of a deadline of length `limit` that began `elapsed` ago.
+    pub(crate) fn extension(&self, elapsed: Duration, limit: Duration) -> Duration {
+        lock(&self.measurements).extension(self.began.elapsed(), elapsed, limit)
+    }
+
+    /// Returns the delays so far, for a run that ended at `ended`.
+    pub(crate) fn delays(&self, load_began: Option<Instant>, ended: Instant) -> Delays {
+        let (mut measurements, now) = (lock(&self.measurements), self.began.elapsed());
+        let mut delays = measurements.delays_until(now);
+        delays.overload = measurements.overload(now);
+        delays.ended = nanoseconds(ended - self.began);
+        delays.restart_at(load_began.map_or(0, |began| nanoseconds(began - self.began)));
+        delays
     }
 }
 
-fn measure_stalls(stop: &Receiver<()>) -> Duration {
-    let (mut longest, mut previous, mut is_running) = (Duration::ZERO, Instant::now(), true);
-    while is_running {
-        is_running = stop.recv_timeout(WAKE_UP_INTERVAL) == Err(RecvTimeoutError::Timeout);
-        let now = Instant::now();
-        longest = longest.max((now - previous).saturating_sub(WAKE_UP_INTERVAL));
-        previous = now;
-    }
-    longest
+/// The measurements so far. Times count from the start of the monitor.
+#[derive(Debug, Default)]
+struct Measurements {
+    delays: Delays,
+    /// The latest time at which the harness is known to have run.
+    awake_at: Duration,
+    longest_stall: Duration,
+    /// The end of the latest sample.
+    sampled_at: Duration,
+    /// The share of the latest sample that was lost to starvation.
+    lost_share: f64,
+    /// The total length of the starved samples.
+    starved: Duration,
 }
 
-fn sample_waiting_times(stop: &Receiver<()>) -> Vec<Sample> {
-    let (mut samples, mut before, mut began, mut is_running) = (Vec::new(), waiting_times(), Instant::now(), true);
-    while is_running {
-        is_running = stop.recv_timeout(SAMPLE_INTERVAL) == Err(RecvTimeoutError::Timeout);
-        let (after, now) = (waiting_times(), Instant::now());
-        let increase = |(thread, total): (_, &u64)| total.saturating_sub(before.get(thread).copied().unwrap_or(0));
-        let waited = Duration::from_nanos(after.iter().map(increase).max().unwrap_or(0));
-        let length = now - began;
-        // The time by which this sample is late was lost as well.
-        samples.push(Sample { length, waited: waited.max(length.saturating_sub(SAMPLE_INTERVAL)).min(length) });
-        (before, began) = (after, now);
+impl Measurements {
+    fn note_awake(&mut self, now: Duration) {
+        let stall = now.saturating_sub(self.awake_at + WAKE_UP_INTERVAL);
+        if stall >= STALL_MIN {
+            self.delays.add(nanoseconds(now - stall)..nanoseconds(now), nanoseconds(stall));
+        }
+        (self.awake_at, self.longest_stall) = (self.awake_at.max(now), self.longest_stall.max(stall));
     }
-    samples
+
+    /// Records that a thread lost `lost` nanoseconds since the previous sample.
+    fn note_sample(&mut self, now: Duration, lost: u64) {
+        self.note_awake(now);
+        let (window, length) = (nanoseconds(self.sampled_at)..nanoseconds(now), now - self.sampled_at);
+        if lost > 0 {
+            self.starved += length;
+        }
+
+        // A stall can also appear as waiting, and must not count twice.
+        let lost = lost.saturating_sub(self.delays.lost(window.clone()));
+        self.delays.add(window, lost);
+        (self.sampled_at, self.lost_share) = (now, lost as f64 / nanoseconds(length).max(1) as f64);
+    }
+
+    /// Returns the delays. The caller may be the first thread to run after a stall, and starvation
+    /// is assumed to have continued since the latest sample.
+    fn delays_until(&mut self, now: Duration) -> Delays {
+        self.note_awake(now);
+        let mut delays = self.delays.clone();
+        let assumed = now.saturating_sub(self.sampled_at).mul_f64(self.lost_share);
+        delays.add(nanoseconds(self.sampled_at)..nanoseconds(now), nanoseconds(assumed));
+        delays
+    }
+
+    fn extension(&mut self, now: Duration, elapsed: Duration, limit: Duration) -> Duration {
+        let window = nanoseconds(now.saturating_sub(elapsed))..nanoseconds(now);
+        let (lost, most) = (Duration::from_nanos(self.delays_until(now).lost(window)), EXTENSION_MAX.max(limit));
+        self.delays.extension_exhausted |= (limit + most..limit + lost).contains(&elapsed);
+        lost.min(most)
+    }
+
+    /// Returns a summary if the delays are large enough to distort the figures of the run.
+    fn overload(&self, now: Duration) -> Option<Overload> {
+        let is_starved = self.starved >= STARVED_MIN.max(now.mul_f64(OVERLOADED_SHARE));
+        if !is_starved && !self.delays.extension_exhausted && self.longest_stall < OVERLOADED_STALL {
+            return None;
+        }
+
+        let milliseconds = |duration: Duration| nanoseconds(duration) / 1_000_000;
+        let mut overload = Overload::default();
+        overload.duration_ms = milliseconds(now);
+        overload.starved_ms = milliseconds(self.starved);
+        overload.longest_stall_ms = milliseconds(self.longest_stall);
+        overload.final_wait_starved = self.delays.extension_exhausted;
+        Some(overload)
+    }
 }
 
-/// Returns the total time that each thread has waited for a CPU, in nanoseconds. The result is
-/// empty if the kernel does not record it.
-fn waiting_times() -> BTreeMap<OsString, u64> {
-    let processes = fs::read_dir("/proc").into_iter().flatten().flatten();
-    let processes = processes.filter(|entry| entry.file_name().as_encoded_bytes().iter().all(u8::is_ascii_digit));
-    let threads =
-        processes.flat_map(|process| fs::read_dir(process.path().join("task")).into_iter().flatten().flatten());
-    let waiting_time = |thread: fs::DirEntry| {
-        let statistics = fs::read_to_string(thread.path().join("schedstat")).ok()?;
-        Some((thread.file_name(), statistics.split(' ').nth(1)?.parse().ok()?))
-    };
-    threads.filter_map(waiting_time).collect()
+fn measure_stalls(began: Instant, measurements: &Mutex<Measurements>, stop: &Receiver<()>) {
+    while stop.recv_timeout(WAKE_UP_INTERVAL) == Err(RecvTimeoutError::Timeout) {
+        lock(measurements).note_awake(began.elapsed());
+    }
 }
 
-/// Decides whether the measurements show an overload.
-fn assess(longest_stall: Duration, samples: &[Sample], final_wait: Duration) -> Option<Overload> {
-    let length = |samples: &[Sample]| samples.iter().map(|sample| sample.length).sum::<Duration>();
-    let starved = |samples: &[Sample]| {
-        let starved = samples.iter().filter(|sample| sample.waited >= sample.length.mul_f64(STARVED_SHARE));
-        starved.map(|sample| sample.length).sum::<Duration>()
-    };
-    let mut covered = Duration::ZERO;
-    let before_final_wait = samples.iter().rposition(|sample| {
-        covered += sample.length;
-        covered >= final_wait
-    });
-    let last = &samples[before_final_wait.unwrap_or(0)..];
-    let is_end_starved = starved(last) * 2 >= length(last);
-    let is_starved = starved(samples) >= STARVED_MIN
-        && (is_end_starved || starved(samples) >= length(samples).mul_f64(OVERLOADED_SHARE));
-    if !is_starved && longest_stall < STALL_MIN {
-        return None;
+fn measure_starvation(began: Instant, measurements: &Mutex<Measurements>, stop: &Receiver<()>) {
+    let (mut before, mut sampled_at) = (Snapshot::take(), Duration::ZERO);
+    while stop.recv_timeout(SAMPLE_INTERVAL) == Err(RecvTimeoutError::Timeout) {
+        let (after, now) = (Snapshot::take(), began.elapsed());
+        let lost = after.lost_since(&before, nanoseconds(now - sampled_at));
+        lock(measurements).note_sample(now, lost);
+        (before, sampled_at) = (after, now);
     }
-    let lost: Duration = last.iter().map(|sample| sample.waited).sum();
-    let milliseconds = |duration: Duration| u64::try_from(duration.as_millis()).unwrap_or(u64::MAX);
-    let mut overload = Overload::default();
-    overload.duration_ms = milliseconds(length(samples));
-    overload.starved_ms = milliseconds(starved(samples));
-    overload.longest_stall_ms = milliseconds(longest_stall);
-    overload.final_wait_starved = lost * 2 >= length(last) && length(last) - lost < CATCH_UP_TIME;
-    Some(overload)
+}
+
+fn lock(measurements: &Mutex<Measurements>) -> MutexGuard<'_, Measurements> {
+    measurements.lock().unwrap_or_else(PoisonError::into_inner)
+}
+
+pub(crate) fn nanoseconds(duration: Duration) -> u64 {
+    u64::try_from(duration.as_nanos()).unwrap_or(u64::MAX)
 }
 
 #[cfg(test)]
 mod tests {
+    use std::ops::Range;
+
     use super::*;
 
-    /// Assesses a run that consists of periods, each with its seconds and its percentage of waiting.
-    /// Returns whether the final wait was starved, or `None` if there was no overload.
-    fn assessed(stall_ms: u64, periods: &[(usize, u64)], final_wait_s: u64) -> Option<bool> {
-        let second = |percent: u64| Sample { length: SAMPLE_INTERVAL, waited: Duration::from_millis(10 * percent) };
-        let samples: Vec<Sample> = periods.iter().flat_map(|&(count, percent)| vec![second(percent); count]).collect();
-        let overload = assess(Duration::from_millis(stall_ms), &samples, Duration::from_secs(final_wait_s));
-        overload.map(|overload| overload.final_wait_starved)
+    /// Waits for a deadline of 4 s that begins after 10 s. Returns the seconds that this took, and
+    /// whether the extension was exhausted.
+    fn wait(stall_ms: Range<u64>, lost_percent: u64) -> (u64, bool) {
+        let (mut measurements, limit) = (Measurements::default(), Duration::from_secs(4));
+        let end = (50..100_000).step_by(50).filter(|ms| !stall_ms.contains(ms)).find_map(|ms| {
+            let now = Duration::from_millis(ms);
+            measurements.note_awake(now);
+            if now.subsec_nanos() == 0 {
+                measurements.note_sample(now, lost_percent * 10_000_000);
+            }
+            let elapsed = now.checked_sub(Duration::from_secs(10))?;
+            (elapsed >= limit + measurements.extension(now, elapsed, limit)).then_some(elapsed)
+        });
+        (end.unwrap().as_secs(), measurements.delays.extension_exhausted)
     }
 
     #[test]
-    fn a_busy_machine_is_overloaded_only_if_the_run_stalls_or_starves() {
-        assert_eq!(assessed(100, &[(60, 60)], 30), None, "a steady slowdown by half");
-        assert_eq!(assessed(100, &[(5, 95), (55, 5)], 30), None, "a slow start");
-        assert_eq!(assessed(800, &[(60, 5)], 30), Some(false), "a stall");
-        assert_eq!(assessed(100, &[(20, 95), (40, 5)], 30), Some(false), "starvation that ends early");
-        assert_eq!(assessed(100, &[(57, 5), (3, 95)], 3), Some(true), "starvation just before a short deadline");
-        assert_eq!(assessed(100, &[(60, 80)], 30), Some(false), "enough usable time at the end");
-        assert_eq!(assessed(100, &[(60, 95)], 30), Some(true), "too little usable time at the end");
+    fn a_deadline_is_extended_by_the_delays_that_overlap_it() {
+        assert_eq!(wait(2_000..8_000, 0), (4, false), "an earlier stall");
+        assert_eq!(wait(11_000..17_000, 0), (10, false), "a stall across the deadline");
+        assert_eq!(wait(0..0, 80), (20, false), "starvation");
+        assert_eq!(wait(0..0, 95), (34, true), "starvation that leaves too little time");
     }
 }

@@ -7,11 +7,11 @@ use std::process::ExitCode;
 
 use clap::Args;
 use hearsay_checkers::{Case, Verdict};
+use hearsay_engine::blame::{Circumstances, Delays, reports_data_loss};
 use hearsay_engine::exit::Outcome;
 use hearsay_engine::forbidden_logs::judge_logs;
 use hearsay_engine::gossip;
 use hearsay_engine::judge::{judge_case_with, options_of};
-use hearsay_engine::overload::Overload;
 use hearsay_engine::report::{JudgedVerdict, Problem, ProblemKind, RunReport, outcome_of};
 use hearsay_engine::store::{RunDirectory, load_case, load_json, plain_or_compressed};
 use hearsay_inputs::model_program;
@@ -127,10 +127,12 @@ fn check_run(path: &Path, args: &CheckArgs) -> Result<CheckResult, String> {
         None => args.models.options(),
     };
     let expect = expectations(args, &case, plan.as_ref());
+    let delays = Delays::load(&RunDirectory::open(path)).map_err(|error| error.to_string())?;
     let mut given = Vec::new();
     if let Some(plan) = &plan {
         let run = RunDirectory::open(path);
-        given = gossip::verdicts(plan, &case, &gossip::load_observations(&run).map_err(|error| error.to_string())?);
+        let observations = gossip::load_observations(&run).map_err(|error| error.to_string())?;
+        given = gossip::verdicts_with(plan, &case, &observations, &delays);
         if expect.contains_key(model_program::NAME) {
             given.extend(model_program::check_run(&plan.workload, &run, &options(model_program::NAME)));
         }
@@ -138,11 +140,6 @@ fn check_run(path: &Path, args: &CheckArgs) -> Result<CheckResult, String> {
     let mut verdicts = judge_case_with(&case, &expect, options, &given).map_err(|error| error.to_string())?;
     if let Some(plan) = &plan {
         hearsay_engine::require_evidence(plan, &case, &mut verdicts);
-    }
-    let overload: Option<Overload> =
-        load_json(&Overload::path(&RunDirectory::open(path))).map_err(|error| error.to_string())?;
-    if let (Some(overload), Some(plan)) = (&overload, &plan) {
-        overload.withhold_verdicts(plan, &mut verdicts);
     }
     if let Some(svg) = &args.models.svg {
         // Prefer an unexpected verdict for the diagram.
@@ -161,19 +158,24 @@ fn check_run(path: &Path, args: &CheckArgs) -> Result<CheckResult, String> {
     } else if plan.is_some() {
         // Data that the harness lost must not count against any model.
         let stored = stored_results(path).map(|(problems, _)| problems).unwrap_or_default();
-        problems.extend(stored.into_iter().find(|problem| problem.kind == ProblemKind::SyncNotHonored));
+        problems.extend(stored.into_iter().find(reports_data_loss));
     }
     let checks_logs = args.model.is_empty() && plan.as_ref().is_some_and(Plan::checks_logs);
     if let Some(expectation) = expect.get(FORBIDDEN_LOGS).copied().or(checks_logs.then_some(Expectation::Holds)) {
         verdicts.push(judge_logs(expectation, stored_log_verdict(path)?));
     }
-    hearsay_engine::withhold_violations(&mut verdicts, &mut problems);
+
+    let report = load_json::<RunReport>(&RunDirectory::open(path).verdict()).ok().flatten();
+    let mut circumstances = Circumstances::new(plan.as_ref(), Some(&case), &delays);
+    circumstances.interrupted = report.is_some_and(|report| report.interrupted);
+    let overload = circumstances.assign_blame(&mut verdicts, &mut problems);
+
     let outcome = outcome_of(&verdicts, &problems);
     Ok(CheckResult {
         path: path.display().to_string(),
         outcome,
         exit_code: outcome.exit_code(),
-        notes: case.history.notes.into_iter().chain(overload.map(|overload| overload.note())).collect(),
+        notes: case.history.notes.into_iter().chain(overload).collect(),
         verdicts,
         problems,
     })

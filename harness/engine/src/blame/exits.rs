@@ -1,0 +1,51 @@
+//! Classifies the exit statuses of nodes.
+
+/// The signals that only a bug in the program raises: SIGILL, SIGFPE and SIGSEGV.
+const BUG_SIGNALS: [u32; 3] = [4, 8, 11];
+/// The signals with which a program also dies of a failed system call: SIGTRAP, SIGABRT, SIGBUS and
+/// SIGSYS.
+const ABORT_SIGNALS: [u32; 4] = [5, 6, 7, 31];
+/// A shell reports death by a signal as this number plus the signal's number.
+const SIGNAL_BASE: u32 = 128;
+/// The exit code of a Rust program that panicked.
+const PANICKED: u32 = 101;
+
+/// The ways in which a process can end, in ascending order of severity.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) enum Exit {
+    /// The program chose to exit, or was asked to.
+    Deliberate,
+    /// The program panicked or aborted.
+    Abort,
+    /// The program executed an invalid instruction or memory access.
+    Bug,
+}
+
+impl Exit {
+    /// Classifies a status such as `exit status: 1` or `signal: 11 (SIGSEGV)`.
+    fn of_status(status: &str) -> Exit {
+        let number_after = |prefix: &str| -> Option<u32> {
+            status.strip_prefix(prefix)?.split(|letter: char| !letter.is_ascii_digit()).next()?.parse().ok()
+        };
+        let code = number_after("exit status: ");
+
+        match number_after("signal: ").or_else(|| code?.checked_sub(SIGNAL_BASE)) {
+            Some(signal) if BUG_SIGNALS.contains(&signal) => Exit::Bug,
+            Some(signal) if ABORT_SIGNALS.contains(&signal) => Exit::Abort,
+            _ if code == Some(PANICKED) => Exit::Abort,
+            _ => Exit::Deliberate,
+        }
+    }
+
+    /// Classifies the report of an unexpected exit. Its first parenthesis holds the status, and the
+    /// log excerpt after it has no influence.
+    pub(super) fn of_message(message: &str) -> Exit {
+        message.split_once('(').map_or(Exit::Abort, |(_, status)| Exit::of_status(status))
+    }
+}
+
+/// Returns whether an exit status, as the standard library prints it, is a failure even if the
+/// node was asked to stop.
+pub fn is_crash(status: &str) -> bool {
+    Exit::of_status(status) > Exit::Deliberate
+}

@@ -1,0 +1,152 @@
+//! The table of the causes outside the system under test, and of the failures that each can explain.
+
+use hearsay_checkers::{Case, Judgement, Reason};
+use hearsay_plan::Plan;
+use hearsay_workloads::Expectation;
+
+use super::delays::Delays;
+use super::exits::Exit;
+use super::facts::{KILLED, NOT_LAUNCHED, STORE_FULL};
+use super::failure::Failure;
+use super::timing;
+use crate::exit::Outcome;
+use crate::overload::NOTE_PREFIX;
+use crate::report::{JudgedVerdict, Problem, ProblemKind, required_outcome};
+
+/// The circumstances of a run, apart from the facts among its problems.
+#[derive(Clone, Copy, Debug)]
+#[non_exhaustive]
+pub struct Circumstances<'a> {
+    plan: Option<&'a Plan>,
+    case: Option<&'a Case>,
+    delays: &'a Delays,
+    /// Whether the user interrupted the run.
+    pub interrupted: bool,
+}
+
+/// A cause of failures for which the system under test is not responsible.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Cause {
+    SyncNotHonored,
+    KilledAtStop,
+    /// The store was full, or a node could not be launched.
+    HarnessFailed,
+    Interrupted,
+    Delayed,
+}
+
+impl Cause {
+    /// Returns the cause that a problem reports, if any.
+    fn of(problem: &Problem) -> Option<Cause> {
+        let begins_with = |prefix: &str| problem.message.starts_with(prefix);
+        match problem.kind {
+            ProblemKind::SyncNotHonored => Some(Cause::SyncNotHonored),
+            ProblemKind::DidNotEnd if begins_with(KILLED) => Some(Cause::KilledAtStop),
+            ProblemKind::Harness if begins_with(STORE_FULL) || begins_with(NOT_LAUNCHED) => Some(Cause::HarnessFailed),
+            _ => None,
+        }
+    }
+
+    /// Returns whether the harness may have destroyed data. That can only break a model, so it
+    /// casts doubt on expected violations too, and none on a pass.
+    fn loses_data(self) -> bool {
+        matches!(self, Cause::SyncNotHonored | Cause::KilledAtStop)
+    }
+}
+
+impl<'a> Circumstances<'a> {
+    /// Describes a run that was not interrupted.
+    pub fn new(plan: Option<&'a Plan>, case: Option<&'a Case>, delays: &'a Delays) -> Circumstances<'a> {
+        Circumstances { plan, case, delays, interrupted: false }
+    }
+
+    /// Makes the failures unknown that something other than the system can explain. Returns a note
+    /// for the report if the machine was overloaded.
+    pub fn assign_blame(&self, verdicts: &mut [JudgedVerdict], problems: &mut Vec<Problem>) -> Option<String> {
+        let facts = problems.iter().filter_map(|problem| Some((Cause::of(problem)?, problem.message.clone())));
+        let mut causes: Vec<(Cause, String)> = facts.collect();
+        causes.extend(self.interrupted.then(|| (Cause::Interrupted, "the run was interrupted".to_owned())));
+        causes.extend((!self.delays.is_empty()).then(|| (Cause::Delayed, NOTE_PREFIX.to_owned())));
+
+        let mut blamed = Vec::new();
+        for judged in verdicts {
+            let Some(failure) = Failure::of_verdict(self.plan, judged) else { continue };
+            let is_expected = (judged.expectation, judged.outcome) == (Expectation::Violated, Outcome::AsExpected);
+            let applies = |cause: Cause| (!is_expected || cause.loses_data()) && self.explains(cause, failure);
+            let Some((cause, reason)) = causes.iter().find(|(cause, _)| applies(*cause)) else { continue };
+            withhold_verdict(judged, *cause, reason);
+            blamed.extend((judged.outcome != Outcome::AsExpected).then_some(*cause));
+        }
+
+        for problem in problems.iter_mut() {
+            let Some(failure) = Failure::of_problem(problem) else { continue };
+            let Some((cause, reason)) = causes.iter().find(|(cause, _)| self.explains(*cause, failure)) else {
+                continue;
+            };
+            withhold_problem(problem, *cause, reason);
+            blamed.push(*cause);
+        }
+
+        // The problems of a stored run may include an exit that was already withheld.
+        if causes.iter().filter(|(cause, _)| *cause == Cause::SyncNotHonored).count() > 1 {
+            blamed.push(Cause::SyncNotHonored);
+        }
+        problems
+            .retain(|problem| Cause::of(problem).is_none_or(|cause| !cause.loses_data() || blamed.contains(&cause)));
+
+        let brief = || format!("{NOTE_PREFIX} for a short time. Lower --jobs, or use a less busy machine");
+        self.delays.overload.map(|overload| overload.note()).or_else(|| blamed.contains(&Cause::Delayed).then(brief))
+    }
+
+    /// Returns whether a cause can produce this failure in a correct system.
+    fn explains(&self, cause: Cause, failure: Failure<'_>) -> bool {
+        use Failure::{Lease, MissingData, NotReady, NothingRan, ViolationNotFound, WrongResult};
+        match (cause, failure) {
+            (_, Failure::Exit(Exit::Bug)) => false,
+            (Cause::SyncNotHonored | Cause::KilledAtStop, _) => {
+                !matches!(failure, NotReady | NothingRan | ViolationNotFound)
+            }
+            (Cause::HarnessFailed, _) => {
+                !matches!(failure, WrongResult | MissingData | Lease(_) | NotReady | NothingRan)
+            }
+            (Cause::Interrupted, _) => matches!(failure, NothingRan | ViolationNotFound),
+            (Cause::Delayed, _) => {
+                self.plan.is_some_and(|plan| timing::explains(self.delays, plan, self.case, failure))
+            }
+        }
+    }
+}
+
+/// Makes the violations and unexpected exits unknown that one of the problems can explain, such as
+/// [`ProblemKind::SyncNotHonored`]. Lost data can only break a model, so that problem is removed if
+/// nothing was violated.
+pub fn withhold_violations(verdicts: &mut [JudgedVerdict], problems: &mut Vec<Problem>) {
+    Circumstances::new(None, None, &Delays::default()).assign_blame(verdicts, problems);
+}
+
+/// Returns whether a problem says that the harness may have destroyed data of a node.
+pub fn reports_data_loss(problem: &Problem) -> bool {
+    Cause::of(problem).is_some_and(Cause::loses_data)
+}
+
+fn withhold_verdict(judged: &mut JudgedVerdict, cause: Cause, reason: &str) {
+    let verdict = &mut judged.verdict;
+    // A table shows only the last paragraph of an unknown verdict.
+    verdict.explanation.insert(0, "The following may not be the system's fault.".to_owned());
+    verdict.explanation.push(match (verdict.judgement, cause) {
+        (Judgement::Holds, _) => format!("The expected violation may be missing because {reason}."),
+        (_, Cause::Delayed) => format!("This failure depends on timing, and {reason}."),
+        _ => format!("This failure may have occurred because {reason}."),
+    });
+
+    verdict.evidence.insert(Reason::NotObserved.name().to_owned(), 1.0);
+    (verdict.judgement, verdict.violations, verdict.liveness) = (Judgement::Unknown, 0, false);
+    verdict.kinds.clear();
+    judged.outcome = required_outcome(judged.expectation, verdict);
+}
+
+fn withhold_problem(problem: &mut Problem, cause: Cause, reason: &str) {
+    let summary = reason.split(':').next().unwrap_or(reason);
+    problem.message = format!("possibly because {summary}: {}", problem.message);
+    problem.kind = if cause == Cause::SyncNotHonored { ProblemKind::SyncNotHonored } else { ProblemKind::DidNotEnd };
+}

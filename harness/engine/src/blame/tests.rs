@@ -1,0 +1,142 @@
+//! Tests each rule with a failure that it explains and a failure that it does not.
+
+use std::time::Duration;
+
+use hearsay_checkers::{Case, Judgement, KindCount, OpIndex, Phase, Verdict};
+use hearsay_core::NodeId;
+use hearsay_plan::{campaign, make_plan};
+use hearsay_workloads::Expectation;
+
+use super::*;
+use crate::exit::Outcome::{self, AsExpected, HarnessFailed, NotConverged, Unknown, Violation};
+use crate::forbidden_logs::MATCH_TIMES;
+use crate::gossip::NS_PER_MS;
+use crate::overload::Overload;
+use crate::report::{JudgedVerdict, Problem, ProblemKind, outcome_of, required_outcome};
+use crate::store::{RunDirectory, recording_of};
+
+/// Returns a violation that occurred 20 s into the run.
+fn violated(checker: &str, kind: &str) -> JudgedVerdict {
+    let verdict = Verdict {
+        checker: checker.to_owned(),
+        judgement: Judgement::Violated,
+        liveness: kind == "not-equal",
+        explanation: vec![kind.to_owned()],
+        operations: vec![OpIndex(400)],
+        violations: 1,
+        evidence: MATCH_TIMES.map(|name| (name.to_owned(), 20_000.0)).into(),
+        kinds: vec![KindCount { kind: kind.to_owned(), count: 1 }],
+        assumptions: Vec::new(),
+    };
+    JudgedVerdict { expectation: Expectation::Holds, outcome: required_outcome(Expectation::Holds, &verdict), verdict }
+}
+
+/// Returns ten reads per second, which fail from 19.5 s to 20 s.
+fn case() -> Case {
+    let line =
+        |ms: u64, kind| format!(r#"{{"time":{},"type":"{kind}","process":0,"f":"read"}}"#, ms * NS_PER_MS) + "\n";
+    let read = |at: u64| line(100 * at, "invoke") + &line(100 * at + 1, if at < 195 { "ok" } else { "fail" });
+    let recording = recording_of((0..=200).map(read).collect::<String>().as_bytes()).unwrap();
+    let phases = vec![Phase { name: "warmup".to_owned(), from: 0, to: u64::MAX }];
+    Case { recording: Some(recording), phases, ..Case::default() }
+}
+
+/// Returns one stall in a run that ended after 20 s.
+fn stall(from_ms: u64, length_ms: u64) -> Delays {
+    let mut delays = Delays::default();
+    delays.add(from_ms * NS_PER_MS..(from_ms + length_ms) * NS_PER_MS, length_ms * NS_PER_MS);
+    delays.ended = 20_000 * NS_PER_MS;
+    delays
+}
+
+fn exit(status: &str) -> Problem {
+    let message = format!("n1 exited unexpectedly ({status}); from its log:\nheartbeat timeout (signal: 11)");
+    Problem { kind: ProblemKind::NodeDied, message }
+}
+
+fn outcome(subject: &str, delays: &Delays, verdict: Option<JudgedVerdict>, mut problems: Vec<Problem>) -> Outcome {
+    let (plan, case) = (make_plan(&campaign::load(subject).unwrap(), 1), case());
+    let (circumstances, mut verdicts) = (Circumstances::new(Some(&plan), Some(&case), delays), Vec::from_iter(verdict));
+    circumstances.assign_blame(&mut verdicts, &mut problems);
+    let outcome = outcome_of(&verdicts, &problems);
+
+    circumstances.assign_blame(&mut verdicts, &mut problems);
+    assert_eq!(outcome_of(&verdicts, &problems), outcome, "checking a stored run again changes nothing");
+    outcome
+}
+
+#[test]
+fn a_stall_explains_a_failure_only_if_it_is_near_and_long_enough() {
+    for (subject, checker, kind, near) in [
+        ("etcd", "linearizable", "stale-read", Violation),
+        ("etcd", "availability", "low-success", Unknown),
+        ("etcd", "forbidden-logs", "logged-expired", Unknown),
+        ("etcd", "mutex", "two-holders", Violation),
+        ("zookeeper", "mutex", "two-holders", Unknown),
+        ("etcd", "restarts", "n1 exited unexpectedly (exit status: 1)", Unknown),
+    ] {
+        let stalls = [stall(17_500, 2_000), stall(2_000, 2_000), stall(19_300, 150)];
+        let outcomes = stalls.map(|delays| outcome(subject, &delays, Some(violated(checker, kind)), Vec::new()));
+        assert_eq!(outcomes, [near, Violation, Violation], "{subject}: {checker}");
+    }
+}
+
+#[test]
+fn a_deadline_that_was_fully_extended_counts() {
+    let mut exhausted = stall(10_000, 9_000);
+    exhausted.extension_exhausted = true;
+    let all = [stall(10_000, 9_000), exhausted, Delays::summarized(Overload::default())];
+
+    for (checker, kind, expected) in [
+        ("convergence", "not-equal", [NotConverged, Unknown, Unknown]),
+        ("set", "lost", [Violation, Unknown, Violation]),
+        ("set", "unexpected", [Violation; 3]),
+    ] {
+        let outcomes = all.each_ref().map(|delays| outcome("etcd", delays, Some(violated(checker, kind)), Vec::new()));
+        assert_eq!(outcomes, expected, "{kind}");
+    }
+}
+
+#[test]
+fn the_status_of_an_exit_decides_and_not_its_log() {
+    for (status, after_stall, with_full_store) in [
+        ("exit status: 1", Unknown, HarnessFailed),
+        ("exit status: 101", Violation, HarnessFailed),
+        ("signal: 6 (SIGABRT) (core dumped)", Violation, HarnessFailed),
+        ("signal: 11 (SIGSEGV)", Violation, Violation),
+        ("exit status: 139", Violation, Violation),
+    ] {
+        assert_eq!(is_crash(status), after_stall == Violation);
+        assert_eq!(outcome("etcd", &stall(17_500, 2_000), None, vec![exit(status)]), after_stall, "{status}");
+
+        let problems = vec![exit(status), Fact::StoreFull("store".to_owned()).into()];
+        assert_eq!(outcome("etcd", &Delays::default(), None, problems), with_full_store, "{status}");
+    }
+}
+
+#[test]
+fn a_failure_of_the_harness_explains_only_its_consequences() {
+    let mut passed = violated("set", "");
+    (passed.verdict.judgement, passed.outcome) = (Judgement::Holds, AsExpected);
+    let verdicts = [passed, violated("set", "lost"), violated("forbidden-logs", "logged-error")];
+
+    for (fact, expected) in [
+        (Fact::KilledAtStop(NodeId(1), Duration::from_secs(6)), [AsExpected, Unknown, Unknown]),
+        (Fact::NotLaunched("n1".to_owned()), [HarnessFailed, Violation, HarnessFailed]),
+    ] {
+        let with_fact = |verdict| outcome("etcd", &Delays::default(), Some(verdict), vec![fact.clone().into()]);
+        assert_eq!(verdicts.clone().map(with_fact), expected, "{fact:?}");
+    }
+}
+
+#[test]
+fn delays_are_stored_on_the_clock_of_the_workload() {
+    let mut delays = stall(1_000, 2_000);
+    delays.restart_at(2_500 * NS_PER_MS);
+    assert_eq!(delays.lost(0..delays.ended), 500 * NS_PER_MS);
+
+    let directory = tempfile::tempdir().unwrap();
+    let run = RunDirectory::open(directory.path());
+    delays.save(&run).unwrap();
+    assert_eq!(Delays::load(&run).unwrap(), delays);
+}

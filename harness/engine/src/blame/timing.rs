@@ -1,0 +1,75 @@
+//! Decides whether the delays of a run overlap a failure and are long enough to explain it.
+
+use hearsay_checkers::{Case, Verdict};
+use hearsay_plan::Plan;
+
+use super::delays::{Delays, REACTION_MAX, SECOND, TIMER_MIN};
+use super::exits::Exit;
+use super::failure::Failure;
+use crate::forbidden_logs::MATCH_TIMES;
+use crate::gossip::NS_PER_MS;
+use crate::judge::availability;
+use crate::spans::{Span, spans};
+
+/// Returns whether the delays can cause this failure in a correct system.
+pub(super) fn explains(delays: &Delays, plan: &Plan, case: Option<&Case>, failure: Failure<'_>) -> bool {
+    let workload = 0..plan.phases.load_ms() * NS_PER_MS;
+    match failure {
+        Failure::WrongResult | Failure::Exit(Exit::Abort | Exit::Bug) => false,
+        // Some systems exit on purpose when they lose a session. Hearsay's node never does.
+        Failure::Exit(Exit::Deliberate) => plan.subject.is_some() && delays.may_have_triggered(delays.ended),
+        Failure::LogLine(verdict) => MATCH_TIMES.iter().all(|name| {
+            verdict.evidence.get(*name).is_some_and(|time_ms| delays.may_have_triggered((time_ms * 1e6) as u64))
+        }),
+        Failure::MissingData if delays.lacks_times() => {
+            delays.overload.is_some_and(|summary| summary.final_wait_starved)
+        }
+        _ if delays.lacks_times() => true,
+        // These deadlines were already extended by the lost time.
+        Failure::Undetected => false,
+        Failure::MissingData | Failure::NotConverged => delays.extension_exhausted,
+        Failure::Unavailable => case.is_some_and(|case| explains_failed_operations(delays, plan, case)),
+        Failure::Lease(verdict) => case.is_some_and(|case| explains_expiry(delays, plan, case, verdict)),
+        // A count covers the entire run, and one expired timer can change it by any amount.
+        Failure::Count => delays.lost(0..delays.ended) >= TIMER_MIN,
+        Failure::NotReady => delays.covers(0..delays.ended, 50),
+        Failure::NothingRan => delays.covers(workload, 50),
+        Failure::ViolationNotFound => delays.covers(workload, 10),
+    }
+}
+
+/// Returns whether every phase has its required success rate if the delayed operations count as
+/// successful.
+fn explains_failed_operations(delays: &Delays, plan: &Plan, case: &Case) -> bool {
+    let (bounds, operations) = (availability(plan), spans(case));
+    let was_delayed = |Span { time, .. }: &Span<'_>| {
+        delays.covers(time.clone(), 25)
+            || delays.covers(time.start.saturating_sub(2 * SECOND)..time.start, 25)
+            || delays.may_have_triggered(time.end)
+    };
+
+    case.phases.iter().all(|phase| {
+        let required = match phase.name.as_str() {
+            "faults" => bounds.success_share_faults_min.unwrap_or(0.0),
+            _ => bounds.success_share_calm_min,
+        };
+        let in_phase = || operations.iter().filter(|operation| (phase.from..phase.to).contains(&operation.time.start));
+        let (all, good) = (in_phase().count(), in_phase().filter(|span| span.is_ok || was_delayed(span)).count());
+        (all as u64) < bounds.operations_min || good as f64 >= required * all as f64
+    })
+}
+
+/// Returns whether a lease or a session can have expired shortly before or during the operations
+/// of a counterexample.
+fn explains_expiry(delays: &Delays, plan: &Plan, case: &Case, verdict: &Verdict) -> bool {
+    let mut involved = spans(case);
+    involved.retain(|operation| verdict.operations.contains(&operation.index));
+    let from = involved.iter().map(|operation| operation.time.start).min().unwrap_or(0);
+    let to = involved.iter().map(|operation| operation.time.end).max().unwrap_or(delays.ended);
+
+    // The requests of the holder use a part of the lease too, so half of its margin is enough.
+    let settings = &plan.workload.load().settings;
+    let margin_ms = settings.number("lease").map(|lease| lease.saturating_sub(settings.number("hold").unwrap_or(0)));
+    let needed = margin_ms.map_or(TIMER_MIN, |margin_ms| margin_ms * NS_PER_MS / 2);
+    delays.lost(from.saturating_sub(REACTION_MAX)..to) > needed
+}

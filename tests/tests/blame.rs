@@ -1,0 +1,103 @@
+//! A pass needs a test, and a busy machine explains only the failures that it can cause.
+
+use std::fs;
+use std::process::Stdio;
+use std::time::Duration;
+
+use hearsay_tests::{ProcessOutput, TestDirectory, processes_naming, wait_for};
+
+use crate::matrix::signal;
+
+const RUN: [&str; 4] = ["run", "campaign.yaml", "--seed", "1"];
+const IDLE: &str = "start: [sleep, 600]";
+/// One register, which all nodes share.
+const CLIENT: &str = r#"
+import json, os, signal, sys
+for line in sys.stdin:
+    request = json.loads(line)
+    if request["op"] == "write":
+        with open("new", "w") as file:
+            json.dump(request["value"], file)
+        os.rename("new", "value")
+    if request["op"] == "read" and request["key"] != "hearsay-probe" and os.path.exists("hangs"):
+        signal.pause()
+    is_stale = request["node"] == "n2" and os.path.exists("deaf")
+    print(json.dumps({"ok": json.load(open("value")) if os.path.exists("value") and not is_stale else None}), flush=True)
+"#;
+
+/// Writes a subject of two nodes and a campaign that writes to it, each with additional keys.
+fn workspace(subject: &str, campaign: &str) -> TestDirectory {
+    let place = TestDirectory::new();
+    place.file("client.py", CLIENT);
+    place.file(
+        "subject.yaml",
+        &format!("subject: db\nnodes: 2\nclient: {{program: [python3, client.py]}}\n{subject}\n"),
+    );
+
+    let workload = "workload: {register: {keys: 1, clients: 1, rate: 20, mix: {write: 1}, client_timeout: 20s}}";
+    let rest = format!("{workload}\nexpect: {{convergence: holds}}\n{campaign}\n");
+    place.file("campaign.yaml", &format!("campaign: blame\nsubject: subject.yaml\n{rest}"));
+    place
+}
+
+#[test]
+fn a_crash_in_the_final_shutdown_counts_but_an_error_code_does_not() {
+    let run = |handler: &str| {
+        let place = workspace("start: [sh, node.sh]", "phases: {warmup: 1s}");
+        place.file("node.sh", &format!("trap '{handler}' TERM\nsleep 600 &\nwait\n"));
+        place.run(&RUN)
+    };
+    run("exit 3").expect_code(0);
+    run("kill -SEGV $$").expect_code(1).expect_output("during the final shutdown");
+}
+
+#[test]
+fn a_version_that_starts_after_the_workload_is_not_tested() {
+    let subject = format!("{IDLE}\nupgrade: {{start: [sleep, 601]}}");
+    let campaign =
+        "phases: {warmup: 1s, faults: 1s}\nfaults: {between: 100ms, kinds: [upgrade: {for: 500ms, gap: 1500ms}]}";
+    workspace(&subject, campaign).run(&RUN).expect_code(2).expect_output("the new version was not tested");
+}
+
+#[test]
+fn a_stall_across_the_deadline_extends_it() {
+    for catches_up in [true, false] {
+        let place = workspace(IDLE, "phases: {warmup: 1s, converge_within: 2s}");
+        let deaf = place.file("deaf", "");
+        let child =
+            place.hearsay(&RUN).stdout(Stdio::piped()).stderr(Stdio::piped()).spawn().expect("the program starts");
+        wait_for("the end of the workload", || {
+            let mut runs = fs::read_dir(place.path().join("store/blame")).ok()?.flatten();
+            runs.find(|run| run.path().join("phases.json").exists())
+        });
+
+        let pids: Vec<i32> = processes_naming(place.path()).into_iter().map(|(pid, _)| pid).collect();
+        signal("STOP", &pids);
+        std::thread::sleep(Duration::from_millis(2_200)); // the case itself
+        signal("CONT", &pids);
+        if catches_up {
+            std::thread::sleep(Duration::from_millis(300)); // the case itself
+            fs::remove_file(deaf).expect("the file exists");
+        }
+
+        let code = if catches_up { 0 } else { 3 };
+        let output = ProcessOutput::from(child.wait_with_output().expect("the program ends"));
+        output.expect_code(code).expect_output("the machine was overloaded");
+        place.run(&["check", "store/latest"]).expect_code(code);
+    }
+}
+
+#[test]
+fn after_the_deadline_only_a_node_that_responds_is_read_completely() {
+    let final_reads = |hangs: bool| {
+        let place = workspace(IDLE, "phases: {warmup: 1s, converge_within: 0s}");
+        place.file(if hangs { "hangs" } else { "responds" }, "");
+        let timeout = if hangs { "client_timeout=500ms" } else { "client_timeout=20s" };
+        place.run(&[&RUN[..], &["--set", "keys=20", "--set", timeout]].concat());
+
+        let case = hearsay::engine::store::load_case(&place.latest()).expect("the run is stored");
+        case.history.operations.iter().filter(|operation| operation.f.is_read()).count()
+    };
+    assert!((2..=4).contains(&final_reads(true)));
+    assert!(final_reads(false) >= 10);
+}
