@@ -24,6 +24,10 @@ const LINE_BYTES_MAX: usize = 16 << 20;
 const SHOWN_MAX: usize = 5;
 /// The number of bytes of a long line that are shown before and after the start of the match.
 const SHOWN_BYTES: (usize, usize) = (200, 400);
+/// The names in a verdict's evidence of the times of the first and the last forbidden line. A line
+/// before the workload has no time.
+pub(crate) const MATCH_TIMES: [&str; 2] = ["first_match_ms", "last_match_ms"];
+const ESCAPE: char = '\x1b';
 
 /// Checks the logs of a run as they are written. All times are relative to one arbitrary instant.
 #[derive(Debug)]
@@ -51,6 +55,7 @@ struct Findings {
     lines_allowed: u64,
     /// The first match and the number of matches for each node and pattern.
     matches: BTreeMap<(NodeId, String), (ForbiddenLine, u64)>,
+    last_match: Option<Duration>,
     /// The first reason why each node's log was not checked completely.
     gaps: BTreeMap<NodeId, String>,
 }
@@ -132,7 +137,14 @@ impl LogChecker {
             }
             None => format!("{:.1} s after the cluster was started", time.as_secs_f64()),
         };
-        self.findings.verdict(self.logs.len() as u64, describe_time)
+        let mut verdict = self.findings.verdict(self.logs.len() as u64, describe_time);
+
+        let first_match = self.findings.matches.values().map(|(first, _)| first.time).min();
+        for (name, time) in MATCH_TIMES.into_iter().zip([first_match, self.findings.last_match]) {
+            let time = time.and_then(|time| time.checked_sub(load_began?));
+            verdict.evidence.extend(time.map(|time| (name.to_owned(), time.as_millis() as f64)));
+        }
+        verdict
     }
 }
 
@@ -148,10 +160,15 @@ impl Findings {
             self.lines_checked += 1;
             let line = String::from_utf8_lossy(&log.line);
             let line = line.trim_end_matches(['\n', '\r']);
-            match log.matcher.find_forbidden(line) {
+            // A pattern may describe the visible text or the escape sequences.
+            let visible = line.contains(ESCAPE).then(|| visible_text(line));
+            let forms = || [line].into_iter().chain(visible.as_deref());
+
+            match forms().find_map(|line| Some((line, log.matcher.find_forbidden(line)?))) {
                 None => {}
-                Some(_) if log.matcher.allows(line) => self.lines_allowed += 1,
-                Some((pattern, offset)) => {
+                Some(_) if forms().any(|line| log.matcher.allows(line)) => self.lines_allowed += 1,
+                Some((line, (pattern, offset))) => {
+                    self.last_match = self.last_match.max(Some(time));
                     let first = || ForbiddenLine { time, number, text: excerpt(line, offset, self.password.as_ref()) };
                     self.matches.entry((node, pattern.to_owned())).or_insert_with(|| (first(), 0)).1 += 1;
                 }
@@ -236,6 +253,22 @@ fn empty_verdict() -> Verdict {
     }
 }
 
+/// Removes a terminal's escape sequences (ECMA-48), such as colors and hyperlinks, from a line.
+fn visible_text(line: &str) -> String {
+    let mut pieces = line.split(ESCAPE);
+    let mut text = pieces.next().unwrap_or_default().to_owned();
+    for piece in pieces {
+        let sequence_and_rest = match piece.split_at_checked(1) {
+            Some(("[", rest)) => rest.split_once(|letter| ('@'..='~').contains(&letter)),
+            // A command ends with a bell, or at the next escape character.
+            Some(("]", rest)) => rest.split_once('\x07'),
+            _ => piece.split_once(|letter| !(' '..='/').contains(&letter)),
+        };
+        text.extend(sequence_and_rest.map(|(_, rest)| rest));
+    }
+    text
+}
+
 /// Names the kind of a violation after its pattern, so that shrinking preserves the pattern.
 fn kind_of(pattern: &str) -> String {
     // Escapes such as `\b` are not words.
@@ -301,6 +334,21 @@ mod tests {
         );
         let kinds: Vec<&str> = verdict.kinds.iter().map(|found| found.kind.as_str()).collect();
         assert_eq!(kinds, ["logged-lost", "logged-panic", "logged-fatal"]);
+    }
+
+    #[test]
+    fn patterns_match_the_visible_text_of_a_colored_line() {
+        for (line, judgement) in [
+            ("\x1b[1;31mFATAL\x1b[0m checksum", Judgement::Violated),
+            ("\x1b[38:5:9mdata lost\x1b(B\x1b[m", Judgement::Violated),
+            ("\x1b]8;;file:a\x1b\\\x1b]0;title\x07panic", Judgement::Violated),
+            ("FATAL: \x1b[2mstarting\x1b[0m up", Judgement::Holds),
+            ("\x1b[32mINFO\x1b[0m \x1bé \x1b[", Judgement::Holds),
+        ] {
+            let mut checker = checker();
+            checker.feed(N1, line.as_bytes(), Duration::ZERO);
+            assert_eq!(finish(checker).judgement, judgement, "{line:?}");
+        }
     }
 
     #[test]

@@ -83,6 +83,8 @@ pub(super) struct Nemesis<'a> {
     leader_misses: Vec<&'a str>,
     /// The disk and link faults that were applied to Hearsay's nodes but had nothing to act on.
     idle_faults: Vec<usize>,
+    /// The faults that were skipped because earlier faults ran late.
+    late_faults: Vec<usize>,
     /// For each healed partition, whether it dropped only probes.
     partitions_probed: Vec<bool>,
     /// The faults that were redirected to the leader, by index.
@@ -108,6 +110,7 @@ impl<'a> Nemesis<'a> {
             has_found_leader: false,
             leader_misses: Vec::new(),
             idle_faults: Vec::new(),
+            late_faults: Vec::new(),
             partitions_probed: Vec::new(),
             redirected: BTreeMap::new(),
             incarnations_before: BTreeMap::new(),
@@ -141,6 +144,7 @@ impl<'a> Nemesis<'a> {
                     // The clients follow the planned members, so a change of the members is never skipped.
                     if delay > 0 && !self.fault(index).changes_ring() && due + self.faults[index].duration_ms * MILLISECOND > self.faults_end =>
                 {
+                    self.late_faults.push(index);
                     let report = new_report(&self.faults[index].id, self.fault(index));
                     self.skip(
                         index,
@@ -323,6 +327,30 @@ impl<'a> Nemesis<'a> {
         if !self.partitions_probed.is_empty() && !self.partitions_probed.contains(&false) {
             let note = "weaker evidence: the partitions dropped only probes, because no node used a blocked link";
             outcome.notes.push(note.to_owned());
+        }
+    }
+
+    /// Reports the skipped faults that leave a part of the campaign untested: every upgrade, and a
+    /// late fault if no other fault of its kind took effect.
+    pub(super) fn report_untested_faults(&self, outcome: &mut RunOutcome) {
+        let kind = |index: usize| match self.fault(index) {
+            fault @ Fault::Custom { .. } => fault.title(),
+            fault => fault.kind().to_owned(),
+        };
+        let effective = self.reports.iter().filter(|(_, report)| report.bit);
+        let mut covered: BTreeSet<String> = effective.map(|(index, _)| kind(*index)).collect();
+
+        for (&index, report) in self.reports.iter().filter(|(_, report)| report.left_out) {
+            let (is_late, is_upgrade) =
+                (self.late_faults.contains(&index), matches!(self.fault(index), Fault::Upgrade { .. }));
+            if is_upgrade || (is_late && covered.insert(kind(index))) {
+                let help = if is_late { "; raise `phases.faults`" } else { "" };
+                let message = format!(
+                    "{} ({}) was not tested, because it was {}{help}",
+                    report.id, report.name, report.bit_evidence
+                );
+                outcome.problem(ProblemKind::FaultDidNotBite, message);
+            }
         }
     }
 

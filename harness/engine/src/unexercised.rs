@@ -1,16 +1,18 @@
 //! Finds the kinds of operation that never or hardly ever succeeded in a run.
 //!
 //! A system that rejects every compare-and-set is trivially linearizable. Such a run has not tested
-//! the operation, so it is not a pass.
+//! the operation, so it is not a pass. The same holds for a new version that received no write.
 
 use std::collections::BTreeMap;
 
 use hearsay_checkers::{Case, Outcome};
+use hearsay_faults::Fault;
 use hearsay_plan::Plan;
 use hearsay_workloads::{DataType, WorkloadSpec};
 
 use crate::final_reads;
 use crate::report::{Problem, ProblemKind};
+use crate::spans::{Span, spans};
 
 /// This many successes are always enough.
 const SUCCESSES_ENOUGH: u64 = 10;
@@ -21,6 +23,8 @@ const MULTI_STEP: &str = "multi-step txn";
 /// The operations that have no condition, so that a refusal tests nothing.
 const UNCONDITIONAL: [&str; 11] =
     ["read", "poll", MULTI_STEP, "write", "add", "append", "w", "transfer", "enqueue", "send", "generate"];
+/// The operations of the built-in workloads that change no data.
+const READ_ONLY: [&str; 8] = ["read", "scan", "poll", "assign", "revision", "watch", "final-watch", "leader"];
 
 #[derive(Default)]
 struct Attempts {
@@ -58,6 +62,43 @@ pub(crate) fn unexercised_operations(plan: &Plan, case: &Case) -> Vec<Problem> {
         .into_iter()
         .map(|message| Problem { kind: ProblemKind::OperationNeverSucceeded, message })
         .collect()
+}
+
+/// Returns one problem for each upgrade after which the workload had no successful write. In a
+/// workload without writes, any operation counts.
+pub(crate) fn unexercised_upgrades(plan: &Plan, case: &Case) -> Vec<Problem> {
+    let planned = plan.faults.iter().filter(|planned| matches!(planned.fault, Fault::Upgrade { .. }));
+    let upgrades: Vec<_> =
+        planned.filter_map(|planned| case.faults.iter().find(|fault| fault.id == planned.id)).collect();
+    // A run that ended early has its own problem, and the last polls of `membership` test every version.
+    let Some(final_reads) = case.phases.iter().find(|phase| phase.name == final_reads::PHASE) else {
+        return Vec::new();
+    };
+    if upgrades.is_empty() || matches!(plan.workload, WorkloadSpec::Membership(_)) {
+        return Vec::new();
+    }
+
+    let is_write = |span: &Span<'_>| match &plan.workload {
+        WorkloadSpec::Custom(custom) => custom.operation(span.f).is_some_and(|operation| !operation.read_only),
+        _ => !READ_ONLY.contains(&span.f),
+    };
+    let mut operations = spans(case);
+    operations.retain(|span| span.time.start < final_reads.from);
+    let has_writes = operations.iter().any(is_write);
+    let tests = operations.iter().filter(|span| span.is_ok && (is_write(span) || !has_writes));
+    let last_test = tests.map(|span| span.time.start).max();
+
+    let untested = upgrades.into_iter().filter(|upgrade| last_test < Some(upgrade.to));
+    let messages = untested.map(|upgrade| {
+        format!(
+            "no {} succeeded after {} (upgrade) ended at {:.1} s, so the new version was not tested; raise its `for` \
+             and `phases.faults`, or `phases.healed`",
+            if has_writes { "write" } else { "operation" },
+            upgrade.id,
+            upgrade.to as f64 / 1e9
+        )
+    });
+    messages.map(|message| Problem { kind: ProblemKind::OperationNeverSucceeded, message }).collect()
 }
 
 fn are_too_few(successes: u64, operations: u64) -> bool {

@@ -3,8 +3,8 @@
 //! `broadcast` is reliable broadcast (Cachin, Guerraoui and Rodrigues, 2011, chapter 3), whose
 //! guarantees cover only processes that do not crash. A restarted node counts as a new process. It
 //! has *rejoined* once it delivers a message that another node published after the restart, and it
-//! *owes* only the messages that are published from then on. A node that never restarted owes every
-//! message.
+//! *owes* only the messages that are published from then on. It has `converge_within` to rejoin, and
+//! owes the later messages in any case. A node that never restarted owes every message.
 //!
 //! `convergence` is stronger: all nodes, restarted or not, must end with the same messages.
 
@@ -49,19 +49,63 @@ impl Process<'_> {
     }
 }
 
-/// Returns the nodes that never restarted or have rejoined.
+/// Returns the messages that other nodes published after the latest restart of a node.
+fn published_after_restart<'a>(
+    (node, state): (NodeId, &NodeState),
+    publishes: &Publishes<'a>,
+) -> impl Iterator<Item = (u64, &'a Change)> {
+    let (name, restarted) = (node.to_string(), state.restarted.unwrap_or(u64::MAX));
+    let all = publishes.iter().map(|(message, publish)| (*message, *publish));
+    all.filter(move |(_, publish)| publish.invoked > restarted && publish.node != name)
+}
+
+/// Returns the time at which a restarted node was seen to have rejoined.
+fn rejoined_at(member: (NodeId, &NodeState), publishes: &Publishes<'_>) -> Option<u64> {
+    let messages = published_after_restart(member, publishes);
+    messages.filter_map(|(message, _)| member.1.first_seen.get(&Item::Number(message)).copied()).min()
+}
+
+/// Returns a restarted node that has not rejoined, although another node has a message for it.
+fn deaf_node(state: &State, publishes: &Publishes<'_>) -> Option<NodeId> {
+    let is_available = |(message, _): (u64, &Change)| state.members().any(|(_, node)| node.has(message));
+    let mut absent = state.members().filter(|member| rejoined_at(*member, publishes).is_none());
+    absent.find(|member| published_after_restart(*member, publishes).any(is_available)).map(|(node, _)| node)
+}
+
+/// Returns whether a restarted node may still show that it has rejoined.
+pub(crate) fn awaits_rejoin(state: &State, changes: &Changes) -> bool {
+    deaf_node(state, &publishes(changes)).is_some()
+}
+
+/// Returns the reason why the run does not show that restarted nodes rejoin, if there is one.
+fn untested_restart(state: &State, publishes: &Publishes<'_>) -> Option<String> {
+    if let Some(node) = deaf_node(state, publishes) {
+        return Some(format!(
+            "{node} delivered no new message of another node after its restart, but the workload ended before it had \
+             to rejoin. Make `phases.healed` longer than `phases.converge_within`."
+        ));
+    }
+
+    let (node, _) = state.members().find(|(_, node)| node.restarted.is_some())?;
+    state.members().all(|member| rejoined_at(member, publishes).is_none()).then(|| {
+        format!(
+            "The restart of {node} was not tested, because no other node published afterward. Raise `phases.healed`."
+        )
+    })
+}
+
+/// Returns the nodes that never restarted, have rejoined or should have rejoined.
 fn processes<'a>(state: &'a State, publishes: &Publishes<'_>) -> Vec<Process<'a>> {
-    let process = |(node, state): (NodeId, &'a NodeState)| {
-        let name = node.to_string();
-        let since = match state.restarted {
+    let process = |(node, known): (NodeId, &'a NodeState)| {
+        let since = match known.restarted {
             None => 0,
-            Some(restarted) => {
-                let proves_rejoin = |publish: &&Change| publish.invoked > restarted && publish.node != name;
-                let proofs = deliveries(state).filter(|(message, _)| publishes.get(message).is_some_and(proves_rejoin));
-                proofs.map(|(_, time)| time).min()?
+            Some(_) => {
+                let is_due = |time: &u64| known.serving_since.is_some_and(|since| state.could_converge(since, *time));
+                let due = publishes.values().map(|publish| publish.invoked).filter(is_due);
+                due.chain(rejoined_at((node, known), publishes)).min()?
             }
         };
-        Some(Process { node, name, state, since })
+        Some(Process { node, name: node.to_string(), state: known, since })
     };
     state.members().filter_map(process).collect()
 }
@@ -128,9 +172,9 @@ pub(crate) fn delivery(state: &State, changes: &Changes) -> Conclusion {
     conclusion.count("messages_checked", required);
     conclusion.count("missing", missing);
     conclusion.durations("latency", latencies);
-    conclusion.untested = (required == 0).then_some(
-        "There is nothing to check: no message was published while two nodes were running that did not restart later.",
-    );
+    let vacuous =
+        "There is nothing to check: no message was published while two nodes were running that did not restart later.";
+    conclusion.untested = if required == 0 { Some(vacuous.to_owned()) } else { untested_restart(state, &publishes) };
     conclusion.summary = format!(
         "{required} of {} reached every node that was running from the publish to the end. No delivery was \
          duplicated or unpublished.",
@@ -165,7 +209,7 @@ pub(crate) fn convergence(state: &State, changes: &Changes) -> Conclusion {
     }
     let nodes = state.members().count();
     conclusion.untested = (messages.is_empty() || nodes < 2)
-        .then_some("There is nothing to compare: fewer than two nodes were polled, or no node has a message.");
+        .then(|| "There is nothing to compare: fewer than two nodes were polled, or no node has a message.".to_owned());
     let after = conclusion.measure_convergence(state, changes);
     conclusion.summary = format!(
         "All {nodes} nodes had the same {}, {after} after the last publish or fault.",

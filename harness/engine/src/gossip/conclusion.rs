@@ -7,6 +7,7 @@ use hearsay_checkers::{Judgement, KindCount, OpIndex, Reason, Verdict};
 
 use super::changes::Changes;
 use super::state::State;
+use crate::client::{CORRUPT_KIND, CORRUPT_MARK};
 
 /// The violations of one kind, with the explanation of the first.
 #[derive(Debug)]
@@ -46,7 +47,7 @@ pub(crate) struct Conclusion {
     /// The violations in the latest answers, which count only once the deadline has passed.
     pub(crate) pending: Findings,
     /// The reason why the run could not have violated the model, if there is one.
-    pub(crate) untested: Option<&'static str>,
+    pub(crate) untested: Option<String>,
     /// The explanation if the model holds.
     pub(crate) summary: String,
     pub(crate) evidence: BTreeMap<String, f64>,
@@ -91,6 +92,13 @@ impl Conclusion {
             kinds: Vec::new(),
             assumptions: Vec::new(),
         };
+
+        if let Some((node, reason)) = &state.invalid
+            && let Some(value) = reason.strip_prefix(CORRUPT_MARK)
+        {
+            self.definite.add(CORRUPT_KIND, None, || format!("{node} answered a poll with a corrupt value: {value}."));
+        }
+
         let mut findings = self.definite.0;
         let doubt = doubt(state);
         let is_overdue = doubt.is_none() && !self.pending.is_empty();
@@ -98,7 +106,7 @@ impl Conclusion {
             findings.extend(self.pending.0);
         }
         if findings.is_empty() {
-            let untested = self.untested.map(|sentence| (Reason::NothingToJudge, sentence.to_owned()));
+            let untested = self.untested.map(|sentence| (Reason::NothingToJudge, sentence));
             return match doubt.or(untested) {
                 Some((reason, sentence)) => unknown(verdict, reason, sentence),
                 None => Verdict { explanation: vec![self.summary], ..verdict },

@@ -16,6 +16,7 @@ use super::conclusion::{Conclusion, Findings, seconds};
 use super::observation::{Item, Observation};
 use super::state::{NodeState, State};
 use super::{NS_PER_MS, Topic};
+use crate::blame::Delays;
 
 /// A suspicion is false only if the two nodes have been up and connected for this long. A detector
 /// may report a real failure shortly after it has ended.
@@ -76,6 +77,8 @@ struct Unnoticed {
     /// Whether the node has answered since the failure began.
     has_answered: bool,
     is_overdue: bool,
+    /// Whether the peer has outlasted `detect_within`, if the delays of the machine are ignored.
+    is_late: bool,
 }
 
 /// The detection of one failure.
@@ -93,6 +96,12 @@ struct Measurement {
     detect_within: Option<u64>,
     failed: BTreeSet<Pair>,
     unnoticed: BTreeMap<Pair, Unnoticed>,
+    /// The start of the failure of each failed peer that has left a node's view.
+    noticed: BTreeMap<Pair, u64>,
+    /// The duration of the longest failure that a node noticed.
+    longest_noticed: u64,
+    /// Whether a failure ended unnoticed after `detect_within`.
+    has_missed_long_failure: bool,
     /// The failures, by start time.
     failures: BTreeMap<u64, Failure>,
     /// The latest time at which a fault justified a suspicion, by pair.
@@ -131,11 +140,19 @@ impl Measurement {
         for ((node, _), unnoticed) in self.unnoticed.extract_if(.., |pair, _| !failed.contains(pair)) {
             let failure = self.failures.entry(unnoticed.since).or_default();
             failure.was_missed |= unnoticed.has_answered && self.state.faults.is_up(node);
+            self.has_missed_long_failure |= unnoticed.is_late;
         }
+        for (_, since) in self.noticed.extract_if(.., |pair, _| !failed.contains(pair)) {
+            self.longest_noticed = self.longest_noticed.max(time.saturating_sub(since));
+        }
+
         for &(node, peer) in failed.difference(&self.failed) {
             // The view of a node that has just started or resumed is not known yet.
             if before.is_up(node) && self.state.polled.get(&node).is_some_and(|view| lists(view, peer)) {
-                self.unnoticed.insert((node, peer), Unnoticed { since: time, has_answered: false, is_overdue: false });
+                self.unnoticed.insert(
+                    (node, peer),
+                    Unnoticed { since: time, has_answered: false, is_overdue: false, is_late: false },
+                );
                 self.failures.entry(time).or_default();
             }
         }
@@ -146,6 +163,23 @@ impl Measurement {
             self.heals += 1;
             self.recovering = Some((time, self.state.members().map(|(node, _)| node).collect()));
         }
+    }
+
+    /// Returns the reason why the run did not test `detect_within`, if there is one.
+    fn untested(&self) -> Option<String> {
+        let limit = self.detect_within?;
+        let reason = if self.has_missed_long_failure {
+            "the machine was overloaded during a failure that a node did not notice"
+        } else if self.longest_noticed < limit {
+            "no failure was observed for that long"
+        } else {
+            return None;
+        };
+        Some(format!(
+            "`detect_within` ({}) was not tested, because {reason}. Add a longer crash, pause or partition, or lower \
+             `detect_within`.",
+            seconds(limit)
+        ))
     }
 
     /// Updates the figures with an answer that has already been applied to the state.
@@ -165,10 +199,13 @@ impl Measurement {
             if !lists(view, peer) {
                 self.failures.entry(since).or_default().took = Some(time.saturating_sub(since));
                 self.unnoticed.remove(&pair);
+                self.noticed.insert(pair, since);
                 continue;
             }
             unnoticed.has_answered = true;
-            if let Some(limit) = self.detect_within.filter(|limit| asked >= since + limit && !unnoticed.is_overdue) {
+            let Some(limit) = self.detect_within.filter(|limit| asked >= since + limit) else { continue };
+            unnoticed.is_late = true;
+            if !unnoticed.is_overdue && self.state.usable(since, asked) >= limit {
                 unnoticed.is_overdue = true;
                 self.overdue.add("undetected", None, || {
                     format!(
@@ -195,16 +232,19 @@ impl Measurement {
 }
 
 /// Returns the verdict of `membership`, with the figures of the failure detector as evidence.
-pub(crate) fn check(plan: &Plan, observations: &[Observation]) -> Verdict {
+pub(crate) fn check(plan: &Plan, observations: &[Observation], delays: &Delays) -> Verdict {
     let detect_within_ms = match &plan.workload {
         WorkloadSpec::Membership(membership) => membership.detect_within_ms,
         _ => None,
     };
     let mut measurement = Measurement {
-        state: State::new(plan, Topic::Views),
+        state: State { delays: delays.clone(), ..State::new(plan, Topic::Views) },
         detect_within: detect_within_ms.map(|limit| limit.min(u64::from(u32::MAX)) * NS_PER_MS),
         failed: BTreeSet::new(),
         unnoticed: BTreeMap::new(),
+        noticed: BTreeMap::new(),
+        longest_noticed: 0,
+        has_missed_long_failure: false,
         failures: BTreeMap::new(),
         disturbed: BTreeMap::new(),
         asked: BTreeMap::new(),
@@ -224,13 +264,16 @@ pub(crate) fn check(plan: &Plan, observations: &[Observation]) -> Verdict {
             _ => measurement.state.apply(observation),
         }
     }
+
+    let untested = measurement.untested();
     let Measurement { state, mut failures, unnoticed, heals, recoveries, false_suspicions, overdue, .. } = measurement;
     for unnoticed in unnoticed.values() {
         failures.entry(unnoticed.since).or_default().was_missed = true;
     }
     let detections: Vec<u64> =
         failures.values().filter(|failure| !failure.was_missed).filter_map(|failure| failure.took).collect();
-    let mut conclusion = Conclusion { definite: overdue, pending: wrong_views(&state), ..Conclusion::default() };
+    let mut conclusion =
+        Conclusion { definite: overdue, pending: wrong_views(&state), untested, ..Conclusion::default() };
     let members = state.all.len() - state.faults.outside.len();
     conclusion.summary = format!("After all faults were healed, every view contained all {members} members.");
     if !failures.is_empty() && failures.values().all(|failure| failure.took.is_none()) {

@@ -35,6 +35,7 @@ pub use self::observation::{Faults, Item, Observation, Reply, load_observations}
 
 use self::changes::Changes;
 use self::state::State;
+use crate::blame::Delays;
 use crate::non_members::all_nodes;
 
 const BROADCAST: &str = "broadcast";
@@ -83,11 +84,17 @@ fn polled_nodes(plan: &Plan) -> BTreeSet<NodeId> {
 
 /// Returns the verdicts of the checkers that use the polls of a run.
 pub fn verdicts(plan: &Plan, case: &Case, observations: &[Observation]) -> Vec<Verdict> {
+    verdicts_with(plan, case, observations, &Delays::default())
+}
+
+/// Returns the verdicts like [`verdicts`], with every deadline extended by the delays that overlap it.
+pub fn verdicts_with(plan: &Plan, case: &Case, observations: &[Observation], delays: &Delays) -> Vec<Verdict> {
     let Some(topic) = Topic::of(plan) else { return Vec::new() };
     if topic == Topic::Views {
-        return vec![membership::check(plan, observations)];
+        return vec![membership::check(plan, observations, delays)];
     }
     let (mut state, changes) = (State::new(plan, topic), Changes::of(case));
+    state.delays = delays.clone();
     observations.iter().for_each(|observation| state.apply(observation));
     match topic {
         Topic::Replicas => vec![replicas::check(&state, &changes)],

@@ -1,7 +1,8 @@
 //! Checks that the replicas of a subject's registers converge.
 //!
 //! All replicas of a key must end with the same values, and every value must have been written. The
-//! check does not prescribe which write wins, because systems resolve conflicts in different ways.
+//! check does not prescribe which of two concurrent writes wins, because systems resolve conflicts in
+//! different ways. Writes are concurrent unless the system knew the first when the second began.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -54,6 +55,64 @@ fn describe(replicas: &[(NodeId, Vec<u64>)]) -> String {
     replicas.iter().take(LISTED_MAX).map(describe).collect::<Vec<_>>().join(", ") + rest
 }
 
+/// Returns an acknowledged change that replaced all of the values on which the replicas of a key
+/// agree. `changes` are the changes of that key.
+fn lost_change<'a>(state: &State, changes: &[&'a Change], replicas: &[(NodeId, Vec<u64>)]) -> Option<&'a Change> {
+    let (_, agreed) = replicas.first()?;
+    let sources = |value: Option<u64>| -> Vec<&Change> {
+        changes.iter().copied().filter(|change| change.value == value && change.outcome != Outcome::Fail).collect()
+    };
+    let deletes = sources(None);
+    let kept = if agreed.is_empty() {
+        deletes.clone()
+    } else {
+        agreed.iter().flat_map(|value| sources(Some(*value))).collect()
+    };
+    if kept.len() < agreed.len() {
+        return None;
+    }
+
+    let replaces = |later: &Change, earlier: &Change| {
+        let had_value = |node: NodeId| {
+            let Some(item) = earlier.value.map(|value| Item::Value(earlier.key.clone(), value)) else { return false };
+            let known = &state.polled[&node];
+            // Deleting the winner of a conflict brings the loser back in some systems, such as CouchDB.
+            known.first_seen.get(&item).is_some_and(|seen| *seen < later.invoked)
+                && (deletes.is_empty() || !known.removed.contains(&item))
+        };
+        let was_acknowledged = earlier.outcome == Outcome::Ok && earlier.ended < later.invoked;
+        let is_known_everywhere = match earlier.value {
+            Some(_) => replicas.iter().all(|(node, _)| had_value(*node)),
+            None => was_acknowledged && state.could_converge(earlier.ended, later.invoked),
+        };
+
+        // During and after a fault, a node may base a write on the stale copy of another replica.
+        let receiver = replicas.iter().find(|(node, _)| !state.has_faults && node.to_string() == later.node);
+        let has_same_receiver = was_acknowledged && earlier.node == later.node && deletes.is_empty();
+        let is_known_to_receiver = receiver.is_some_and(|(node, _)| has_same_receiver || had_value(*node));
+
+        // With skewed clocks, last-write-wins may keep the earlier of two writes.
+        !state.has_skew && (is_known_everywhere || is_known_to_receiver)
+    };
+    let mut acknowledged = changes.iter().copied().filter(|change| change.outcome == Outcome::Ok);
+    acknowledged.rfind(|later| kept.iter().rev().all(|earlier| replaces(later, earlier)))
+}
+
+fn describe_loss(lost: &Change, replicas: &[(NodeId, Vec<u64>)]) -> String {
+    let Change { key, index, node, .. } = lost;
+    if replicas.iter().all(|(_, values)| values.is_empty()) {
+        return format!("No replica of {key} has a value, although a write ({index}) was acknowledged.");
+    }
+
+    let change = lost.value.map_or_else(|| "delete".to_owned(), |value| format!("write of {value}"));
+    format!(
+        "The replicas of {key} lost the {change} ({index}) that {node} acknowledged at {}. They agree on an older \
+         value that it replaced: {}.",
+        seconds(lost.ended),
+        describe(replicas)
+    )
+}
+
 /// Evaluates `convergence` on the answers so far.
 pub(crate) fn convergence(state: &State, changes: &Changes) -> Conclusion {
     let mut conclusion = Conclusion::default();
@@ -81,7 +140,6 @@ pub(crate) fn convergence(state: &State, changes: &Changes) -> Conclusion {
     for (key, changes) in &by_key {
         let replicas = replicas(state.members(), key);
         let acknowledged = changes.iter().rfind(|change| change.outcome == Outcome::Ok && change.value.is_some());
-        let may_be_deleted = changes.iter().any(|change| change.value.is_none() && change.outcome != Outcome::Fail);
         compared += usize::from(replicas.len() > 1 && acknowledged.is_some());
         has_key_without_replica |= replicas.is_empty() && acknowledged.is_some();
         if differ(&replicas) {
@@ -89,25 +147,24 @@ pub(crate) fn convergence(state: &State, changes: &Changes) -> Conclusion {
             conclusion.pending.add("replicas-differ", acknowledged.map(|write| write.index), || {
                 format!("The replicas of {key} did not converge: {}.", describe(&replicas))
             });
-        } else if let Some(write) = acknowledged
-            && !may_be_deleted
-            && replicas.first().is_some_and(|(_, values)| values.is_empty())
-        {
-            conclusion.pending.add("lost-write", Some(write.index), || {
-                format!("No replica of {key} has a value, although a write ({}) was acknowledged.", write.index)
-            });
+        } else if let Some(lost) = lost_change(state, changes, &replicas) {
+            conclusion.pending.add("lost-write", Some(lost.index), || describe_loss(lost, &replicas));
         }
     }
+
     conclusion.count("keys_compared", compared);
     conclusion.count("keys_differing", differing);
     if has_key_without_replica {
-        conclusion.untested = Some("Every node answered `not-a-replica` for a key that was written.");
+        conclusion.untested = Some("Every node answered `not-a-replica` for a key that was written.".to_owned());
     } else if compared == 0 {
-        conclusion.untested = Some("There is nothing to compare: no key that was written has two replicas.");
+        conclusion.untested = Some("There is nothing to compare: no key that was written has two replicas.".to_owned());
     }
     let after = conclusion.measure_convergence(state, changes);
     conclusion.summary =
         format!("The replicas of {} agreed {after} after the last write or fault.", counted(compared as u64, "key"));
+    if state.has_skew {
+        conclusion.summary.push_str(" Lost overwrites were not checked, because the run skews clocks.");
+    }
     conclusion
 }
 

@@ -3,10 +3,12 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use hearsay_core::NodeId;
+use hearsay_faults::ActiveFaults;
 use hearsay_plan::Plan;
 
 use super::observation::{Faults, Item, Observation};
-use super::{Topic, polled_nodes};
+use super::{NS_PER_MS, Topic, polled_nodes};
+use crate::blame::Delays;
 use crate::non_members::{NonMembers, all_nodes};
 
 /// The knowledge about one polled node.
@@ -16,6 +18,8 @@ pub(crate) struct NodeState {
     pub(crate) contents: BTreeMap<Item, u32>,
     /// The time of the first answer that had each item.
     pub(crate) first_seen: BTreeMap<Item, u64>,
+    /// The items that an answer has lacked after an earlier answer had them.
+    pub(crate) removed: BTreeSet<Item>,
     /// The items that occurred twice in one answer, before any restart.
     pub(crate) repeated: BTreeSet<Item>,
     /// The number of valid answers.
@@ -26,6 +30,8 @@ pub(crate) struct NodeState {
     pub(crate) error: Option<String>,
     /// The latest time at which the node was stopped or restarting.
     pub(crate) restarted: Option<u64>,
+    /// The time of the first answer after the latest restart.
+    pub(crate) serving_since: Option<u64>,
 }
 
 impl NodeState {
@@ -51,6 +57,7 @@ impl NodeState {
 
     fn apply_answer(&mut self, time: u64, added: &[Item], removed: &[Item]) {
         for item in removed {
+            self.removed.insert(item.clone());
             match self.contents.get_mut(item) {
                 Some(count @ 2..) => *count -= 1,
                 _ => drop(self.contents.remove(item)),
@@ -67,6 +74,7 @@ impl NodeState {
         if !added.is_empty() || !removed.is_empty() {
             self.changed = time;
         }
+        self.serving_since.get_or_insert(time);
         self.answers += 1;
         self.error = None;
     }
@@ -86,6 +94,14 @@ pub(crate) struct State {
     pub(crate) invalid: Option<(NodeId, String)>,
     /// The time between the end of the workload and the last round, once the polls have ended.
     pub(crate) waited: Option<u64>,
+    /// The plan's `converge_within`, in nanoseconds.
+    pub(crate) converge_within: u64,
+    /// Whether the plan has any fault.
+    pub(crate) has_faults: bool,
+    /// Whether the plan skews a clock.
+    pub(crate) has_skew: bool,
+    /// The delays of the machine, which are known only after the run.
+    pub(crate) delays: Delays,
 }
 
 impl State {
@@ -99,6 +115,10 @@ impl State {
             healed: 0,
             invalid: None,
             waited: None,
+            converge_within: plan.phases.converge_within_ms * NS_PER_MS,
+            has_faults: !plan.faults.is_empty(),
+            has_skew: !ActiveFaults::of(plan.faults.iter().map(|planned| &planned.fault)).skewed.is_empty(),
+            delays: Delays::default(),
         }
     }
 
@@ -108,7 +128,9 @@ impl State {
             Observation::Faults { time, faults } => {
                 let joined_or_left = self.faults.outside.symmetric_difference(&faults.outside).copied();
                 for node in self.faults.stopped().chain(faults.stopped()).chain(joined_or_left) {
-                    self.polled.entry(node).and_modify(|state| state.restarted = Some(*time));
+                    self.polled
+                        .entry(node)
+                        .and_modify(|state| (state.restarted, state.serving_since) = (Some(*time), None));
                 }
                 (self.faults, self.healed) = (faults.clone(), *time);
             }
@@ -123,6 +145,16 @@ impl State {
             }
             Observation::End { waited, .. } => self.waited = Some(*waited),
         }
+    }
+
+    /// Returns the time between two moments that the nodes could use.
+    pub(crate) fn usable(&self, from: u64, to: u64) -> u64 {
+        to.saturating_sub(from) - self.delays.lost(from..to)
+    }
+
+    /// Returns whether the nodes had more than `converge_within` without faults between two moments.
+    pub(crate) fn could_converge(&self, from: u64, to: u64) -> bool {
+        self.usable(from.max(self.healed), to) > self.converge_within
     }
 
     /// Returns the polled nodes that are members of the cluster.

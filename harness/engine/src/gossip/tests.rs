@@ -75,7 +75,7 @@ impl Script {
 
     fn verdict(&self) -> Verdict {
         match self.state.topic {
-            Topic::Views => membership::check(&self.plan, &self.observations),
+            Topic::Views => membership::check(&self.plan, &self.observations, &self.state.delays),
             Topic::Deliveries => broadcast::check_delivery(&self.state, &self.changes),
             Topic::Replicas => replicas::check(&self.state, &self.changes),
         }
@@ -132,8 +132,8 @@ fn only_a_peer_without_any_path_must_be_detected_in_time() {
         script.faults(1_000, blocked(pairs)).round(polled_ms, [ALL; 3]).down(3_000, &[]).round(3_100, [ALL; 3]).end();
         script
     };
-    run(&[(1, 3), (3, 1)], 2_500).expect(Holds, &[]);
-    run(&[(3, 1), (3, 2)], 1_900).expect(Holds, &[]);
+    run(&[(1, 3), (3, 1)], 2_500).expect(Unknown, &[]);
+    run(&[(3, 1), (3, 2)], 1_900).expect(Unknown, &[]);
     assert_eq!(run(&[(3, 1), (3, 2)], 2_500).expect(Violated, &["undetected"]).violations, 2);
 }
 
@@ -194,4 +194,51 @@ fn replicas_agree_on_a_value_that_was_written() {
     let mut partial = script();
     partial.round(200, [&[7]; 3]).items(300, 3, elsewhere()).end().expect(Holds, &[]);
     partial.items(400, 2, elsewhere()).expect(Unknown, &[]);
+}
+
+#[test]
+fn the_detection_limit_needs_a_long_failure_and_is_extended_by_a_stall() {
+    let run = |limit: &str, stall_ms: u64, view: &[u64]| {
+        let mut script = views(&format!("detect_within: {limit}"));
+        script.state.delays.add(1_000 * NS_PER_MS..(1_000 + stall_ms) * NS_PER_MS, stall_ms * NS_PER_MS);
+        script.down(1_000, &[3]).round(2_500, [ALL; 3]).round(2_900, [view; 3]);
+        script.down(4_000, &[]).round(4_100, [ALL; 3]).end().verdict().judgement
+    };
+    assert_eq!([run("2s", 0, &[1, 2]), run("4s", 0, ALL)], [Holds, Unknown]);
+    assert_eq!([run("1s", 200, &[1, 2]), run("1s", 1_000, &[1, 2]), run("1s", 1_000, ALL)], [Violated, Holds, Unknown]);
+}
+
+#[test]
+fn a_restarted_node_must_rejoin() {
+    let run = |published_ms: u64, delivered: &[u64]| {
+        let mut script = acknowledged(Topic::Deliveries);
+        script.state.converge_within = 1_000 * NS_PER_MS;
+        script.down(200, &[3]).down(300, &[]).round(400, [&[7], &[7], &[]]).change(
+            published_ms,
+            1,
+            Some(8),
+            Outcome::Ok,
+        );
+        script.round(3_000, [&[7, 8], &[7, 8], delivered]).end().verdict().judgement
+    };
+    assert_eq!([run(2_000, &[8]), run(2_000, &[])], [Holds, Violated]);
+    assert_eq!([run(500, &[8]), run(500, &[]), run(150, &[])], [Holds, Unknown, Unknown]);
+}
+
+#[test]
+fn replicas_must_not_agree_on_a_replaced_value() {
+    let run = |has_faults, before: [&[u64]; 3], (node, value, outcome), after: &[u64]| {
+        let mut script = acknowledged(Topic::Replicas);
+        script.state.has_faults = has_faults;
+        script.round(200, before).change(300, node, value, outcome).round(900, [after; 3]).end().verdict().judgement
+    };
+    let (write, everywhere) = ((2, Some(8), Outcome::Ok), [&[7_u64][..]; 3]);
+    assert_eq!(run(true, everywhere, write, &[7]), Violated);
+    assert_eq!(run(true, everywhere, (2, None, Outcome::Ok), &[7]), Violated, "a lost delete");
+    assert_eq!(run(false, [&[]; 3], (1, Some(8), Outcome::Ok), &[7]), Violated, "two writes through one node");
+
+    assert_eq!(run(true, everywhere, write, &[8]), Holds);
+    assert_eq!(run(true, everywhere, write, &[7, 8]), Holds, "siblings");
+    assert_eq!(run(true, everywhere, (2, Some(8), Outcome::Info), &[7]), Holds);
+    assert_eq!(run(false, [&[7], &[], &[7]], write, &[7]), Holds, "concurrent writes");
 }

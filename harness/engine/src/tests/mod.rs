@@ -100,3 +100,11 @@ fn a_fault_does_not_deadlock_with_a_verification() {
     assert_eq!(problems(&outcome), []);
     assert!(outcome.faults.iter().all(|fault| fault.bit && fault.healed), "{outcome:?}");
 }
+
+#[test]
+fn a_kind_of_fault_that_was_always_skipped_is_not_tested() {
+    let mut late = full_plan(CRASH);
+    late.faults.last_mut().unwrap().fault = plan("bit-rot: {for: 2s}").faults.remove(0).fault;
+    let outcome = Toy { kill_delay: 5_000 * MILLISECOND, ..Toy::default() }.run(&late);
+    assert_eq!(problems(&outcome), [ProblemKind::FaultDidNotBite]);
+}

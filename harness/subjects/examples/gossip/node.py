@@ -22,23 +22,23 @@ address, repair = sys.argv[1], sys.argv[2] == "true"
 peers = [member for member in sys.argv[3:] if member != address]
 lock = threading.Lock()
 messages: set[int] = set()
-# Hearsay's values are unique, so keeping the largest one resolves every conflict.
-registers: dict[str, int] = {}
+# Each register is a pair of a version and a value. The largest pair wins a conflict.
+registers: dict[str, list[int]] = {}
 last_heard: dict[str, float] = {}
 udp = socket.socket(socket.AF_INET, socket.SOCK_DGRAM)
 udp.bind((address, PORT))
 
 
-def send(new_messages: list[int], new_registers: dict[str, int]) -> None:
+def send(new_messages: list[int], new_registers: dict[str, list[int]]) -> None:
     for peer in peers:
         with suppress(OSError):
             udp.sendto(json.dumps([new_messages, new_registers]).encode(), (peer, PORT))
 
 
-def merge(new_messages: list[int], new_registers: dict[str, int]) -> None:
+def merge(new_messages: list[int], new_registers: dict[str, list[int]]) -> None:
     messages.update(new_messages)
-    for key, value in new_registers.items():
-        registers[key] = max(value, registers.get(key, value))
+    for key, pair in new_registers.items():
+        registers[key] = max(pair, registers.get(key, pair))
 
 
 def is_alive(peer: str) -> bool:
@@ -65,8 +65,9 @@ def execute(data: str, op: str, key: str, value: int) -> object:
     if data == "membership":
         return [peer for peer in peers if is_alive(peer)]
     if op in ("read", "read-local"):
-        return list(messages) if data == "broadcast" else registers.get(key)
-    new_messages, new_registers = ([value], {}) if op == "publish" else ([], {key: value})
+        return list(messages) if data == "broadcast" else registers.get(key, (0, None))[1]
+    version = max(time.time_ns(), registers.get(key, [0])[0] + 1)
+    new_messages, new_registers = ([value], {}) if op == "publish" else ([], {key: [version, value]})
     merge(new_messages, new_registers)
     send(new_messages, new_registers)
     return None
