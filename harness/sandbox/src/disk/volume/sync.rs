@@ -1,8 +1,9 @@
 //! Makes changes durable: syncs, background writeback, journal commits, and their failures.
 //!
-//! ext4 commits entire transactions, and a transaction can end after any system call. A sync
-//! therefore guarantees only the journal up to the inode's own last change (`fs/ext4/fsync.c`).
-//! This module commits exactly that prefix, which is the least that ext4 may commit.
+//! ext4 commits entire transactions, and a transaction can end after any system call. A sync of a
+//! file therefore guarantees only the journal up to the file's own last change (`fs/ext4/fsync.c`).
+//! This module commits exactly that prefix, which is the least that ext4 may commit. A sync of a
+//! directory commits the entire journal, as `ext4_force_commit` does.
 
 use std::ops::Range;
 use std::sync::Arc;
@@ -75,6 +76,9 @@ impl Volume {
             }
             SyncScope::Directory(ino) => {
                 self.sync_inode(ino, false);
+                if self.is_ext4() {
+                    self.commit_through(self.journal.last());
+                }
                 false
             }
             SyncScope::Everything => {

@@ -104,6 +104,20 @@ fn syncing_another_file_commits_a_rename_only_if_ext4_must() {
 }
 
 #[test]
+fn syncing_another_directory_commits_a_rename_only_on_ext4() {
+    for (semantics, survives) in [(Semantics::Ext4, true), (Semantics::Posix, false)] {
+        let mut volume = volume(semantics);
+        let other = volume.create(at("other"), attributes(), Kind::Directory(Directory::default())).unwrap();
+        let file = volume.durable_file("old", b"data");
+
+        volume.write(file, 0, b"lost").unwrap();
+        volume.rename(at("old"), at("new"), RenameMode::Replace).unwrap();
+        volume.sync(SyncScope::Directory(other), false).unwrap();
+        assert_eq!(volume.after_cut("new"), survives.then(|| b"data".to_vec()));
+    }
+}
+
+#[test]
 fn a_new_file_needs_a_directory_sync_only_with_posix_semantics() {
     for (semantics, syncs_directory, survives) in
         [(Semantics::Ext4, false, true), (Semantics::Posix, false, false), (Semantics::Posix, true, true)]
