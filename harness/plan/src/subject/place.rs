@@ -36,14 +36,17 @@ pub struct Place<'a> {
 }
 
 impl Place<'_> {
-    /// Returns `text` with its placeholders expanded. Other text in braces is left unchanged.
+    /// Returns `text` with its placeholders expanded. Shell variables such as `${data}`, and other
+    /// text in braces, are left unchanged.
     pub fn fill(&self, text: &str) -> String {
         let mut filled = String::with_capacity(text.len());
         let mut rest = text;
         while let Some(at) = rest.find('{') {
             filled.push_str(&rest[..at]);
             rest = &rest[at..];
-            let found = placeholder_name_at(rest).and_then(|name| Some((name, self.value(name)?)));
+            let is_variable = text[..text.len() - rest.len()].ends_with('$');
+            let found =
+                placeholder_name_at(rest).filter(|_| !is_variable).and_then(|name| Some((name, self.value(name)?)));
             let consumed = match found {
                 Some((name, value)) => {
                     filled.push_str(&value);
@@ -62,6 +65,16 @@ impl Place<'_> {
     /// Expands the placeholders in every argument of a command.
     pub fn command(&self, command: &[String]) -> Vec<String> {
         command.iter().map(|argument| self.fill(argument)).collect()
+    }
+
+    /// Expands `text` for another node. The directories of two nodes differ only in their last
+    /// component, which is the node's name.
+    pub(super) fn fill_for(&self, node: NodeId, text: &str) -> String {
+        let own_name = format!("/{}", self.node);
+        let [data, files] = [self.data, self.files].map(|path| {
+            path.strip_suffix(&own_name).map_or_else(|| path.to_owned(), |parent| format!("{parent}/{node}"))
+        });
+        Place { node, data: &data, files: &files, members: self.members, member: self.member }.fill(text)
     }
 
     fn value(&self, name: &str) -> Option<String> {
@@ -83,7 +96,7 @@ impl Place<'_> {
         let entry = |node: NodeId| match self.member {
             // Expanding this template would recurse forever.
             member if member.contains("{members}") || member.contains("{others}") => String::new(),
-            member => Place { node, ..self.clone() }.fill(member),
+            member => self.fill_for(node, member),
         };
         let member_list: Vec<String> =
             self.members.iter().filter(|(node, _)| include(*node)).map(|(node, _)| entry(*node)).collect();
@@ -116,11 +129,15 @@ mod tests {
             ("{node} {number} {address} {data} {files}", "n2 2 10.0.0.2 /d /f"),
             ("{members}", "n1=http://10.0.0.1:2380,n2=http://10.0.0.2:2380"),
             ("{others}", "n1=http://10.0.0.1:2380"),
+            ("data={data}; ls ${data} ${n1}", "data=/d; ls ${data} ${n1}"),
             ("{first} {n2} {n9}", "10.0.0.1 10.0.0.2 {n9}"),
             (r#"{"a": {node}, "b": {}} {"#, r#"{"a": n2, "b": {}} {"#),
         ];
         for (text, filled) in cases {
             assert_eq!(place.fill(text), filled, "{text}");
         }
+
+        let place = Place { data: "/n2/n2", files: "/f/n2", member: "{data}:{files}", ..place };
+        assert_eq!(place.fill("{members}"), "/n2/n1:/f/n1,/n2/n2:/f/n2");
     }
 }

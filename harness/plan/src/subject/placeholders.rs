@@ -41,7 +41,7 @@ impl Subject {
             let role_of = |node| subject.role_of(node).map(|(name, _)| name);
             let members = place.members.iter().filter(|(node, _)| role.is_none() || role_of(*node) == role);
             let template = if list == "addresses" { "{address}" } else { &subject.member };
-            Some(members.map(|(node, _)| Place { node: *node, ..place.clone() }.fill(template)).collect())
+            Some(members.map(|(node, _)| place.fill_for(*node, template)).collect())
         };
         for (_, command) in self.texts().commands {
             let expand = |argument: &String| {
