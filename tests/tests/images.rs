@@ -156,3 +156,26 @@ fn unprivileged_runs_share_the_cache_and_errors_have_hints() {
         finish(check()).expect_code(64).expect_output(error);
     }
 }
+
+#[test]
+fn an_image_supplies_its_volume_and_variables_and_options_replace_a_help_command() {
+    let Some(place) = workspace() else { return };
+    let libraries = succeed(place.path(), "ldd /usr/bin/redis-server");
+    let library = libraries.split_whitespace().find(|word| word.contains("/libm.")).expect("Redis uses libm");
+    place.file("seed.conf", "protected-mode no\n");
+    for line in [
+        "umoci insert --rootless --image layout:db seed.conf /opt/state/db/seed.conf",
+        &format!("umoci insert --rootless --image layout:db root{library} /opt/extra.so"),
+        "umoci config --image layout:db --config.env LD_PRELOAD=/opt/extra.so --config.cmd=--version",
+    ] {
+        succeed(place.path(), line);
+    }
+
+    let campaign = "campaign: boxed\nsubject: subject.yaml\nphases: {warmup: 1s}\nforbidden_logs: [ld.so]\n\
+                    workload: {register: {keys: 1, clients: 2, rate: 100}}\n";
+    place.file("campaign.yaml", campaign);
+    for (start, code) in [("start: [--include, seed.conf]", 0), ("", 64)] {
+        place.file("subject.yaml", &(SUBJECT.replace("oci-archive:1.tar", "oci:layout:db") + start));
+        run(&mut hearsay(&place, "cache", &["run", "campaign.yaml", "--seed", "1"])).expect_code(code);
+    }
+}

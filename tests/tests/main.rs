@@ -3,6 +3,7 @@
 
 // Tests start in alphabetical order, so the slowest module is named to come first.
 mod anomaly_shrinking;
+mod blame;
 mod churn;
 mod clients;
 mod clocks_and_leaves;
@@ -10,6 +11,7 @@ mod cluster_description;
 mod clusters;
 mod command_line;
 mod conventions;
+mod corrupt_replies;
 mod custom_faults;
 mod custom_workload;
 mod disks;
@@ -21,6 +23,7 @@ mod histories;
 mod images;
 mod imported_logs;
 mod imports;
+mod launching;
 mod maelstrom;
 mod manual;
 mod matrix;
@@ -29,6 +32,7 @@ mod nightly;
 mod node_hosts;
 mod released;
 mod report_page;
+mod results_survive;
 mod simulate;
 mod subject_verdicts;
 mod subjects;

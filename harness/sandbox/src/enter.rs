@@ -124,10 +124,12 @@ pub fn enter() -> Result<Role, SandboxError> {
 }
 
 /// Continues entering a sandbox in a re-executed process. Returns the sandbox if this process is
-/// inside, and `None` if it is outside. In init and in the doctor's probe, it does not return.
+/// inside, and `None` if it is outside. In init, a launcher or the doctor's probe, it does not return.
 ///
 /// Every program that uses sandboxes must call this function first in `main`.
 pub fn resume() -> Result<Option<Sandbox>, SandboxError> {
+    crate::launcher::resume();
+
     let Some(marker) = std::env::var_os(MARKER) else { return Ok(None) };
     let invalid_marker = || SandboxError::Marker(marker.to_string_lossy().into_owned());
     let marker = marker.to_str().ok_or_else(invalid_marker)?;

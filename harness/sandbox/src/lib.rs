@@ -6,7 +6,8 @@
 //!   degrades it.
 //! - [`process`] starts and stops nodes, [`disk`] emulates their disks, and [`process_clock`] skews
 //!   their clocks. [`Machine`] combines these into the primitives that faults use.
-//! - [`image`] fetches container images and mounts them for nodes.
+//! - [`logs`] carries the output of processes to their log files.
+//! - [`image`] fetches container images and mounts them for nodes. [`launcher`] starts programs in them.
 //! - [`execute`] runs a plan by implementing the engine's
 //!   [`Environment`](hearsay_engine::Environment). [`System`] abstracts the system under test, and
 //!   [`cluster`] sets up Hearsay's own nodes.
@@ -34,9 +35,11 @@ pub mod firewall;
 mod host;
 pub mod image;
 mod inside;
+pub mod launcher;
 pub mod links;
 mod load;
 mod log_watch;
+pub mod logs;
 mod machine;
 mod machine_clocks;
 mod mounts;
@@ -52,6 +55,7 @@ pub mod process_clock;
 mod procfs;
 pub mod progress;
 pub mod recorder;
+mod run_files;
 pub mod stop;
 mod system;
 

@@ -215,7 +215,9 @@ impl Primitives for Machine {
     }
 
     fn decommission(&self, node: NodeId) -> Option<LocalBoxFuture<'_, Result<(), String>>> {
-        Some(self.operator.as_ref()?.decommission(node)?)
+        let removal = self.operator.as_ref()?.decommission(node)?;
+        self.nodes.record_removal(node);
+        Some(removal)
     }
 
     async fn read_clock(&self, node: NodeId) -> Result<Reading, String> {

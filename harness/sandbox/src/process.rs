@@ -11,17 +11,16 @@
 //!   from the requested one is unexpected too, such as a panic just before a SIGKILL.
 
 mod disks;
+mod exits;
 mod log;
 pub(crate) mod report;
-mod sidecars;
+pub(crate) mod sidecars;
 mod types;
 
 use std::collections::BTreeMap;
-use std::fs::{self, File, OpenOptions};
-use std::io::{self, Write};
-use std::os::unix::fs::FileExt;
+use std::fs;
+use std::io;
 use std::os::unix::process::{CommandExt, ExitStatusExt};
-use std::path::Path;
 use std::process::{Child, Command, ExitStatus, Stdio};
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Condvar, Mutex, MutexGuard, PoisonError};
@@ -29,14 +28,14 @@ use std::time::{Duration, Instant};
 
 use hearsay_core::NodeId;
 use nix::sys::signal::{Signal, kill, killpg};
-use nix::sys::wait::{Id, WaitPidFlag, waitid};
+use nix::sys::wait::{Id, WaitPidFlag, WaitStatus, waitid};
 use nix::unistd::Pid;
 use tokio::sync::mpsc;
 
 use super::host::Host;
 use super::image::ImageRoot;
 use super::inside::{MARKER, Sandbox};
-use super::procfs;
+use super::{logs, procfs};
 use sidecars::{STATUS_VARIABLE, StatusFile};
 
 pub use crate::node_disk::DiskPlace;
@@ -82,6 +81,7 @@ struct Slot {
     may_end: bool,
     lost_power: bool,
     sidecar_failures: Vec<SidecarFailure>,
+    circumstances: exits::Circumstances,
 }
 
 impl Slot {
@@ -95,6 +95,7 @@ impl Slot {
             may_end: false,
             lost_power: false,
             sidecar_failures: Vec::new(),
+            circumstances: exits::Circumstances::default(),
         }
     }
 
@@ -184,15 +185,15 @@ impl Nodes {
         if let DiskPlace::Plain(path) = &slot.places.disk {
             fs::create_dir_all(path).map_err(failed(format!("cannot create the disk {}", path.display())))?;
         }
-        let log =
-            open_log(&slot.places.log).map_err(failed(format!("cannot open the log {}", slot.places.log.display())))?;
-        let second = log.try_clone().map_err(failed("cannot duplicate the log's file descriptor".to_string()))?;
-        let log_start = log.metadata().map_or(0, |metadata| metadata.len());
-        let sidecar_status = slot.host.as_ref().map(|host| StatusFile::create(&host.directory())).transpose();
+        let open = |log| Ok((logs::begin_section(log, "")?, logs::writer(log)?, logs::writer(log)?));
+        let (log_start, stdout, stderr) =
+            open(&slot.places.log).map_err(failed(format!("cannot open the log {}", slot.places.log.display())))?;
+        let sidecar_status =
+            slot.host.as_ref().map(|host| StatusFile::create(&host.directory(), &slot.places.log)).transpose();
         let sidecar_status = sidecar_status.map_err(failed("cannot create the sidecar status file".to_string()))?;
         let mut command = (self.shared.factory)(node);
         command.envs(sidecar_status.iter().map(|file| (STATUS_VARIABLE, &file.path)));
-        command.stdin(Stdio::null()).stdout(log).stderr(second).env_remove(MARKER).process_group(0);
+        command.stdin(Stdio::null()).stdout(stdout).stderr(stderr).env_remove(MARKER).process_group(0);
         let program = command.get_program().to_string_lossy().into_owned();
         let start = slot.starts + 1;
         // The monitoring thread starts first, so that no process can run without it.
@@ -255,6 +256,7 @@ impl Nodes {
         let slot = slots.get_mut(&node).ok_or(ProcessError::Unknown(node))?;
         slot.collect_sidecar_failures(node);
         slot.may_end = may;
+        slot.circumstances.is_being_removed &= may;
         Ok(())
     }
 
@@ -485,6 +487,12 @@ impl Shared {
         let pid = child.id();
         let seen = WaitPidFlag::WEXITED | WaitPidFlag::WNOWAIT;
         while let Err(nix::errno::Errno::EINTR) = waitid(Id::Pid(Pid::from_raw(pid as i32)), seen) {}
+        if let Ok(WaitStatus::Signaled(leader, signal, _)) = waitid(Id::Pid(Pid::from_raw(pid as i32)), seen)
+            && signal == self.place.stop_signal()
+        {
+            self.await_group_shutdown(node, leader);
+        }
+
         // The group's ID cannot be reused until the main process is reaped.
         let _ = killpg(Pid::from_raw(pid as i32), Signal::SIGKILL);
         let ended = Instant::now();
@@ -501,14 +509,17 @@ impl Shared {
         slot.collect_sidecar_failures(node);
         let running = slot.running.take();
         let asked = running.as_ref().is_some_and(|running| running.asked_to_end);
+        let launch_failure = running.as_ref().and_then(|running| running.sidecar_status.as_ref()?.launch_failure());
         slot.last = Some((start, pid, status));
         let log = slot.places.log.clone();
         // The range is fixed under the lock, before the next start can append to the log.
-        let log_end = fs::metadata(&log).map_or(0, |metadata| metadata.len());
+        let log_end = logs::position(&log);
         let log_range = running.as_ref().map_or(0, |running| running.log_start)..log_end;
         let may_end = slot.may_end || (!status.success() && running.is_some_and(|running| running.may_fail));
+        let may_end = may_end && !slot.circumstances.forbid(status);
         drop(slots);
         self.ended.notify_all();
+
         let is_orderly = |code| matches!(code, 0 | TERMINATED) || self.place.is_orderly(code);
         let was_sent = |signal| [Signal::SIGKILL as i32, self.place.stop_signal() as i32].contains(&signal);
         let is_as_requested = asked && (status.signal().is_some_and(was_sent) || status.code().is_some_and(is_orderly));
@@ -517,6 +528,8 @@ impl Shared {
         if !is_as_requested && !is_allowed {
             let died =
                 NodeDied { node, pid, status: status.to_string(), log_tail: log::crash_excerpt(&log, log_range) };
+            let failed_launch = launch_failure.map(|reason| (died.clone(), reason));
+            self.lock().entry(node).and_modify(|slot| slot.circumstances.failed_launches.extend(failed_launch));
             if self.deaths.try_send(died).is_err() {
                 self.deaths_dropped.fetch_add(1, Ordering::Relaxed);
             }
@@ -530,22 +543,6 @@ fn no_effect(node: NodeId, pid: u32, signal: &'static str, timeout: Duration, st
 
 fn unreadable_state(node: NodeId, pid: u32, source: io::Error) -> ProcessError {
     ProcessError::System { what: format!("cannot read the state of process {pid}"), node, source }
-}
-
-fn open_log(path: &Path) -> io::Result<File> {
-    if let Some(parent) = path.parent() {
-        fs::create_dir_all(parent)?;
-    }
-    let mut log = OpenOptions::new().create(true).read(true).append(true).open(path)?;
-    // A killed process may have left an incomplete line, which the next process must not continue.
-    let mut last = [b'\n'];
-    if let Some(offset) = log.metadata()?.len().checked_sub(1) {
-        log.read_at(&mut last, offset)?;
-    }
-    if last != [b'\n'] {
-        log.write_all(b"\n")?;
-    }
-    Ok(log)
 }
 
 #[cfg(test)]

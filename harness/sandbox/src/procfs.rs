@@ -4,6 +4,8 @@
 use std::fs;
 use std::io;
 
+use nix::sys::signal::Signal;
+
 /// A snapshot of all threads of a process.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct Threads {
@@ -35,6 +37,13 @@ pub(crate) fn threads(pid: u32) -> io::Result<Threads> {
         0 => Err(io::Error::new(io::ErrorKind::NotFound, format!("process {pid} has no threads left"))),
         _ => Ok(snapshot),
     }
+}
+
+/// Returns whether a process ignores a signal.
+pub(crate) fn ignores(pid: u32, signal: Signal) -> bool {
+    let status = fs::read_to_string(format!("/proc/{pid}/status")).unwrap_or_default();
+    let mask = status.lines().find_map(|line| u64::from_str_radix(line.strip_prefix("SigIgn:")?.trim(), 16).ok());
+    mask.is_some_and(|mask| mask & (1 << (signal as u32 - 1)) != 0)
 }
 
 /// Returns the kernel's release string, and its major and minor version.

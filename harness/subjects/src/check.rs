@@ -14,11 +14,11 @@ use hearsay_workloads::{DataType, WorkloadSpec};
 use serde_json::Value;
 use tokio::sync::mpsc::Receiver;
 
+use crate::client::results::corruption;
 use crate::{Answer, Cluster, Request};
 
 const POLL_INTERVAL: Duration = Duration::from_millis(50);
 const RESPONSE_TIMEOUT: Duration = Duration::from_secs(10);
-const STOP_TIMEOUT: Duration = Duration::from_secs(5);
 const TEST_VALUE: u64 = 41;
 
 /// A failure found by the smoke test.
@@ -67,7 +67,7 @@ async fn start_and_probe(
     let (cluster, mut died) = started.map_err(|error| trouble("start", format!("{error:#}")))?;
     let mut result = tokio::select! {
         setup = cluster.run_setup(within) => setup.map_err(|message| trouble("setup", message)),
-        Some(node) = died.recv() => Err(exited(node)),
+        Some(node) = died.recv() => Err(exited(&cluster, node)),
     };
     if result.is_ok() {
         result = wait_until_ready(&cluster, &mut died, within).await;
@@ -83,7 +83,7 @@ async fn start_and_probe(
             Err(other) => Err(Trouble { message: format!("{}\n  {failure}", other.message), ..other }),
         };
     }
-    let stopped = cluster.nodes().end(STOP_TIMEOUT).await;
+    let stopped = cluster.nodes().end(cluster.operator.places.subject.stop_timeout()).await;
     result.map_err(|mut trouble| {
         let client_log = log_tail(&cluster.operator.log);
         if trouble.key != "start" && !client_log.is_empty() {
@@ -95,8 +95,11 @@ async fn start_and_probe(
     Ok(took)
 }
 
-fn exited(NodeDied { node, status, log_tail, .. }: NodeDied) -> Trouble {
-    Trouble { key: "start", message: format!("{node} exited unexpectedly ({status})"), log: log_tail }
+fn exited(cluster: &Cluster, died: NodeDied) -> Trouble {
+    let unexpected = || format!("{} exited unexpectedly ({})", died.node, died.status);
+    let message = cluster.nodes().launch_failure(&died).unwrap_or_else(unexpected);
+    let key = ["prepare", "data_mount"].into_iter().find(|key| message.contains(&format!("`{key}`")));
+    Trouble { key: key.unwrap_or("start"), message, log: died.log_tail }
 }
 
 async fn wait_until_ready(cluster: &Cluster, died: &mut Receiver<NodeDied>, within: Duration) -> Result<(), Trouble> {
@@ -111,7 +114,7 @@ async fn wait_until_ready(cluster: &Cluster, died: &mut Receiver<NodeDied>, with
                 },
             };
             if let Ok(node) = died.try_recv() {
-                return Err(exited(node));
+                return Err(exited(cluster, node));
             }
             let waited = began.elapsed();
             if waited > within {
@@ -135,6 +138,7 @@ async fn write_and_read(cluster: &Cluster) -> Result<(), Trouble> {
         };
         match tokio::time::timeout(RESPONSE_TIMEOUT, session.ask(node, &request)).await {
             Ok(Answer::Ok(value)) => Ok(value),
+            Ok(answer) if let Some(error) = corruption(&answer) => Err(client_error(format!("returned {error}"))),
             Ok(Answer::Fail(reason)) => Err(client_error(format!("failed: {reason}"))),
             Ok(Answer::Unknown(reason)) => Err(client_error(format!("had an indeterminate outcome: {reason}"))),
             Err(_) => Err(client_error(format!("got no response within {} s", RESPONSE_TIMEOUT.as_secs()))),

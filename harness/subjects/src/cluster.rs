@@ -60,7 +60,7 @@ pub async fn execute(
         return maelstrom::execute(plan, directory, firewall, sandbox, progress).await;
     }
     let run = execute_on(plan, directory, firewall, progress, || Cluster::start(plan, directory, sandbox, disks));
-    crate::redaction::redacted_run(plan, directory, run).await
+    crate::redaction::redacted_run(plan, run).await
 }
 
 /// Starts a subject's processes in their nodes' network namespaces. It also finds processes that
@@ -155,7 +155,7 @@ impl Cluster {
             .map_err(anyhow::Error::msg)?;
         let (nodes, died) = Nodes::new(
             Arc::new(NodeNamespaces(Arc::clone(&network), places.subject.stop_signal)),
-            start_command_factory(&places, &node_places),
+            start_command_factory(&places, &node_places, sandbox),
             node_places,
         );
         nodes.isolate(sandbox);
@@ -203,25 +203,36 @@ impl Cluster {
 
 /// Returns the factory for the commands that start a node for the first time, after a stop, after
 /// a wipe, or after an upgrade.
-fn start_command_factory(places: &Arc<Places>, node_places: &BTreeMap<NodeId, NodePlaces>) -> CommandFactory {
+fn start_command_factory(
+    places: &Arc<Places>,
+    node_places: &BTreeMap<NodeId, NodePlaces>,
+    sandbox: &Sandbox,
+) -> CommandFactory {
     let places = Arc::clone(places);
     let disks: BTreeMap<NodeId, DiskPlace> =
         node_places.iter().map(|(&node, paths)| (node, paths.disk.clone())).collect();
-    let started = Mutex::new(BTreeSet::new());
+    let (last_starts, scratch) = (Mutex::new(BTreeMap::new()), sandbox.scratch().to_owned());
     Arc::new(move |node| {
         let versions = places.versions_of(node);
-        let is_first = started.lock().unwrap_or_else(PoisonError::into_inner).insert((node, versions.is_upgraded()));
-        let start = match is_first {
-            true if versions.is_upgraded() => Start::Upgraded,
-            true if places.members.is_spare(node) => Start::Wiped,
-            true => Start::First,
+        let (key, preparing) = ((node, versions.is_upgraded()), scratch.join(format!("preparing-{node}")));
+        let was_interrupted = fs::remove_file(&preparing).is_ok();
+
+        let mut last_starts = last_starts.lock().unwrap_or_else(PoisonError::into_inner);
+        let start = match last_starts.get(&key) {
+            None if versions.is_upgraded() => Start::Upgraded,
+            None if places.members.is_spare(node) => Start::Wiped,
+            None => Start::First,
             // If the disk cannot be inspected, start normally and let the node report the error.
-            false if disks[&node].is_empty().unwrap_or(false) => Start::Wiped,
-            false => Start::Again,
+            Some(_) if disks[&node].is_empty().unwrap_or(false) => Start::Wiped,
+            // The server must not be blamed for files that a fault left half prepared.
+            Some(&last) if was_interrupted => last,
+            Some(_) => Start::Again,
         };
+        last_starts.insert(key, start);
+
         places.members.advance(node, true);
         let version = versions.current();
-        start_command(&version.subject, version.image.as_ref(), &places.of(node), start)
+        start_command(&version.subject, version.image.as_ref(), &places.of(node), start, &preparing)
     })
 }
 

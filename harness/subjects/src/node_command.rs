@@ -1,12 +1,17 @@
 //! Builds the process commands for a subject's nodes and helper programs.
 
 use std::ffi::OsString;
+use std::path::Path;
 use std::process::Command;
 
 use hearsay_plan::Subject;
 use hearsay_plan::subject::Place;
 use hearsay_sandbox::image::{Image, ImageRoot};
+use hearsay_sandbox::launcher::{Action, Launcher, step_script};
 use hearsay_sandbox::process::sidecar_script;
+
+/// The final arguments with which an image's default command only prints a text and exits.
+const INFORMATIONAL: [&str; 8] = ["--help", "-help", "-h", "help", "--version", "-version", "-V", "version"];
 
 /// Builds a command that runs in the subject's working directory.
 pub(crate) fn command(subject: &Subject, argv: &[String]) -> Command {
@@ -32,41 +37,90 @@ pub(crate) fn search_path() -> OsString {
     path
 }
 
-/// Builds the command that starts a node, from the settings of its role. If the node has `prepare`
-/// commands or sidecars, a shell runs them and then executes the main program, so that signals
-/// reach that program directly.
-pub(crate) fn start_command(subject: &Subject, image: Option<&ImageRoot>, place: &Place<'_>, start: Start) -> Command {
-    let (before, main) = match (start, &subject.rejoin) {
-        (Start::First, _) => (subject.prepare.as_slice(), subject.first_start.as_ref().unwrap_or(&subject.start)),
-        (Start::Wiped, Some(rejoin)) => (rejoin.before.as_slice(), &rejoin.start),
-        (Start::Wiped, None) => (subject.prepare.as_slice(), &subject.start),
-        (Start::Again, _) => (&[] as &[Vec<String>], &subject.start),
-        (Start::Upgraded, _) => (subject.upgrade.as_ref().map_or(&[][..], |upgrade| &upgrade.before), &subject.start),
+/// Builds the command that starts a node, from the settings of its role. If the node needs preparation
+/// or has sidecars, the host's shell runs them and then executes the main program, so that signals
+/// reach that program directly. The file `preparing` exists until the preparation is complete.
+pub(crate) fn start_command(
+    subject: &Subject,
+    image: Option<&ImageRoot>,
+    place: &Place<'_>,
+    start: Start,
+    preparing: &Path,
+) -> Command {
+    let main = match (start, &subject.first_start, &subject.rejoin) {
+        (Start::First, Some(first_start), _) => first_start,
+        (Start::Wiped, _, Some(rejoin)) => &rejoin.start,
+        _ => &subject.start,
     };
     let main = main_arguments(image.map(ImageRoot::image), place.command(main));
-    if before.is_empty() && subject.beside.is_empty() {
-        return node_command(subject, image, place, &main);
+
+    let mut steps = preparation(subject, image, place, start);
+    if steps.is_empty() && subject.beside.is_empty() {
+        return launch(subject, image, place, Action::Main, &main);
     }
-    // The shell is the host's, so each of its commands enters the image separately.
-    let launcher = image.map(|image| image_launcher(subject, image)).unwrap_or_default();
-    let line = |argv: &[String]| launcher.iter().chain(argv).map(|word| quoted(word)).collect::<Vec<_>>().join(" ");
-    let mut script = String::from("set -e\n");
-    before.iter().for_each(|argv| script.push_str(&format!("{}\n", line(&place.command(argv)))));
+    if !steps.is_empty() {
+        // In production, these files have reached the disk long before the first power cut.
+        steps.push(("syncing the prepared files".to_owned(), Action::Sync.command_line(&[place.data.to_owned()])));
+        // Without the file, an interrupted preparation is merely not repeated.
+        let _ = std::fs::write(preparing, "");
+        let removal = vec![host_program("rm"), "-f".to_owned(), preparing.display().to_string()];
+        steps.push(("completing the preparation".to_owned(), removal));
+    }
+
+    let line = |argv: &[String]| argv.iter().map(|word| quoted(word)).collect::<Vec<_>>().join(" ");
+    let mut script: String = steps.iter().map(|(name, argv)| step_script(&line(argv), &quoted(name))).collect();
     for sidecar in &subject.beside {
         let arguments = place.command(sidecar);
-        script.push_str(&sidecar_script(&line(&arguments), &quoted(&sidecar_name(&arguments))));
+        script
+            .push_str(&sidecar_script(&line(&Action::Run.command_line(&arguments)), &quoted(&short_name(&arguments))));
     }
-    script.push_str(&format!("exec {}\n", line(&main)));
-    match image {
-        Some(_) => with_environment(subject, image, place, &[host_program("sh"), "-c".to_owned(), script]),
-        None => node_command(subject, None, place, &["sh".to_owned(), "-c".to_owned(), script]),
-    }
+    script.push_str(&format!("exec {}\n", line(&Action::Main.command_line(&main))));
+    with_launcher(subject, image, place, &[host_program("sh"), "-c".to_owned(), script])
+}
+
+/// Returns the commands that precede a node's main program, each after its name in error messages.
+fn preparation(
+    subject: &Subject,
+    image: Option<&ImageRoot>,
+    place: &Place<'_>,
+    start: Start,
+) -> Vec<(String, Vec<String>)> {
+    let (key, commands) = match (start, &subject.rejoin, &subject.upgrade) {
+        (Start::Wiped, Some(rejoin), _) => ("rejoin.before", &rejoin.before),
+        (Start::First | Start::Wiped, ..) => ("prepare", &subject.prepare),
+        (Start::Upgraded, _, Some(upgrade)) => ("upgrade.before", &upgrade.before),
+        (Start::Again | Start::Upgraded, ..) => return Vec::new(),
+    };
+
+    // As in Docker, a new volume starts with the files that it covers.
+    let contents = image.and_then(ImageRoot::volume_contents).filter(|_| start != Start::Upgraded);
+    let copy = contents.map(|from| {
+        let argv = vec![host_program("cp"), "-a".to_owned(), format!("{}/.", from.display()), place.data.to_owned()];
+        ("copying the image's files in `data_mount` to the disk".to_owned(), argv)
+    });
+
+    let commands = (1..).zip(commands).map(|(number, command)| {
+        let argv = place.command(command);
+        (format!("command {number} of `{key}` (`{}`)", short_name(&argv[..1])), Action::Run.command_line(&argv))
+    });
+    copy.into_iter().chain(commands).collect()
 }
 
 /// Completes a start command that is empty or begins with an option with the image's own command.
 pub(crate) fn main_arguments(image: Option<&Image>, start: Vec<String>) -> Vec<String> {
     let image = image.filter(|_| start.first().is_none_or(|word| word.starts_with('-')));
-    [image.map_or(&[][..], Image::command), &start].concat()
+    let default = match image.map_or(&[][..], Image::command) {
+        // Such a Cmd exists to be replaced. Existing subjects rely on any other Cmd being kept.
+        [rest @ .., last] if INFORMATIONAL.contains(&last.as_str()) => {
+            if start.is_empty() {
+                &[]
+            } else {
+                rest
+            }
+        }
+        all => all,
+    };
+    [default, &start].concat()
 }
 
 /// Builds a command that runs as the node's user and in its image. The placeholders in `argv` must
@@ -77,17 +131,7 @@ pub(crate) fn node_command(
     place: &Place<'_>,
     argv: &[String],
 ) -> Command {
-    let launcher = match image {
-        Some(image) => image_launcher(subject, image),
-        // A nested user namespace makes the process see itself as `nobody` while it still owns its
-        // files.
-        None if subject.not_root => {
-            let options = ["--user", "--map-user=65534", "--map-group=65534", "--"].map(str::to_owned);
-            [host_program("unshare")].into_iter().chain(options).collect()
-        }
-        None => Vec::new(),
-    };
-    with_environment(subject, image, place, &[&launcher, argv].concat())
+    launch(subject, image, place, Action::Run, argv)
 }
 
 /// Builds a command for the clients' network that runs in `image`, or else on the host. The
@@ -98,29 +142,39 @@ pub(crate) fn helper_command(
     place: &Place<'_>,
     argv: &[String],
 ) -> Command {
-    if image.is_some() {
-        node_command(subject, image, place, argv)
+    if image.is_some() { node_command(subject, image, place, argv) } else { with_environment(subject, place, argv) }
+}
+
+/// Builds a command that uses the launcher if it needs another user or root directory.
+fn launch(subject: &Subject, image: Option<&ImageRoot>, place: &Place<'_>, action: Action, argv: &[String]) -> Command {
+    if image.is_some() || subject.not_root {
+        with_launcher(subject, image, place, &action.command_line(argv))
     } else {
-        with_environment(subject, None, place, argv)
+        with_environment(subject, place, argv)
     }
 }
 
-/// Builds a command with the subject's environment, on top of that of the image or the host.
-fn with_environment(subject: &Subject, image: Option<&ImageRoot>, place: &Place<'_>, argv: &[String]) -> Command {
+/// Builds a command with the subject's environment, on top of that of the host.
+fn with_environment(subject: &Subject, place: &Place<'_>, argv: &[String]) -> Command {
     let mut command = command(subject, argv);
-    if let Some(root) = image {
-        command.env_clear().env("HOSTNAME", root.host_name()).envs(root.image().environment());
-    }
     command.envs(subject.environment.iter().map(|(name, value)| (name, place.fill(value))));
     command
 }
 
-/// Returns the words that make the command after them run in an image.
-fn image_launcher(subject: &Subject, image: &ImageRoot) -> Vec<String> {
-    [host_program("unshare")].into_iter().chain(image.unshare_options(subject.not_root)).collect()
+/// Builds a command whose launchers apply the subject's environment, on top of that of the image or the host.
+fn with_launcher(subject: &Subject, image: Option<&ImageRoot>, place: &Place<'_>, argv: &[String]) -> Command {
+    let of_image = image
+        .into_iter()
+        .flat_map(|root| [("HOSTNAME", root.host_name())].into_iter().chain(root.image().environment()));
+    let of_image = of_image.map(|(name, value)| (name.to_owned(), value.to_owned()));
+    let of_subject = subject.environment.iter().map(|(name, value)| (name.clone(), place.fill(value)));
+
+    let mut command = command(subject, argv);
+    Launcher::new(image, subject.not_root).configure(&mut command, of_image.chain(of_subject));
+    command
 }
 
-/// Returns the path of a program of the host, which the `PATH` of an image or a subject may omit.
+/// Returns the path of a program of the host, ignoring relative entries of `PATH`.
 fn host_program(name: &str) -> String {
     let path = search_path();
     let mut candidates = std::env::split_paths(&path).map(|directory| directory.join(name));
@@ -128,10 +182,12 @@ fn host_program(name: &str) -> String {
     found.map_or_else(|| name.to_owned(), |path| path.display().to_string())
 }
 
-/// Returns the beginning of a sidecar's command as a single line, which identifies it in reports.
-fn sidecar_name(arguments: &[String]) -> String {
+/// Returns the beginning of a command as a single line, which identifies it in reports.
+fn short_name(arguments: &[String]) -> String {
     const CHARACTERS_MAX: usize = 80;
-    let line = arguments.iter().flat_map(|argument| argument.split_whitespace()).collect::<Vec<_>>().join(" ");
+    // Redaction comes first, because cutting the line could split a password.
+    let line = hearsay_plan::subject::Password::redact_all(&arguments.join(" "));
+    let line = line.split_whitespace().collect::<Vec<_>>().join(" ");
     match line.char_indices().nth(CHARACTERS_MAX) {
         Some((end, _)) => format!("{} ...", &line[..end]),
         None => line,

@@ -2,7 +2,6 @@
 //! the leader and removes members.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::fs::File;
 use std::os::unix::process::CommandExt;
 use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
@@ -23,6 +22,7 @@ use serde_json::Value;
 use tokio::io::AsyncReadExt;
 use tokio::net::unix::pipe;
 
+use crate::client::results::corruption;
 use crate::clients::Clients;
 use crate::group::Group;
 use crate::http::Http;
@@ -212,6 +212,8 @@ impl SubjectOperator {
         let (mut session, read) = ((self.clients)(), Request::probe(&self.workload, PROBED_KEY, None));
         match within(startup_time + ANSWER_WITHIN, session.ask(node, &read)).await.unwrap_or_else(Answer::Unknown) {
             Answer::Ok(_) => Ok(()),
+            // The node serves reads, and the workload will record what they return.
+            answer if corruption(&answer).is_some() => Ok(()),
             Answer::Fail(reason) | Answer::Unknown(reason) => Err(format!("a test read did not succeed: {reason}")),
         }
     }
@@ -266,6 +268,9 @@ impl SubjectOperator {
         // Only a URL may omit the port.
         let port = address.rsplit_once(':').map_or(Ok(80), |(_, port)| port.parse());
         let port = port.map_err(|_| format!("`{address}` has no port"))?;
+
+        // Any other host, such as `localhost`, stands for the node that is being checked.
+        let node = leader::named_member(&self.places.members.all, address).unwrap_or(node);
         self.endpoints.connect(node, port).await.map_err(|error| format!("cannot connect to {address}: {error}"))
     }
 
@@ -295,7 +300,7 @@ impl SubjectOperator {
     ) -> Result<(), String> {
         let program = arguments.iter().find(|word| *word != IN_IMAGE).unwrap_or(&arguments[0]);
         let failed = |error: std::io::Error| format!("cannot run `{program}`: {error}");
-        let log = File::options().create(true).append(true).open(&self.log).map_err(failed)?;
+        let log = hearsay_sandbox::logs::writer(&self.log).map_err(failed)?;
         let mut command = self.clients_command(node, arguments).map_err(failed)?;
         command.stdin(Stdio::null()).stdout(stdout).stderr(log).process_group(0);
         let mut process = Group::of(self.endpoints.spawn(command).map_err(failed)?);

@@ -40,7 +40,9 @@ pub fn prepare(plan: &Plan, announce: impl Fn(&str)) -> Result<(), String> {
 fn check_programs(subject: &Subject, image: Option<(&str, &Image)>, faults: &BTreeSet<&str>) -> Result<(), String> {
     let start = main_arguments(image.map(|(_, image)| image), subject.start.clone());
     if let Some((reference, _)) = image.filter(|_| start.first().is_none_or(|program| program.starts_with('-'))) {
-        return Err(format!("the image `{reference}` has no default command\nhelp: name the program in `start`"));
+        return Err(format!(
+            "the image `{reference}` has no default command that starts a server\nhelp: name the program in `start`"
+        ));
     }
     // Each command comes with the image in which it runs.
     let mut commands: Vec<(&[String], _)> = Vec::new();

@@ -58,7 +58,7 @@ impl Version {
         }
         on_node.share(files, files);
         on_node.share(data, data);
-        self.subject.data_mount.iter().for_each(|path| on_node.share(data, path));
+        self.subject.data_mount.iter().for_each(|path| on_node.share_as_volume(data, path));
         // All nodes with this image share one root on the clients' network.
         Path::new(files).parent().into_iter().for_each(|all_files| on_clients.share(all_files, all_files));
         (self.image, self.clients_image) = (Some(on_node), Some(on_clients));

@@ -40,12 +40,15 @@ pub const SUBJECT_KEYS: &[KeySpec] = &[
         "The checks that every node must pass before `setup` runs."),
     key!("stop_signal", Shape::Word(&["SIGTERM", "SIGINT", "SIGQUIT"]), unset "SIGTERM",
         "The signal that makes a node shut down gracefully."),
+    key!("stop_timeout", Shape::duration_from(SETUP_WITHIN_MIN_MS), default "10s",
+        "The time that a node gets to exit after `stop_signal`, before it is killed."),
     key!("sidecars", COMMANDS, default "[]",
         "Commands for additional processes of each node. They start after the main process, and are killed, paused and \
          stopped with it.")
     .formerly("beside"),
     key!("prepare", COMMANDS, default "[]",
-        "Commands that run in order on each node before its first start, and before a start with an empty disk."),
+        "Commands that run in order on each node before its first start, and before a start with an empty disk. \
+         The disk is synced after them."),
     key!("leave", COMMANDS, default "[]",
         "Commands that remove a node from the cluster when it retires, after it was killed to be replaced, or \
          before it rejoins with an empty disk. They run on the clients' network, and each must finish within a minute."),

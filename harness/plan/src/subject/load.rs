@@ -2,10 +2,11 @@
 
 use std::path::{Path, PathBuf};
 
-use hearsay_faults::reading::{KeySpec, Mistakes, Node, Omitted, Reader, Shape, Value, cut_lines, join, read_text};
+use hearsay_faults::reading::{KeySpec, Mistakes, Node, Omitted, Reader, Shape, Value, cut_lines, join};
 
 use super::password::without_source_lines;
 use super::{SUBJECT_KEYS, Subject};
+use crate::inputs;
 
 /// The maximum size of a subject file, in bytes.
 pub(super) const FILE_SIZE_MAX: u64 = 1 << 20;
@@ -52,7 +53,7 @@ pub fn load(name_or_path: &str, from: &Path) -> Result<Subject, SubjectError> {
         return parse(&format!("{name_or_path}.yaml"), text);
     }
     let path = from.join(name_or_path);
-    if !name_or_path.contains('/') && path.extension().is_none() && !path.exists() {
+    if !name_or_path.contains('/') && path.extension().is_none() && !inputs::exists(&path) {
         let names = || hearsay_workloads::subjects().iter().map(|(name, _)| *name);
         let mend = match hearsay_checkers::nearest(name_or_path, names()) {
             Some(suggestion) => format!("did you mean `{suggestion}`?"),
@@ -61,7 +62,7 @@ pub fn load(name_or_path: &str, from: &Path) -> Result<Subject, SubjectError> {
         return Err(SubjectError::Unknown { name: name_or_path.to_owned(), known: join(names()), mend });
     }
     let unreadable = |error: std::io::Error| SubjectError::Unreadable { path: path.clone(), reason: error.to_string() };
-    let text = read_text(&path, FILE_SIZE_MAX).map_err(unreadable)?;
+    let text = inputs::read(&path, FILE_SIZE_MAX).map_err(unreadable)?;
     let subject = parse(&path.display().to_string(), &text)?;
     let file = std::path::absolute(&path).map_err(unreadable)?;
     let folder = file.parent().map(Path::to_owned).unwrap_or_default();
@@ -160,6 +161,7 @@ mod tests {
             "client: {program: [client, 7000, '{members}'], shared: true}",
             "client: {program: [sh, -c, 'port=1; client ${port}']}\nready: {tcp: '{address}:1', run: [ping]}",
             "client: {maelstrom: {latency_ms: 20}}",
+            "client: etcd\nstop_timeout: 2m",
         ] {
             let subject = read(good).unwrap_or_else(|error| panic!("{good}: {error}"));
             assert_eq!(parse("again.yaml", &serde_yaml::to_string(&subject).unwrap()), Ok(subject));
@@ -168,6 +170,8 @@ mod tests {
             ("client: {programm: [client]}", "mine.yaml:3:10: unknown key `programm` in `client`"),
             ("client: {programm: [client]}", "\nhelp: did you mean `program`?"),
             ("client: etcd\nbeside: [[a]]\nsidecars: [[b]]", "two names for the same key"),
+            ("client: etcd\nstop_timeout: 5", "`stop_timeout` must be a duration"),
+            ("client: etcd\nstop_timeot: 5s", "did you mean `stop_timeout`?"),
             ("nodes: 1", "missing key `client` in the subject"),
             ("client: etcd\nnodes: many", "line 4 column 8"),
             ("client: {shared: true}", "`client` must be"),

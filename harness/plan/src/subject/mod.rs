@@ -87,8 +87,8 @@ pub struct Subject {
     /// The commands that form the cluster. They run once, in order, after every node listens.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub setup: Vec<Command>,
-    /// The time for which the `setup` commands are retried.
-    #[serde(default, skip_serializing_if = "SetupTimeout::is_default")]
+    /// The time for which the `setup` commands are retried. It also stores [`Subject::stop_timeout`].
+    #[serde(flatten, with = "setup::keys")]
     pub setup_within: SetupTimeout,
     /// The checks that a node must pass before `setup`. By default, the port of `ready` must be open.
     #[serde(default, skip_serializing_if = "Option::is_none")]

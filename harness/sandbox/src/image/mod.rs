@@ -11,7 +11,7 @@
 //! Invariant: **an unpacked image is never modified.** Writes go to the sandbox's memory.
 
 mod cache;
-mod paths;
+pub(crate) mod paths;
 mod reference;
 mod root;
 

@@ -15,7 +15,7 @@ const LINKS_MAX: usize = 40;
 
 /// Returns the location that `path` names for a process whose root directory is `root`. The result
 /// is below `root`, contains no symbolic link there, and need not exist.
-pub(super) fn resolve(root: &Path, path: &Path) -> io::Result<PathBuf> {
+pub(crate) fn resolve(root: &Path, path: &Path) -> io::Result<PathBuf> {
     let reversed = |path: &Path| path.iter().rev().map(OsString::from).collect::<Vec<_>>();
     let (mut remaining, mut resolved, mut links) = (reversed(path), PathBuf::new(), 0);
     while let Some(name) = remaining.pop() {

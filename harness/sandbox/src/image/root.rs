@@ -1,8 +1,8 @@
-//! Mounts an image as a writable root directory, and builds the commands that run inside it.
+//! Mounts an image as a writable root directory.
 //!
 //! The root is an overlay whose upper layer is in the sandbox's memory. It is mounted at a path in
-//! the scratch space, and util-linux's `unshare` changes into it for each command. The shell that
-//! starts a node's sidecars therefore comes from the host, and the image needs no shell.
+//! the scratch space, and the [launcher](crate::launcher) changes into it for each command. The shell
+//! that starts a node's sidecars therefore comes from the host, and the image needs no shell.
 
 use std::fs;
 use std::io;
@@ -14,9 +14,9 @@ use nix::mount::{MsFlags, mount};
 use super::paths::resolve;
 use super::{Image, User};
 use crate::inside::Sandbox;
+use crate::launcher::NOBODY;
 use crate::mounts::{bind, context, descriptor_path, open_path};
 
-const NOBODY: User = User { uid: 65534, gid: 65534 };
 /// The files that are copied from the sandbox, so that the names of the nodes resolve.
 const NAME_FILES: [&str; 2] = ["hosts", "resolv.conf"];
 
@@ -29,6 +29,8 @@ pub struct ImageRoot {
     host_name: String,
     /// The directories of the sandbox that are visible in the root, each with its path there.
     shared: Vec<(PathBuf, PathBuf)>,
+    /// The directory of the image that a disk covers, if the image has anything in it.
+    volume: Option<PathBuf>,
 }
 
 impl ImageRoot {
@@ -36,12 +38,37 @@ impl ImageRoot {
     /// machine makes to an image last until the end of the run.
     pub fn new(sandbox: &Sandbox, image: Image, host_name: &str) -> ImageRoot {
         let storage = sandbox.scratch().join("images").join(host_name).join(image.digest.replace(':', "-"));
-        ImageRoot { image, storage, host_name: host_name.to_owned(), shared: Vec::new() }
+        ImageRoot { image, storage, host_name: host_name.to_owned(), shared: Vec::new(), volume: None }
     }
 
     /// Makes the directory `source` visible at `target` in the root.
     pub fn share(&mut self, source: impl Into<PathBuf>, target: impl Into<PathBuf>) {
         self.shared.push((source.into(), target.into()));
+    }
+
+    /// Like [`ImageRoot::share`], but keeps the image's own files at `target` available as
+    /// [`ImageRoot::volume_contents`].
+    pub fn share_as_volume(&mut self, source: &str, target: &str) {
+        let has_entries = |path: &PathBuf| fs::read_dir(path).is_ok_and(|mut entries| entries.next().is_some());
+        self.volume = resolve(&self.image.rootfs, Path::new(target)).ok().filter(has_entries);
+        self.share(source, target);
+    }
+
+    /// Returns the directory that holds the initial contents of the volume while the root is mounted,
+    /// or `None` if the volume starts empty.
+    pub fn volume_contents(&self) -> Option<PathBuf> {
+        self.volume.as_ref().map(|_| self.storage.join("volume"))
+    }
+
+    /// Returns the image's working directory.
+    pub(crate) fn working_directory(&self) -> PathBuf {
+        Path::new("/").join(&self.image.process.cwd)
+    }
+
+    /// Returns the image's user and group, unless the user is root.
+    pub(crate) fn user(&self) -> Option<(u32, u32)> {
+        let User { uid, gid } = self.image.process.user;
+        (uid != 0).then_some((uid, gid))
     }
 
     /// Returns the image.
@@ -59,8 +86,7 @@ impl ImageRoot {
     pub fn unshare_options(&self, not_root: bool) -> Vec<String> {
         let process = &self.image.process;
         let mut options = vec![format!("--root={}", self.path().display()), format!("--wd=/{}", process.cwd.display())];
-        let User { uid, gid } = if not_root && process.user.uid == 0 { NOBODY } else { process.user };
-        if uid != 0 {
+        if let Some((uid, gid)) = self.user().or(not_root.then_some(NOBODY)) {
             // In a nested user namespace, the process has this ID and still owns all files.
             options.extend(["--user".to_owned(), format!("--map-user={uid}"), format!("--map-group={gid}")]);
         }
@@ -83,6 +109,10 @@ impl ImageRoot {
     /// Mounts the image's files. This must happen before a mount covers the cache.
     pub(crate) fn mount_image(&self) -> io::Result<()> {
         self.mount_overlay(&self.image.rootfs, &self.storage.join("changes"), &self.path())?;
+        if let Some((original, contents)) = self.volume.as_ref().zip(self.volume_contents()) {
+            fs::create_dir_all(&contents).and_then(|()| bind(original, &contents))?;
+        }
+
         let etc = self.create_directory(Path::new("/etc"))?;
         // Removing the image's file first keeps a symbolic link from being followed.
         let replace = |name: &str, contents: &[u8]| {
@@ -117,7 +147,7 @@ impl ImageRoot {
         self.create_directory(&self.image.process.cwd).map(drop)
     }
 
-    fn path(&self) -> PathBuf {
+    pub(crate) fn path(&self) -> PathBuf {
         self.storage.join("root")
     }
 

@@ -72,6 +72,9 @@ impl MachineTools<'_> {
             Err(ProcessError::Unmoved { node, .. }) => {
                 let left: Vec<NodeId> = up.iter().copied().filter(|&node| self.nodes.pid(node).is_some()).collect();
                 self.nodes.kill(&left).map_err(harness_error)?;
+                if !is_own_node {
+                    left.iter().for_each(|&node| self.nodes.record_kill_at_stop(node, within));
+                }
                 let within = within.as_secs_f64();
                 evidence.say(format!("{node} had not exited {within:.0} s after the shutdown request and was killed."));
                 return Ok(false);

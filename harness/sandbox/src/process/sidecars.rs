@@ -13,20 +13,19 @@ use hearsay_core::NodeId;
 use nix::sys::signal::Signal;
 
 use super::log::crash_excerpt;
+use crate::logs;
 
 /// The environment variable that holds the path of the status file.
-pub(super) const STATUS_VARIABLE: &str = "HEARSAY_SIDECAR_STATUS";
+pub(crate) const STATUS_VARIABLE: &str = "HEARSAY_SIDECAR_STATUS";
+/// The beginning of a line in the status file that explains why the main program never ran.
+pub(crate) const LAUNCH_FAILED: &str = "not launched: ";
 /// A shell reports death by a signal as this number plus the signal's number.
 const SIGNAL_BASE: i32 = 128;
 
 /// Returns a line of a shell script that runs `command` in the background as a monitored sidecar.
 /// `command` is shell text, and `name` is one quoted word that identifies the sidecar in reports.
 pub fn sidecar_script(command: &str, name: &str) -> String {
-    // Standard error is the node's log, so its size tells where the sidecar's output ends.
-    format!(
-        "( {command} || printf '%s %s %s\\n' \"$?\" \"$(wc -c </dev/stderr)\" {name} \
-         >>\"${{{STATUS_VARIABLE}:-/dev/stderr}}\" ) &\n"
-    )
+    format!("( {command} || printf '%s %s\\n' \"$?\" {name} >>\"${{{STATUS_VARIABLE}:-/dev/stderr}}\" ) &\n")
 }
 
 /// A sidecar that exited with an error although the harness had not signaled it.
@@ -68,24 +67,35 @@ pub(super) struct StatusFile {
 }
 
 impl StatusFile {
-    /// Creates an empty status file in `directory`, replacing that of the previous start.
-    pub(super) fn create(directory: &Path) -> io::Result<StatusFile> {
+    /// Creates an empty status file in `directory`, replacing that of the previous start. The
+    /// node's `log` notes where the output of each failed sidecar ends.
+    pub(super) fn create(directory: &Path, log: &Path) -> io::Result<StatusFile> {
         fs::create_dir_all(directory)?;
         let path = directory.join("sidecar-status");
         fs::write(&path, "")?;
+        logs::open(log)?.track_events(&path);
         Ok(StatusFile { path, lines_read: 0 })
+    }
+
+    /// Returns the reason why the node's main program never ran, if that is so.
+    pub(super) fn launch_failure(&self) -> Option<String> {
+        fs::read_to_string(&self.path)
+            .ok()?
+            .lines()
+            .find_map(|line| line.strip_prefix(LAUNCH_FAILED))
+            .map(str::to_owned)
     }
 
     /// Returns the failures since the last call. This start's output begins at `log_start` in `log`.
     pub(super) fn read(&mut self, node: NodeId, log: &Path, log_start: u64, is_allowed: bool) -> Vec<SidecarFailure> {
         let text = fs::read_to_string(&self.path).unwrap_or_default();
-        let lines: Vec<&str> = text.lines().skip(self.lines_read).collect();
+        let lines: Vec<(usize, &str)> = text.lines().enumerate().skip(self.lines_read).collect();
         self.lines_read += lines.len();
-        let parse = |line: &str| {
-            let mut fields = line.splitn(3, ' ');
-            let status = fields.next()?.parse().ok()?;
-            let log_range = log_start..fields.next()?.parse().unwrap_or(u64::MAX);
-            let name = fields.next()?.to_owned();
+        let parse = |(index, line): (usize, &str)| {
+            let (status, name) = line.split_once(' ')?;
+            let (status, name) = (status.parse().ok()?, name.to_owned());
+            let log_end = logs::open(log).ok().and_then(|log| log.position_of_event(index));
+            let log_range = log_start..log_end.unwrap_or(u64::MAX);
             Some(SidecarFailure { is_allowed, node, name, status, log: log.to_owned(), log_range })
         };
         lines.into_iter().filter_map(parse).collect()

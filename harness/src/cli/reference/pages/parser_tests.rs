@@ -271,6 +271,20 @@ fn serde_fields<T: DeserializeOwned + std::fmt::Debug>(document: &Value) -> BTre
     error.split('`').skip(3).step_by(2).map(str::to_owned).collect()
 }
 
+/// Serde does not list the fields of a struct that has a flattened field, so the top level uses `Debug`.
+fn subject_fields(document: &Value) -> BTreeSet<String> {
+    let mut valid = document.clone();
+    if valid.as_object_mut().unwrap().remove(UNKNOWN_KEY).is_none() {
+        return serde_fields::<Subject>(document);
+    }
+    assert!(serde_json::from_value::<Subject>(document.clone()).is_err());
+
+    let text = format!("{:#?}", serde_json::from_value::<Subject>(valid).unwrap());
+    let fields = text.lines().filter_map(|line| Some(line.strip_prefix("    ")?.split_once(':')?.0));
+    let keys = fields.filter(|field| !field.starts_with(' ') && *field != "name");
+    keys.chain(["subject", "sidecars", "directory", "stop_timeout"]).map(str::to_owned).collect()
+}
+
 fn campaign_fields(document: &Value) -> BTreeSet<String> {
     let errors = campaign::parse("test.yaml", &format!("{document:#}")).unwrap_err().mistakes;
     let error = errors.into_iter().find(|error| error.what.contains(UNKNOWN_KEY)).unwrap();
@@ -451,11 +465,7 @@ fn the_subject_table_matches_the_parser() {
         base.clone(),
         with_names,
     ];
-    check_format(
-        SUBJECT_KEYS,
-        &Format { parse: &parse, listed_keys: serde_fields::<Subject>, lists_aliases: true },
-        &documents,
-    );
+    check_format(SUBJECT_KEYS, &Format { parse: &parse, listed_keys: subject_fields, lists_aliases: true }, &documents);
 }
 
 #[test]

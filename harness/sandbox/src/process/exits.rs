@@ -1,0 +1,73 @@
+//! Records the circumstances of a node's exit that its exit status does not show.
+
+use std::os::unix::process::ExitStatusExt;
+use std::process::ExitStatus;
+use std::time::Duration;
+
+use hearsay_core::NodeId;
+use nix::sys::signal::Signal;
+use nix::unistd::{Pid, getpgid};
+
+use super::{NodeDied, Nodes, Shared};
+use crate::procfs;
+
+const GROUP_POLL_INTERVAL: Duration = Duration::from_millis(10);
+/// The signals with which no program exits on purpose.
+const CRASH_SIGNALS: [Signal; 4] = [Signal::SIGSEGV, Signal::SIGBUS, Signal::SIGILL, Signal::SIGFPE];
+
+/// The circumstances of the exits of one node.
+#[derive(Clone, Debug, Default)]
+pub(super) struct Circumstances {
+    /// The unexpected exits that came before the main program ran, each with its reason.
+    pub(super) failed_launches: Vec<(NodeDied, String)>,
+    /// The timeout after which a fault killed the node during a graceful shutdown.
+    pub(super) killed_after: Option<Duration>,
+    /// Whether the node may exit only because it is being removed from its cluster.
+    pub(super) is_being_removed: bool,
+}
+
+impl Circumstances {
+    /// Returns whether a status is unexpected even though the node may exit.
+    pub(super) fn forbid(&self, status: ExitStatus) -> bool {
+        self.is_being_removed && CRASH_SIGNALS.iter().any(|&signal| status.signal() == Some(signal as i32))
+    }
+}
+
+impl Nodes {
+    /// Returns a message for the user if an exit came before the node's main program ran.
+    pub fn launch_failure(&self, died: &NodeDied) -> Option<String> {
+        let (_, reason) = self.circumstances(died.node).failed_launches.into_iter().find(|(exit, _)| exit == died)?;
+        Some(format!("on {}, {reason}; check that command in the subject file", died.node))
+    }
+
+    /// Records that a fault killed a node because its shutdown took longer than `timeout`.
+    pub(crate) fn record_kill_at_stop(&self, node: NodeId, timeout: Duration) {
+        self.shared.lock().entry(node).and_modify(|slot| slot.circumstances.killed_after = Some(timeout));
+    }
+
+    /// Records that a node is being removed from its cluster, until [`Nodes::may_end`] forbids its exit.
+    pub(crate) fn record_removal(&self, node: NodeId) {
+        self.shared.lock().entry(node).and_modify(|slot| slot.circumstances.is_being_removed = true);
+    }
+
+    pub(super) fn circumstances(&self, node: NodeId) -> Circumstances {
+        self.shared.lock().get(&node).map(|slot| slot.circumstances.clone()).unwrap_or_default()
+    }
+}
+
+impl Shared {
+    /// Lets the rest of a process group finish its shutdown after the stop signal has killed the leader.
+    ///
+    /// The leader may be a wrapper script whose server is still saving its data. The caller that asked
+    /// for the shutdown kills the group after its timeout, which ends the wait.
+    pub(super) fn await_group_shutdown(&self, node: NodeId, leader: Pid) {
+        let was_asked = self.lock()[&node].running.as_ref().is_some_and(|running| running.asked_to_end);
+        let is_stopping = |pid: u32| {
+            getpgid(Some(Pid::from_raw(pid as i32))) == Ok(leader) && !procfs::ignores(pid, self.place.stop_signal())
+        };
+
+        while was_asked && self.place.processes(node).into_iter().any(is_stopping) {
+            std::thread::sleep(GROUP_POLL_INTERVAL);
+        }
+    }
+}
