@@ -16,6 +16,7 @@
 //! - A node's mount namespace contains no other node's disk, so it keeps no such disk in use.
 //! - Everything that a node writes to its temporary directories is in the sandbox's memory.
 
+mod c_library;
 mod dns;
 pub(crate) mod names;
 mod seccomp;
@@ -154,12 +155,23 @@ impl Host {
         temporary::mount_all(&temporary_files, &shared, Path::new(command.get_program()))?;
         // This comes second, so that the image's `/dev` includes the private `/dev/shm`.
         self.image.iter().try_for_each(|image| image.mount_directories(&temporary_files))?;
+        self.replace_c_library();
         if let Some(directory) = own_directory {
             // The working directory may still refer to a covered mount. It stays as it is if this
             // user cannot reach it by its path.
             let _ = std::env::set_current_dir(directory);
         }
         Ok(())
+    }
+
+    /// Mounts the [patched glibc](c_library) of the image, or else that of the host.
+    fn replace_c_library(&self) {
+        let (root, name) = match &self.image {
+            Some(root) => (root.path(), root.image().digest()),
+            None => (PathBuf::from("/"), "host"),
+        };
+        // The node also works with the original, and an interrupted call is then reported.
+        let _ = c_library::replace(&root, &self.scratch.join(format!("libc-{name}")));
     }
 
     /// Detaches all FUSE disks in one step, and then mounts this node's disk again.
