@@ -26,10 +26,12 @@
 //! # Ok::<(), campaign::CampaignError>(())
 //! ```
 
+mod argument_size;
 mod bounds;
 pub mod campaign;
 pub mod disk;
 mod file;
+mod inputs;
 mod loaded_targets;
 mod log_patterns;
 mod make;
@@ -58,6 +60,7 @@ pub use hearsay_faults::link::{
 pub use hearsay_faults::{
     CLOCK_DRIFT_MAX_PPB, CLOCK_OFFSET_MAX_NS, CLOCK_SKEW_MIN_NS, ClockSkew, Disk, Endpoint, PartitionShape,
 };
+pub use inputs::Inputs;
 pub use log_patterns::{FORBIDDEN_LOGS, LogMatcher, LogPatterns};
 pub use make::make_plan;
 pub use ring::{members_at_end, topology_at_end};

@@ -6,8 +6,9 @@ use std::path::{Path, PathBuf};
 
 use super::parse::parse_in;
 use super::types::Campaign;
+use crate::inputs;
 use crate::subject::{self, SubjectError, is_subject, standard_campaign};
-use hearsay_faults::reading::{Mistakes, join, read_text};
+use hearsay_faults::reading::{Mistakes, join};
 
 /// The maximum size of a campaign file, in bytes.
 const FILE_SIZE_MAX: u64 = 1 << 20;
@@ -59,7 +60,7 @@ fn help_for_unknown(name: &str) -> String {
 /// Returns an error if the campaign does not exist, cannot be read or is invalid.
 pub fn load(name_or_path: &str) -> Result<Campaign, CampaignError> {
     let Source { file, text, directory } = find(name_or_path, None)?;
-    Ok(parse_in(&file, &text, &directory)?)
+    Ok(parse_in(&file, &text, &directory)?.with_concealed_patterns())
 }
 
 /// The text of a campaign.
@@ -81,13 +82,13 @@ pub(super) fn find(name_or_path: &str, nodes: Option<u16>) -> Result<Source, Cam
         return generate_standard_campaign(name_or_path, PathBuf::new(), nodes);
     }
     let path = Path::new(name_or_path);
-    let looks_like_a_path = name_or_path.contains('/') || path.extension().is_some() || path.exists();
+    let looks_like_a_path = name_or_path.contains('/') || path.extension().is_some() || inputs::exists(path);
     if !looks_like_a_path {
         let known = join(shipped_names());
         return Err(CampaignError::Unknown { name: name_or_path.to_owned(), known });
     }
-    let text =
-        read_text(path, FILE_SIZE_MAX).map_err(|source| CampaignError::Unreadable { path: path.to_owned(), source })?;
+    let text = inputs::read(path, FILE_SIZE_MAX)
+        .map_err(|source| CampaignError::Unreadable { path: path.to_owned(), source })?;
     let directory = path.parent().map(Path::to_owned).unwrap_or_default();
     if is_subject(&text) {
         return generate_standard_campaign(name_or_path, directory, nodes);

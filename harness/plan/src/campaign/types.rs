@@ -55,6 +55,14 @@ impl Campaign {
     pub fn nodes(&self) -> u16 {
         u16::try_from(self.cluster.members.len()).expect("a campaign has at most NODES_MAX nodes")
     }
+
+    /// Removes the subject's password from the campaign's log patterns, which plans contain.
+    pub(super) fn with_concealed_patterns(mut self) -> Campaign {
+        if let Some(Ok(Some(password))) = self.subject.as_ref().map(Subject::password) {
+            password.conceal_in_patterns(self.log_patterns.forbidden.iter_mut().chain(&mut self.log_patterns.allowed));
+        }
+        self
+    }
 }
 
 /// The lengths of the phases of a run, in milliseconds. The times of operations and faults are

@@ -6,8 +6,8 @@
 
 use std::fmt;
 use std::path::{Path, PathBuf};
+use std::sync::{Mutex, PoisonError};
 
-use hearsay_faults::reading::read_text;
 use serde::ser::SerializeMap;
 use serde::{Deserialize, Serialize, Serializer};
 
@@ -16,9 +16,14 @@ use super::texts::Texts;
 use super::{Client, PLACEHOLDERS, Subject};
 
 const PLACEHOLDER: &str = "{password}";
+/// The placeholder in a regular expression.
+const PATTERN_PLACEHOLDER: &str = r"\{password\}";
 const REDACTED: &str = "[redacted]";
 /// The variable that supplies the password of a plan whose subject file is not available.
 const FALLBACK_VARIABLE: &str = "HEARSAY_PASSWORD";
+
+/// The passwords that this process has looked up, longest first.
+static IN_USE: Mutex<Vec<Password>> = Mutex::new(Vec::new());
 
 /// The reason why a subject's password cannot be used.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
@@ -54,21 +59,85 @@ pub enum PasswordError {
 pub struct Password(String);
 
 impl Password {
+    /// The text that replaces a password in output.
+    pub const REDACTED: &str = REDACTED;
+
+    /// Returns the passwords of all subjects that this process has loaded or started.
+    pub fn all_in_use() -> Vec<Password> {
+        IN_USE.lock().unwrap_or_else(PoisonError::into_inner).clone()
+    }
+
+    /// Redacts [all passwords in use](Password::all_in_use).
+    pub fn redact_all(text: &str) -> String {
+        Password::all_in_use().iter().fold(text.to_owned(), |text, password| password.redact(&text))
+    }
+
     /// Returns the text of the password.
     pub fn expose(&self) -> &str {
         &self.0
     }
 
-    /// Replaces the password in `text` with `[redacted]`, also where its quotes are escaped.
-    pub fn redact(&self, text: &str) -> String {
-        if self.0.is_empty() {
-            return text.to_owned();
-        }
-        let escaped = self.0.replace('\\', "\\\\").replace('"', "\\\"");
-        let redact = |part: &str| part.split(&escaped).map(|part| part.replace(&self.0, REDACTED)).collect::<Vec<_>>();
-        // Splitting at the marker first makes it safe to redact a text twice.
-        text.split(REDACTED).flat_map(redact).collect::<Vec<_>>().join(REDACTED)
+    /// Returns the ways in which programs commonly print the password, longest first: as it is, and
+    /// escaped for C, JSON, SQL, a shell or a URL.
+    pub fn spellings(&self) -> Vec<String> {
+        let json = serde_json::Value::from(self.expose()).to_string();
+        let percent_encode = |byte: u8| match byte.is_ascii_alphanumeric() || b"-._~".contains(&byte) {
+            true => char::from(byte).to_string(),
+            false => format!("%{byte:02X}"),
+        };
+        let mut all = vec![
+            self.0.clone(),
+            self.0.replace('\\', "\\\\").replace('"', "\\\""),
+            json[1..json.len() - 1].to_owned(),
+            self.0.replace('\'', "''"),
+            self.0.replace('\'', r"'\''"),
+            self.0.bytes().map(percent_encode).collect(),
+        ];
+
+        all.retain(|spelling| !spelling.is_empty());
+        all.sort_by(|a, b| (b.len(), b).cmp(&(a.len(), a)));
+        all.dedup();
+        all
     }
+
+    /// Replaces every [spelling](Password::spellings) of the password in `text` with `[redacted]`.
+    pub fn redact(&self, text: &str) -> String {
+        self.spellings().iter().fold(text.to_owned(), |text, spelling| replace_once(&text, spelling, REDACTED))
+    }
+
+    /// Replaces the password in an argument or a parameter with `{password}`.
+    pub(crate) fn conceal(&self, text: &str) -> String {
+        replace_once(text, &self.0, PLACEHOLDER)
+    }
+
+    /// Replaces the password in regular expressions with a placeholder.
+    pub(crate) fn conceal_in_patterns<'a>(&self, patterns: impl IntoIterator<Item = &'a mut String>) {
+        for pattern in patterns {
+            let concealed = replace_once(pattern, &self.0, PATTERN_PLACEHOLDER);
+            // A short password can coincide with part of the pattern's syntax.
+            if concealed != *pattern && regex::Regex::new(&concealed).is_ok() {
+                *pattern = concealed;
+            }
+        }
+    }
+
+    /// Undoes [`Password::conceal_in_patterns`].
+    pub(crate) fn fill_in_patterns<'a>(&self, patterns: impl IntoIterator<Item = &'a mut String>) {
+        patterns.into_iter().for_each(|pattern| *pattern = pattern.replace(PATTERN_PLACEHOLDER, &self.0));
+    }
+
+    fn mark_in_use(&self) {
+        let mut all = IN_USE.lock().unwrap_or_else(PoisonError::into_inner);
+        if !all.contains(self) {
+            let position = all.partition_point(|other| other.0.len() > self.0.len());
+            all.insert(position, self.clone());
+        }
+    }
+}
+
+/// Replaces `secret` with `marker`, but not inside a marker, so that a second call changes nothing.
+fn replace_once(text: &str, secret: &str, marker: &str) -> String {
+    text.split(marker).map(|part| part.replace(secret, marker)).collect::<Vec<_>>().join(marker)
 }
 
 impl fmt::Debug for Password {
@@ -124,6 +193,8 @@ impl Subject {
         if PLACEHOLDERS.iter().any(|(name, _)| password.0.contains(&format!("{{{name}}}"))) {
             return Err(PasswordError::ContainsPlaceholder);
         }
+
+        password.mark_in_use();
         Ok(Some(password))
     }
 
@@ -147,7 +218,7 @@ impl Subject {
         Ok(subject)
     }
 
-    /// Replaces the password in all commands and files with `{password}`.
+    /// Replaces the password in all commands, files and log patterns with a placeholder.
     pub(crate) fn conceal_password(&mut self) {
         // A password that cannot be found is reported before the run starts.
         let Ok(Some(password)) = self.password() else { return };
@@ -157,6 +228,11 @@ impl Subject {
                 parts.map(|part| replace_outside_variables(part, password.expose(), PLACEHOLDER)).collect();
             parts.join(PLACEHOLDER)
         });
+
+        password.conceal_in_patterns(self.forbidden_logs.iter_mut().chain(&mut self.allowed_logs));
+        for (_, role) in self.roles.iter_mut() {
+            password.conceal_in_patterns(role.forbidden_logs.iter_mut().chain(&mut role.allowed_logs));
+        }
     }
 
     /// Replaces a literal password with a reference to `file`, from which the subject was read.
@@ -201,7 +277,7 @@ fn read_password_from(file: &Path) -> Option<Password> {
     struct ClientKeys {
         password: Password,
     }
-    let subject: SubjectFile = serde_yaml::from_str(&read_text(file, FILE_SIZE_MAX).ok()?).ok()?;
+    let subject: SubjectFile = serde_yaml::from_str(&crate::inputs::read(file, FILE_SIZE_MAX).ok()?).ok()?;
     Some(subject.client.password)
 }
 
@@ -241,7 +317,7 @@ mod tests {
         std::fs::write(&subject_file, SUBJECT).unwrap();
         let campaign = "campaign: test\nsubject: mine.yaml\ncluster: {arguments: [--masterauth=s3cret]}\n\
                         workload: {register: {keys: 1, clients: 1, rate: 1}}\n\
-                        phases: {warmup: 1s}\nexpect: {linearizable: holds}\n";
+                        forbidden_logs: [auth s3cret]\nphases: {warmup: 1s}\nexpect: {linearizable: holds}\n";
         std::fs::write(&campaign_file, campaign).unwrap();
         let plan = make_plan(&campaign::load(campaign_file.to_str().unwrap()).unwrap(), 1);
         let stored = plan.to_yaml();
@@ -249,6 +325,7 @@ mod tests {
 
         let replayed = Plan::from_yaml("plan.yaml".as_ref(), &stored).unwrap();
         assert_eq!(replayed, plan);
+        assert_eq!(replayed.log_patterns_of(hearsay_core::NodeId(1)).forbidden, ["auth s3cret"]);
         let subject = replayed.subject.unwrap();
         let filled = subject.with_password_filled_in().unwrap();
         assert_eq!(filled.start, ["server", "--requirepass", "s3cret", "echo ${password}", "--masterauth=s3cret"]);

@@ -6,6 +6,7 @@ use std::str::FromStr;
 use hearsay_faults::reading::{Node, Value};
 
 use super::OverrideError;
+use crate::subject::Password;
 
 /// The maximum number of combinations in a matrix.
 pub const COMBINATIONS_MAX: usize = 256;
@@ -44,9 +45,62 @@ impl Override {
         &self.text
     }
 
-    /// Returns the option with its value, such as `--set rate=10`.
+    /// Returns the option with its [concealed](Override::concealed) value, such as `--set rate=10`.
     pub fn option(&self) -> String {
-        format!("{} {self}", self.flag)
+        format!("{} {}", self.flag, self.concealed())
+    }
+
+    /// Returns an equivalent override that can be printed, because it has `{password}` in place of
+    /// a password. The campaign must have been loaded, since its subject defines the password.
+    pub fn concealed(&self) -> Override {
+        // These names are no secret, even if they contain a password such as `postgres`.
+        if matches!(self.key(), "campaign" | "subject") {
+            return self.clone();
+        }
+
+        let mut value = self.value.clone();
+        for password in Password::all_in_use() {
+            conceal(&mut value.value, &password, matches!(self.key(), "forbidden_logs" | "allowed_logs"));
+        }
+        let text = if value == self.value { self.text.clone() } else { flow_text(&value.value) };
+        Override { text, value, ..self.clone() }
+    }
+}
+
+fn conceal(value: &mut Value, password: &Password, is_pattern: bool) {
+    match value {
+        Value::Text(text) if is_pattern => password.conceal_in_patterns([text]),
+        Value::Text(text) => *text = password.conceal(text),
+        Value::List(items) => items.iter_mut().for_each(|item| conceal(&mut item.value, password, is_pattern)),
+        Value::Map(entries) => entries.iter_mut().for_each(|(_, item)| conceal(&mut item.value, password, is_pattern)),
+        Value::Integer(_) | Value::Float(_) => {
+            if Node::parse(password.expose()).is_ok_and(|number| number.value == *value) {
+                *value = Value::Text(password.expose().to_owned());
+                conceal(value, password, is_pattern);
+            }
+        }
+        Value::Null | Value::Bool(_) => {}
+    }
+}
+
+/// Writes a value as one line of YAML.
+fn flow_text(value: &Value) -> String {
+    let quoted = |text: &str| serde_json::Value::from(text).to_string();
+    match value {
+        Value::Null => "null".to_owned(),
+        Value::Bool(flag) => flag.to_string(),
+        Value::Integer(number) => number.to_string(),
+        Value::Float(number) => format!("{number:?}"),
+        Value::Text(text) => quoted(text),
+        Value::List(items) => {
+            let items: Vec<String> = items.iter().map(|item| flow_text(&item.value)).collect();
+            format!("[{}]", items.join(","))
+        }
+        Value::Map(entries) => {
+            let entries =
+                entries.iter().map(|(key, item)| format!("{}: {}", quoted(&key.name), flow_text(&item.value)));
+            format!("{{{}}}", entries.collect::<Vec<_>>().join(", "))
+        }
     }
 }
 

@@ -189,7 +189,7 @@ impl Editor<'_> {
             return Err(self.describe_errors(errors));
         }
         campaign.warnings = warnings.into_iter().map(|warning| self.describe_in_file(warning)).collect();
-        Ok(campaign)
+        Ok(campaign.with_concealed_patterns())
     }
 
     fn override_at(&self, place: Place) -> Option<&Override> {
