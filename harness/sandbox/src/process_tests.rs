@@ -1,6 +1,6 @@
 //! Tests of node processes without a network. A shell script acts as the node.
 
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::process::Command;
 
 use super::*;

@@ -39,7 +39,7 @@ fn unmet(subject: &Subject, requirement: &[String]) -> Option<String> {
     let reason = match command(subject, requirement).stdin(Stdio::null()).output() {
         Ok(output) if output.status.success() => return None,
         Ok(output) => {
-            let errors = String::from_utf8_lossy(&output.stderr);
+            let errors = hearsay_plan::subject::Password::redact_all(&String::from_utf8_lossy(&output.stderr));
             let last_line = errors.lines().map(str::trim).rfind(|line| !line.is_empty());
             let printable = |line: &str| line.chars().filter(|letter| !letter.is_control()).take(200).collect();
             last_line.map_or_else(|| output.status.to_string(), printable)

@@ -3,7 +3,6 @@
 //! The commands run in order after every node listens. Each command is retried until it succeeds,
 //! and all of them share one deadline.
 
-use std::fs::File;
 use std::process::Stdio;
 use std::time::{Duration, Instant};
 
@@ -40,7 +39,7 @@ impl SubjectOperator {
             let (mut attempts, mut earlier_reason) = (0, None);
             loop {
                 attempts += 1;
-                let log = File::options().create(true).append(true).open(&self.log);
+                let log = hearsay_sandbox::logs::writer(&self.log);
                 let remaining = deadline.saturating_duration_since(Instant::now());
                 let Err(reason) = self.run(first, command, remaining, log.map_or(Stdio::null(), Stdio::from)).await
                 else {

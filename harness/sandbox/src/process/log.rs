@@ -5,15 +5,18 @@
 //! their context, followed by the last lines.
 
 use std::collections::BTreeSet;
-use std::fs::File;
-use std::io::{self, Read, Seek, SeekFrom};
 use std::ops::Range;
 use std::path::Path;
 
+use crate::logs::markers::{CRASH_MARKERS, FATAL_WORDS, PYTHON_TRACEBACK};
+use crate::logs::read_end;
+
 const TAIL_BYTES: u64 = 8 * 1024;
 pub(super) const TAIL_LINES: usize = 40;
-/// The size of the end of a log that is searched. A dump of 100,000 goroutines fits into it.
+/// The size of the end of a log that is searched. It exceeds the size limit of a log.
 const SEARCHED_BYTES: u64 = 64 << 20;
+/// The number of final lines that are searched, which bounds the memory for very short lines.
+const SEARCHED_LINES: usize = 2_000_000;
 /// A log with at most this many lines is shown in full.
 const SHORT_LOG_LINES: usize = 20;
 /// The number of final lines in an excerpt.
@@ -26,55 +29,6 @@ const MESSAGES_PER_RANK: usize = 2;
 const NEARBY_LINES: usize = 20;
 const LINE_CHARACTERS_MAX: usize = 600;
 
-const PYTHON_TRACEBACK: &str = "Traceback (most recent call last)";
-/// Text with which runtimes and databases announce a crash.
-const CRASH_MARKERS: &[&str] = &[
-    // Rust
-    "panicked at",
-    "has overflowed its stack",
-    "memory allocation of",
-    // Go
-    "panic: ",
-    "fatal error: ",
-    "SIGSEGV: ",
-    "SIGABRT: ",
-    "SIGBUS: ",
-    // Java
-    "Exception in thread",
-    "A fatal error has been detected",
-    "OutOfMemoryError",
-    // Python
-    PYTHON_TRACEBACK,
-    "Fatal Python error",
-    // C and C++
-    "terminate called",
-    "terminating due to",
-    "Assertion `",
-    "Assertion failed",
-    "Assertion failure",
-    "Check failed",
-    "Sanitizer: ",
-    "Segmentation fault",
-    "stack smashing detected",
-    "double free",
-    "got signal",
-    // Erlang
-    "Kernel pid terminated",
-    "terminating in do_boot",
-    "terminating during boot",
-    "Cannot allocate",
-    // PostgreSQL
-    "PANIC: ",
-    "TRAP: ",
-    "was terminated by signal",
-    // Redis
-    "ASSERTION FAILED",
-    "==> ",
-    "Guru Meditation",
-    "crashed by signal",
-];
-/// Log levels and other words that usually mean that a process is about to exit.
-const FATAL_WORDS: &[&str] = &["fatal", "panic", "ftl", "emerg", "emergency", "crit", "critical", "severe", "crash"];
 const ERROR_WORDS: &[&str] = &["error", "err", "exception", "failed", "failure", "cannot", "can't", "unable"];
 
 /// How likely a line is to explain a crash.
@@ -98,26 +52,10 @@ pub(super) fn crash_excerpt(path: &Path, range: Range<u64>) -> String {
     excerpt(&read_end(path, range, SEARCHED_BYTES).unwrap_or_default())
 }
 
-/// Reads at most `limit` bytes from the end of a byte range of a file.
-fn read_end(path: &Path, range: Range<u64>, limit: u64) -> io::Result<String> {
-    let mut file = File::open(path)?;
-    let end = range.end.min(file.metadata()?.len());
-    // A shell truncates the log when it redirects output to /dev/stderr.
-    let start = if range.start > end { 0 } else { range.start };
-    let from = start.max(end.saturating_sub(limit));
-    file.seek(SeekFrom::Start(from))?;
-    let mut bytes = Vec::new();
-    file.take(end - from).read_to_end(&mut bytes)?;
-    let text = String::from_utf8_lossy(&bytes);
-    Ok(match text.split_once('\n') {
-        // The first line is most likely incomplete.
-        Some((_, rest)) if from > start && !rest.is_empty() => rest.to_owned(),
-        _ => text.into_owned(),
-    })
-}
-
 fn excerpt(log: &str) -> String {
-    let lines: Vec<&str> = log.lines().filter(|line| !line.trim().is_empty()).collect();
+    let mut lines: Vec<&str> = log.lines().rev().filter(|line| !line.trim().is_empty()).take(SEARCHED_LINES).collect();
+    lines.reverse();
+
     let last_lines = if lines.len() <= SHORT_LOG_LINES { lines.len() } else { LAST_LINES };
     let mut shown: BTreeSet<usize> = (lines.len() - last_lines..lines.len()).collect();
     for index in causes(&lines) {

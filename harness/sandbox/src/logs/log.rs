@@ -1,0 +1,153 @@
+//! One open log: its pipe, and the steps from that pipe to the file.
+
+use std::fs::{self, File};
+use std::io::{self, PipeReader, PipeWriter, Read};
+use std::ops::Range;
+use std::os::fd::AsRawFd;
+use std::path::{Path, PathBuf};
+use std::sync::{Mutex, MutexGuard, PoisonError};
+
+use hearsay_plan::subject::Password;
+use nix::fcntl::{FcntlArg, OFlag, fcntl};
+
+use super::limited_file::{HEAD_BYTES, LimitedFile};
+use super::redactor::Redactor;
+
+const CHUNK_BYTES: usize = 16 << 10;
+/// The capacity of the pipe of a busy log. Other pipes stay small, because the kernel limits the
+/// total for each user.
+const PIPE_BYTES: usize = 1 << 20;
+
+/// A function that gets all output of a log, before redaction.
+type Follower = Box<dyn FnMut(&[u8]) + Send>;
+
+/// An open log.
+pub(crate) struct Log {
+    pub(super) reader: PipeReader,
+    writer: PipeWriter,
+    state: Mutex<State>,
+}
+
+struct State {
+    follower: Option<Follower>,
+    redactor: Redactor,
+    file: LimitedFile,
+    is_within_line: bool,
+    /// A file of events, and the position of the log when each of its lines was first seen.
+    events: Option<(PathBuf, Vec<u64>)>,
+}
+
+impl Log {
+    pub(super) fn create(path: &Path) -> io::Result<Log> {
+        path.parent().map_or(Ok(()), fs::create_dir_all)?;
+        let file = LimitedFile::new(File::options().create(true).read(true).append(true).open(path)?, HEAD_BYTES)?;
+
+        let (reader, writer) = io::pipe()?;
+        fcntl(&reader, FcntlArg::F_SETFL(OFlag::O_NONBLOCK))?;
+
+        let redactor = Redactor::new(&Password::all_in_use());
+        let state = State { follower: None, redactor, file, is_within_line: false, events: None };
+        Ok(Log { reader, writer, state: Mutex::new(state) })
+    }
+
+    /// Passes all further output to `follower`, or stops doing so.
+    pub(crate) fn follow(&self, follower: Option<Follower>) {
+        self.current().follower = follower;
+    }
+
+    /// Notes the position of the log whenever a line is added to `events`, which must be empty.
+    pub(crate) fn track_events(&self, events: &Path) {
+        self.current().events = Some((events.to_owned(), Vec::new()));
+    }
+
+    /// Returns a position at or shortly after the tracked event with this index.
+    pub(crate) fn position_of_event(&self, index: usize) -> Option<u64> {
+        self.current().events.as_ref()?.1.get(index).copied()
+    }
+
+    pub(super) fn writer(&self) -> io::Result<File> {
+        // Duplicates of a descriptor would all become non-blocking if one process asked for that.
+        File::options().write(true).open(format!("/proc/self/fd/{}", self.writer.as_raw_fd()))
+    }
+
+    pub(super) fn begin_section(&self, heading: &str) -> u64 {
+        let mut state = self.current();
+        if state.is_within_line {
+            state.append(b"\n");
+        }
+        state.append(heading.as_bytes());
+        state.file.position()
+    }
+
+    pub(super) fn position(&self) -> u64 {
+        self.current().file.position()
+    }
+
+    pub(super) fn read_end(&self, range: Range<u64>, limit: u64) -> io::Result<Vec<u8>> {
+        let state = self.current();
+        let mut bytes = state.file.read_end(range.clone(), limit)?;
+        if range.end >= state.file.position() {
+            bytes.extend(state.redactor.rest());
+        }
+        Ok(bytes)
+    }
+
+    /// Completes the file, and returns whether the size limit omitted any output.
+    pub(super) fn close(&self) -> io::Result<bool> {
+        let mut state = self.current();
+        let rest = state.redactor.rest();
+        state.file.append(&rest);
+        state.file.close().map(|()| state.file.has_gaps())
+    }
+
+    /// Processes the output that is in the pipe, and returns whether there was much of it.
+    pub(super) fn drain(&self) -> bool {
+        let mut state = self.lock();
+        // The events are counted first, so that the output that preceded them is in the pipe.
+        let events = state.events.as_ref().and_then(|(path, _)| fs::read_to_string(path).ok());
+        let events = events.map_or(0, |text| text.lines().count());
+
+        // The bound keeps a process that never stops writing from holding up the other logs.
+        let (mut chunk, mut total) = ([0; CHUNK_BYTES], 0);
+        while total < PIPE_BYTES
+            && let Ok(count @ 1..) = (&self.reader).read(&mut chunk)
+        {
+            state.append(&chunk[..count]);
+            total += count;
+        }
+
+        let position = state.file.position();
+        if let Some((_, positions)) = &mut state.events {
+            positions.resize(events.max(positions.len()), position);
+        }
+
+        let is_busy = total >= CHUNK_BYTES;
+        if is_busy {
+            // A pipe that cannot grow still works.
+            let _ = fcntl(&self.reader, FcntlArg::F_SETPIPE_SZ(PIPE_BYTES as i32));
+        }
+        is_busy
+    }
+
+    /// Returns the state after all output so far.
+    fn current(&self) -> MutexGuard<'_, State> {
+        self.drain();
+        self.lock()
+    }
+
+    fn lock(&self) -> MutexGuard<'_, State> {
+        self.state.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}
+
+impl State {
+    fn append(&mut self, bytes: &[u8]) {
+        let Some(&last) = bytes.last() else { return };
+        self.is_within_line = last != b'\n';
+
+        if let Some(follower) = &mut self.follower {
+            follower(bytes);
+        }
+        self.file.append(&self.redactor.push(bytes));
+    }
+}

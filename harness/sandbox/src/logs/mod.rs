@@ -1,0 +1,27 @@
+//! Carries the output of nodes, commands and client programs to the log files of a run.
+//!
+//! ```text
+//! process -> pipe -> check for forbidden lines -> redaction -> size limit -> file
+//! ```
+//!
+//! A log is identified by the path of its file, and is opened on first use. A *position* counts the
+//! bytes of redacted output, including those that the size limit omits.
+//!
+//! Invariants:
+//! - **A process never sees an error of the store.** Its pipe stays open until the run has ended.
+//! - **A password never reaches the file.** This covers the passwords that are
+//!   [in use](hearsay_plan::subject::Password::all_in_use) when the log is opened.
+//! - Every function sees all output that was written before its call.
+
+mod limited_file;
+mod log;
+pub(crate) mod markers;
+mod redactor;
+mod registry;
+#[cfg(test)]
+mod tests;
+
+pub(crate) use limited_file::HEAD_BYTES;
+pub(crate) use log::Log;
+pub use registry::{begin_section, read_end, writer};
+pub(crate) use registry::{close_all, open, position};

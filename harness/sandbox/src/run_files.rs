@@ -1,0 +1,94 @@
+//! Keeps passwords out of a run's fault records, and reports incomplete logs and a full store.
+
+use std::io::{ErrorKind, Write};
+use std::os::unix::fs::MetadataExt;
+use std::path::Path;
+
+use hearsay_engine::blame::Fact;
+use hearsay_engine::report::ProblemKind;
+use hearsay_engine::store::{JsonLines, RunDirectory, StoreError};
+use hearsay_engine::{FaultLine, RunOutcome};
+use hearsay_plan::Plan;
+use hearsay_plan::subject::Password;
+use serde_json::Value;
+
+use crate::logs::{self, HEAD_BYTES};
+use crate::process::Nodes;
+
+/// A store without space for this many bytes is full.
+const PROBE_BYTES: usize = 16 << 10;
+/// The free space below which a node's own report of a full disk is believed. A node may ask for
+/// much space at once, or free some before it exits.
+const SCARCE_BYTES: u128 = 1 << 30;
+const HELP: &str = "free some space, or choose another directory with --store";
+
+/// Closes the logs of a run, and reports those that are incomplete.
+pub(crate) fn close_logs(directory: &RunDirectory, outcome: &mut RunOutcome) {
+    let (mut shortened, mut first_error) = (Vec::new(), None);
+    for (path, closed) in logs::close_all(&directory.logs()) {
+        let name = format!("logs/{}", path.file_name().unwrap_or_default().display());
+        match closed {
+            Ok(false) => {}
+            Ok(true) => shortened.push(name),
+            Err(error) => first_error = first_error.or(Some((name, error))),
+        }
+    }
+
+    if !shortened.is_empty() {
+        outcome.notes.push(format!(
+            "{} exceeded {} MiB; of the further output, only crash messages and the end were stored",
+            shortened.join(", "),
+            HEAD_BYTES >> 20
+        ));
+    }
+    if let Some((name, error)) = first_error {
+        outcome.problem(ProblemKind::Harness, format!("cannot write {name}: {error}; {HELP}"));
+    }
+}
+
+/// Returns a fact if the store is full and that can have harmed the nodes. It cannot harm them
+/// through their logs, but their disks or their working directory may share its file system.
+pub(crate) fn full_store(plan: &Plan, directory: &RunDirectory, nodes: &Nodes) -> Option<Fact> {
+    let store = directory.path();
+    let device = |path: &Path| Path::new(".").join(path).metadata().ok().map(|metadata| metadata.dev());
+    let works_there = plan.subject.as_ref().is_some_and(|subject| device(&subject.folder) == device(store));
+    if !nodes.has_plain_disks() && !works_there {
+        return None;
+    }
+
+    // Unlike the count of free blocks, a write also reflects quotas and reserved blocks.
+    let probe = tempfile::tempfile_in(store).and_then(|mut file| file.write_all(&[1; PROBE_BYTES]));
+    let is_full = probe.is_err_and(|error| matches!(error.kind(), ErrorKind::StorageFull | ErrorKind::QuotaExceeded));
+
+    let is_scarce = nix::sys::statvfs::statvfs(store)
+        .is_ok_and(|space| u128::from(space.blocks_available()) * u128::from(space.fragment_size()) < SCARCE_BYTES);
+    let was_refused = |node| nodes.log_tail(node).to_lowercase().contains("no space left on device");
+    let is_too_small = is_scarce && nodes.has_plain_disks() && nodes.all().into_iter().any(was_refused);
+
+    (is_full || is_too_small)
+        .then(|| Fact::StoreFull(format!("{} has no space for the nodes' files; {HELP}", store.display())))
+}
+
+/// Appends a fault record without any password that its evidence quotes.
+pub(crate) fn append_fault_line(file: &mut JsonLines, line: &FaultLine<'_>) -> Result<(), StoreError> {
+    if Password::all_in_use().is_empty() {
+        return file.append(line);
+    }
+
+    let mut record = serde_json::to_value(line).expect("fault records always serialize");
+    redact_evidence(&mut record, false);
+    file.append(&record)
+}
+
+/// Redacts the free text in a fault record. Other strings are names, which must stay readable even
+/// if a short password happens to occur in them.
+fn redact_evidence(value: &mut Value, is_text: bool) {
+    match value {
+        Value::String(text) if is_text => *text = Password::redact_all(text),
+        Value::Array(items) => items.iter_mut().for_each(|item| redact_evidence(item, is_text)),
+        Value::Object(fields) => fields.iter_mut().for_each(|(name, field)| {
+            redact_evidence(field, matches!(name.as_str(), "sentences" | "left_out" | "text"));
+        }),
+        _ => {}
+    }
+}
