@@ -233,9 +233,10 @@ fn build_report(
 
     verdicts.extend(restarts);
     verdicts.extend(logs);
-    // An interrupted run may not have reached the lower limits.
+    // A run that was cut short may not have reached the lower limits.
+    let is_cut_short = run_outcome.interrupted || problems.iter().any(|problem| problem.kind == ProblemKind::Harness);
     verdicts.extend(
-        (!plan.limits.is_empty() && case.is_some() && !run_outcome.interrupted)
+        (!plan.limits.is_empty() && case.is_some() && !is_cut_short)
             .then(|| judge_limits(&plan.limits, &run_outcome.counted)),
     );
 

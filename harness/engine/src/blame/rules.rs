@@ -31,6 +31,7 @@ enum Cause {
     KilledAtStop,
     /// The store was full, or a node could not be launched.
     HarnessFailed,
+    /// A signal or an error of the harness may have ended the run early.
     Interrupted,
     Delayed,
 }
@@ -66,6 +67,8 @@ impl<'a> Circumstances<'a> {
         let facts = problems.iter().filter_map(|problem| Some((Cause::of(problem)?, problem.message.clone())));
         let mut causes: Vec<(Cause, String)> = facts.collect();
         causes.extend(self.interrupted.then(|| (Cause::Interrupted, "the run was interrupted".to_owned())));
+        let has_failed = problems.iter().any(|problem| problem.kind == ProblemKind::Harness);
+        causes.extend(has_failed.then(|| (Cause::Interrupted, "the harness failed".to_owned())));
         causes.extend((!self.delays.is_empty()).then(|| (Cause::Delayed, NOTE_PREFIX.to_owned())));
 
         let mut blamed = Vec::new();

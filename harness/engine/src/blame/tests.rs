@@ -130,6 +130,17 @@ fn a_failure_of_the_harness_explains_only_its_consequences() {
 }
 
 #[test]
+fn an_unwritable_history_explains_a_missing_violation_but_not_a_forbidden_line() {
+    let mut not_found = violated("set", "");
+    (not_found.expectation, not_found.verdict.judgement) = (Expectation::Violated, Judgement::Holds);
+
+    for (verdict, expected) in [(not_found, HarnessFailed), (violated("forbidden-logs", "logged-error"), Violation)] {
+        let problem = Problem { kind: ProblemKind::Harness, message: "cannot write the history".to_owned() };
+        assert_eq!(outcome("etcd", &Delays::default(), Some(verdict), vec![problem]), expected);
+    }
+}
+
+#[test]
 fn delays_are_stored_on_the_clock_of_the_workload() {
     let mut delays = stall(1_000, 2_000);
     delays.restart_at(2_500 * NS_PER_MS);
