@@ -157,7 +157,20 @@ const HARNESS: &[(&str, &str, &[&str])] = &[
     (
         "harness/batch/src",
         "crate::",
-        &["error", "shard", "signals", "children", "tally_file", "recorder", "campaigns", "reports", "seeds", "runner"],
+        &[
+            "error",
+            "shard",
+            "signals",
+            "channel",
+            "children",
+            "parent",
+            "pace",
+            "recorder",
+            "campaigns",
+            "reports",
+            "seeds",
+            "runner",
+        ],
     ),
 ];
 

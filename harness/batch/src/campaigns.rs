@@ -28,7 +28,7 @@ pub struct Chosen {
     pub campaign: Option<Campaign>,
     /// All overrides, including the values of the axes.
     pub overrides: Vec<Override>,
-    /// The value of each axis.
+    /// The value of each axis, without passwords.
     pub combination: Vec<Override>,
 }
 
@@ -100,14 +100,15 @@ fn configure(typed: &str, combinations: &[Vec<Override>], variation: Variation<'
         if let Some(other) = all.iter().find(|other| other.campaign.as_ref() == Some(&campaign)) {
             return Err(BatchError::SameConfiguration(options(combination), options(&other.combination)));
         }
+
+        let combination: Vec<Override> = combination.iter().map(Override::concealed).collect();
         let values: Vec<String> = combination.iter().map(Override::to_string).collect();
         let name = if values.is_empty() {
             campaign.name.clone()
         } else {
             format!("{} [{}]", campaign.name, values.join(", "))
         };
-        let (typed, combination) = (typed.to_owned(), combination.clone());
-        all.push(Chosen { typed, name, campaign: Some(campaign), overrides, combination });
+        all.push(Chosen { typed: typed.to_owned(), name, campaign: Some(campaign), overrides, combination });
     }
     Ok(all)
 }

@@ -2,8 +2,11 @@
 
 use std::collections::BTreeSet;
 use std::io::Read;
+use std::net::Shutdown;
+use std::os::fd::OwnedFd;
+use std::os::unix::net::UnixStream;
 use std::os::unix::process::{CommandExt, ExitStatusExt};
-use std::process::{Command, ExitStatus};
+use std::process::{Child, Command, ExitStatus};
 use std::sync::{Arc, Mutex, MutexGuard};
 use std::{fmt, thread};
 
@@ -11,6 +14,7 @@ use nix::sys::signal::kill;
 use nix::unistd::Pid;
 
 use crate::BatchError;
+use crate::channel::{Message, SOCKET, serve};
 use crate::signals::block_signals;
 
 /// A process that has ended.
@@ -76,19 +80,38 @@ impl Children {
     }
 
     /// Runs the command to completion. The child exits if the calling thread dies. After a signal,
-    /// nothing is started and the result is `None`.
-    pub(crate) fn run(&self, mut command: Command) -> Result<Option<Ended>, BatchError> {
+    /// nothing is started and the result is `None`. `receive` gets the child's messages.
+    pub(crate) fn run(&self, mut command: Command, receive: impl FnMut(Message)) -> Result<Option<Ended>, BatchError> {
         command.arg("--end-with").arg(std::process::id().to_string());
+        let (socket, child_socket) = UnixStream::pair().map_err(BatchError::Spawn)?;
+        command.args(["--hand-over", SOCKET]).stdin(OwnedFd::from(child_socket));
+
         // The lock ensures that a signal either prevents the start or reaches the child.
         let mut state = self.lock();
         if state.interrupted {
             return Ok(None);
         }
         // In its own process group, the child gets Ctrl-C only when this process forwards it.
-        let mut child = command.process_group(0).spawn().map_err(BatchError::Spawn)?;
+        let child = command.process_group(0).spawn().map_err(BatchError::Spawn)?;
         let pid = Pid::from_raw(i32::try_from(child.id()).expect("a process ID fits in an i32"));
         state.running.insert(pid);
-        drop(state);
+        drop((state, command));
+
+        Ok(Some(thread::scope(|scope| {
+            let waiter = scope.spawn(|| {
+                let ended = self.wait(child, pid);
+                // A process that the child left behind may keep the other end open.
+                let _ = socket.shutdown(Shutdown::Both);
+                ended
+            });
+            // The exit status and the missing tally reveal a broken connection.
+            let _ = serve(&socket, receive);
+            let _ = socket.shutdown(Shutdown::Both);
+            waiter.join().expect("waiting does not panic")
+        })))
+    }
+
+    fn wait(&self, mut child: Child, pid: Pid) -> Ended {
         let mut printed = Vec::new();
         if let Some(mut stdout) = child.stdout.take() {
             // Truncated output is detected when it is parsed as JSON.
@@ -97,6 +120,6 @@ impl Children {
         let status = child.wait().ok();
         self.lock().running.remove(&pid);
         let code = status.and_then(|status| status.code()).and_then(|code| u8::try_from(code).ok());
-        Ok(Some(Ended { code, status, printed }))
+        Ended { code, status, printed }
     }
 }

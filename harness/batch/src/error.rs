@@ -57,6 +57,9 @@ pub enum BatchError {
     /// A child process cannot be started.
     #[error("cannot start a Hearsay child process: {0}")]
     Spawn(io::Error),
+    /// A child process cannot reach the batch that started it.
+    #[error("cannot get the campaign from the parent process: {0}")]
+    Parent(io::Error),
     /// The store is not writable.
     #[error("cannot write to the store {0}: {1}\nhelp: choose a writable directory with --store")]
     StoreNotWritable(PathBuf, io::Error),

@@ -8,26 +8,28 @@
 //! - [`runner`] starts one child process per campaign, or schedules the runs of all campaigns
 //!   itself if they run in parallel or form a matrix.
 //! - [`seeds`] runs in that child process and executes the campaign's seeds. A [`Recorder`] counts
-//!   the results and writes the tally to the file named by `--hand-over`, which the parent reads.
+//!   the results and sends the tally to the parent as the runs finish.
 //! - [`reports`] writes the JUnit, Markdown and HTML reports, and merges the results of shards.
 //!
 //! This crate prints nothing and does not parse arguments. The caller supplies the commands of
 //! child processes and receives progress through callbacks.
 
 pub mod campaigns;
+mod channel;
 mod children;
 mod error;
+mod pace;
+mod parent;
 mod recorder;
 pub mod reports;
 pub mod runner;
 pub mod seeds;
 mod shard;
 mod signals;
-mod tally_file;
 
 use children::Children;
 pub use error::{BatchError, FormatError};
+pub use parent::{freeze_inputs, record_failure, set_tally_file};
 pub use recorder::Recorder;
 pub use shard::{SHARDS_MAX, Seeds, Shard, ShardError};
 pub use signals::{block_signals, watch_signals};
-pub use tally_file::{record_failure, set_tally_file};

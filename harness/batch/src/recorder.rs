@@ -1,12 +1,14 @@
 //! Builds the tally of one campaign: the count of its runs by outcome, and their unexpected
-//! results. The tally is written to a file, from which the parent process generates the reports.
+//! results. The tally is sent to the parent process, which generates the reports.
 
 use hearsay_engine::exit::Outcome;
 use hearsay_engine::report::RunReport;
 use hearsay_engine::store::StoreError;
 use hearsay_report::batch::CampaignTally;
 
-use crate::tally_file::{write_partial_tally, write_tally};
+use crate::channel::Message;
+use crate::pace::{Changes, Pace};
+use crate::parent;
 
 /// Accumulates the tally of a campaign's runs.
 pub struct Recorder {
@@ -15,17 +17,8 @@ pub struct Recorder {
     replay_prefix: Option<String>,
     /// The number of runs that must reach a verdict.
     min_finished_runs: Option<u64>,
-    /// Whether `end` was called.
-    has_ended: bool,
-}
-
-impl Drop for Recorder {
-    /// Saves the findings so far if the command failed before `end` was called.
-    fn drop(&mut self) {
-        if !self.has_ended {
-            write_partial_tally(&mut self.tally);
-        }
-    }
+    pub(crate) changes: Changes,
+    pace: Pace,
 }
 
 impl Recorder {
@@ -38,25 +31,44 @@ impl Recorder {
         replay_prefix: Option<String>,
         min_finished_runs: Option<u64>,
     ) -> Recorder {
-        Recorder { tally: CampaignTally::new(campaign, command), replay_prefix, min_finished_runs, has_ended: false }
+        let tally = CampaignTally::new(campaign, command);
+        Recorder { tally, replay_prefix, min_finished_runs, changes: Changes::default(), pace: Pace::default() }
     }
 
-    /// Records a finished run.
+    /// Records a finished run. Call this before printing the run, so that a killed batch has saved
+    /// every run that it printed.
     pub fn add(&mut self, report: &RunReport) {
         // Prefer a replay by seed, because the reader may not have access to this machine's store.
         let replay = self.replay_command(report.seed).unwrap_or_else(|| report.replay.clone());
         self.tally.add_run(report, &replay);
+
+        if report.outcome == Outcome::AsExpected && report.directory.is_empty() {
+            self.changes.other += 1;
+        } else {
+            self.changes.urgent += 1;
+        }
+        self.save_if_due();
+    }
+
+    /// Sends the tally so far, if a parent process expects one and its changes are due.
+    pub(crate) fn save_if_due(&mut self) {
+        // `end` reports an error that persists.
+        self.pace.save_if_due([self.changes], || drop(parent::report(&Message::Progress(self.tally.clone()))));
     }
 
     /// Records whether `retry`, a second run of the same plan, reproduced the findings of `first`.
     pub(crate) fn add_retry(&mut self, first: &RunReport, retry: &RunReport) {
         self.tally.add_retry(first, retry);
+        self.changes.urgent += 1;
+        self.save_if_due();
     }
 
     /// Records a run that ended without a verdict.
     pub(crate) fn add_crash(&mut self, seed: u64, reason: &str) {
         let replay = self.replay_command(seed).unwrap_or_default();
         self.tally.add_crash(seed, reason, &replay);
+        self.changes.urgent += 1;
+        self.save_if_due();
     }
 
     /// Returns an explanation if too few runs finished for the campaign to count. An interruption
@@ -89,24 +101,31 @@ impl Recorder {
     /// Returns the tally of a campaign that is still running. It stays in the reports if this
     /// process is killed.
     pub(crate) fn unfinished_tally(&self) -> CampaignTally {
-        let mut tally = self.tally.clone();
-        if tally.runs() == 0 {
-            tally.outcome = Outcome::Unknown;
-        }
-        let message = "the campaign did not finish: its process was killed, or the machine went down";
-        tally.record_missing_runs("did not end", Outcome::Unknown, message);
-        tally
+        unfinished(self.tally.clone())
     }
 
-    /// Records the outcome of the campaign and writes the tally file, if a parent process expects
-    /// one.
-    pub fn end(mut self, outcome: Outcome, interrupted: bool) -> Result<(), StoreError> {
-        self.has_ended = true;
-        write_tally(&self.tally(outcome, interrupted))
+    /// Records the outcome of the campaign and sends the tally, if a parent process expects one.
+    pub fn end(self, outcome: Outcome, interrupted: bool) -> Result<(), StoreError> {
+        parent::report(&Message::Tally(self.tally(outcome, interrupted)))
     }
 
     /// Returns the command that replays `seed`, or `None` if a plan file is run.
     fn replay_command(&self, seed: u64) -> Option<String> {
         self.replay_prefix.as_ref().map(|replay_prefix| format!("{replay_prefix} {seed}"))
     }
+}
+
+/// Marks the tally of a campaign that is still running, so that it never looks like a pass.
+pub(crate) fn unfinished(tally: CampaignTally) -> CampaignTally {
+    let message = "the campaign did not finish: its process was killed, or the machine went down";
+    cut_short(tally, "did not end", Outcome::Unknown, message)
+}
+
+/// Records why a campaign lacks some or all of its runs.
+pub(crate) fn cut_short(mut tally: CampaignTally, kind: &str, outcome: Outcome, message: &str) -> CampaignTally {
+    if tally.runs() == 0 {
+        tally.outcome = outcome;
+    }
+    tally.record_missing_runs(kind, outcome, message);
+    tally
 }

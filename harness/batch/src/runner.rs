@@ -6,7 +6,7 @@
 
 mod pooled;
 
-use std::path::{Path, PathBuf};
+use std::path::Path;
 use std::process::Command;
 use std::time::{Duration, Instant};
 
@@ -16,13 +16,17 @@ use hearsay_report::batch::{CampaignTally, Night};
 use serde::Serialize;
 use serde_json::Value;
 
+use crate::BatchError;
 use crate::campaigns::Chosen;
+use crate::channel::Message;
 use crate::children::{Children, Ended};
+use crate::recorder::{cut_short, unfinished};
 use crate::reports::{Notice, Outputs, try_to_write};
-use crate::tally_file::{TallyFile, take};
-use crate::{BatchError, Recorder};
 
 pub use pooled::{Entry, run_pooled};
+
+/// The kind of finding for a campaign whose process failed.
+const HARNESS_FAILED: &str = "the harness failed";
 
 /// The JSON entry of a campaign that printed no result.
 #[derive(Debug, Serialize)]
@@ -72,7 +76,7 @@ pub struct Finished {
 }
 
 /// Runs the campaigns in order. They share the time limit `time`. The report files are updated
-/// after each campaign; the caller completes them with [`Outputs::end`].
+/// as runs finish; the caller completes them with [`Outputs::end`].
 pub fn run(
     chosen: &[Chosen],
     store: &Path,
@@ -80,15 +84,15 @@ pub fn run(
     outputs: &mut Outputs,
     frontend: &dyn Frontend,
 ) -> Result<Finished, BatchError> {
-    let tally_path = create_tally_file(store)?;
-    let mut campaigns = Runner { frontend, time, tally_path, began: Instant::now(), printed: Vec::new(), usage: false };
+    let mut campaigns = Runner { frontend, time, began: Instant::now(), printed: Vec::new(), usage: false };
     let mut batch = Night {
-        campaigns: chosen.iter().map(|campaign| campaigns.unfinished_tally(campaign)).collect(),
+        campaigns: chosen.iter().map(|campaign| unfinished(campaigns.empty_tally(campaign))).collect(),
         ..Night::default()
     };
-    let ran = outputs.write_files(&batch, &Matrix::default()).and_then(|()| campaigns.run(chosen, &mut batch, outputs));
-    let _ = std::fs::remove_file(&campaigns.tally_path);
-    let interrupted = ran?;
+    outputs.write_files(&batch, &Matrix::default())?;
+    check_store(store)?;
+
+    let interrupted = campaigns.run(chosen, &mut batch, outputs)?;
     outputs.mark_known(&mut batch);
     Ok(Finished {
         batch,
@@ -99,19 +103,26 @@ pub fn run(
     })
 }
 
-/// Creates the empty tally file of this process, which also shows that the store is writable.
-fn create_tally_file(store: &Path) -> Result<PathBuf, BatchError> {
-    let path = store.join(format!(".tally-{}.json", std::process::id()));
+/// Checks that a file can be created in the store.
+fn check_store(store: &Path) -> Result<(), BatchError> {
+    let path = store.join(format!(".probe-{}", std::process::id()));
     try_to_write(&path).map_err(|error| BatchError::StoreNotWritable(store.to_owned(), error))?;
-    Ok(path)
+    let _ = std::fs::remove_file(path);
+    Ok(())
+}
+
+/// The messages of a campaign's process so far.
+struct Received {
+    tally: CampaignTally,
+    /// Whether the tally is final.
+    has_ended: bool,
+    error: Option<String>,
 }
 
 /// The state of a batch while its campaigns run.
 struct Runner<'a> {
     frontend: &'a dyn Frontend,
     time: Option<Duration>,
-    /// The file to which each child writes its tally.
-    tally_path: PathBuf,
     began: Instant,
     /// The JSON output of each campaign, to be combined into one object.
     printed: Vec<Value>,
@@ -120,10 +131,8 @@ struct Runner<'a> {
 }
 
 impl Runner<'_> {
-    /// Returns the tally of an unfinished campaign. It stays in the reports if this process is
-    /// killed.
-    fn unfinished_tally(&self, chosen: &Chosen) -> CampaignTally {
-        Recorder::new(&chosen.name, &self.frontend.command_line(chosen), None, None).unfinished_tally()
+    fn empty_tally(&self, chosen: &Chosen) -> CampaignTally {
+        CampaignTally::new(&chosen.name, &self.frontend.command_line(chosen))
     }
 
     /// Runs the campaigns in order and returns whether a signal interrupted them.
@@ -139,15 +148,11 @@ impl Runner<'_> {
                 let message = "the time limit expired before this campaign started; raise --for";
                 self.skip_campaign(campaign, "no time", Outcome::NothingRan, message)
             } else {
-                let mut command = self.frontend.child(at, campaign, time);
-                command.arg("--hand-over").arg(&self.tally_path);
-                let _ = std::fs::remove_file(&self.tally_path);
-                let started = Instant::now();
-                let tally = match processes.run(command)? {
-                    Some(ended) => self.tally(campaign, &ended, processes.is_interrupted()),
-                    None => self.skip_after_signal(campaign),
-                };
-                CampaignTally { real_s: started.elapsed().as_secs_f64(), ..tally }
+                self.run_child(&processes, campaign, self.frontend.child(at, campaign, time), |tally| {
+                    batch.campaigns[at] = tally;
+                    // The write after the campaign reports an error that persists.
+                    let _ = outputs.write_files(batch, &Matrix::default());
+                })
             };
             batch.campaigns[at] = tally;
             if let Err(error) = outputs.write_files(batch, &Matrix::default()) {
@@ -156,6 +161,36 @@ impl Runner<'_> {
             }
         }
         Ok(processes.is_interrupted())
+    }
+
+    /// Runs the process of a campaign and returns its tally. `save` gets the tallies before that.
+    fn run_child(
+        &mut self,
+        processes: &Children,
+        campaign: &Chosen,
+        command: Command,
+        mut save: impl FnMut(CampaignTally),
+    ) -> CampaignTally {
+        let started = Instant::now();
+        let named =
+            |tally| CampaignTally { campaign: campaign.name.clone(), real_s: started.elapsed().as_secs_f64(), ..tally };
+
+        let mut received = Received { tally: self.empty_tally(campaign), has_ended: false, error: None };
+        let ended = processes.run(command, |message| match message {
+            Message::Progress(tally) => {
+                save(unfinished(named(tally.clone())));
+                received.tally = tally;
+            }
+            Message::Tally(tally) => (received.tally, received.has_ended) = (tally, true),
+            Message::Failed(error) => received.error = Some(error),
+            Message::Inputs => {}
+        });
+
+        named(match ended {
+            Ok(Some(ended)) => self.tally(campaign, received, &ended, processes.is_interrupted()),
+            Ok(None) => self.skip_after_signal(campaign),
+            Err(error) => self.skip_campaign(campaign, HARNESS_FAILED, Outcome::HarnessFailed, &error.to_string()),
+        })
     }
 
     /// Reports a campaign that a signal prevented. Its outcome is `unknown`, like that of any
@@ -167,39 +202,25 @@ impl Runner<'_> {
 
     /// Reports a campaign that was never started, and returns its tally.
     fn skip_campaign(&mut self, campaign: &Chosen, kind: &str, outcome: Outcome, message: &str) -> CampaignTally {
-        let mut tally = CampaignTally::new(&campaign.name, &self.frontend.command_line(campaign));
-        tally.record_missing_runs(kind, outcome, message);
-        tally.outcome = outcome;
-        self.report_missing_result(&campaign.name, tally.outcome, message);
-        tally
+        self.report_missing_result(&campaign.name, outcome, message);
+        cut_short(self.empty_tally(campaign), kind, outcome, message)
     }
 
     /// Returns the tally of a campaign whose process has exited, normally or not.
-    fn tally(&mut self, campaign: &Chosen, ended: &Ended, interrupted: bool) -> CampaignTally {
-        let mut tally = match take(&self.tally_path) {
-            Some(TallyFile::Tally(tally)) => CampaignTally { campaign: campaign.name.clone(), ..tally },
-            left => {
-                self.usage |= ended.code == Some(EXIT_USAGE);
-                let mut tally = CampaignTally::new(&campaign.name, &self.frontend.command_line(campaign));
-                let (kind, outcome, message) = match left {
-                    Some(TallyFile::Failed(error)) => ("the harness failed", Outcome::HarnessFailed, error),
-                    _ if interrupted => ("interrupted", Outcome::Unknown, "the campaign was interrupted".to_owned()),
-                    _ => ("the harness failed", Outcome::HarnessFailed, format!("{ended} without a verdict")),
-                };
-                tally.record_missing_runs(kind, outcome, &message);
-                tally.outcome = outcome;
-                tally
-            }
+    fn tally(&mut self, campaign: &Chosen, received: Received, ended: &Ended, interrupted: bool) -> CampaignTally {
+        let Received { tally, has_ended, error } = received;
+        self.usage |= ended.code == Some(EXIT_USAGE);
+
+        let failed = |tally, message: &str| cut_short(tally, HARNESS_FAILED, Outcome::HarnessFailed, message);
+        let tally = match error {
+            Some(error) => failed(tally, &error),
+            None if has_ended && ended.code == Some(tally.outcome.exit_code()) => tally,
+            // A signal can end a process with any status.
+            None if interrupted => cut_short(tally, "interrupted", Outcome::Unknown, "the campaign was interrupted"),
+            None if has_ended => failed(tally, &format!("{ended} after its last run")),
+            None => failed(tally, &format!("{ended} without a verdict")),
         };
-        // A signal can end a process that has no tally yet, with any status.
-        let is_cancelled = interrupted && tally.runs() == 0;
-        if ended.code != Some(tally.outcome.exit_code()) && !self.usage && !is_cancelled {
-            tally.record_missing_runs(
-                "the harness failed",
-                Outcome::HarnessFailed,
-                &format!("{ended} after its last run"),
-            );
-        }
+
         if self.frontend.collects_json() {
             match serde_json::from_slice(&ended.printed) {
                 Ok(printed) => self.printed.push(printed),

@@ -180,6 +180,8 @@ enum Command {
 pub fn main() -> ExitCode {
     // A panic is a harness failure, so it must not exit with the runtime's default code.
     match catch_unwind(AssertUnwindSafe(dispatch)) {
+        // A violation outranks a failure to print it.
+        Ok(code) if code == ExitCode::from(Outcome::Violation.exit_code()) => code,
         Ok(_) if output::results_lost() => ExitCode::from(Outcome::HarnessFailed.exit_code()),
         Ok(code) => code,
         Err(_) => ExitCode::from(Outcome::HarnessFailed.exit_code()),

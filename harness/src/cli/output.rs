@@ -7,6 +7,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 
 use hearsay_engine::exit::{EXIT_USAGE, Outcome};
 use hearsay_engine::report::RunReport;
+use hearsay_plan::subject::Password;
 use hearsay_report::{Layout, escape, verdict_line};
 use indicatif::{ProgressBar, ProgressDrawTarget, ProgressStyle};
 
@@ -139,12 +140,17 @@ pub(crate) fn print_stderr(line: &str) {
 
 /// Prints an error to stderr. The caller chooses the exit code.
 pub(crate) fn print_error(error: &dyn std::fmt::Display) {
-    print_stderr(&format!("error: {error}"));
+    print_stderr(&format!("error: {}", without_passwords(error)));
 }
 
 /// Prints a warning to stderr.
 pub(crate) fn warn(warning: &dyn std::fmt::Display) {
-    print_stderr(&format!("warning: {warning}"));
+    print_stderr(&format!("warning: {}", without_passwords(warning)));
+}
+
+/// Redacts a diagnostic, which may quote an option or a line of a campaign.
+fn without_passwords(diagnostic: &dyn std::fmt::Display) -> String {
+    Password::redact_all(&diagnostic.to_string())
 }
 
 /// Whether `--json` was given.
@@ -164,7 +170,7 @@ struct JsonError<'a> {
 
 fn print_json_error(outcome: &str, error: &dyn std::fmt::Display, exit_code: u8) {
     if JSON.load(Ordering::Relaxed) {
-        print_json(&JsonError { outcome, exit_code, error: error.to_string() });
+        print_json(&JsonError { outcome, exit_code, error: without_passwords(error) });
     }
 }
 
@@ -173,6 +179,13 @@ pub(crate) fn report_usage_error(error: &dyn std::fmt::Display) -> ExitCode {
     print_error(error);
     print_json_error("bad-usage", error, EXIT_USAGE);
     ExitCode::from(EXIT_USAGE)
+}
+
+/// Reports that the command has too little evidence for a result, and returns exit code 2.
+pub(crate) fn report_unknown(error: &dyn std::fmt::Display) -> ExitCode {
+    print_error(error);
+    print_json_error("unknown", error, Outcome::Unknown.exit_code());
+    ExitCode::from(Outcome::Unknown.exit_code())
 }
 
 /// Reports a failure of Hearsay itself, and returns exit code 70.

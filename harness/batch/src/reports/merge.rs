@@ -1,6 +1,6 @@
 //! `hearsay merge`: combines the results of several machines into one batch (a [`Night`]). Each
-//! machine runs one shard, which is a subset of the seeds. Missing, duplicate or damaged results
-//! are reported and prevent the batch from passing.
+//! machine runs one shard, which is a subset of the seeds. Missing, duplicate, inconsistent or
+//! damaged results are reported and prevent the batch from passing.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
@@ -66,6 +66,10 @@ fn join(found: &[LoadedResults], shards: Option<u64>, night: &mut Night) {
     // A campaign that runs with two commands, such as simulated and real, counts as two.
     let mut by_campaign: BTreeMap<(&str, &str), Vec<&LoadedResults>> = BTreeMap::new();
     for file in found {
+        if file.1.night.campaigns.is_empty() {
+            let message = "its batch ended before the first run; repeat that batch".to_owned();
+            night.problems.insert(format!("{} has no campaigns", file.0.display()), message);
+        }
         for tally in &file.1.night.campaigns {
             let key = (tally.campaign.as_str(), tally.command.as_str());
             by_campaign.entry(key).or_default().push(file);
@@ -108,9 +112,8 @@ fn join(found: &[LoadedResults], shards: Option<u64>, night: &mut Night) {
                 night.problems.insert(format!("shard {shard} appears twice"), message);
             }
         }
-        let seeds = describe_disagreement(files, "", |results| {
-            results.seeds.clone().unwrap_or_else(|| "random seeds".to_owned())
-        });
+        let seeds =
+            describe_disagreement(files, |results| results.seeds.clone().unwrap_or_else(|| "random seeds".to_owned()));
         if let Some(message) = seeds.filter(|_| !is_unsharded) {
             let message = format!(
                 "the shards used different seed ranges: {message}; give every shard the same --seed and \
@@ -118,27 +121,38 @@ fn join(found: &[LoadedResults], shards: Option<u64>, night: &mut Night) {
             );
             night.problems.insert(format!("the seeds of {name} differ"), message);
         }
-        let texts =
-            describe_disagreement(files, "hash ", |results| results.campaigns.get(*name).cloned().unwrap_or_default());
-        night
-            .notes
-            .extend(texts.map(|message| format!("The campaign {name} differs between results files: {message}.")));
+        if let Some(message) = describe_different_campaigns(files, name) {
+            night.problems.insert(format!("the campaign {name} differs between shards"), message);
+        }
     }
     let all: Vec<&LoadedResults> = found.iter().collect();
-    let commits = describe_disagreement(&all, "", |results| results.commit.clone());
+    let commits = describe_disagreement(&all, |results| results.commit.clone());
     night.notes.extend(commits.map(|message| format!("The results come from different commits: {message}.")));
 }
 
+/// Describes the first two files that ran different campaigns under this name, if any.
+fn describe_different_campaigns(files: &[&LoadedResults], name: &str) -> Option<String> {
+    // A file with a fingerprint can be compared in more detail.
+    let (path, first) = files.iter().min_by_key(|(_, results)| !results.fingerprints.contains_key(name))?;
+    let (other, part) = files.iter().find_map(|(other, results)| Some((other, first.difference(results, name)?)))?;
+    Some(format!(
+        "{} and {} come from different {part}; give every shard the same files",
+        path.display(),
+        other.display()
+    ))
+}
+
 /// Describes the first two files that disagree about `value`, if any.
-fn describe_disagreement(files: &[&LoadedResults], prefix: &str, value: impl Fn(&Results) -> String) -> Option<String> {
+fn describe_disagreement(files: &[&LoadedResults], value: impl Fn(&Results) -> String) -> Option<String> {
     let (path, first) = files.first().map(|(path, results)| (path, value(results)))?;
     let (other, second) =
         files.iter().map(|(path, results)| (path, value(results))).find(|(_, second)| *second != first)?;
-    Some(format!("{prefix}{first} in {}, {prefix}{second} in {}", path.display(), other.display()))
+    Some(format!("{first} in {}, {second} in {}", path.display(), other.display()))
 }
 
 #[cfg(test)]
 mod tests {
+    use super::super::fingerprint::Fingerprint;
     use super::*;
     use hearsay_engine::exit::Outcome;
     use hearsay_report::batch::CampaignTally;
@@ -187,6 +201,34 @@ mod tests {
         let (outcome, message) = joined(&commits, None);
         assert_eq!(outcome, Outcome::AsExpected);
         assert!(message[0].contains("different commits"), "{message:?}");
+    }
+
+    #[test]
+    fn shards_must_run_the_same_campaign_and_subject() {
+        const CAMPAIGN: &str = "campaign: a\nsubject: s.yaml\nworkload: {register: {keys: 1, clients: 1, rate: 5}}\n\
+                                phases: {warmup: 1s}\nexpect: {linearizable: holds}\n";
+        const SUBJECT: &str = "subject: s\nstart: [server, fast, s3cret]\nclient: {name: redis, password: s3cret}\n";
+        let shard = |number, old, new| {
+            let directory = tempfile::tempdir().unwrap();
+            let (file, text) = (directory.path().join("a.yaml"), CAMPAIGN.replace(old, new));
+            std::fs::write(&file, &text).unwrap();
+            std::fs::write(directory.path().join("s.yaml"), SUBJECT.replace(old, new)).unwrap();
+            let campaign = hearsay_plan::campaign::load(file.to_str().unwrap()).unwrap();
+
+            let mut shard = part(number, 2, &["a"]);
+            shard.1.campaigns.insert("a".to_owned(), text);
+            shard.1.fingerprints.insert("a".to_owned(), Fingerprint::of(&campaign, &file));
+            shard
+        };
+
+        for (old, new, expected) in [
+            ("\n", " # A comment.\n", Outcome::AsExpected),
+            ("s3cret", "other-s3cret", Outcome::AsExpected),
+            ("rate: 5", "rate: 6", Outcome::Unknown),
+            ("fast", "safe", Outcome::Unknown),
+        ] {
+            assert_eq!(joined(&[shard(1, "", ""), shard(2, old, new)], None).0, expected, "{new}");
+        }
     }
 
     #[test]

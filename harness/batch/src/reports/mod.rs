@@ -1,8 +1,10 @@
 //! The files in which a batch is reported, and the merging of results from several machines.
 
+mod fingerprint;
 mod known;
 mod merge;
 mod outputs;
+mod reserved;
 mod results;
 
 pub use merge::merge;

@@ -13,6 +13,7 @@ use hearsay_report::batch::matrix::Matrix;
 use hearsay_report::batch::{Night, annotations, html_with_matrix, junit, markdown_with_matrix};
 
 use super::known::KnownFile;
+use super::reserved::{reserve_for, rewrite};
 use super::results::ResultsFile;
 use crate::BatchError;
 
@@ -119,27 +120,36 @@ impl Outputs {
     /// Rewrites the files that track the batch's progress. A failure of one does not prevent the
     /// others.
     pub(crate) fn write_files(&mut self, batch: &Night, matrix: &Matrix) -> Result<(), BatchError> {
-        let results =
-            self.results.as_mut().map_or(Ok(()), |file| file.write(batch, matrix).map_err(BatchError::WriteResults));
-        // A pipe gets one report, not one for each campaign.
-        results.and(self.write_reports(batch, matrix, |path| !is_stream(path)))
+        self.rewrite_files(batch, matrix, reserve_for(batch))
     }
 
-    /// Writes the JUnit and HTML reports whose paths satisfy `should_write`.
-    fn write_reports(&self, batch: &Night, matrix: &Matrix, should_write: fn(&Path) -> bool) -> Result<(), BatchError> {
-        let junit =
-            self.junit.as_deref().filter(|path| should_write(path)).map_or(Ok(()), |path| write_junit(path, batch));
-        junit.and(
-            self.html
-                .as_deref()
-                .filter(|path| should_write(path))
-                .map_or(Ok(()), |path| write_html(path, batch, matrix)),
-        )
+    fn rewrite_files(&mut self, batch: &Night, matrix: &Matrix, reserve: usize) -> Result<(), BatchError> {
+        let results = self.results.as_mut().map_or(Ok(()), |file| file.write(batch, matrix, reserve));
+        // A pipe gets only the final report.
+        let reports = self.write_reports(batch, matrix, |path, content| match is_stream(path) {
+            true => Ok(()),
+            false => rewrite(&resolve_links(path), content, reserve).map_err(io::Error::other),
+        });
+        results.map_err(BatchError::WriteResults).and(reports)
+    }
+
+    /// Passes the JUnit and HTML reports to `write`.
+    fn write_reports(
+        &self,
+        batch: &Night,
+        matrix: &Matrix,
+        write: impl Fn(&Path, &[u8]) -> io::Result<()>,
+    ) -> Result<(), BatchError> {
+        let junit = self.junit.as_deref().map_or(Ok(()), |path| write(path, junit(batch).as_bytes()));
+        let html = self.html.as_deref().map_or(Ok(()), |path| write(path, page_at(path, batch, matrix).as_bytes()));
+        junit.map_err(BatchError::WriteJunit).and(html.map_err(BatchError::WriteHtml))
     }
 
     /// Writes the final reports. A failure of one does not prevent the others.
     pub fn end(&mut self, batch: &Night, matrix: &Matrix, notify: impl Fn(Notice<'_>)) -> Result<(), BatchError> {
-        let files = self.write_files(batch, matrix).and(self.write_reports(batch, matrix, is_stream));
+        let write_stream =
+            |path: &Path, content: &[u8]| if is_stream(path) { write_file(path, content) } else { Ok(()) };
+        let files = self.rewrite_files(batch, matrix, 0).and(self.write_reports(batch, matrix, write_stream));
         let summary = self.summary.as_ref().map_or(Ok(()), |path| append_summary(path, batch, matrix));
         if let Some(Err(error)) = self.github_summary.as_ref().map(|path| append_summary(path, batch, matrix)) {
             notify(Notice::Warning(&error));
@@ -163,14 +173,9 @@ pub(crate) fn try_to_write(path: &Path) -> io::Result<()> {
     OpenOptions::new().append(true).create(true).open(path).map(drop)
 }
 
-fn write_junit(path: &Path, batch: &Night) -> Result<(), BatchError> {
-    write_file(path, junit(batch).as_bytes()).map_err(BatchError::WriteJunit)
-}
-
-fn write_html(path: &Path, batch: &Night, matrix: &Matrix) -> Result<(), BatchError> {
-    let page =
-        html_with_matrix(batch, matrix, &|directory| relative_path(path, &Path::new(directory).join("report.html")));
-    write_file(path, page.as_bytes()).map_err(BatchError::WriteHtml)
+/// Renders the HTML report with links that are relative to `path`.
+fn page_at(path: &Path, batch: &Night, matrix: &Matrix) -> String {
+    html_with_matrix(batch, matrix, &|directory| relative_path(path, &Path::new(directory).join("report.html")))
 }
 
 /// Returns the path of `to` relative to the file `from`, or `None` if either does not exist.
@@ -193,9 +198,12 @@ pub(super) fn write_file(path: &Path, content: &[u8]) -> io::Result<()> {
         let written = OpenOptions::new().append(true).open(path).and_then(|mut stream| stream.write_all(content));
         return written.map_err(|error| io::Error::other(format!("cannot write {}: {error}", path.display())));
     }
-    // Resolve links, so that the target is replaced and not the link.
-    let path = path.canonicalize().unwrap_or_else(|_| path.to_owned());
-    write_atomically(&path, content).map_err(io::Error::other)
+    write_atomically(&resolve_links(path), content).map_err(io::Error::other)
+}
+
+/// Resolves links, so that their target is replaced and not the link.
+fn resolve_links(path: &Path) -> PathBuf {
+    path.canonicalize().unwrap_or_else(|_| path.to_owned())
 }
 
 /// Appends the Markdown summary. All commands of a GitHub step share the size limit of its file.

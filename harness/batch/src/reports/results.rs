@@ -6,12 +6,15 @@ use std::fs;
 use std::io::{self, Read};
 use std::path::{Path, PathBuf};
 
-use hearsay_engine::store::{StoreError, write_json};
+use hearsay_engine::store::StoreError;
+use hearsay_plan::Inputs;
 use hearsay_report::batch::Night;
 use hearsay_report::batch::matrix::Matrix;
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 
+use super::fingerprint::{Fingerprint, short_hash};
+use super::reserved::rewrite;
 use crate::campaigns::Chosen;
 use crate::shard::Shard;
 use crate::{BatchError, FormatError};
@@ -40,6 +43,9 @@ pub(super) struct Results {
     pub(super) seeds: Option<String>,
     /// A hash of each campaign's text, by name.
     pub(super) campaigns: BTreeMap<String, String>,
+    /// The fingerprint of each campaign, by name. Plan files and earlier releases have none.
+    #[serde(default)]
+    pub(super) fingerprints: BTreeMap<String, Fingerprint>,
     /// The tallies of the batch. The field name is part of the file format.
     pub(super) night: Night,
     /// The results of `--matrix`.
@@ -51,8 +57,17 @@ impl Results {
     /// Creates results without a seed description or campaign hashes.
     pub(super) fn of(shard: Shard, night: Night) -> Results {
         let (format, commit) = (FORMAT.to_owned(), hearsay_engine::COMMIT.to_owned());
-        let (campaigns, matrix) = (BTreeMap::new(), Matrix::default());
-        Results { format, version: VERSION, commit, shard, seeds: None, campaigns, night, matrix }
+        let (campaigns, fingerprints, matrix) = (BTreeMap::new(), BTreeMap::new(), Matrix::default());
+        Results { format, version: VERSION, commit, shard, seeds: None, campaigns, fingerprints, night, matrix }
+    }
+
+    /// Returns the part of the campaign `name` that differs in `other`, if any.
+    pub(super) fn difference(&self, other: &Results, name: &str) -> Option<&'static str> {
+        match self.fingerprints.get(name).zip(other.fingerprints.get(name)) {
+            Some((own, other)) if own.subject != other.subject => Some("subjects"),
+            Some((own, other)) if own.settings == other.settings => None,
+            _ => (self.campaigns.get(name) != other.campaigns.get(name)).then_some("campaign files"),
+        }
     }
 }
 
@@ -84,20 +99,26 @@ impl ResultsFile {
         let (begin, end) = NAME_AFFIXES;
         let name = format!("{begin}{}-of-{}-{time}-{}{end}", shard.number, shard.of, std::process::id());
         let campaigns = chosen.iter().map(|campaign| (campaign.name.clone(), hash_campaign(plan, campaign))).collect();
-        let results = Results { seeds, campaigns, ..Results::of(shard, Night::default()) };
+        let fingerprint = |chosen: &Chosen| {
+            Some((chosen.name.clone(), Fingerprint::of(chosen.campaign.as_ref()?, Path::new(&chosen.typed))))
+        };
+        let fingerprints = chosen.iter().filter_map(fingerprint).collect();
+        let results = Results { seeds, campaigns, fingerprints, ..Results::of(shard, Night::default()) };
+
         let mut file = ResultsFile { path: directory.join(name), results };
         let failed = |error| BatchError::CreateResults(directory.to_owned(), error);
         fs::create_dir_all(directory)
             .map_err(|error| failed(io::Error::other(format!("cannot create the directory: {error}"))))?;
-        file.write(&Night::default(), &Matrix::default()).map_err(|error| failed(io::Error::other(error)))?;
+        file.write(&Night::default(), &Matrix::default(), 0).map_err(|error| failed(io::Error::other(error)))?;
         Ok(file)
     }
 
-    /// Writes the current state of the batch.
-    pub(super) fn write(&mut self, night: &Night, matrix: &Matrix) -> Result<(), StoreError> {
+    /// Writes the current state of the batch, and reserves `reserve` bytes for later states.
+    pub(super) fn write(&mut self, night: &Night, matrix: &Matrix, reserve: usize) -> Result<(), StoreError> {
         self.results.matrix = matrix.clone();
         self.results.night = night.clone();
-        write_json(&self.path, &self.results)
+        let text = serde_json::to_string_pretty(&self.results).expect("reports always serialize") + "\n";
+        rewrite(&self.path, text.as_bytes(), reserve)
     }
 }
 
@@ -105,9 +126,10 @@ impl ResultsFile {
 fn hash_campaign(plan: Option<&Path>, chosen: &Chosen) -> String {
     let file = plan.unwrap_or(Path::new(&chosen.typed));
     let text = hearsay_workloads::campaign(&chosen.typed).map(|text| text.as_bytes().to_vec());
+    let text = text.or_else(|| Inputs::text_of(file).map(String::into_bytes));
     // The file was just loaded. If it has since disappeared, it is hashed as empty.
     let text = text.unwrap_or_else(|| fs::read(file).unwrap_or_default());
-    blake3::hash(&text).to_hex()[..16].to_owned()
+    short_hash(&text)
 }
 
 /// Reads a results file.

@@ -1,23 +1,20 @@
 //! Runs a batch whose campaigns or configurations share one [`Pool`] of parallel runs.
 
 use std::path::Path;
-use std::time::{Duration, Instant};
 
 use hearsay_report::batch::matrix::{Configuration, Matrix};
 use hearsay_report::batch::{CampaignTally, Night};
 use serde_json::Value;
 
-use super::{Finished, MissingResult, create_tally_file};
+use super::{Finished, MissingResult, check_store};
 use crate::campaigns::Chosen;
+use crate::pace::Pace;
 use crate::reports::Outputs;
 use crate::seeds::SeedLoop;
 use crate::seeds::executors::Executor;
 use crate::seeds::pool::{Pool, Progress};
 use crate::seeds::series::{Series, describe_overload};
 use crate::{BatchError, Recorder};
-
-/// The shortest time between two updates of the report files.
-const WRITE_INTERVAL: Duration = Duration::from_secs(5);
 
 /// One campaign or configuration of the batch.
 pub struct Entry {
@@ -62,7 +59,6 @@ pub fn run_pooled(
     outputs: &mut Outputs,
     observe: &mut dyn FnMut(Progress<'_>),
 ) -> Result<Finished, BatchError> {
-    let _ = std::fs::remove_file(create_tally_file(store)?);
     let (mut series, is_single_run): (Vec<Series>, Vec<bool>) =
         entries.into_iter().map(|entry| (entry.series, entry.is_single_run)).unzip();
     let mut write_unfinished = |series: &[Series]| {
@@ -70,16 +66,15 @@ pub fn run_pooled(
         outputs.write_files(&batch, &matrix)
     };
     write_unfinished(&series)?;
-    let (mut written, mut is_outdated) = (Instant::now(), false);
+    check_store(store)?;
+
+    let mut pace = Pace::default();
     pool.run(&mut series, executor, &mut |progress| {
-        is_outdated |= progress.finished.is_some();
-        if is_outdated && written.elapsed() >= WRITE_INTERVAL {
-            // The final write reports an error that persists.
-            let _ = write_unfinished(progress.series);
-            (written, is_outdated) = (Instant::now(), false);
-        }
+        // The final write reports an error that persists.
+        pace.save_if_due(progress.series.iter().map(Series::changes), || drop(write_unfinished(progress.series)));
         observe(progress);
     })?;
+
     let (mut batch, matrix) = collect(&series, Series::tally);
     outputs.mark_known(&mut batch);
     let printed = series.iter().zip(is_single_run).zip(&batch.campaigns);

@@ -30,7 +30,7 @@ pub struct Job {
 }
 
 /// The result of a job.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 #[non_exhaustive]
 pub enum JobResult {
     /// The run has a report. Its operations are counted only if the executor was asked to.
@@ -69,7 +69,12 @@ impl<C: Fn(&Job) -> Command + Sync> Executor for Processes<C> {
     fn execute(&self, job: &Job) -> Result<JobResult, BatchError> {
         let mut command = (self.command)(job);
         command.stdout(Stdio::piped());
-        let Some(ended) = self.children.run(command)? else { return Ok(JobResult::Cancelled) };
+        let ended = match self.children.run(command, drop) {
+            Ok(Some(ended)) => ended,
+            Ok(None) => return Ok(JobResult::Cancelled),
+            Err(error) => return Ok(JobResult::Crashed(error.to_string())),
+        };
+
         Ok(match serde_json::from_slice::<RunReport>(&ended.printed) {
             Ok(report) => {
                 // A run whose workload never started has no history.
@@ -89,6 +94,14 @@ impl<C: Fn(&Job) -> Command + Sync> Executor for Processes<C> {
     fn is_interrupted(&self) -> bool {
         self.children.is_interrupted()
     }
+}
+
+/// Records that a run's files could not be written. The run no longer passes, but a violation
+/// remains a violation.
+pub fn record_store_failure(report: &mut RunReport, message: String) {
+    report.problems.push(Problem { kind: ProblemKind::Harness, message });
+    report.outcome = report.outcome.max(Outcome::HarnessFailed);
+    report.exit_code = report.outcome.exit_code();
 }
 
 /// Identifies the violations that compete for a cell's counterexample: the series, the model, and
@@ -144,9 +157,7 @@ where
         let must_store =
             self.is_first_counterexample(job, &report) || self.store_all || report.outcome != Outcome::AsExpected;
         if must_store && let Err(message) = (self.store)(job, &plan, &simulated, &mut report) {
-            report.problems.push(Problem { kind: ProblemKind::Harness, message });
-            report.outcome = report.outcome.max(Outcome::HarnessFailed);
-            report.exit_code = report.outcome.exit_code();
+            record_store_failure(&mut report, message);
         }
         let case = simulated.case.as_ref().and_then(|case| case.as_ref().ok());
         Ok(JobResult::Reported(Box::new(report), case.map(Operations::of).unwrap_or_default()))

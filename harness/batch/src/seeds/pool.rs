@@ -61,6 +61,14 @@ pub struct FinishedRun {
 /// The result of a job, followed by the results of its replays.
 type Attempts = (JobResult, Vec<JobResult>);
 
+/// A message from the thread of a job.
+enum Event {
+    /// The run has ended. Replays of its plan may follow.
+    Ran(JobResult),
+    /// The run and its replays have ended after this time.
+    Done(Duration, Result<Attempts, BatchError>),
+}
+
 impl Pool {
     /// Returns the options for `jobs` parallel runs without retries.
     pub fn new(jobs: usize) -> Pool {
@@ -86,28 +94,34 @@ impl Pool {
                     let sender = sender.clone();
                     scope.spawn(move || {
                         let began = Instant::now();
-                        let attempts = self.attempt(executor, &job);
-                        sender.send((job, began.elapsed(), attempts)).expect("the receiver outlives the threads");
+                        let send =
+                            |event| sender.send((job.clone(), event)).expect("the receiver outlives the threads");
+                        let attempts = self.attempt(executor, &job, |result| send(Event::Ran(result.clone())));
+                        send(Event::Done(began.elapsed(), attempts));
                     });
                     running += 1;
                 }
                 if running == 0 {
                     break;
                 }
+
                 let mut finished = None;
-                if let Ok((job, elapsed, attempts)) = results.recv_timeout(PROGRESS_INTERVAL) {
-                    running -= 1;
-                    match attempts {
-                        Ok((result, replays)) => {
-                            let recorded = series[job.series].record(job.seed, elapsed, result, &replays);
-                            finished = recorded.map(|(outcome, description)| FinishedRun {
-                                series: job.series,
-                                outcome,
-                                description,
-                            });
-                        }
-                        Err(error) => first_error = first_error.take().or(Some(error)),
+                match results.recv_timeout(PROGRESS_INTERVAL) {
+                    Ok((job, Event::Ran(result))) => series[job.series].count(job.seed, &result),
+                    Ok((job, Event::Done(elapsed, Ok((result, replays))))) => {
+                        running -= 1;
+                        let recorded = series[job.series].record(job.seed, elapsed, result, &replays);
+                        finished = recorded.map(|(outcome, description)| FinishedRun {
+                            series: job.series,
+                            outcome,
+                            description,
+                        });
                     }
+                    Ok((_, Event::Done(_, Err(error)))) => {
+                        running -= 1;
+                        first_error.get_or_insert(error);
+                    }
+                    Err(_) => {}
                 }
                 observe(Progress { series, running, interrupted: executor.is_interrupted(), finished });
             }
@@ -116,14 +130,22 @@ impl Pool {
         first_error.map_or(Ok(()), Err)
     }
 
-    /// Executes a job, and replays its plan if it fails. A signal ends the replays.
-    fn attempt(&self, executor: &dyn Executor, job: &Job) -> Result<Attempts, BatchError> {
+    /// Executes a job, passes its result to `on_result`, and replays its plan if it fails. A signal
+    /// ends the replays.
+    fn attempt(
+        &self,
+        executor: &dyn Executor,
+        job: &Job,
+        on_result: impl FnOnce(&JobResult),
+    ) -> Result<Attempts, BatchError> {
         let execute = |job: &Job| {
             let panicked = || JobResult::Crashed("Hearsay panicked; see standard error".to_owned());
             catch_unwind(AssertUnwindSafe(|| executor.execute(job))).unwrap_or_else(|_| Ok(panicked()))
         };
         let is_failure = |report: &RunReport| report.outcome != Outcome::AsExpected && !report.interrupted;
         let result = execute(job)?;
+        on_result(&result);
+
         let mut replays = Vec::new();
         if let JobResult::Reported(report, _) = &result
             && is_failure(report)

@@ -19,6 +19,7 @@ use super::executors::JobResult;
 use super::findings::{Findings, Shortest, names};
 use super::{SeedLoop, failure_reason};
 use crate::Recorder;
+use crate::pace::Changes;
 
 /// The summary of all runs, as `--json` prints it.
 #[derive(Debug, Serialize)]
@@ -142,7 +143,7 @@ impl Series {
         text(&self.summary, self.seed_loop.seeds.count(), &self.seed_loop.replay)
     }
 
-    /// Writes the tally file, if a parent process expects one.
+    /// Sends the tally, if a parent process expects one.
     pub fn end(self) -> Result<(), StoreError> {
         self.recorder.end(self.summary.outcome, self.summary.interrupted)
     }
@@ -158,6 +159,22 @@ impl Series {
         CampaignTally { real_s: self.elapsed.as_secs_f64(), ..self.recorder.unfinished_tally() }
     }
 
+    pub(crate) fn changes(&self) -> Changes {
+        self.recorder.changes
+    }
+
+    /// Adds a run to the tally. This does not wait for the replays of its plan.
+    pub(super) fn count(&mut self, seed: u64, result: &JobResult) {
+        match result {
+            JobResult::Cancelled => {}
+            JobResult::Crashed(reason) => self.recorder.add_crash(seed, reason),
+            JobResult::Reported(report, operations) => {
+                self.recorder.add(report);
+                self.configuration.iter_mut().for_each(|row| row.add_run(report, operations));
+            }
+        }
+    }
+
     /// Returns the seed with this index, unless the series has stopped.
     pub(super) fn seed_of_round(&self, round: u64) -> Option<u64> {
         self.seed_loop.seeds.get(round).filter(|_| self.summary.stopped.is_none())
@@ -170,8 +187,8 @@ impl Series {
         }
     }
 
-    /// Records a run and the replays of its plan. Returns its outcome and a description, unless the
-    /// run was cancelled.
+    /// Adds a counted run and the replays of its plan to the summary. Returns its outcome and a
+    /// description, unless the run was cancelled.
     pub(super) fn record(
         &mut self,
         seed: u64,
@@ -188,13 +205,8 @@ impl Series {
                 self.summary.interrupted = true;
                 return None;
             }
-            JobResult::Crashed(reason) => {
-                self.recorder.add_crash(seed, &reason);
-                run.why = format!("\n    {reason}");
-            }
-            JobResult::Reported(report, operations) => {
-                self.recorder.add(&report);
-                self.configuration.iter_mut().for_each(|row| row.add_run(&report, &operations));
+            JobResult::Crashed(reason) => run.why = format!("\n    {reason}"),
+            JobResult::Reported(report, _) => {
                 self.summary.interrupted |= report.interrupted;
                 matches_stop_on =
                     record_findings(&mut self.summary.findings, &report, self.seed_loop.stop_on.as_deref());
@@ -246,8 +258,8 @@ impl Series {
 pub(crate) fn describe_overload(overloaded: usize, runs: u64) -> Option<String> {
     (overloaded > 0).then(|| {
         format!(
-            "The machine was overloaded in {overloaded} of {}, so their failures count as unknown if they depend on \
-             timing. Lower --jobs, or use a less busy machine.",
+            "The machine was overloaded in {overloaded} of {}, so their deadlines were extended and their \
+             latencies are inflated. Lower --jobs, or use a less busy machine.",
             counted(runs, "run")
         )
     })

@@ -19,6 +19,9 @@ use super::findings::{Findings, Shortest};
 use super::{SeedLoop, failure_reason};
 use crate::{BatchError, Recorder, watch_signals};
 
+/// The interval at which unsaved runs are looked for while no run finishes.
+const SAVE_INTERVAL: Duration = Duration::from_millis(200);
+
 /// The summary of all runs, as `--json` prints it.
 #[derive(Debug, Serialize)]
 pub struct Summary {
@@ -134,7 +137,9 @@ impl Workers {
             }
             drop(sender);
             let mut totals = Totals::default();
-            for SeedResult { mut report, mut shortest, to_store } in done {
+            // Dropping the receiver after an error releases the workers that wait to send.
+            let results = done;
+            while let Some(SeedResult { mut report, mut shortest, to_store }) = next_result(&results, recorder) {
                 let stored = to_store.map_or(Ok(()), |to_store| store(&to_store.0, &to_store.1, &mut report));
                 recorder.add(&report);
                 stored.inspect_err(|_| self.stop.store(true, Ordering::Relaxed))?;
@@ -175,6 +180,16 @@ impl Workers {
         let shortest = Shortest::of(&plan, &report);
         let must_store = self.store_all || report.outcome != Outcome::AsExpected;
         SeedResult { report, shortest, to_store: must_store.then(|| Box::new((plan, simulated))) }
+    }
+}
+
+/// Waits for the next run, and saves the earlier ones meanwhile. Returns `None` after the last run.
+fn next_result(results: &mpsc::Receiver<SeedResult>, recorder: &mut Recorder) -> Option<SeedResult> {
+    loop {
+        match results.recv_timeout(SAVE_INTERVAL) {
+            Err(mpsc::RecvTimeoutError::Timeout) => recorder.save_if_due(),
+            result => return result.ok(),
+        }
     }
 }
 

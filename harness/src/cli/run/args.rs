@@ -131,7 +131,7 @@ pub(crate) struct BatchArgs {
     /// Exit with code 4 (nothing ran) if fewer than N runs of a campaign reach a verdict
     #[arg(long, value_name = "N", value_parser = clap::value_parser!(u64).range(1..), requires = "many")]
     pub(crate) at_least: Option<u64>,
-    /// Write the tally of the runs to this file, for the parent process
+    /// Write the tally of the runs to this file, or with `-` to the socket of the parent process
     #[arg(long, value_name = "FILE", hide = true)]
     pub(crate) hand_over: Option<PathBuf>,
 }
@@ -201,9 +201,10 @@ impl RunArgs {
         self.planted().map_or_else(String::new, |bug| format!(" --plant {bug}"))
     }
 
-    /// Returns the `--set` options, each with a leading space.
+    /// Returns the `--set` options without passwords, each with a leading space.
     pub(crate) fn set_options(&self) -> String {
-        self.set.iter().map(|setting| format!(" --set {}", shell_word(Path::new(&setting.to_string())))).collect()
+        let settings = self.set.iter().map(|setting| setting.concealed().to_string());
+        settings.map(|setting| format!(" --set {}", shell_word(Path::new(&setting)))).collect()
     }
 
     /// Appends the `--set` options to the one-line description of a run.

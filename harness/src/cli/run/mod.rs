@@ -14,10 +14,11 @@ mod simulated;
 use std::hash::{BuildHasher, Hasher, RandomState};
 use std::process::ExitCode;
 
+use hearsay_engine::report::RunReport;
 use hearsay_plan::Plan;
 use hearsay_plan::campaign::{Campaign, expects_less};
 
-use super::output::{Verbosity, failed, report_usage_error, verbosity, warn};
+use super::output::{Verbosity, exit_after, failed, print_json, print_report, report_usage_error, verbosity, warn};
 use super::paths;
 use super::platform::{self, Sandbox};
 
@@ -49,6 +50,10 @@ pub(super) fn run(args: &RunArgs, inside: Option<Sandbox>) -> ExitCode {
     if let Some(path) = &args.batch.hand_over {
         hearsay_batch::set_tally_file(path);
     }
+    if let Err(error) = hearsay_batch::freeze_inputs() {
+        return failed(&error);
+    }
+
     if let Err(error) = args.check_shard() {
         return report_usage_error(&error);
     }
@@ -57,11 +62,8 @@ pub(super) fn run(args: &RunArgs, inside: Option<Sandbox>) -> ExitCode {
             &"--jobs has no effect on a single run\nhelp: add --seeds, --for, --matrix or more campaigns",
         );
     }
-    if let Some(warning) = args.stop_on.as_deref().and_then(hearsay_batch::seeds::stop_on_warning)
-        && inside.is_none()
-        && !args.is_child()
-    {
-        crate::cli::output::warn(&warning);
+    if let Some(error) = args.stop_on.as_deref().and_then(hearsay_batch::seeds::stop_on_warning) {
+        return report_usage_error(&error);
     }
     if !args.sim
         && let Err(error) = platform::require_sandbox("a run on real processes")
@@ -82,6 +84,19 @@ pub(super) fn run(args: &RunArgs, inside: Option<Sandbox>) -> ExitCode {
         return simulated::run(args, &plan);
     }
     real::run(args, &plan, inside)
+}
+
+/// Records and prints a single run, and returns its exit code.
+fn finish_run(args: &RunArgs, report: &RunReport) -> ExitCode {
+    let mut recorder = args.recorder();
+    recorder.add(report);
+
+    if args.json {
+        print_json(report);
+    } else {
+        print_report(report);
+    }
+    exit_after(recorder.end(report.outcome, report.interrupted), report.outcome)
 }
 
 /// Checks that the simulator supports the plan.

@@ -1,32 +1,28 @@
 //! `hearsay run` on real processes. `unsupported.rs` replaces this file in builds without the sandbox.
 
 use std::process::ExitCode;
-use std::time::Duration;
 
 use hearsay_batch::campaigns::fits_processes;
-use hearsay_batch::seeds::executors::{Job, Processes};
+use hearsay_batch::seeds::executors::{Job, Processes, record_store_failure};
 use hearsay_batch::seeds::pool::Pool;
 use hearsay_batch::seeds::series::Series;
-use hearsay_checkers::{CheckOptions, Judgement};
+use hearsay_checkers::CheckOptions;
 use hearsay_engine::exit::Outcome;
 use hearsay_engine::judge::{about, report_with};
-use hearsay_engine::overload::Overload;
-use hearsay_engine::report::{ProblemKind, RunReport, outcome_of};
-use hearsay_engine::store::{RunDirectory, write_json};
+use hearsay_engine::report::RunReport;
+use hearsay_engine::store::RunDirectory;
 use hearsay_inputs::model_program;
 use hearsay_plan::Plan;
 use hearsay_report::header;
 use hearsay_runs::make_directory;
 use hearsay_sandbox::doctor::examine_for;
-use hearsay_sandbox::overload::Monitor;
 use hearsay_sandbox::progress::Progress;
 use hearsay_sandbox::{Sandbox, execute};
-use hearsay_workloads::Expectation;
 
 use super::args::RunArgs;
 use super::progress::Display;
 use crate::cli::output::{
-    Verbosity, announce_wrapped, exit_after, failed, print_json, print_report, print_summary, report_usage_error,
+    Verbosity, announce_wrapped, exit_after, failed, print_error, print_json, print_summary, report_usage_error,
     verbosity,
 };
 use crate::cli::store::report::write_reports;
@@ -97,14 +93,12 @@ fn run_inside(args: &RunArgs, plan: &Plan, sandbox: &Sandbox) -> ExitCode {
     };
     let progress = if verbosity() == Verbosity::Quiet { Progress::silent() } else { Progress::new() };
     let _heartbeat = args.single_run_heartbeat(&plan.campaign);
-    let monitor = Monitor::start();
     let mut outcome = runtime.block_on(async {
         match plan.subject {
             Some(_) => hearsay_subjects::execute(plan, &directory, args.firewall, args.disks, sandbox, &progress).await,
             None => execute(plan, &directory, args.firewall, args.disks, sandbox, &progress).await,
         }
     });
-    let overload = monitor.finish(Duration::from_millis(plan.phases.converge_within_ms));
     if let Some(version) = plan.subject.as_ref().and_then(hearsay_subjects::version) {
         outcome.notes.push(format!("subject version: {version}"));
     }
@@ -112,37 +106,13 @@ fn run_inside(args: &RunArgs, plan: &Plan, sandbox: &Sandbox) -> ExitCode {
     let model = model_program::check_run(&plan.workload, &directory, &CheckOptions::default());
     let mut report = report_with(plan, &directory, &args.replay_options(), outcome, Vec::from_iter(model));
     report.about = about;
-    if let Some(overload) = &overload {
-        overload.apply(plan, &mut report);
-    }
-    if report.interrupted {
-        withhold_premature_failures(&mut report);
-    }
     progress.clear();
-    let stored = store_results((args, plan), &directory, &mut report, overload);
-    if args.json {
-        print_json(&report);
-    } else {
-        print_report(&report);
+    let stored = store_results((args, plan), &directory, &mut report);
+    if let Err(error) = stored {
+        print_error(&error);
+        record_store_failure(&mut report, error);
     }
-    let mut recorder = args.recorder();
-    recorder.add(&report);
-    let exit_code = exit_after(recorder.end(report.outcome, report.interrupted), report.outcome);
-    if stored.is_ok() { exit_code } else { exit_after(stored, report.outcome) }
-}
-
-/// Makes the outcome of an interrupted run `unknown` if it failed only because it ended early: no
-/// operation had succeeded yet, or an expected violation had not occurred yet.
-fn withhold_premature_failures(report: &mut RunReport) {
-    report.problems.retain(|problem| problem.kind != ProblemKind::NothingRan);
-    for judged in &mut report.verdicts {
-        if (judged.expectation, judged.verdict.judgement) == (Expectation::Violated, Judgement::Holds) {
-            judged.verdict.explanation.push("The run was interrupted before the expected violation occurred.".into());
-            (judged.verdict.judgement, judged.outcome) = (Judgement::Unknown, Outcome::Unknown);
-        }
-    }
-    report.outcome = outcome_of(&report.verdicts, &report.problems).max(Outcome::Unknown);
-    report.exit_code = report.outcome.exit_code();
+    super::finish_run(args, &report)
 }
 
 /// Writes the reports. The nodes' data is deleted if the run passed, unless `--keep-data` is given.
@@ -150,12 +120,8 @@ fn store_results(
     (args, plan): (&RunArgs, &Plan),
     directory: &RunDirectory,
     report: &mut RunReport,
-    overload: Option<Overload>,
 ) -> Result<(), String> {
     write_reports(directory, plan, report).map_err(|error| error.to_string())?;
-    if let Some(overload) = overload {
-        write_json(&Overload::path(directory), &overload).map_err(|error| error.to_string())?;
-    }
     if !args.keep_data && report.outcome == Outcome::AsExpected {
         directory.remove_data().map_err(|error| error.to_string())?;
     }

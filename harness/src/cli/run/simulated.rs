@@ -1,11 +1,13 @@
 //! `hearsay run --sim`: one simulated run, or many in parallel with one summary. It needs no
 //! sandbox and no privileges.
 
+use std::convert::Infallible;
 use std::path::Path;
 use std::process::ExitCode;
 use std::thread;
 
 use hearsay_analysis::trace::{EventsHeader, record_events, run_both};
+use hearsay_batch::seeds::executors::record_store_failure;
 use hearsay_batch::seeds::simulated::{Progress, Workers};
 use hearsay_batch::{BatchError, block_signals};
 use hearsay_engine::exit::Outcome;
@@ -23,7 +25,7 @@ use serde::Serialize;
 use super::args::RunArgs;
 use super::heartbeat::Heartbeat;
 use crate::cli::output::{
-    Verbosity, announce, announce_wrapped, exit_after, failed, print_json, print_report, print_summary, progress_bar,
+    Verbosity, announce, announce_wrapped, exit_after, failed, print_error, print_json, print_summary, progress_bar,
     report_usage_error, verbosity,
 };
 use crate::cli::store::report::write_reports;
@@ -64,16 +66,10 @@ fn run_one(args: &RunArgs, plan: &Plan) -> ExitCode {
         require_marks(&mut report);
     }
     if let Err(error) = write_run((args, plan), &directory, &simulated, &mut report) {
-        return failed(&error);
+        print_error(&error);
+        record_store_failure(&mut report, error);
     }
-    if args.json {
-        print_json(&report);
-    } else {
-        print_report(&report);
-    }
-    let mut recorder = args.recorder();
-    recorder.add(&report);
-    exit_after(recorder.end(report.outcome, report.interrupted), report.outcome)
+    super::finish_run(args, &report)
 }
 
 /// Exits the process at the first signal. A simulation needs no cleanup, and a partial one is not
@@ -211,18 +207,18 @@ fn run_many(args: &RunArgs, name: &str, campaign: &Campaign, first: u64) -> Exit
         bar.set_message(message);
         bar.inc(1);
     };
-    let summary = workers.run(
-        &seed_loop,
-        &mut recorder,
-        |seed| args.plan_of(campaign, seed),
-        |plan, simulated, report| store_run(args, plan, simulated, report),
-        on_run,
-    );
-    bar.finish_and_clear();
-    let summary = match summary {
-        Ok(summary) => summary,
-        Err(error) => return failed(&error),
+    // A seed replays exactly, so its result is worth having even if the store is full.
+    let first_error = std::sync::Once::new();
+    let store = |plan: &Plan, simulated: &Simulated, report: &mut RunReport| {
+        if let Err(error) = store_run(args, plan, simulated, report) {
+            first_error.call_once(|| bar.suspend(|| print_error(&error)));
+            record_store_failure(report, error);
+        }
+        Ok::<(), Infallible>(())
     };
+    let Ok(summary) = workers.run(&seed_loop, &mut recorder, |seed| args.plan_of(campaign, seed), store, on_run);
+    bar.finish_and_clear();
+
     if args.json {
         print_json(&summary);
     } else {
