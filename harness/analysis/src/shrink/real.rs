@@ -41,6 +41,7 @@ pub struct RealProcesses {
     broken: Mutex<Option<String>>,
     /// A plan that was run before, and where that run is stored.
     stored: Option<(Plan, PathBuf)>,
+    has_reproduced: AtomicBool,
 }
 
 impl RealProcesses {
@@ -48,7 +49,17 @@ impl RealProcesses {
     /// runs of a plan, `needed` must reproduce the anomaly.
     pub fn new(program: PathBuf, (repeats, needed): (u32, u32), until: Option<Instant>, folder: PathBuf) -> Self {
         assert!((1..=repeats).contains(&needed), "`needed` must be between 1 and `repeats`");
-        RealProcesses { program, repeats, needed, at_once: 1, until, folder, broken: Mutex::new(None), stored: None }
+        RealProcesses {
+            program,
+            repeats,
+            needed,
+            at_once: 1,
+            until,
+            folder,
+            broken: Mutex::new(None),
+            stored: None,
+            has_reproduced: AtomicBool::new(false),
+        }
     }
 
     /// Registers a stored run of `plan` in `folder`. Its anomaly then need not be reproduced, which
@@ -68,6 +79,11 @@ impl RealProcesses {
     /// Sets the number of runs in parallel.
     pub fn with_at_once(self, at_once: u32) -> Self {
         RealProcesses { at_once: at_once.max(1), ..self }
+    }
+
+    /// Returns whether new runs of any plan have reproduced the anomaly. A stored run does not count.
+    pub fn has_reproduced(&self) -> bool {
+        self.has_reproduced.load(Ordering::Relaxed)
     }
 
     /// Returns the error of the most recent run that could not be executed.
@@ -185,7 +201,9 @@ impl Trial for RealProcesses {
         };
         thread::scope(|scope| (0..self.at_once.min(self.repeats)).for_each(|_| drop(scope.spawn(work))));
         let witness = last.into_inner().expect("the lock is not poisoned");
-        witness.filter(|_| shown.into_inner() >= self.needed)
+        let is_reproduced = shown.into_inner() >= self.needed;
+        self.has_reproduced.fetch_or(is_reproduced, Ordering::Relaxed);
+        witness.filter(|_| is_reproduced)
     }
 
     fn variations_max(&self) -> u64 {

@@ -12,7 +12,6 @@ use hearsay_analysis::shrink::{
     Anomaly, Budget, Choice, Ended, PlanSize, Search, Shrunk, Simulator, Trial, choose, render,
 };
 use hearsay_batch::watch_signals;
-use hearsay_engine::exit::Outcome;
 use hearsay_engine::judge::shell_word;
 use hearsay_engine::report::RunReport;
 use hearsay_engine::store::{RunDirectory, load_json, write_atomically, write_json};
@@ -24,7 +23,7 @@ use indicatif::{ProgressBar, ProgressStyle};
 
 use super::shrink_real;
 use crate::cli::output::{
-    announce_wrapped, failed, print_error, print_json, print_summary, progress_target, report_usage_error,
+    announce_wrapped, failed, print_json, print_summary, progress_target, report_unknown, report_usage_error,
 };
 use crate::cli::paths;
 use crate::cli::store::report::{refresh, write_reports};
@@ -50,13 +49,13 @@ pub(crate) struct ShrinkArgs {
     /// simulator's smallest such plan. Subjects are always shrunk on real processes
     #[arg(long)]
     pub(crate) real: bool,
-    /// With --real: the maximum number of runs per candidate plan. Raise it for intermittent
-    /// failures
-    #[arg(long, value_name = "K", default_value_t = 3, requires = "real", value_parser = clap::value_parser!(u32).range(1..=1_000))]
-    pub(crate) repeats: u32,
-    /// With --real: how many of those runs must reproduce the failure
-    #[arg(long, value_name = "R", default_value_t = 1, requires = "real", value_parser = clap::value_parser!(u32).range(1..=1_000))]
-    pub(crate) needed: u32,
+    /// On real processes: the maximum number of runs per candidate plan. The default is 3. Raise it
+    /// for intermittent failures
+    #[arg(long, value_name = "K", value_parser = clap::value_parser!(u32).range(1..=1_000))]
+    repeats: Option<u32>,
+    /// On real processes: how many of those runs must reproduce the failure. The default is 1
+    #[arg(long, value_name = "R", value_parser = clap::value_parser!(u32).range(1..=1_000))]
+    needed: Option<u32>,
     /// The number of plans to simulate in parallel, or of parallel runs of one plan on real
     /// processes. The default is one per CPU core
     #[arg(long, value_name = "J", value_parser = clap::value_parser!(u16).range(1..=1024))]
@@ -76,6 +75,16 @@ pub(crate) struct ShrinkArgs {
 const SIMULATED_BUDGET: Duration = Duration::from_secs(60);
 
 impl ShrinkArgs {
+    /// Returns the maximum number of real runs per plan.
+    pub(crate) fn repeats(&self) -> u32 {
+        self.repeats.unwrap_or(3)
+    }
+
+    /// Returns the number of real runs that must reproduce the anomaly.
+    pub(crate) fn needed(&self) -> u32 {
+        self.needed.unwrap_or(1)
+    }
+
     /// Returns the number of plans to try in parallel.
     pub(crate) fn jobs(&self) -> usize {
         self.jobs.map_or_else(crate::cli::cores, usize::from)
@@ -107,12 +116,20 @@ pub(crate) fn run(args: &ShrinkArgs) -> ExitCode {
         Err(error) => return report_usage_error(&error),
     };
     let ShrinkTarget { name, anomaly, .. } = &target;
+
+    // A plan that cannot be simulated is shrunk only on real processes.
+    let is_real = args.real || target.plan.can_be_simulated().is_err();
+    if !is_real && (args.repeats.is_some() || args.needed.is_some()) {
+        return report_usage_error(&format!(
+            "--repeats and --needed have no effect, because {name} is shrunk in the simulator\nhelp: add --real"
+        ));
+    }
+
     announce_wrapped(&format!(
         "hearsay shrink {name}, commit {}\nfailure to reproduce: {anomaly}\n",
         hearsay_engine::COMMIT
     ));
-    // A plan that cannot be simulated is shrunk only on real processes.
-    if args.real || target.plan.can_be_simulated().is_err() {
+    if is_real {
         return shrink_real::run(args, &target, &simulator, began);
     }
     shrink_simulated(args, &target, &simulator, began)
@@ -225,8 +242,7 @@ fn report_not_reproduced(args: &ShrinkArgs, target: &ShrinkTarget) -> ExitCode {
              help: use the version of Hearsay that found the failure, or raise --seeds"
         )
     };
-    print_error(&message);
-    ExitCode::from(Outcome::Unknown.exit_code())
+    report_unknown(&message)
 }
 
 /// Loads the plan and selects the anomaly. A plan without a stored verdict is simulated first.

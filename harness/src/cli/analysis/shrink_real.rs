@@ -9,14 +9,13 @@ use std::process::ExitCode;
 use std::sync::Mutex;
 use std::time::{Duration, Instant};
 
-use hearsay_analysis::shrink::{Budget, RealProcesses, Search, Simulator, anomalies_of, with_more_time};
-use hearsay_engine::exit::Outcome;
+use hearsay_analysis::shrink::{Budget, RealProcesses, Search, Simulator, Trial, anomalies_of, with_more_time};
 use hearsay_engine::report::RunReport;
 use hearsay_engine::store::RunDirectory;
 use hearsay_plan::Plan;
 
 use super::shrink::{Found, Progress, ShrinkArgs, ShrinkTarget, report_result};
-use crate::cli::output::{failed, print_error, report_usage_error};
+use crate::cli::output::{failed, report_unknown, report_usage_error};
 use crate::cli::platform;
 
 /// The default time budget.
@@ -31,8 +30,8 @@ pub(crate) fn run(args: &ShrinkArgs, target: &ShrinkTarget, simulator: &Simulato
     if let Err(error) = platform::require_sandbox("shrinking on real processes") {
         return failed(&error);
     }
-    if args.needed > args.repeats {
-        let (needed, repeats) = (args.needed, args.repeats);
+    if args.needed() > args.repeats() {
+        let (needed, repeats) = (args.needed(), args.repeats());
         return report_usage_error(&format!(
             "--needed {needed} is greater than --repeats {repeats}\n\
              help: set --repeats to at least {needed}"
@@ -56,7 +55,7 @@ pub(crate) fn run(args: &ShrinkArgs, target: &ShrinkTarget, simulator: &Simulato
         Err(code) => return code,
     };
     found.real_s = began.elapsed().as_secs_f64();
-    let (repeats, in_simulator) = (args.repeats, simulated.len());
+    let (repeats, in_simulator) = (args.repeats(), simulated.len());
     found.notes.push(match in_simulator {
         0 if target.plan.can_be_simulated().is_err() => "All candidate plans ran on real processes.".to_owned(),
         0 => "The simulator did not reproduce the failure, so all candidate plans ran on real processes.".to_owned(),
@@ -120,7 +119,7 @@ fn shrink_on_processes(
         tempfile::tempdir().map_err(|error| internal(format!("cannot create a temporary directory: {error}")))?;
     let program =
         std::env::current_exe().map_err(|error| internal(format!("cannot find the Hearsay executable: {error}")))?;
-    let counts = (args.repeats, args.needed);
+    let counts = (args.repeats(), args.needed());
     let at_once = u32::try_from(args.jobs()).unwrap_or(u32::MAX);
     let mut real = RealProcesses::new(program.clone(), counts, until, plan_dir.path().to_owned()).with_at_once(at_once);
     if target.plan.can_be_simulated().is_err() {
@@ -138,22 +137,30 @@ fn shrink_on_processes(
         // The final runs have no deadline.
         let without_deadline =
             RealProcesses::new(program, counts, None, plan_dir.path().to_owned()).with_at_once(at_once);
+        // The search trusts the stored run, which does not show that the failure can happen again.
+        if !real.has_reproduced() && without_deadline.shows(&found.plan, anomaly).is_none() {
+            return Err(report_not_reproduced(target, &without_deadline));
+        }
+
         let final_runs = store_final_runs(args, target, &without_deadline, &found.plan).map_err(internal)?;
         return Ok((found, final_runs));
     }
-    match real.broken() {
-        Some(reason) => Err(failed(&format!("could not execute the plan on real processes: {reason}"))),
-        None => {
-            let (name, repeats) = (&target.name, args.repeats);
-            print_error(&format!(
-                "the plan of {name} did not reproduce `{anomaly}` on real processes ({tried} variants, \
-                 up to {repeats} runs each)\n\
-                 help: raise --budget or --repeats; for Hearsay's own node, remove --real to use only \
-                 the simulator"
-            ));
-            Err(ExitCode::from(Outcome::Unknown.exit_code()))
-        }
+    Err(report_not_reproduced(target, &real))
+}
+
+/// Reports that too few runs reproduced the anomaly, or that the runs could not be executed.
+fn report_not_reproduced(target: &ShrinkTarget, real: &RealProcesses) -> ExitCode {
+    if let Some(reason) = real.broken() {
+        return failed(&format!("could not execute the plan on real processes: {reason}"));
     }
+
+    let ShrinkTarget { name, anomaly, plan, .. } = target;
+    let alternative = if plan.can_be_simulated().is_ok() { ", or remove --real to use only the simulator" } else { "" };
+    report_unknown(&format!(
+        "the plan of {name} did not reproduce `{anomaly}` on real processes with --repeats {}\n\
+         help: raise --budget or --repeats{alternative}",
+        real.repeats
+    ))
 }
 
 /// Returns the starting plans in order. The smallest comes first, then slowed-down versions of it,
