@@ -66,10 +66,13 @@ fn replicas_must_converge() {
 }
 
 #[test]
-fn a_silent_node_or_a_malformed_answer_is_unknown() {
-    for (response, expected) in
-        [(r#"{"fail": "busy"}"#, "its last poll failed: busy"), (r#"{"ok": "five"}"#, r#"returned "five""#)]
-    {
+fn a_silent_node_or_a_malformed_answer_is_unknown_and_a_corrupt_one_is_a_violation() {
+    for (response, code, expected) in [
+        (r#"{"fail": "busy"}"#, 2, "its last poll failed: busy"),
+        (r#"{"ok": "5"}"#, 2, r#"returned "5""#),
+        (r#"{"ok": "five"}"#, 1, "corrupt value"),
+        (r#"{"corrupt": "5x"}"#, 1, "`5x`"),
+    ] {
         let place = TestDirectory::new();
         let script = format!(
             r#"while read -r line; do case $line in *'"n2"'*read-local*) echo '{response}';; *) echo '{{"ok": null}}';; esac; done"#
@@ -79,7 +82,7 @@ fn a_silent_node_or_a_malformed_answer_is_unknown() {
         let rest = "phases: {warmup: 500ms, converge_within: 0s}\nexpect: {convergence: holds}";
         let workload = "workload: {register: {keys: 1, clients: 1, rate: 40, mix: {write: 1}, client_timeout: 10s}}";
         place.file("campaign.yaml", &format!("campaign: idle\nsubject: subject.yaml\n{workload}\n{rest}\n"));
-        place.run(&["run", "campaign.yaml", "--seed", "1"]).expect_code(2).expect_output(expected);
+        place.run(&["run", "campaign.yaml", "--seed", "1"]).expect_code(code).expect_output(expected);
     }
 }
 

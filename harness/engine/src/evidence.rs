@@ -31,8 +31,14 @@ const UNDECLARED_SHAPES_NOTE: &str = "The client program executes the steps of a
 /// Revises the verdicts of a run of `plan`, and adds the number of opportunities for each anomaly.
 ///
 /// A model does not hold if committed transactions are missing from the final reads, if a key has no
-/// final read, or if the history had no opportunity to violate the model.
+/// final read, if a reply was corrupt or malformed, or if the history had no opportunity to violate the
+/// model.
 pub fn require_evidence(plan: &Plan, case: &Case, verdicts: &mut [JudgedVerdict]) {
+    require_subject_evidence(plan, case, verdicts);
+    crate::client::require_valid_replies(plan, case, verdicts);
+}
+
+fn require_subject_evidence(plan: &Plan, case: &Case, verdicts: &mut [JudgedVerdict]) {
     let Some(subject) = &plan.subject else { return };
     // The plans of earlier releases have no settings, and keep their verdicts.
     let is_current = !plan.workload.load().settings.is_empty();

@@ -6,19 +6,18 @@ use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use hearsay_core::NodeId;
+use hearsay_engine::client::{CORRUPT_MARK, MALFORMED_MARK};
 use hearsay_engine::gossip::{Item, Reply, Topic};
 use hearsay_workloads::{Level, NEWS};
 use serde_json::Value;
 
 use crate::client::padding::padded;
+use crate::client::results::{corruption, excerpt, is_quoted_integer};
 use crate::clients::Session;
 use crate::leader::named_member;
 use crate::operator::SubjectOperator;
 use crate::request::NOT_A_REPLICA;
 use crate::{Answer, Request};
-
-/// The maximum number of characters that an error quotes from a result.
-const QUOTED_MAX: usize = 100;
 
 /// Polls nodes over one session each, which is kept between polls.
 #[derive(Default)]
@@ -54,6 +53,10 @@ impl Inspector {
                 return Reply::Silent(format!("no response within {} ms", timeout.as_millis()));
             };
             let parsed = match answer {
+                _ if let Some(error) = corruption(&answer) => Err(Reply::Invalid(error)),
+                Answer::Unknown(ref reason) if let Some(description) = reason.strip_prefix(MALFORMED_MARK) => {
+                    Err(Reply::Invalid(description.to_owned()))
+                }
                 Answer::Ok(result) => parse(topic, key, &result, &operator.places.members.all).map_err(Reply::Invalid),
                 Answer::Fail(reason) | Answer::Unknown(reason) => Err(Reply::Silent(reason)),
             };
@@ -70,7 +73,8 @@ impl Inspector {
     }
 }
 
-/// Converts the result of a poll to items. The error describes the expected form.
+/// Converts the result of a poll to items. The error quotes a corrupt value or describes the
+/// expected form.
 pub(crate) fn parse(
     topic: Topic,
     key: &str,
@@ -94,10 +98,12 @@ pub(crate) fn parse(
         }
     };
     items.ok_or_else(|| {
-        let text = result.to_string();
-        let quoted: String = text.chars().take(QUOTED_MAX).collect();
-        let rest = if quoted.len() < text.len() { "..." } else { "" };
-        format!("the client returned {quoted}{rest}, but the result must be {expected}")
+        let values = result.as_array().map_or(std::slice::from_ref(result), Vec::as_slice);
+        let is_corrupt = |value: &&Value| !(value.is_u64() || value.is_null() || is_quoted_integer(value));
+        match values.iter().find(is_corrupt).filter(|_| topic != Topic::Views) {
+            Some(value) => format!("{CORRUPT_MARK}`{}`", excerpt(&value.to_string())),
+            None => format!("the client returned {}, but the result must be {expected}", excerpt(&result.to_string())),
+        }
     })
 }
 

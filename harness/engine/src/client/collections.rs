@@ -23,10 +23,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use hearsay_core::{ClientRequest, Key, Level, Value};
 use hearsay_workloads::DataKind;
 
-use super::values::describe_corrupt_value;
-
-/// The element or sum that is recorded for bytes that no client wrote.
-const FOREIGN_NUMBER: u64 = i64::MAX as u64;
+use super::values::{FOREIGN_NUMBER, describe_corrupt_value};
 
 /// The decoded content of a set or counter.
 #[derive(Clone, Debug, PartialEq, Eq)]

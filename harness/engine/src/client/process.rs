@@ -24,7 +24,7 @@ use hearsay_plan::PlannedOperation;
 use super::collections::{Collections, Content};
 use super::publish::{Received, decode_read, process_name, publish, read_request};
 use super::schedule::{Due, Schedule};
-use super::values::{FOREIGN_VALUE, decode_value, encode_value_of};
+use super::values::{CORRUPT_AT_NODE, FOREIGN_VALUE, decode_value, encode_value_of};
 
 /// The settings that all clients of a run share.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -247,12 +247,13 @@ impl ClientProcess {
             }
             (_, Ok(ClientResponse::OptionSet { .. })) => (EventType::Ok, event.value, None),
             (Function::Read, Ok(answer @ (ClientResponse::Deliveries { .. } | ClientResponse::Options { .. }))) => {
-                match decode_read(&event.key, event.node.as_deref().unwrap_or_default(), answer) {
+                let mut corrupt = None;
+                match decode_read(&event.key, event.node.as_deref().unwrap_or_default(), answer, &mut corrupt) {
                     Ok(Received::Published(numbers, node)) => {
                         (event.items, event.node) = (Some(Items::Numbers(numbers)), Some(node));
-                        (EventType::Ok, None, None)
+                        (EventType::Ok, None, corrupt)
                     }
-                    Ok(Received::Shared(value)) => (EventType::Ok, value, None),
+                    Ok(Received::Shared(value)) => (EventType::Ok, value, corrupt),
                     Err(message) => (EventType::Fail, None, Some(message)),
                 }
             }
@@ -294,7 +295,7 @@ impl ClientProcess {
     fn number(&self, value: &Value) -> Result<u64, String> {
         let (bytes, min_bytes) = (value.0.len(), self.settings.value_bytes);
         if bytes < min_bytes {
-            return Err(format!("the node answered with {bytes} bytes, and no client wrote less than {min_bytes}"));
+            return Err(format!("{CORRUPT_AT_NODE}{bytes} bytes, and no client wrote less than {min_bytes}"));
         }
         decode_value(value)
     }

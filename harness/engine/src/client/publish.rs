@@ -9,7 +9,7 @@
 use hearsay_core::{ClientRequest, ClientResponse, Key, KnownMember, LocalEntry, NodeId, Value, WallTime};
 use hearsay_workloads::{DataKind, NEWS};
 
-use super::values::{decode_value, encode_value};
+use super::values::{FOREIGN_NUMBER, decode_value, encode_value};
 
 /// The maximum number of deliveries, options or members that a node returns in one response.
 const PAGE_LIMIT: u32 = 100_000;
@@ -49,27 +49,38 @@ pub fn looks_at_node(kind: DataKind) -> Vec<ClientRequest> {
     }
 }
 
-/// Decodes the response to a read of `key`.
+/// Decodes the response to a read of `key`. Sets `corrupt` if it has bytes that no client published.
 ///
 /// # Errors
-/// Returns a message if the response is incomplete or contains a value that no client published.
-pub(super) fn decode_read(key: &str, node: &str, response: ClientResponse) -> Result<Received, String> {
+/// Returns a message if the response is incomplete.
+pub(super) fn decode_read(
+    key: &str,
+    node: &str,
+    response: ClientResponse,
+    corrupt: &mut Option<String>,
+) -> Result<Received, String> {
+    let mut decode = |value: &Value| {
+        decode_value(value).unwrap_or_else(|error| {
+            *corrupt = Some(error);
+            FOREIGN_NUMBER
+        })
+    };
+
     match response {
         ClientResponse::Deliveries { deliveries, missed, incarnation, .. } => {
             require_complete(missed)?;
-            let numbers =
-                deliveries.iter().map(|delivered| decode_value(&delivered.payload)).collect::<Result<_, _>>()?;
+            let numbers = deliveries.iter().map(|delivered| decode(&delivered.payload)).collect();
             Ok(Received::Published(numbers, process_name(node, incarnation)))
         }
         ClientResponse::Options { more: true, .. } => Err("the node has more options than one answer holds".to_owned()),
         ClientResponse::Options { options, .. } => {
-            let number = |text: &str| decode_value(&Value(text.as_bytes().to_vec()));
+            let mut number = |text: &str| decode(&Value(text.as_bytes().to_vec()));
             if key != NEWS {
                 let shared = options.iter().find(|row| row.name.strip_prefix("schema.") == Some(key));
-                return Ok(Received::Shared(shared.map(|row| number(&row.option.value)).transpose()?));
+                return Ok(Received::Shared(shared.map(|row| number(&row.option.value))));
             }
             let tables = options.iter().filter(|row| row.name.starts_with("schema.t"));
-            let numbers = tables.map(|row| number(&row.option.value)).collect::<Result<_, _>>()?;
+            let numbers = tables.map(|row| number(&row.option.value)).collect();
             Ok(Received::Published(numbers, node.to_owned()))
         }
         _ => Err("the node sent a response of the wrong type".to_owned()),
@@ -146,6 +157,10 @@ mod tests {
 
     use super::*;
 
+    fn decode_read(key: &str, node: &str, response: ClientResponse) -> Result<Received, String> {
+        super::decode_read(key, node, response, &mut None)
+    }
+
     fn deliveries(numbers: &[&str], missed: u64) -> ClientResponse {
         let id = MessageId { origin: NodeId(1), incarnation: 1, sequence: 0 };
         let delivered = |text: &&str| Delivered { number: 1, id, payload: Value(text.as_bytes().to_vec()) };
@@ -172,11 +187,22 @@ mod tests {
     }
 
     #[test]
+    fn corrupt_bytes_are_read_as_a_number_that_no_client_published() {
+        for (text, number) in [("7", 7), ("7#", FOREIGN_NUMBER)] {
+            for response in [deliveries(&[text], 0), options(&[("schema.t7", text)], false)] {
+                let mut corrupt = None;
+                let received = super::decode_read(NEWS, "n3", response, &mut corrupt);
+                assert!(matches!(received, Ok(Received::Published(numbers, _)) if numbers == [number]));
+                assert_eq!(corrupt.is_some(), number == FOREIGN_NUMBER);
+            }
+        }
+    }
+
+    #[test]
     fn incomplete_responses_are_errors() {
         for (response, expected) in [
             (deliveries(&["7"], 3), "forgotten 3"),
             (options(&[], true), "more options"),
-            (deliveries(&["x"], 0), "no client wrote"),
             (ClientResponse::Replicas(Vec::new()), "wrong type"),
         ] {
             assert!(decode_read(NEWS, "n3", response).is_err_and(|error| error.contains(expected)), "{expected}");

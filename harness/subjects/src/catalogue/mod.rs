@@ -5,6 +5,7 @@
 //! renders the results for `docs/results/test-strength.md`.
 
 mod client_tests;
+mod corruption_tests;
 mod entries;
 mod history;
 mod run;

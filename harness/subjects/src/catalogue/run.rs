@@ -18,6 +18,7 @@ use tokio::task::JoinSet;
 
 use super::history::History;
 use super::store::{Connection, Flaw, NODES, Store};
+use crate::Session;
 use crate::client::ClientFactory;
 
 /// The number of seeds that each store runs with.
@@ -63,23 +64,32 @@ pub(super) fn run_seeds(campaign: &Campaign, flaw: Option<Flaw>) -> Vec<RunRepor
 
 /// Runs a campaign against a new store.
 pub(super) fn run(campaign: &Campaign, flaw: Option<Flaw>, seed: u64) -> RunReport {
+    run_through(campaign, flaw, seed, &|connection, _| Box::new(connection))
+}
+
+/// Turns a connection into a session. The flag is true for a final reader.
+type Proxy<'a> = &'a dyn Fn(Connection, bool) -> Box<dyn Session>;
+
+/// Runs a campaign whose clients reach the store through a proxy.
+pub(super) fn run_through(campaign: &Campaign, flaw: Option<Flaw>, seed: u64, proxy: Proxy<'_>) -> RunReport {
     let plan = make_plan(campaign, seed);
     let directory = tempfile::tempdir().unwrap();
 
     let runtime = tokio::runtime::Builder::new_current_thread().enable_time().start_paused(true).build().unwrap();
-    let case = runtime.block_on(execute(&plan, flaw, directory.path()));
+    let case = runtime.block_on(execute(&plan, flaw, directory.path(), proxy));
 
     let outcome = RunOutcome { phases: case.phases.clone(), ..RunOutcome::default() };
     judged_report(&plan, Some(Ok(&case)), Default::default(), outcome)
 }
 
 /// Runs the workload and the final reads.
-async fn execute(plan: &Plan, flaw: Option<Flaw>, directory: &Path) -> Case {
+async fn execute(plan: &Plan, flaw: Option<Flaw>, directory: &Path, proxy: Proxy<'_>) -> Case {
     let (store, history) =
         (Arc::new(Store::new(flaw, plan.seed, plan.phases.load_ms())), Arc::new(History::new(directory)));
     let (load, factory) = (Load::of(plan), ClientFactory::new(plan));
-    let connect = |slot, settings, operations| {
-        factory.client(slot, settings, operations, Box::new(Connection::new(store.clone())))
+    let connect = |slot: (u64, u64), settings, operations| {
+        let is_final_reader = slot.0 >= u64::from(plan.workload.clients());
+        factory.client(slot, settings, operations, proxy(Connection::new(store.clone()), is_final_reader))
     };
 
     let mut clients = JoinSet::new();

@@ -15,6 +15,7 @@ use hearsay_workloads::{Action, DataType, WorkloadSpec, single_append_steps};
 use super::log::{FinalPoller, LogSession, Logs};
 use super::padding::padded;
 use super::planned::PlannedClient;
+use super::results::ResultRules;
 use super::shapes::needs_single_appends;
 use crate::{Request, Session};
 
@@ -30,6 +31,7 @@ const DRAIN_TIME_MAX: Duration = Duration::from_secs(600);
 pub(crate) struct ClientFactory {
     workload: Arc<WorkloadSpec>,
     logs: Logs,
+    rules: ResultRules,
     /// The time that a drain gets in addition to `client_timeout`.
     drain_time: Duration,
     startup_time: Duration,
@@ -51,6 +53,7 @@ impl ClientFactory {
         ClientFactory {
             workload: Arc::new(plan.workload.clone()),
             logs: Logs::default(),
+            rules: ResultRules::of(plan),
             drain_time: drain_time(plan),
             startup_time: if has_process_per_client { STARTUP_TIME } else { Duration::ZERO },
             needs_probe: program.is_some() && declared.is_none(),
@@ -76,7 +79,7 @@ impl ClientFactory {
         mut operations: VecDeque<PlannedOperation>,
         session: Box<dyn Session>,
     ) -> SubjectClient {
-        let mut session = padded(session, self.workload.load().value_bytes);
+        let mut session = self.rules.enforce(padded(session, self.workload.load().value_bytes));
         if self.workload.data_type() == Some(DataType::Log) {
             let log = LogSession::new(session, self.logs.clone(), self.workload.name() == "maelstrom");
             let is_final_reader = slot.0 >= u64::from(self.workload.clients());

@@ -21,6 +21,7 @@ use hearsay_engine::client::Next;
 use hearsay_sandbox::recorder::Line;
 use serde_json::{Map, Value, json};
 
+use super::results::{corruption, malformed};
 use crate::request::datum;
 use crate::{Answer, Request, Session};
 
@@ -90,7 +91,7 @@ impl LogSession {
         let answer = self.session.ask(node, &request).await;
         let Answer::Ok(result) = answer else { return answer };
         let Some(offset) = result.as_i64() else {
-            return Answer::Unknown("the result of `send` must be the message's offset, an integer".to_owned());
+            return malformed(format!("the offset {result} does not fit a signed 64-bit integer"));
         };
 
         let mut logs = self.logs.lock();
@@ -105,9 +106,6 @@ impl LogSession {
         let request = Request { value: json!(self.positions), ..request.clone() };
         let mut polled: Map<_, _> = match self.session.ask(node, &request).await {
             Answer::Ok(Value::Object(polled)) => polled,
-            Answer::Ok(_) => {
-                return Answer::Fail("the result of `poll` must map keys to lists of [offset, message]".to_owned());
-            }
             unsuccessful => return unsuccessful,
         };
 
@@ -213,6 +211,7 @@ impl FinalPoller {
 
         let lag_before = self.lag();
         let result = match tokio::time::timeout(timeout, self.client.poll(self.node, &self.request)).await {
+            Ok(answer) if let Some(error) = corruption(&answer) => Err(error),
             Ok(Answer::Ok(polled)) => Ok(polled),
             Ok(Answer::Fail(reason) | Answer::Unknown(reason)) => Err(reason),
             Err(_) => {

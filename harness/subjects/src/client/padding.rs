@@ -6,11 +6,9 @@ use hearsay_core::NodeId;
 use hearsay_engine::client::{decode_value, encode_value_of};
 use serde_json::Value;
 
+use super::results::corrupt;
 use crate::request::NOT_A_REPLICA;
 use crate::{Answer, Request, Session};
-
-/// The number that stands for a truncated or altered value. No client writes it.
-const CORRUPT: i64 = i64::MAX;
 
 /// Returns a session that pads the written values to `bytes` bytes, unless `bytes` is 0.
 pub(crate) fn padded(session: Box<dyn Session>, bytes: u64) -> Box<dyn Session> {
@@ -32,21 +30,21 @@ impl Session for Padded {
             pad(&mut request.value, self.bytes);
 
             let mut answer = self.session.ask(node, &request).await;
-            match (&mut answer, request.f) {
+            let unpadded = match (&mut answer, request.f) {
                 (Answer::Ok(Value::Array(steps)), "txn") => {
-                    steps.iter_mut().filter_map(|step| step.get_mut(2)).for_each(|value| unpad(value, self.bytes));
+                    steps.iter_mut().filter_map(|step| step.get_mut(2)).try_for_each(|value| unpad(value, self.bytes))
                 }
                 (Answer::Ok(Value::Object(logs)), "poll") => {
                     let pairs = logs.values_mut().filter_map(Value::as_array_mut).flatten();
-                    pairs.filter_map(|pair| pair.get_mut(1)).for_each(|message| unpad(message, self.bytes));
+                    pairs.filter_map(|pair| pair.get_mut(1)).try_for_each(|message| unpad(message, self.bytes))
                 }
-                (Answer::Ok(result), "read-local") if *result == NOT_A_REPLICA => {}
+                (Answer::Ok(result), "read-local") if *result == NOT_A_REPLICA => Ok(()),
                 (Answer::Ok(result), "read" | "read-local" | "dequeue" | "drain" | "final-watch") => {
-                    unpad(result, self.bytes);
+                    unpad(result, self.bytes)
                 }
-                _ => {}
-            }
-            answer
+                _ => Ok(()),
+            };
+            unpadded.err().unwrap_or(answer)
         }
         .boxed()
     }
@@ -65,10 +63,11 @@ fn pad(value: &mut Value, bytes: usize) {
     }
 }
 
-fn unpad(value: &mut Value, bytes: usize) {
+/// Replaces padded values with their numbers. A truncated or altered value makes the reply corrupt.
+fn unpad(value: &mut Value, bytes: usize) -> Result<(), Answer> {
     let text = match value {
-        Value::Null => return,
-        Value::Array(items) => return items.iter_mut().for_each(|item| unpad(item, bytes)),
+        Value::Null => return Ok(()),
+        Value::Array(items) => return items.iter_mut().try_for_each(|item| unpad(item, bytes)),
         Value::String(text) => std::mem::take(text),
         // A bare number is an exact copy only if it was too long to need padding.
         _ => value.to_string(),
@@ -76,7 +75,12 @@ fn unpad(value: &mut Value, bytes: usize) {
 
     let stored = hearsay_core::Value(text.into_bytes());
     let number = decode_value(&stored).ok().filter(|number| encode_value_of(*number, bytes) == stored);
-    *value = number.map_or(CORRUPT.into(), Value::from);
+    let altered = || {
+        let text = String::from_utf8_lossy(&stored.0);
+        corrupt(format!("(truncated or altered, {} bytes) {text}", stored.0.len()))
+    };
+    *value = number.ok_or_else(altered)?.into();
+    Ok(())
 }
 
 #[cfg(test)]
@@ -91,8 +95,11 @@ mod tests {
         pad(&mut argument, 7);
         assert_eq!(argument, json!([["append", "k1", "31|31|3"], {"k1": 4}]));
 
-        let mut result = json!(["31|31|3", "31|31|", "31|31|31", "31|32|3", "", null, 31, 1_234_567]);
-        unpad(&mut result, 7);
-        assert_eq!(result, json!([31, CORRUPT, CORRUPT, CORRUPT, CORRUPT, null, CORRUPT, 1_234_567]));
+        let mut result = json!(["31|31|3", null, 1_234_567]);
+        unpad(&mut result, 7).unwrap();
+        assert_eq!(result, json!([31, null, 1_234_567]));
+        for mut altered in [json!("31|31|"), json!("31|31|31"), json!("31|32|3"), json!(""), json!(31)] {
+            assert!(unpad(&mut altered, 7).is_err());
+        }
     }
 }

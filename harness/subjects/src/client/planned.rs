@@ -13,6 +13,7 @@ use hearsay_sandbox::recorder::Line;
 use hearsay_workloads::{Action, WorkloadSpec};
 use serde_json::Value;
 
+use super::results::{corruption, record_corruption};
 use crate::clients::Session;
 use crate::request::datum;
 use crate::{Answer, Request};
@@ -98,6 +99,14 @@ impl PlannedClient {
     /// Completes the open operation and returns its record.
     fn complete(&mut self, request: &Request, answer: Answer) -> Record {
         let mut record = self.open.take().expect("only an open operation completes");
+        if let Some(error) = corruption(&answer) {
+            record_corruption(&mut record, request, &self.workload, &error);
+            if record.kind == EventType::Info {
+                self.schedule.retire_process();
+            }
+            return record;
+        }
+
         let error = |reason: String| Some(Box::new(Datum::text(&reason)));
         match answer {
             // A client that tries to release a lock no longer holds it, even if the system did not
@@ -173,12 +182,6 @@ impl hearsay_sandbox::Client for PlannedClient {
             Ok(Answer::Ok(id)) if request.data == "ids" && is_rounded(&id) => {
                 Answer::Unknown("the ID has a number of more than 64 bits; return it as a string".to_owned())
             }
-            Ok(Answer::Ok(steps))
-                if (request.data, request.f) == ("register", "txn")
-                    && step_count(&steps) != step_count(&request.value) =>
-            {
-                Answer::Unknown("the result of `txn` must repeat every step of the request".to_owned())
-            }
             Ok(answer) => answer,
             Err(_) => {
                 self.session.forget(node);
@@ -203,10 +206,6 @@ impl hearsay_sandbox::Client for PlannedClient {
     fn remaining(&self) -> usize {
         self.schedule.remaining()
     }
-}
-
-fn step_count(transaction: &Value) -> Option<usize> {
-    transaction.as_array().map(Vec::len)
 }
 
 /// Returns whether parsing may have rounded an integer, which would make distinct IDs look equal.

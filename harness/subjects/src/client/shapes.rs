@@ -10,6 +10,7 @@ use hearsay_core::NodeId;
 use hearsay_workloads::WorkloadSpec;
 use serde_json::{Value, json};
 
+use super::results::corruption;
 use crate::{Answer, Request, Session};
 
 /// A shape is unsupported after this many refusals, because a correct system may abort a transaction.
@@ -59,6 +60,7 @@ impl Probe<'_> {
             let request = Request { value: steps.clone().into(), ..Request::probe(self.workload, "", None) };
             match tokio::time::timeout(timeout, self.session.ask(node, &request)).await {
                 Ok(Answer::Ok(Value::Array(result))) if outline(&result).eq(outline(&steps)) => return true,
+                Ok(answer) if corruption(&answer).is_some() => return true,
                 Ok(_) => {}
                 Err(_) => {
                     self.session.forget(node);

@@ -15,6 +15,7 @@ use hearsay_core::NodeId;
 use serde_json::Value;
 
 use super::Session;
+use crate::client::results::corrupt;
 use crate::{Answer, Endpoints, Request};
 
 /// The lifetime of a lock if the campaign sets no `lease`. It exceeds a run, because a holder would
@@ -107,10 +108,16 @@ pub(super) fn unsupported(request: &Request, system: &str) -> Answer {
     Answer::Fail(format!("the {system} client does not support `{}` on a {}", request.f, request.data))
 }
 
-/// Parses a stored value. The clients store every value as JSON text.
+/// Parses a stored value. The clients store an integer or a string as JSON text, so any other bytes
+/// are corrupt, including `null`.
 pub(super) fn parse_stored(bytes: impl AsRef<[u8]>) -> Result<Value, Answer> {
-    serde_json::from_slice(bytes.as_ref())
-        .map_err(|error| unknown(format!("the value was not written by a Hearsay client: {error}")))
+    parse_exact(bytes.as_ref(), |value| value.is_i64() || value.is_u64() || value.is_string())
+}
+
+/// Parses JSON text that is byte for byte the encoding of a valid value.
+pub(super) fn parse_exact(bytes: &[u8], is_valid: fn(&Value) -> bool) -> Result<Value, Answer> {
+    let is_exact = |value: &Value| is_valid(value) && value.to_string().as_bytes() == bytes;
+    serde_json::from_slice(bytes).ok().filter(is_exact).ok_or_else(|| corrupt(String::from_utf8_lossy(bytes)))
 }
 
 /// Returns the strings in a JSON array.

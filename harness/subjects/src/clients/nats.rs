@@ -18,11 +18,13 @@ use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
 use futures::StreamExt;
 use hearsay_core::NodeId;
+use hearsay_engine::client::MALFORMED_MARK;
 use serde_json::{Map, Value, json};
 use tokio::sync::watch;
 
 use super::arguments::{POLL_MESSAGES_MAX, positions};
 use super::connections::{Connection, failed, parse_stored, unknown, unsupported};
+use crate::client::results::corrupt;
 use crate::{Answer, Endpoints, Request};
 
 const DEFAULT_PORT: u16 = 4222;
@@ -156,10 +158,12 @@ impl Nats {
         }
         let message = &response["message"];
         // Servers before 2.9 ignore `next_by_subj`, and can return a message of another log.
-        let found = message["seq"].as_u64().zip(message["data"].as_str());
-        let found = found.filter(|_| message["subject"] == query["next_by_subj"]);
-        let (sequence, data) = found.ok_or_else(|| failed(format!("unexpected response: {response}")))?;
-        Ok(Some((sequence, parse_stored(STANDARD.decode(data).map_err(unknown)?)?)))
+        let sequence = message["seq"].as_u64().filter(|_| message["subject"] == query["next_by_subj"]);
+        let sequence = sequence.ok_or_else(|| failed(format!("unexpected response: {response}")))?;
+
+        // The server omits empty data.
+        let data = message["data"].as_str().unwrap_or_default();
+        Ok(Some((sequence, parse_stored(STANDARD.decode(data).map_err(|_| corrupt(data))?)?)))
     }
 
     /// Reads all messages of a subject through a temporary consumer.
@@ -217,7 +221,10 @@ impl Nats {
             RequestErrorKind::NoResponders => "JetStream is not enabled on this server".to_owned(),
             _ => error.to_string(),
         })?;
-        serde_json::from_slice(&response.payload).map_err(|error| error.to_string())
+        serde_json::from_slice(&response.payload).map_err(|error| match response.status {
+            Some(status) => format!("status {status}"),
+            None => format!("{MALFORMED_MARK}the response to {endpoint} is not JSON: {error}"),
+        })
     }
 }
 

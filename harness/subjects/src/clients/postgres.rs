@@ -20,6 +20,7 @@ use tokio_postgres::{Client, Config, Error, NoTls, SimpleQueryMessage};
 
 use super::arguments::{Access, POLL_MESSAGES_MAX, Step, positions, steps};
 use super::connections::{Connection, failed, mismatch, parse_stored, strings, unknown, unsupported};
+use crate::client::results::{corrupt, malformed};
 use crate::endpoints::Task;
 use crate::{Answer, Endpoints, Request};
 
@@ -235,7 +236,9 @@ impl Postgres {
         let (mut results, mut values) = (Vec::new(), Vec::new());
         for message in self.client.simple_query(query).await? {
             match message {
-                SimpleQueryMessage::Row(row) => values.push(row.try_get(0)?.unwrap_or_default().to_owned()),
+                SimpleQueryMessage::Row(row) => {
+                    values.push(row.try_get(0).unwrap_or(Some("invalid UTF-8")).unwrap_or("NULL").to_owned())
+                }
                 SimpleQueryMessage::CommandComplete(count) => {
                     results.push(Rows { values: std::mem::take(&mut values), count });
                 }
@@ -255,7 +258,8 @@ fn statements(request: &Request) -> Option<Vec<String>> {
             let accounts: Vec<String> = strings(&request.value).map(quote).collect();
             let select = |accounts: &[String]| {
                 let accounts = accounts.join(", ");
-                format!("SELECT json_build_array(key, value::bigint) FROM registers WHERE key IN ({accounts})")
+                // A cast on the server would turn a corrupt balance into an error.
+                format!("SELECT key || ' ' || value FROM registers WHERE key IN ({accounts})")
             };
             // A single statement would read from one snapshot at every isolation level.
             return Some(accounts.chunks(accounts.len().div_ceil(2).max(1)).map(select).collect());
@@ -305,18 +309,17 @@ fn statements(request: &Request) -> Option<Vec<String>> {
 fn step_statement(step: Step<'_>) -> String {
     let key = quote(step.key);
     match step.access {
-        Access::ReadList => format!("SELECT '[' || value || ']' FROM registers WHERE key = {key}"),
-        Access::ReadRegister => format!("SELECT value FROM registers WHERE key = {key}"),
+        Access::ReadList | Access::ReadRegister => format!("SELECT value FROM registers WHERE key = {key}"),
         Access::Append(element) => upsert(&key, &quote(&element.to_string()), APPEND),
         Access::Write(value) => upsert(&key, &quote(&value.to_string()), REPLACE),
     }
 }
 
-/// Returns a query for a batch of a log's messages, each as `[offset, message]`.
+/// Returns a query for a batch of a log's messages, each after its offset and a space.
 fn poll_statement((key, first): (&str, u64)) -> String {
     let (key, last) = (quote(key), first.saturating_add(POLL_MESSAGES_MAX - 1));
     format!(
-        "SELECT '[' || n || ',' || value || ']' FROM generate_series({first}, {last}) AS n \
+        "SELECT n || ' ' || value FROM generate_series({first}, {last}) AS n \
          JOIN registers ON key = {key} || '/' || n ORDER BY n"
     )
 }
@@ -327,33 +330,58 @@ fn interpret(request: &Request, results: &[Rows]) -> Result<Answer, Answer> {
     let value = match (request.f, request.data) {
         ("txn", _) => {
             let complete = |(step, rows): (Step<'_>, &Rows)| {
-                Ok(step.completed(&rows.values.first().map(parse_stored).transpose()?.unwrap_or_default()))
+                let stored = match (step.access, only_row(rows)?) {
+                    (_, None) => Value::Null,
+                    (Access::ReadList, Some(list)) => list.split(',').map(parse_stored).collect::<Result<_, _>>()?,
+                    (_, Some(value)) => parse_stored(value)?,
+                };
+                Ok(step.completed(&stored))
             };
             steps(request)?.into_iter().zip(results).map(complete).collect::<Result<_, Answer>>()?
         }
         ("poll", _) => {
             let mut batches = Map::new();
             for ((key, _), rows) in positions(request)?.into_iter().zip(results) {
-                batches.insert(key.to_owned(), rows.values.iter().map(parse_stored).collect::<Result<_, _>>()?);
+                let pair = |row: &String| {
+                    labeled(row).and_then(|(offset, message)| Ok(json!([parse_stored(offset)?, message])))
+                };
+                batches.insert(key.to_owned(), rows.values.iter().map(pair).collect::<Result<_, _>>()?);
             }
             batches.into()
         }
-        ("send" | "generate", _) => values.next().ok_or_else(|| unknown("the server returned no row"))??,
+        ("send" | "generate", _) => values.next().ok_or_else(|| malformed("the server returned no row"))??,
         ("read", "bank") => {
             let mut balances: Map<_, _> = strings(&request.value).map(|account| (account.into(), json!(0))).collect();
-            for row in values {
-                let row = row?;
-                balances.insert(row[0].as_str().unwrap_or_default().to_owned(), row[1].clone());
+            for row in results.iter().flat_map(|rows| &rows.values) {
+                let (account, balance) = labeled(row)?;
+                balances.insert(account.to_owned(), balance);
             }
             balances.into()
         }
         ("read", "set") | ("drain", _) => values.collect::<Result<_, _>>()?,
-        ("read", "counter") => values.next().transpose()?.unwrap_or(json!(0)),
-        ("read" | "dequeue", _) => values.next().transpose()?.unwrap_or_default(),
+        ("read" | "dequeue", data) => match results.first().map_or(Ok(None), only_row)? {
+            Some(value) => parse_stored(value)?,
+            None if data == "counter" => json!(0),
+            None => Value::Null,
+        },
         ("cas" | "acquire" | "release", _) if results.iter().all(|rows| rows.count == 0) => return Ok(mismatch()),
         _ => Value::Null,
     };
     Ok(Answer::Ok(value))
+}
+
+/// Returns the row of a statement that selects by a unique key.
+fn only_row(rows: &Rows) -> Result<Option<&String>, Answer> {
+    match rows.values.len() {
+        0 | 1 => Ok(rows.values.first()),
+        count => Err(corrupt(format!("({count} rows for one key) {}", rows.values.join("; ")))),
+    }
+}
+
+/// Parses a row that consists of a label, a space and a stored value.
+fn labeled(row: &str) -> Result<(&str, Value), Answer> {
+    let (label, value) = row.split_once(' ').ok_or_else(|| corrupt(row))?;
+    Ok((label, parse_stored(value)?))
 }
 
 /// Returns whether an error guarantees that the transaction was rolled back.
@@ -408,6 +436,22 @@ mod tests {
         let mut postgres = Postgres::handshake(stream, Config::new().user("test")).await.unwrap();
         postgres.is_ready_primary = true;
         postgres.ask(&mock::request("write", "register", json!(5))).await.unwrap_or_else(|answer| answer)
+    }
+
+    #[test]
+    fn a_damaged_row_is_corrupt_and_not_empty() {
+        for (request, label) in [
+            (mock::request("read", "counter", Value::Null), ""),
+            (mock::request("read", "bank", json!(["k1"])), "k1 "),
+            (mock::request("poll", "log", json!({"k1": 0})), "1 "),
+            (mock::request("txn", "list", json!([["r", "k1", null]])), ""),
+        ] {
+            let read = |value| interpret(&request, &[Rows { values: vec![format!("{label}{value}")], count: 1 }]);
+            assert!(read("12").is_ok());
+            for value in ["", "12#x", "null"] {
+                assert_eq!(read(value), Err(corrupt(value)), "{request:?}");
+            }
+        }
     }
 
     #[tokio::test]

@@ -5,13 +5,13 @@
 //! {"id": 7, "client": 2, "op": "write", "data": "register", "key": "k1", "value": 5,
 //!  "level": "quorum", "node": "n1", "address": "10.77.0.1"}
 //! {"ok": null} | {"fail": "why it definitely failed"} | {"unknown": "why the result is unknown"}
+//!              | {"corrupt": "the value that could not be parsed"}
 //! ```
 //!
 //! Processes start on demand. A process that serves one client is killed after a timeout. A process
 //! that all clients share includes the `id` in each response, so it keeps running and late
 //! responses are discarded.
 
-use std::fs::File;
 use std::io;
 use std::os::unix::process::CommandExt;
 use std::path::PathBuf;
@@ -55,7 +55,7 @@ impl Program {
     }
 
     fn start(&self) -> io::Result<Process> {
-        let log = File::options().create(true).append(true).open(&self.log)?;
+        let log = hearsay_sandbox::logs::writer(&self.log)?;
         let mut command = command(&self.subject, &self.words);
         command.stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(log).process_group(0);
         Process::new(self.endpoints.spawn(command)?, self.shared)

@@ -8,12 +8,14 @@ use std::collections::BTreeMap;
 use std::io;
 use std::process::Child;
 
+use hearsay_engine::client::MALFORMED_MARK;
 use serde_json::Value;
 use tokio::io::{AsyncBufReadExt, AsyncReadExt, AsyncWriteExt, BufReader};
 use tokio::process::{ChildStdin, ChildStdout};
 use tokio::sync::{mpsc, oneshot};
 
 use crate::Answer;
+use crate::client::results::corrupt;
 use crate::group::Group;
 
 /// The maximum length of a response, in bytes.
@@ -111,15 +113,23 @@ fn deliver(line: &[u8], waiting: &mut Waiting, latest: u64, shared: bool) -> Res
     };
     let malformed = || {
         protocol_error(
-            "expected a JSON object with exactly one of ok, fail, unknown (print anything else to standard error)",
+            "expected a JSON object with exactly one of ok, fail, unknown, corrupt \
+             (print anything else to standard error)",
         )
     };
-    let Ok(Value::Object(mut response)) = serde_json::from_slice(line) else { return Err(malformed()) };
+    let Ok(Value::Object(mut response)) = serde_json::from_slice(line) else {
+        // A program that copies a reply into its response prints invalid JSON if the reply is corrupt.
+        let claims_success =
+            line.starts_with(b"{") && line.ends_with(b"\n") && String::from_utf8_lossy(line).contains("\"ok\"");
+        return Err(format!("{}{}", if claims_success { MALFORMED_MARK } else { "" }, malformed()));
+    };
+
     let to_text = |value: Value| value.as_str().map_or_else(|| value.to_string(), str::to_owned);
     let answer = match (response.remove("ok"), response.remove("fail"), response.remove("unknown")) {
         (Some(value), None, None) => Answer::Ok(value),
         (None, Some(reason), None) => Answer::Fail(to_text(reason)),
         (None, None, Some(reason)) => Answer::Unknown(to_text(reason)),
+        (None, None, None) => corrupt(to_text(response.remove("corrupt").ok_or_else(malformed)?)),
         _ => return Err(malformed()),
     };
     let id = match response.get("id") {
@@ -168,6 +178,8 @@ mod tests {
         assert_eq!(scripted_process(1, r#"{"ok": [1]}"#, false).ask(json!({})).await, Answer::Ok(json!([1])));
         for (line, shared, expected) in [
             ("ok", false, "exactly one of"),
+            (r#"{"ok": 12#x}"#, false, MALFORMED_MARK),
+            (r#"{"corrupt": "12#x"}"#, false, "[corrupt-reply] 12#x"),
             ("{}", false, "exactly one of"),
             (r#"{"ok": 1, "fail": "both"}"#, false, "exactly one of"),
             (r#"{"fail": "whose?"}"#, true, "the `id` of its request"),

@@ -19,6 +19,7 @@ use tokio::io::{AsyncRead, AsyncWrite};
 
 use super::arguments::{Access, POLL_MESSAGES_MAX, positions, steps};
 use super::connections::{Connection, DEFAULT_LEASE, failed, mismatch, parse_stored, strings, unknown, unsupported};
+use crate::client::results::corrupt;
 use crate::endpoints::Task;
 use crate::{Answer, Endpoints, Request};
 
@@ -113,6 +114,9 @@ impl Connection for Redis {
             (Reply::Int(0), "cas" | "release") | (Reply::Nil, "acquire") => Ok(mismatch()),
             (Reply::Nil, "read") if request.data == "counter" => Ok(Answer::Ok(0.into())),
             (Reply::Int(length), "send") => Ok(Answer::Ok((length - 1).into())),
+            (Reply::Nil, f) if matches!((f, request.data), ("read", "set") | ("drain" | "generate", _)) => {
+                Err(unexpected(&Reply::Nil))
+            }
             (reply, "send") => Err(unexpected(&reply)),
             (reply, "read" | "dequeue" | "drain" | "generate") => decode(&reply).map(Answer::Ok),
             _ => Ok(Answer::Ok(Value::Null)),
@@ -165,6 +169,10 @@ impl Redis {
     async fn balances(&mut self, accounts: &Value) -> Result<Answer, Answer> {
         let command: Vec<&str> = std::iter::once("MGET").chain(strings(accounts)).collect();
         let balances = decode(&self.command(&command).await.map_err(classify)?)?;
+        if balances.as_array().map(Vec::len) != Some(command.len() - 1) {
+            return Err(corrupt(balances));
+        }
+
         let balance = |index: usize| if balances[index].is_null() { json!(0) } else { balances[index].clone() };
         let entries = strings(accounts).enumerate().map(|(index, account)| (account.to_owned(), balance(index)));
         Ok(Answer::Ok(Value::Object(entries.collect())))
@@ -200,6 +208,7 @@ impl Redis {
         }
         let replies = match self.command(&["EXEC"]).await.map_err(classify)? {
             Reply::Array(replies) if replies.len() == steps.len() => replies,
+            Reply::Nil => return Err(unknown("the server aborted the transaction")),
             other => return Err(unexpected(&other)),
         };
         let results = steps.iter().zip(&replies).map(|(step, reply)| match (step.access, reply) {
@@ -293,14 +302,33 @@ fn decode(reply: &Reply) -> Result<Value, Answer> {
     }
 }
 
+/// Returns the result for a reply of the wrong type. Only an error is not a successful reply.
 fn unexpected(reply: &Reply) -> Answer {
-    unknown(format!("unexpected response: {reply:?}"))
+    match reply {
+        Reply::ServerError(_) => unknown(format!("unexpected response: {reply:?}")),
+        _ => corrupt(format!("{reply:?}")),
+    }
 }
 
 #[cfg(test)]
 mod tests {
     use super::super::connections::mock;
     use super::*;
+    use crate::client::results::corruption;
+
+    #[tokio::test]
+    async fn only_a_complete_and_successful_reply_can_be_corrupt() {
+        let bulk = |text: &str| format!("${}\r\n{text}\r\n", text.len());
+        let corrupt = ["12#x", "", "null", "[]", "12 ", "1.0"].map(|text| (bulk(text), true));
+        let others = [&bulk("12"), "$-1\r\n", "$4\r\n12#", "-ERR no\r\n"].map(|reply| (reply.to_owned(), false));
+
+        for (reply, is_corrupt) in corrupt.into_iter().chain(others) {
+            let stream = mock::server(vec![reply.clone().into_bytes()]);
+            let mut redis = Redis::handshake(stream, RedisConnectionInfo::default()).await.unwrap();
+            let (Ok(answer) | Err(answer)) = redis.ask(&mock::request("read", "register", Value::Null)).await;
+            assert_eq!(corruption(&answer).is_some(), is_corrupt, "{reply}");
+        }
+    }
 
     #[tokio::test]
     async fn an_operation_fails_only_if_redis_did_not_execute_it() {
@@ -330,7 +358,7 @@ mod tests {
             let mut redis = Redis::handshake(stream, RedisConnectionInfo::default()).await.unwrap();
             match redis.ask(request).await {
                 Err(Answer::Fail(_)) if fails => {}
-                Err(Answer::Unknown(_)) if !fails => {}
+                Err(answer @ Answer::Unknown(_)) if !fails && corruption(&answer).is_none() => {}
                 answer => panic!("{responses:?} gave {answer:?}"),
             }
         }

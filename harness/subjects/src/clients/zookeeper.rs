@@ -26,6 +26,8 @@ const DEFAULT_PORT: u16 = 2181;
 const SILENCE_TIMEOUT: Duration = Duration::from_secs(8);
 /// The znode that is written before each read.
 const BARRIER: &str = "/hearsay-barrier";
+/// The data of a deleted register.
+const DELETED: &str = "hearsay-deleted";
 /// The prefix of the sequential znodes that generate IDs.
 const ID_PREFIX: &str = "/hearsay-id-";
 /// The maximum size of the response to `srvr`, in bytes.
@@ -82,7 +84,7 @@ impl Connection for ZooKeeper {
             ("write", "register") => self.write(&path, &value).await,
             // Deleting the znode would reset its version, and a concurrent compare-and-set could
             // then succeed on a different value.
-            ("delete", "register") => self.write(&path, "null").await,
+            ("delete", "register") => self.write(&path, DELETED).await,
             ("cas", "register") => match self.read(&path).await? {
                 Some((current, version)) if current == request.value[0] => {
                     let new = request.value[1].to_string();
@@ -171,6 +173,7 @@ impl ZooKeeper {
     async fn read(&self, path: &str) -> Result<Option<(Value, i32)>, Answer> {
         self.write(BARRIER, "").await.map_err(failed)?;
         match self.client.get_data(path).await {
+            Ok((data, stat)) if data == DELETED.as_bytes() => Ok(Some((Value::Null, stat.version))),
             Ok((data, stat)) => Ok(Some((parse_stored(data)?, stat.version))),
             Err(Error::NoNode) => Ok(None),
             Err(error) => Err(failed(error)),

@@ -14,6 +14,7 @@ use super::net::HARNESS;
 use super::replies::Expected;
 use super::router::Router;
 use super::rpc::{Caller, Failure};
+use crate::client::results::corrupt;
 use crate::clients::Session;
 use crate::{Answer, Request};
 
@@ -38,6 +39,11 @@ impl Session for MaelstromSession {
                     if self.workload == MaelstromWorkload::LinKv =>
                 {
                     Answer::Ok(Value::Null)
+                }
+                (Err(Failure::Malformed { reply, .. }), f @ ("read" | "txn" | "poll"))
+                    if reply["type"] == format!("{f}_ok") =>
+                {
+                    corrupt(reply)
                 }
                 // These operations change nothing on the nodes, so any failure is definite.
                 (Err(failure), "read" | "assign") => Answer::Fail(failure.reason()),

@@ -17,6 +17,7 @@ use base64::engine::general_purpose::STANDARD;
 use futures::FutureExt;
 use futures::future::BoxFuture;
 use hearsay_core::NodeId;
+use hearsay_engine::client::{CORRUPT_MARK, MALFORMED_MARK};
 use hyper::StatusCode;
 use hyper::header::HeaderValue;
 use serde_json::{Value, json};
@@ -24,7 +25,8 @@ use serde_json::{Value, json};
 use self::watches::Watch;
 use super::Session;
 use super::arguments::{Access, steps};
-use super::connections::{mismatch, strings, unsupported};
+use super::connections::{mismatch, parse_exact, parse_stored, strings, unsupported};
+use crate::client::results::corrupt;
 use crate::endpoints::Task;
 use crate::http::Http;
 use crate::{Answer, Endpoints, Request};
@@ -52,6 +54,9 @@ pub(super) struct Etcd {
 
 /// The values of several keys, and comparisons that hold as long as none of the keys changes.
 type Snapshot = (BTreeMap<String, Value>, Vec<Value>);
+
+/// Parses the bytes that a key stores.
+type Parse = fn(Vec<u8>) -> Result<Value, Answer>;
 
 impl Etcd {
     pub(super) fn new(endpoints: Endpoints) -> Etcd {
@@ -83,7 +88,7 @@ impl Etcd {
             }
             ("read", "register" | "lock") => {
                 let body = json!({ "key": key, "serializable": request.is_local() });
-                Ok(ok_or_unknown(first_value(&self.ask(node, "/v3/kv/range", &body).await?)))
+                first_value(&self.ask(node, "/v3/kv/range", &body).await?, parse_stored).map(Answer::Ok)
             }
             ("write", _) => {
                 let body = json!({ "key": key, "value": encode(&request.value.to_string()) });
@@ -110,7 +115,8 @@ impl Etcd {
     /// key has changed. etcd's own transactions can neither append nor write a key twice.
     async fn transaction(&mut self, node: NodeId, request: &Request) -> Result<Answer, Answer> {
         let steps = steps(request)?;
-        let (mut values, compare) = self.snapshot(node, steps.iter().map(|step| step.key).collect()).await?;
+        let parse: Parse = if request.data == "list" { parse_list } else { parse_stored };
+        let (mut values, compare) = self.snapshot(node, steps.iter().map(|step| step.key).collect(), parse).await?;
         let (mut results, mut changed) = (Vec::new(), BTreeSet::new());
         for step in steps {
             let stored = values.get_mut(step.key).expect("the snapshot has the key of every step");
@@ -132,22 +138,22 @@ impl Etcd {
 
     /// Reads the balances of several accounts atomically.
     async fn balances(&mut self, node: NodeId, accounts: &Value) -> Result<Answer, Answer> {
-        let (found, _) = self.snapshot(node, strings(accounts).collect()).await?;
+        let (found, _) = self.snapshot(node, strings(accounts).collect(), parse_balance).await?;
         let balance = |(account, value): (String, Value)| (account, value.as_i64().unwrap_or(0).into());
         Ok(Answer::Ok(Value::Object(found.into_iter().map(balance).collect())))
     }
 
     async fn transfer(&mut self, node: NodeId, transfer: &Value) -> Result<Answer, Answer> {
         let (from, to) = (transfer[0].as_str().unwrap_or_default(), transfer[1].as_str().unwrap_or_default());
-        let (found, compare) = self.snapshot(node, BTreeSet::from([from, to])).await?;
+        let (found, compare) = self.snapshot(node, BTreeSet::from([from, to]), parse_balance).await?;
         let amount = transfer[2].as_i64().filter(|_| from != to).unwrap_or(0);
-        let balance = |account: &str, change: i64| (found[account].as_i64().unwrap_or(0) + change).into();
+        let balance = |account: &str, change: i64| found[account].as_i64().unwrap_or(0).saturating_add(change).into();
         let changed = BTreeMap::from([(from, balance(from, -amount)), (to, balance(to, amount))]);
         self.write_if(node, &compare, changed, Value::Null).await
     }
 
     /// Reads several keys atomically.
-    async fn snapshot(&mut self, node: NodeId, keys: BTreeSet<&str>) -> Result<Snapshot, Answer> {
+    async fn snapshot(&mut self, node: NodeId, keys: BTreeSet<&str>, parse: Parse) -> Result<Snapshot, Answer> {
         let ranges: Vec<Value> = keys.iter().map(|key| json!({ "requestRange": { "key": encode(key) } })).collect();
         // The transaction only reads, so it has no effect whatever the error is.
         let found = self.ask(node, "/v3/kv/txn", &json!({ "success": ranges })).await;
@@ -155,8 +161,8 @@ impl Etcd {
         let (mut values, mut compare) = (BTreeMap::new(), Vec::new());
         for (index, &key) in keys.iter().enumerate() {
             let range = found["responses"][index].get("response_range");
-            let range = range.ok_or_else(|| Answer::Fail(format!("unexpected response: {found}")))?;
-            values.insert(key.to_owned(), first_value(range).map_err(Answer::Fail)?);
+            let range = range.ok_or_else(|| Answer::Fail(format!("{MALFORMED_MARK}unexpected response: {found}")))?;
+            values.insert(key.to_owned(), first_value(range, parse)?);
             let revision = range.pointer("/kvs/0").map_or(0, revision).to_string();
             compare.push(json!({ "key": encode(key), "target": "MOD", "result": "EQUAL", "modRevision": revision }));
         }
@@ -285,7 +291,7 @@ fn revision(key: &Value) -> u64 {
 /// Returns the revision of the store from the header of a response.
 fn store_revision(response: &Value) -> Result<u64, String> {
     let revision = response["header"]["revision"].as_str().and_then(|text| text.parse().ok());
-    revision.ok_or_else(|| format!("the response has no revision: {response}"))
+    revision.ok_or_else(|| format!("{MALFORMED_MARK}the response has no revision: {response}"))
 }
 
 fn ok_or_unknown(value: Result<impl Into<Value>, String>) -> Answer {
@@ -308,28 +314,48 @@ async fn post(connection: &mut Http, path: &str, body: &Value) -> Result<Value, 
 }
 
 fn parse_response(status: StatusCode, body: &[u8]) -> Result<Value, Failure> {
-    let response: Value = serde_json::from_slice(body)
-        .map_err(|error| Failure::indeterminate(format!("{status}: invalid JSON: {error}")))?;
+    let response: Value = serde_json::from_slice(body).map_err(|error| {
+        Failure::indeterminate(match status {
+            // JSON that merely ends early may have been cut off with its connection.
+            StatusCode::OK if error.is_eof() => format!("{MALFORMED_MARK}{status}: incomplete JSON: {error}"),
+            StatusCode::OK => format!("{CORRUPT_MARK}{}", String::from_utf8_lossy(body)),
+            _ => format!("{status}: invalid JSON: {error}"),
+        })
+    })?;
+
     // Every successful response has a header. Without this check, `{}` would be a failed comparison.
     if status == StatusCode::OK && response.get("header").is_some() {
         return Ok(response);
     }
-    let message = response.get("message").or(response.get("error")).and_then(Value::as_str).unwrap_or("no message");
+    let message = response.get("message").or(response.get("error"));
+    if status == StatusCode::OK && message.is_none() {
+        return Err(Failure::indeterminate(format!("{CORRUPT_MARK}{response}")));
+    }
+
+    let message = message.and_then(Value::as_str).unwrap_or("no message");
     let is_rejected = matches!(response["code"].as_u64(), Some(PERMISSION_DENIED | UNAUTHENTICATED));
     Err(Failure { reason: format!("{status}: {message}"), is_indeterminate: !is_rejected })
 }
 
 /// Returns the value of the first key in a range response, or null if the range is empty.
-fn first_value(range: &Value) -> Result<Value, String> {
-    range.pointer("/kvs/0").map_or(Ok(Value::Null), value)
+fn first_value(range: &Value, parse: Parse) -> Result<Value, Answer> {
+    range.pointer("/kvs/0").map_or(Ok(Value::Null), |found| value(found, parse))
 }
 
 /// Decodes the value of a key-value pair.
-fn value(found: &Value) -> Result<Value, String> {
+fn value(found: &Value, parse: Parse) -> Result<Value, Answer> {
     // The gateway omits an empty value.
     let value = found.get("value").and_then(Value::as_str).unwrap_or_default();
-    let bytes = STANDARD.decode(value).map_err(|error| format!("the value is not valid base64: {error}"))?;
-    serde_json::from_slice(&bytes).map_err(|error| format!("the value was not written by a Hearsay client: {error}"))
+    parse(STANDARD.decode(value).map_err(|_| corrupt(value))?)
+}
+
+/// Parses a stored list, which has at least the element that created it.
+fn parse_list(bytes: impl AsRef<[u8]>) -> Result<Value, Answer> {
+    parse_exact(bytes.as_ref(), |list| list.get(0).is_some())
+}
+
+fn parse_balance(bytes: impl AsRef<[u8]>) -> Result<Value, Answer> {
+    parse_exact(bytes.as_ref(), Value::is_i64)
 }
 
 #[cfg(test)]
@@ -344,10 +370,23 @@ mod tests {
     fn successful_responses_are_decoded() {
         let present =
             r#"{"header":{"revision":"7"},"kvs":[{"key":"azE=","mod_revision":"7","value":"MzEx"}],"count":"1"}"#;
-        assert_eq!(first_value(&parse(200, present).unwrap()), Ok(json!(311)));
+        assert_eq!(first_value(&parse(200, present).unwrap(), parse_stored), Ok(json!(311)));
         let empty = parse(200, r#"{"header":{"revision":"7"}}"#).unwrap();
-        assert_eq!(first_value(&empty), Ok(Value::Null));
+        assert_eq!(first_value(&empty, parse_stored), Ok(Value::Null));
         assert_eq!(committed(&empty, Value::Null), mismatch());
+    }
+
+    #[test]
+    fn a_stored_value_of_another_type_is_corrupt() {
+        let cases: [(Parse, _, _); 3] =
+            [(parse_stored, "1", "[1]"), (parse_list, "[1]", "1"), (parse_balance, "-1", "\"1\"")];
+        for (parse, valid, other) in cases {
+            let read = |text| value(&json!({ "value": encode(text) }), parse);
+            assert!(read(valid).is_ok());
+            for text in [other, "", "[]", "null", "1#"] {
+                assert_eq!(read(text), Err(corrupt(text)));
+            }
+        }
     }
 
     #[test]

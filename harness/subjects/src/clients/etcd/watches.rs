@@ -11,6 +11,8 @@ use serde_json::{Value, json};
 
 use super::{Etcd, encode, revision, store_revision, value};
 use crate::Answer;
+use crate::client::results::corruption;
+use crate::clients::connections::{failed, parse_stored};
 use crate::http::{Http, Lines};
 
 /// The timeout for a watcher's query of the key's state. The operation then fails, so that an
@@ -55,7 +57,7 @@ impl Watch {
     }
 
     /// Records the events in one line of the stream.
-    fn receive(&mut self, line: &[u8]) -> Result<(), String> {
+    fn receive(&mut self, line: &[u8]) -> Result<(), Answer> {
         for (revision, value) in events(line)? {
             (self.revision, self.has_value) = (revision, !value.is_null());
             self.pending.push(value);
@@ -83,11 +85,11 @@ impl Etcd {
                 has_opened = true;
                 continue;
             };
-            if let Err(reason) = stream.lines.next().await.and_then(|line| watch.receive(&line)) {
+            if let Err(failure) = stream.lines.next().await.map_err(failed).and_then(|line| watch.receive(&line)) {
                 watch.stream = None;
                 // The stream of an earlier operation may have ended long ago, as in a restart.
-                if has_opened {
-                    return Err(Answer::Fail(reason));
+                if has_opened || corruption(&failure).is_some() {
+                    return Err(failure);
                 }
             }
         }
@@ -115,15 +117,15 @@ impl Etcd {
 }
 
 /// Parses one line of a stream into revisions and the values written at them. A delete is null.
-fn events(line: &[u8]) -> Result<Vec<(u64, Value)>, String> {
-    let message: Value = serde_json::from_slice(line).map_err(|error| format!("invalid JSON: {error}"))?;
+fn events(line: &[u8]) -> Result<Vec<(u64, Value)>, Answer> {
+    let message: Value = serde_json::from_slice(line).map_err(|error| failed(format!("invalid JSON: {error}")))?;
     let events = message.pointer("/result/events").and_then(Value::as_array);
     if events.is_none() && (message.get("error").is_some() || message.pointer("/result/canceled") == Some(&true.into()))
     {
-        return Err(format!("the watch ended: {message}"));
+        return Err(failed(format!("the watch ended: {message}")));
     }
     let event = |event: &Value| {
-        let value = if event["type"] == "DELETE" { Value::Null } else { value(&event["kv"])? };
+        let value = if event["type"] == "DELETE" { Value::Null } else { value(&event["kv"], parse_stored)? };
         Ok((revision(&event["kv"]), value))
     };
     events.into_iter().flatten().map(event).collect()

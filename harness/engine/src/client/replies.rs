@@ -1,0 +1,111 @@
+//! Marks the operations whose reply could not be used, and turns those marks into verdicts.
+//!
+//! A *corrupt reply* is a successful reply with a value that no client can have written. It violates
+//! every model of the data, including a model that ignores that operation. A *malformed result*
+//! lacks the form that its operation requires. The client may be at fault, so it only prevents a pass.
+//!
+//! A mark is a prefix of the operation's error text, so a stored history keeps it.
+
+use std::collections::BTreeMap;
+
+use hearsay_checkers::{Case, Judgement, KindCount, OpIndex, Reason, Verdict};
+use hearsay_plan::Plan;
+use hearsay_workloads::MEMBERSHIP;
+
+use super::values::CORRUPT_AT_NODE;
+use crate::report::{JudgedVerdict, required_outcome};
+
+/// The start of the error of an operation with a corrupt reply. The value follows it.
+pub const CORRUPT_MARK: &str = "[corrupt-reply] ";
+/// The start of the error of an operation with a malformed result. A description follows it.
+pub const MALFORMED_MARK: &str = "[malformed-result] ";
+/// The kind of violation that a corrupt reply is.
+pub(crate) const CORRUPT_KIND: &str = "corrupt-reply";
+
+/// The checkers that guarantee nothing about values.
+const NOT_ABOUT_VALUES: [&str; 6] =
+    ["availability", "dot-log-bounded", "gossip-cost", "hints-drained", "second-exchange-empty", MEMBERSHIP];
+
+/// The operations with one mark.
+struct Marked {
+    count: u64,
+    first: OpIndex,
+    /// The first operation, as the subject of a sentence.
+    name: String,
+    /// The text after the first operation's mark.
+    detail: String,
+}
+
+/// Revises the verdicts of a run that has corrupt replies or malformed results.
+pub(crate) fn require_valid_replies(plan: &Plan, case: &Case, verdicts: &mut [JudgedVerdict]) {
+    let is_subject = plan.subject.is_some();
+    let corrupt = find(case, if is_subject { CORRUPT_MARK } else { CORRUPT_AT_NODE });
+    let malformed = is_subject.then(|| find(case, MALFORMED_MARK)).flatten();
+
+    for JudgedVerdict { expectation, outcome, verdict } in verdicts {
+        let is_violated = verdict.judgement == Judgement::Violated;
+        *verdict = match (&corrupt, &malformed) {
+            _ if NOT_ABOUT_VALUES.contains(&verdict.checker.as_str()) => continue,
+            // A subject's client discards the rest of a corrupt reply, which a model would report as lost.
+            (Some(corrupt), _) if is_subject || !is_violated || verdict.liveness => corrupt.violation(&verdict.checker),
+            (_, Some(malformed)) if !is_violated => malformed.doubt(&verdict.checker),
+            _ => continue,
+        };
+        *outcome = required_outcome(*expectation, verdict);
+    }
+}
+
+fn find(case: &Case, mark: &str) -> Option<Marked> {
+    let mut found: Option<Marked> = None;
+    let mut note = |first, f: &str, key: Option<&str>, node: Option<&str>, error: Option<&str>| {
+        let Some(detail) = error.and_then(|error| error.strip_prefix(mark)) else { return };
+        let key = key.map(|key| format!(" of {key}")).unwrap_or_default();
+        let name = format!("The `{f}`{key} at {} ({first})", node.unwrap_or("a node"));
+        found.get_or_insert_with(|| Marked { count: 0, first, name, detail: detail.to_owned() }).count += 1;
+    };
+
+    for op in &case.history.operations {
+        note(op.index, op.f.as_str(), Some(&op.key), op.node.as_deref(), op.error.as_deref());
+    }
+    if let Some(recording) = case.recording.as_ref().filter(|_| case.history.operations.is_empty()) {
+        for op in recording.operations().unwrap_or_default().all {
+            let error = op.completion.and_then(|record| record.error.as_ref()?.as_name());
+            note(op.index(), op.f(), op.key().and_then(|key| key.as_name()), op.invocation.node.as_deref(), error);
+        }
+    }
+    found
+}
+
+impl Marked {
+    fn violation(&self, checker: &str) -> Verdict {
+        let sentence = format!("{} got a successful reply with a corrupt value: {}.", self.name, self.detail);
+        Verdict {
+            violations: self.count,
+            kinds: vec![KindCount { kind: CORRUPT_KIND.to_owned(), count: self.count }],
+            ..self.verdict(checker, Judgement::Violated, sentence)
+        }
+    }
+
+    fn doubt(&self, checker: &str) -> Verdict {
+        let sentence = format!(
+            "{} has a malformed result ({} in total): {}. See docs/reference/client-protocol.md.",
+            self.name, self.count, self.detail
+        );
+        let evidence = [(Reason::Malformed.name().to_owned(), 1.0)].into();
+        Verdict { evidence, ..self.verdict(checker, Judgement::Unknown, sentence) }
+    }
+
+    fn verdict(&self, checker: &str, judgement: Judgement, sentence: String) -> Verdict {
+        Verdict {
+            checker: checker.to_owned(),
+            judgement,
+            liveness: false,
+            explanation: vec![sentence],
+            operations: vec![self.first],
+            violations: 0,
+            evidence: BTreeMap::new(),
+            kinds: Vec::new(),
+            assumptions: Vec::new(),
+        }
+    }
+}

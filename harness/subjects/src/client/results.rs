@@ -1,0 +1,245 @@
+//! Checks that each successful result has the form of its operation, and contains only values that a
+//! client can have written.
+//!
+//! Any layer of a session reports an unusable reply with [`corrupt`] or [`malformed`]. The mark in
+//! the reason reaches the history, where the engine finds it.
+
+use std::fmt::Display;
+
+use futures::FutureExt;
+use futures::future::BoxFuture;
+use hearsay_checkers::EventType;
+use hearsay_checkers::record::{Datum, Record};
+use hearsay_core::NodeId;
+use hearsay_engine::client::{CORRUPT_MARK, MALFORMED_MARK};
+use hearsay_plan::Plan;
+use hearsay_workloads::{DataSpec, DataType, MaelstromWorkload, WorkloadSpec};
+use serde_json::{Value, json};
+
+use crate::request::{NOT_A_REPLICA, datum};
+use crate::{Answer, Request, Session};
+
+/// The number that the history records for a corrupt value. No client writes it.
+const UNWRITTEN: i64 = i64::MAX;
+/// The maximum number of characters that an error quotes from a reply.
+const QUOTED_MAX: usize = 100;
+
+/// The result of an operation whose successful reply contained `value`, which no client wrote. The
+/// reason has the entire value, so that a password in it can still be recognized.
+pub(crate) fn corrupt(value: impl Display) -> Answer {
+    Answer::Unknown(format!("{CORRUPT_MARK}{value}"))
+}
+
+/// The result of an operation whose reply lacks the required form.
+pub(crate) fn malformed(description: impl Display) -> Answer {
+    Answer::Unknown(format!("{MALFORMED_MARK}{description}"))
+}
+
+/// Returns the error to record if the answer reports a corrupt reply.
+pub(crate) fn corruption(answer: &Answer) -> Option<String> {
+    let (Answer::Fail(reason) | Answer::Unknown(reason)) = answer else { return None };
+    Some(match reason.strip_prefix(CORRUPT_MARK)? {
+        "" => format!("{CORRUPT_MARK}zero bytes"),
+        value => format!("{CORRUPT_MARK}`{}`", excerpt(value)),
+    })
+}
+
+/// Returns the start of a text, without control characters.
+pub(crate) fn excerpt(text: &str) -> String {
+    let escape = |c: char| if c.is_control() { c.escape_debug().to_string() } else { c.to_string() };
+    let rest = text.chars().nth(QUOTED_MAX).map(|_| "...".to_owned());
+    text.chars().take(QUOTED_MAX).map(escape).chain(rest).collect()
+}
+
+/// Returns whether a value is an integer in a string, which a client program forgot to convert.
+pub(crate) fn is_quoted_integer(value: &Value) -> bool {
+    value.as_str().is_some_and(|text| text.parse::<i64>().is_ok_and(|number| number.to_string() == text))
+}
+
+/// The form of a result.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Form {
+    /// The result is ignored, or only the model knows its form.
+    Any,
+    /// A written value, or null.
+    Value,
+    /// A list of written values.
+    Elements,
+    /// A list of written values and nulls.
+    Events,
+    /// An integer, or null.
+    Sum,
+    /// An offset or a revision, which the system assigns.
+    Position,
+    Balances,
+    Messages,
+    ListSteps,
+    RegisterSteps,
+}
+
+impl Form {
+    fn of(request: &Request, maelstrom: Option<MaelstromWorkload>) -> Form {
+        let data = match maelstrom {
+            Some(MaelstromWorkload::Broadcast | MaelstromWorkload::GSet) => "set",
+            Some(MaelstromWorkload::GCounter | MaelstromWorkload::PnCounter) => "counter",
+            Some(MaelstromWorkload::TxnListAppend) => "list",
+            _ => request.data,
+        };
+        match (request.f, data) {
+            _ if request.is_custom() => Form::Any,
+            ("read", "register") | ("dequeue", _) => Form::Value,
+            ("read", "set" | "broadcast") | ("drain", _) => Form::Elements,
+            ("read", "counter") => Form::Sum,
+            ("read", "bank") => Form::Balances,
+            ("final-watch", _) => Form::Events,
+            ("send" | "revision", _) => Form::Position,
+            ("poll", _) => Form::Messages,
+            ("txn", "list") => Form::ListSteps,
+            ("txn", _) => Form::RegisterSteps,
+            _ => Form::Any,
+        }
+    }
+}
+
+fn maelstrom_workload(workload: &WorkloadSpec) -> Option<MaelstromWorkload> {
+    let WorkloadSpec::Data(DataSpec { data: DataType::Maelstrom(spec), .. }) = workload else { return None };
+    Some(spec.workload)
+}
+
+/// Completes the record of an operation with a corrupt reply. A read of stored values returns
+/// [`UNWRITTEN`]. The effect of any other operation is unknown, because its client may have stopped
+/// at the corrupt value.
+pub(super) fn record_corruption(record: &mut Record, request: &Request, workload: &WorkloadSpec, error: &str) {
+    let arguments = || request.value.as_array().into_iter().flatten();
+    let reads = |value: Value| arguments().map(|step| json!(["r", step[1], value])).collect();
+    let value: Option<Value> = match Form::of(request, maelstrom_workload(workload)) {
+        Form::Value | Form::Sum => Some(json!(UNWRITTEN)),
+        Form::Elements | Form::Events => Some(json!([UNWRITTEN])),
+        Form::Balances => Some(arguments().filter_map(Value::as_str).map(|account| (account, UNWRITTEN)).collect()),
+        Form::ListSteps if request.is_read() => Some(reads(json!([UNWRITTEN]))),
+        Form::RegisterSteps if request.is_read() => Some(reads(json!(UNWRITTEN))),
+        _ => None,
+    };
+
+    record.error = Some(Box::new(Datum::text(error)));
+    match value {
+        Some(value) => (record.kind, record.value) = (EventType::Ok, datum(&value)),
+        None => record.kind = EventType::Info,
+    }
+}
+
+/// The rules for the results of one run.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct ResultRules {
+    maelstrom: Option<MaelstromWorkload>,
+    has_client_program: bool,
+    /// Whether no model examines the reads of registers, so that they may have the forms of `read-local`.
+    allows_local_forms: bool,
+}
+
+impl ResultRules {
+    pub(super) fn of(plan: &Plan) -> ResultRules {
+        let examines_reads = |checker: &String| {
+            hearsay_checkers::find(checker).is_some() && !matches!(checker.as_str(), "convergence" | "availability")
+        };
+        ResultRules {
+            maelstrom: maelstrom_workload(&plan.workload),
+            has_client_program: plan.subject.as_ref().is_some_and(|subject| subject.client.program().is_some()),
+            allows_local_forms: !plan.expect.keys().any(examines_reads),
+        }
+    }
+
+    /// Returns a session that applies the rules to the results of `session`.
+    pub(super) fn enforce(self, session: Box<dyn Session>) -> Box<dyn Session> {
+        Box::new(Checked { session, rules: self })
+    }
+
+    /// Null is a valid empty list, because Go encodes a nil slice that way.
+    fn check(self, form: Form, argument: &Value, result: &Value) -> Result<(), Answer> {
+        let each = |form, items: &[Value]| items.iter().try_for_each(|item| self.check(form, argument, item));
+        match (form, result) {
+            (Form::Any, _) | (Form::Value | Form::Elements | Form::Events | Form::Sum, Value::Null) => Ok(()),
+            (Form::Value, Value::String(text)) if self.allows_local_forms && text == NOT_A_REPLICA => Ok(()),
+            (Form::Value, Value::Array(siblings)) if self.allows_local_forms => each(Form::Value, siblings),
+            (Form::Value, _) => self.integer(result, 0),
+            (Form::Sum, _) => self.integer(result, i64::MIN),
+            (Form::Position, _) if result.is_i64() || result.is_u64() => Ok(()),
+            (Form::Position, _) => Err(wrong_form(result, "an integer")),
+            (Form::Elements, Value::Array(items)) => items.iter().try_for_each(|item| self.integer(item, 0)),
+            (Form::Events, Value::Array(items)) => each(Form::Value, items),
+            (Form::Elements | Form::Events, _) => Err(corrupt(result)),
+            (Form::Balances, Value::Object(accounts)) => {
+                accounts.values().try_for_each(|balance| self.check(Form::Sum, argument, balance))
+            }
+            (Form::Balances, Value::Array(balances)) => each(Form::Sum, balances),
+            (Form::Balances, _) => Err(wrong_form(result, "an object with the balance of each account")),
+            (Form::Messages, _) => self.messages(result),
+            (Form::ListSteps | Form::RegisterSteps, _) => self.transaction(form, argument, result),
+        }
+    }
+
+    /// Accepts an integer of at least `min`, including one that is written like `5.0`.
+    fn integer(self, value: &Value, min: i64) -> Result<(), Answer> {
+        let is_valid = |number: f64| number.fract() == 0.0 && (min as f64..UNWRITTEN as f64).contains(&number);
+        if value.as_f64().is_some_and(is_valid) {
+            Ok(())
+        } else if self.has_client_program && is_quoted_integer(value) {
+            Err(wrong_form(value, "a number instead of a string"))
+        } else {
+            Err(corrupt(value))
+        }
+    }
+
+    fn messages(self, result: &Value) -> Result<(), Answer> {
+        let wrong = || wrong_form(result, "an object with a list of [offset, message] pairs for each key");
+        for pairs in result.as_object().ok_or_else(wrong)?.values().filter(|pairs| !pairs.is_null()) {
+            for pair in pairs.as_array().ok_or_else(wrong)? {
+                match pair.as_array().map(Vec::as_slice) {
+                    Some([offset, message]) if offset.is_i64() => self.integer(message, 0)?,
+                    _ => return Err(wrong()),
+                }
+            }
+        }
+        Ok(())
+    }
+
+    fn transaction(self, form: Form, argument: &Value, result: &Value) -> Result<(), Answer> {
+        let [requested, returned] = [argument, result].map(|steps| steps.as_array().map_or(&[][..], Vec::as_slice));
+        let read_form = if form == Form::ListSteps { Form::Elements } else { Form::Value };
+        for step in returned.iter().filter(|step| step[0] == "r") {
+            self.check(read_form, argument, &step[2])?;
+        }
+
+        // The models take the appends from the invocation if the result has no steps.
+        let only_appends = requested.iter().all(|step| step[0] == "append");
+        let is_complete = returned.len() == requested.len() && returned.iter().all(|step| step.get(2).is_some());
+        if is_complete || (only_appends && returned.is_empty()) {
+            return Ok(());
+        }
+        Err(wrong_form(result, "every step of the request, with the value of each read"))
+    }
+}
+
+fn wrong_form(result: &Value, expected: &str) -> Answer {
+    malformed(format!("the client returned {}, but must return {expected}", excerpt(&result.to_string())))
+}
+
+struct Checked {
+    session: Box<dyn Session>,
+    rules: ResultRules,
+}
+
+impl Session for Checked {
+    fn ask<'a>(&'a mut self, node: NodeId, request: &'a Request) -> BoxFuture<'a, Answer> {
+        let (rules, form) = (self.rules, Form::of(request, self.rules.maelstrom));
+        let check = move |answer| match &answer {
+            Answer::Ok(result) => rules.check(form, &request.value, result).err().unwrap_or(answer),
+            _ => answer,
+        };
+        self.session.ask(node, request).map(check).boxed()
+    }
+
+    fn forget(&mut self, node: NodeId) {
+        self.session.forget(node);
+    }
+}
