@@ -16,12 +16,15 @@ def answer(hearsay: str, certificates: str, request: dict[str, Any]) -> dict[str
     operation = ["scan", "--prefix", prefix] if is_read else ["put", f"{prefix}{request['value']}", "present"]
     connection = ["--cluster", "mixed", "--certificates", certificates, "--node", f"{request['address']}:7100"]
     command = [hearsay, "kv", *connection, *operation, "--level", "quorum"]
-    result = subprocess.run(command, capture_output=True, text=True, check=False)
+    result = subprocess.run(command, capture_output=True, errors="backslashreplace", check=False)
     if result.returncode != 0:
         return {"fail" if is_read else "unknown": result.stderr.strip()}
     if not is_read:
         return {"ok": None}
-    return {"ok": [int(row.split("\t")[0].removeprefix(prefix)) for row in result.stdout.splitlines()]}
+    try:
+        return {"ok": [int(row.split("\t")[0].removeprefix(prefix)) for row in result.stdout.splitlines()]}
+    except ValueError:
+        return {"corrupt": result.stdout}
 
 
 if __name__ == "__main__":

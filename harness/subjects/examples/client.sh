@@ -14,10 +14,13 @@ jq --unbuffered --raw-output '"\(.data)/\(.op) \(.address) \([.op, .key, .value]
     echo '{"fail": "no connection"}'
     continue
   fi
-  if echo "$request" >&3 && read -r -t 1 value <&3; then
+  if ! { echo "$request" >&3 && IFS= read -r -t 1 value <&3; }; then
+    echo '{"unknown": "no answer"}'
+  elif [[ $value =~ ^(null|0|[1-9][0-9]*|\"[0-9|]+\")$ ]]; then
     echo "{\"ok\": $value}"
   else
-    echo '{"unknown": "no answer"}'
+    # The reply is complete, but no client wrote such a value.
+    jq --raw-input --compact-output '{corrupt: .}' <<<"$value"
   fi
   exec 3>&-
 done

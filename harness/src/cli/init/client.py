@@ -9,6 +9,7 @@ The client prints one result per line:
     {"ok": VALUE}        The operation succeeded. VALUE is the result of a read.
     {"fail": REASON}     The operation did not take effect and never will.
     {"unknown": REASON}  The operation may or may not take effect.
+    {"corrupt": TEXT}    The server reported success, but its value TEXT cannot be parsed.
 
 If in doubt, return "unknown". A wrong "fail" makes Hearsay report a violation that did not happen.
 See docs/reference/client-protocol.md for all operations.
@@ -25,6 +26,17 @@ PORT = 7000
 TIMEOUT_SECONDS = 1.0
 
 
+def parse(reply: bytes) -> dict[str, object]:
+    """Returns the response for a line from the server, which sends a line only on success."""
+    if not reply.endswith(b"\n"):
+        raise ConnectionError("the connection ended before the reply was complete")
+    try:
+        # `int` rejects NaN and decimal fractions, which no client writes.
+        return {"ok": json.loads(reply, parse_float=int, parse_constant=int)}
+    except ValueError:
+        return {"corrupt": reply[:-1].decode(errors="backslashreplace")}
+
+
 def execute(request: dict[str, Any]) -> dict[str, Any]:
     """Sends one operation to the node that Hearsay chose, and returns the result."""
     if request["data"] != "register" or request["op"] not in ("read", "write"):
@@ -38,11 +50,10 @@ def execute(request: dict[str, Any]) -> dict[str, Any]:
         with connection, connection.makefile("rb") as responses:
             message = [request["op"], request["key"], request["value"]]
             connection.sendall((json.dumps(message) + "\n").encode())
-            value = json.loads(responses.readline())
-    except (OSError, ValueError) as error:
+            return parse(responses.readline())
+    except OSError as error:
         # The server may have executed the request before the connection broke.
         return {"unknown": f"no response: {error}"}
-    return {"ok": value if request["op"] == "read" else None}
 
 
 if __name__ == "__main__":

@@ -6,6 +6,18 @@ import sys
 
 OPERATIONS = {"register": ["read", "read-local", "write"], "broadcast": ["read", "publish"], "membership": ["read"]}
 
+
+def parse(reply: bytes) -> dict[str, object]:
+    """Returns the response for a line from the server, which sends a line only on success."""
+    if not reply.endswith(b"\n"):
+        raise ConnectionError("the connection ended before the reply was complete")
+    try:
+        # `int` rejects NaN and decimal fractions, which no client writes.
+        return {"ok": json.loads(reply, parse_float=int, parse_constant=int)}
+    except ValueError:
+        return {"corrupt": reply[:-1].decode(errors="backslashreplace")}
+
+
 for line in sys.stdin:
     request = json.loads(line)
     if request["op"] not in OPERATIONS.get(request["data"], []):
@@ -22,7 +34,7 @@ for line in sys.stdin:
             outcome = "unknown"
             fields = [request[name] for name in ("data", "op", "key", "value")]
             connection.sendall(json.dumps(fields).encode() + b"\n")
-            response = {"ok": json.loads(connection.makefile().readline())}
-    except (OSError, ValueError) as error:
+            response = parse(connection.makefile("rb").readline())
+    except OSError as error:
         response = {outcome: str(error)}
     print(json.dumps(response), flush=True)

@@ -1,0 +1,12 @@
+//! The shipped client programs report corrupt replies. `corrupt_replies.py` has the cases.
+
+use std::process::Command;
+
+use crate::conventions::top;
+
+#[test]
+fn client_programs_distinguish_corrupt_replies_from_cut_connections() {
+    let script = top().join("tests/tests/corrupt_replies.py");
+    let output = Command::new("python3").arg("-B").arg(script).arg(top()).output().unwrap();
+    assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));
+}
