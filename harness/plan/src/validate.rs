@@ -253,6 +253,12 @@ impl Plan {
             problems.add(format!("the plan has {count} operations, but must have 1 to {max_count}"));
             return;
         }
+
+        // A plan stores its arguments, but a probe or a final read generates one more.
+        if let Some(message) = crate::argument_size::excess(&self.workload, 1) {
+            problems.add(message);
+        }
+
         let (clients, load_ms) = (self.workload.clients(), self.phases.load_ms());
         let mut written: BTreeMap<u64, &super::PlannedOperation> = BTreeMap::new();
         let mut previous = None;

@@ -199,6 +199,18 @@ mod tests {
     }
 
     #[test]
+    fn the_size_of_arguments_is_limited_in_total() {
+        let texts = |length| format!("a: {{value: {{list: {{const: [{}]}}, length: {length}}}}}", "x".repeat(10_000));
+        assert!(campaign(&format!("{{{}}}", texts(100))).is_ok());
+        assert!(campaign(&format!("{{{}, b: {{weight: 9}}}}", texts(200))).is_ok());
+
+        for (length, expected) in [(200, "the arguments of 100 operations can need 192 MiB"), (999, "limit is 4 MiB")] {
+            let error = campaign(&format!("{{{}}}", texts(length))).unwrap_err();
+            assert!(error.contains(expected), "{error}");
+        }
+    }
+
+    #[test]
     fn invalid_operations_are_errors() {
         for (operations, expected) in [
             ("{a: {weight: 0}}", "no operation with a weight above 0"),

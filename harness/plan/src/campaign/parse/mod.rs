@@ -485,6 +485,9 @@ fn check_operation_count(workload: &WorkloadSpec, rate: Place, phases: &Phases, 
         let message = format!("{operations} transactions of up to {length} steps do not fit in a plan");
         let diagnostic = Mistake::new(rate, message).allowed(format!("up to {STEPS_MAX} steps per run"));
         reader.note(diagnostic.help("lower `rate` or `txn_length`, or shorten the phases"));
+    } else if let Some(message) = crate::argument_size::excess(workload, operations) {
+        reader
+            .note(Mistake::new(rate, message).help("use shorter lists and strings, a lower `rate` or shorter phases"));
     }
 }
 

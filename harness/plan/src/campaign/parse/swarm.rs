@@ -243,5 +243,7 @@ fn check_rate(fields: &Fields<'_>, swarm: &Swarm, context: &SwarmContext<'_>, re
                 .allowed(format!("up to {OPERATIONS_MAX} operations per run"))
                 .help("lower the maximum of `swarm.rate`"),
         );
+    } else if let Some(message) = crate::argument_size::excess(context.workload, operations) {
+        reader.note(Mistake::new(node.place, message).help("lower the maximum of `swarm.rate`"));
     }
 }
