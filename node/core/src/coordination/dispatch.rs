@@ -12,7 +12,7 @@ use alloc::vec::Vec;
 use super::admission::RequiredAcks;
 use super::context::Context;
 use super::policy::{ClientWrite, DataMessage, Policy, by_policy};
-use super::serving::{serve_merge, serve_read, serve_scan, serve_write};
+use super::serving::{serve_late_values, serve_merge, serve_read, serve_scan, serve_write};
 use super::{Coordinator, Requester};
 use crate::api::client::{ClientResponse, Level, ReadOptions};
 use crate::api::io::{Lane, RequestId};
@@ -136,6 +136,9 @@ impl Coordinator {
                 serve_read::<Siblings>(cx, from, operation, Some(owner), &key, digest_only);
             }
             CausalMessage::Forwarded { operation, error } => self.on_forwarded(cx, from, operation, error),
+            CausalMessage::HandOver { operation, updates } if !cx.membership.topology().is_member(from) => {
+                serve_late_values(cx, from, operation, &updates);
+            }
             CausalMessage::HandOver { operation, updates } => {
                 let entry = |Update { key, container, dots }| (key, ContainerUpdate { container, dots });
                 serve_merge::<Siblings>(cx, from, operation, updates.into_iter().map(entry).collect());

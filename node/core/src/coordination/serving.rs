@@ -19,8 +19,9 @@ use crate::common::paging::first_page;
 use crate::common::types::{Key, NodeId, Value, Version, WallTime, is_within_limits};
 use crate::planted;
 use crate::ring::Token;
-use crate::storage::causal::CausalStore;
+use crate::storage::causal::{CausalStore, Update};
 use crate::storage::hints::queue::{HintKind, HintOutcome};
+use crate::storage::joinable::Siblings;
 use crate::storage::table::Record;
 
 /// The maximum number of key and value bytes in a response to a local scan.
@@ -125,6 +126,27 @@ pub(super) fn serve_merge<P: Policy>(
     if should_ack {
         send_data::<P>(cx, from, id, DataMessage::MergeAck(rejected));
     }
+}
+
+/// Merges the containers that an evicted node hands over under `dcc`. Only a settled store can
+/// recognize the values that no member has, so the sender repeats the batch until then.
+pub(super) fn serve_late_values(cx: &mut Context<'_>, from: NodeId, id: OperationId, updates: &[Update]) {
+    if cx.membership.topology().is_changing() || !cx.storage.causal().is_settled() {
+        return;
+    }
+
+    let mut rejected = Vec::new();
+    for (index, Update { key, container, .. }) in (0..).zip(updates) {
+        let store = cx.storage.causal();
+        if is_within_limits(key, None) && store.owns(key) && store.speaks_for(key) && container.is_valid_state(cx, key)
+        {
+            cx.storage.causal_mut().merge_late(key, container, &mut cx.node.output.durable);
+        } else {
+            cx.node.counters.note_invalid();
+            rejected.push(index);
+        }
+    }
+    send_data::<Siblings>(cx, from, id, DataMessage::MergeAck(rejected));
 }
 
 /// Answers a coordinator's request for a scan page.

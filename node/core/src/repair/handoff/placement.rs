@@ -79,8 +79,16 @@ impl HintedHandoff {
     /// `storage::causal::ring_changes`).
     fn reroute(&mut self, cx: &mut NodeContext, membership: &Membership, storage: &mut Storage, to_all_holders: bool) {
         let topology = membership.topology();
+        // Each recipient of an evicted node's value would create a sibling for it.
+        let to_one_holder = storage.is_dcc() && !topology.is_member(cx.identity);
         let heirs = |owner: NodeId, key: &Key| {
-            if !to_all_holders && topology.will_take(owner, key) { [owner].into() } else { topology.heirs(key) }
+            if to_one_holder {
+                topology.heirs(key).into_iter().min().into_iter().collect()
+            } else if !to_all_holders && topology.will_take(owner, key) {
+                [owner].into()
+            } else {
+                topology.heirs(key)
+            }
         };
         let queues = &mut self.queues;
         let (own, moved) = queues.reassign(cx.identity, heirs, &mut cx.output.durable);

@@ -102,6 +102,12 @@ impl Container {
         self.vector.join(&other.vector);
     }
 
+    /// Returns the part of the container that `vector` covers, and the remaining values.
+    pub(super) fn split(&self, vector: VersionVector) -> (Container, Vec<Value>) {
+        let (values, rest): (Vec<_>, Vec<_>) = self.values.iter().cloned().partition(|(dot, _)| vector.contains(*dot));
+        (Container { values, vector }, rest.into_iter().map(|(_, value)| value).collect())
+    }
+
     /// Removes the vector entries that the bases of the node clock cover.
     pub fn strip(&mut self, clock: &NodeClock) {
         self.strip_by(|actor| clock.base(actor));

@@ -29,6 +29,7 @@ mod container;
 mod context;
 mod dot_log;
 mod exchange;
+mod late_values;
 mod range_clocks;
 mod ring_changes;
 mod store;

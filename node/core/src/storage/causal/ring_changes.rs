@@ -229,16 +229,18 @@ impl CausalStore {
     /// In a settled store, claims the dots in `mentioned` whose actors create no dots for this
     /// node's ranges.
     pub(super) fn claim_non_replica_dots(&mut self, mentioned: &VersionVector, durable: &mut WriteBatch) {
-        let Some(changed) = self.changed.as_ref().filter(|changed| changed.settled) else { return };
-        let can_create_dots = |actor: ActorId| {
-            let shares_a_range = actor.node == self.actor.node || changed.neighbours.contains(&actor.node);
-            shares_a_range && !actor.is_proxy_of_the_past(changed.members.view)
-        };
-        let non_replicas: Vec<(ActorId, u64)> =
-            mentioned.iter().filter(|(actor, _)| !can_create_dots(*actor)).collect();
-        for (actor, counter) in non_replicas {
-            self.claim(actor, counter, durable);
+        for (actor, counter) in mentioned.iter() {
+            if self.claims_dots_of(actor) {
+                self.claim(actor, counter, durable);
+            }
         }
+    }
+
+    /// Returns whether the store is settled in a changed ring in which `actor` creates no dots for it.
+    pub(super) fn claims_dots_of(&self, actor: ActorId) -> bool {
+        let Some(changed) = self.changed.as_ref().filter(|changed| changed.settled) else { return false };
+        let shares_a_range = actor.node == self.actor.node || changed.neighbours.contains(&actor.node);
+        !shares_a_range || actor.is_proxy_of_the_past(changed.members.view)
     }
 
     /// Returns whether no hints are awaited and every neighbor was fully compared in this view.

@@ -1,0 +1,54 @@
+//! Recovers the values that only an *evicted* node has. Such a node was replaced or removed, and it
+//! acknowledged writes before it learned so.
+//!
+//! A settled store claims every dot of a departed actor up to the highest that it hears of (see
+//! `ring_changes`). One late dot would therefore make all earlier late values look overwritten. Late dots
+//! never enter a settled store: one replica writes each late value again with a dot of its own, and a
+//! client's context loses the late dots that it mentions.
+//!
+//! Limitations:
+//! - A value that a client read from the evicted node and overwrote through a member returns as a sibling.
+//! - A value is not recovered if the members heard of a later dot of its actor before they settled.
+
+use alloc::collections::BTreeSet;
+use alloc::vec::Vec;
+
+use super::{CausalStore, Container, VersionVector};
+use crate::common::types::{Key, Value};
+use crate::storage::batch::WriteBatch;
+
+impl CausalStore {
+    /// Returns the filled containers that an evicted node hands over. The dot log names the deleted keys.
+    pub(crate) fn containers_to_hand_over(&self) -> impl Iterator<Item = (&Key, Container)> {
+        let logged = self.log.iter_after(None).map(|(_, key)| key);
+        let keys: BTreeSet<&Key> =
+            self.table.scan(None).map(|(key, _)| key).chain(self.bare.keys()).chain(logged).collect();
+        keys.into_iter().map(|key| (key, self.get(key)))
+    }
+
+    /// Returns `vector` without the dots of departed actors that the filled container `own` has not seen.
+    pub(super) fn without_late_dots(&self, vector: &VersionVector, own: &Container) -> VersionVector {
+        let limit = |actor| if self.claims_dots_of(actor) { own.vector().get(actor) } else { u64::MAX };
+        vector.iter().map(|(actor, counter)| (actor, counter.min(limit(actor)))).collect()
+    }
+
+    /// Merges the valid container of an evicted node. The store must be settled and replicate `key`.
+    pub(crate) fn merge_late(&mut self, key: &Key, late: &Container, durable: &mut WriteBatch) {
+        let own = self.get(key);
+        let (known, late_values) = late.split(self.without_late_dots(late.vector(), &own));
+        self.apply(super::Update { key: key.clone(), container: known, dots: Vec::new() }, durable);
+
+        // An equal value is present if an acknowledgment was lost and the container arrives again.
+        let merged = self.get(key);
+        let is_new = |value: &Value| merged.values().iter().all(|(_, present)| present != value);
+        let nothing = VersionVector::default();
+        for value in late_values.into_iter().filter(is_new) {
+            self.write(key, Some(value), &nothing, durable);
+        }
+
+        // A delete also needs a dot, through which the other replicas learn of it.
+        if merged.values() != own.values() {
+            self.write(key, None, &nothing, durable);
+        }
+    }
+}
