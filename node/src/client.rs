@@ -4,9 +4,10 @@
 //! failure before the stream is finished is therefore *not sent*: the request definitely has no
 //! effect. After that point, the outcome is *unknown* until a response arrives.
 
+use std::collections::BTreeMap;
 use std::net::{SocketAddr, UdpSocket};
-use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use hearsay_core::codec::{self, FRAME_LENGTH_MAX};
@@ -54,6 +55,7 @@ pub struct ClientEndpoint {
     /// The configuration that accepts any node of the cluster.
     any_node: quinn::ClientConfig,
     cluster: String,
+    pool: ConnectionPool,
 }
 
 impl ClientEndpoint {
@@ -71,14 +73,23 @@ impl ClientEndpoint {
         let config = |any_node_of| -> Result<quinn::ClientConfig, TlsError> {
             let crypto = tls::dialling(identity, authority_pem, tls::ALPN_CLIENT, any_node_of)?;
             let mut config = quinn::ClientConfig::new(crypto);
-            config.transport_config(settings::transport(settings::NODE_STREAMS_MAX, Some(settings::CLIENT_KEEP_ALIVE)));
+            config.transport_config(settings::transport(
+                settings::NODE_STREAMS_MAX,
+                settings::IDLE_TIMEOUT,
+                Some(settings::CLIENT_KEEP_ALIVE),
+            ));
             Ok(config)
         };
         let (by_name, any_node) = (config(None)?, config(Some(cluster))?);
         settings::enlarge_buffers(&socket);
         let runtime = Arc::new(quinn::TokioRuntime);
         let endpoint = quinn::Endpoint::new(quinn::EndpointConfig::default(), None, socket, runtime)?;
-        Ok(ClientEndpoint { endpoint, by_name, any_node, cluster: cluster.to_owned() })
+        Ok(ClientEndpoint { endpoint, by_name, any_node, cluster: cluster.to_owned(), pool: ConnectionPool::default() })
+    }
+
+    /// Returns the pool through which the users of this endpoint can share connections.
+    pub fn pool(&self) -> ConnectionPool {
+        self.pool.clone()
     }
 
     /// Connects to `node` and verifies its identity. A node may reject this client's certificate
@@ -133,6 +144,32 @@ impl ClientEndpoint {
     pub async fn close(&self) {
         self.endpoint.close(code::STOPPING, b"the client is shutting down");
         self.endpoint.wait_idle().await;
+    }
+}
+
+/// Holds at most one connection for each node. Clones share the pool.
+#[derive(Clone, Debug, Default)]
+#[non_exhaustive]
+pub struct ConnectionPool(Arc<Mutex<BTreeMap<NodeId, ClientConnection>>>);
+
+impl ConnectionPool {
+    /// Returns the connection to `node`, unless it is closed.
+    pub fn get(&self, node: NodeId) -> Option<ClientConnection> {
+        self.lock().get(&node).filter(|connection| !connection.is_closed()).cloned()
+    }
+
+    /// Replaces the connection to a node.
+    pub fn insert(&self, connection: ClientConnection) {
+        self.lock().insert(connection.node(), connection);
+    }
+
+    /// Removes the connection to `node`. Its requests in flight continue.
+    pub fn remove(&self, node: NodeId) {
+        self.lock().remove(&node);
+    }
+
+    fn lock(&self) -> MutexGuard<'_, BTreeMap<NodeId, ClientConnection>> {
+        self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 

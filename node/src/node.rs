@@ -5,6 +5,7 @@ use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::Duration;
 
+use hearsay_core::links::limits::link_idle_timeout_ms;
 use hearsay_core::{Cluster, ConfigError, NodeId, Planted, Replica};
 use tokio::sync::{Semaphore, mpsc, watch};
 use tokio::time::timeout;
@@ -122,17 +123,23 @@ pub async fn run_planted(
     let identity = Identity::read(&paths.certificate, &paths.key)?;
     check_own_certificate(&config, &identity)?;
 
+    let cluster_state = Cluster::new(config.settings.clone())?;
+    let idle_timeout = Duration::from_millis(link_idle_timeout_ms(&config.settings));
     let peer_crypto = tls::dialling(&identity, &authority_pem, tls::ALPN_PEER, None)?;
     let mut dialling = quinn::ClientConfig::new(peer_crypto);
-    dialling.transport_config(settings::transport(settings::PEER_STREAMS_MAX, Some(settings::LINK_KEEP_ALIVE)));
+    dialling.transport_config(settings::transport(
+        settings::PEER_STREAMS_MAX,
+        idle_timeout,
+        Some(settings::LINK_KEEP_ALIVE),
+    ));
     let mut accepting = quinn::ServerConfig::with_crypto(tls::accepting(&identity, &authority_pem)?);
-    accepting.transport_config(settings::transport(0, None)).max_incoming(2 * settings::HANDSHAKES_MAX);
+    accepting.transport_config(settings::transport(0, idle_timeout, None)).max_incoming(2 * settings::HANDSHAKES_MAX);
 
     let (store, recovered) = Store::open(&config.data).map_err(NodeError::Store)?;
     let recovered_entries = recovered.entries.len();
     let incarnation = u64::from_le_bytes(tls::random());
     let (mut replica, booted) = Replica::boot_joining(
-        &Cluster::new(config.settings.clone())?,
+        &cluster_state,
         config.joining(),
         planted,
         node,

@@ -2,7 +2,7 @@
 //!
 //! `nodes_tell` returns whether the nodes report their own status, as Hearsay's nodes do.
 
-use std::cell::RefCell;
+use std::cell::{Cell, RefCell};
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
@@ -22,6 +22,8 @@ use hearsay_plan::Plan;
 const SCAN_PAGE: u32 = 1_000;
 /// The maximum number of entries scanned per node, which bounds the harness's memory use.
 const SCAN_ENTRIES_MAX: usize = 5_000_000;
+/// The largest cluster that each verification polls at the full rate.
+const FREELY_POLLED_MAX: usize = 64;
 
 /// Queries a cluster and tracks its active faults and membership.
 pub struct ClusterProbe<'a> {
@@ -34,6 +36,8 @@ pub struct ClusterProbe<'a> {
     neighbourhood: Neighbourhood,
     nodes: BTreeSet<NodeId>,
     poll_interval: Duration,
+    /// The time of the latest poll that a verification has scheduled, in nanoseconds.
+    latest_poll: Cell<u64>,
 }
 
 /// The result of verifying recovery: the time it took, or the requirements that were still unmet.
@@ -49,6 +53,7 @@ impl<'a> ClusterProbe<'a> {
             neighbourhood: Neighbourhood::of_plan(plan),
             nodes: all_nodes(plan),
             poll_interval,
+            latest_poll: Cell::new(0),
         }
     }
 
@@ -168,8 +173,19 @@ impl<'a> ClusterProbe<'a> {
             if waited >= within {
                 return Err(format!("after {:.0} s of waiting: {}", within.as_secs_f64(), summary(&missing)));
             }
-            self.primitives.sleep(self.poll_interval).await;
+            self.await_next_poll().await;
         }
+    }
+
+    /// Waits for one poll interval. In a large cluster, concurrent verifications take turns, because their
+    /// polls would slow down the recovery that they wait for.
+    async fn await_next_poll(&self) {
+        if self.nodes.len() <= FREELY_POLLED_MAX {
+            return self.primitives.sleep(self.poll_interval).await;
+        }
+        let due = self.latest_poll.get().max(self.primitives.now()) + self.poll_interval.as_nanos() as u64;
+        self.latest_poll.set(due);
+        self.primitives.sleep_until(due).await;
     }
 
     /// Polls the cluster once and returns the unmet requirements.

@@ -118,7 +118,9 @@ fn plans_satisfy_the_invariants_for_many_seeds() {
         // The faults do not depend on the workload, and generating operations takes nearly all of
         // the time.
         campaign.workload.load_mut().rate_per_s = 1;
-        for seed in 0..soak::seeds(SEEDS) {
+        // Each plan of a large cluster builds several rings.
+        let seeds = if campaign.cluster.members.len() > 50 { SEEDS / 10 } else { SEEDS };
+        for seed in 0..soak::seeds(seeds) {
             assert_invariants(&campaign, &make_plan(&campaign, seed));
         }
     }

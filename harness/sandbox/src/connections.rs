@@ -7,26 +7,30 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use hearsay_core::{ClientRequest, ClientResponse, NodeId};
-use hearsay_node::client::{ClientConnection, ClientEndpoint, RequestError};
+use hearsay_node::client::{ClientEndpoint, ConnectionPool, RequestError};
 
 use hearsay_engine::client::CallError;
 
 /// The timeout for connecting. It is shorter than the request timeout, so that a partitioned client
 /// usually knows that its request was not sent.
 const CONNECT_TIMEOUT: Duration = Duration::from_millis(1_000);
+/// The largest cluster in which each client has connections of its own.
+const UNSHARED_NODES_MAX: usize = 25;
 
 /// The connections of one client.
 #[derive(Debug)]
 pub struct Connections {
     endpoint: Arc<ClientEndpoint>,
     addresses: Arc<BTreeMap<NodeId, SocketAddr>>,
-    open: BTreeMap<NodeId, ClientConnection>,
+    open: ConnectionPool,
 }
 
 impl Connections {
-    /// Creates an empty set. Clients may share `endpoint`, but they do not share connections.
+    /// Creates an empty set. In a large cluster, the clients of one `endpoint` share their connections,
+    /// because thousands of handshakes and keep-alives would cost more than the workload.
     pub fn new(endpoint: Arc<ClientEndpoint>, addresses: Arc<BTreeMap<NodeId, SocketAddr>>) -> Connections {
-        Connections { endpoint, addresses, open: BTreeMap::new() }
+        let open = if addresses.len() > UNSHARED_NODES_MAX { endpoint.pool() } else { ConnectionPool::default() };
+        Connections { endpoint, addresses, open }
     }
 
     /// Sends a request to `node`, connecting first if necessary. `timeout` covers both steps.
@@ -41,14 +45,14 @@ impl Connections {
         timeout: Duration,
     ) -> Result<ClientResponse, CallError> {
         let deadline = Instant::now() + timeout;
-        let connection = match self.open.get(&node).filter(|connection| !connection.is_closed()) {
-            Some(connection) => connection.clone(),
+        let connection = match self.open.get(node) {
+            Some(connection) => connection,
             None => {
                 let address = self.addresses.get(&node).expect("a plan names members only");
                 let connected = self.endpoint.connect(node, *address, timeout.min(CONNECT_TIMEOUT)).await;
                 // Without a connection, the request was definitely not sent.
                 let connection = connected.map_err(|error| CallError::NotSent(error.to_string()))?;
-                self.open.insert(node, connection.clone());
+                self.open.insert(connection.clone());
                 connection
             }
         };
@@ -57,7 +61,7 @@ impl Connections {
         if response.is_err() {
             // The node may be dead or partitioned. Let the next request start a new handshake
             // rather than inherit this connection's backed-off timers.
-            self.open.remove(&node);
+            self.open.remove(node);
         }
         response.map_err(|error| match error {
             RequestError::NotSent(_) => CallError::NotSent(error.to_string()),

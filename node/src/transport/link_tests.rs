@@ -18,7 +18,7 @@ fn a_probe_distinguishes_a_live_process_from_a_dead_one() {
     let [local, remote] = [1, 2].map(|id| authority.node(NodeId(id)).unwrap());
     let crypto = tls::accepting(&remote, authority.certificate_pem()).unwrap();
     let mut accepting = quinn::ServerConfig::with_crypto(crypto);
-    accepting.transport_config(settings::transport(PEER_STREAMS_MAX, None));
+    accepting.transport_config(settings::transport(PEER_STREAMS_MAX, settings::IDLE_TIMEOUT, None));
     let (address, listens) = std::sync::mpsc::channel();
     let (silence, silenced) = oneshot::channel::<()>();
     let process = std::thread::spawn(move || {
@@ -73,7 +73,11 @@ async fn connected(to: Arc<quinn::TransportConfig>) -> (Connection, Connection, 
     let client = quinn::Endpoint::client((Ipv4Addr::LOCALHOST, 0).into()).unwrap();
     let crypto = tls::dialling(&local, authority.certificate_pem(), tls::ALPN_PEER, None).unwrap();
     let mut config = quinn::ClientConfig::new(crypto);
-    config.transport_config(settings::transport(PEER_STREAMS_MAX, Some(settings::LINK_KEEP_ALIVE)));
+    config.transport_config(settings::transport(
+        PEER_STREAMS_MAX,
+        settings::IDLE_TIMEOUT,
+        Some(settings::LINK_KEEP_ALIVE),
+    ));
     let address = server.local_addr().unwrap();
     let connecting = client.connect_with(config, address, &names::node_name("demo", NodeId(2))).unwrap();
     let (dialled, accepted) = tokio::join!(connecting, async { server.accept().await.unwrap().await });
@@ -84,7 +88,8 @@ async fn connected(to: Arc<quinn::TransportConfig>) -> (Connection, Connection, 
 fn datagrams_are_sent_only_if_the_peer_supports_them_and_they_fit() {
     let heartbeat = codec::encode(&PeerMessage::Heartbeat);
     runtime().block_on(async {
-        let (local, remote, _ends) = connected(settings::transport(PEER_STREAMS_MAX, None)).await;
+        let (local, remote, _ends) =
+            connected(settings::transport(PEER_STREAMS_MAX, settings::IDLE_TIMEOUT, None)).await;
         assert_eq!(LinkConnection::send_datagram(&local, &heartbeat), Datagram::Sent);
         let datagram = remote.read_datagram().await.unwrap();
         assert_eq!(decode_datagram(&datagram).unwrap(), PeerMessage::Heartbeat);

@@ -17,8 +17,8 @@ use rustls_pki_types::pem::PemObject;
 
 use crate::certificates::Identity;
 
-/// The time without incoming packets after which a connection is dropped.
-const IDLE_TIMEOUT: Duration = Duration::from_millis(limits::IDLE_TIMEOUT_MS);
+/// The time without incoming packets after which a client's connection is dropped.
+pub(crate) const IDLE_TIMEOUT: Duration = Duration::from_millis(limits::IDLE_TIMEOUT_MS);
 /// The keep-alive interval of a client.
 pub(crate) const CLIENT_KEEP_ALIVE: Duration = Duration::from_millis(limits::CLIENT_KEEP_ALIVE_MS);
 /// The keep-alive interval of the dialing side of a link.
@@ -100,8 +100,9 @@ pub(crate) fn enlarge_buffers(socket: &std::net::UdpSocket) {
 }
 
 /// Returns the transport configuration for either side. `streams_in` is the number of
-/// unidirectional streams that the remote side may open initially.
-pub(crate) fn transport(streams_in: u32, keep_alive: Option<Duration>) -> Arc<TransportConfig> {
+/// unidirectional streams that the remote side may open initially. A connection uses the shorter of
+/// the idle timeouts of its two sides.
+pub(crate) fn transport(streams_in: u32, idle_timeout: Duration, keep_alive: Option<Duration>) -> Arc<TransportConfig> {
     let mut acks = AckFrequencyConfig::default();
     acks.ack_eliciting_threshold(VarInt::from_u32(PACKETS_PER_ACK));
     // Probe once for the Ethernet MTU. A binary search would cost more packets than the handshake.
@@ -113,7 +114,7 @@ pub(crate) fn transport(streams_in: u32, keep_alive: Option<Duration>) -> Arc<Tr
         .ack_frequency_config(Some(acks))
         .max_concurrent_bidi_streams(VarInt::from_u32(0))
         .max_concurrent_uni_streams(VarInt::from_u32(streams_in))
-        .max_idle_timeout(Some(IdleTimeout::try_from(IDLE_TIMEOUT).expect("the idle time-out fits")))
+        .max_idle_timeout(Some(IdleTimeout::try_from(idle_timeout).expect("the idle time-out fits")))
         .keep_alive_interval(keep_alive)
         .initial_rtt(Duration::from_millis(limits::ROUND_TRIP_MS))
         .stream_receive_window(VarInt::from_u32(1 << 20))

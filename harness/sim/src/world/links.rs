@@ -397,7 +397,7 @@ impl World {
     /// Schedules a check at the earliest time at which the idle timeout can expire.
     fn watch_idle(&mut self, id: ConnectionId, side: Side) {
         let Some(connection) = self.connections.get_mut(id) else { return };
-        let at = connection.ends[side as usize].heard + IDLE_TIMEOUT;
+        let at = connection.ends[side as usize].heard + idle_timeout(connection, self.link_idle_timeout_ms);
         self.queue.push(at, Event::At(ConnectionEvent::Idle { connection: id, side }));
     }
 
@@ -409,7 +409,7 @@ impl World {
         if !end.open {
             return;
         }
-        if end.heard + IDLE_TIMEOUT <= now {
+        if end.heard + idle_timeout(connection, self.link_idle_timeout_ms) <= now {
             self.lost(id, side, "timed out", false);
         } else {
             self.watch_idle(id, side);
@@ -438,6 +438,11 @@ impl World {
         };
         self.queue.push(next_at, Event::At(ConnectionEvent::KeepAlive { connection: id }));
     }
+}
+
+/// Returns the silence after which a connection ends. `link_ms` applies between nodes.
+fn idle_timeout(connection: &Connection, link_ms: u64) -> u64 {
+    if connection.between_nodes() { link_ms * MILLISECOND } else { IDLE_TIMEOUT }
 }
 
 /// Returns how long the dialer lets a connection stay quiet before it pings.

@@ -63,6 +63,7 @@ pub(crate) struct World {
     /// The configuration and ring that all nodes share.
     pub(crate) cluster: Cluster,
     request_timeout_ms: u64,
+    link_idle_timeout_ms: u64,
     pub(crate) planted: Planted,
     /// The join configuration of each node that is not an initial member.
     pub(crate) joining: BTreeMap<NodeId, Joining>,
@@ -136,6 +137,7 @@ impl World {
             seed,
             settings,
             request_timeout_ms: config.request_timeout_ms,
+            link_idle_timeout_ms: hearsay_core::links::limits::link_idle_timeout_ms(config),
             cluster,
             planted: Planted::NONE,
             joining: BTreeMap::new(),

@@ -223,9 +223,17 @@ fn read_name(node: &Node, reader: &mut Reader) -> Option<String> {
 /// The maximum of the number of operations times `txn_length`. A plan file stores every step.
 const STEPS_MAX: u64 = 4 * OPERATIONS_MAX;
 
-/// The default heartbeat interval grows by its base value for every this many nodes, up to the
-/// largest cluster that can run as processes.
-const NODES_PER_HEARTBEAT_STEP: u16 = 25;
+/// Returns the default heartbeat interval for a cluster of this size. In a large cluster on one machine,
+/// each node has dozens of peers, and their heartbeats alone would saturate the machine.
+fn default_heartbeat_ms(nodes: u16, has_partial_views: bool) -> u64 {
+    let base_ms = ClusterConfig::default().heartbeat_interval_ms;
+    match has_partial_views {
+        // These nodes stretch the interval themselves, which suffices for all but the largest real clusters.
+        true if (125..=PROCESSES_MAX).contains(&nodes) => base_ms * 9 / 5,
+        true => base_ms,
+        false => base_ms * u64::from(nodes.min(PROCESSES_MAX) / 25).max(1),
+    }
+}
 
 fn read_cluster(node: &Node, reader: &mut Reader) -> Option<ClusterConfig> {
     let fields = reader.section(node, "cluster", CLUSTER_KEYS)?;
@@ -256,13 +264,9 @@ fn read_cluster(node: &Node, reader: &mut Reader) -> Option<ClusterConfig> {
     };
     let request_timeout_ms = duration("request_timeout", default.request_timeout_ms, 1, DURATION_MAX_MS);
     let repair_patience_ms = duration("repair_timeout", default.repair_patience_ms, 1, DURATION_MAX_MS);
-    // In a large cluster on one machine, each node has dozens of peers, and their heartbeats alone
-    // would saturate the machine. With partial views, the nodes limit the heartbeats themselves.
     let has_partial_views =
         matches!(&dissemination, Some(Some(layer)) if layer.membership == MembershipKind::HyParView);
-    let steps = if has_partial_views { 1 } else { nodes.unwrap_or(1).min(PROCESSES_MAX) / NODES_PER_HEARTBEAT_STEP };
-    let interval_factor = u64::from(steps.max(1));
-    let interval_default_ms = default.heartbeat_interval_ms * interval_factor;
+    let interval_default_ms = default_heartbeat_ms(nodes.unwrap_or(1), has_partial_views);
     let heartbeat_interval_ms = duration("heartbeat_interval", interval_default_ms, 10, DURATION_MAX_MS);
     let timeout_default_ms = default.heartbeat_timeout_ms.max(3 * interval_default_ms);
     let heartbeat_timeout_ms = duration("heartbeat_timeout", timeout_default_ms, 10, DURATION_MAX_MS);

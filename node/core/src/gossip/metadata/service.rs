@@ -10,6 +10,7 @@
 //! bytes per node and exchange interval, regardless of the cluster size.
 
 use alloc::boxed::Box;
+use alloc::collections::BTreeMap;
 use alloc::format;
 use alloc::sync::Arc;
 use alloc::vec::Vec;
@@ -52,6 +53,8 @@ pub(in crate::gossip) struct MetadataService {
     members: Arc<[NodeId]>,
     /// The last ring view that was published to the plane.
     published_view: View,
+    /// The peers that are dead but not marked yet, with the time of each failure.
+    suspects: BTreeMap<NodeId, Time>,
 }
 
 impl MetadataService {
@@ -82,6 +85,7 @@ impl MetadataService {
                 base: config.clone(),
                 members: Arc::from(members),
                 published_view: View::INITIAL,
+                suspects: BTreeMap::new(),
             }),
             effects,
         ))
@@ -211,17 +215,23 @@ impl Gossip {
         let (state, replaces) = (state_of(own.phase), own.replaces);
         let left = |(node, member): (&NodeId, &RingMember)| (member.phase == Phase::Left).then_some(*node);
         let left: Vec<NodeId> = members.iter().filter_map(left).filter(|node| *node != cx.node.identity).collect();
+        let is_small = cx.node.config.is_full_mesh(members.len());
+
         self.with_plane(cx, |plane, _| plane.set_own(|own| (own.state, own.replaces) = (state, replaces)));
         for node in left {
-            self.with_plane(cx, |plane, now| plane.declare_left(node, now));
+            self.with_plane(cx, |plane, now| {
+                let mut effects = plane.declare_left(node, now);
+                // Every node learns of a departure from the ring. A broadcast from each would take a
+                // quadratic number of messages.
+                effects.announce.retain(|_| is_small || replaces == Some(node));
+                effects
+            });
         }
     }
 
     /// Publishes the failure detector's events from the current input.
     pub(crate) fn publish_failures(&mut self, cx: &mut Context<'_>) {
-        if self.metadata.is_none() || cx.node.output.events.is_empty() {
-            return;
-        }
+        let Some(service) = self.metadata.as_mut().filter(|_| !cx.node.output.events.is_empty()) else { return };
         let (mut down, mut up) = (Vec::new(), Vec::new());
         for event in &cx.node.output.events {
             match event {
@@ -242,6 +252,7 @@ impl Gossip {
                 let pair = hash_of(&[&cx.node.identity.0.to_be_bytes(), &peer.0.to_be_bytes()]);
                 let stagger_ms = u64::from_be_bytes(pair) % timeout_ms;
                 cx.node.set_timer(timeout_ms.saturating_add(stagger_ms), Timer::Suspicion(peer));
+                service.suspects.insert(peer, cx.node.now.time);
             }
         }
         if !down.is_empty() {
@@ -252,10 +263,17 @@ impl Gossip {
         }
     }
 
-    /// Marks a suspected peer as down if it is still dead after the suspicion timeout.
+    /// If `peer` has been dead for the suspicion timeout, marks it and all other such peers in one broadcast.
     pub(crate) fn on_suspicion(&mut self, cx: &mut Context<'_>, peer: NodeId) {
-        if cx.membership.liveness(peer, cx.node.now.time) == Liveness::Dead {
-            self.with_plane(cx, |plane, _| plane.mark_down(&[peer]));
+        let (now, timeout_ms) = (cx.node.now.time, cx.node.config.heartbeats_ms().1);
+        let Some(MetadataService { suspects, plane, .. }) = self.metadata.as_deref_mut() else { return };
+        suspects.retain(|peer, _| cx.membership.liveness(*peer, now) == Liveness::Dead);
+
+        let is_due = |since: &Time| now.since_ms(*since) >= timeout_ms;
+        if suspects.get(&peer).is_some_and(is_due) && !plane.is_marked_down(peer) {
+            let due: Vec<NodeId> = suspects.iter().filter(|(_, since)| is_due(since)).map(|(peer, _)| *peer).collect();
+            suspects.retain(|_, since| !is_due(since));
+            self.with_plane(cx, |plane, _| plane.mark_down(&due));
         }
     }
 

@@ -5,9 +5,12 @@
 //! link. The real node and the simulator both take their values from this module.
 
 use crate::api::io::Lane;
+use crate::config::ClusterConfig;
 
 /// The silence after which a connection is considered dead.
 pub const IDLE_TIMEOUT_MS: u64 = 3_000;
+/// The longest silence that a link in a large cluster survives.
+const IDLE_TIMEOUT_MAX_MS: u64 = 10_000;
 /// The interval at which the dialing side of an idle link sends a keep-alive. In a large cluster,
 /// heartbeats cross the link every 2.2 s by default. A shorter interval would add two packets per
 /// second on each of dozens of idle links.
@@ -47,6 +50,17 @@ pub const LANES: [Lane; 3] = [Lane::Control, Lane::Data, Lane::Bulk];
 pub const LANE_FRAMES_MAX: [usize; 3] = [1_024, 8_192, 1_024];
 /// Bytes that may wait in each of the [`LANES`].
 pub const LANE_BYTES_MAX: [usize; 3] = [1 << 20, 8 << 20, 4 << 20];
+
+/// Returns the silence after which a link between two nodes is considered dead.
+///
+/// Heartbeats are rare in a large cluster, so its links last for the heartbeat timeout. Otherwise a short
+/// stall would end thousands of links, and their handshakes would cause the next stall.
+pub fn link_idle_timeout_ms(config: &ClusterConfig) -> u64 {
+    if config.is_full_mesh(config.members.len()) {
+        return IDLE_TIMEOUT_MS;
+    }
+    config.heartbeats_ms().1.clamp(IDLE_TIMEOUT_MS, IDLE_TIMEOUT_MAX_MS)
+}
 
 /// Returns the index of `lane` in [`LANES`], which is also the first byte of its stream.
 pub fn lane_index(lane: Lane) -> usize {
