@@ -78,23 +78,33 @@ impl Layout {
             text.add_section("Still pending at the convergence deadline");
             report.pending.iter().for_each(|sentence| text.item(sentence));
         }
-        for note in &report.notes {
-            text.add_section(&format!("note: {note}"));
+        text.end_run(report, verbose)
+    }
+
+    /// Renders the report of a run on one screen, without the evidence for faults and verdicts. A run that
+    /// needs an explanation is rendered by [`Layout::run_details`] instead.
+    pub fn run_overview(self, report: &RunReport) -> String {
+        let is_verified = report.faults.iter().all(|fault| fault.bit && fault.healed);
+        let needs_details = report.verdicts.iter().any(needs_explanation) || !report.problems.is_empty();
+        if report.outcome != Outcome::AsExpected || !is_verified || needs_details {
+            return self.run_details(report, false);
         }
-        if report.interrupted {
-            text.add_section("note: the run was interrupted, so only the operations recorded until then were checked");
+
+        let mut text = ReportWriter::new(self);
+        let mut faults = Table::new(&["", "fault", "time (s)"], "nodes");
+        for fault in &report.faults {
+            faults.add_row(vec![fault.id.clone(), fault.name.clone(), fault_window(fault)], vec![fault.nodes.clone()]);
         }
-        text.line("");
-        if let Some(line) = if verbose { marks_line(&report.marks) } else { marks_count(&report.marks) } {
-            text.line(&line);
+        if !report.faults.is_empty() {
+            text.table("Faults (each took effect, and the cluster recovered)", &faults);
         }
-        if let Some(Simulation { run_hash, events, virtual_ns }) = &report.simulation {
-            text.line(&format!("simulated: {events} events in {} s of virtual time", seconds(*virtual_ns)));
-            text.line(&format!("run hash: {run_hash}"));
-        }
-        text.line(&format!("evidence: {}", report.directory));
-        text.line(&format!("replay: {}", report.replay));
-        text.end(&format_verdict(report))
+        text.operations(report);
+        text.gossip(&report.verdicts);
+
+        let models: Vec<&str> = report.verdicts.iter().map(|judged| judged.verdict.checker.as_str()).collect();
+        text.add_section("Verdicts (see report.txt or use --verbose for the evidence)");
+        text.item(&format!("holds: {}", models.join(", ")));
+        text.end_run(report, false)
     }
 
     fn run(self, report: &RunReport, verbose: bool) -> String {
@@ -174,6 +184,27 @@ impl ReportWriter {
         self.out.push_str(&table.render(self.layout));
     }
 
+    /// Adds the notes of a run, the way to replay it, and its verdict.
+    fn end_run(mut self, report: &RunReport, verbose: bool) -> String {
+        for note in &report.notes {
+            self.add_section(&format!("note: {note}"));
+        }
+        if report.interrupted {
+            self.add_section("note: the run was interrupted, so only the operations recorded until then were checked");
+        }
+        self.line("");
+        if let Some(line) = if verbose { marks_line(&report.marks) } else { marks_count(&report.marks) } {
+            self.line(&line);
+        }
+        if let Some(Simulation { run_hash, events, virtual_ns }) = &report.simulation {
+            self.line(&format!("simulated: {events} events in {} s of virtual time", seconds(*virtual_ns)));
+            self.line(&format!("run hash: {run_hash}"));
+        }
+        self.line(&format!("evidence: {}", report.directory));
+        self.line(&format!("replay: {}", report.replay));
+        self.end(&format_verdict(report))
+    }
+
     /// Adds the verdict. It is never wrapped, because scripts read it as the last line.
     fn end(self, verdict: &str) -> String {
         format!("{}{verdict}\n", self.out)
@@ -186,17 +217,12 @@ impl ReportWriter {
         }
         let mut table = Table::new(&["", "fault", "nodes", "time (s)"], "evidence");
         for fault in faults {
-            let window = match (fault.from, fault.to) {
-                (Some(from), Some(to)) => format!("{}-{}", seconds(from), seconds(to)),
-                (Some(from), None) => format!("{}-", seconds(from)),
-                (None, _) => "never".to_owned(),
-            };
             let (mut nodes, mut evidence) = (fault.nodes.clone(), fault_evidence(fault));
             if nodes.chars().count() > NODES_CHARS_MAX {
                 evidence.insert(0, format!("nodes: {nodes}"));
                 nodes = "(see evidence)".to_owned();
             }
-            table.add_row(vec![fault.id.clone(), fault.name.clone(), nodes, window], evidence);
+            table.add_row(vec![fault.id.clone(), fault.name.clone(), nodes, fault_window(fault)], evidence);
         }
         self.table("Faults", &table);
     }
@@ -314,6 +340,14 @@ fn fault_evidence(fault: &FaultReport) -> Vec<String> {
         if fault.left_out { fault.bit_evidence.clone() } else { labeled("effect", fault.bit, &fault.bit_evidence) };
     let healed = fault.from.map(|_| labeled("healed", fault.healed, &fault.heal_evidence));
     [effect].into_iter().chain(healed).collect()
+}
+
+fn fault_window(fault: &FaultReport) -> String {
+    match (fault.from, fault.to) {
+        (Some(from), Some(to)) => format!("{}-{}", seconds(from), seconds(to)),
+        (Some(from), None) => format!("{}-", seconds(from)),
+        (None, _) => "never".to_owned(),
+    }
 }
 
 fn seconds(nanoseconds: u64) -> String {

@@ -101,10 +101,14 @@ fn one_line(summary: &str) -> String {
     parts.join("; ") + "\n"
 }
 
+/// The report of a larger cluster is an overview by default.
+const DETAILED_NODES_MAX: usize = 50;
+
 /// Prints the report of a run whose heading was already announced.
-pub(crate) fn print_report(report: &RunReport) {
+pub(crate) fn print_report(report: &RunReport, nodes: usize) {
     print(&match verbosity() {
         Verbosity::Quiet => verdict_line(report),
+        Verbosity::Normal if nodes > DETAILED_NODES_MAX => Layout::terminal().run_overview(report),
         level => Layout::terminal().run_details(report, level == Verbosity::Verbose),
     });
 }

@@ -87,14 +87,14 @@ pub(super) fn run(args: &RunArgs, inside: Option<Sandbox>) -> ExitCode {
 }
 
 /// Records and prints a single run, and returns its exit code.
-fn finish_run(args: &RunArgs, report: &RunReport) -> ExitCode {
+fn finish_run(args: &RunArgs, plan: &hearsay_plan::Plan, report: &RunReport) -> ExitCode {
     let mut recorder = args.recorder();
     recorder.add(report);
 
     if args.json {
         print_json(report);
     } else {
-        print_report(report);
+        print_report(report, plan.cluster.members.len());
     }
     exit_after(recorder.end(report.outcome, report.interrupted), report.outcome)
 }

@@ -112,7 +112,7 @@ fn run_inside(args: &RunArgs, plan: &Plan, sandbox: &Sandbox) -> ExitCode {
         print_error(&error);
         record_store_failure(&mut report, error);
     }
-    super::finish_run(args, &report)
+    super::finish_run(args, plan, &report)
 }
 
 /// Writes the reports. The nodes' data is deleted if the run passed, unless `--keep-data` is given.

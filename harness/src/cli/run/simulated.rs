@@ -69,7 +69,7 @@ fn run_one(args: &RunArgs, plan: &Plan) -> ExitCode {
         print_error(&error);
         record_store_failure(&mut report, error);
     }
-    super::finish_run(args, &report)
+    super::finish_run(args, plan, &report)
 }
 
 /// Exits the process at the first signal. A simulation needs no cleanup, and a partial one is not
