@@ -26,8 +26,7 @@ const IDLE: Duration = Duration::from_secs(5);
 fn goals(nodes: u16) -> (f64, f64) {
     match nodes {
         ..=5 => (1.0, 12.0),
-        6..=50 => (5.0, 30.0),
-        _ => (25.0, 30.0),
+        _ => (5.0, 30.0),
     }
 }
 
@@ -57,19 +56,23 @@ fn measure_process_startup() -> Result<f64> {
     Ok(median(times))
 }
 
+/// Returns a campaign with default settings and almost no load.
+pub(super) fn idle_campaign(nodes: u16, seconds: u32) -> Result<campaign::Campaign> {
+    let text = format!(
+        "campaign: bench\ncluster: {{nodes: {nodes}, replication: 3}}\nworkload: {{register: {{keys: 1, clients: 1, \
+         rate: 1, mix: {{read: 1}}, read_level: one, write_level: one}}}}\nphases: {{warmup: {seconds}s}}\n\
+         expect: {{convergence: any}}\n"
+    );
+    campaign::parse("bench", &text).map_err(|mistakes| anyhow!("{mistakes}"))
+}
+
 /// Starts a cluster of `nodes` nodes and measures it. It can be called once per sandbox.
 ///
 /// # Errors
 /// Returns an error if the cluster is not ready in time or a system call fails.
 pub(super) async fn cluster(sandbox: &Sandbox, nodes: u16, _options: &Options) -> Result<Vec<Figure>> {
     let start = measure_process_startup()?;
-    let text = format!(
-        "campaign: bench\ncluster: {{nodes: {nodes}, replication: 3}}\nworkload: {{register: {{keys: 1, clients: 1, \
-         rate: 1, mix: {{read: 1}}, read_level: one, write_level: one}}}}\nphases: {{warmup: 1s}}\n\
-         expect: {{convergence: any}}\n"
-    );
-    let campaign = campaign::parse("bench", &text).map_err(|mistakes| anyhow!("{mistakes}"))?;
-    let plan = make_plan(&campaign, 1);
+    let plan = make_plan(&idle_campaign(nodes, 1)?, 1);
     // Use the same kind of disk as a real run.
     let scratch = tempfile::tempdir_in(".").context("the working directory must be writable")?;
     let directory = RunDirectory::create(scratch.path(), "bench", "now", 1)?;

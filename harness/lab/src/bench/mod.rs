@@ -193,6 +193,7 @@ fn benchmarks<'a>(options: &'a Options, runtime: &'a Runtime) -> Vec<Benchmark<'
             add(what, &name, false, Box::new(move || run_in_new_sandbox(what, nodes, options)));
         }
     }
+    add(What::Cluster, "1,000 simulated nodes", true, Box::new(|| simulator::idle_cluster(1_000)));
     for (nodes, is_simulated) in [(10, false), (100, false), (200, false), (1_000, true)] {
         add(
             What::Cluster,

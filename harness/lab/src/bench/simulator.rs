@@ -48,6 +48,9 @@ pub struct BenchSimulatedArgs {
     /// Measure ten broadcasts in the gossip layer instead of a full campaign.
     #[arg(long)]
     dissemination: bool,
+    /// Measure a cluster that idles for this many seconds instead.
+    #[arg(long, conflicts_with = "dissemination")]
+    idle: Option<u32>,
 }
 
 /// The measurements of one cluster size.
@@ -130,7 +133,7 @@ pub(super) fn sizes() -> Result<Vec<Figure>> {
     let mut first_ns = None;
     for nodes in SIZES {
         let SizeResult { events, virtual_s, cpu_s, turn_ns, resident_max_bytes, outcome } =
-            measure_in_child_process(nodes)?;
+            measure_in_child_process(nodes, &[])?;
         ensure!(
             outcome == Outcome::AsExpected,
             "the simulation of {nodes} nodes had an unexpected result: {}",
@@ -168,9 +171,32 @@ pub(super) fn sizes() -> Result<Vec<Figure>> {
     Ok(figures)
 }
 
-fn measure_in_child_process(nodes: u16) -> Result<SizeResult> {
+/// Measures the startup, the idle CPU time and the memory of a simulated cluster with default settings.
+pub(super) fn idle_cluster(nodes: u16) -> Result<Vec<Figure>> {
+    let short = measure_in_child_process(nodes, &["--idle", "1"])?;
+    let long = measure_in_child_process(nodes, &["--idle", "31"])?;
+    let idle_share = (long.cpu_s - short.cpu_s) / (long.virtual_s - short.virtual_s) / f64::from(nodes);
+    let memory_kib = long.resident_max_bytes as f64 / 1024.0 / f64::from(nodes);
+
+    let figure = |what: &str, measured| Figure {
+        what: format!("{what}, {nodes} simulated nodes"),
+        measured,
+        reference: "none".to_owned(),
+        ratio: None,
+        goal: None,
+        met: None,
+    };
+    Ok(vec![
+        figure("startup", format!("{:.2} s of CPU time", short.cpu_s)),
+        figure("resident memory of an idle node", format!("{memory_kib:.0} KiB")),
+        figure("CPU time of an idle node", format!("{:.2} ms per simulated second", idle_share * 1e3)),
+    ])
+}
+
+fn measure_in_child_process(nodes: u16, options: &[&str]) -> Result<SizeResult> {
     let output = Command::new("/proc/self/exe")
         .args(["bench-simulated", &nodes.to_string()])
+        .args(options)
         .stderr(Stdio::inherit())
         .output()?;
     ensure!(output.status.success(), "the simulator benchmark with {nodes} nodes failed: {}", output.status);
@@ -187,7 +213,10 @@ pub fn measure_size(args: &BenchSimulatedArgs) -> Result<()> {
         return super::dissemination::measure();
     }
     let turn_ns = turn_ns(PENDING_PER_NODE * usize::from(args.nodes))?;
-    let mut campaign = campaign::load(LARGE_CAMPAIGN)?;
+    let mut campaign = match args.idle {
+        Some(seconds) => super::cluster::idle_campaign(args.nodes, seconds)?,
+        None => campaign::load(LARGE_CAMPAIGN)?,
+    };
     campaign.cluster.members = (1..=args.nodes).map(hearsay_core::NodeId).collect();
     let plan = make_plan(&campaign, 1);
     let begun = cpu_s()?;
