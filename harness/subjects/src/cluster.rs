@@ -124,7 +124,9 @@ impl Cluster {
         let subject = subject.filled_in()?;
         let members = &Vec::from_iter(all_nodes(plan));
         let network = Arc::new(Network::create(sandbox, members).context("could not create the network")?);
-        let endpoints = Endpoints::new(Arc::clone(&network), members).with_settings(&plan.workload.load().settings);
+        let endpoints = Endpoints::new(Arc::clone(&network), members)
+            .with_settings(&plan.workload.load().settings)
+            .with_initial_members(plan.cluster.members.len());
         let (mut disks, plain_disks) = make_disks_with(members, sandbox, disks, DiskOptions::for_plan(plan))?;
         let absolute =
             |path: &Path| std::path::absolute(path).with_context(|| format!("could not resolve the path {path:?}"));

@@ -32,6 +32,8 @@ const DRIVER_CONNECT_TIMEOUT: Duration = Duration::from_millis(1_500);
 pub struct Endpoints {
     network: Arc<Network>,
     addresses: Arc<BTreeMap<NodeId, Ipv4Addr>>,
+    /// The number of nodes that are members at the start. The others are spares.
+    initial_members: usize,
     options: Option<Arc<ConfiguredClient>>,
     password: Option<Password>,
     settings: Arc<Settings>,
@@ -51,6 +53,7 @@ impl Endpoints {
         Endpoints {
             network,
             addresses,
+            initial_members: nodes.len(),
             options: None,
             password: None,
             settings: Arc::default(),
@@ -66,6 +69,14 @@ impl Endpoints {
     /// Adds the workload's settings, some of which the clients implement.
     pub(crate) fn with_settings(self, settings: &Settings) -> Endpoints {
         Endpoints { settings: Arc::new(settings.clone()), ..self }
+    }
+
+    pub(crate) fn with_initial_members(self, initial_members: usize) -> Endpoints {
+        Endpoints { initial_members, ..self }
+    }
+
+    pub(crate) fn initial_members(&self) -> usize {
+        self.initial_members
     }
 
     pub(crate) fn lease(&self) -> Option<Duration> {

@@ -53,7 +53,7 @@ impl Connection for Nats {
         let config = json!({
             "name": STREAM, "subjects": ["hearsay.>"], "storage": "file", "retention": "limits",
             "max_consumers": -1, "max_msgs": -1, "max_bytes": -1, "max_age": 0,
-            "num_replicas": endpoints.all().count().min(REPLICAS_MAX),
+            "num_replicas": endpoints.initial_members().min(REPLICAS_MAX),
         });
         let created = nats.unless_broken(nats.call_api("STREAM.CREATE", &config)).await;
         created.ok_or("the connection was closed")??;
@@ -80,7 +80,7 @@ impl Connection for Nats {
     async fn leads(endpoints: &Endpoints, node: NodeId) -> Option<u64> {
         let nats = Nats::connect(endpoints, node).await.ok()?;
         let stream = nats.unless_broken(nats.call_api("STREAM.INFO", &json!({}))).await?.ok()?;
-        let is_leader = stream["config"]["num_replicas"] == 1 && endpoints.all().count() == 1
+        let is_leader = stream["config"]["num_replicas"] == 1 && endpoints.initial_members() == 1
             || stream["cluster"]["leader"] == nats.client.server_info().server_name;
         stream["state"]["last_seq"].as_u64().filter(|_| is_leader)
     }
@@ -108,7 +108,8 @@ impl Nats {
         }
         let address = format!("{}:{}", endpoints.address(node), endpoints.port_or(DEFAULT_PORT));
         let client = endpoints.connect_driver(options.connect(address)).await?;
-        let is_replica = (2..=REPLICAS_MAX).contains(&endpoints.all().count());
+        let members = endpoints.initial_members();
+        let is_replica = (2..=REPLICAS_MAX).contains(&members) && usize::from(node.0) <= members;
         Ok(Nats { replica: is_replica.then(|| client.server_info().server_name), client, broken })
     }
 
