@@ -405,12 +405,10 @@ impl KvCommand {
     fn request(&self, after: Option<Cursor>, rows_left: Option<u32>) -> ClientRequest {
         let bytes = |text: &String| text.clone().into_bytes();
         match self {
-            KvCommand::Put { key, value, level, context: Some(Context(context)), .. } => ClientRequest::Write {
-                key: Key(bytes(key)),
-                value: Some(Value(bytes(value))),
-                level: *level,
-                context: context.clone(),
-            },
+            KvCommand::Put { key, value, level, primaries, context: Some(Context(context)) } => {
+                let options = WriteOptions { level: *level, primaries: *primaries, durable: None };
+                ClientRequest::write(Key(bytes(key)), Some(Value(bytes(value))), options, context.clone())
+            }
             KvCommand::Delete { key, level, context: Some(Context(context)) } => {
                 ClientRequest::Write { key: Key(bytes(key)), value: None, level: *level, context: context.clone() }
             }

@@ -158,7 +158,7 @@ impl ClientProcess {
                         ClientRequest::PutWith { key: stored_key, value: Some(written), options }
                     }
                     None => ClientRequest::Put { key: stored_key, value: written, level },
-                    Some(context) => ClientRequest::Write { key: stored_key, value: Some(written), level, context },
+                    Some(context) => ClientRequest::write(stored_key, Some(written), options, context),
                 };
                 (Function::Write, key, Some(value), request)
             }
@@ -169,7 +169,7 @@ impl ClientProcess {
                         ClientRequest::PutWith { key: stored_key, value: None, options }
                     }
                     None => ClientRequest::Delete { key: stored_key, level },
-                    Some(context) => ClientRequest::Write { key: stored_key, value: None, level, context },
+                    Some(context) => ClientRequest::write(stored_key, None, options, context),
                 };
                 (Function::Delete, key, None, request)
             }

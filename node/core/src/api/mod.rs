@@ -8,3 +8,4 @@ pub(crate) mod overlay;
 pub(crate) mod peer;
 pub(crate) mod status;
 pub(crate) mod traffic;
+pub(crate) mod write_options;

@@ -11,6 +11,7 @@ use crate::api::error::{ClientError, ClientErrorKind};
 use crate::api::io::{Input, Link, RequestId};
 use crate::api::peer::PeerMessage;
 use crate::api::peer::causal::CausalMessage;
+use crate::api::write_options::split_context;
 use crate::common::types::{NodeId, Now};
 use crate::context::timers::Timer;
 use crate::coordination::ClientWrite;
@@ -57,7 +58,10 @@ impl Replica {
             ClientRequest::Put { key, value, level } => return write(key, Some(value), level.into(), Vec::new()),
             ClientRequest::Delete { key, level } => return write(key, None, level.into(), Vec::new()),
             ClientRequest::PutWith { key, value, options } => return write(key, value, options, Vec::new()),
-            ClientRequest::Write { key, value, level, context } => return write(key, value, level.into(), context),
+            ClientRequest::Write { key, value, level, context } => {
+                let (options, context) = split_context(level, context);
+                return write(key, value, options, context);
+            }
             ClientRequest::Get { key, level } => {
                 return self
                     .with_coordinator(|coordinator, cx| coordinator.on_client_read(cx, request_id, key, level.into()));
@@ -145,6 +149,9 @@ impl Replica {
             if !served {
                 return self.membership.on_other_view(&mut self.node, from);
             }
+        }
+        if self.storage.is_dcc() && message.is_about_owners() {
+            self.storage.causal_mut().note_contact();
         }
         self.route_message(from, message);
     }

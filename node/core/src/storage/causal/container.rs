@@ -102,6 +102,17 @@ impl Container {
         self.vector.join(&other.vector);
     }
 
+    /// Moves the values that the actor of `last` wrote after that dot to the actor `alias`.
+    pub(super) fn rename_dots_after(mut self, last: Dot, alias: ActorId) -> Container {
+        for (dot, _) in self.values.iter_mut().filter(|(dot, _)| dot.actor == last.actor && dot.counter > last.counter)
+        {
+            dot.actor = alias;
+            self.vector.raise(alias, dot.counter);
+        }
+        self.values.sort_by_key(|(dot, _)| *dot);
+        self
+    }
+
     /// Returns the part of the container that `vector` covers, and the remaining values.
     pub(super) fn split(&self, vector: VersionVector) -> (Container, Vec<Value>) {
         let (values, rest): (Vec<_>, Vec<_>) = self.values.iter().cloned().partition(|(dot, _)| vector.contains(*dot));

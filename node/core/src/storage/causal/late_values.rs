@@ -6,24 +6,36 @@
 //! never enter a settled store: one replica writes each late value again with a dot of its own, and a
 //! client's context loses the late dots that it mentions.
 //!
+//! A context can still carry late dots to a store that has not settled. The evicted node therefore moves
+//! the values that it wrote while it was isolated to an actor that no member has heard of.
+//!
 //! Limitations:
-//! - A value that a client read from the evicted node and overwrote through a member returns as a sibling.
-//! - A value is not recovered if the members heard of a later dot of its actor before they settled.
+//! - A value that was written in isolation and overwritten through a member returns as a sibling.
+//! - A value from before the isolation or the last restart is not recovered if the members have heard of a
+//!   later dot of its actor.
 
 use alloc::collections::BTreeSet;
 use alloc::vec::Vec;
 
-use super::{CausalStore, Container, VersionVector};
+use super::{ActorId, CausalStore, Container, Dot, VersionVector};
 use crate::common::types::{Key, Value};
 use crate::storage::batch::WriteBatch;
 
 impl CausalStore {
+    /// Records that the members may have heard of every dot that this store has created so far.
+    pub(crate) fn note_contact(&mut self) {
+        self.counter_at_contact = self.clock.base(self.actor);
+    }
+
     /// Returns the filled containers that an evicted node hands over. The dot log names the deleted keys.
     pub(crate) fn containers_to_hand_over(&self) -> impl Iterator<Item = (&Key, Container)> {
         let logged = self.log.iter_after(None).map(|(_, key)| key);
         let keys: BTreeSet<&Key> =
             self.table.scan(None).map(|(key, _)| key).chain(self.bare.keys()).chain(logged).collect();
-        keys.into_iter().map(|key| (key, self.get(key)))
+
+        let last_shared = Dot { actor: self.actor, counter: self.counter_at_contact };
+        let alias = ActorId::of_store(self.actor.node, !self.actor.life);
+        keys.into_iter().map(move |key| (key, self.get(key).rename_dots_after(last_shared, alias)))
     }
 
     /// Returns `vector` without the dots of departed actors that the filled container `own` has not seen.

@@ -139,6 +139,8 @@ pub struct CausalStore {
     pub(super) strip_after: Option<Key>,
     /// The position at which the next pruning step resumes.
     pub(super) prune_after: Option<Dot>,
+    /// The actor's counter when the process started or last heard from a peer in its view.
+    pub(super) counter_at_contact: u64,
     pub(super) counters: CausalCounters,
 }
 
@@ -175,6 +177,7 @@ impl CausalStore {
             strip_after: None,
             prune_after: None,
             counters: CausalCounters::default(),
+            counter_at_contact: 0,
             changed: None,
             ring,
         };
@@ -186,6 +189,7 @@ impl CausalStore {
                 store.store_in_memory(key, container);
             }
         }
+        store.note_contact();
         store
     }
 
