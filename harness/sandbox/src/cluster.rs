@@ -6,7 +6,7 @@ use std::collections::{BTreeMap, VecDeque};
 use std::fs;
 use std::net::{SocketAddr, UdpSocket};
 use std::path::{Path, PathBuf};
-use std::process::Command;
+use std::process::{Child, Command};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -15,6 +15,7 @@ use hearsay_core::NodeId;
 use hearsay_node::certificates::Authority;
 use hearsay_node::client::ClientEndpoint;
 use hearsay_node::config::{CertificatePaths, JoinConfig, Member, NodeConfig};
+use rustix::process::{Pid, getpriority_process, setpriority_pgrp};
 use tokio::sync::mpsc;
 
 use crate::disk::{Disk, DiskKind, DiskOptions};
@@ -30,6 +31,7 @@ use super::firewall::{Firewall, FirewallKind};
 use super::machine::Machine;
 use super::node_client::NodeClient;
 use super::observer::Observer;
+use super::process::Place;
 use super::system::System;
 use super::{DiskPlace, Network, NodeDied, NodePlaces, Nodes, Sandbox};
 
@@ -45,6 +47,10 @@ const READY_WITHIN_PER_NODE: Duration = Duration::from_millis(300);
 const POLL_INTERVAL: Duration = Duration::from_millis(100);
 /// The maximum wait for a node to shut down gracefully.
 pub(super) const STOP_TIMEOUT: Duration = Duration::from_secs(5);
+/// The largest cluster whose nodes have the priority of the harness.
+const FULL_PRIORITY_NODES_MAX: usize = 50;
+/// The amount by which the nice value of a node in a larger cluster exceeds that of the harness.
+const NICE_INCREMENT: i32 = 12;
 
 /// The FUSE disks of the nodes.
 pub type Disks = BTreeMap<NodeId, Arc<Disk>>;
@@ -147,7 +153,12 @@ impl Cluster {
             }
             command
         });
-        let (nodes, died) = Nodes::new(Arc::clone(&network) as _, factory, places);
+        let place: Arc<dyn Place> = if members.len() > FULL_PRIORITY_NODES_MAX {
+            Arc::new(LowPriority(Arc::clone(&network)))
+        } else {
+            Arc::clone(&network) as _
+        };
+        let (nodes, died) = Nodes::new(place, factory, places);
         for &node in &plan.cluster.members {
             nodes.start(node)?;
         }
@@ -240,6 +251,20 @@ impl System for Cluster {
     ) -> NodeClient {
         let process = ClientProcess::new(slot, slots, settings, operations);
         NodeClient::new(process, Connections::new(Arc::clone(&self.clients), Arc::clone(&self.addresses)))
+    }
+}
+
+/// Starts nodes with a lower priority than the harness. The harness runs all clients, disks and faults, and
+/// would otherwise get the CPU time of one node among hundreds.
+struct LowPriority(Arc<Network>);
+
+impl Place for LowPriority {
+    fn spawn(&self, node: NodeId, command: Command) -> std::io::Result<Child> {
+        let child = self.0.spawn_in_node(node, command)?;
+        // The node leads a process group. If the call fails, the run is only slower.
+        let _ = getpriority_process(None)
+            .and_then(|own| setpriority_pgrp(Some(Pid::from_child(&child)), own + NICE_INCREMENT));
+        Ok(child)
     }
 }
 

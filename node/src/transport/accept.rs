@@ -3,9 +3,9 @@
 use std::sync::Arc;
 
 use quinn::{Connection, Incoming};
-use tokio::time::timeout;
 
-use super::settings::{HANDSHAKE_TIMEOUT, code};
+use super::handshake_timeout::await_handshake;
+use super::settings::code;
 use super::{Context, link, requests};
 use crate::names::{self, Subject};
 use crate::tls;
@@ -54,7 +54,7 @@ async fn handshake(context: &Context, incoming: Incoming) -> Option<(Connection,
             return None;
         }
     };
-    let connection = match timeout(HANDSHAKE_TIMEOUT, connecting).await {
+    let connection = match await_handshake(connecting).await {
         Ok(Ok(connection)) => connection,
         Ok(Err(error)) => {
             failed(&error);

@@ -25,10 +25,11 @@ use tokio::sync::oneshot;
 use tokio::time::timeout;
 
 use super::frames::{self, FrameError, FrameReader};
+use super::handshake_timeout::await_handshake;
 use super::hello::Hello;
 use super::lane_queue::LaneQueue;
 use super::links::{DialOrder, Incumbent, LinkId, Offer, Queues, Verdict};
-use super::settings::{HANDSHAKE_TIMEOUT, PEER_STREAMS_MAX, PROBE_TIMEOUT, STREAM_TIMEOUT, code};
+use super::settings::{PEER_STREAMS_MAX, PROBE_TIMEOUT, STREAM_TIMEOUT, code};
 use super::{Arrival, Context, DialFailure};
 use crate::names::{self, Subject};
 use crate::tls;
@@ -130,7 +131,7 @@ async fn connect(context: &Context, order: DialOrder) -> Result<(Connection, Fra
         .endpoint
         .connect_with(context.dialling.clone(), order.address, &name)
         .map_err(|error| Refusal::Refused(error.to_string()))?;
-    let connection = timeout(HANDSHAKE_TIMEOUT, connecting)
+    let connection = await_handshake(connecting)
         .await
         .map_err(|_| Refusal::Broken(format!("{} does not respond", order.address)))??;
     let hellos = async {

@@ -22,6 +22,7 @@
 
 pub(crate) mod accept;
 pub(crate) mod frames;
+mod handshake_timeout;
 pub(crate) mod hello;
 pub(crate) mod lane_queue;
 pub(crate) mod link;

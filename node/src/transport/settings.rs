@@ -108,6 +108,10 @@ pub(crate) fn transport(streams_in: u32, idle_timeout: Duration, keep_alive: Opt
     // Probe once for the Ethernet MTU. A binary search would cost more packets than the handshake.
     let mut sizes = MtuDiscoveryConfig::default();
     sizes.minimum_change(200);
+
+    // Only the links of a large cluster have a longer timeout. Its nodes respond slowly while they all
+    // connect, and retransmissions would add to their load.
+    let round_trip_ms = limits::ROUND_TRIP_MS * if idle_timeout > IDLE_TIMEOUT { 5 } else { 1 };
     let mut config = TransportConfig::default();
     config
         .mtu_discovery_config(Some(sizes))
@@ -116,7 +120,7 @@ pub(crate) fn transport(streams_in: u32, idle_timeout: Duration, keep_alive: Opt
         .max_concurrent_uni_streams(VarInt::from_u32(streams_in))
         .max_idle_timeout(Some(IdleTimeout::try_from(idle_timeout).expect("the idle time-out fits")))
         .keep_alive_interval(keep_alive)
-        .initial_rtt(Duration::from_millis(limits::ROUND_TRIP_MS))
+        .initial_rtt(Duration::from_millis(round_trip_ms))
         .stream_receive_window(VarInt::from_u32(1 << 20))
         .receive_window(VarInt::from_u32(4 << 20))
         .send_window(4 << 20)
