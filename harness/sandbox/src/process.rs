@@ -516,7 +516,10 @@ impl Shared {
         let log_end = logs::position(&log);
         let log_range = running.as_ref().map_or(0, |running| running.log_start)..log_end;
         let may_end = slot.may_end || (!status.success() && running.is_some_and(|running| running.may_fail));
-        let may_end = may_end && !slot.circumstances.forbid(status);
+        // The final shutdown reports its crashes itself.
+        let may_end = may_end
+            && (asked || !hearsay_engine::blame::is_bug(&status.to_string()))
+            && !slot.circumstances.forbid(status);
         drop(slots);
         self.ended.notify_all();
 

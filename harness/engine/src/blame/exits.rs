@@ -44,6 +44,11 @@ impl Exit {
     }
 }
 
+/// Returns whether an exit status is a failure even if a fault allows the node to exit or abort.
+pub fn is_bug(status: &str) -> bool {
+    Exit::of_status(status) == Exit::Bug
+}
+
 /// Returns whether an exit status, as the standard library prints it, is a failure even if the
 /// node was asked to stop.
 pub fn is_crash(status: &str) -> bool {

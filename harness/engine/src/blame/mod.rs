@@ -21,7 +21,7 @@ mod rules;
 mod timing;
 
 pub use delays::Delays;
-pub use exits::is_crash;
+pub use exits::{is_bug, is_crash};
 pub use facts::Fact;
 pub use rules::{Circumstances, reports_data_loss, withhold_violations};
 
