@@ -12,6 +12,7 @@ use hearsay_workloads::DataKind;
 
 use super::client::{entries_of_node, looks_at_node};
 use super::convergence::Scans;
+use super::environment::Environment;
 use super::non_members::{NonMembers, all_nodes};
 use super::proof::{Neighbourhood, Statuses, missing, summary, unreached};
 use super::settled::{to_ask, to_have_ended, unsettled};
@@ -38,6 +39,8 @@ pub struct ClusterProbe<'a> {
     poll_interval: Duration,
     /// The time of the latest poll that a verification has scheduled, in nanoseconds.
     latest_poll: Cell<u64>,
+    /// The environment that extends the timeouts by the delays of the machine.
+    environment: Option<&'a dyn Environment>,
 }
 
 /// The result of verifying recovery: the time it took, or the requirements that were still unmet.
@@ -54,7 +57,14 @@ impl<'a> ClusterProbe<'a> {
             nodes: all_nodes(plan),
             poll_interval,
             latest_poll: Cell::new(0),
+            environment: None,
         }
+    }
+
+    /// Creates a probe whose timeouts do not count the delays of the machine.
+    pub(super) fn in_environment(plan: &Plan, environment: &'a dyn Environment) -> ClusterProbe<'a> {
+        let probe = ClusterProbe::new(plan, environment.primitives(), environment.look_interval());
+        ClusterProbe { environment: Some(environment), ..probe }
     }
 
     /// Returns the effects of the active faults. Non-members count as absent.
@@ -170,7 +180,10 @@ impl<'a> ClusterProbe<'a> {
             if missing.is_empty() {
                 return Ok(waited);
             }
-            if waited >= within {
+
+            let extension =
+                self.environment.map_or(0, |environment| environment.extension(began, within.as_nanos() as u64));
+            if waited >= within + Duration::from_nanos(extension) {
                 return Err(format!("after {:.0} s of waiting: {}", within.as_secs_f64(), summary(&missing)));
             }
             self.await_next_poll().await;

@@ -55,10 +55,10 @@ pub fn run<'a>(plan: &'a Plan, environment: &'a dyn Environment) -> LocalBoxFutu
 /// Waits until all nodes are ready to serve, and then executes the plan.
 async fn run_when_ready(plan: &Plan, environment: &dyn Environment) -> RunOutcome {
     let mut outcome = RunOutcome::default();
-    let probe = ClusterProbe::new(plan, environment.primitives(), environment.look_interval());
+    let probe = ClusterProbe::in_environment(plan, environment);
     let startup = async {
         environment.set_up().await?;
-        let readiness = await_readiness(environment, &probe).await;
+        let readiness = probe.wait_until_healthy(environment.ready_within()).await;
         readiness.map_err(|missing| format!("the cluster was not ready to serve {missing}"))?;
         environment.prepare_clients().await;
         Ok::<(), String>(())
@@ -79,20 +79,6 @@ async fn run_when_ready(plan: &Plan, environment: &dyn Environment) -> RunOutcom
         outcome.problem(ProblemKind::Harness, error.to_string());
     }
     outcome
-}
-
-/// Waits until the started nodes serve requests. The error lists the unmet requirements.
-async fn await_readiness(environment: &dyn Environment, probe: &ClusterProbe<'_>) -> Result<(), String> {
-    let (primitives, within) = (environment.primitives(), environment.ready_within());
-    let (began, limit) = (primitives.now(), u64::try_from(within.as_nanos()).unwrap_or(u64::MAX));
-    let Err(missing) = probe.wait_until_healthy(within).await else { return Ok(()) };
-
-    while primitives.now() - began < limit + environment.extension(began, limit) {
-        if probe.wait_until_healthy(environment.look_interval()).await.is_ok() {
-            return Ok(());
-        }
-    }
-    Err(missing)
 }
 
 /// A run in progress.

@@ -13,7 +13,7 @@ use tokio::sync::{Mutex, Semaphore};
 
 use hearsay_faults::Reading;
 
-/// The timeout for connecting and for a response.
+/// The timeout for connecting and for a response in a small cluster.
 const RESPONSE_TIMEOUT: Duration = Duration::from_millis(1_000);
 /// The timeout for a full repair.
 const REPAIR_TIMEOUT: Duration = Duration::from_secs(20);
@@ -98,8 +98,13 @@ impl Observer {
     /// # Errors
     /// Returns a message if the node does not respond.
     pub async fn ask(&self, node: NodeId, request: &ClientRequest) -> Result<ClientResponse, String> {
-        let timeout = if matches!(request, ClientRequest::Repair) { REPAIR_TIMEOUT } else { RESPONSE_TIMEOUT };
+        let timeout = if matches!(request, ClientRequest::Repair) { REPAIR_TIMEOUT } else { self.timeout() };
         self.ask_within(node, request, timeout).await
+    }
+
+    /// Returns the response timeout. It grows with the cluster, whose nodes take turns on the CPUs.
+    fn timeout(&self) -> Duration {
+        RESPONSE_TIMEOUT * (1 + self.nodes.len() as u32 / 100)
     }
 
     async fn ask_within(
@@ -115,7 +120,7 @@ impl Observer {
         let connection = match cached.as_ref().filter(|connection| !connection.is_closed()) {
             Some(connection) => connection.clone(),
             None => {
-                let connected = self.endpoint.connect(node, observed.address, RESPONSE_TIMEOUT).await;
+                let connected = self.endpoint.connect(node, observed.address, self.timeout()).await;
                 cached.insert(connected.map_err(|error| error.to_string())?).clone()
             }
         };

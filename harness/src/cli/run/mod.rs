@@ -87,7 +87,7 @@ pub(super) fn run(args: &RunArgs, inside: Option<Sandbox>) -> ExitCode {
 }
 
 /// Records and prints a single run, and returns its exit code.
-fn finish_run(args: &RunArgs, plan: &hearsay_plan::Plan, report: &RunReport) -> ExitCode {
+fn finish_run(args: &RunArgs, plan: &Plan, report: &RunReport) -> ExitCode {
     let mut recorder = args.recorder();
     recorder.add(report);
 
