@@ -203,6 +203,9 @@ impl Replica {
         if state == Link::Up {
             self.membership.on_ring_link(&mut self.node, peer);
             self.handoff.on_linked(&mut self.node, peer);
+            if self.storage.is_dcc() {
+                self.storage.causal_mut().set_linked(true);
+            }
         }
     }
 

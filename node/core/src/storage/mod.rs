@@ -97,7 +97,7 @@ impl Storage {
         if topology.view() != View::INITIAL {
             store = store.in_changed_ring(causal_members(topology, identity), spoken_for);
         }
-        self.causal = Some(Box::new(store));
+        self.causal.insert(Box::new(store)).set_linked(false);
     }
 
     /// Makes the store maintain the coded symbols for rateless set reconciliation.

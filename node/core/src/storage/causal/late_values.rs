@@ -38,8 +38,26 @@ impl CausalStore {
         keys.into_iter().map(move |key| (key, self.get(key).rename_dots_after(last_shared, alias)))
     }
 
+    /// Records whether this process has had a link to any member.
+    pub(crate) fn set_linked(&mut self, was_linked: bool) {
+        self.was_linked = was_linked;
+    }
+
+    /// Returns the part of a client's context that may overwrite the values of the filled container `own`.
+    ///
+    /// A context from another node can cover dots that never left this process, if the members have evicted
+    /// this node and claimed those dots.
+    pub(super) fn credible_context(&self, context: &VersionVector, own: &Container) -> VersionVector {
+        let mut credible = self.without_late_dots(context, own);
+        if !self.was_linked && context.iter().any(|(actor, counter)| counter > own.vector().get(actor)) {
+            credible.retain(|actor, _| actor != self.actor);
+            credible.raise(self.actor, context.get(self.actor).min(self.counter_at_contact));
+        }
+        credible
+    }
+
     /// Returns `vector` without the dots of departed actors that the filled container `own` has not seen.
-    pub(super) fn without_late_dots(&self, vector: &VersionVector, own: &Container) -> VersionVector {
+    fn without_late_dots(&self, vector: &VersionVector, own: &Container) -> VersionVector {
         let limit = |actor| if self.claims_dots_of(actor) { own.vector().get(actor) } else { u64::MAX };
         vector.iter().map(|(actor, counter)| (actor, counter.min(limit(actor)))).collect()
     }

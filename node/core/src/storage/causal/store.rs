@@ -141,6 +141,8 @@ pub struct CausalStore {
     pub(super) prune_after: Option<Dot>,
     /// The actor's counter when the process started or last heard from a peer in its view.
     pub(super) counter_at_contact: u64,
+    /// Whether this process has had a link to any member.
+    pub(super) was_linked: bool,
     pub(super) counters: CausalCounters,
 }
 
@@ -178,6 +180,7 @@ impl CausalStore {
             prune_after: None,
             counters: CausalCounters::default(),
             counter_at_contact: 0,
+            was_linked: true,
             changed: None,
             ring,
         };
@@ -278,7 +281,7 @@ impl CausalStore {
         let mut seen = if planted!(self.planted, ContextIgnored) {
             VersionVector::default()
         } else {
-            self.without_late_dots(context, &container)
+            self.credible_context(context, &container)
         };
         if planted!(self.planted, SiblingsDropped) {
             seen.join(container.vector());
