@@ -79,6 +79,14 @@ fn a_departure_is_not_broadcast_by_every_member() {
 }
 
 #[test]
+fn a_large_overlay_uses_the_links_of_the_ring() {
+    let faults = (5, "kinds: [partition: {shapes: halves, for: 4s}]");
+    let mut plan = plan("nodes: 60, vnodes: 5, dissemination: {}", "broadcast: {clients: 2, rate: 4}", faults, 1);
+    plan.limits.insert("dissemination_joins_sent".to_owned(), (0, 5));
+    passes(&plan);
+}
+
+#[test]
 fn both_sides_of_a_partition_notice_every_failure() {
     for cluster in
         ["nodes: 12", "nodes: 16, vnodes: 1, dissemination: {}", "nodes: 12, replication: 1, dissemination: {}"]

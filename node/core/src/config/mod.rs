@@ -244,6 +244,12 @@ impl ClusterConfig {
         members <= max
     }
 
+    /// Returns whether the cluster is so large that nodes avoid opening links to non-neighbors and
+    /// broadcasting routine events.
+    pub(crate) fn is_large(&self) -> bool {
+        self.members.len() > Self::FULL_MESH_MAX
+    }
+
     /// Returns the effective heartbeat interval and timeout in milliseconds, which are equal on
     /// every node. With `hyparview`, the interval grows with the number of peers that can share
     /// ranges with a node or be in its active view. A node therefore sends as many heartbeats in a

@@ -24,6 +24,7 @@ use crate::common::types::{NodeId, Now, Time, Value};
 use crate::config::ClusterConfig;
 use crate::context::NodeContext;
 use crate::planted::Planted;
+use crate::ring::Ring;
 use crate::storage::metadata::map::{Name, Record};
 
 /// The maximum number of broadcasts in the inbox.
@@ -60,6 +61,7 @@ impl BroadcastService {
         planted: Planted,
         identity: NodeId,
         incarnation: u64,
+        ring: &Ring,
         seed: &[u8; 32],
         now: Now,
     ) -> Option<(Box<BroadcastService>, Effects)> {
@@ -71,8 +73,13 @@ impl BroadcastService {
         }
         members.sort_unstable();
         let members = Arc::from(members);
+
+        // Configured contacts show that the operator wants the nodes to join through them.
+        let prefers_linked = config.is_large() && dissemination.hyparview.contacts.is_empty();
+        let linked = if prefers_linked { ring.neighbours(identity) } else { Vec::new() };
         let (layer, effects) =
-            Dissemination::new(dissemination, planted, identity, incarnation, members, seed, now.time);
+            Dissemination::unstarted(dissemination, planted, identity, incarnation, members, seed, now.time)
+                .start(linked, now.time);
         let (inbox, announced) = (VecDeque::new(), Vec::new());
         Some((Box::new(BroadcastService { layer, inbox, bytes: 0, count: 0, announced, malformed: 0 }), effects))
     }

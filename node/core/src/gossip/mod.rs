@@ -48,7 +48,7 @@ impl Gossip {
     ) {
         let NodeContext { planted, identity, incarnation, now, .. } = *cx.node;
         if let Some((mut host, effects)) =
-            BroadcastService::start(&cx.node.config, planted, identity, incarnation, seed, now)
+            BroadcastService::start(&cx.node.config, planted, identity, incarnation, cx.membership.ring(), seed, now)
         {
             self.apply_dissemination_effects(cx, &mut host, effects);
             self.broadcast = Some(host);

@@ -42,6 +42,8 @@ use crate::storage::disk_format;
 
 /// The minimum interval between sending the same view to the same peer.
 const RESEND_MEMBERS_MS: u64 = 250;
+/// The number of live neighbors from which a node relies on them to learn of a distant ring change.
+const RELAYING_NEIGHBORS_MIN: usize = 6;
 /// The maximum number of linked non-members to track.
 const NON_MEMBERS_MAX: usize = 1_024;
 
@@ -335,7 +337,21 @@ impl Membership {
     pub(super) fn send_progress_to_changing(&mut self, cx: &mut NodeContext) {
         let identity = self.identity;
         let changing = self.topology.changing().map(|(node, _)| node).filter(|node| *node != identity);
-        for node in changing.collect::<Vec<_>>() {
+        let mut recipients: BTreeSet<NodeId> = changing.collect();
+
+        // Only the neighbors of a changing node take part in its change. In a large cluster, the other
+        // members would overwhelm it, so each of them compares views with one of its own neighbors.
+        if cx.config.is_large() && !self.own_phase().is_changing() {
+            let neighbors = self.topology.held().neighbours(identity);
+            let alive: Vec<NodeId> = neighbors.iter().copied().filter(|node| self.detector.is_alive(*node)).collect();
+            if alive.len() >= RELAYING_NEIGHBORS_MIN {
+                let tick = cx.now.time.since_ms(Time(0)) / cx.config.heartbeats_ms().0;
+                recipients.retain(|node| neighbors.contains(node));
+                recipients.insert(alive[(tick + u64::from(identity.0)) as usize % alive.len()]);
+            }
+        }
+
+        for node in recipients {
             self.send_progress(cx, node);
         }
     }

@@ -32,7 +32,8 @@ pub(in crate::campaign) const CLUSTER_KEYS: &[KeySpec] = &[
     key!("nodes", NODES, required, "The number of nodes. More than 250 can only be simulated."),
     key!("replication", REPLICATION, derived "3, or `nodes` if that is smaller",
         "The number of replicas of each key (N)."),
-    key!("vnodes", VNODES, default "8", "The number of ring tokens (virtual nodes) per node."),
+    key!("vnodes", VNODES, default "8",
+        "The number of ring tokens (virtual nodes) per node. From 125 to 250 nodes, the default is 4."),
     key!("read_repair", READ_REPAIR, default "blocking",
         "What a coordinator does when replicas disagree: repair them before it responds (`blocking`), repair them \
          afterwards (`async`), or leave them (`none`)."),
@@ -45,7 +46,7 @@ pub(in crate::campaign) const CLUSTER_KEYS: &[KeySpec] = &[
         "The maximum number of requests in flight at one coordinator. Further requests are rejected."),
     key!("heartbeat_interval", Shape::duration_from(10), derived "250ms",
         "The interval between heartbeats to each peer. From 50 nodes on, the default is 250ms for every 25 nodes, up \
-         to 2500ms. With HyParView, it is 450ms from 125 to 250 nodes and otherwise 250ms."),
+         to 2500ms. With HyParView, it is 750ms from 125 to 250 nodes and otherwise 250ms."),
     key!("heartbeat_timeout", Shape::duration_from(10), derived "1500ms, or three default intervals if that is longer",
         "How long a peer may be silent before it is marked down. It must be at least twice `heartbeat_interval`."),
     key!("merkle_interval", Shape::duration_from(0), default "2s",

@@ -223,13 +223,16 @@ fn read_name(node: &Node, reader: &mut Reader) -> Option<String> {
 /// The maximum of the number of operations times `txn_length`. A plan file stores every step.
 const STEPS_MAX: u64 = 4 * OPERATIONS_MAX;
 
+/// The sizes at which real nodes crowd one machine, so that each gets fewer peers by default.
+const CROWDED_NODES: std::ops::RangeInclusive<u16> = 125..=PROCESSES_MAX;
+
 /// Returns the default heartbeat interval for a cluster of this size. In a large cluster on one machine,
 /// each node has dozens of peers, and their heartbeats alone would saturate the machine.
 fn default_heartbeat_ms(nodes: u16, has_partial_views: bool) -> u64 {
     let base_ms = ClusterConfig::default().heartbeat_interval_ms;
     match has_partial_views {
         // These nodes stretch the interval themselves, which suffices for all but the largest real clusters.
-        true if (125..=PROCESSES_MAX).contains(&nodes) => base_ms * 9 / 5,
+        true if CROWDED_NODES.contains(&nodes) => base_ms * 3,
         true => base_ms,
         false => base_ms * u64::from(nodes.min(PROCESSES_MAX) / 25).max(1),
     }
@@ -300,6 +303,7 @@ fn read_cluster(node: &Node, reader: &mut Reader) -> Option<ClusterConfig> {
     }
     let vnodes = match fields.get("vnodes") {
         Some(node) => reader.number(node, "vnodes", 1..=ClusterConfig::VNODES_MAX.into()),
+        None if nodes.is_some_and(|nodes| CROWDED_NODES.contains(&nodes)) => Some(default.vnodes / 2),
         None => Some(default.vnodes),
     };
     let requests_max = match fields.get("requests_max") {

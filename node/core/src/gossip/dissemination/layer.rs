@@ -80,8 +80,21 @@ impl Dissemination {
         seed: &[u8; 32],
         now: Time,
     ) -> (Dissemination, Effects) {
+        Dissemination::unstarted(config, planted, identity, incarnation, members, seed, now).start(Vec::new(), now)
+    }
+
+    /// Creates a layer that has not looked for neighbors yet.
+    pub(in crate::gossip) fn unstarted(
+        config: &DisseminationConfig,
+        planted: Planted,
+        identity: NodeId,
+        incarnation: u64,
+        members: Arc<[NodeId]>,
+        seed: &[u8; 32],
+        now: Time,
+    ) -> Dissemination {
         let membership = PeerSampler::new(config, identity, members, sub_stream(seed, "membership"), now);
-        let mut layer = Dissemination {
+        Dissemination {
             identity,
             incarnation,
             published: 0,
@@ -91,11 +104,19 @@ impl Dissemination {
             log: MessageLog::default(),
             counters: DisseminationCounters::default(),
             planted,
-        };
+        }
+    }
+
+    /// Looks for neighbors, preferably among the `linked` peers.
+    pub(in crate::gossip) fn start(mut self, linked: Vec<NodeId>, now: Time) -> (Dissemination, Effects) {
+        if let PeerSampler::HyParView(views) = &mut self.membership {
+            views.prefer(linked);
+        }
+
         let mut effects = Effects::default();
-        layer.with_membership(now, &mut effects, |membership, context| membership.start(context));
-        layer.account(&effects);
-        (layer, effects)
+        self.with_membership(now, &mut effects, |membership, context| membership.start(context));
+        self.account(&effects);
+        (self, effects)
     }
 
     /// Handles one input and returns its effects.

@@ -76,7 +76,14 @@ impl MetadataService {
         let state = state_of(topology.phase(identity).expect("a node is in its own map"));
         let own = Member { state, ..Member::configured(identity, config.vnodes) };
         let rng = sub_stream(seed, "metadata");
-        let (plane, effects) = Plane::start_on(metadata.clone(), own, recovered, interval_ms, rng, planted, now.time);
+        let has_restarted = recovered.iter().any(|(name, _)| *name == Name::Member(identity));
+        let (plane, mut effects) =
+            Plane::start_on(metadata.clone(), own, recovered, interval_ms, rng, planted, now.time);
+        if has_restarted && config.is_large() {
+            // Many nodes may restart at once, and the digest exchange spreads their incarnations in bulk.
+            effects.announce.clear();
+        }
+
         let mut members = config.members.clone();
         members.sort_unstable();
         Some((
@@ -292,7 +299,15 @@ impl Gossip {
             cx.node.counters.messages_invalid += 1;
             return;
         };
-        let effects = service.plane.on_message(message, now);
+
+        let was_marked = service.plane.is_marked_down(from);
+        let mut effects = service.plane.on_message(message, now);
+        if was_marked && !service.plane.is_marked_down(from) && cx.node.config.is_large() {
+            // The sender does not broadcast its restart, but the end of a failure is urgent.
+            let name = Name::Member(from);
+            effects.announce.extend(service.plane.map().get(&name).map(|record| [(name, record.clone())].into()));
+        }
+
         if !effects.changed.is_empty() {
             cx.node.counters.hit(CoverageProbe::MetadataExchanged);
         }

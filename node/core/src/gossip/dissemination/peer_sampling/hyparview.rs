@@ -31,6 +31,9 @@
 //!   graph.
 //! - A node rejoins only if it has no neighbors. Otherwise it sends low-priority requests, which
 //!   evict no peer. Once all candidates have refused, it retries them with backoff.
+//! - In a large cluster, a node already has links to the peers that share its ranges, and those peers
+//!   are a random sample. It *prefers* them as neighbors, which avoids thousands of handshakes and
+//!   keeps the joins away from the contacts.
 //! - The TTL of every random walk is capped at the configured value.
 
 use alloc::collections::{BTreeSet, VecDeque};
@@ -70,6 +73,8 @@ pub(in crate::gossip::dissemination) struct HyParView {
     contacts: Vec<NodeId>,
     /// Whether this node is a contact.
     is_contact: bool,
+    /// The peers that are asked before any other. The list is empty in a small cluster.
+    preferred: Vec<NodeId>,
     rng: ChaCha8Rng,
     views: Views,
     /// The outstanding requests and their deadlines.
@@ -137,8 +142,36 @@ impl HyParView {
             identity,
             contacts,
             is_contact,
+            preferred: Vec::new(),
             rng,
         }
+    }
+
+    /// Prefers the `linked` peers as neighbors, if they leave enough choice. The overlay is then random
+    /// from the start and needs no swaps.
+    pub(in crate::gossip::dissemination) fn prefer(&mut self, linked: Vec<NodeId>) {
+        if linked.len() >= 2 * self.config.active_max.max(4) {
+            self.views.add_passive(&mut self.rng, &linked, &[]);
+            (self.preferred, self.next_swap) = (linked, None);
+        }
+    }
+
+    /// Returns whether a link to `peer` is worth asking for. A node with few neighbors asks any peer.
+    fn is_wanted(&self, peer: NodeId) -> bool {
+        self.preferred.is_empty()
+            || self.preferred.contains(&peer)
+            || 2 * self.views.active().len() < self.config.active_max
+    }
+
+    /// Returns the peers that may be asked next to fill the active view.
+    fn candidates(&self) -> Vec<NodeId> {
+        let is_new = |peer: &NodeId| !self.tried.contains(peer) && !self.asked.contains_key(peer);
+        let preferred: Vec<NodeId> =
+            self.preferred.iter().copied().filter(is_new).filter(|peer| !self.views.is_active(*peer)).collect();
+        if !preferred.is_empty() {
+            return preferred;
+        }
+        self.views.passive().iter().copied().filter(is_new).filter(|peer| self.is_wanted(*peer)).collect()
     }
 
     pub(super) fn active(&self) -> &[NodeId] {
@@ -191,13 +224,7 @@ impl HyParView {
             if free_slots == 0 {
                 break;
             }
-            let candidates: Vec<NodeId> = self
-                .views
-                .passive()
-                .iter()
-                .copied()
-                .filter(|peer| !self.tried.contains(peer) && !self.asked.contains_key(peer))
-                .collect();
+            let candidates = self.candidates();
             let alone = self.views.active().is_empty();
             if let Some(peer) = random::pick(&mut self.rng, &candidates) {
                 self.tried.insert(peer);
@@ -212,7 +239,9 @@ impl HyParView {
             // No passive candidates remain.
             if alone && self.asked.is_empty() {
                 let lost = self.lost.iter().copied();
-                let contacts: Vec<NodeId> = self.contacts.iter().copied().chain(lost).collect();
+                // Preferred peers that do not respond are usually still starting, so they get a few rounds.
+                let may_join = self.preferred.is_empty() || self.replenish_ms > 2 * self.config.replenish_interval_ms;
+                let contacts: Vec<NodeId> = self.contacts.iter().copied().chain(lost).filter(|_| may_join).collect();
                 let fresh: Vec<NodeId> = contacts.iter().copied().filter(|peer| !self.tried.contains(peer)).collect();
                 if let Some(contact) = random::pick(&mut self.rng, &fresh) {
                     self.tried.insert(contact);
@@ -458,6 +487,7 @@ impl HyParView {
         self.tried.insert(from);
         let new = suggested.first().copied().filter(|new| *new != self.identity && new.0 != 0);
         if let Some(new) = new
+            && self.is_wanted(new)
             && !self.views.is_active(new)
             && !self.asked.contains_key(&new)
         {
@@ -526,6 +556,7 @@ impl HyParView {
             self.contacts.extend(members.iter().filter(|node| **node != self.identity).take(SAMPLE_MAX));
         }
         self.lost.retain(stays);
+        self.preferred.retain(stays);
         // Remove passive peers first, so that only a remaining member can replace a lost neighbor.
         let gone: Vec<NodeId> =
             self.views.passive().iter().chain(self.views.active()).copied().filter(|n| !stays(n)).collect();
