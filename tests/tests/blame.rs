@@ -42,13 +42,15 @@ fn workspace(subject: &str, campaign: &str) -> TestDirectory {
 
 #[test]
 fn a_crash_in_the_final_shutdown_counts_but_an_error_code_does_not() {
-    let run = |handler: &str| {
-        let place = workspace("start: [sh, node.sh]", "phases: {warmup: 1s}");
+    let run = |start: &str, handler: &str| {
+        let place = workspace(start, "phases: {warmup: 1s}");
         place.file("node.sh", &format!("trap '{handler}' TERM\nsleep 600 &\nwait\n"));
         place.run(&RUN)
     };
-    run("exit 3").expect_code(0);
-    run("kill -SEGV $$").expect_code(1).expect_output("during the final shutdown");
+    for start in ["start: [sh, node.sh]", "start: [sh, -c, 'sh node.sh; exit $?']"] {
+        run(start, "exit 3").expect_code(0);
+        run(start, "sleep 0.2; kill -SEGV $$").expect_code(1).expect_output("during the final shutdown");
+    }
 }
 
 #[test]

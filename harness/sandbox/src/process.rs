@@ -306,7 +306,7 @@ impl Nodes {
     /// # Errors
     /// Returns [`ProcessError::Unmoved`] if a node is still running after `timeout`.
     pub fn stop(&self, nodes: &[NodeId], timeout: Duration) -> Result<Vec<(NodeId, Ended)>, ProcessError> {
-        self.signal_and_reap(nodes, self.shared.place.stop_signal(), timeout, || {})
+        self.adopting_orphans(|| self.signal_and_reap(nodes, self.shared.place.stop_signal(), timeout, || {}))
     }
 
     /// Shuts down all running nodes gracefully, and kills those that remain after `timeout`.
@@ -316,7 +316,7 @@ impl Nodes {
         for &node in &running {
             let _ = self.signal(node, Signal::SIGCONT, false);
         }
-        match self.signal_and_reap(&running, self.shared.place.stop_signal(), timeout, || {}) {
+        match self.stop(&running, timeout) {
             Err(ProcessError::Unmoved { .. }) => self.kill(&self.running()),
             other => other,
         }
@@ -506,6 +506,10 @@ impl Shared {
             // Another thread reaped the child, which is a bug in the harness. The status is unknown.
             Err(_) => ExitStatus::from_raw(0xff00),
         };
+        // The stop signal may have killed a wrapper script, whose server then crashed.
+        let was_stopped = status.signal() == Some(self.place.stop_signal() as i32);
+        let status = exits::reap_orphans(pid).filter(|_| was_stopped).unwrap_or(status);
+
         slot.collect_sidecar_failures(node);
         let running = slot.running.take();
         let asked = running.as_ref().is_some_and(|running| running.asked_to_end);

@@ -2,13 +2,16 @@
 
 use std::os::unix::process::ExitStatusExt;
 use std::process::ExitStatus;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use hearsay_core::NodeId;
+use hearsay_engine::blame::is_crash;
+use nix::sys::prctl::set_child_subreaper;
 use nix::sys::signal::Signal;
+use nix::sys::wait::{WaitPidFlag, WaitStatus, waitpid};
 use nix::unistd::{Pid, getpgid};
 
-use super::{NodeDied, Nodes, Shared};
+use super::{NodeDied, Nodes, POLL, SIGNAL_TIMEOUT, Shared};
 use crate::procfs;
 
 const GROUP_POLL_INTERVAL: Duration = Duration::from_millis(10);
@@ -50,9 +53,33 @@ impl Nodes {
         self.shared.lock().entry(node).and_modify(|slot| slot.circumstances.is_being_removed = true);
     }
 
+    /// Runs `stop` while this process inherits the orphans of a subject's nodes, so that it sees their exits.
+    pub(super) fn adopting_orphans<T>(&self, stop: impl FnOnce() -> T) -> T {
+        let is_subject = self.shared.lock().values().any(|slot| slot.host.is_some());
+        // If the call fails, only the status of the main process is known.
+        let _ = set_child_subreaper(is_subject);
+        let stopped = stop();
+        let _ = set_child_subreaper(false);
+        stopped
+    }
+
     pub(super) fn circumstances(&self, node: NodeId) -> Circumstances {
         self.shared.lock().get(&node).map(|slot| slot.circumstances.clone()).unwrap_or_default()
     }
+}
+
+/// Reaps the inherited members of a killed process group. Returns the status of a member that crashed.
+pub(super) fn reap_orphans(group: u32) -> Option<ExitStatus> {
+    let (began, mut statuses) = (Instant::now(), Vec::new());
+    while began.elapsed() < SIGNAL_TIMEOUT {
+        match waitpid(Pid::from_raw(-(group as i32)), Some(WaitPidFlag::WNOHANG)) {
+            Ok(WaitStatus::Exited(_, code)) => statuses.push(ExitStatus::from_raw(code << 8)),
+            Ok(WaitStatus::Signaled(_, signal, _)) => statuses.push(ExitStatus::from_raw(signal as i32)),
+            Ok(_) => std::thread::sleep(POLL),
+            Err(_) => break,
+        }
+    }
+    statuses.into_iter().find(|status| is_crash(&status.to_string()))
 }
 
 impl Shared {
