@@ -85,13 +85,24 @@ impl Password {
             true => char::from(byte).to_string(),
             false => format!("%{byte:02X}"),
         };
+        let url: String = self.0.bytes().map(percent_encode).collect();
+        let escape_unit = |unit: u16| match u8::try_from(unit) {
+            Ok(byte) if byte.is_ascii() => char::from(byte).to_string(),
+            _ => format!("\\u{unit:04x}"),
+        };
+
         let mut all = vec![
             self.0.clone(),
             self.0.replace('\\', "\\\\").replace('"', "\\\""),
             json[1..json.len() - 1].to_owned(),
             self.0.replace('\'', "''"),
             self.0.replace('\'', r"'\''"),
-            self.0.bytes().map(percent_encode).collect(),
+            json[1..json.len() - 1].encode_utf16().map(escape_unit).collect(),
+            self.0.as_bytes().escape_ascii().to_string(),
+            self.0.replace('\'', r#"'"'"'"#),
+            url.replace("%2F", "/"),
+            url.replace("%20", "+"),
+            url,
         ];
 
         all.retain(|spelling| !spelling.is_empty());
@@ -309,6 +320,15 @@ mod tests {
                            start: [server, --requirepass, s3cret, 'echo ${password}']\n\
                            files: {conf: 'auth s3cret {password}'}\n\
                            client: {name: redis, port: 7000, password: s3cret}\n";
+
+    #[test]
+    fn escaped_passwords_are_redacted() {
+        for (password, printed) in
+            [("a/b+", "a/b%2B"), ("a b!", "a+b%21"), ("a'b", r#"a'"'"'b"#), ("aé", r"a\u00e9"), ("aé", r"a\xc3\xa9")]
+        {
+            assert_eq!(super::Password(password.to_owned()).redact(printed), super::REDACTED);
+        }
+    }
 
     #[test]
     fn a_plan_does_not_contain_the_password_but_can_recover_it() {
