@@ -230,7 +230,9 @@ impl CampaignTally {
                 check.record_finding(kind, judged.outcome, example(&said));
             }
         }
-        for problem in &report.problems {
+        // A run counts once, however many problems of one kind it has.
+        let mut seen = std::collections::BTreeSet::new();
+        for problem in report.problems.iter().filter(|problem| seen.insert(problem_name(problem.kind))) {
             let name = problem_name(problem.kind);
             let outcome = problem.kind.outcome();
             self.problems.entry(name.to_owned()).or_default().record_finding(name, outcome, example(&problem.message));

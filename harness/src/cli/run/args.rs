@@ -178,14 +178,17 @@ impl RunArgs {
             let value = self.firewall.to_possible_value().expect("every kind of firewall has a name");
             options.push_str(&format!(" --firewall {}", value.get_name()));
         }
-        if self.disks != DiskKind::default() {
-            let value = self.disks.to_possible_value().expect("every kind of disk has a name");
-            options.push_str(&format!(" --disks {}", value.get_name()));
-        }
+        options.push_str(&self.disks_option());
         if self.store != Path::new(STORE) {
             options.push_str(&format!(" --store {}", shell_word(&self.store)));
         }
         options
+    }
+
+    /// Returns the `--disks` option with a leading space, unless it has its default value.
+    fn disks_option(&self) -> String {
+        let value = self.disks.to_possible_value().expect("every kind of disk has a name");
+        if self.disks == DiskKind::default() { String::new() } else { format!(" --disks {}", value.get_name()) }
     }
 
     /// Returns the name of the planted bug. It is always `None` without the feature `planted-bugs`.
@@ -257,7 +260,12 @@ impl RunArgs {
     pub(crate) fn replay_prefix(&self, campaign: &str) -> String {
         let word = shell_word(Path::new(campaign));
         let (sim, swarm) = (if self.sim { " --sim" } else { "" }, if self.swarm { " --swarm" } else { "" });
-        format!("hearsay run {word}{}{sim}{swarm}{} --seed", self.set_options(), self.plant_option())
+        format!(
+            "hearsay run {word}{}{sim}{swarm}{}{} --seed",
+            self.set_options(),
+            self.disks_option(),
+            self.plant_option()
+        )
     }
 
     /// Returns the seeds of this command from `first` on.

@@ -53,7 +53,9 @@ pub(crate) fn run(args: &ReportArgs) -> ExitCode {
 /// warning.
 pub(crate) fn write_reports(run: &RunDirectory, plan: &Plan, report: &mut RunReport) -> Result<(), StoreError> {
     let written = hearsay_runs::write_reports(run, plan, report);
-    if let Err(error) = run.pack() {
+    if let Err(error) = run.pack()
+        && written.is_ok()
+    {
         warn(&format!("could not compress the run's files: {error}. The results are complete."));
     }
     written
