@@ -25,7 +25,7 @@ const SHOWN_MAX: usize = 5;
 /// The number of bytes of a long line that are shown before and after the start of the match.
 const SHOWN_BYTES: (usize, usize) = (200, 400);
 /// The names in a verdict's evidence of the times of the first and the last forbidden line. A line
-/// before the workload has no time.
+/// before the workload has the time 0.
 pub(crate) const MATCH_TIMES: [&str; 2] = ["first_match_ms", "last_match_ms"];
 const ESCAPE: char = '\x1b';
 
@@ -141,7 +141,7 @@ impl LogChecker {
 
         let first_match = self.findings.matches.values().map(|(first, _)| first.time).min();
         for (name, time) in MATCH_TIMES.into_iter().zip([first_match, self.findings.last_match]) {
-            let time = time.and_then(|time| time.checked_sub(load_began?));
+            let time = time.and_then(|time| Some(time.saturating_sub(load_began?)));
             verdict.evidence.extend(time.map(|time| (name.to_owned(), time.as_millis() as f64)));
         }
         verdict
@@ -266,7 +266,9 @@ fn visible_text(line: &str) -> String {
         };
         text.extend(sequence_and_rest.map(|(_, rest)| rest));
     }
-    text
+
+    // Some terminals also switch the character set when they reset a color.
+    text.replace(['\x0e', '\x0f'], "")
 }
 
 /// Names the kind of a violation after its pattern, so that shrinking preserves the pattern.
@@ -342,6 +344,7 @@ mod tests {
             ("\x1b[1;31mFATAL\x1b[0m checksum", Judgement::Violated),
             ("\x1b[38:5:9mdata lost\x1b(B\x1b[m", Judgement::Violated),
             ("\x1b]8;;file:a\x1b\\\x1b]0;title\x07panic", Judgement::Violated),
+            ("\x1b[31mdata\x1b[m\x0f lost", Judgement::Violated),
             ("FATAL: \x1b[2mstarting\x1b[0m up", Judgement::Holds),
             ("\x1b[32mINFO\x1b[0m \x1bé \x1b[", Judgement::Holds),
         ] {

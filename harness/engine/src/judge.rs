@@ -23,7 +23,7 @@ use super::gossip::{self, Topic, load_observations};
 use super::limits::judge_limits;
 use super::metrics::{sampled_counters, sampled_marks};
 use super::restarts::judge_restarts;
-use super::unexercised::{unexercised_operations, unexercised_upgrades};
+use super::unexercised::{unexercised_faults, unexercised_operations, unexercised_upgrades};
 use super::{RunOutcome, tombstones_collected};
 
 /// Runs the checkers in `expect` and compares each verdict with its expectation.
@@ -225,6 +225,7 @@ fn build_report(
             if has_success && !verdicts.iter().chain(&restarts).chain(&logs).any(is_violated) {
                 problems.extend(unexercised_operations(plan, case));
                 problems.extend(unexercised_upgrades(plan, case));
+                problems.extend(unexercised_faults(plan, case));
             }
         }
         Some(Err(message)) => problems.push(Problem { kind: ProblemKind::Harness, message: message.clone() }),

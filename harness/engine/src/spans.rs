@@ -11,6 +11,7 @@ pub(crate) struct Span<'a> {
     pub(crate) f: &'a str,
     /// The time from the invocation to the completion. It is empty if there is no completion.
     pub(crate) time: Range<u64>,
+    pub(crate) node: Option<&'a str>,
     pub(crate) is_ok: bool,
 }
 
@@ -20,6 +21,7 @@ pub(crate) fn spans(case: &Case) -> Vec<Span<'_>> {
         index: operation.index,
         f: operation.f.as_str(),
         time: operation.invoked..operation.completed.unwrap_or(operation.invoked),
+        node: operation.node.as_deref(),
         is_ok: operation.outcome == Outcome::Ok,
     });
 
@@ -34,6 +36,7 @@ pub(crate) fn spans(case: &Case) -> Vec<Span<'_>> {
             index: operation.index(),
             f: if only_reads { "read" } else { operation.f() },
             time: invoked..operation.completion.and_then(|record| record.time).unwrap_or(invoked),
+            node: operation.invocation.node.as_deref(),
             is_ok: operation.is_ok(),
         }
     });

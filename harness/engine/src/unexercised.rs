@@ -3,7 +3,8 @@
 //! A system that rejects every compare-and-set is trivially linearizable. Such a run has not tested
 //! the operation, so it is not a pass. The same holds for a new version that received no write.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
+use std::ops::Range;
 
 use hearsay_checkers::{Case, Outcome};
 use hearsay_faults::Fault;
@@ -20,6 +21,8 @@ const SUCCESSES_ENOUGH: u64 = 10;
 const SUCCESS_PERCENT_MIN: u64 = 5;
 /// The name under which transactions that have a write and another step are counted.
 const MULTI_STEP: &str = "multi-step txn";
+/// This many failures without a success show that an upgrade made a node refuse an operation.
+const REFUSALS_MIN: usize = 4;
 /// The operations that have no condition, so that a refusal tests nothing.
 const UNCONDITIONAL: [&str; 11] =
     ["read", "poll", MULTI_STEP, "write", "add", "append", "w", "transfer", "enqueue", "send", "generate"];
@@ -78,17 +81,25 @@ pub(crate) fn unexercised_upgrades(plan: &Plan, case: &Case) -> Vec<Problem> {
         return Vec::new();
     }
 
-    let is_write = |span: &Span<'_>| match &plan.workload {
-        WorkloadSpec::Custom(custom) => custom.operation(span.f).is_some_and(|operation| !operation.read_only),
-        _ => !READ_ONLY.contains(&span.f),
-    };
+    let is_write = |span: &Span<'_>| is_write(plan, span);
     let mut operations = spans(case);
     operations.retain(|span| span.time.start < final_reads.from);
     let has_writes = operations.iter().any(is_write);
     let tests = operations.iter().filter(|span| span.is_ok && (is_write(span) || !has_writes));
     let last_test = tests.map(|span| span.time.start).max();
 
-    let untested = upgrades.into_iter().filter(|upgrade| last_test < Some(upgrade.to));
+    let tested = upgrades.iter().filter(|upgrade| last_test >= Some(upgrade.to));
+    let first_fault = case.faults.iter().map(|fault| fault.from).min().unwrap_or(0);
+    let refused = tested.flat_map(|upgrade| {
+        refused_operations(&operations, first_fault..upgrade.to).into_iter().map(|operations| {
+            format!(
+                "{operations} succeeded before {} (upgrade) but never after it, so the new version was not tested",
+                upgrade.id
+            )
+        })
+    });
+
+    let untested = upgrades.iter().filter(|upgrade| last_test < Some(upgrade.to));
     let messages = untested.map(|upgrade| {
         format!(
             "no {} succeeded after {} (upgrade) ended at {:.1} s, so the new version was not tested; raise its `for` \
@@ -98,7 +109,62 @@ pub(crate) fn unexercised_upgrades(plan: &Plan, case: &Case) -> Vec<Problem> {
             upgrade.to as f64 / 1e9
         )
     });
-    messages.map(|message| Problem { kind: ProblemKind::OperationNeverSucceeded, message }).collect()
+    messages.chain(refused).map(|message| Problem { kind: ProblemKind::OperationNeverSucceeded, message }).collect()
+}
+
+/// Returns a problem if writes succeeded only before the first fault, although many came after the last.
+pub(crate) fn unexercised_faults(plan: &Plan, case: &Case) -> Option<Problem> {
+    let first = case.faults.iter().map(|fault| fault.from).min()?;
+    let last = case.faults.iter().map(|fault| fault.to).max()?;
+    let mut writes = spans(case);
+    writes.retain(|span| is_write(plan, span));
+
+    let last_success = writes.iter().filter(|span| span.is_ok).map(|span| span.time.end).max()?;
+    let failures = writes.iter().filter(|span| span.time.start > last).count() as u64;
+    (last_success < first && failures >= SUCCESSES_ENOUGH).then(|| Problem {
+        kind: ProblemKind::OperationNeverSucceeded,
+        message: format!(
+            "no write succeeded after {:.1} s, which is before the first fault; the history has their errors",
+            last_success as f64 / 1e9
+        ),
+    })
+}
+
+fn is_write(plan: &Plan, span: &Span<'_>) -> bool {
+    match &plan.workload {
+        WorkloadSpec::Custom(custom) => custom.operation(span.f).is_some_and(|operation| !operation.read_only),
+        _ => !READ_ONLY.contains(&span.f),
+    }
+}
+
+/// Describes the operations that always succeeded before `period` and always failed after it.
+fn refused_operations(operations: &[Span<'_>], period: Range<u64>) -> Vec<String> {
+    let mut kinds: BTreeMap<&str, Vec<&Span<'_>>> = BTreeMap::new();
+    operations.iter().for_each(|span| kinds.entry(span.f).or_default().push(span));
+
+    let mut refused = Vec::new();
+    for (kind, all) in kinds {
+        let before: Vec<_> = all.iter().filter(|span| span.time.end < period.start).collect();
+        if before.is_empty() || before.iter().any(|span| !span.is_ok) {
+            continue;
+        }
+
+        let is_refused = |node: Option<&str>| {
+            let mut after =
+                all.iter().filter(|span| span.time.start >= period.end && (node.is_none() || span.node == node));
+            after.clone().count() >= REFUSALS_MIN && after.all(|span| !span.is_ok)
+        };
+        // If only one node served the operation, another node may have become the leader.
+        let is_leaderless = before.iter().any(|span| span.node != before[0].node)
+            && (kind == "publish" || UNCONDITIONAL.contains(&kind));
+        let nodes: BTreeSet<&str> = all.iter().filter_map(|span| span.node).filter(|_| is_leaderless).collect();
+        if is_refused(None) {
+            refused.push(format!("`{kind}` operations"));
+        } else if let Some(node) = nodes.into_iter().find(|node| is_refused(Some(node))) {
+            refused.push(format!("`{kind}` operations through {node}"));
+        }
+    }
+    refused
 }
 
 fn are_too_few(successes: u64, operations: u64) -> bool {
@@ -184,6 +250,27 @@ impl<'a> Tally<'a> {
 mod tests {
     use super::*;
     use crate::store::recording_of;
+
+    #[test]
+    fn an_operation_that_stops_succeeding_is_refused() {
+        let refused = |succeeds: fn(bool, &str) -> bool| {
+            let span = |at: u64| {
+                let node = ["n1", "n2"][at as usize % 2];
+                Span {
+                    index: hearsay_checkers::OpIndex(0),
+                    f: "write",
+                    time: at..at,
+                    node: Some(node),
+                    is_ok: succeeds(at < 10, node),
+                }
+            };
+            refused_operations(&(0..20).map(span).collect::<Vec<_>>(), 10..10).concat()
+        };
+        assert_eq!(refused(|_, _| true), "");
+        assert_eq!(refused(|is_old, node| is_old == (node == "n1")), "", "the leader changed");
+        assert_eq!(refused(|is_old, _| is_old), "`write` operations");
+        assert_eq!(refused(|is_old, node| is_old || node == "n1"), "`write` operations through n2");
+    }
 
     #[test]
     fn read_only_transactions_do_not_count_as_successful_writes() {

@@ -75,7 +75,10 @@ impl<'a> Circumstances<'a> {
         for judged in verdicts {
             let Some(failure) = Failure::of_verdict(self.plan, judged) else { continue };
             let is_expected = (judged.expectation, judged.outcome) == (Expectation::Violated, Outcome::AsExpected);
-            let applies = |cause: Cause| (!is_expected || cause.loses_data()) && self.explains(cause, failure);
+            let is_early = || self.case.is_some_and(|case| timing::precedes_faults(case, &judged.verdict));
+            let applies = |cause: Cause| {
+                self.explains(cause, failure) && if cause.loses_data() { !is_early() } else { !is_expected }
+            };
             let Some((cause, reason)) = causes.iter().find(|(cause, _)| applies(*cause)) else { continue };
             withhold_verdict(judged, *cause, reason);
             blamed.extend((judged.outcome != Outcome::AsExpected).then_some(*cause));

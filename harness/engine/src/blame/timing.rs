@@ -1,11 +1,12 @@
 //! Decides whether the delays of a run overlap a failure and are long enough to explain it.
 
 use hearsay_checkers::{Case, Verdict};
-use hearsay_plan::Plan;
+use hearsay_plan::{FORBIDDEN_LOGS, Plan};
 
 use super::delays::{Delays, REACTION_MAX, SECOND, TIMER_MIN};
 use super::exits::Exit;
 use super::failure::Failure;
+use crate::client::CORRUPT_KIND;
 use crate::forbidden_logs::MATCH_TIMES;
 use crate::gossip::NS_PER_MS;
 use crate::judge::availability;
@@ -36,6 +37,17 @@ pub(super) fn explains(delays: &Delays, plan: &Plan, case: Option<&Case>, failur
         Failure::NothingRan => delays.covers(workload, 50),
         Failure::ViolationNotFound => delays.covers(workload, 10),
     }
+}
+
+/// Returns whether a forbidden line or a corrupt reply came before the first fault, when no data had been lost.
+pub(super) fn precedes_faults(case: &Case, verdict: &Verdict) -> bool {
+    let Some(first_fault) = case.faults.iter().map(|fault| fault.from).min() else { return false };
+    if verdict.checker == FORBIDDEN_LOGS {
+        return verdict.evidence.get(MATCH_TIMES[0]).is_some_and(|time_ms| time_ms * 1e6 < first_fault as f64);
+    }
+
+    verdict.kinds.iter().any(|found| found.kind == CORRUPT_KIND)
+        && spans(case).iter().any(|span| verdict.operations.contains(&span.index) && span.time.end < first_fault)
 }
 
 /// Returns whether every phase has its required success rate if the delayed operations count as

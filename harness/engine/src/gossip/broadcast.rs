@@ -81,7 +81,7 @@ pub(crate) fn awaits_rejoin(state: &State, changes: &Changes) -> bool {
 fn untested_restart(state: &State, publishes: &Publishes<'_>) -> Option<String> {
     if let Some(node) = deaf_node(state, publishes) {
         return Some(format!(
-            "{node} delivered no new message of another node after its restart, but the workload ended before it had \
+            "{node} delivered no new message of another node after its latest start, but the workload ended before it had \
              to rejoin. Make `phases.healed` longer than `phases.converge_within`."
         ));
     }
@@ -172,8 +172,8 @@ pub(crate) fn delivery(state: &State, changes: &Changes) -> Conclusion {
     conclusion.count("messages_checked", required);
     conclusion.count("missing", missing);
     conclusion.durations("latency", latencies);
-    let vacuous =
-        "There is nothing to check: no message was published while two nodes were running that did not restart later.";
+    let vacuous = "There is nothing to check: no message was published while two nodes were running that did not \
+         restart later. Make `phases.healed` longer than `phases.converge_within`.";
     conclusion.untested = if required == 0 { Some(vacuous.to_owned()) } else { untested_restart(state, &publishes) };
     conclusion.summary = format!(
         "{required} of {} reached every node that was running from the publish to the end. No delivery was \

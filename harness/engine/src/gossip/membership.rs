@@ -94,12 +94,16 @@ struct Failure {
 struct Measurement {
     state: State,
     detect_within: Option<u64>,
+    /// The nodes that the plan kills in order to replace them. Their failures never end.
+    replaced: BTreeSet<NodeId>,
     failed: BTreeSet<Pair>,
     unnoticed: BTreeMap<Pair, Unnoticed>,
     /// The start of the failure of each failed peer that has left a node's view.
     noticed: BTreeMap<Pair, u64>,
     /// The duration of the longest failure that a node noticed.
     longest_noticed: u64,
+    /// The planned start of the first upgrade, or 0. Earlier failures test only the old version.
+    upgrade_at: u64,
     /// Whether a failure ended unnoticed after `detect_within`.
     has_missed_long_failure: bool,
     /// The failures, by start time.
@@ -136,14 +140,20 @@ impl Measurement {
             }
         }
         self.state.apply(observation);
-        let failed = failed_pairs(&self.state);
+
+        let (mut failed, faults) = (failed_pairs(&self.state), &self.state.faults);
+        for &peer in self.replaced.intersection(&faults.outside) {
+            failed.extend(self.state.all.iter().filter(|node| faults.is_up(**node)).map(|node| (*node, peer)));
+        }
         for ((node, _), unnoticed) in self.unnoticed.extract_if(.., |pair, _| !failed.contains(pair)) {
             let failure = self.failures.entry(unnoticed.since).or_default();
             failure.was_missed |= unnoticed.has_answered && self.state.faults.is_up(node);
             self.has_missed_long_failure |= unnoticed.is_late;
         }
         for (_, since) in self.noticed.extract_if(.., |pair, _| !failed.contains(pair)) {
-            self.longest_noticed = self.longest_noticed.max(time.saturating_sub(since));
+            if since >= self.upgrade_at {
+                self.longest_noticed = self.longest_noticed.max(time.saturating_sub(since));
+            }
         }
 
         for &(node, peer) in failed.difference(&self.failed) {
@@ -170,6 +180,14 @@ impl Measurement {
         let limit = self.detect_within?;
         let reason = if self.has_missed_long_failure {
             "the machine was overloaded during a failure that a node did not notice"
+        } else if self
+            .noticed
+            .iter()
+            .any(|((_, peer), since)| self.replaced.contains(peer) && *since >= self.upgrade_at)
+        {
+            return None;
+        } else if self.longest_noticed < limit && self.upgrade_at > 0 {
+            "no failure after the upgrade was observed for that long"
         } else if self.longest_noticed < limit {
             "no failure was observed for that long"
         } else {
@@ -240,10 +258,21 @@ pub(crate) fn check(plan: &Plan, observations: &[Observation], delays: &Delays) 
     let mut measurement = Measurement {
         state: State { delays: delays.clone(), ..State::new(plan, Topic::Views) },
         detect_within: detect_within_ms.map(|limit| limit.min(u64::from(u32::MAX)) * NS_PER_MS),
+        replaced: plan
+            .faults
+            .iter()
+            .filter_map(|planned| planned.fault.ring_change())
+            .filter_map(|change| change.joining_node().and(change.leaving_node()))
+            .collect(),
         failed: BTreeSet::new(),
         unnoticed: BTreeMap::new(),
         noticed: BTreeMap::new(),
         longest_noticed: 0,
+        upgrade_at: plan
+            .faults
+            .iter()
+            .find(|planned| planned.fault.kind() == "upgrade")
+            .map_or(0, |upgrade| upgrade.at_ms * NS_PER_MS),
         has_missed_long_failure: false,
         failures: BTreeMap::new(),
         disturbed: BTreeMap::new(),

@@ -63,6 +63,10 @@ fn promised(
     phases: &Phases,
 ) -> Vec<Promise> {
     let mut configuration = Configuration::of_load(cluster, workload.load());
+    if workload.kind() == hearsay_workloads::DataKind::Broadcast && faults.is_some() {
+        configuration.compares &= cluster.dissemination.as_ref().is_some_and(|layer| layer.exchange.interval_ms > 0);
+    }
+
     // One sample of each fault variant is enough to learn its effects.
     let variants = faults.iter().flat_map(|schedule| &schedule.kinds).flat_map(|kind| &kind.variants);
     let samples: Vec<_> =

@@ -87,6 +87,44 @@ fn a_large_overlay_uses_the_links_of_the_ring() {
 }
 
 #[test]
+fn a_set_must_accept_writes_during_the_faults() {
+    let set = |keys| {
+        plan(
+            "nodes: 3, conflict: dcc",
+            &format!("set: {{keys: 1, rate: 80, {keys}}}"),
+            (2, "kinds: [crash: {nodes: one, for: 1s}]"),
+            1,
+        )
+    };
+    passes(&set(""));
+    assert!(render(&run(&set("mix: {read: 1, add: 1}"))).contains("no write succeeded after"));
+}
+
+#[test]
+fn a_replaced_node_must_be_detected_in_time() {
+    let within = |limit| {
+        plan(
+            "nodes: 4",
+            &format!("membership: {{detect_within: {limit}}}"),
+            (5, "spares: 1, kinds: [replace: {for: 4s}]"),
+            1,
+        )
+    };
+    passes(&within("3s"));
+    assert_eq!(run(&within("500ms")).outcome, Outcome::NotConverged);
+}
+
+#[test]
+fn a_passing_report_fits_on_one_screen() {
+    let mut report = passes(&plan("nodes: 3", REGISTER, (6, "kinds: [crash: {nodes: one, for: 500ms}]"), 1));
+    let overview = |report: &RunReport| hearsay_report::Layout::default().run_overview(report);
+    assert!(overview(&report).lines().count() <= 30, "{}", overview(&report));
+
+    report.faults[0].healed = false;
+    assert!(overview(&report).contains("NOT VERIFIED"));
+}
+
+#[test]
 fn both_sides_of_a_partition_notice_every_failure() {
     for cluster in
         ["nodes: 12", "nodes: 16, vnodes: 1, dissemination: {}", "nodes: 12, replication: 1, dissemination: {}"]

@@ -49,7 +49,7 @@ pub(super) fn read_workload(
     }
 
     let fields = reader.section(parameters, name, keys_of_workload(name))?;
-    let (load, mix, rate_place) = read_load(name, (parameters.place, &fields), cluster, is_subject, reader)?;
+    let (load, mut mix, rate_place) = read_load(name, (parameters.place, &fields), cluster, is_subject, reader)?;
     if let ("set", false, 1..) = (name, is_subject, load.value_bytes) {
         let error =
             Mistake::new(fields.get("value_bytes")?.place, "Hearsay's own node cannot pad the elements of sets");
@@ -61,6 +61,11 @@ pub(super) fn read_workload(
             *maelstrom = read_maelstrom(&fields, &load, reader)?;
         }
         return Some(ParsedWorkload { spec: WorkloadSpec::Data(DataSpec { data, load }), rate_place });
+    }
+
+    // Each blind add creates a sibling, so without updates a key would soon refuse all writes.
+    if fields.get("mix").is_none() && cluster.is_some_and(|cluster| cluster.conflict == hearsay_core::Conflict::Dcc) {
+        mix.update = mix.add;
     }
     let spec = match name {
         "register" => WorkloadSpec::Register(load),
