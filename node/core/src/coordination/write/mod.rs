@@ -371,6 +371,11 @@ impl Coordinator {
     /// the current holders of their keys.
     pub(super) fn hint_unfinished_writes(&mut self, cx: &mut Context<'_>) {
         let missed = self.take_unacknowledged::<Siblings>(cx);
+        // A node that retired has synchronized with the new holders, and an evicted node hands over its store.
+        if !cx.membership.topology().is_member(cx.node.identity) {
+            return;
+        }
+
         let is_held = |key: &Key| cx.storage.causal().owns(key);
         let written = self.siblings.operations.values().filter_map(|operation| match &operation.work {
             Work::Write(write) if !is_held(&operation.key) => Some((&operation.key, &write.update)),
