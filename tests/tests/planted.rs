@@ -156,6 +156,14 @@ tests! {
 }
 
 #[test]
+fn a_replaced_node_hands_over_its_siblings() {
+    let workdir = TestDirectory::new();
+    let run = ["run", "returning-nodes", "--sim", "--seed", "6", "--set", "conflict=dcc"];
+    workdir.run(&run).expect_code(0);
+    workdir.run(&[&run[..], &["--plant", "evicted-keeps-writes"]].concat()).expect_code(1);
+}
+
+#[test]
 fn shrinking_is_refused_if_the_campaign_fails_without_the_bug() {
     let found = case(Bug::StaleDigest).expect("a campaign finds it");
     let elsewhere = Case { campaign: "stale-reads", checker: "monotonic-reads", ..*found };

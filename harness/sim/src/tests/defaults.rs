@@ -57,21 +57,6 @@ fn a_replaced_node_that_returns_exits() {
 }
 
 #[test]
-fn a_replaced_node_hands_over_its_siblings() {
-    let workload = "register: {keys: 10, key_life: 1s, rate: 150, read_level: one, write_level: one}";
-    for seed in 1..=3 {
-        let mut plan =
-            plan("nodes: 4, conflict: dcc", workload, (7, "spares: 1, kinds: [replace-and-return: {for: 6s}]"), seed);
-        let holds = plan.expect["convergence"];
-        plan.expect = ["acknowledged-writes", "convergence"].map(|model| (model.to_owned(), holds)).into();
-        passes(&plan);
-
-        plan.planted = Some("evicted-keeps-writes".to_owned());
-        assert_eq!(run(&plan).outcome, Outcome::Violation);
-    }
-}
-
-#[test]
 fn a_departure_is_not_broadcast_by_every_member() {
     let mut plan = plan("nodes: 20, dissemination: {}", REGISTER, (4, "kinds: [retire: {for: 3s}]"), 1);
     plan.limits.insert("dissemination_published".to_owned(), (0, 5));
