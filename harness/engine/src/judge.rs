@@ -5,8 +5,7 @@ use std::collections::BTreeMap;
 use std::path::Path;
 
 use hearsay_checkers::{
-    AvailabilityBounds, Case, CheckOptions, Judgement, Operation, Outcome as OperationOutcome, Reason, UnknownChecker,
-    Verdict, judge,
+    Case, CheckOptions, Judgement, Operation, Outcome as OperationOutcome, Reason, UnknownChecker, Verdict, judge,
 };
 use hearsay_core::Conflict;
 use hearsay_workloads::{DataKind, Expectation, MEMBERSHIP, MODEL_PROGRAM, RESTARTS, WorkloadSpec};
@@ -21,6 +20,7 @@ use super::final_reads::require_final_reads;
 use super::forbidden_logs::judge_logs;
 use super::gossip::{self, Topic, load_observations};
 use super::limits::judge_limits;
+use super::load::availability;
 use super::metrics::{sampled_counters, sampled_marks};
 use super::restarts::judge_restarts;
 use super::unexercised::{unexercised_faults, unexercised_operations, unexercised_upgrades};
@@ -106,20 +106,6 @@ pub fn options_of(plan: &Plan, ended: u64, checker: &str) -> CheckOptions {
         gossip: plan.workload.gossip_bounds(),
         data: plan.workload.data_options(),
         ..CheckOptions::default()
-    }
-}
-
-/// Returns the success rates that the campaign requires.
-pub(crate) fn availability(plan: &Plan) -> AvailabilityBounds {
-    let percent = plan.workload.load().success_in_faults_percent;
-    let share = percent.map(|percent| f64::from(percent) / 100.0);
-    let default = AvailabilityBounds::default();
-    // Maelstrom requires a single rate, whether or not faults are active.
-    let overall = share.filter(|_| plan.workload.name() == "maelstrom");
-    AvailabilityBounds {
-        success_share_faults_min: share,
-        success_share_calm_min: overall.unwrap_or(default.success_share_calm_min),
-        ..default
     }
 }
 

@@ -5,6 +5,7 @@
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::time::Duration;
 
+use hearsay_checkers::AvailabilityBounds;
 use hearsay_core::{Conflict, NodeId};
 use hearsay_workloads::{Action, Level};
 
@@ -115,5 +116,19 @@ fn node_level(level: Level) -> hearsay_core::Level {
         Level::All => hearsay_core::Level::All,
         Level::Count(count) => hearsay_core::Level::Count(count),
         Level::Any => hearsay_core::Level::Any,
+    }
+}
+
+/// Returns the success rates that the campaign requires.
+pub(crate) fn availability(plan: &Plan) -> AvailabilityBounds {
+    let percent = plan.workload.load().success_in_faults_percent;
+    let share = percent.map(|percent| f64::from(percent) / 100.0);
+    let default = AvailabilityBounds::default();
+    // Maelstrom requires a single rate, whether or not faults are active.
+    let overall = share.filter(|_| plan.workload.name() == "maelstrom");
+    AvailabilityBounds {
+        success_share_faults_min: share,
+        success_share_calm_min: overall.unwrap_or(default.success_share_calm_min),
+        ..default
     }
 }

@@ -3,11 +3,9 @@
 
 use std::path::PathBuf;
 
-use hearsay_plan::Plan;
 use serde::{Deserialize, Serialize};
 
-use crate::blame::{Circumstances, Delays};
-use crate::report::{JudgedVerdict, RunReport, outcome_of};
+use crate::report::RunReport;
 use crate::store::RunDirectory;
 
 /// The beginning of the note in the report of an overloaded run.
@@ -49,22 +47,5 @@ impl Overload {
             seconds(self.duration_ms),
             seconds(self.longest_stall_ms)
         )
-    }
-
-    /// Notes the overload in the report, withholds the failures that it may explain, and updates
-    /// the outcome. A summary has no times, so the overload is assumed to overlap every deadline.
-    pub fn apply(&self, plan: &Plan, report: &mut RunReport) {
-        let delays = Delays::summarized(*self);
-        let note =
-            Circumstances::new(Some(plan), None, &delays).assign_blame(&mut report.verdicts, &mut report.problems);
-        report.notes.extend(note);
-
-        report.outcome = outcome_of(&report.verdicts, &report.problems);
-        report.exit_code = report.outcome.exit_code();
-    }
-
-    /// Makes the verdicts that depend on timing unknown, unless they are expected violations.
-    pub fn withhold_verdicts(&self, plan: &Plan, verdicts: &mut [JudgedVerdict]) {
-        Circumstances::new(Some(plan), None, &Delays::summarized(*self)).assign_blame(verdicts, &mut Vec::new());
     }
 }

@@ -23,12 +23,10 @@ use nix::sched::{CloneFlags, unshare};
 use nix::unistd::{Gid, Uid, chroot, syncfs};
 use serde::{Deserialize, Serialize};
 
-use crate::image::ImageRoot;
+use crate::image::{ImageRoot, NOBODY};
 use crate::mounts::context;
 use crate::process::sidecars::{LAUNCH_FAILED, STATUS_VARIABLE};
 
-/// The user and group for programs that refuse to run as root.
-pub(crate) const NOBODY: (u32, u32) = (65534, 65534);
 /// The variable that holds the [`Launcher`]. It is also the prefix of the renamed variables.
 const SETTINGS_VARIABLE: &str = "HEARSAY_LAUNCHER";
 /// The exit code of a shell for a program that it cannot find.

@@ -14,7 +14,7 @@ use hearsay_workloads::{DataType, WorkloadSpec};
 use serde_json::Value;
 use tokio::sync::mpsc::Receiver;
 
-use crate::client::results::corruption;
+use crate::replies::corruption;
 use crate::{Answer, Cluster, Request};
 
 const POLL_INTERVAL: Duration = Duration::from_millis(50);

@@ -12,10 +12,10 @@ use hearsay_workloads::{Level, NEWS};
 use serde_json::Value;
 
 use crate::client::padding::padded;
-use crate::client::results::{corruption, excerpt, is_quoted_integer};
 use crate::clients::Session;
 use crate::leader::named_member;
 use crate::operator::SubjectOperator;
+use crate::replies::{corruption, excerpt, is_quoted_integer};
 use crate::request::NOT_A_REPLICA;
 use crate::{Answer, Request};
 

@@ -32,6 +32,7 @@ mod operator;
 mod output;
 mod prepare;
 mod redaction;
+mod replies;
 mod request;
 mod settle;
 mod setup;

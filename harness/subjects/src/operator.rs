@@ -22,13 +22,13 @@ use serde_json::Value;
 use tokio::io::AsyncReadExt;
 use tokio::net::unix::pipe;
 
-use crate::client::results::corruption;
 use crate::clients::Clients;
 use crate::group::Group;
 use crate::http::Http;
 use crate::leader;
 use crate::member_lists::MemberLists;
 use crate::node_command::helper_command;
+use crate::replies::corruption;
 use crate::versions::{KnownVersions, NodeVersions};
 use crate::{Answer, Endpoints, Request};
 

@@ -8,9 +8,10 @@ use super::exits::Exit;
 use super::failure::Failure;
 use crate::client::CORRUPT_KIND;
 use crate::forbidden_logs::MATCH_TIMES;
-use crate::gossip::NS_PER_MS;
-use crate::judge::availability;
+use crate::load::availability;
 use crate::spans::{Span, spans};
+
+const NS_PER_MS: u64 = SECOND / 1_000;
 
 /// Returns whether the delays can cause this failure in a correct system.
 pub(super) fn explains(delays: &Delays, plan: &Plan, case: Option<&Case>, failure: Failure<'_>) -> bool {

@@ -25,6 +25,7 @@ use serde::Deserialize;
 
 pub use cache::{ImageError, cached, fetch};
 pub use root::ImageRoot;
+pub(crate) use root::NOBODY;
 
 /// An unpacked image in the cache.
 #[derive(Clone, Debug)]

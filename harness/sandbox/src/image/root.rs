@@ -14,9 +14,10 @@ use nix::mount::{MsFlags, mount};
 use super::paths::resolve;
 use super::{Image, User};
 use crate::inside::Sandbox;
-use crate::launcher::NOBODY;
 use crate::mounts::{bind, context, descriptor_path, open_path};
 
+/// The user and group for programs that refuse to run as root.
+pub(crate) const NOBODY: (u32, u32) = (65534, 65534);
 /// The files that are copied from the sandbox, so that the names of the nodes resolve.
 const NAME_FILES: [&str; 2] = ["hosts", "resolv.conf"];
 

@@ -12,7 +12,7 @@ use serde_json::{Value, json};
 use super::entries::{SUITES, Suite};
 use super::run::{campaign, run_through};
 use super::store::Connection;
-use crate::client::results::corrupt;
+use crate::replies::corrupt;
 use crate::{Answer, Request, Session};
 
 /// Returns the replacement of a successful result, if the result is suitable.

@@ -21,7 +21,7 @@ use hearsay_engine::client::Next;
 use hearsay_sandbox::recorder::Line;
 use serde_json::{Map, Value, json};
 
-use super::results::{corruption, malformed};
+use crate::replies::{corruption, malformed};
 use crate::request::datum;
 use crate::{Answer, Request, Session};
 

@@ -5,7 +5,7 @@ mod factory;
 mod log;
 pub(crate) mod padding;
 mod planned;
-pub(crate) mod results;
+mod results;
 mod shapes;
 
 pub(crate) use factory::{ClientFactory, SubjectClient};

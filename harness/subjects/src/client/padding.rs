@@ -6,7 +6,7 @@ use hearsay_core::NodeId;
 use hearsay_engine::client::{decode_value, encode_value_of};
 use serde_json::Value;
 
-use super::results::corrupt;
+use crate::replies::corrupt;
 use crate::request::NOT_A_REPLICA;
 use crate::{Answer, Request, Session};
 

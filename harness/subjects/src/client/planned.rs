@@ -13,8 +13,9 @@ use hearsay_sandbox::recorder::Line;
 use hearsay_workloads::{Action, WorkloadSpec};
 use serde_json::Value;
 
-use super::results::{corruption, record_corruption};
+use super::results::record_corruption;
 use crate::clients::Session;
+use crate::replies::corruption;
 use crate::request::datum;
 use crate::{Answer, Request};
 

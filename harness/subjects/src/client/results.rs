@@ -1,60 +1,21 @@
 //! Checks that each successful result has the form of its operation, and contains only values that a
 //! client can have written.
-//!
-//! Any layer of a session reports an unusable reply with [`corrupt`] or [`malformed`]. The mark in
-//! the reason reaches the history, where the engine finds it.
-
-use std::fmt::Display;
 
 use futures::FutureExt;
 use futures::future::BoxFuture;
 use hearsay_checkers::EventType;
 use hearsay_checkers::record::{Datum, Record};
 use hearsay_core::NodeId;
-use hearsay_engine::client::{CORRUPT_MARK, MALFORMED_MARK};
 use hearsay_plan::Plan;
 use hearsay_workloads::{DataSpec, DataType, MaelstromWorkload, WorkloadSpec};
 use serde_json::{Value, json};
 
+use crate::replies::{corrupt, excerpt, is_quoted_integer, malformed};
 use crate::request::{NOT_A_REPLICA, datum};
 use crate::{Answer, Request, Session};
 
 /// The number that the history records for a corrupt value. No client writes it.
 const UNWRITTEN: i64 = i64::MAX;
-/// The maximum number of characters that an error quotes from a reply.
-const QUOTED_MAX: usize = 100;
-
-/// The result of an operation whose successful reply contained `value`, which no client wrote. The
-/// reason has the entire value, so that a password in it can still be recognized.
-pub(crate) fn corrupt(value: impl Display) -> Answer {
-    Answer::Unknown(format!("{CORRUPT_MARK}{value}"))
-}
-
-/// The result of an operation whose reply lacks the required form.
-pub(crate) fn malformed(description: impl Display) -> Answer {
-    Answer::Unknown(format!("{MALFORMED_MARK}{description}"))
-}
-
-/// Returns the error to record if the answer reports a corrupt reply.
-pub(crate) fn corruption(answer: &Answer) -> Option<String> {
-    let (Answer::Fail(reason) | Answer::Unknown(reason)) = answer else { return None };
-    Some(match reason.strip_prefix(CORRUPT_MARK)? {
-        "" => format!("{CORRUPT_MARK}zero bytes"),
-        value => format!("{CORRUPT_MARK}`{}`", excerpt(value)),
-    })
-}
-
-/// Returns the start of a text, without control characters.
-pub(crate) fn excerpt(text: &str) -> String {
-    let escape = |c: char| if c.is_control() { c.escape_debug().to_string() } else { c.to_string() };
-    let rest = text.chars().nth(QUOTED_MAX).map(|_| "...".to_owned());
-    text.chars().take(QUOTED_MAX).map(escape).chain(rest).collect()
-}
-
-/// Returns whether a value is an integer in a string, which a client program forgot to convert.
-pub(crate) fn is_quoted_integer(value: &Value) -> bool {
-    value.as_str().is_some_and(|text| text.parse::<i64>().is_ok_and(|number| number.to_string() == text))
-}
 
 /// The form of a result.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -10,7 +10,7 @@ use hearsay_core::NodeId;
 use hearsay_workloads::WorkloadSpec;
 use serde_json::{Value, json};
 
-use super::results::corruption;
+use crate::replies::corruption;
 use crate::{Answer, Request, Session};
 
 /// A shape is unsupported after this many refusals, because a correct system may abort a transaction.

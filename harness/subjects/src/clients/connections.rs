@@ -15,7 +15,7 @@ use hearsay_core::NodeId;
 use serde_json::Value;
 
 use super::Session;
-use crate::client::results::corrupt;
+use crate::replies::corrupt;
 use crate::{Answer, Endpoints, Request};
 
 /// The lifetime of a lock if the campaign sets no `lease`. It exceeds a run, because a holder would

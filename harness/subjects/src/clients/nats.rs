@@ -24,7 +24,7 @@ use tokio::sync::watch;
 
 use super::arguments::{POLL_MESSAGES_MAX, positions};
 use super::connections::{Connection, failed, parse_stored, unknown, unsupported};
-use crate::client::results::corrupt;
+use crate::replies::corrupt;
 use crate::{Answer, Endpoints, Request};
 
 const DEFAULT_PORT: u16 = 4222;

@@ -20,8 +20,8 @@ use tokio_postgres::{Client, Config, Error, NoTls, SimpleQueryMessage};
 
 use super::arguments::{Access, POLL_MESSAGES_MAX, Step, positions, steps};
 use super::connections::{Connection, failed, mismatch, parse_stored, strings, unknown, unsupported};
-use crate::client::results::{corrupt, malformed};
 use crate::endpoints::Task;
+use crate::replies::{corrupt, malformed};
 use crate::{Answer, Endpoints, Request};
 
 const DEFAULT_PORT: u16 = 5432;

@@ -15,8 +15,8 @@ use tokio::process::{ChildStdin, ChildStdout};
 use tokio::sync::{mpsc, oneshot};
 
 use crate::Answer;
-use crate::client::results::corrupt;
 use crate::group::Group;
+use crate::replies::corrupt;
 
 /// The maximum length of a response, in bytes.
 const LINE_BYTES_MAX: usize = 64 << 20;

@@ -19,8 +19,8 @@ use tokio::io::{AsyncRead, AsyncWrite};
 
 use super::arguments::{Access, POLL_MESSAGES_MAX, positions, steps};
 use super::connections::{Connection, DEFAULT_LEASE, failed, mismatch, parse_stored, strings, unknown, unsupported};
-use crate::client::results::corrupt;
 use crate::endpoints::Task;
+use crate::replies::corrupt;
 use crate::{Answer, Endpoints, Request};
 
 const DEFAULT_PORT: u16 = 6379;
@@ -314,7 +314,7 @@ fn unexpected(reply: &Reply) -> Answer {
 mod tests {
     use super::super::connections::mock;
     use super::*;
-    use crate::client::results::corruption;
+    use crate::replies::corruption;
 
     #[tokio::test]
     async fn only_a_complete_and_successful_reply_can_be_corrupt() {

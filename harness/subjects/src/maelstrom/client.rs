@@ -14,8 +14,8 @@ use super::net::HARNESS;
 use super::replies::Expected;
 use super::router::Router;
 use super::rpc::{Caller, Failure};
-use crate::client::results::corrupt;
 use crate::clients::Session;
+use crate::replies::corrupt;
 use crate::{Answer, Request};
 
 /// The minimum timeout of the requests that the harness sends for its own purposes.

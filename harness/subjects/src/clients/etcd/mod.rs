@@ -26,9 +26,9 @@ use self::watches::Watch;
 use super::Session;
 use super::arguments::{Access, steps};
 use super::connections::{mismatch, parse_exact, parse_stored, strings, unsupported};
-use crate::client::results::corrupt;
 use crate::endpoints::Task;
 use crate::http::Http;
+use crate::replies::corrupt;
 use crate::{Answer, Endpoints, Request};
 
 const DEFAULT_PORT: u16 = 2379;

@@ -11,9 +11,9 @@ use serde_json::{Value, json};
 
 use super::{Etcd, encode, revision, store_revision, value};
 use crate::Answer;
-use crate::client::results::corruption;
 use crate::clients::connections::{failed, parse_stored};
 use crate::http::{Http, Lines};
+use crate::replies::corruption;
 
 /// The timeout for a watcher's query of the key's state. The operation then fails, so that an
 /// unavailable member is not mistaken for a stalled stream.
