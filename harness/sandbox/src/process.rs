@@ -430,6 +430,10 @@ impl Nodes {
         slot.collect_sidecar_failures(node);
         let running = slot.running.as_mut().ok_or(ProcessError::NotRunning(node))?;
         running.asked_to_end |= ends;
+        if signal == self.shared.place.stop_signal() {
+            exits::stop_wrapper(running.pid, signal);
+        }
+
         // The entire group gets the signal, because some systems consist of several processes.
         killpg(Pid::from_raw(running.pid as i32), signal).map_err(|errno| ProcessError::System {
             what: format!("cannot send {signal}"),

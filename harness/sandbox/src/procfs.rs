@@ -41,8 +41,18 @@ pub(crate) fn threads(pid: u32) -> io::Result<Threads> {
 
 /// Returns whether a process ignores a signal.
 pub(crate) fn ignores(pid: u32, signal: Signal) -> bool {
+    is_in_mask(pid, "SigIgn:", signal)
+}
+
+/// Returns whether a process waits for a child and has the default reaction to a signal.
+pub(crate) fn is_wrapper_killed_by(pid: u32, signal: Signal) -> bool {
+    fs::read_to_string(format!("/proc/{pid}/wchan")).is_ok_and(|function| function == "do_wait")
+        && !["SigIgn:", "SigCgt:", "SigBlk:"].iter().any(|field| is_in_mask(pid, field, signal))
+}
+
+fn is_in_mask(pid: u32, field: &str, signal: Signal) -> bool {
     let status = fs::read_to_string(format!("/proc/{pid}/status")).unwrap_or_default();
-    let mask = status.lines().find_map(|line| u64::from_str_radix(line.strip_prefix("SigIgn:")?.trim(), 16).ok());
+    let mask = status.lines().find_map(|line| u64::from_str_radix(line.strip_prefix(field)?.trim(), 16).ok());
     mask.is_some_and(|mask| mask & (1 << (signal as u32 - 1)) != 0)
 }
 

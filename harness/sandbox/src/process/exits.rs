@@ -7,8 +7,8 @@ use std::time::{Duration, Instant};
 use hearsay_core::NodeId;
 use hearsay_engine::blame::is_crash;
 use nix::sys::prctl::set_child_subreaper;
-use nix::sys::signal::Signal;
-use nix::sys::wait::{WaitPidFlag, WaitStatus, waitpid};
+use nix::sys::signal::{Signal, kill};
+use nix::sys::wait::{Id, WaitPidFlag, WaitStatus, waitid, waitpid};
 use nix::unistd::{Pid, getpgid};
 
 use super::{NodeDied, Nodes, POLL, SIGNAL_TIMEOUT, Shared};
@@ -65,6 +65,20 @@ impl Nodes {
 
     pub(super) fn circumstances(&self, node: NodeId) -> Circumstances {
         self.shared.lock().get(&node).map(|slot| slot.circumstances.clone()).unwrap_or_default()
+    }
+}
+
+/// Ends a wrapper script that `signal` kills, before its server gets the signal. The dying script could
+/// otherwise still reap the server and discard its status.
+pub(super) fn stop_wrapper(pid: u32, signal: Signal) {
+    let (leader, began) = (Pid::from_raw(pid as i32), Instant::now());
+    if !procfs::is_wrapper_killed_by(pid, signal) || kill(leader, signal).is_err() {
+        return;
+    }
+
+    let flags = WaitPidFlag::WEXITED | WaitPidFlag::WNOWAIT | WaitPidFlag::WNOHANG;
+    while waitid(Id::Pid(leader), flags) == Ok(WaitStatus::StillAlive) && began.elapsed() < SIGNAL_TIMEOUT {
+        std::thread::sleep(POLL);
     }
 }
 
