@@ -35,6 +35,7 @@ const UNDECLARED_SHAPES_NOTE: &str = "The client program executes the steps of a
 /// model.
 pub fn require_evidence(plan: &Plan, case: &Case, verdicts: &mut [JudgedVerdict]) {
     require_subject_evidence(plan, case, verdicts);
+    crate::late_nodes::exempt_late_nodes(plan, case, verdicts);
     crate::client::require_valid_replies(plan, case, verdicts);
 }
 

@@ -32,6 +32,7 @@ pub mod final_reads;
 pub mod forbidden_logs;
 pub mod gossip;
 pub mod judge;
+mod late_nodes;
 mod limits;
 pub mod load;
 pub mod metrics;

@@ -10,6 +10,8 @@
 //! - `read` lists every message that the node has delivered since it started. It does not
 //!   contribute to latency.
 //! - `crash` lists in `:value` the nodes that crashed. All other nodes are *correct*.
+//! - `joined`, from the nemesis, lists in `:value` the nodes that have joined or rejoined the cluster.
+//!   They need not deliver the messages that other nodes published earlier.
 //!
 //! A node name may include its process, as in `n3#2`. Each process then counts as a separate node,
 //! and a publish to `n3` belongs to the process that acknowledged it. The properties are:
@@ -78,6 +80,8 @@ struct Broadcast<'r> {
     deliveries: BTreeMap<&'r Datum, BTreeMap<String, (usize, &'r Record)>>,
     nodes: BTreeSet<String>,
     crashed: BTreeSet<String>,
+    /// The position of the last `joined` record of each node.
+    joined: BTreeMap<&'r str, usize>,
     /// Duplicate deliveries: the message, its first delivery and the repeated delivery.
     duplicates: Vec<(&'r Datum, &'r Record, &'r Record)>,
     /// The total number of deliveries.
@@ -93,6 +97,11 @@ fn node_of(record: &Record) -> String {
         (None, Process::Named(name)) => name.to_string(),
         (None, process) => process.to_string(),
     }
+}
+
+/// Returns the nodes that the value of a record names.
+fn listed_nodes(record: &Record) -> impl Iterator<Item = &str> {
+    record.value.items().unwrap_or(std::slice::from_ref(&record.value)).iter().filter_map(Datum::as_name)
 }
 
 /// Returns the messages in a delivery record. Each comes with the number of network hops that it
@@ -129,10 +138,8 @@ impl<'r> Broadcast<'r> {
                 }
                 ("deliver", EventType::Ok) => all.record_deliveries(position, record),
                 ("read", EventType::Ok) if record.value.items().is_some() => all.record_deliveries(position, record),
-                ("crash" | "kill", _) => {
-                    let nodes = record.value.items().unwrap_or(std::slice::from_ref(&record.value));
-                    all.crashed.extend(nodes.iter().filter_map(Datum::as_name).map(str::to_owned));
-                }
+                ("crash" | "kill", _) => all.crashed.extend(listed_nodes(record).map(str::to_owned)),
+                ("joined", _) => all.joined.extend(listed_nodes(record).map(|node| (node, position))),
                 _ => {}
             }
         }
@@ -163,6 +170,12 @@ impl<'r> Broadcast<'r> {
         self.nodes.insert(node);
     }
 
+    /// Returns whether the node of a process joined the cluster after a message was published.
+    fn joined_after(&self, process: &str, message: &Message<'_>) -> bool {
+        let node = process.split_once('#').map_or(process, |(node, _)| node);
+        self.joined.get(node).is_some_and(|&position| position > message.began)
+    }
+
     /// Checks the four properties, and records counts and latencies as evidence.
     fn check_properties(&self, mut verdict: Verdict) -> Verdict {
         let correct: Vec<&String> = self.nodes.difference(&self.crashed).collect();
@@ -188,7 +201,7 @@ impl<'r> Broadcast<'r> {
             for node in correct.iter().filter(|node| !deliverers.contains_key(node.as_str())) {
                 if published.acknowledged && ***node == published.origin {
                     validity_violations.push((*message, *node));
-                } else if !deliverers.is_empty() {
+                } else if !deliverers.is_empty() && !self.joined_after(node, published) {
                     agreement_violations.push((*message, *node));
                 }
             }

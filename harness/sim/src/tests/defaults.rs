@@ -57,6 +57,24 @@ fn a_replaced_node_that_returns_exits() {
 }
 
 #[test]
+fn a_late_node_lacks_earlier_broadcasts_if_the_exchange_is_off() {
+    let cluster = "nodes: 10, dissemination: {protocol: direct, membership: full, exchange_interval: 0s}";
+    for (faults, expected) in [
+        ("kinds: [crash: {nodes: one, for: 2s}]", Outcome::AsExpected),
+        ("spares: 1, kinds: [join: {for: 2s}]", Outcome::AsExpected),
+        ("spares: 1, kinds: [join: {for: 2s}, partition: {shapes: [halves], for: 9s}]", Outcome::NotConverged),
+    ] {
+        let seconds = if expected == Outcome::AsExpected { 4 } else { 14 };
+        let mut plan = plan(cluster, "broadcast: {clients: 2, rate: 10}", (seconds, faults), 1);
+        plan.expect.remove("convergence");
+        plan.phases.converge_within_ms = 2_000;
+
+        let report = run(&plan);
+        assert_eq!(report.outcome, expected, "{}", render(&report));
+    }
+}
+
+#[test]
 fn a_departure_is_not_broadcast_by_every_member() {
     let mut plan = plan("nodes: 20, dissemination: {}", REGISTER, (4, "kinds: [retire: {for: 3s}]"), 1);
     plan.limits.insert("dissemination_published".to_owned(), (0, 5));

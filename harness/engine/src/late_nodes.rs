@@ -1,0 +1,56 @@
+//! Exempts Hearsay's restarted and new nodes from the broadcasts that their protocol cannot resend.
+//!
+//! A node keeps its deliveries in memory. Only the periodic exchange sends it the earlier messages,
+//! so a cluster without that exchange does not promise them.
+
+use hearsay_checkers::record::{Datum, Process, Record};
+use hearsay_checkers::{Case, CheckOptions, EventType, Judgement, judge};
+use hearsay_plan::Plan;
+use hearsay_workloads::DataKind;
+
+use crate::report::{JudgedVerdict, required_outcome};
+
+const CHECKER: &str = "broadcast";
+const ASSUMPTION: &str = "The periodic exchange is off, so a restarted or new node must deliver only the messages \
+    that were published at least `converge_within` after its fault ended.";
+
+/// Repeats a violated `broadcast` check with the times at which the late nodes must have joined.
+pub(crate) fn exempt_late_nodes(plan: &Plan, case: &Case, verdicts: &mut [JudgedVerdict]) {
+    let lacks_exchange = plan.cluster.dissemination.as_ref().is_some_and(|layer| layer.exchange.interval_ms == 0);
+    if plan.subject.is_some() || plan.workload.kind() != DataKind::Broadcast || !lacks_exchange {
+        return;
+    }
+
+    let is_violated = |judged: &&mut JudgedVerdict| {
+        judged.verdict.checker == CHECKER && judged.verdict.judgement == Judgement::Violated
+    };
+    if let Some(judged) = verdicts.iter_mut().find(is_violated)
+        && let Some(case) = with_joins(plan, case)
+        && let Ok(mut repeated) = judge(&case, &[CHECKER], &CheckOptions::default())
+        && let Some(mut verdict) = repeated.pop()
+    {
+        verdict.assumptions.push(ASSUMPTION.to_owned());
+        (judged.outcome, judged.verdict) = (required_outcome(judged.expectation, &verdict), verdict);
+    }
+}
+
+/// Adds a `joined` record for each fault that started a node. Returns `None` if no fault did.
+fn with_joins(plan: &Plan, case: &Case) -> Option<Case> {
+    let mut recording = case.recording.clone()?;
+    let length = recording.records.len();
+
+    for window in &case.faults {
+        let fault = &plan.faults.iter().find(|planned| planned.id == window.id)?.fault;
+        let restarted = fault.processes().into_iter().filter(|_| fault.restarts());
+        let started = restarted.chain(fault.ring_change().and_then(|change| change.joining_node()));
+        let names: Vec<Datum> = started.map(|node| Datum::text(&node.to_string())).collect();
+        if !names.is_empty() {
+            let record = Record::new(EventType::Info, Process::Named("nemesis".into()), "joined", Datum::List(names));
+            let time = Some(window.to + plan.phases.converge_within_ms * 1_000_000);
+            recording.records.push(Record { time, ..record });
+        }
+    }
+
+    recording.records.sort_by_key(|record| record.time);
+    (recording.records.len() > length).then(|| Case { recording: Some(recording), ..Case::default() })
+}
