@@ -21,6 +21,9 @@ for line in sys.stdin:
         os.rename("new", "value")
     if request["op"] == "read" and request["key"] != "hearsay-probe" and os.path.exists("hangs"):
         signal.pause()
+    if request["key"] == "hearsay-probe" and os.path.exists("reply"):
+        print(open("reply").read(), flush=True)
+        continue
     is_stale = request["node"] == "n2" and os.path.exists("deaf")
     print(json.dumps({"ok": json.load(open("value")) if os.path.exists("value") and not is_stale else None}), flush=True)
 "#;
@@ -48,8 +51,19 @@ fn a_crash_in_the_final_shutdown_counts_but_an_error_code_does_not() {
         place.run(&RUN)
     };
     for start in ["start: [sh, node.sh]", "start: [sh, -c, 'sh node.sh; exit $?']"] {
-        run(start, "exit 3").expect_code(0);
+        run(start, "exit 2").expect_code(0);
+        run(start, "echo panic: boom; echo goroutine 1; seq 100; exit 2").expect_code(1).expect_output("panic: boom");
         run(start, "sleep 0.2; kill -SEGV $$").expect_code(1).expect_output("during the final shutdown");
+    }
+}
+
+#[test]
+fn a_corrupt_reply_to_a_readiness_check_counts() {
+    for reply in [r#"{"corrupt": "12#x"}"#, r#"{"ok": "12#x"}"#] {
+        let place = workspace(IDLE, "phases: {warmup: 1s}");
+        place.file("reply", reply);
+        place.run(&RUN).expect_code(1).expect_output("12#x");
+        place.run(&["check", "latest"]).expect_code(1);
     }
 }
 

@@ -26,7 +26,6 @@ use crate::disk::DiskKind;
 use crate::overload::{Monitor, nanoseconds};
 use crate::progress::Progress;
 use crate::recorder::{Recorder, RecorderError, RecorderWriter};
-use hearsay_engine::blame::is_crash;
 use hearsay_engine::gossip::{Observation, Reply, Topic};
 use hearsay_engine::load::Load;
 use hearsay_engine::metrics::Sample;
@@ -145,6 +144,10 @@ async fn start_run_and_stop<S: System>(
             }
         }
     };
+    if let Some((recorder, _)) = processes.recording.get() {
+        // The writer returns the same error when it finishes.
+        let _ = system.probe_events().into_iter().try_for_each(|event| recorder.record(event).map(drop));
+    }
     note_plain_disks(outcome, plan, &system);
     progress.phase("stopping the nodes", None);
     let reason = stop.borrow().clone();
@@ -341,10 +344,9 @@ fn note_death(outcome: &mut RunOutcome, died: &NodeDied) {
 /// been reported.
 fn note_shutdown_crashes(outcome: &mut RunOutcome, nodes: &Nodes, stopped: &[NodeId]) {
     for &node in stopped {
-        let Some(status) = nodes.last_end(node).map(|status| status.to_string()) else { continue };
+        let Some(NodeDied { status, log_tail: log, .. }) = nodes.last_crash(node) else { continue };
         let exit = format!("{node} exited unexpectedly ({status})");
-        if is_crash(&status) && !outcome.problems.iter().any(|problem| problem.message.starts_with(&exit)) {
-            let log = nodes.log_tail(node);
+        if !outcome.problems.iter().any(|problem| problem.message.starts_with(&exit)) {
             let excerpt = if log.is_empty() { log } else { format!("; from its log:\n{log}") };
             outcome.problem(ProblemKind::NodeDied, format!("{exit} during the final shutdown{excerpt}"));
         }

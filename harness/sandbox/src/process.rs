@@ -17,6 +17,7 @@ pub(crate) mod report;
 pub(crate) mod sidecars;
 mod types;
 
+use std::cell::LazyCell;
 use std::collections::BTreeMap;
 use std::fs;
 use std::io;
@@ -27,6 +28,7 @@ use std::sync::{Arc, Condvar, Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
 
 use hearsay_core::NodeId;
+use hearsay_engine::blame::{is_bug, is_crash};
 use nix::sys::signal::{Signal, kill, killpg};
 use nix::sys::wait::{Id, WaitPidFlag, WaitStatus, waitid};
 use nix::unistd::Pid;
@@ -510,24 +512,28 @@ impl Shared {
             // Another thread reaped the child, which is a bug in the harness. The status is unknown.
             Err(_) => ExitStatus::from_raw(0xff00),
         };
+
+        // The range is fixed under the lock, before the next start can append to the log.
+        let log = slot.places.log.clone();
+        let log_range = slot.running.as_ref().map_or(0, |running| running.log_start)..logs::position(&log);
+        let excerpt = LazyCell::new(|| log::crash_excerpt(&log, log_range));
+        let has_crashed = |status: &ExitStatus| is_crash(&status.to_string(), || &excerpt);
+
         // The stop signal may have killed a wrapper script, whose server then crashed.
         let was_stopped = status.signal() == Some(self.place.stop_signal() as i32);
-        let status = exits::reap_orphans(pid).filter(|_| was_stopped).unwrap_or(status);
+        let status = exits::reap_orphans(pid).into_iter().filter(|_| was_stopped).find(has_crashed).unwrap_or(status);
+        let describe = || NodeDied { node, pid, status: status.to_string(), log_tail: String::clone(&excerpt) };
+        slot.circumstances.crash = has_crashed(&status).then(describe);
 
         slot.collect_sidecar_failures(node);
         let running = slot.running.take();
         let asked = running.as_ref().is_some_and(|running| running.asked_to_end);
         let launch_failure = running.as_ref().and_then(|running| running.sidecar_status.as_ref()?.launch_failure());
         slot.last = Some((start, pid, status));
-        let log = slot.places.log.clone();
-        // The range is fixed under the lock, before the next start can append to the log.
-        let log_end = logs::position(&log);
-        let log_range = running.as_ref().map_or(0, |running| running.log_start)..log_end;
         let may_end = slot.may_end || (!status.success() && running.is_some_and(|running| running.may_fail));
         // The final shutdown reports its crashes itself.
-        let may_end = may_end
-            && (asked || !hearsay_engine::blame::is_bug(&status.to_string()))
-            && !slot.circumstances.forbid(status);
+        let may_end =
+            may_end && (asked || !is_bug(&status.to_string(), || &excerpt)) && !slot.circumstances.forbid(status);
         drop(slots);
         self.ended.notify_all();
 
@@ -537,8 +543,7 @@ impl Shared {
         // An allowed exit may have an error code, for example if requests timed out in a partition.
         let is_allowed = may_end && (self.place.may_abort() || status.code().is_some_and(|code| code != PANICKED));
         if !is_as_requested && !is_allowed {
-            let died =
-                NodeDied { node, pid, status: status.to_string(), log_tail: log::crash_excerpt(&log, log_range) };
+            let died = describe();
             let failed_launch = launch_failure.map(|reason| (died.clone(), reason));
             self.lock().entry(node).and_modify(|slot| slot.circumstances.failed_launches.extend(failed_launch));
             if self.deaths.try_send(died).is_err() {

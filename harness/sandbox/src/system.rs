@@ -54,6 +54,12 @@ pub trait System {
         std::future::ready(Reply::Silent("this system's client cannot read a node's local state".to_owned()))
     }
 
+    /// Returns the events of requests outside the workload that are evidence of a violation. They are
+    /// appended to the history. By default there are none.
+    fn probe_events(&self) -> Vec<Line> {
+        Vec::new()
+    }
+
     /// Returns notes for the report, after the nodes have stopped. By default there are none.
     fn notes(&self) -> impl Future<Output = Vec<String>> {
         std::future::ready(Vec::new())

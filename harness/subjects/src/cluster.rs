@@ -24,6 +24,7 @@ use hearsay_sandbox::cluster::make_disks_with;
 use hearsay_sandbox::disk::{DiskKind, DiskOptions};
 use hearsay_sandbox::firewall::{Firewall, FirewallKind};
 use hearsay_sandbox::progress::Progress;
+use hearsay_sandbox::recorder::Line;
 use hearsay_sandbox::{
     CommandFactory, DiskPlace, Machine, Network, NodeDied, NodePlaces, Nodes, Sandbox, System, execute_on,
 };
@@ -31,7 +32,7 @@ use nix::sys::signal::Signal;
 use tokio::sync::mpsc;
 
 use crate::Endpoints;
-use crate::client::{ClientFactory, SubjectClient};
+use crate::client::{ClientFactory, Probes, SubjectClient};
 use crate::clients;
 use crate::inspect::Inspector;
 use crate::maelstrom;
@@ -173,6 +174,7 @@ impl Cluster {
             workload,
             endpoints,
             clients,
+            probes: Probes::new(plan),
             log,
             nodes: nodes.clone(),
             known_versions: Default::default(),
@@ -263,7 +265,7 @@ impl System for Cluster {
 
     async fn prepare_clients(&self) {
         let nodes: Vec<NodeId> = self.operator.places.servers().collect();
-        self.factory.probe_shapes(&self.operator.clients, &nodes).await;
+        self.factory.probe_shapes(|| self.operator.probe_session(), &nodes).await;
     }
 
     async fn settle(&self) {
@@ -274,6 +276,10 @@ impl System for Cluster {
 
     async fn inspect(&self, node: NodeId, topic: Topic, keys: &[&str], timeout: Duration) -> Reply {
         self.inspector.inspect(&self.operator, node, (topic, keys), timeout).await
+    }
+
+    fn probe_events(&self) -> Vec<Line> {
+        self.operator.probes.events()
     }
 
     async fn notes(&self) -> Vec<String> {

@@ -22,6 +22,7 @@ use serde_json::Value;
 use tokio::io::AsyncReadExt;
 use tokio::net::unix::pipe;
 
+use crate::client::Probes;
 use crate::clients::Clients;
 use crate::group::Group;
 use crate::http::Http;
@@ -30,7 +31,7 @@ use crate::member_lists::MemberLists;
 use crate::node_command::helper_command;
 use crate::replies::corruption;
 use crate::versions::{KnownVersions, NodeVersions};
-use crate::{Answer, Endpoints, Request};
+use crate::{Answer, Endpoints, Request, Session};
 
 /// The timeout of a readiness check.
 const ANSWER_WITHIN: Duration = Duration::from_secs(2);
@@ -122,6 +123,7 @@ pub(crate) struct SubjectOperator {
     pub(crate) workload: Arc<WorkloadSpec>,
     pub(crate) endpoints: Endpoints,
     pub(crate) clients: Clients,
+    pub(crate) probes: Probes,
     /// The file that receives the standard error of commands run in the clients' namespace.
     pub(crate) log: PathBuf,
     pub(crate) nodes: Nodes,
@@ -182,6 +184,11 @@ impl Operator for SubjectOperator {
 }
 
 impl SubjectOperator {
+    /// Opens a session for requests that are not part of the workload.
+    pub(crate) fn probe_session(&self) -> Box<dyn Session> {
+        self.probes.watch((self.clients)())
+    }
+
     /// Runs the checks in the subject's `ready` key. The error describes the first one that failed.
     pub(crate) async fn is_ready(&self, node: NodeId) -> Result<(), String> {
         self.passes(node, &self.places.subject_of(node).ready).await
@@ -209,10 +216,10 @@ impl SubjectOperator {
             return Ok(());
         }
         let startup_time = self.places.subject.client.program().map_or(Duration::ZERO, |_| START_WITHIN);
-        let (mut session, read) = ((self.clients)(), Request::probe(&self.workload, PROBED_KEY, None));
+        let (mut session, read) = (self.probe_session(), Request::probe(&self.workload, PROBED_KEY, None));
         match within(startup_time + ANSWER_WITHIN, session.ask(node, &read)).await.unwrap_or_else(Answer::Unknown) {
             Answer::Ok(_) => Ok(()),
-            // The node serves reads, and the workload will record what they return.
+            // The node serves reads, and the session has kept the reply as evidence.
             answer if corruption(&answer).is_some() => Ok(()),
             Answer::Fail(reason) | Answer::Unknown(reason) => Err(format!("a test read did not succeed: {reason}")),
         }
@@ -220,7 +227,7 @@ impl SubjectOperator {
 
     /// Reads `keys` through a node. Returns `None` if any read fails.
     pub(crate) async fn held(&self, node: NodeId, keys: &BTreeSet<String>) -> Option<Vec<Value>> {
-        let (mut session, mut values) = ((self.clients)(), Vec::new());
+        let (mut session, mut values) = (self.probe_session(), Vec::new());
         for key in keys {
             let read = Request { level: self.workload.load().read_level, ..Request::probe(&self.workload, key, None) };
             let Ok(Answer::Ok(value)) = within(START_WITHIN + ANSWER_WITHIN, session.ask(node, &read)).await else {

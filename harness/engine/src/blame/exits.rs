@@ -9,6 +9,8 @@ const ABORT_SIGNALS: [u32; 4] = [5, 6, 7, 31];
 const SIGNAL_BASE: u32 = 128;
 /// The exit code of a Rust program that panicked.
 const PANICKED: u32 = 101;
+/// The exit code of a Go program that panicked. Other programs use it for ordinary errors.
+const GO_PANICKED: u32 = 2;
 
 /// The ways in which a process can end, in ascending order of severity.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -22,8 +24,9 @@ pub(super) enum Exit {
 }
 
 impl Exit {
-    /// Classifies a status such as `exit status: 1` or `signal: 11 (SIGSEGV)`.
-    fn of_status(status: &str) -> Exit {
+    /// Classifies a status such as `exit status: 1` or `signal: 11 (SIGSEGV)`. The excerpt of the log
+    /// matters only if it shows a Go panic.
+    fn of_status<'a>(status: &str, log: impl FnOnce() -> &'a str) -> Exit {
         let number_after = |prefix: &str| -> Option<u32> {
             status.strip_prefix(prefix)?.split(|letter: char| !letter.is_ascii_digit()).next()?.parse().ok()
         };
@@ -33,24 +36,39 @@ impl Exit {
             Some(signal) if BUG_SIGNALS.contains(&signal) => Exit::Bug,
             Some(signal) if ABORT_SIGNALS.contains(&signal) => Exit::Abort,
             _ if code == Some(PANICKED) => Exit::Abort,
+            _ if code == Some(GO_PANICKED) => Exit::of_go_log(log()),
             _ => Exit::Deliberate,
         }
     }
 
-    /// Classifies the report of an unexpected exit. Its first parenthesis holds the status, and the
-    /// log excerpt after it has no influence.
+    /// The Go runtime handles every crash itself, including the signals, and reports it in a fixed format.
+    fn of_go_log(log: &str) -> Exit {
+        let has_line = |starts: &[&str]| log.lines().any(|line| starts.iter().any(|start| line.starts_with(start)));
+        let has_stack_trace = has_line(&["goroutine "]) || log.contains(".go:");
+
+        if has_stack_trace && has_line(&["[signal SIGSEGV: ", "SIGSEGV: ", "SIGILL: ", "SIGFPE: "]) {
+            Exit::Bug
+        } else if has_stack_trace && has_line(&["panic: ", "fatal error: ", "SIGABRT: ", "SIGBUS: "]) {
+            Exit::Abort
+        } else {
+            Exit::Deliberate
+        }
+    }
+
+    /// Classifies the report of an unexpected exit. Its first parenthesis holds the status, and an
+    /// excerpt of the log follows.
     pub(super) fn of_message(message: &str) -> Exit {
-        message.split_once('(').map_or(Exit::Abort, |(_, status)| Exit::of_status(status))
+        message.split_once('(').map_or(Exit::Abort, |(_, status)| Exit::of_status(status, || message))
     }
 }
 
 /// Returns whether an exit status is a failure even if a fault allows the node to exit or abort.
-pub fn is_bug(status: &str) -> bool {
-    Exit::of_status(status) == Exit::Bug
+pub fn is_bug<'a>(status: &str, log: impl FnOnce() -> &'a str) -> bool {
+    Exit::of_status(status, log) == Exit::Bug
 }
 
 /// Returns whether an exit status, as the standard library prints it, is a failure even if the
-/// node was asked to stop.
-pub fn is_crash(status: &str) -> bool {
-    Exit::of_status(status) > Exit::Deliberate
+/// node was asked to stop. `log` returns an excerpt of the log, and is called only if the status is ambiguous.
+pub fn is_crash<'a>(status: &str, log: impl FnOnce() -> &'a str) -> bool {
+    Exit::of_status(status, log) > Exit::Deliberate
 }

@@ -106,11 +106,21 @@ fn the_status_of_an_exit_decides_and_not_its_log() {
         ("signal: 11 (SIGSEGV)", Violation, Violation),
         ("exit status: 139", Violation, Violation),
     ] {
-        assert_eq!(is_crash(status), after_stall == Violation);
+        assert_eq!(is_crash(status, || ""), after_stall == Violation);
         assert_eq!(outcome("etcd", &stall(17_500, 2_000), None, vec![exit(status)]), after_stall, "{status}");
 
         let problems = vec![exit(status), Fact::StoreFull("store".to_owned()).into()];
         assert_eq!(outcome("etcd", &Delays::default(), None, problems), with_full_store, "{status}");
+    }
+}
+
+#[test]
+fn a_go_panic_is_a_crash_but_its_exit_code_alone_is_not() {
+    let panic = "panic: close of closed channel\ngoroutine 1 [running]:";
+    for (code, log, expected) in [(2, panic, Violation), (1, panic, Unknown), (2, "fatal error: no quorum", Unknown)] {
+        let message = format!("n1 exited unexpectedly (exit status: {code}); from its log:\n{log}");
+        let problem = Problem { kind: ProblemKind::NodeDied, message };
+        assert_eq!(outcome("etcd", &stall(17_500, 2_000), None, vec![problem]), expected, "{code}: {log}");
     }
 }
 

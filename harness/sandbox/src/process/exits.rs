@@ -5,7 +5,6 @@ use std::process::ExitStatus;
 use std::time::{Duration, Instant};
 
 use hearsay_core::NodeId;
-use hearsay_engine::blame::is_crash;
 use nix::sys::prctl::set_child_subreaper;
 use nix::sys::signal::{Signal, kill};
 use nix::sys::wait::{Id, WaitPidFlag, WaitStatus, waitid, waitpid};
@@ -23,6 +22,8 @@ const CRASH_SIGNALS: [Signal; 4] = [Signal::SIGSEGV, Signal::SIGBUS, Signal::SIG
 pub(super) struct Circumstances {
     /// The unexpected exits that came before the main program ran, each with its reason.
     pub(super) failed_launches: Vec<(NodeDied, String)>,
+    /// The most recent exit, if it was a crash.
+    pub(super) crash: Option<NodeDied>,
     /// The timeout after which a fault killed the node during a graceful shutdown.
     pub(super) killed_after: Option<Duration>,
     /// Whether the node may exit only because it is being removed from its cluster.
@@ -41,6 +42,11 @@ impl Nodes {
     pub fn launch_failure(&self, died: &NodeDied) -> Option<String> {
         let (_, reason) = self.circumstances(died.node).failed_launches.into_iter().find(|(exit, _)| exit == died)?;
         Some(format!("on {}, {reason}; check that command in the subject file", died.node))
+    }
+
+    /// Returns the exit of a node that is down because it crashed, even if that exit was allowed.
+    pub(crate) fn last_crash(&self, node: NodeId) -> Option<NodeDied> {
+        self.last_end(node).and(self.circumstances(node).crash)
     }
 
     /// Records that a fault killed a node because its shutdown took longer than `timeout`.
@@ -82,8 +88,8 @@ pub(super) fn stop_wrapper(pid: u32, signal: Signal) {
     }
 }
 
-/// Reaps the inherited members of a killed process group. Returns the status of a member that crashed.
-pub(super) fn reap_orphans(group: u32) -> Option<ExitStatus> {
+/// Reaps the inherited members of a killed process group, and returns their statuses.
+pub(super) fn reap_orphans(group: u32) -> Vec<ExitStatus> {
     let (began, mut statuses) = (Instant::now(), Vec::new());
     while began.elapsed() < SIGNAL_TIMEOUT {
         match waitpid(Pid::from_raw(-(group as i32)), Some(WaitPidFlag::WNOHANG)) {
@@ -93,7 +99,7 @@ pub(super) fn reap_orphans(group: u32) -> Option<ExitStatus> {
             Err(_) => break,
         }
     }
-    statuses.into_iter().find(|status| is_crash(&status.to_string()))
+    statuses
 }
 
 impl Shared {

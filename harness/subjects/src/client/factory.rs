@@ -64,8 +64,7 @@ impl ClientFactory {
     /// Falls back to single-append transactions if the client program refuses other shapes.
     pub(crate) async fn probe_shapes(&self, open: impl FnOnce() -> Box<dyn Session>, nodes: &[NodeId]) {
         if self.needs_probe {
-            let mut session = padded(open(), self.workload.load().value_bytes);
-            let is_limited = needs_single_appends(session.as_mut(), nodes, &self.workload).await;
+            let is_limited = needs_single_appends(open().as_mut(), nodes, &self.workload).await;
             self.uses_single_appends.store(is_limited, Ordering::Relaxed);
         }
     }

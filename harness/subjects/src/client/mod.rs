@@ -5,7 +5,9 @@ mod factory;
 mod log;
 pub(crate) mod padding;
 mod planned;
+mod probes;
 mod results;
 mod shapes;
 
 pub(crate) use factory::{ClientFactory, SubjectClient};
+pub(crate) use probes::Probes;

@@ -115,6 +115,12 @@ impl ResultRules {
         Box::new(Checked { session, rules: self })
     }
 
+    /// Returns the answer that replaces a successful one whose result breaks the rules.
+    pub(super) fn reject(self, request: &Request, answer: &Answer) -> Option<Answer> {
+        let Answer::Ok(result) = answer else { return None };
+        self.check(Form::of(request, self.maelstrom), &request.value, result).err()
+    }
+
     /// Null is a valid empty list, because Go encodes a nil slice that way.
     fn check(self, form: Form, argument: &Value, result: &Value) -> Result<(), Answer> {
         let each = |form, items: &[Value]| items.iter().try_for_each(|item| self.check(form, argument, item));
@@ -192,12 +198,8 @@ struct Checked {
 
 impl Session for Checked {
     fn ask<'a>(&'a mut self, node: NodeId, request: &'a Request) -> BoxFuture<'a, Answer> {
-        let (rules, form) = (self.rules, Form::of(request, self.rules.maelstrom));
-        let check = move |answer| match &answer {
-            Answer::Ok(result) => rules.check(form, &request.value, result).err().unwrap_or(answer),
-            _ => answer,
-        };
-        self.session.ask(node, request).map(check).boxed()
+        let rules = self.rules;
+        self.session.ask(node, request).map(move |answer| rules.reject(request, &answer).unwrap_or(answer)).boxed()
     }
 
     fn forget(&mut self, node: NodeId) {
