@@ -1,6 +1,7 @@
 //! A subject is not blamed for the way in which Hearsay starts and stops its nodes.
 
 use std::fs;
+use std::process::Command;
 
 use hearsay_tests::{ProcessOutput, TestDirectory, report_skipped};
 
@@ -118,4 +119,39 @@ fn signals_do_not_interrupt_syncfs() {
 
     check(&place).expect_code(0);
     assert_eq!(fs::read_to_string(place.path().join("results")).expect("the server wrote it"), "{0} -1 9 True\n");
+}
+
+#[test]
+fn a_static_program_is_not_blamed_for_an_interrupted_syncfs() {
+    let place = workspace("", "start: [./server]");
+    let source = "#define _GNU_SOURCE\n#include <signal.h>\n#include <unistd.h>\nstatic void tick(int signal) {}\n\
+                  int main(void) { sigaction(SIGALRM, &(struct sigaction){.sa_handler = tick}, 0); ualarm(50, 50);\n\
+                  for (int i = 0; i < 1000000 && syncfs(1) == 0; i++) {} return 1; }";
+    place.file("server.c", source);
+    let compiled = Command::new("cc").args(["-static", "-o", "server", "server.c"]).current_dir(place.path()).status();
+    if !compiled.is_ok_and(|status| status.success()) {
+        return report_skipped("`cc` cannot link a static program");
+    }
+
+    run(&place, "crash: {nodes: one, for: 300ms}").expect_code(2).expect_output("a signal interrupted");
+}
+
+#[test]
+fn a_failed_migration_is_not_a_violation() {
+    let place = workspace("", "upgrade: {before: [['false']], start: [python3, node.py, '{address}', '{data}']}");
+    run(&place, "upgrade: {for: 1s}").expect_code(70).expect_output("before`");
+}
+
+#[test]
+fn a_disk_fault_allows_an_abort_but_no_segmentation_fault() {
+    if let Some((reason, _)) = hearsay::sandbox::disk::unavailable() {
+        return report_skipped(&reason);
+    }
+    for (signal, code) in [("SIGABRT", 0), ("SIGSEGV", 1)] {
+        let prelude = format!(
+            "import signal\ndef fsync(file, real=os.fsync):\n try: real(file)\n \
+             except OSError: signal.raise_signal(signal.{signal})\nos.fsync = fsync"
+        );
+        run(&workspace(&prelude, ""), "failing-disk: {nodes: one, for: 1s}").expect_code(code);
+    }
 }

@@ -27,7 +27,7 @@ use std::fs::{self, File};
 use std::io;
 use std::path::{Path, PathBuf};
 use std::process::Command;
-use std::sync::{Arc, OnceLock};
+use std::sync::{Arc, OnceLock, mpsc};
 
 use hearsay_core::NodeId;
 use nix::mount::{MntFlags, MsFlags, mount, umount2};
@@ -50,6 +50,8 @@ pub(crate) struct Host {
     ipc_namespace: Option<File>,
     /// The first reason why a `sync` or `syncfs` call may have had no effect.
     sync_problem: Arc<OnceLock<String>>,
+    /// Keeps the seccomp filter of the most recent start in use.
+    sync_filter: Option<mpsc::Sender<()>>,
     /// The container image that is mounted for the next start.
     pub(crate) image: Option<ImageRoot>,
 }
@@ -61,6 +63,7 @@ impl Host {
             scratch: sandbox.scratch().to_owned(),
             ipc_namespace: None,
             sync_problem: Arc::default(),
+            sync_filter: None,
             image: None,
         }
     }
@@ -90,6 +93,7 @@ impl Host {
         command: Command,
         spawn: impl FnOnce(Command) -> io::Result<T> + Send,
     ) -> io::Result<T> {
+        self.sync_filter = None;
         self.in_thread(disk, command, |host, command| host.enter(disk, command), spawn)
     }
 
@@ -113,9 +117,14 @@ impl Host {
     ) -> io::Result<T> {
         // The server starts here, so that its threads have neither the namespaces nor the filter.
         let interceptor = sync_calls::Interceptor::start(disk, Arc::clone(&self.sync_problem))?;
+        let (filter, released) = mpsc::channel();
+        // Later commands, such as those of custom faults, are too many to get a thread each.
+        self.sync_filter.get_or_insert(filter);
+
         let enter_and_spawn = || {
+            // The filter comes first, so that its idle thread does not keep the namespaces alive.
+            interceptor.attach_to_this_thread(released)?;
             enter(self, &mut command)?;
-            interceptor.attach_to_this_thread();
             spawn(command)
         };
         std::thread::scope(|scope| {

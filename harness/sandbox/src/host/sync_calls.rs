@@ -46,11 +46,16 @@ impl Interceptor {
     }
 
     /// Intercepts the calls of the calling thread and of every process that it starts.
-    pub(super) fn attach_to_this_thread(self) {
+    ///
+    /// The kernel reports an interrupted call and an unused filter with the same error. An idle thread
+    /// therefore uses the filter until the sender of `released` is dropped, so that an interruption is
+    /// recognized even if the node exits at once.
+    pub(super) fn attach_to_this_thread(self, released: mpsc::Receiver<()>) -> io::Result<()> {
         match Listener::install() {
             Ok(listener) => drop(self.listener.send(listener)),
             Err(reason) => drop(self.problem.set(reason)),
         }
+        std::thread::Builder::new().name("sync-filter".to_owned()).spawn(move || released.recv()).map(drop)
     }
 }
 
