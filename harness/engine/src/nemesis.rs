@@ -42,6 +42,12 @@ const OTHERS_READY_WITHIN: Duration = Duration::from_secs(3);
 const MILLISECOND: u64 = 1_000_000;
 /// An injection or heal that takes more than this many nanoseconds delays all later steps.
 const SLOW_STEP: u64 = 500 * MILLISECOND;
+/// The largest cluster in which every member is asked about a ring change at the end of its fault.
+const RING_POLL_ALL_MAX: usize = 64;
+/// The number of members of a larger cluster that are asked.
+const RING_SAMPLE: usize = 16;
+/// The nanoseconds that these members have to respond.
+const RING_SAMPLE_WITHIN: u64 = 200 * MILLISECOND;
 
 /// Returns the timeout for verifying recovery. A ring change gets longer, because it waits for
 /// members that later faults take out of service.
@@ -174,7 +180,8 @@ impl<'a> Nemesis<'a> {
         if ended {
             self.verifications.clear();
             for report in self.reports.values_mut().filter(|report| !report.healed && report.from.is_some()) {
-                report.heal_evidence.push_str("; the run ended before recovery could be verified");
+                let healing = report.heal_evidence.trim_end_matches('.');
+                report.heal_evidence = format!("{healing}; the run ended before recovery could be verified");
             }
         }
         Ok(())
@@ -384,9 +391,9 @@ impl<'a> Nemesis<'a> {
         let mut evidence = self.probe.injector.heal(self.environment.primitives(), id).await?;
         let took_effect = evidence.bit;
         if fault.changes_ring() && !self.environment.primitives().nodes_tell() {
-            evidence.sentences.insert(0, injected.sentences.last().cloned().unwrap_or_default());
+            evidence.sentences.insert(0, injected.sentences.join(" "));
         } else if let Some(change) = fault.ring_change() {
-            let known = note_phases(self.probe, change, &mut evidence).await;
+            let known = self.note_phases_promptly(change, &mut evidence).await;
             evidence.bit = evidence.bit.map(|bit| bit && known);
         }
         // Other faults can delay a ring change past its planned end, before any node knows of it.
@@ -426,6 +433,21 @@ impl<'a> Nemesis<'a> {
         }
         self.reports.insert(index, report);
         Ok(())
+    }
+
+    /// Like [`note_phases`], but does not let the slowest node of a large cluster delay the next fault.
+    /// If no node of the sample knows of the change, the verification asks all nodes later.
+    async fn note_phases_promptly(&self, change: RingChange, evidence: &mut Evidence) -> bool {
+        let (members, primitives) = (self.probe.members(), self.environment.primitives());
+        if members.len() <= RING_POLL_ALL_MAX {
+            return note_phases(self.probe, change, evidence).await;
+        }
+
+        let step = members.len().div_ceil(RING_SAMPLE);
+        let polls: FuturesUnordered<_> =
+            members.into_iter().step_by(step).map(|node| self.probe.rings([node])).collect();
+        let rings = polls.take_until(primitives.sleep_until(primitives.now() + RING_SAMPLE_WITHIN)).concat().await;
+        change.note_phases(evidence, &rings)
     }
 
     /// Returns the verification timeout. Third-party nodes can only be verified while no other
