@@ -36,3 +36,29 @@ pub(super) async fn await_handshake<T>(handshake: impl Future<Output = T>) -> Re
         }
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use std::future::{pending, poll_fn};
+    use std::task::Poll;
+
+    use super::*;
+
+    /// Counts the steps until a silent handshake times out, if each step ends `lateness` after it is due.
+    async fn steps_until_timeout(lateness: Duration) -> Option<u32> {
+        let mut waiting = pin!(await_handshake(pending::<()>()));
+        for step in 0..100 {
+            if poll_fn(|context| Poll::Ready(waiting.as_mut().poll(context).is_ready())).await {
+                return Some(step);
+            }
+            tokio::time::advance(HANDSHAKE_TIMEOUT / STEPS + lateness).await;
+        }
+        None
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn starvation_extends_the_timeout_up_to_a_limit() {
+        assert_eq!(steps_until_timeout(LATE / 4).await, Some(STEPS));
+        assert_eq!(steps_until_timeout(LATE).await, Some(STEPS + LATE_STEPS_MAX));
+    }
+}
