@@ -155,11 +155,12 @@ fn quickstart_has_its_described_faults_with_every_seed() {
 #[test]
 fn equal_seeds_give_equal_plans_and_others_do_not() {
     for campaign in shipped() {
-        assert_eq!(make_plan(&campaign, 7), make_plan(&campaign, 7));
+        let (plan, other) = (make_plan(&campaign, 7), make_plan(&campaign, 8));
+        assert_eq!(plan, make_plan(&campaign, 7));
         if campaign.faults.is_some() {
-            assert_ne!(make_plan(&campaign, 7).faults, make_plan(&campaign, 8).faults);
+            assert_ne!(plan.faults, other.faults);
         }
-        assert_ne!(make_plan(&campaign, 7).operations, make_plan(&campaign, 8).operations);
+        assert_ne!(plan.operations, other.operations);
     }
 }
 
@@ -273,7 +274,7 @@ fn a_saved_plan_is_the_same_when_loaded() {
     for mut campaign in shipped() {
         // Most of a plan consists of operations, which are all serialized in the same way.
         let load = campaign.workload.load_mut();
-        load.rate_per_s = soak::cases(load.rate_per_s);
+        load.rate_per_s = load.rate_per_s.min(20);
         let plan = make_plan(&campaign, 1);
         plan.save(&path).expect("it is written");
         assert_eq!(Plan::load(&path).expect("it is read"), plan);
