@@ -286,7 +286,7 @@ fn use_of(number: usize, fields: &Fields, sample: &Sample, map: &FieldMap) -> Us
     }
     match &*field.name {
         HINTS_FIELD => return Use::Hints,
-        "rebalance-log" | "seek-to-beginning?" => return Use::Detail,
+        "rebalance-log" | "seek-to-beginning?" | "final?" | "final" | "is_final" => return Use::Detail,
         _ => {}
     }
     let Some((role, rank)) = role_by_name(field, fields) else { return Use::Leftover };
