@@ -1,4 +1,5 @@
-//! Checks histories that are larger than memory, by reading them in one or more passes.
+//! Reads the files of a history by the cheapest route ([`Reader`]), and checks histories that are
+//! larger than memory by reading them in one or more passes.
 //!
 //! The first pass (`single_pass`) determines whether every register is linearizable. Its memory
 //! depends on the operations in flight, not on the length of the history. If every register is
@@ -26,6 +27,8 @@ mod compact;
 mod counterexample;
 mod imported;
 mod merge;
+mod native;
+mod route;
 mod single_pass;
 mod versions;
 
@@ -58,6 +61,7 @@ use crate::verdict::reason::Reason;
 use crate::verdict::{Judgement, Verdict};
 pub use compact::{CompactCheck, check_compact};
 use imported::{ImportedEvents, StreamError, survey};
+pub use route::{Checked, Reader, Request, Route, RouteError, Routed};
 use single_pass::{Linearizability, PassSettings, PassSummary, pass};
 
 /// The bytes needed to check one operation in memory, including the data structures of the most

@@ -40,6 +40,8 @@ pub struct Settings {
     /// Whether to drop everything that a crash at the end of a file could have falsified. See
     /// [`Description::doubt`](crate::formats::import::importer::Description::doubt).
     pub drops_doubtful: bool,
+    /// The number of threads that may parse a large EDN or JSON file. It does not affect the records.
+    pub threads: u64,
 }
 
 impl Default for Settings {
@@ -51,6 +53,6 @@ impl Default for Settings {
 impl From<ImportOptions> for Settings {
     fn from(options: ImportOptions) -> Settings {
         let map = FieldMap::default();
-        Settings { options, map, time_unit: None, memory_bytes_max: u64::MAX, drops_doubtful: false }
+        Settings { options, map, time_unit: None, memory_bytes_max: u64::MAX, drops_doubtful: false, threads: 1 }
     }
 }

@@ -8,7 +8,6 @@ use hearsay_checkers::transactions::{Allowed, UnknownAnomaly};
 use hearsay_checkers::{CheckOptions, NilReads, StopFn};
 use hearsay_inputs::default_memory_bytes;
 use hearsay_node::cli::parse_time;
-use indicatif::DecimalBytes;
 
 /// The options that configure the models.
 #[derive(Clone, Debug, Default, Args)]
@@ -69,19 +68,6 @@ impl ModelArgs {
     /// The memory limit for a history and for checking it.
     pub(crate) fn memory_bytes(&self) -> u64 {
         self.memory.unwrap_or_else(default_memory_bytes)
-    }
-
-    /// Refuses a history that needs about `bytes` in memory, if that exceeds the limit.
-    pub(crate) fn check_fits(&self, bytes: u64) -> Result<(), String> {
-        if bytes <= self.memory_bytes() {
-            return Ok(());
-        }
-        Err(format!(
-            "the complete history has to be in memory and needs about {}, but the limit is {}\nhelp: raise --memory; \
-             a history of registers needs less memory without --strongest, --svg, --html, --known and --model-program",
-            DecimalBytes(bytes),
-            DecimalBytes(self.memory_bytes())
-        ))
     }
 
     /// The options of a history without a plan.

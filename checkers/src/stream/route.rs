@@ -1,0 +1,391 @@
+//! Chooses how the files of a history are read. This is the only place that makes that choice.
+//!
+//! The reference is [`Route::Records`], which holds every record in memory. The other routes save
+//! time or memory, and each one declines a history on which it could disagree with the reference.
+//! The next route then reads the file again.
+
+use std::fmt;
+use std::io::{BufReader, Read};
+
+use thiserror::Error;
+
+use super::{
+    JudgeFileError, JudgedFile, can_judge, check_compact, check_stream, judge_jsonl, native, size, whole_bytes,
+};
+use crate::checker::case::Case;
+use crate::formats::import::error::LoadError;
+use crate::formats::import::importer::{Description, Imported};
+use crate::formats::import::options::Settings;
+use crate::formats::import::{format_of, read_transactions};
+use crate::history::jsonl::ReadError;
+use crate::history::recording::format::Format;
+use crate::history::recording::{Known, KnownError};
+use crate::selection::lattice::Lattice;
+use crate::selection::register_models::REGISTER_MODELS;
+use crate::verdict::Verdict;
+use crate::verdict::options::CheckOptions;
+use crate::verdict::reason::Reason;
+use crate::verdict::witness::Linearization;
+
+/// Imported histories of at least this size are read into a compact form, if there is one.
+const COMPACT_BYTES_MIN: u64 = 4 << 20;
+/// Native histories of at least this size are streamed, if the requested models allow it.
+const NATIVE_STREAM_BYTES_MIN: u64 = 32 << 20;
+/// The memory that a native history needs per byte of its file, including the models' data.
+const NATIVE_MEMORY_PER_BYTE: u64 = 4;
+/// Smaller native histories are read as records. They may have too few operations for a verdict,
+/// and the explanations of records say what is missing.
+const NATIVE_OPERATIONS_MIN: usize = 1_000;
+const READ_BUFFER_BYTES: usize = 1 << 18;
+
+/// How a history was read.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum Route {
+    /// Every record is in memory.
+    Records,
+    /// Only the form that the models need was built.
+    Compact,
+    /// The registers were checked in passes over the file.
+    Streamed,
+}
+
+/// The check for which a history is read.
+#[derive(Clone, Debug, Default)]
+#[non_exhaustive]
+pub struct Request<'a> {
+    /// The names of the models. If there are none, the default models are checked.
+    pub models: &'a [String],
+    /// The outcomes of failed and indeterminate operations.
+    pub known: Option<&'a Known>,
+    /// Whether the caller needs [`Routed::case`], for example to draw the history.
+    pub needs_case: bool,
+    /// Whether the caller wants [`Checked::linearizations`].
+    pub wants_linearizations: bool,
+    /// Whether a history beyond the memory limit gets `unknown` verdicts instead of an error.
+    pub accepts_unknown: bool,
+}
+
+/// A history that was read.
+#[derive(Debug)]
+#[non_exhaustive]
+pub struct Routed {
+    /// How the history was read.
+    pub route: Route,
+    /// The format, or `None` for a native history, which is one that Hearsay wrote.
+    pub format: Option<Format>,
+    /// The number of records, or 0 if they were not counted.
+    pub records: u64,
+    /// How the fields of the files were understood.
+    pub description: Description,
+    /// Remarks to show with the verdicts.
+    pub notes: Vec<String>,
+    /// The verdicts, if the history was checked while it was read.
+    pub checked: Option<Checked>,
+    /// The history for the caller to check. It is empty if `checked` is set.
+    pub case: Case,
+}
+
+/// The verdicts on a history that was checked while it was read.
+#[derive(Debug, Default)]
+#[non_exhaustive]
+pub struct Checked {
+    /// The verdicts, in the order of the requested models or of the default models.
+    pub verdicts: Vec<Verdict>,
+    /// The relations between the verdicts, if they are known.
+    pub lattice: Option<Lattice>,
+    /// The linearizations of each verdict. A streamed history has none.
+    pub linearizations: Vec<Vec<Linearization>>,
+}
+
+/// The reason why no route can read a history.
+#[derive(Debug, Error)]
+#[non_exhaustive]
+pub enum RouteError {
+    /// The records cannot be loaded.
+    #[error(transparent)]
+    Load(#[from] LoadError),
+    /// A pass over the file failed.
+    #[error(transparent)]
+    Pass(#[from] JudgeFileError),
+    /// [`Request::known`] does not match the history.
+    #[error(transparent)]
+    Known(#[from] KnownError),
+    /// The history was not read, because the size of its file shows that it cannot fit.
+    #[error(
+        "the complete history has to be in memory and needs about {}, but the limit is {}\nhelp: raise --memory; a \
+         history of registers needs less memory without --strongest, --svg, --html, --known and --model-program",
+        size(*bytes),
+        size(*bytes_max)
+    )]
+    TooLarge {
+        /// The estimated memory.
+        bytes: u64,
+        /// The limit.
+        bytes_max: u64,
+    },
+}
+
+/// Returns the options for the next model, so that each model can have its own deadline.
+type Options<'a> = &'a dyn Fn() -> CheckOptions;
+
+/// A file that can be read several times.
+struct File<'a> {
+    name: &'a str,
+    bytes: u64,
+    open: Box<dyn Fn() -> Box<dyn Read + 'a> + 'a>,
+}
+
+impl<'a> File<'a> {
+    fn lines(&self) -> BufReader<Box<dyn Read + 'a>> {
+        BufReader::with_capacity(READ_BUFFER_BYTES, (self.open)())
+    }
+}
+
+impl fmt::Debug for File<'_> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(self.name)
+    }
+}
+
+/// Reads the files of one history by the cheapest route, as `hearsay check` does.
+///
+/// ```
+/// use hearsay_checkers::stream::{Reader, Request};
+/// use hearsay_checkers::{CheckOptions, Judgement, import::Settings, strongest};
+///
+/// let file = "{:process 0, :type :invoke, :f :read}\n{:process 0, :type :ok, :f :read, :value 7}\n";
+/// let settings = Settings::default();
+/// let reader = Reader::new(&settings).file("history.edn", file.len() as u64, || file.as_bytes());
+/// let routed = reader.check_or_load(&Request::default(), &CheckOptions::default)?;
+/// let verdicts = match routed.checked {
+///     Some(checked) => checked.verdicts,
+///     None => strongest(&routed.case, &CheckOptions::default()).verdicts(),
+/// };
+/// assert_eq!(verdicts[0].judgement, Judgement::Violated);
+/// # Ok::<(), Box<dyn std::error::Error>>(())
+/// ```
+#[derive(Debug)]
+pub struct Reader<'a> {
+    files: Vec<File<'a>>,
+    settings: &'a Settings,
+}
+
+impl<'a> Reader<'a> {
+    /// Creates a reader without files.
+    pub fn new(settings: &'a Settings) -> Reader<'a> {
+        Reader { files: Vec::new(), settings }
+    }
+
+    /// Adds a file of `bytes` bytes. Each call of `open` returns the file from its start.
+    #[must_use]
+    pub fn file<R: Read + 'a>(mut self, name: &'a str, bytes: u64, open: impl Fn() -> R + 'a) -> Reader<'a> {
+        self.files.push(File { name, bytes, open: Box::new(move || Box::new(open())) });
+        self
+    }
+
+    /// Reads all records.
+    pub fn records(&self) -> Imported {
+        let mut readers: Vec<_> = self.files.iter().map(|file| (file.name, (file.open)())).collect();
+        let named = readers.iter_mut().map(|(name, reader)| (*name, reader as &mut dyn Read));
+        self.settings.read(&mut named.collect::<Vec<_>>())
+    }
+
+    /// Checks a large history while it is read if that is possible, and otherwise loads it.
+    /// `options` is called before each model, so that each can have its own deadline.
+    ///
+    /// # Errors
+    /// Returns an error if a file is invalid, or if no route stays within the memory limit.
+    pub fn check_or_load(&self, request: &Request<'_>, options: Options<'_>) -> Result<Routed, RouteError> {
+        let ([file], None) = (self.files.as_slice(), request.known) else { return self.load_records(request) };
+        if let Some(routed) = self.read_native(file, request, options)? {
+            return Ok(routed);
+        }
+        if request.needs_case {
+            return self.load(file, request);
+        }
+        if let Some(routed) = self.check_compact(file, request, options) {
+            return Ok(routed);
+        }
+
+        // The size of the file decides only which route is tried first.
+        let mut streamed = None;
+        if whole_bytes(file.bytes, self.format(file)) > options().budget.memory_bytes_max {
+            match self.stream(file, request, options)? {
+                (routed, true) if !routed.verdicts().iter().any(lacks_memory) => return Ok(routed),
+                incomplete => streamed = Some(incomplete),
+            }
+        }
+
+        match self.load(file, request) {
+            Err(error @ (RouteError::Load(LoadError::Memory { .. }) | RouteError::TooLarge { .. })) => {
+                let (routed, was_checked) = streamed.map_or_else(|| self.stream(file, request, options), Ok)?;
+                let is_answer = was_checked || (request.accepts_unknown && !routed.verdicts().is_empty());
+                if is_answer { Ok(routed) } else { Err(error) }
+            }
+            loaded => loaded,
+        }
+    }
+
+    /// Returns the format for estimates. Loading reports a format that is not recognized.
+    fn format(&self, file: &File<'_>) -> Format {
+        format_of(&mut (file.open)(), self.settings).unwrap_or(Format::Csv)
+    }
+
+    /// Whether the settings change the meaning of fields, which only the importer supports.
+    fn reinterprets_fields(&self) -> bool {
+        let Settings { options, map, time_unit, .. } = self.settings;
+        options.keyed.is_some() || !map.is_empty() || time_unit.is_some()
+    }
+
+    fn require_memory(&self, bytes: u64) -> Result<(), RouteError> {
+        let bytes_max = self.settings.memory_bytes_max;
+        if bytes <= bytes_max { Ok(()) } else { Err(RouteError::TooLarge { bytes, bytes_max }) }
+    }
+
+    /// Streams or loads a native history. Returns `None` if the file needs the importer.
+    fn read_native(
+        &self,
+        file: &File<'_>,
+        request: &Request<'_>,
+        options: Options<'_>,
+    ) -> Result<Option<Routed>, RouteError> {
+        if self.reinterprets_fields() || self.settings.options.format.is_some() || !native::starts((file.open)()) {
+            return Ok(None);
+        }
+
+        let needed = file.bytes.saturating_mul(NATIVE_MEMORY_PER_BYTE);
+        let fits = needed <= self.settings.memory_bytes_max;
+        let models: Vec<&str> = match request.models {
+            [] if !fits || needed > options().budget.memory_bytes_max => {
+                REGISTER_MODELS.iter().map(|model| model.name).collect()
+            }
+            named => named.iter().map(String::as_str).collect(),
+        };
+        let can_stream_all = !models.is_empty() && models.iter().all(|model| can_judge(model));
+        if !request.needs_case && (!fits || (can_stream_all && file.bytes >= NATIVE_STREAM_BYTES_MIN)) {
+            return match judge_jsonl(|| Ok(file.lines()), &models, &options()) {
+                Err(JudgeFileError::Read(ReadError::History { .. } | ReadError::Malformed { .. })) => Ok(None),
+                Ok(judged) if native::may_blame_initial_zero(&judged.verdicts, file.lines()) => Ok(None),
+                judged => Ok(Some(Routed::streamed(None, judged?, true))),
+            };
+        }
+
+        self.require_memory(needed)?;
+        let Some(history) = native::read(file.lines()).map_err(JudgeFileError::Read)? else { return Ok(None) };
+        let notes = history.notes.clone();
+        let (route, case) = if history.operations.len() < NATIVE_OPERATIONS_MIN {
+            (Route::Records, Case { recording: Some(self.records().recording?), ..Case::default() })
+        } else {
+            (Route::Compact, Case { history, ..Case::default() })
+        };
+        Ok(Some(Routed { case, ..Routed::new(route, None, notes) }))
+    }
+
+    fn check_compact(&self, file: &File<'_>, request: &Request<'_>, options: Options<'_>) -> Option<Routed> {
+        let surely_fits = whole_bytes(file.bytes, Format::Log) <= self.settings.memory_bytes_max;
+        if file.bytes < COMPACT_BYTES_MIN && surely_fits {
+            return None;
+        }
+
+        let mut settings = self.settings.clone();
+        if request.wants_linearizations {
+            // The linearizations need about as much memory as the check.
+            settings.memory_bytes_max /= 2;
+        }
+        let compact = check_compact(&mut || Ok((file.open)()), file.bytes, &settings, request.models, options)?;
+
+        let explained = compact.verdicts.iter().filter(|_| request.wants_linearizations);
+        let linearizations = explained.map(|verdict| compact.linearizations(&verdict.checker, &options())).collect();
+        Some(Routed {
+            records: compact.records,
+            description: compact.description,
+            checked: Some(Checked { verdicts: compact.verdicts, lattice: compact.lattice, linearizations }),
+            ..Routed::new(Route::Compact, Some(compact.format), compact.notes)
+        })
+    }
+
+    /// Streams an imported history, and also returns whether that was possible. If it was not,
+    /// every verdict is `unknown` and gives the reason.
+    fn stream(
+        &self,
+        file: &File<'_>,
+        request: &Request<'_>,
+        options: Options<'_>,
+    ) -> Result<(Routed, bool), RouteError> {
+        let streamed = check_stream(&mut || Ok((file.open)()), file.bytes, self.settings, request.models, &options())?;
+        let was_checked = !streamed.needs_whole;
+        let routed = Routed::streamed(Some(streamed.format), streamed.judged, was_checked);
+        Ok((Routed { records: streamed.records, ..routed }, was_checked))
+    }
+
+    /// Loads one imported file.
+    fn load(&self, file: &File<'_>, request: &Request<'_>) -> Result<Routed, RouteError> {
+        if self.reinterprets_fields() {
+            return self.load_records(request);
+        }
+
+        self.require_memory_for_transactions(file)?;
+        let read = read_transactions((file.open)(), Some(self.format(file)));
+        let Some((format, transactions)) = read.map_err(|error| LoadError::in_file(0, error))? else {
+            return self.load_records(request);
+        };
+
+        let (records, notes) = (transactions.transactions().len() as u64, transactions.notes.clone());
+        let case = Case { transactions: Some(transactions), ..Case::default() };
+        Ok(Routed { records, case, ..Routed::new(Route::Compact, Some(format), notes) })
+    }
+
+    /// The importer measures records while it reads them. The formats of transaction checkers are
+    /// parsed completely before their first record exists, so an estimate has to decide.
+    fn require_memory_for_transactions(&self, file: &File<'_>) -> Result<(), RouteError> {
+        match self.format(file) {
+            format @ (Format::Plume | Format::Awdit | Format::Dbcop) => {
+                self.require_memory(whole_bytes(file.bytes, format))
+            }
+            _ => Ok(()),
+        }
+    }
+
+    fn load_records(&self, request: &Request<'_>) -> Result<Routed, RouteError> {
+        if let [file] = self.files.as_slice() {
+            self.require_memory_for_transactions(file)?;
+        }
+        let Imported { description, recording } = self.records();
+        let mut recording = recording?;
+        if let Some(known) = request.known {
+            recording.know(known)?;
+        }
+
+        // If the records cannot be paired, the models report that error.
+        let notes = [recording.notes.clone(), recording.operations().unwrap_or_default().notes].concat();
+        let (format, records) = (recording.format, recording.records.len() as u64);
+        let case = Case { recording: Some(recording), ..Case::default() };
+        Ok(Routed { records, description, case, ..Routed::new(Route::Records, format, notes) })
+    }
+}
+
+impl Routed {
+    fn new(route: Route, format: Option<Format>, notes: Vec<String>) -> Routed {
+        let description = Description { is_standard: true, ..Description::default() };
+        Routed { route, format, records: 0, description, notes, checked: None, case: Case::default() }
+    }
+
+    fn streamed(format: Option<Format>, judged: JudgedFile, was_checked: bool) -> Routed {
+        let JudgedFile { verdicts, mut notes, operations, passes, .. } = judged;
+        if was_checked {
+            let passes = if passes == 1 { "1 pass".to_owned() } else { format!("{passes} passes") };
+            notes.insert(0, format!("Checked {operations} operations while reading, in {passes} over the file."));
+        }
+        let checked = Some(Checked { verdicts, ..Checked::default() });
+        Routed { checked, ..Routed::new(Route::Streamed, format, notes) }
+    }
+
+    fn verdicts(&self) -> &[Verdict] {
+        self.checked.as_ref().map_or(&[], |checked| &checked.verdicts)
+    }
+}
+
+fn lacks_memory(verdict: &Verdict) -> bool {
+    verdict.evidence.contains_key(Reason::Memory.name())
+}
