@@ -40,10 +40,17 @@ pub struct Reading {
     pub(crate) paired_by_index: bool,
     /// The meaning of a read of nil in the format from which the history was converted.
     pub(crate) nil_reads: Option<NilReads>,
+    /// Whether registers are known to start without a value, so that they cannot start at 0.
+    pub(crate) starts_empty: bool,
     /// Nanoseconds by which the clocks of two processes may differ.
     pub(crate) clock_error: u64,
     /// The amount of real-time order to assume.
     pub(crate) bound: Bound,
+    /// Whether the file is an application's log, to which Jepsen's conventions do not apply.
+    pub(crate) is_textual: bool,
+    /// Set if the log has another plausible meaning that could explain a violation. The text says
+    /// how to settle the question.
+    pub(crate) caveat: Option<String>,
 }
 
 /// The meaning of a successful read that returned nil.

@@ -54,7 +54,7 @@ pub(crate) fn begins_as_zero(recording: &Recording) -> bool {
             zero |= record.value == Datum::Int(0);
         }
     }
-    zero
+    zero && !recording.reading.starts_empty
 }
 
 /// Returns, for each key, the earliest position at which 0 may have been written.
