@@ -153,6 +153,11 @@ fn history(small: &SmallHistory) -> TransactionHistory {
     builder.finish().unwrap()
 }
 
+/// Returns a read without the values of `own` at its end.
+fn without_trailing(read: &[i64], own: &[i64]) -> Vec<i64> {
+    read[..read.iter().rposition(|value| !own.contains(value)).map_or(0, |at| at + 1)].to_vec()
+}
+
 #[derive(Clone, Copy, PartialEq)]
 enum Order {
     Free,
@@ -323,19 +328,14 @@ impl SmallHistory {
                     _ => continue,
                 }
             } else if !own.is_empty() {
-                if !self.lists[*key] {
-                    if see_own && *read != own[own.len() - 1..] {
-                        return None;
-                    }
+                let is_seen = if self.lists[*key] { read.ends_with(&own) } else { *read == own[own.len() - 1..] };
+                if see_own && !is_seen {
+                    return None;
+                }
+                external = without_trailing(read, &own);
+                if external.is_empty() && !(self.lists[*key] && is_seen) {
                     continue;
                 }
-                if !read.ends_with(&own) {
-                    if see_own {
-                        return None;
-                    }
-                    continue;
-                }
-                external.truncate(read.len() - own.len());
             }
             let Some(last) = external.last() else {
                 sources.push((position, *key, None));
@@ -368,8 +368,7 @@ impl SmallHistory {
                 if self.misses_own {
                     return self.others(at, *position) == Some(expected);
                 }
-                expected.extend(own_writes(&self.txns[at].ops[..*position], *key));
-                expected == *read
+                expected == without_trailing(read, &own_writes(&self.txns[at].ops[..*position], *key))
             })
         })
     }

@@ -1,10 +1,10 @@
 //! Determines the writer that each read observed, and reports the anomalies that need no dependency
 //! graph.
 //!
-//! A read is *external* if its transaction had not yet written the key. Other reads show only
-//! whether a transaction sees its own writes. A transaction *participates* if it committed, or if
-//! it is indeterminate and one of its writes was observed. Other indeterminate transactions can be
-//! assumed to have aborted.
+//! A read is *external* if its transaction had not yet written the key, or if it returned another
+//! value in place of that write. Weak levels allow the latter, but the value still needs a valid
+//! writer. A transaction *participates* if it committed, or if it is indeterminate and one of its
+//! writes was observed. Other indeterminate transactions can be assumed to have aborted.
 //!
 //! An allowed anomaly ([`Allowed`]) must not reappear as a different anomaly, so the reads that
 //! show it are removed ([`Observed::exempt`]). There is one exception: a read that misses its own
@@ -12,6 +12,8 @@
 //!
 //! Invariants: reads and writes are stored in transaction order, and all readers committed. A
 //! writer that was read from either participates or aborted, and the latter is an anomaly.
+
+use std::collections::BTreeSet;
 
 use super::findings::{Findings, key_text, transaction_name};
 use super::write_index::{ValueRanges, WriteIndex};
@@ -328,7 +330,8 @@ struct ReadScratch {
     own: Scratch<Option<Value>>,
     /// The transaction's previous external read of each key.
     seen: Scratch<Seen>,
-    /// Whether a read that misses its own transaction's writes counts as external.
+    /// Whether the user allows a read to miss its own transaction's writes. Otherwise, only the
+    /// values that such a read returned count, and not those that it lacks.
     may_miss_own: bool,
 }
 
@@ -345,7 +348,8 @@ fn read_register(
 ) {
     let text = |value: Option<Value>| value.map_or_else(|| "null".to_owned(), |value| history.value_text(value));
     let key_name = || key_text(history, key);
-    if let Some(own) = scratch.own.get(id.0, key.0) {
+    let own = scratch.own.get(id.0, key.0);
+    if let Some(own) = own {
         if own == value {
             return;
         }
@@ -364,12 +368,13 @@ fn read_register(
         let is_own = number(value).is_some_and(|number_read| {
             observed.writers.by_number[number_read as usize].transaction == id.0 && Some(number_read) < number(own)
         });
-        if !scratch.may_miss_own || is_own {
+        if is_own || (value.is_none() && !scratch.may_miss_own) {
             return;
         }
     }
     if let Some(Seen::Value(before)) = scratch.seen.get(id.0, key.0)
         && before != value
+        && (own.is_none() || scratch.may_miss_own)
     {
         observed.anomalous_reads.push((Anomaly::UnrepeatableRead, id.0, key.0));
         findings.add(Anomaly::UnrepeatableRead, &[id], || {
@@ -490,8 +495,8 @@ fn read_list(
 ) {
     let elements = list.map_or(&[][..], |list| history.list(list));
     let mut external = elements.len();
+    let mut is_missed = false;
     if scratch.own.get(id.0, key.0).is_some() {
-        let mut is_missed = false;
         for operation in history.operations(id)[..at].iter().rev() {
             let MicroOp::Append(appended_key, value) = *operation else { continue };
             if appended_key != key {
@@ -508,12 +513,26 @@ fn read_list(
                     format!("{} appended {value} to {key} and then read {key} = {read}.", transaction_name(history, id))
                 });
             }
-            if !scratch.may_miss_own {
-                return;
-            }
         }
     }
-    if let Some(Seen::List(before, len)) = scratch.seen.get(id.0, key.0) {
+
+    let is_forbidden_miss = is_missed && !scratch.may_miss_own;
+    if is_forbidden_miss {
+        // Own appends in the wrong order say nothing about other transactions. A repeated one stays.
+        let mut own: BTreeSet<i64> = history.operations(id)[..at]
+            .iter()
+            .filter_map(|operation| match *operation {
+                MicroOp::Append(appended_key, value) if appended_key == key => Some(value.0),
+                _ => None,
+            })
+            .collect();
+        external = elements.len() - elements.iter().rev().take_while(|value| own.remove(&value.0)).count();
+        if external == 0 {
+            return;
+        }
+    }
+
+    if let Some(Seen::List(before, len)) = scratch.seen.get(id.0, key.0).filter(|_| !is_forbidden_miss) {
         let before = before.map_or(&[][..], |list| &history.list(list)[..len as usize]);
         if *before != elements[..external] {
             observed.anomalous_reads.push((Anomaly::UnrepeatableRead, id.0, key.0));

@@ -4,7 +4,7 @@
 //! depth-first search executes the transactions one at a time, in every order that the level allows
 //! (Wing and Gong, 1993). It remembers the states that it has explored, as Lowe proposed. If some
 //! serial order explains every read, the level holds. If there is none, the serializable levels are
-//! violated, and the weaker levels stay undecided.
+//! violated, and the weaker levels stay undecided unless a value that was read has no valid writer.
 //!
 //! The *scope* of a level says whether the order must also respect real time, or the order within
 //! each session (the transactions of one client). Groups of transactions that share no key are
@@ -17,9 +17,9 @@ use crate::history::transactions::notation::operation_text;
 use crate::history::transactions::{MicroOp, Transaction, TransactionHistory, TransactionId, Value};
 use crate::transactions::budget::{StepBudget, out_of_budget};
 use crate::transactions::finding::{Finding, LevelVerdict};
-use crate::transactions::inference::findings::transaction_name;
+use crate::transactions::inference::findings::{key_text, transaction_name};
 use crate::transactions::level::{Cycles, Level};
-use crate::util::text::counted;
+use crate::util::text::{capitalized, counted};
 use crate::verdict::Judgement;
 use crate::verdict::anomaly::{Anomaly, Scope};
 use crate::verdict::budget::Budget;
@@ -63,6 +63,12 @@ pub(crate) fn check_level(
     if !history.iter().any(reads) {
         return unknown(Reason::NothingToJudge, " No committed transaction read anything.");
     }
+
+    let is_forbidden = |anomaly| level.forbids(anomaly) && !options.transactions.allow.covers(anomaly);
+    if let Some(finding) = find_read_without_writer(history, is_forbidden) {
+        return verdict(Judgement::Violated, finding.reason(), Some(finding));
+    }
+
     let is_timed = scope != Scope::RealTime || history.is_timed();
     let scope = if is_timed { scope } else { Scope::Session };
     // For a weaker level, the search can only find a proof that it holds, which is not worth the
@@ -93,6 +99,43 @@ pub(crate) fn check_level(
             unknown(why.reason, &format!(" {}", why.message))
         }
     }
+}
+
+/// Finds a read of a value that no transaction wrote, or that only aborted transactions wrote.
+fn find_read_without_writer(history: &TransactionHistory, is_forbidden: impl Fn(Anomaly) -> bool) -> Option<Finding> {
+    let mut may_be_committed: BTreeMap<(u32, i64), bool> = BTreeMap::new();
+    for (id, transaction) in history.iter() {
+        for operation in history.operations(id) {
+            if let MicroOp::Write(key, value) | MicroOp::Append(key, value) = operation {
+                *may_be_committed.entry((key.0, value.0)).or_default() |= transaction.outcome != Outcome::Fail;
+            }
+        }
+    }
+
+    for (id, transaction) in history.iter().filter(|(_, transaction)| transaction.outcome == Outcome::Ok) {
+        for operation in history.operations(id) {
+            let values = match operation {
+                MicroOp::Read(_, value) => value.as_slice(),
+                MicroOp::ReadList(_, list) => history.list(*list),
+                _ => continue,
+            };
+            for value in values {
+                let (anomaly, writers) = match may_be_committed.get(&(operation.key().0, value.0)) {
+                    None if is_forbidden(Anomaly::GarbageRead) => (Anomaly::GarbageRead, "no transaction"),
+                    Some(false) if is_forbidden(Anomaly::G1a) => (Anomaly::G1a, "only aborted transactions"),
+                    _ => continue,
+                };
+
+                let reader = capitalized(&transaction_name(history, id));
+                let (value, key) = (history.value_text(*value), key_text(history, operation.key()));
+                let mut finding = Finding::new(anomaly);
+                finding.sentences = vec![format!("{reader} read {value} from {key}, but {writers} wrote that value.")];
+                (finding.transactions, finding.operations) = (vec![id], vec![transaction.index]);
+                return Some(finding);
+            }
+        }
+    }
+    None
 }
 
 /// Builds the finding for a history without a serial order. `blocked` is the transaction that the
