@@ -525,7 +525,7 @@ fn explain_timing_violation(
 }
 
 /// Counts the completed observing calls that started after some change had completed.
-fn count_observations<M: SequentialModel>(model: &M, calls: &[Called<M::Call>]) -> u64 {
+pub(super) fn count_observations<M: SequentialModel>(model: &M, calls: &[Called<M::Call>]) -> u64 {
     let changes = calls.iter().filter(|call| model.effect(&call.call) != Effect::Observes);
     let Some(first) = changes.filter_map(|call| call.ended).min() else { return 0 };
     let sees = |call: &&Called<M::Call>| model.effect(&call.call) == Effect::Observes && call.ended.is_some();

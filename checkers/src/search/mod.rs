@@ -44,6 +44,7 @@ mod explanation;
 pub(crate) mod frontier;
 pub mod model;
 pub(crate) mod objects;
+pub(crate) mod sessions;
 pub(crate) mod shortcuts;
 pub(crate) mod specs;
 mod tied_times;

@@ -4,6 +4,7 @@
 //!
 //! In such an order a write and its reads are contiguous. With unique values, the order therefore
 //! exists exactly if some order of the versions fits all sessions, which is fast to decide.
+//! An imported history with compare-and-set or repeated values needs [`crate::search::sessions`].
 //! Sequential consistency across keys is stronger and is not checked.
 //!
 //! A *session* is the sequence of operations of one client. A *version* is the state of a key that
@@ -13,8 +14,10 @@ use crate::checker::case::Case;
 use crate::checker::guarantee::{Guarantee, SessionGuarantee};
 use crate::checker::{Checker, Domain, RegisterProperties, TimeOrder};
 use crate::registers::versions::check::check_guarantee;
+use crate::search::sessions;
 use crate::verdict::Verdict;
 use crate::verdict::options::CheckOptions;
+use crate::verdict::reason::Reason;
 
 /// The registry entry of this model. A single pass over the history can prove the model by showing
 /// that every key is linearizable. `one_pass` then selects, from the counts of that pass, the
@@ -38,5 +41,9 @@ const GUARANTEE: Guarantee = Guarantee { session: SessionGuarantee::Everything, 
 
 fn check(case: &Case, options: &CheckOptions) -> Verdict {
     let options = CheckOptions { real_time_writes: false, ..options.clone() };
-    check_guarantee(CHECKER.name, GUARANTEE, case, &options)
+    let verdict = check_guarantee(CHECKER.name, GUARANTEE, case, &options);
+
+    let needs_search = matches!(verdict.reason(), Some(Reason::NotApplicable | Reason::Ambiguous));
+    let recording = case.recording.as_ref().filter(|_| needs_search && case.history.operations.is_empty());
+    recording.and_then(|recording| sessions::check_recording(CHECKER.name, recording, &options)).unwrap_or(verdict)
 }
