@@ -6,6 +6,7 @@
 
 pub(crate) mod case;
 pub(crate) mod clock_error;
+pub(crate) mod final_reads;
 pub(crate) mod guarantee;
 pub(crate) mod ignorable;
 pub(crate) mod per_key;

@@ -171,7 +171,15 @@ pub(crate) fn are_named_balances(value: &Datum) -> bool {
 fn check_key(operations: &[RecordedOperation<'_>], mut verdict: Verdict, options: &DataOptions) -> Verdict {
     let ok_reads = operations.iter().filter(|operation| is_read(operation.f()) && operation.is_ok());
     let mut reads: Vec<(&RecordedOperation<'_>, Balances<'_>)> = Vec::new();
-    for read in ok_reads.filter(|read| !read.value().is_nil()) {
+    for read in ok_reads {
+        if read.value().is_nil() {
+            // The accounts may not exist yet. After a read has returned them, they must not vanish.
+            if reads.first().is_some_and(|(first, _)| first.ended < Some(read.began)) {
+                reads.push((read, Cow::Borrowed(&[])));
+            }
+            continue;
+        }
+
         let Some(balances) = balances(read.value()) else {
             let reason = format!(
                 "{} read {}, but the model expects balances such as {{0 10, 1 10}}, [10 10] or [[0 10] [1 10]].",

@@ -4,16 +4,17 @@
 //! linearizability checker, nil means that the result of the read is unknown.
 
 use super::event::{EventType, Function};
+use super::recording::clients::is_nemesis;
 use super::recording::format::Format;
 use super::recording::interpretation::NilReads;
-use super::recording::{Record, Recording};
+use super::recording::{Process, Record, Recording};
 use super::registers::from_recording::register_function;
 
 /// Whether a read returned nil.
 pub(crate) fn is_nil_read(record: &Record) -> bool {
     record.kind == EventType::Ok
         && record.value.is_nil()
-        && record.process.is_client()
+        && !matches!(&record.process, Process::Named(name) if is_nemesis(name))
         && register_function(&record.f) == Some(Function::Read)
 }
 
@@ -31,9 +32,10 @@ pub(crate) fn default_for_format(format: Format, indexed: bool, is_bare: bool) -
     if format == Format::Edn && !indexed && is_bare { NilReads::Unknown } else { NilReads::Absent }
 }
 
-/// Whether a record could come from a Knossos register test: it has no time and is not a `get`.
+/// Whether a record could come from a Knossos register test: it has no time, its process has no
+/// name, and it is not a `get`.
 pub(crate) fn is_bare(record: &Record) -> bool {
-    record.time.is_none() && &*record.f != "get"
+    record.time.is_none() && record.process.is_client() && &*record.f != "get"
 }
 
 /// Returns a copy of the recording in which nil reads are marked as failed, so that they constrain

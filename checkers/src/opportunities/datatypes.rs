@@ -14,7 +14,7 @@ use crate::datatypes::key_value::watch::{events, is_watch};
 use crate::datatypes::locks::acquires;
 use crate::datatypes::logs::messages::polled_per_key;
 use crate::datatypes::queues::queue::dequeued;
-use crate::datatypes::sets::removals::removed;
+use crate::datatypes::sets::elements::removed;
 use crate::history::event::Outcome;
 use crate::history::recording::datum::Datum;
 use crate::history::recording::pairing::RecordedOperation;

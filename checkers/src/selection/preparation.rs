@@ -30,7 +30,7 @@ use crate::transactions::checker::{check_transactions, transactions};
 use crate::transactions::level::Level;
 use crate::util::text::counted;
 use crate::verdict::options::CheckOptions;
-use crate::verdict::reason::Inconclusive;
+use crate::verdict::reason::{Inconclusive, Reason};
 use crate::verdict::{Judgement, Verdict};
 
 /// A case as the models see it.
@@ -92,6 +92,18 @@ fn upgrade_vacuous(mut verdict: Verdict, recording: &Recording) -> Verdict {
     verdict
 }
 
+/// Makes a violation unknown if the importer found another plausible meaning of the log.
+fn apply_caveat(verdict: Verdict, recording: &Recording) -> Verdict {
+    let Some(caveat) = recording.reading.caveat.as_ref().filter(|_| verdict.judgement == Judgement::Violated) else {
+        return verdict;
+    };
+
+    let mut unknown = Verdict::new(&verdict.checker).unknown(Reason::Ambiguous, caveat.clone());
+    unknown.explanation.push("As it was read, the history would violate the model:".to_owned());
+    unknown.explanation.extend(verdict.explanation);
+    unknown
+}
+
 /// Returns the recording as the register models see it.
 pub(crate) fn as_registers<'r>(recording: &'r Recording, options: &CheckOptions) -> Cow<'r, Recording> {
     let filtered = Prepared::new(recording, &linearizable::OPERATIONS).filtered.and_then(|case| case.recording);
@@ -129,12 +141,21 @@ impl<'c> PreparedCase<'c> {
             }),
             None => self.check_case(checker, case, options),
         };
+        let verdict = apply_caveat(verdict, recording);
         unrecognized::account_for_mismatches(verdict, checker, (recording, vocabulary), unfit, options)
     }
 
     /// Runs the model. For a register model, also applies the rules for nil reads and for
     /// registers that start at 0.
     fn check_case(&self, checker: &Checker, case: &Case, options: &CheckOptions) -> Verdict {
+        // These models take nil for an empty object. Knossos's convention applies only to registers.
+        let reads_nil_as_empty =
+            matches!(checker.name, "set" | "set-full" | "removals" | "counter" | "eventual" | "bank");
+        if reads_nil_as_empty && !case.is_run() {
+            let nil_reads = options.nil_reads.or(Some(NilReads::Absent));
+            return super::nil_reads::check_model(checker, case, &CheckOptions { nil_reads, ..options.clone() });
+        }
+
         if checker.register_properties().is_none() {
             return uncertain_order::check_model(checker, case, options);
         }

@@ -10,7 +10,7 @@ use crate::checker::{Checker, Domain};
 use crate::datatypes::anomalies::{adya_g2, long_fork};
 use crate::datatypes::counters::counter;
 use crate::datatypes::queues::{queue, total_queue};
-use crate::datatypes::sets::{removals, set};
+use crate::datatypes::sets::{eventual, removals, set};
 use crate::datatypes::{bank, unique_ids};
 use crate::history::recording::pairing::RecordedOperation;
 use crate::history::registers::from_recording::register_function;
@@ -34,7 +34,7 @@ pub(crate) fn of(checker: &Checker) -> Option<&'static Vocabulary> {
         (_, "bank") => &bank::OPERATIONS,
         (_, "long-fork") => &long_fork::OPERATIONS,
         (_, "adya-g2") => &adya_g2::OPERATIONS,
-        (_, "eventual") => &EVENTUAL,
+        (_, "eventual") => &eventual::OPERATIONS,
         (_, "echo") => &ECHO,
         (_, "scans") => &SCANS,
         (_, "broadcast" | "views") => &GOSSIP,
@@ -60,15 +60,6 @@ static COMMENTS: Vocabulary = Vocabulary {
         Signature { matches: |op| matches!(op.f(), "write" | "add" | "append" | "insert"), ..set::ADD },
         Signature { matches: |op| matches!(op.f(), "read" | "get"), result: Shape::Any, ..set::READ },
         Signature::any(|op| matches!(op.f(), "remove" | "delete" | "clear" | "pop" | "truncate" | "cas" | "update")),
-    ])
-};
-
-static EVENTUAL: Vocabulary = Vocabulary {
-    depends_on_end: true,
-    ..Vocabulary::of(&[
-        Signature { matches: |op| matches!(op.f(), "add" | "broadcast"), ..set::ADD },
-        Signature { result: Shape::Any, ..set::READ },
-        removals::REMOVE,
     ])
 };
 

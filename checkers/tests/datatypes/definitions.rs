@@ -163,21 +163,21 @@ fn counter_operation() -> impl Strategy<Value = Planned> {
     ]
 }
 
-/// Recomputes the bounds of each read from scratch.
+/// Lists every total that each read may return.
 fn naive_counter(recording: &Recording) -> Judgement {
     let operations = all(recording);
     let mut broken = false;
     for read in with_function(&operations, "read").filter(|read| read.is_ok()) {
-        let sum = |counts: &dyn Fn(&RecordedOperation<'_>, i64) -> bool| -> i64 {
-            let adds = with_function(&operations, "add").filter(|add| add.outcome != Outcome::Fail);
-            let amounts = adds.map(|add| (add, add.argument().as_int().unwrap()));
-            amounts.filter(|(add, amount)| counts(add, *amount)).map(|(_, amount)| amount).sum()
-        };
-        let precedes = |add: &RecordedOperation<'_>| add.is_ok() && add.ended < Some(read.began);
-        let may_precede = |add: &RecordedOperation<'_>| Some(add.began) < read.ended;
-        let lower = sum(&|add, amount| if amount > 0 { precedes(add) } else { may_precede(add) });
-        let upper = sum(&|add, amount| if amount > 0 { may_precede(add) } else { precedes(add) });
-        broken |= !(lower..=upper).contains(&read.value().as_int().unwrap());
+        let mut totals = BTreeSet::from([0]);
+        for add in with_function(&operations, "add").filter(|add| add.outcome != Outcome::Fail) {
+            let with_add: BTreeSet<i64> = totals.iter().map(|total| total + add.argument().as_int().unwrap()).collect();
+            if add.is_ok() && add.ended < Some(read.began) {
+                totals = with_add;
+            } else if Some(add.began) < read.ended {
+                totals.extend(with_add);
+            }
+        }
+        broken |= !totals.contains(&read.value().as_int().unwrap());
     }
     judgement(broken, !operations.iter().any(RecordedOperation::is_ok))
 }
@@ -435,14 +435,20 @@ fn naive_views(recording: &Recording) -> Judgement {
     let linked = |a: &str, b: &str| last[a].iter().any(|peer| peer == b);
     let nodes: Vec<&String> = last.keys().collect();
     broken |= nodes.iter().any(|a| nodes.iter().any(|b| a != b && linked(a, b) && !linked(b, a)));
-    let mut reached: BTreeSet<&String> = nodes.first().copied().into_iter().collect();
-    for _ in 0..nodes.len() {
-        let more = nodes.iter().filter(|node| reached.iter().any(|from| linked(from, node) || linked(node, from)));
-        let more: Vec<&String> = more.copied().collect();
-        reached.extend(more);
+    let mut is_split = false;
+    for start in &nodes {
+        let mut reached = BTreeSet::from([*start]);
+        for _ in 0..nodes.len() {
+            let more: Vec<&String> = reached.iter().filter_map(|node| last.get(*node)).flatten().collect();
+            reached.extend(more);
+        }
+
+        // A peer without a sample may lead to the other nodes.
+        let misses_some = nodes.iter().any(|node| !reached.contains(node));
+        is_split |= misses_some;
+        broken |= misses_some && reached.iter().all(|node| last.contains_key(*node));
     }
-    broken |= reached.len() < nodes.len();
-    judgement(broken, nodes.len() < 2)
+    judgement(broken, nodes.len() < 2 || is_split)
 }
 
 proptest! {

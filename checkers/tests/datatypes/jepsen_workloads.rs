@@ -85,7 +85,6 @@ fn other_workloads_are_refused_with_the_closest_model_and_the_line() {
         ("add 1 -> true; add 1 -> false; read -> [1]", "set", 4),
         ("enqueue 1; peek -> 2; dequeue -> 1", "queue", 3),
         ("write 1; read -> 1; snapshot -> 7", "linearizable", 5),
-        ("add 1; remove 1; read -> []", "removals", 3),
         ("acquire; force-unlock; acquire", "mutex", 3),
         // Predicates and other micro-operations, in any position.
         ("txn [[:w 1 1]]; txn [[:rp [:= 1] nil] [:w 2 6]]", "strict-serializable", 4),

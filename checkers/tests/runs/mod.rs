@@ -1,7 +1,9 @@
 //! Tests on the histories of runs, which have keys, nodes, times and phases.
 
+mod imported;
 mod lost_writes;
 mod opportunities;
+mod oracles;
 mod removals;
 mod script;
 mod short_lived_keys;

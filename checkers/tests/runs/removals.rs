@@ -16,7 +16,7 @@ fn removals_eventually_reach_every_node() {
         ("remove [1] info; remove [1]; read =[1,2]; read =[1,2] @n2", "resurrected"),
         ("remove [1]; read =[1,2] @n2; final; read =[2]", "holds"),
         ("remove [1]", "unknown"),
-        ("remove [1]; add 1; read =[1,2]", "unknown"),
+        ("remove [1]; add 1; read =[1,2]", "holds"),
         ("remove [1]; read =3", "unknown"),
     ] {
         expect("eventual", &format!("add 1; add 2; read =[1,2]; {script}"), expected);

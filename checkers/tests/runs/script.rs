@@ -9,7 +9,7 @@ pub(super) const MILLISECOND: u64 = 1_000_000;
 /// Parses operations that are separated by `;`. Each is `function [argument] [=result]` with JSON
 /// values, followed by any of `fail`, `info`, `p<process>`, `#<key>`, `@<node>` and `<from>..<to>` in
 /// milliseconds. By default, an operation succeeds after all earlier ones, in a process of its own.
-/// The word `final` starts the final reads.
+/// The word `final` starts the final reads. After a read, it marks that read. `@` alone means no node.
 pub(super) fn run(script: &str) -> Case {
     let mut phases = vec![Phase { name: "warmup".to_owned(), from: 0, to: u64::MAX }];
     let (mut records, mut now) = (Vec::new(), 0);
@@ -27,6 +27,8 @@ pub(super) fn run(script: &str) -> Case {
         for word in words {
             match (word.split_at(1), word.split_once("..")) {
                 _ if matches!(word, "fail" | "info") => outcome = word,
+                _ if word == "final" => record["final?"] = true.into(),
+                (("@", ""), _) => record["node"] = Value::Null,
                 (("p", process), _) => record["process"] = parse(process),
                 (("#", key), _) => record["key"] = key.into(),
                 (("@", node), _) => record["node"] = node.into(),

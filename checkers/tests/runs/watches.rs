@@ -40,9 +40,10 @@ fn delete_events_must_match_the_deletes() {
 }
 
 #[test]
-fn imported_watches_may_omit_deletes() {
+fn imported_watches_must_report_deletes() {
     let judgement = |seen| verdict("watch", &imported(&format!("write 1; delete; write 2; watch ={seen}"))).judgement;
-    assert_eq!([judgement("[1,2]"), judgement("[1,null,2]")], [Judgement::Unknown, Judgement::Holds]);
+    assert_eq!([judgement("[1,2]"), judgement("[1,null,2]")], [Judgement::Violated, Judgement::Holds]);
+    assert_eq!(judgement("[1,'DELETE',2]"), Judgement::Unknown);
 }
 
 /// Simulates a store that reports each delete `copies` times. Operation `n` takes effect at time

@@ -5,6 +5,9 @@
 //! indeterminate adds may count from their start. A decrement reduces the lower bound as soon as it
 //! begins, and the upper bound only if it ended before the read began.
 //!
+//! Unlike in Jepsen, a value between the bounds must also be possible: it is the sum of the adds
+//! that must count and of some adds that may count. A counter that was not found has the value 0.
+//!
 //! As in Jepsen, a history without reads holds. The verdict is unknown if no operation was
 //! acknowledged, or if a value is not an integer.
 //!
@@ -12,13 +15,13 @@
 //! instead.
 
 use super::increments;
+use super::sums::{self, BOUNDS_ONLY, RANGES_MAX, Sums};
 use crate::checker::case::Case;
 use crate::checker::read_results::is_read;
 use crate::checker::shape::{Shape, is_acknowledgement};
 use crate::checker::vocabulary::{Signature, Vocabulary};
 use crate::checker::workload::Workload;
-use crate::checker::{Checker, Domain, TimeOrder, per_key};
-use crate::datatypes::sets::removals;
+use crate::checker::{Checker, Domain, TimeOrder, final_reads, per_key};
 use crate::history::event::Outcome;
 use crate::history::recording::datum::Datum;
 use crate::history::recording::pairing::RecordedOperation;
@@ -30,7 +33,7 @@ use crate::verdict::{Judgement, Verdict};
 /// The `counter` model.
 pub(crate) const CHECKER: Checker = Checker {
     name: "counter",
-    meaning: "Each read of a counter lies between the sum of the acknowledged adds and the sum of all attempted adds.",
+    meaning: "Each read of a counter is the sum of all adds that were acknowledged before it and of some concurrent or indeterminate adds.",
     source: "Kingsbury, Jepsen: checker/counter",
     domain: Domain::Data(applies),
     order: TimeOrder::Needed,
@@ -38,29 +41,34 @@ pub(crate) const CHECKER: Checker = Checker {
 };
 
 /// The operations that the model understands.
-pub(crate) static OPERATIONS: Vocabulary = Vocabulary::of(&[
-    Signature { matches: |op| is_read(op.f()), argument: Shape::Nothing, result: INTEGER },
-    Signature {
-        matches: |op| sign(op.f()).is_some(),
-        argument: INTEGER,
-        result: Shape::Custom("an acknowledgment or the value of the counter", |value, operation| {
-            value.as_int().is_some() || is_acknowledgement(value, operation)
-        }),
-    },
-]);
+pub(crate) static OPERATIONS: Vocabulary =
+    Vocabulary::of(&[Signature { matches: |op| is_read(op.f()), argument: Shape::Nothing, result: INTEGER }, CHANGE]);
+
+/// An increment or a decrement.
+pub(crate) const CHANGE: Signature = Signature {
+    matches: |op| sign(op.f()).is_some(),
+    argument: INTEGER,
+    result: Shape::Custom("an acknowledgment or the value of the counter", |value, operation| {
+        value.as_int().is_some() || is_acknowledgement(value, operation)
+    }),
+};
 
 const INTEGER: Shape = Shape::Custom("an integer", |value, _| matches!(value, Datum::Nil | Datum::Int(_)));
 
 fn applies(workload: &Workload<'_>) -> bool {
     if workload.has("add") || workload.has("broadcast") {
-        return !removals::applies(workload) && workload.adds_numbers();
+        return !workload.has("remove") && workload.adds_numbers();
     }
     workload.has_any(|f| sign(f).is_some())
 }
 
 /// Checks the results of increments if they return any, and otherwise the bounds of each read.
 fn check(case: &Case, options: &CheckOptions) -> Verdict {
-    let check_bounds = || per_key::check_each_key(CHECKER.name, case, check_key);
+    let check_bounds = || {
+        per_key::check_each_key(CHECKER.name, case, |operations, verdict| {
+            final_reads::require_success(operations, check_key(operations, verdict))
+        })
+    };
     let Some(Ok(operations)) = case.recording.as_ref().map(|recording| recording.operations()) else {
         return check_bounds();
     };
@@ -82,7 +90,7 @@ fn check(case: &Case, options: &CheckOptions) -> Verdict {
 
 /// The start or end of an add (with its amount) or of a read (with its index among the reads).
 enum Event {
-    AddBegins(i64),
+    AddBegins(i64, Outcome),
     AddEnds(i64),
     ReadBegins(usize),
     ReadEnds(usize),
@@ -91,7 +99,7 @@ enum Event {
 /// Running totals of the increments and decrements that have started and that were acknowledged.
 /// The totals of decrements are negative.
 #[derive(Clone, Copy, Default)]
-struct Sums {
+struct Totals {
     started_increments: i128,
     started_decrements: i128,
     acknowledged_increments: i128,
@@ -99,7 +107,7 @@ struct Sums {
 }
 
 /// Returns 1 for a function that increments the counter and -1 for one that decrements it.
-fn sign(f: &str) -> Option<i64> {
+pub(crate) fn sign(f: &str) -> Option<i64> {
     match f {
         "add" | "increment" | "inc" | "incr" => Some(1),
         "decrement" | "dec" | "decr" => Some(-1),
@@ -113,7 +121,91 @@ pub(crate) fn change(f: &str, argument: &Datum) -> Option<i64> {
     sign(f)?.checked_mul(argument.as_int().or(argument.is_nil().then_some(1))?)
 }
 
-/// Checks the reads of one key against their bounds, in one pass over the events in time order.
+/// Returns the total that a read's result represents. A counter that was not found is 0.
+pub(crate) fn total(result: &Datum) -> Option<i64> {
+    result.as_int().or(result.is_nil().then_some(0))
+}
+
+/// The maximum number of concurrent adds whose combinations are listed for one read.
+const CONCURRENT_ADDS_MAX: usize = 256;
+/// The maximum number of ranges that those combinations may form.
+const CONCURRENT_RANGES_MAX: usize = 512;
+
+/// A read whose value is impossible: its index among the reads, its lower bound and its upper bound.
+type WrongRead = (usize, i128, i128);
+
+/// Finds the impossible reads in one pass over the events, which must be in time order.
+fn find_wrong_reads(
+    events: &[(u32, u8, Event)],
+    reads: &[(&RecordedOperation<'_>, i128)],
+    verdict: &mut Verdict,
+) -> Vec<WrongRead> {
+    let amounts = || {
+        events
+            .iter()
+            .filter_map(|(.., event)| if let Event::AddBegins(amount, _) = event { Some(*amount) } else { None })
+    };
+    let unit = sums::common_unit(amounts());
+    let is_uniform = amounts().all(|amount| i128::from(amount).abs() <= unit);
+
+    let mut totals = Totals::default();
+    let mut indeterminate = Sums::of(Vec::new(), unit, RANGES_MAX);
+    // These hold the amounts of the successful adds, before and after their acknowledgment.
+    let (mut in_flight, mut acknowledged) = (Vec::new(), Vec::new());
+    let mut at_start = vec![(totals, 0); reads.len()];
+    let (mut wrong, mut widest) = (Vec::new(), 0);
+
+    for (.., event) in events {
+        match *event {
+            Event::AddBegins(amount, outcome) => {
+                totals.started_increments += i128::from(amount.max(0));
+                totals.started_decrements += i128::from(amount.min(0));
+                match outcome {
+                    _ if is_uniform => {}
+                    Outcome::Ok => in_flight.push(amount),
+                    _ => indeterminate.include(amount),
+                }
+            }
+            Event::AddEnds(amount) => {
+                totals.acknowledged_increments += i128::from(amount.max(0));
+                totals.acknowledged_decrements += i128::from(amount.min(0));
+                if let Some(at) = in_flight.iter().position(|other| *other == amount) {
+                    acknowledged.push(in_flight.swap_remove(at));
+                }
+            }
+            Event::ReadBegins(at) => at_start[at] = (totals, acknowledged.len()),
+            Event::ReadEnds(at) => {
+                let (value, (before, count)) = (reads[at].1, at_start[at]);
+                let lowest = before.acknowledged_increments + totals.started_decrements;
+                let highest = totals.started_increments + before.acknowledged_decrements;
+                widest = widest.max(highest - lowest);
+
+                let rest = value - before.acknowledged_increments - before.acknowledged_decrements;
+                let is_possible = if !(lowest..=highest).contains(&value) || value % unit != 0 {
+                    false
+                } else if is_uniform || value == lowest || value == highest {
+                    true
+                } else if in_flight.len() + acknowledged.len() - count > CONCURRENT_ADDS_MAX {
+                    verdict.assume(BOUNDS_ONLY);
+                    true
+                } else {
+                    let concurrent =
+                        Sums::of([&in_flight[..], &acknowledged[count..]].concat(), unit, CONCURRENT_RANGES_MAX);
+                    if !(indeterminate.is_exact && concurrent.is_exact) {
+                        verdict.assume(BOUNDS_ONLY);
+                    }
+                    indeterminate.contains_with(&concurrent, rest)
+                };
+                wrong.extend((!is_possible).then_some((at, lowest, highest)));
+            }
+        }
+    }
+
+    verdict.measure("bounds_width_max", widest as f64);
+    wrong
+}
+
+/// Checks the reads of one key against the adds.
 fn check_key(operations: &[RecordedOperation<'_>], mut verdict: Verdict) -> Verdict {
     // Each entry has a position in the history, a tie-breaking rank, and the event.
     let mut events: Vec<(u32, u8, Event)> = Vec::new();
@@ -122,9 +214,8 @@ fn check_key(operations: &[RecordedOperation<'_>], mut verdict: Verdict) -> Verd
     for operation in operations {
         let delta = match operation.f() {
             f if sign(f).is_some() => change(f, operation.argument()),
-            // A read of nil constrains nothing.
-            f if is_read(f) && operation.is_ok() && !operation.value().is_nil() => {
-                let Some(value) = operation.value().as_int() else {
+            f if is_read(f) && operation.is_ok() => {
+                let Some(value) = total(operation.value()) else {
                     let value = operation.value();
                     let reason = format!(
                         "{} read {value}, which is not an integer.",
@@ -154,64 +245,48 @@ fn check_key(operations: &[RecordedOperation<'_>], mut verdict: Verdict) -> Verd
         }
         adds += 1;
         // At equal positions, order the events so that the read's bounds are widest.
-        events.push((operation.began, 0, Event::AddBegins(amount)));
+        events.push((operation.began, 0, Event::AddBegins(amount, operation.outcome)));
         if operation.is_ok() {
             acknowledged += 1;
             events.push((operation.ended.expect("an operation that is ok has ended"), 2, Event::AddEnds(amount)));
         }
     }
     events.sort_by_cached_key(|(position, order, _)| (u64::from(*position), u64::from(*order)));
-    let mut sums = Sums::default();
-    let mut sums_at_start = vec![Sums::default(); reads.len()];
-    // Each entry has the index of a read, its lower bound and its upper bound.
-    let mut out_of_bounds: Vec<(usize, i128, i128)> = Vec::new();
-    let mut widest = 0;
-    for (_, _, event) in events {
-        match event {
-            Event::AddBegins(amount) if amount >= 0 => sums.started_increments += i128::from(amount),
-            Event::AddBegins(amount) => sums.started_decrements += i128::from(amount),
-            Event::AddEnds(amount) if amount >= 0 => sums.acknowledged_increments += i128::from(amount),
-            Event::AddEnds(amount) => sums.acknowledged_decrements += i128::from(amount),
-            Event::ReadBegins(at) => sums_at_start[at] = sums,
-            Event::ReadEnds(at) => {
-                let value = reads[at].1;
-                let lowest = sums_at_start[at].acknowledged_increments + sums.started_decrements;
-                let highest = sums.started_increments + sums_at_start[at].acknowledged_decrements;
-                widest = widest.max(highest - lowest);
-                if value < lowest || value > highest {
-                    out_of_bounds.push((at, lowest, highest));
-                }
-            }
-        }
-    }
+
+    let wrong = find_wrong_reads(&events, &reads, &mut verdict);
+    let kind = |&(at, lowest, highest): &WrongRead| match reads[at].1 {
+        value if value < lowest => "too-low",
+        value if value > highest => "too-high",
+        _ => "impossible-sum",
+    };
     verdict.count("adds", adds);
     verdict.count("reads", reads.len() as u64);
-    verdict.count("reads_out_of_bounds", out_of_bounds.len() as u64);
-    verdict.measure("bounds_width_max", widest as f64);
-    verdict.violations = out_of_bounds.len() as u64;
-    if let Some((at, lowest, highest)) = out_of_bounds.first() {
-        let (read, value) = reads[*at];
-        let low = out_of_bounds.iter().filter(|(at, lowest, _)| reads[*at].1 < *lowest).count() as u64;
-        let high = out_of_bounds.len() as u64 - low;
-        let mut kinds = [("too-low", low), ("too-high", high)];
-        if value > *highest {
-            kinds.reverse();
-        }
-        kinds.into_iter().filter(|(_, count)| *count > 0).for_each(|(kind, count)| verdict.found(kind, count));
+    verdict.count("reads_out_of_bounds", wrong.iter().filter(|read| kind(read) != "impossible-sum").count() as u64);
+    verdict.violations = wrong.len() as u64;
+    wrong.iter().for_each(|read| verdict.found(kind(read), 1));
+
+    if let Some(&(at, lowest, highest)) = wrong.first() {
+        let (read, value) = reads[at];
         verdict.involve(read.index());
         let reader = capitalized(&per_key::operation_label(read));
-        verdict.explanation.push(format!("{reader} read {value}."));
-        return verdict.because(
-            Judgement::Violated,
-            if value < *lowest {
-                format!(
-                    "The value must be at least {lowest}, given the adds that were acknowledged before the read started."
-                )
-            } else {
-                format!("The value must be at most {highest}, given the adds that had started when the read completed.")
-            },
-        );
+        verdict.explanation.push(if read.value().is_nil() {
+            format!("{reader} did not find the counter, which counts as a read of 0.")
+        } else {
+            format!("{reader} read {value}.")
+        });
+
+        let reason = if value < lowest {
+            format!(
+                "The value must be at least {lowest}, given the adds that were acknowledged before the read started."
+            )
+        } else if value > highest {
+            format!("The value must be at most {highest}, given the adds that had started when the read completed.")
+        } else {
+            format!("The value lies between {lowest} and {highest}, but no combination of the adds produces it.")
+        };
+        return verdict.because(Judgement::Violated, reason);
     }
+
     if acknowledged == 0 {
         verdict.count(per_key::IDLE_KEYS, 1);
         return verdict.unknown(Reason::NothingToJudge, "No add or read of the counter succeeded.");

@@ -12,7 +12,7 @@ use std::collections::BTreeMap;
 
 use super::counter::{CHECKER, change};
 use crate::checker::case::Case;
-use crate::checker::per_key;
+use crate::checker::{final_reads, per_key};
 use crate::history::event::Outcome;
 use crate::history::recording::datum::Datum;
 use crate::history::recording::pairing::RecordedOperation;
@@ -31,6 +31,13 @@ struct Convention {
     returns_previous: bool,
     /// A sentence that states the convention in a verdict.
     description: &'static str,
+}
+
+impl Convention {
+    /// Returns the value that a result shows. A read that finds no counter shows the initial state.
+    fn value(self, result: &Datum, is_read: bool) -> Option<i128> {
+        result.as_int().map(i128::from).or((is_read && result.is_nil()).then_some(self.initial))
+    }
 }
 
 const RETURNS_NEW_VALUE: Convention =
@@ -71,7 +78,7 @@ pub(crate) fn check(
     let check_with_convention = |convention: Convention| {
         let mut verdict = if all_add_one {
             per_key::check_each_key(CHECKER.name, case, |operations, verdict| {
-                check_by_position(operations, verdict, convention)
+                final_reads::require_success(operations, check_by_position(operations, verdict, convention))
             })
         } else {
             check_as_recorded(CHECKER.name, &convention, case, options)
@@ -121,8 +128,8 @@ impl Model for Convention {
     fn step(&self, before: &i128, call: &Call) -> Option<i128> {
         let after = before + i128::from(change(&call.f, &call.argument).unwrap_or(0));
         let expected = if self.returns_previous { *before } else { after };
-        let result = call.result.as_ref().and_then(Datum::as_int);
-        result.is_none_or(|result| i128::from(result) == expected).then_some(after)
+        let result = call.result.as_ref().and_then(|result| self.value(result, self.only_reads(call)));
+        result.is_none_or(|result| result == expected).then_some(after)
     }
 
     fn only_reads(&self, call: &Call) -> bool {
@@ -160,7 +167,7 @@ fn check_by_position(operations: &[RecordedOperation<'_>], mut verdict: Verdict,
     let is_increment = |operation: &RecordedOperation<'_>| change(operation.f(), operation.argument()).is_some();
     let observations = operations.iter().filter_map(|operation| {
         let is_read = !is_increment(operation);
-        let result = i128::from(operation.result()?.as_int()?);
+        let result = convention.value(operation.result()?, is_read)?;
         let count = result - convention.initial + i128::from(!is_read && convention.returns_previous);
         Some(Observation { count, is_read, operation })
     });

@@ -2,3 +2,4 @@
 
 pub(crate) mod counter;
 mod increments;
+pub(crate) mod sums;

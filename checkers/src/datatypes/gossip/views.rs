@@ -7,10 +7,14 @@
 //! node itself. In the last samples, the active views must be symmetric and connect all sampled
 //! nodes.
 //!
+//! The value may also be a *member list*: a list of nodes, by itself or under `:members` or a similar
+//! name. It counts as an active view that may contain the node itself and has no default size limit.
+//!
 //! A `crash` record removes the nodes in its `:value` from the last samples. Peers without a sample
 //! are counted but not checked. The evidence includes the in-degree, the clustering coefficient and
 //! the mean path length (from at most 64 sources) of the last active views. The verdict is unknown
-//! if there are fewer than two nodes.
+//! if there are fewer than two nodes, if a value has another form, or if peers without a sample may
+//! connect the components.
 //!
 //! A *view* is the set of peers that a node knows. The *active* view holds the peers to which the
 //! node is connected, and the *passive* view holds replacements for them. Active views are
@@ -20,6 +24,7 @@
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
 use crate::checker::case::Case;
+use crate::checker::shape::is_composite;
 use crate::checker::{Checker, Domain, TimeOrder, per_key};
 use crate::history::event::EventType;
 use crate::history::recording::datum::Datum;
@@ -43,6 +48,8 @@ pub(crate) const CHECKER: Checker = Checker {
 
 /// The maximum number of nodes from which path lengths are measured.
 const PATH_SOURCES_MAX: usize = 64;
+/// The maximum number of peers of one node from which the clustering coefficient is measured.
+const CLUSTERING_PEERS_MAX: usize = 64;
 
 fn check(case: &Case, options: &CheckOptions) -> Verdict {
     let verdict = Verdict::new(CHECKER.name);
@@ -60,6 +67,28 @@ struct Sample<'r> {
     record: &'r Record,
     active: Vec<String>,
     passive: Vec<String>,
+    is_member_list: bool,
+}
+
+impl<'r> Sample<'r> {
+    /// Parses the views of `node`. Returns `None` if the value has an unknown form.
+    fn parse(record: &'r Record, node: &str) -> Option<Sample<'r>> {
+        let names = |list: Option<&Datum>| match list {
+            None | Some(Datum::Nil) => Some(Vec::new()),
+            Some(list) => list.items()?.iter().map(|peer| (!is_composite(peer)).then(|| name(peer))).collect(),
+        };
+
+        let value = &record.value;
+        let (active, passive) = (value.get("active"), value.get("passive"));
+        if active.or(passive).is_some() || value.entries().is_some_and(<[_]>::is_empty) {
+            return Some(Sample { record, active: names(active)?, passive: names(passive)?, is_member_list: false });
+        }
+
+        let field = ["members", "peers", "nodes", "neighbors", "alive"].into_iter().find_map(|field| value.get(field));
+        let mut active = names(Some(field.or((!value.is_nil()).then_some(value))?))?;
+        active.retain(|peer| peer != node);
+        Some(Sample { record, active, passive: Vec::new(), is_member_list: true })
+    }
 }
 
 /// Returns a node name as text.
@@ -81,19 +110,27 @@ fn node_of(record: &Record) -> String {
 fn check_views(recording: &Recording, options: &DataOptions, mut verdict: Verdict) -> Verdict {
     let mut last: BTreeMap<String, Sample<'_>> = BTreeMap::new();
     let mut samples = 0_u64;
+    let mut crashed = BTreeSet::new();
+    let mut malformed = None;
     let mut violations = Violations { verdict: &mut verdict, message: None };
     for record in &recording.records {
         match (record.f.as_ref(), record.kind) {
             ("crash" | "kill", _) => {
                 let nodes = record.value.items().unwrap_or(std::slice::from_ref(&record.value));
                 nodes.iter().for_each(|node| drop(last.remove(&name(node))));
+                crashed.extend(nodes.iter().map(name));
             }
+            // A request that timed out is no sample.
+            ("view", EventType::Info) if !is_composite(&record.value) => {}
             ("view", EventType::Ok | EventType::Info) => {
-                let list = |part: &str| record.value.get(part).and_then(Datum::items).unwrap_or_default();
-                let view = |part| list(part).iter().map(name).collect();
-                let sample = Sample { record, active: view("active"), passive: view("passive") };
-                samples += 1;
                 let node = node_of(record);
+                let Some(sample) = Sample::parse(record, &node) else {
+                    malformed.get_or_insert(record);
+                    last.remove(&node);
+                    continue;
+                };
+
+                samples += 1;
                 violations.sample(&node, &sample, options);
                 last.insert(node, sample);
             }
@@ -105,6 +142,8 @@ fn check_views(recording: &Recording, options: &DataOptions, mut verdict: Verdic
     let mut in_degree = vec![0_u64; nodes.len()];
     let mut neighbors: Vec<BTreeSet<usize>> = vec![BTreeSet::new(); nodes.len()];
     let mut unsampled: BTreeSet<&str> = BTreeSet::new();
+    let links: BTreeSet<(&String, &String)> =
+        last.iter().flat_map(|(node, sample)| sample.active.iter().map(move |peer| (node, peer))).collect();
     for (at, (node, sample)) in last.iter().enumerate() {
         for peer in &sample.active {
             let Some(&other) = index.get(peer.as_str()) else {
@@ -115,7 +154,7 @@ fn check_views(recording: &Recording, options: &DataOptions, mut verdict: Verdic
             neighbors[at].insert(other);
             neighbors[other].insert(at);
             let theirs = &last[peer];
-            if !theirs.active.contains(node) && at != other {
+            if !links.contains(&(peer, node)) && at != other {
                 let (here, there) = (sample.record.op_index(), theirs.record.op_index());
                 let message = format!(
                     "Node {node} has {peer} in its active view ({here}), but {peer} does not have {node} ({there})."
@@ -125,8 +164,10 @@ fn check_views(recording: &Recording, options: &DataOptions, mut verdict: Verdic
         }
     }
     let components = components(&neighbors);
-    if components.len() > 1 {
-        let smallest = components.iter().min_by_key(|component| component.len()).expect("there are components");
+    let may_link = |peer: &String| !last.contains_key(peer) && !crashed.contains(peer);
+    let closed =
+        components.iter().filter(|component| !component.iter().any(|at| last[nodes[*at]].active.iter().any(may_link)));
+    if let Some(smallest) = closed.min_by_key(|component| component.len()).filter(|_| components.len() > 1) {
         let named: Vec<Datum> = smallest.iter().map(|at| Datum::Symbol(nodes[*at].as_str().into())).collect();
         let message = format!(
             "The active views form {} disconnected components: {} cannot be reached from the other nodes.",
@@ -154,6 +195,23 @@ fn check_views(recording: &Recording, options: &DataOptions, mut verdict: Verdic
     verdict.violations = verdict.kinds.iter().map(|kind| kind.count).sum();
     if let Some(message) = message {
         return verdict.because(Judgement::Violated, message);
+    }
+    if let Some(record) = malformed {
+        let reason = format!(
+            "The view in {} is {}, but this model expects a list of node names, or a map with the lists `active` and \
+             `passive`.",
+            record.op_index(),
+            record.value
+        );
+        return verdict.unknown(Reason::Malformed, reason);
+    }
+    if let Some(peer) = unsampled.iter().find(|peer| components.len() > 1 && !crashed.contains(**peer)) {
+        let reason = format!(
+            "The nodes can be connected only through peers that reported no view, such as {}. Record a view of every \
+             node, with its name in the field `node`.",
+            Datum::text(peer)
+        );
+        return verdict.unknown(Reason::NotObserved, reason);
     }
     if nodes.len() < 2 {
         return verdict.unknown(
@@ -193,8 +251,9 @@ impl Violations<'_> {
     /// views.
     fn sample(&mut self, node: &str, sample: &Sample<'_>, options: &DataOptions) {
         let index = sample.record.op_index();
+        let is_unlimited = sample.is_member_list && options.view_active_max == DataOptions::default().view_active_max;
         let sets = [
-            ("active", &sample.active, options.view_active_max),
+            ("active", &sample.active, if is_unlimited { u64::MAX } else { options.view_active_max }),
             ("passive", &sample.passive, options.view_passive_max),
         ];
         for (part, view, limit) in sets {
@@ -251,7 +310,7 @@ fn components(neighbors: &[BTreeSet<usize>]) -> Vec<Vec<usize>> {
 /// linked.
 fn clustering(neighbors: &[BTreeSet<usize>]) -> f64 {
     let coefficient = |peers: &BTreeSet<usize>| {
-        let peers: Vec<usize> = peers.iter().copied().collect();
+        let peers: Vec<usize> = peers.iter().copied().take(CLUSTERING_PEERS_MAX).collect();
         let pairs = peers.len() * peers.len().saturating_sub(1) / 2;
         let linked = peers
             .iter()

@@ -63,7 +63,7 @@ fn events_in(result: &Datum) -> Option<&[Datum]> {
 }
 
 fn check(case: &Case, _options: &CheckOptions) -> Verdict {
-    // The watches of an imported history may omit deletes, or report them in another form.
+    // The watches of an imported history may report deletes in another form than nil.
     let records = case.recording.iter().flat_map(|recording| recording.client_records());
     let mut seen = records.filter(|record| is_watch(&record.f)).filter_map(|record| events_in(&record.value)).flatten();
     let reports_deletes = case.is_run() || seen.any(Datum::is_nil);
@@ -127,13 +127,6 @@ fn check_key(operations: &[RecordedOperation<'_>], mut verdict: Verdict, reports
         .filter(may_take_effect)
         .filter(|operation| has_function(operation, Function::Delete))
         .collect();
-    if let Some(delete) = deletes.first().filter(|_| !reports_deletes) {
-        let reason = format!(
-            "{} deleted the key, but no watch reported a delete as nil, which this model requires.",
-            capitalized(&operation_label(delete))
-        );
-        return verdict.unknown(Reason::NotApplicable, reason);
-    }
 
     let mut all: Vec<Change<'_, '_>> = Vec::new();
     let mut numbers: BTreeMap<&Datum, u32> = BTreeMap::new();
@@ -156,6 +149,17 @@ fn check_key(operations: &[RecordedOperation<'_>], mut verdict: Verdict, reports
     if !deletes.is_empty() && numbers.contains_key(&Datum::Nil) {
         return verdict
             .unknown(Reason::Ambiguous, "A client wrote nil, which a watch cannot distinguish from a delete.");
+    }
+
+    if let Some(delete) = deletes.first().filter(|_| !reports_deletes)
+        && let Some(event) = find_unmatched_event(operations)
+    {
+        let reason = format!(
+            "{} deleted the key, and a watch saw {event}, which no client wrote. If that event is a delete, record \
+             it as nil.",
+            capitalized(&operation_label(delete))
+        );
+        return verdict.unknown(Reason::NotApplicable, reason);
     }
 
     let writes = all.len() as u64;
@@ -254,6 +258,9 @@ fn check_key(operations: &[RecordedOperation<'_>], mut verdict: Verdict, reports
     }
     if violations.is_empty() && !deletes.is_empty() {
         verdict.count("deletes", deletes.len() as u64);
+        if !reports_deletes {
+            verdict.assume("A watch reports each delete as nil.");
+        }
         violations = sightings.find_violations(&changes, deletes);
     }
 
@@ -273,6 +280,15 @@ fn check_key(operations: &[RecordedOperation<'_>], mut verdict: Verdict, reports
     let (seen, processes) = (counted(seen, "change"), counted(processes, "watching client"));
     verdict
         .because(Judgement::Holds, format!("{processes} saw {seen} in a consistent order, with no duplicates or gaps."))
+}
+
+/// Returns an event whose value no client tried to write.
+fn find_unmatched_event<'r>(operations: &[RecordedOperation<'r>]) -> Option<&'r Datum> {
+    let writes = operations.iter().filter(|operation| register_function(operation.f()) == Some(Function::Write));
+    let written: BTreeSet<&Datum> = writes.map(RecordedOperation::argument).collect();
+
+    let watches = operations.iter().filter(|operation| is_watch(operation.f()));
+    watches.filter_map(events).flatten().find(|event| !written.contains(event))
 }
 
 /// Describes a value that was seen but definitely not written.

@@ -2,9 +2,9 @@
 //! reads of its `broadcast`, `g-set`, `g-counter` and `pn-counter` workloads.
 //!
 //! The last read of each node counts if it began after every acknowledged add and removal had
-//! ended. The test must give the nodes time to converge before it. Indeterminate operations may or
-//! may not have taken effect. A `remove` lists elements that its client has read, and each of them
-//! must have been added only once.
+//! ended, and is not early ([`crate::checker::final_reads`]). The test must give the nodes time to
+//! converge before it. Indeterminate operations may or may not have taken effect. The adds and
+//! removals of one element take effect in real-time order ([`super::elements`]).
 //!
 //! | Kind | Meaning |
 //! |---|---|
@@ -21,13 +21,21 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::removals::removed;
+use super::elements::{Elements, Operation, Premises, elements};
+use super::history::contents;
+use super::{removals, set};
 use crate::checker::case::Case;
+use crate::checker::final_reads::{self, Attempt, Finality, LastChange};
 use crate::checker::read_results::is_read;
+use crate::checker::shape::Shape;
+use crate::checker::vocabulary::{Signature, Vocabulary};
 use crate::checker::{Checker, Domain, TimeOrder, per_key};
+use crate::datatypes::counters::counter;
+use crate::datatypes::counters::sums::{self, BOUNDS_ONLY, RANGES_MAX, Sums};
 use crate::history::event::Outcome;
 use crate::history::recording::datum::Datum;
 use crate::history::recording::pairing::RecordedOperation;
+use crate::history::recording::summary::OperationSummary;
 use crate::util::text::{self, capitalized, counted};
 use crate::verdict::options::CheckOptions;
 use crate::verdict::reason::Reason;
@@ -44,78 +52,106 @@ pub(crate) const CHECKER: Checker = Checker {
     check,
 };
 
-/// The maximum number of distinct sums to track. Beyond it, any value between the smallest and
-/// largest possible sum is accepted.
-const SUMS_MAX: usize = 10_000;
+/// The operations that the model understands.
+pub(crate) static OPERATIONS: Vocabulary = Vocabulary {
+    depends_on_end: true,
+    ..Vocabulary::of(&[
+        Signature { matches: |op| op.f() != "add" && counter::sign(op.f()).is_some(), ..counter::CHANGE },
+        Signature { matches: is_add, ..set::ADD },
+        Signature { result: Shape::Any, ..set::READ },
+        removals::REMOVE,
+    ])
+};
+
+/// Whether the operation adds an element to a set, or an amount to a counter.
+fn is_add(operation: &RecordedOperation<'_>) -> bool {
+    operation.f() == "broadcast" || counter::sign(operation.f()).is_some()
+}
 
 fn check(case: &Case, _options: &CheckOptions) -> Verdict {
-    // In a run, an earlier read is not final even if it is a node's last: that node has left the cluster.
-    let from = case.phases.iter().find(|phase| phase.name == "final-reads").map(|phase| phase.from);
-    per_key::check_each_key(CHECKER.name, case, |operations, verdict| check_key(operations, from, verdict))
+    per_key::check_each_key(CHECKER.name, case, |operations, verdict| check_key(operations, case, verdict))
 }
 
-/// The last read of each node, by its name.
-type FinalReads<'o, 'r> = BTreeMap<String, &'o RecordedOperation<'r>>;
+/// The successful final reads, each with the name of its node, sorted by that name.
+type FinalReads<'o, 'r> = Vec<(String, Operation<'o, 'r>)>;
 
-/// For each element that may have been removed, an acknowledged removal if there is one, and
-/// otherwise an indeterminate one.
-type Removals<'o, 'r> = BTreeMap<&'r Datum, &'o RecordedOperation<'r>>;
+/// For each element that must be absent at the end, the removal that requires this.
+type Removals<'o, 'r> = BTreeMap<&'r Datum, Operation<'o, 'r>>;
 
 /// A node's name, its final read, and the elements that the read returned.
-type Contents<'o, 'r> = (&'o str, &'o RecordedOperation<'r>, BTreeSet<&'r Datum>);
+type Contents<'o, 'r> = (&'o str, Operation<'o, 'r>, BTreeSet<&'r Datum>);
 
-fn find_removals<'o, 'r>(operations: &'o [RecordedOperation<'r>]) -> Removals<'o, 'r> {
-    let mut removals = Removals::new();
-    for removal in operations.iter().filter(|operation| operation.outcome != Outcome::Fail) {
-        for element in removed(removal) {
-            if removals.get(element).is_none_or(|known| !known.is_ok()) {
-                removals.insert(element, removal);
-            }
-        }
-    }
-    removals
+/// Returns the name of the node that served a read, or else the name of its process.
+fn reader(read: &RecordedOperation<'_>) -> String {
+    final_reads::node(read).map_or_else(|| read.process().to_string(), ToString::to_string)
 }
 
-/// Returns a removed element whose add may have followed its removal: the element was added twice,
-/// or its add began after the removal had begun.
-fn find_added_again<'r>(adds: &[&RecordedOperation<'r>], removals: &Removals<'_, 'r>) -> Option<&'r Datum> {
-    let mut added = BTreeSet::new();
-    adds.iter().filter(|add| add.outcome != Outcome::Fail).find_map(|add| {
-        let (element, removal) = removals.get_key_value(add.argument())?;
-        (!added.insert(element) || removal.began < add.began).then_some(*element)
-    })
+/// Returns the final reads of one key, and a node that was asked but has no such read.
+fn find_final_reads<'o, 'r>(
+    operations: &'o [RecordedOperation<'r>],
+    case: &Case,
+) -> (FinalReads<'o, 'r>, Option<String>) {
+    let changes = operations.iter().filter(|operation| is_add(operation) || operation.f() == "remove");
+    let last_change = changes
+        .fold(LastChange::default(), |last, change| last.include(&OperationSummary::of(change), change.ended_at()));
+
+    // In a run, an earlier read is not final even if it is a node's last: that node has left the cluster.
+    let from = case.phases.iter().find(|phase| phase.name == "final-reads").map(|phase| phase.from);
+    let is_late = |read: &RecordedOperation<'_>| Some(read.began) > last_change.position && read.invoked_at() >= from;
+    let reads: Vec<_> =
+        operations.iter().filter(|read| is_read(read.f()) && (is_late(read) || final_reads::is_marked(read))).collect();
+
+    let mut asked: Vec<_> = reads.iter().copied().filter(|read| final_reads::node(read).is_some()).collect();
+    let mut last = FinalReads::new();
+    if case.is_run() {
+        let successful = reads.iter().filter(|read| read.is_ok() && is_late(read));
+        last.extend(successful.map(|read| (reader(read), *read)).collect::<BTreeMap<_, _>>());
+    } else {
+        let summaries: Vec<_> = reads.iter().map(|read| OperationSummary::of(read)).collect();
+        let attempts: Vec<_> = reads
+            .iter()
+            .zip(&summaries)
+            .map(|(read, operation)| Attempt {
+                operation,
+                node: final_reads::node(read),
+                is_marked: final_reads::is_marked(read),
+            })
+            .collect();
+        if attempts.iter().any(|attempt| attempt.is_marked) {
+            asked.clear();
+        }
+
+        for (read, finality) in reads.iter().copied().zip(final_reads::classify(&attempts, last_change)) {
+            match finality {
+                Finality::Final | Finality::Latest if read.is_ok() && is_late(read) => last.push((reader(read), read)),
+                Finality::Final | Finality::Latest => asked.push(read),
+                Finality::Early | Finality::Intermediate => {}
+            }
+        }
+        last.sort_by(|(first, _), (second, _)| first.cmp(second));
+    }
+
+    let silent = asked.into_iter().map(reader).find(|name| last.binary_search_by(|(node, _)| node.cmp(name)).is_err());
+    (last, silent)
 }
 
 /// Finds the final read of each node for one key, and checks them as a set or as a counter.
-fn check_key(operations: &[RecordedOperation<'_>], final_reads_from: Option<u64>, mut verdict: Verdict) -> Verdict {
-    let is_add = |operation: &&RecordedOperation<'_>| matches!(operation.f(), "add" | "broadcast");
-    let adds: Vec<&RecordedOperation<'_>> = operations.iter().filter(is_add).collect();
+fn check_key(operations: &[RecordedOperation<'_>], case: &Case, mut verdict: Verdict) -> Verdict {
+    let adds: Vec<_> = operations.iter().filter(|operation| is_add(operation)).collect();
     let acknowledged: Vec<_> = adds.iter().copied().filter(|add| add.is_ok()).collect();
-
-    let removals = find_removals(operations);
-    if let Some(element) = find_added_again(&adds, &removals) {
-        let reason = format!(
-            "{element} may have been added after its removal. This model requires that an element is added once, \
-             and removed only after it was read."
-        );
-        return verdict.unknown(Reason::Ambiguous, reason);
-    }
-
-    let changes = acknowledged.iter().chain(removals.values());
-    let last_change_end = changes.filter_map(|change| change.ended).max().unwrap_or(0);
-    let is_final = |read: &RecordedOperation<'_>| read.began > last_change_end && read.invoked_at() >= final_reads_from;
+    let removals: Vec<_> =
+        operations.iter().filter(|operation| operation.f() == "remove" && operation.outcome != Outcome::Fail).collect();
     let reads = || operations.iter().filter(|operation| is_read(operation.f()) && operation.is_ok());
-    let mut last: FinalReads<'_, '_> = BTreeMap::new();
-    // The operations are in invocation order.
-    for read in reads().filter(|read| is_final(read)) {
-        let node = read.invocation.node.as_ref().map_or_else(|| read.process().to_string(), ToString::to_string);
-        last.insert(node, read);
-    }
+
+    let (last, silent) = find_final_reads(operations, case);
     verdict.count("adds", adds.len() as u64);
     verdict.count("acknowledged", acknowledged.len() as u64);
     verdict.count("nodes", last.len() as u64);
 
-    let is_idle = acknowledged.is_empty() && !removals.values().any(|removal| removal.is_ok());
+    let is_idle = acknowledged.is_empty() && !removals.iter().any(|removal| removal.is_ok());
+    if !is_idle && last.is_empty() && silent.is_some() && !case.is_run() {
+        return verdict.unknown(Reason::NotObserved, final_reads::NONE_SUCCEEDED);
+    }
     if is_idle || last.is_empty() {
         if is_idle {
             verdict.count(per_key::IDLE_KEYS, 1);
@@ -126,12 +162,23 @@ fn check_key(operations: &[RecordedOperation<'_>], final_reads_from: Option<u64>
         );
     }
 
-    let is_counter = removals.is_empty() && last.values().all(|read| read.value().as_int().is_some());
-    let non_collection = last.values().find(|read| read.value().items().is_none());
-    let verdict = match non_collection {
-        None => check_set(&adds, &removals, reads(), &last, verdict),
-        Some(_) if is_counter => check_counter(&adds, &last, verdict),
-        Some(read) => {
+    // A read of nil fits both types, so the other operations decide.
+    let has_amounts = adds.iter().any(|add| !matches!(add.f(), "add" | "broadcast"));
+    let has_totals = reads().any(|read| read.value().as_int().is_some())
+        && last.iter().all(|(_, read)| read.value().items().is_none());
+    let is_counter = removals.is_empty() && (has_amounts || has_totals);
+    let fits = |read: &RecordedOperation<'_>| {
+        if is_counter { counter::total(read.value()).is_some() } else { !has_amounts && contents(read).is_some() }
+    };
+
+    let verdict = match last.iter().find(|(_, read)| !fits(read)) {
+        None if is_counter => check_counter(&adds, &last, verdict),
+        None => {
+            let premises = Premises { removes_observed: case.is_run(), are_reads_current: false };
+            let elements = if removals.is_empty() { Elements::new() } else { elements(operations, premises) };
+            check_set(&adds, &elements, reads(), &last, verdict)
+        }
+        Some((_, read)) => {
             let reason = format!(
                 "{} read {}, but this model expects a collection of elements or an integer total.",
                 capitalized(&per_key::operation_label(read)),
@@ -140,12 +187,15 @@ fn check_key(operations: &[RecordedOperation<'_>], final_reads_from: Option<u64>
             verdict.unknown(Reason::Malformed, reason)
         }
     };
-    let final_reads = operations.iter().filter(|operation| is_read(operation.f()) && is_final(operation));
-    let mut nodes = final_reads.filter_map(|read| read.invocation.node.as_ref().map(ToString::to_string));
-    match nodes.find(|node| !last.contains_key(node)) {
+
+    match silent {
         Some(silent) if verdict.judgement == Judgement::Holds => verdict.unknown(
             Reason::NotObserved,
-            format!("No read at {silent} succeeded after the last add, so its final state is unknown."),
+            if reads().any(|read| reader(read) == silent) && !case.is_run() {
+                format!("No final read at {silent} succeeded, so its final state is unknown.")
+            } else {
+                format!("No read at {silent} succeeded after the last add, so its final state is unknown.")
+            },
         ),
         _ => verdict,
     }
@@ -154,7 +204,7 @@ fn check_key(operations: &[RecordedOperation<'_>], final_reads_from: Option<u64>
 /// Checks the final reads of a set for lost, missing, resurrected, duplicated and unexpected elements.
 fn check_set<'o, 'r: 'o>(
     adds: &[&'o RecordedOperation<'r>],
-    removals: &Removals<'o, 'r>,
+    elements: &Elements<'o, 'r>,
     reads: impl Iterator<Item = &'o RecordedOperation<'r>>,
     last: &FinalReads<'o, 'r>,
     mut verdict: Verdict,
@@ -164,15 +214,23 @@ fn check_set<'o, 'r: 'o>(
         .iter()
         .map(|(node, read)| (node.as_str(), *read, read.value().items().unwrap_or_default().iter().collect()))
         .collect();
+
+    // Every final read follows the acknowledged changes. The last to end overlaps the most others.
+    let (_, slowest) = last.iter().max_by_key(|(_, read)| read.ended).expect("there is a final read");
+    let removals: Removals<'_, '_> =
+        elements.iter().filter_map(|(element, state)| Some((*element, state.forbidden_by(slowest)?))).collect();
+    let may_be_removed = |element: &Datum| {
+        elements.get(element).is_some_and(|state| state.has_removals() && state.required_by(slowest).is_none())
+    };
+
     // An element must exist if it was acknowledged, or seen before the first final read began.
-    let first = last.values().map(|read| read.began).min().unwrap_or(0);
+    let first = last.iter().map(|(_, read)| read.began).min().unwrap_or(0);
     let seen = reads.filter(|read| read.ended.is_some_and(|ended| ended < first));
     let seen = seen
         .flat_map(|read| read.value().items().unwrap_or_default())
         .filter(|element| by_element.contains_key(element));
     let acknowledged = adds.iter().filter(|add| add.is_ok()).map(|add| add.argument());
-    let required: BTreeSet<&Datum> =
-        acknowledged.chain(seen).filter(|element| !removals.contains_key(element)).collect();
+    let required: BTreeSet<&Datum> = acknowledged.chain(seen).filter(|element| !may_be_removed(element)).collect();
 
     let count_nodes_without =
         |element: &Datum| contents.iter().filter(move |(_, _, contents)| !contents.contains(element)).count();
@@ -190,10 +248,10 @@ fn check_set<'o, 'r: 'o>(
         let mut seen = BTreeSet::new();
         read.value().items().unwrap_or_default().iter().filter(move |element| !seen.insert(*element))
     };
-    let duplicated: BTreeSet<&Datum> = last.values().flat_map(|read| repeated_elements(read)).collect();
+    let duplicated: BTreeSet<&Datum> = last.iter().flat_map(|(_, read)| repeated_elements(read)).collect();
 
     let explain_add = |verdict: &mut Verdict, element: &Datum| {
-        let add = by_element[element];
+        let add = elements.get(element).and_then(|state| state.required_by(slowest)).unwrap_or(by_element[element]);
         verdict.involve(add.index());
         let acknowledged =
             if add.is_ok() { ", and the add was acknowledged" } else { ", and a later read returned it" };
@@ -225,7 +283,7 @@ fn check_set<'o, 'r: 'o>(
         ));
     }
     verdict.liveness = verdict.kinds.is_empty();
-    report_resurrected(removals, &contents, &mut verdict);
+    report_resurrected(&removals, &contents, &mut verdict);
     if let Some(element) = missing.first() {
         verdict.found("missing", missing.len() as u64);
         explain_add(&mut verdict, element);
@@ -265,7 +323,7 @@ fn check_set<'o, 'r: 'o>(
 /// node has such an element, waiting cannot remove it, so the violation is not one of liveness.
 fn report_resurrected(removals: &Removals<'_, '_>, contents: &[Contents<'_, '_>], verdict: &mut Verdict) {
     let mut resurrected = Vec::new();
-    for (element, removal) in removals.iter().filter(|(_, removal)| removal.is_ok()) {
+    for (element, removal) in removals {
         let holders: Vec<_> = contents.iter().filter(|(.., elements)| elements.contains(element)).collect();
         verdict.liveness &= holders.len() < contents.len();
         if !holders.is_empty() {
@@ -290,7 +348,7 @@ fn report_resurrected(removals: &Removals<'_, '_>, contents: &[Contents<'_, '_>]
 /// Checks that each final read of a counter is the sum of all acknowledged adds and of some subset
 /// of the indeterminate adds.
 fn check_counter(adds: &[&RecordedOperation<'_>], last: &FinalReads<'_, '_>, mut verdict: Verdict) -> Verdict {
-    let amount = |add: &RecordedOperation<'_>| add.argument().as_int().map(i128::from);
+    let amount = |add: &RecordedOperation<'_>| counter::change(add.f(), add.argument()).or(add.argument().as_int());
     if let Some(add) = adds.iter().find(|add| amount(add).is_none()) {
         let reason = format!(
             "{} added {}, which is not an integer.",
@@ -301,16 +359,15 @@ fn check_counter(adds: &[&RecordedOperation<'_>], last: &FinalReads<'_, '_>, mut
     }
     let amounts_with_outcome =
         |outcome| adds.iter().filter(move |add| add.outcome == outcome).filter_map(|add| amount(add));
-    let acknowledged_sum: i128 = amounts_with_outcome(Outcome::Ok).sum();
-    let (mut min_sum, mut max_sum, mut sums) = (acknowledged_sum, acknowledged_sum, BTreeSet::from([acknowledged_sum]));
-    for amount in amounts_with_outcome(Outcome::Info) {
-        (min_sum, max_sum) = (min_sum + amount.min(0), max_sum + amount.max(0));
-        if sums.len() <= SUMS_MAX {
-            sums.extend(sums.iter().map(|sum| sum + amount).collect::<Vec<_>>());
-        }
+    let acknowledged_sum: i128 = amounts_with_outcome(Outcome::Ok).map(i128::from).sum();
+    let unit = sums::common_unit(amounts_with_outcome(Outcome::Info));
+    let sums = Sums::of(amounts_with_outcome(Outcome::Info).collect(), unit, RANGES_MAX);
+    if !sums.is_exact {
+        verdict.assume(BOUNDS_ONLY);
     }
-    let is_possible =
-        |sum: i128| if sums.len() > SUMS_MAX { (min_sum..=max_sum).contains(&sum) } else { sums.contains(&sum) };
+
+    let (min_sum, max_sum) = (acknowledged_sum + sums.bounds().0, acknowledged_sum + sums.bounds().1);
+    let is_possible = |sum: i128| sums.contains(sum - acknowledged_sum);
     let read = |read: &RecordedOperation<'_>| i128::from(read.value().as_int().unwrap_or_default());
     let impossible_reads: Vec<_> = last.iter().filter(|(_, operation)| !is_possible(read(operation))).collect();
     let expected =
@@ -325,7 +382,7 @@ fn check_counter(adds: &[&RecordedOperation<'_>], last: &FinalReads<'_, '_>, mut
     };
     verdict.found("wrong-sum", impossible_reads.len() as u64);
     verdict.involve(first.index());
-    let numbers: BTreeSet<i128> = last.values().map(|operation| read(operation)).collect();
+    let numbers: BTreeSet<i128> = last.iter().map(|(_, operation)| read(operation)).collect();
     verdict.liveness = numbers.len() > 1;
     verdict.explanation.push(format!("The expected total of the adds is {expected}."));
     let likely_cause =
@@ -343,6 +400,6 @@ fn check_counter(adds: &[&RecordedOperation<'_>], last: &FinalReads<'_, '_>, mut
     };
     verdict.because(
         Judgement::Violated,
-        format!("The final read at {node} returned {}, {explanation}.{others}", read(first)),
+        format!("The final read at {node} returned {}, {explanation}.{others}", first.value()),
     )
 }

@@ -5,8 +5,9 @@
 
 use std::ops::Range;
 
-use crate::checker::read_results::{is_final_read, is_read};
-use crate::history::recording::datum::Datum;
+use crate::checker::final_reads::{self, Attempt, Finality, LastChange};
+use crate::checker::read_results::is_read;
+use crate::history::recording::datum::{Datum, Text};
 use crate::history::recording::intern::ValueInterner;
 use crate::history::recording::pairing::RecordedOperation;
 use crate::history::recording::summary::OperationSummary;
@@ -17,6 +18,12 @@ const UNASSIGNED: u32 = u32::MAX;
 /// Whether an operation adds an element. Writes count, because reads return all written values.
 pub(crate) fn is_add(operation: &RecordedOperation<'_>) -> bool {
     matches!(operation.f(), "add" | "broadcast" | "write" | "w" | "put" | "append" | "insert")
+}
+
+/// Returns the elements that a successful read returned. A set that was not found is empty.
+pub(super) fn contents<'r>(read: &RecordedOperation<'r>) -> Option<&'r [Datum]> {
+    let result = read.result()?;
+    if result.is_nil() { Some(&[]) } else { result.items() }
 }
 
 /// An attempt to add an element.
@@ -38,6 +45,7 @@ pub(super) struct Read {
     pub(super) ended_at: Option<u64>,
     /// Whether the history marks the read as final.
     pub(super) is_final: bool,
+    pub(super) node: Option<Text>,
     /// The range of the result in `SetHistory::read_elements`, or the value if the read failed or
     /// did not return a collection.
     result: Result<Range<usize>, Datum>,
@@ -49,6 +57,8 @@ pub(crate) struct SetHistory {
     pub(super) reads: Vec<Read>,
     /// The number of distinct elements that clients tried to add.
     pub(super) added: u32,
+    /// Whether the history comes from a run, whose engine examines the final reads itself.
+    is_run: bool,
     elements: Vec<Datum>,
     /// The results of all reads, one after another.
     read_elements: Vec<u32>,
@@ -56,7 +66,10 @@ pub(crate) struct SetHistory {
 
 impl SetHistory {
     /// Collects the adds and reads among these operations.
-    pub(super) fn of<'o, 'r: 'o>(operations: impl Iterator<Item = &'o RecordedOperation<'r>> + Clone) -> SetHistory {
+    pub(super) fn of<'o, 'r: 'o>(
+        operations: impl Iterator<Item = &'o RecordedOperation<'r>> + Clone,
+        is_run: bool,
+    ) -> SetHistory {
         let count = operations.clone().count();
         let mut builder = SetHistoryBuilder::expecting(count);
         builder.adds.reserve_exact(count);
@@ -64,7 +77,25 @@ impl SetHistory {
             .read_elements
             .reserve_exact(operations.clone().filter_map(|it| it.result()?.items()).map(<[_]>::len).sum());
         operations.for_each(|operation| builder.push(operation));
-        builder.finish()
+        SetHistory { is_run, ..builder.finish() }
+    }
+
+    /// Returns the successful reads, each with its relation to the final state. A run has none.
+    pub(super) fn classified_reads(&self) -> Vec<(&Read, Finality)> {
+        if self.is_run {
+            return Vec::new();
+        }
+
+        let last_change =
+            self.adds.iter().fold(LastChange::default(), |last, add| last.include(&add.operation, add.ended_at));
+        let attempts: Vec<_> = self
+            .reads
+            .iter()
+            .map(|read| Attempt { operation: &read.operation, node: read.node.as_ref(), is_marked: read.is_final })
+            .collect();
+
+        let reads = self.reads.iter().zip(final_reads::classify(&attempts, last_change));
+        reads.filter(|(read, _)| read.operation.is_ok()).collect()
     }
 
     /// Returns the element with this number.
@@ -104,14 +135,15 @@ impl SetHistoryBuilder {
             self.adds.push(Add { operation, ended_at, element, is_write });
         } else if is_read(recorded.f()) {
             let first = self.read_elements.len();
-            let result = match recorded.result().and_then(Datum::items) {
+            let result = match contents(recorded) {
                 Some(items) => {
                     self.read_elements.extend(items.iter().map(|item| self.elements.number(item)));
                     Ok(first..self.read_elements.len())
                 }
                 None => Err(recorded.value().clone()),
             };
-            self.reads.push(Read { operation, ended_at, is_final: is_final_read(recorded.f()), result });
+            let (is_final, node) = (final_reads::is_marked(recorded), final_reads::node(recorded).cloned());
+            self.reads.push(Read { operation, ended_at, is_final, node, result });
         }
     }
 
@@ -133,6 +165,6 @@ impl SetHistoryBuilder {
         adds.iter_mut().for_each(|add| renumber(&mut add.element, &mut elements));
         let added = elements.len() as u32;
         read_elements.iter_mut().for_each(|element| renumber(element, &mut elements));
-        SetHistory { adds, reads, added, elements, read_elements }
+        SetHistory { adds, reads, added, is_run: false, elements, read_elements }
     }
 }

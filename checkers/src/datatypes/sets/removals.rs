@@ -1,12 +1,12 @@
 //! Checks an observed-remove set (Shapiro et al., *Conflict-free replicated data types*, 2011). An
 //! element must be present from its add until its removal, and absent afterwards.
 //!
-//! Each element is added once, and a removal lists elements that its client has read. An element
-//! is:
+//! An element may be added and removed any number of times ([`super::elements`]). It is:
 //!
-//! - *lost* if a read lacks it, its add was acknowledged before the read began, and no removal of
-//!   it had begun when the read ended;
-//! - *resurrected* if a read contains it and began after its removal was acknowledged;
+//! - *lost* if a read lacks it, an add was acknowledged before the read began, and no removal can
+//!   have taken effect between the two;
+//! - *resurrected* if a read contains it, a removal was acknowledged before the read began, and no
+//!   add can have taken effect between the two;
 //! - *unexpected* if a read contains it and it was never added, or its add definitely failed.
 //!
 //! Indeterminate adds and removals may take effect at any time. Every read is checked, so reads
@@ -15,14 +15,15 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::history::is_add;
+use super::elements::{Element, Elements, Premises, elements};
+use super::history::{contents, is_add};
 use super::set;
 use crate::checker::case::Case;
 use crate::checker::read_results::is_read;
 use crate::checker::shape::Shape;
 use crate::checker::vocabulary::{Signature, Vocabulary};
 use crate::checker::workload::Workload;
-use crate::checker::{Checker, Domain, TimeOrder, per_key};
+use crate::checker::{Checker, Domain, TimeOrder, final_reads, per_key};
 use crate::history::event::Outcome;
 use crate::history::recording::datum::Datum;
 use crate::history::recording::pairing::RecordedOperation;
@@ -34,7 +35,7 @@ use crate::verdict::{Judgement, Verdict};
 /// The `removals` model.
 pub(crate) const CHECKER: Checker = Checker {
     name: "removals",
-    meaning: "An added element stays in the set until its removal starts, and never returns after the removal is acknowledged.",
+    meaning: "An added element stays in the set until its removal starts, and returns after an acknowledged removal only if it is added again.",
     source: "Shapiro et al., Conflict-free replicated data types, 2011 (observed-remove set)",
     domain: Domain::Data(applies),
     order: TimeOrder::Needed,
@@ -45,37 +46,19 @@ pub(crate) const CHECKER: Checker = Checker {
 pub(crate) static OPERATIONS: Vocabulary =
     Vocabulary { conflicts: set::conflicts, ..Vocabulary::of(&[set::ADD, set::READ, REMOVE]) };
 
-/// A removal, whose argument lists the elements.
+/// A removal, whose argument is one element or a list of elements.
 pub(crate) const REMOVE: Signature =
-    Signature { matches: |op| op.f() == "remove", argument: Shape::Collection, result: Shape::Acknowledgement };
-
-/// Returns the elements that an operation tries to remove.
-pub(crate) fn removed<'r>(operation: &RecordedOperation<'r>) -> &'r [Datum] {
-    if operation.f() == "remove" { operation.argument().items().unwrap_or_default() } else { &[] }
-}
+    Signature { matches: |op| op.f() == "remove", argument: Shape::Any, result: Shape::Acknowledgement };
 
 pub(crate) fn applies(workload: &Workload<'_>) -> bool {
     workload.has("add") && workload.has("remove")
 }
 
 fn check(case: &Case, _options: &CheckOptions) -> Verdict {
-    per_key::check_each_key(CHECKER.name, case, check_key)
-}
-
-/// The operations on one element.
-#[derive(Default)]
-struct Element<'o, 'r> {
-    add: Option<&'o RecordedOperation<'r>>,
-    /// The earliest removal that may have taken effect.
-    removal: Option<&'o RecordedOperation<'r>>,
-    /// The removal that was acknowledged first.
-    acknowledged_removal: Option<&'o RecordedOperation<'r>>,
-}
-
-impl Element<'_, '_> {
-    fn may_be_removed_before(&self, position: u32) -> bool {
-        self.removal.is_some_and(|removal| removal.began < position)
-    }
+    let premises = Premises { removes_observed: case.is_run(), are_reads_current: true };
+    per_key::check_each_key(CHECKER.name, case, |operations, verdict| {
+        final_reads::require_success(operations, check_key(operations, premises, verdict))
+    })
 }
 
 /// A kind of violation for one element in one read.
@@ -87,28 +70,14 @@ enum Violation {
 }
 
 /// Checks every read of one set against the adds and removals of each element.
-fn check_key(operations: &[RecordedOperation<'_>], mut verdict: Verdict) -> Verdict {
-    let mut elements: BTreeMap<&Datum, Element<'_, '_>> = BTreeMap::new();
-    let mut removals = 0_u64;
-    for operation in operations {
-        if is_add(operation) {
-            elements.entry(operation.argument()).or_default().add.get_or_insert(operation);
-        } else if operation.f() == "remove" && operation.outcome != Outcome::Fail {
-            removals += u64::from(operation.is_ok());
-            for element in removed(operation) {
-                let element = elements.entry(element).or_default();
-                element.removal.get_or_insert(operation);
-                if operation.is_ok() && element.acknowledged_removal.is_none_or(|before| operation.ended < before.ended)
-                {
-                    element.acknowledged_removal = Some(operation);
-                }
-            }
-        }
-    }
+fn check_key(operations: &[RecordedOperation<'_>], premises: Premises, mut verdict: Verdict) -> Verdict {
+    let elements = elements(operations, premises);
+    let removals = operations.iter().filter(|operation| operation.f() == "remove" && operation.is_ok()).count() as u64;
 
     let reads = operations.iter().filter(|operation| is_read(operation.f()) && operation.is_ok());
-    let reads: Vec<_> = reads.filter_map(|read| Some((read, read.value().items()?))).collect();
-    let Findings { violations, correctly_present, correctly_absent } = check_reads(&elements, &reads);
+    let reads: Vec<_> = reads.filter_map(|read| Some((read, contents(read)?))).collect();
+    let Findings { violations, correctly_present, correctly_absent, follows_removal } =
+        check_reads(operations, &elements, &reads);
 
     verdict.count("elements", elements.len() as u64);
     verdict.count("removals", removals);
@@ -128,7 +97,7 @@ fn check_key(operations: &[RecordedOperation<'_>], mut verdict: Verdict) -> Verd
         verdict.judgement = Judgement::Violated;
         return verdict;
     }
-    if correctly_absent == 0 {
+    if !follows_removal {
         if removals == 0 {
             verdict.count(per_key::IDLE_KEYS, 1);
         }
@@ -152,22 +121,22 @@ struct Findings<'r> {
     violations: Vec<(Violation, &'r Datum, usize)>,
     correctly_present: u64,
     correctly_absent: u64,
+    /// Whether some read began after a removal was acknowledged.
+    follows_removal: bool,
 }
 
 /// Checks the reads in the order of their starts. Each read is compared only with the elements that
 /// it returned and those that were in the set when it began, so removed elements cost nothing.
 fn check_reads<'r>(
-    elements: &BTreeMap<&'r Datum, Element<'_, 'r>>,
+    operations: &[RecordedOperation<'r>],
+    elements: &Elements<'_, 'r>,
     reads: &[(&RecordedOperation<'r>, &'r [Datum])],
 ) -> Findings<'r> {
-    let mut removal_ends: Vec<u32> = elements.values().filter_map(|state| state.acknowledged_removal?.ended).collect();
+    let mut removal_ends: Vec<u32> = elements.values().filter_map(Element::first_removed).collect();
     removal_ends.sort_unstable();
 
-    let mut adds: Vec<_> = elements
-        .iter()
-        .filter_map(|(element, state)| Some((state.add.filter(|add| add.is_ok())?.ended?, *element, state)))
-        .collect();
-    adds.sort_by_key(|(ended, ..)| *ended);
+    let mut adds: Vec<_> = operations.iter().filter(|operation| is_add(operation) && operation.is_ok()).collect();
+    adds.sort_by_key(|add| add.ended);
     let mut adds = adds.into_iter().peekable();
 
     let mut order: Vec<usize> = (0..reads.len()).collect();
@@ -177,14 +146,16 @@ fn check_reads<'r>(
     let mut live: BTreeMap<&Datum, &Element<'_, '_>> = BTreeMap::new();
     for at in order {
         let (read, items) = reads[at];
-        let ended = read.ended.unwrap_or(u32::MAX);
         let present: BTreeSet<&Datum> = items.iter().collect();
 
-        while let Some((_, element, state)) = adds.next_if(|(added, ..)| *added < read.began) {
-            live.insert(element, state);
+        while let Some(add) = adds.next_if(|add| add.ended < Some(read.began)) {
+            live.insert(add.argument(), &elements[add.argument()]);
         }
-        live.retain(|_, state| !state.may_be_removed_before(read.began));
-        for (element, _) in live.iter().filter(|(_, state)| !state.may_be_removed_before(ended)) {
+        // An element that even an instant read may lack is not required again until its next add.
+        let mut instant = *read;
+        instant.ended = Some(read.began);
+        live.retain(|_, state| state.required_by(&instant).is_some());
+        for (element, _) in live.iter().filter(|(_, state)| state.required_by(read).is_some()) {
             if present.contains(element) {
                 findings.correctly_present += 1;
             } else {
@@ -192,19 +163,19 @@ fn check_reads<'r>(
             }
         }
 
-        findings.correctly_absent += removal_ends.partition_point(|removed| *removed < read.began) as u64;
+        let removed = removal_ends.partition_point(|removed| *removed < read.began) as u64;
+        findings.follows_removal |= removed > 0;
+        findings.correctly_absent += removed;
         for element in present {
-            let removed = elements.get(element).and_then(|state| state.acknowledged_removal?.ended);
-            if removed.is_some_and(|removed| removed < read.began) {
-                findings.correctly_absent -= 1;
+            let state = elements.get(element);
+            let was_removed = state.and_then(Element::first_removed).is_some_and(|removed| removed < read.began);
+            findings.correctly_absent -= u64::from(was_removed);
+
+            if state.and_then(|state| state.forbidden_by(read)).is_some() {
                 findings.violations.push((Violation::Resurrected, element, at));
             }
-        }
-
-        for item in items {
-            let add = elements.get(item).and_then(|state| state.add);
-            if !add.is_some_and(|add| add.outcome != Outcome::Fail && add.began < ended) {
-                findings.violations.push((Violation::Unexpected, item, at));
+            if state.and_then(|state| state.last_add(read)).is_none() {
+                findings.violations.push((Violation::Unexpected, element, at));
             }
         }
     }
@@ -219,7 +190,7 @@ fn explain(
     state: Option<&Element<'_, '_>>,
     read: &RecordedOperation<'_>,
 ) {
-    let add = state.and_then(|state| state.add);
+    let add = state.and_then(|state| state.required_by(read).or_else(|| state.last_add(read)).or(state.first_add));
     if let Some(add) = add {
         let add_outcome = match add.outcome {
             Outcome::Ok => ", and the add was acknowledged",
@@ -232,7 +203,7 @@ fn explain(
             .push(format!("{} added {element}{add_outcome}.", capitalized(&per_key::operation_label(add))));
     }
     if let Some(removal) =
-        state.and_then(|state| state.acknowledged_removal).filter(|_| violation == Violation::Resurrected)
+        state.and_then(|state| state.forbidden_by(read)).filter(|_| violation == Violation::Resurrected)
     {
         verdict.involve(removal.index());
         let who = capitalized(&per_key::operation_label(removal));

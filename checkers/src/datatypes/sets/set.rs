@@ -8,14 +8,16 @@
 //! read.
 //!
 //! An element whose adds all failed must not be present either (*revived*, as in Jepsen's tests of
-//! CockroachDB). If the history marks reads as final (`final-read`), each of them must pass.
+//! CockroachDB). Every final read ([`crate::checker::final_reads`]) must pass, and the verdict is
+//! unknown if only early reads succeeded.
 
 use std::collections::BTreeMap;
 
 use super::history::{Read, SetHistory, is_add};
 use super::removals;
 use crate::checker::case::Case;
-use crate::checker::read_results::{is_final_read, is_read, is_write};
+use crate::checker::final_reads::{self, Finality};
+use crate::checker::read_results::{is_read, is_write};
 use crate::checker::shape::{Shape, is_composite};
 use crate::checker::vocabulary::{Conflict, Signature, Vocabulary};
 use crate::checker::workload::Workload;
@@ -106,7 +108,7 @@ pub(crate) fn applies(workload: &Workload<'_>) -> bool {
 }
 
 fn check(case: &Case, _options: &CheckOptions) -> Verdict {
-    per_key::check_each_key(CHECKER.name, case, check_key)
+    per_key::check_each_key(CHECKER.name, case, |operations, verdict| check_key(operations, case.is_run(), verdict))
 }
 
 /// Ranks an operation by how certain it is to have taken effect.
@@ -119,13 +121,18 @@ fn certainty(operation: &OperationSummary) -> u8 {
 }
 
 /// Checks one set. It converts only the reads that the model examines.
-fn check_key(operations: &[RecordedOperation<'_>], verdict: Verdict) -> Verdict {
+fn check_key(operations: &[RecordedOperation<'_>], is_run: bool, verdict: Verdict) -> Verdict {
     let reads = operations.iter().filter(|operation| is_read(operation.f()) && operation.is_ok());
     let last_end = reads.filter_map(|read| read.ended).max();
+    let last_add = operations.iter().filter(|add| is_add(add) && add.is_ok()).filter_map(|add| add.ended).max();
+
     let is_examined = |operation: &&RecordedOperation<'_>| {
-        is_add(operation) || is_final_read(operation.f()) || operation.ended == last_end
+        is_add(operation)
+            || final_reads::is_marked(operation)
+            || operation.ended == last_end
+            || (!is_run && Some(operation.began) >= last_add)
     };
-    check_history(&SetHistory::of(operations.iter().filter(is_examined)), verdict)
+    check_history(&SetHistory::of(operations.iter().filter(is_examined), is_run), verdict)
 }
 
 /// Checks the reads of one set that are marked as final, and its last read.
@@ -137,7 +144,52 @@ pub(crate) fn check_history(history: &SetHistory, verdict: Verdict) -> Verdict {
     let finals = reads().filter(|read| read.is_final);
     let mut final_verdicts = finals.map(|read| check_read(history, read, verdict.clone()));
     let violated = final_verdicts.find(|verdict| verdict.judgement == Judgement::Violated);
-    violated.unwrap_or_else(|| check_read(history, last, verdict))
+    violated.unwrap_or_else(|| {
+        // A slow early read can end after the final reads.
+        let classified = history.classified_reads();
+        let timely = classified.iter().filter(|(_, finality)| *finality != Finality::Early);
+        let last = timely.map(|(read, _)| *read).max_by_key(|read| read.operation.ended).unwrap_or(last);
+        account_for_final_reads(history, Some(last), check_read(history, last, verdict))
+    })
+}
+
+/// Corrects a verdict that takes the last successful read for the final state. That read may be
+/// early, and other nodes may disagree with it. The caller has already checked the read `last`.
+pub(super) fn account_for_final_reads(history: &SetHistory, last: Option<&Read>, mut verdict: Verdict) -> Verdict {
+    let mut reads = history.classified_reads();
+    let are_all_early = !reads.is_empty() && reads.iter().all(|(_, finality)| *finality == Finality::Early);
+    if are_all_early
+        && !verdict.evidence.contains_key(per_key::IDLE_KEYS)
+        && verdict.kinds.iter().all(|found| found.kind == "lost")
+    {
+        return Verdict::new(&verdict.checker).unknown(Reason::NotObserved, final_reads::NONE_SUCCEEDED);
+    }
+    if verdict.judgement != Judgement::Holds {
+        return verdict;
+    }
+
+    reads.retain(|(read, finality)| {
+        *finality == Finality::Final || (*finality == Finality::Latest && read.node.is_some())
+    });
+    reads.retain(|(read, _)| last.is_none_or(|last| !std::ptr::eq(*read, last)));
+    reads.sort_by_key(|(_, finality)| *finality != Finality::Final);
+
+    for (read, finality) in reads {
+        // `set-full` has its own rules for everything except missing elements.
+        let found = check_read(history, read, Verdict::new(&verdict.checker));
+        if !found.kinds.iter().any(|found| found.kind == "lost" || verdict.checker == CHECKER.name) {
+            continue;
+        }
+        if finality == Finality::Final {
+            return found;
+        }
+
+        verdict.explanation = found.explanation;
+        let reason = "That node was not read again, and the history does not show that it had time to converge. \
+                      Mark the final reads with the field `final`.";
+        return verdict.unknown(Reason::NotObserved, reason);
+    }
+    verdict
 }
 
 /// Compares one read with the adds, and reports lost, unexpected and revived elements.

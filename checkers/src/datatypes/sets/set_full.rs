@@ -15,7 +15,9 @@
 //! if [`crate::DataOptions::set_linearizable`] is set. Without a violation or a stable element, the
 //! verdict is unknown.
 //!
-//! The verdict is also unknown if every read after the last acknowledged add failed.
+//! The verdict is also unknown if every read after the last acknowledged add failed, or if only
+//! early reads succeeded. An acknowledged element that any final read lacks is lost
+//! ([`crate::checker::final_reads`]).
 //!
 //! An element that is read although all its adds failed is *revived*, which violates the model.
 
@@ -48,7 +50,7 @@ fn check(case: &Case, options: &CheckOptions) -> Verdict {
     let format = case.recording.as_ref().and_then(|recording| recording.format);
     let requirements = Requirements::new(format, options);
     per_key::check_each_key(CHECKER.name, case, |operations, verdict| {
-        check_history(&SetHistory::of(operations.iter()), verdict, requirements)
+        check_history(&SetHistory::of(operations.iter(), case.is_run()), verdict, requirements)
     })
 }
 
@@ -110,8 +112,20 @@ impl<'o> Element<'o> {
     }
 }
 
+/// Checks all reads of one set.
+pub(crate) fn check_history(history: &SetHistory, verdict: Verdict, requirements: Requirements) -> Verdict {
+    let verdict = follow_elements(history, verdict, requirements);
+    // A linearizable set must not lack an element in an early read either.
+    if requirements.linearizable && verdict.judgement == Judgement::Violated {
+        return verdict;
+    }
+
+    let last = history.reads.iter().rfind(|read| read.operation.is_ok());
+    set::account_for_final_reads(history, last, verdict)
+}
+
 /// Follows each element of one set through all reads and classifies it.
-pub(crate) fn check_history(history: &SetHistory, mut verdict: Verdict, requirements: Requirements) -> Verdict {
+fn follow_elements(history: &SetHistory, mut verdict: Verdict, requirements: Requirements) -> Verdict {
     let Requirements { linearizable, only_added } = requirements;
     let mut states: Vec<Element<'_>> = (0..history.added).map(|_| Element::default()).collect();
     for add in &history.adds {

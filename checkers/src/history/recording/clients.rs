@@ -7,7 +7,8 @@
 //! - A process that is a number is a client. A record without a process also comes from a client.
 //! - A name that starts with `nemesis` is not a client. It is Jepsen's fault injector.
 //! - A name with a `view` or `deliver` record is not a client. It is a node that reports its view
-//!   of the cluster or the delivery of a message.
+//!   of the cluster or the delivery of a message. If it also invokes these operations, it is a
+//!   client like any other.
 //! - Any other name, such as `"client-a"`, is a client unless all of its records have the type
 //!   `info`.
 //!
@@ -84,16 +85,19 @@ pub(crate) fn is_nemesis(name: &str) -> bool {
 
 /// Scans the records for named clients, by the rules in the module documentation.
 fn names(records: &[Record]) -> Clients {
-    let (mut clients, mut nodes) = (BTreeSet::new(), BTreeSet::new());
+    let (mut clients, mut nodes, mut invokers) = (BTreeSet::new(), BTreeSet::new(), BTreeSet::new());
     for record in records {
         let Process::Named(name) = &record.process else { continue };
         if matches!(record.f.as_ref(), "view" | "deliver") {
-            nodes.insert(Text::clone(name));
+            let names = if record.kind == EventType::Invoke && !is_nemesis(name) { &mut invokers } else { &mut nodes };
+            names.insert(Text::clone(name));
         } else if record.kind != EventType::Info && !is_nemesis(name) && !clients.contains(name) {
             clients.insert(Text::clone(name));
         }
     }
+
     clients.retain(|name| !nodes.contains(name));
+    clients.append(&mut invokers);
     Clients(clients)
 }
 

@@ -18,6 +18,7 @@ pub(crate) mod keyed;
 mod known_outcomes;
 pub(crate) mod names;
 pub(crate) mod pairing;
+mod size;
 pub(crate) mod summary;
 mod time_bounds;
 mod versioned;
@@ -126,6 +127,15 @@ impl Record {
                 false
             }
         }
+    }
+
+    /// Whether the record has a true field that marks it as final, such as Maelstrom's `:final?`.
+    pub(crate) fn is_marked_final(&self) -> bool {
+        let Some(details) = &self.details else { return false };
+        let is_true = |word: &str| ["true", "yes", "1"].iter().any(|known| word.eq_ignore_ascii_case(known));
+
+        let mut marks = ["final?", "final", "is_final"].into_iter().filter_map(|name| details.get(name));
+        marks.any(|mark| matches!(mark, Datum::Bool(true) | Datum::Int(1)) || mark.as_name().is_some_and(is_true))
     }
 
     /// Returns the index by which models refer to the operation.
