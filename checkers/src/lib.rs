@@ -106,6 +106,7 @@ pub use checker::per_key::has_nothing_to_judge;
 pub use checker::vocabulary::Misfit;
 pub use compat::*;
 pub use durability::{has_complete_final_polls, lost_writes};
+pub use formats::jepsen_store;
 pub use history::builder::{HistoryBuilder, HistoryError};
 pub use history::event::{Event, EventType, Function, History, Items, OpIndex, Operation, Outcome, ProcessId};
 pub use history::jsonl::{ReadError, read_jsonl};

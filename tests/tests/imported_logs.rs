@@ -95,6 +95,29 @@ fn a_jepsen_store_directory_stands_for_its_history() {
 }
 
 #[test]
+fn a_store_has_one_row_per_test_and_its_results_never_decide() {
+    let workdir = TestDirectory::new();
+    for (test, reply, valid) in [("1", "a", false), ("2", "b", true)] {
+        let history = format!(
+            "{{:type :invoke, :process 0, :f :echo, :value \"a\"}}\n\
+             {{:type :ok, :process 0, :f :echo, :value {{:type \"echo_ok\", :echo \"{reply}\"}}}}\n"
+        );
+        std::fs::create_dir_all(workdir.path().join("store/echo").join(test)).expect("the directory is created");
+        workdir.file(&format!("store/echo/{test}/history.edn"), &history);
+        workdir.file(&format!("store/echo/{test}/results.edn"), &format!("{{:valid? {valid}}}"));
+    }
+    workdir.run(&["check", "store/echo/1"]).expect_code(0).expect_output("invalid (results.edn), which differs");
+    workdir.run(&["check", "store", "--strongest"]).expect_code(64).expect_output("name one test");
+
+    let table: Value = serde_json::from_str(&workdir.run(&["check", "store", "--json"]).expect_code(1).stdout).unwrap();
+    assert_eq!(table["stores"][1]["found"], "violated");
+    assert_eq!(table["stores"][1]["stored"]["verdict"], "holds");
+
+    workdir.file("store/echo/2/history.edn", "");
+    workdir.run(&["check", "store"]).expect_code(2).expect_output("missing or empty");
+}
+
+#[test]
 fn without_a_fitting_model_the_error_names_the_closest_model_and_the_line() {
     let workdir = TestDirectory::new();
     workdir.file("log.csv", &format!("{STALE}1,frobnicate,x,7,700,800\n").replace("read,x,1", "read,x,2"));

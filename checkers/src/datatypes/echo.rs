@@ -1,9 +1,13 @@
 //! Checks that every echo returns its argument (Maelstrom's `echo` workload).
 //!
+//! Maelstrom records the entire reply, whose field `echo` has the payload. A run of Hearsay records
+//! the entire reply only if it is malformed.
+//!
 //! The verdict is unknown if no `echo` was acknowledged.
 
 use crate::checker::case::Case;
 use crate::checker::{Checker, Domain, TimeOrder, per_key};
+use crate::history::recording::datum::Datum;
 use crate::history::recording::pairing::RecordedOperation;
 use crate::util::text::{capitalized, counted};
 use crate::verdict::options::CheckOptions;
@@ -21,12 +25,21 @@ pub(crate) const CHECKER: Checker = Checker {
 };
 
 fn check(case: &Case, _options: &CheckOptions) -> Verdict {
-    per_key::check_each_key(CHECKER.name, case, check_key)
+    per_key::check_each_key(CHECKER.name, case, |operations, verdict| check_key(operations, case.is_run(), verdict))
 }
 
-fn check_key(operations: &[RecordedOperation<'_>], mut verdict: Verdict) -> Verdict {
+/// Returns the payload of a valid reply in Maelstrom's protocol.
+fn payload(reply: &Datum) -> Option<&Datum> {
+    reply.get("echo").filter(|_| reply.get("type").is_none_or(|kind| kind.as_name() == Some("echo_ok")))
+}
+
+fn check_key(operations: &[RecordedOperation<'_>], is_run: bool, mut verdict: Verdict) -> Verdict {
+    let is_correct = |echo: &RecordedOperation<'_>| {
+        echo.value() == echo.argument() || (!is_run && payload(echo.value()) == Some(echo.argument()))
+    };
     let answered: Vec<_> = operations.iter().filter(|operation| operation.f() == "echo" && operation.is_ok()).collect();
-    let mismatched: Vec<_> = answered.iter().filter(|echo| echo.value() != echo.argument()).collect();
+    let mismatched: Vec<_> = answered.iter().filter(|echo| !is_correct(echo)).collect();
+
     verdict.count("acknowledged", answered.len() as u64);
     verdict.violations = mismatched.len() as u64;
     if let Some(first) = mismatched.first() {

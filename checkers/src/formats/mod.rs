@@ -3,3 +3,4 @@
 pub mod dsl;
 pub mod export;
 pub mod import;
+pub mod jepsen_store;

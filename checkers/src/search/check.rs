@@ -92,7 +92,7 @@ pub(crate) fn check_recording(checker: &str, recording: &Recording, options: &Ch
             verdict.unknown(Reason::NoRealTime, "The history has no real-time order, which this model requires.")
         );
     }
-    Ok(check_linearizability(&objects, options, verdict))
+    Ok(check_linearizability(&objects, recording.reading.starts_empty, options, verdict))
 }
 
 /// Checks keys whose written values are not unique, and merges in `others`, the verdict on the
@@ -101,7 +101,7 @@ pub(crate) fn check_duplicate_writes(history: &History, options: &CheckOptions, 
     let objects = objects_of_history(history);
     let mut verdict = Verdict::new(&others.checker);
     verdict.assume_one_clock(options);
-    let mut verdict = check_linearizability(&objects, options, verdict);
+    let mut verdict = check_linearizability(&objects, false, options, verdict);
     if verdict.judgement == Judgement::Holds && others.judgement == Judgement::Holds {
         verdict.explanation.extend(others.explanation);
     }
@@ -114,7 +114,7 @@ pub(crate) fn check_duplicate_writes(history: &History, options: &CheckOptions, 
 pub(crate) fn confirm_by_search(history: &History, options: &CheckOptions, verdict: Verdict) -> Verdict {
     let objects = objects_of_history(history);
     let begun = Verdict { assumptions: verdict.assumptions.clone(), ..Verdict::new(&verdict.checker) };
-    let found = check_linearizability(&objects, options, begun);
+    let found = check_linearizability(&objects, false, options, begun);
     match found.judgement {
         Judgement::Violated => {
             let mut found = Verdict { evidence: BTreeMap::new(), ..found };
@@ -237,15 +237,16 @@ fn access(call: &Called<RegisterCall>) -> Access {
     Access { value: Some(u64::from(value)).filter(|value| *value > 0), is_read, began: call.began, ended: call.ended }
 }
 
-/// Checks all objects for linearizability, in parallel, and completes `verdict`.
-fn check_linearizability(objects: &[Object], options: &CheckOptions, verdict: Verdict) -> Verdict {
+/// Checks all objects for linearizability, in parallel, and completes `verdict`. If `starts_empty`
+/// is set, no register can start at 0.
+fn check_linearizability(objects: &[Object], starts_empty: bool, options: &CheckOptions, verdict: Verdict) -> Verdict {
     let saw_nil = |call: &Called<RegisterCall>| call.call == RegisterCall::Read(0);
     let any_nil = objects.iter().any(|object| match &object.calls {
         Calls::Register { calls, .. } => calls.iter().any(saw_nil),
         Calls::Text { .. } => false,
     });
     let check = |object: &Object, budget: &Budget| match &object.calls {
-        Calls::Register { .. } => check_register(&object.calls, any_nil, budget),
+        Calls::Register { .. } => check_register(&object.calls, any_nil || starts_empty, budget),
         Calls::Text { calls, elements } => check_text(calls, elements, budget),
     };
     // Keys that are checked in parallel share the memory budget. A key that exceeds its share is

@@ -16,6 +16,7 @@ use crate::checker::read_results::is_read;
 use crate::checker::vocabulary::{self, Misfit, Mismatch, Problem, Vocabulary};
 use crate::checker::workload::{Workload, has_repeated_operation};
 use crate::checker::{Checker, Domain};
+use crate::datatypes::locks::{fenced_lock, is_lock_workload, mutex};
 use crate::history::recording::Recording;
 use crate::history::recording::pairing::RecordedOperation;
 use crate::history::registers::from_recording::register_function;
@@ -163,7 +164,8 @@ impl<'r> Workload<'r> {
     fn exclusive_model(&self) -> Option<(&'static str, &'static [&'static str])> {
         checkers().iter().find_map(|checker| match checker.domain {
             Domain::Exclusive { applies: is_about, compatible: compatible_models } if is_about(self) => {
-                Some((checker.name, compatible_models))
+                let needs_mutex = checker.name == fenced_lock::CHECKER.name && is_lock_workload(self.recording);
+                Some((checker.name, if needs_mutex { &[mutex::CHECKER.name] } else { compatible_models }))
             }
             _ => None,
         })

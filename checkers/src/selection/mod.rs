@@ -11,6 +11,7 @@ pub(crate) mod lattice;
 pub mod linearization;
 pub(crate) mod nil_reads;
 pub(crate) mod preparation;
+pub(crate) mod promised;
 pub(crate) mod register_models;
 pub(crate) mod registry;
 pub(crate) mod relabel;

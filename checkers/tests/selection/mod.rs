@@ -3,3 +3,4 @@
 mod agreement;
 mod applicable;
 mod lattice;
+mod stores;

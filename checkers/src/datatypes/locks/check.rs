@@ -6,7 +6,9 @@
 //! operation is *indeterminate* if it is unknown whether it took effect.
 
 use super::holders::{Analysis, Holder, Rules, Violation, analyze};
-use super::operations::{LockOperations, ValueRole, acquires, counts_tokens, key_by_lock, lock_operations};
+use super::operations::{
+    LockOperations, ValueRole, acquires, counts_tokens, is_lock_workload, key_by_lock, lock_operations,
+};
 use super::search::search;
 use crate::checker::case::Case;
 use crate::checker::per_key;
@@ -79,7 +81,7 @@ pub(super) fn check_each_lock(
             .unknown(Reason::NoRealTime, "The history has no real-time order, which this model requires.");
     }
     let value_role = ValueRole::of(recording);
-    let counts_tokens = case.is_run() && counts_tokens(recording);
+    let counts_tokens = (case.is_run() || is_lock_workload(recording)) && counts_tokens(recording);
     let check_case = |case: &Case| {
         per_key::check_each_key(name, case, |operations, verdict| {
             check(operations, &lock_operations(operations, value_role, counts_tokens), verdict)

@@ -10,7 +10,7 @@
 //!
 //! Fencing tokens exist for locks that a holder can lose without notice, and they make two holders
 //! safe. A history with tokens is therefore checked only by its tokens, unless the user also names
-//! `mutex`.
+//! `mutex`. The `lock` workload promises both models, so both apply to its history.
 
 mod check;
 pub(crate) mod fenced_lock;
@@ -22,7 +22,7 @@ pub(crate) mod reentrant_mutex;
 mod search;
 pub(crate) mod semaphore;
 
-pub(crate) use operations::acquires;
+pub(crate) use operations::{acquires, is_lock_workload, is_refused, named_lock, renews};
 
 /// Whether a function's value may be spread over several fields of a record.
 pub(crate) fn has_compound_value(f: &str) -> bool {

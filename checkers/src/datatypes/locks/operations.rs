@@ -93,12 +93,31 @@ pub(crate) fn acquires(f: &str) -> Option<bool> {
     }
 }
 
+/// Whether a function extends a lease.
+pub(crate) fn renews(f: &str) -> bool {
+    is_one_of(f, &IGNORED_FUNCTIONS) && !is_one_of(f, &["init", "create"])
+}
+
+/// Returns the part of an argument that may name the lock.
+pub(crate) fn named_lock(argument: &Datum) -> Option<&Datum> {
+    find_field(argument, &LOCK_FIELDS).or_else(|| as_plain_value(argument))
+}
+
 /// Whether a recording consists only of lock operations.
 pub(super) fn applies(recording: &Recording) -> bool {
     let is_known = |f: &str| acquires(f).is_some() || is_one_of(f, &IGNORED_FUNCTIONS);
     // Most other histories fail this test at their first record.
-    recording.client_records().all(|record| is_known(&record.f))
+    recording.client_records().all(|record| is_known(&record.f) || is_lock_read(record))
         && recording.client_records().any(|record| acquires(&record.f) == Some(true))
+}
+
+fn is_lock_read(record: &Record) -> bool {
+    &*record.f == "read" && record.key.is_some()
+}
+
+/// Whether the recording is from the `lock` workload, which ends with a read of each lock.
+pub(crate) fn is_lock_workload(recording: &Recording) -> bool {
+    applies(recording) && recording.client_records().any(is_lock_read)
 }
 
 /// The entry of a map that has one of these names.
@@ -248,7 +267,7 @@ pub(super) struct LockOperations<'o, 'r> {
 }
 
 /// Whether a successful operation's result reports a refusal.
-fn is_refused(operation: &RecordedOperation<'_>) -> bool {
+pub(crate) fn is_refused(operation: &RecordedOperation<'_>) -> bool {
     let is_no = |value: &Datum| *value == Datum::Bool(false);
     let is_refusal = |value: &Datum| value.as_name().is_some_and(|name| is_one_of(name, &REFUSALS));
     operation.result().is_some_and(|result| {
@@ -321,8 +340,12 @@ fn token(operation: &RecordedOperation<'_>, are_booleans: bool) -> Option<i64> {
 /// Whether the acquires return fencing tokens. Numbers that often decrease are lease IDs instead.
 pub(super) fn has_tokens(recording: &Recording) -> bool {
     let Ok(operations) = recording.operations() else { return false };
+    let mut acquire_operations = operations.all.iter().filter(|operation| acquires(operation.f()) == Some(true));
+    if is_lock_workload(recording) && counts_tokens(recording) {
+        return acquire_operations.any(|operation| token(operation, false).is_some());
+    }
+
     let are_booleans = are_booleans(&operations.all);
-    let acquire_operations = operations.all.iter().filter(|operation| acquires(operation.f()) == Some(true));
     let tokens: Vec<i64> = acquire_operations.clone().filter_map(|operation| token(operation, are_booleans)).collect();
     let decreases = tokens.windows(2).filter(|pair| pair[0] > pair[1]).count();
     let has_token_field = acquire_operations

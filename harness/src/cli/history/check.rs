@@ -13,7 +13,7 @@ use hearsay_engine::forbidden_logs::judge_logs;
 use hearsay_engine::gossip;
 use hearsay_engine::judge::{judge_case_with, options_of};
 use hearsay_engine::report::{JudgedVerdict, Problem, ProblemKind, RunReport, outcome_of};
-use hearsay_engine::store::{RunDirectory, load_case, load_json, plain_or_compressed};
+use hearsay_engine::store::{RunDirectory, load_case, load_json};
 use hearsay_inputs::model_program;
 use hearsay_plan::{FORBIDDEN_LOGS, Plan};
 use hearsay_report::render_judgement;
@@ -21,9 +21,10 @@ use hearsay_workloads::{Expectation, LIMITS, RESTARTS};
 use serde::Serialize;
 
 use super::input::HistoryArgs;
+use super::jepsen_store::{is_run, list_tests};
 use super::models::ModelArgs;
 use super::progress::Progress;
-use super::{check_file, strongest};
+use super::{check_file, store_table, strongest};
 use crate::cli::output::{print_json, print_result, report_usage_error};
 use crate::cli::paths;
 
@@ -31,7 +32,7 @@ use crate::cli::paths;
 #[derive(Clone, Debug, Args)]
 pub(crate) struct CheckArgs {
     /// A run directory such as store/latest, or a history of any system: a file (plain, gzip or zstd), several files (one
-    /// per client), a Jepsen store directory, or - for standard input
+    /// per client), a directory with one or many tests of Jepsen or Maelstrom, or - for standard input
     #[arg(value_name = "PATH", required = true, value_parser = paths::resolve_run_or_its_plan)]
     pub(crate) paths: Vec<PathBuf>,
     #[command(flatten)]
@@ -68,8 +69,13 @@ struct CheckResult {
 
 /// Runs `hearsay check`.
 pub(crate) fn run(args: &CheckArgs) -> ExitCode {
-    let is_run = |path: &&PathBuf| path.is_dir() && plain_or_compressed(&RunDirectory::open(path).history()).exists();
-    let Some(path) = args.paths.iter().find(is_run) else { return check_file::run(args) };
+    let Some(path) = args.paths.iter().find(|path| is_run(path)) else {
+        return match list_tests(&args.paths) {
+            Ok(listing) if listing.tests.is_empty() => check_file::run(args),
+            Ok(listing) => store_table::run(args, &listing),
+            Err(error) => report_usage_error(&error),
+        };
+    };
     if args.paths.len() > 1 {
         return report_usage_error(&format!("{} is a complete run\nhelp: check each run separately", path.display()));
     }

@@ -9,47 +9,46 @@ use std::path::Path;
 use std::process::ExitCode;
 
 use hearsay_checkers::import::Format;
+use hearsay_checkers::jepsen_store::DefaultModels;
 use hearsay_checkers::linearization::Orders;
-use hearsay_checkers::stream::{self, JudgeFileError, check_compact, check_stream, judge_jsonl, whole_bytes};
+use hearsay_checkers::stream::{Checked, Request, Routed};
 use hearsay_checkers::transactions::Level;
 use hearsay_checkers::{
-    Case, CheckOptions, Judgement, Lattice, Linearization, REGISTER_MODELS, ReadError, Reason, Verdict, closest_model,
-    judge, linearizations, models_for, strongest_by,
+    Case, CheckOptions, Judgement, Lattice, Linearization, REGISTER_MODELS, Reason, Verdict, closest_model, judge,
+    linearizations, strongest_by,
 };
 use hearsay_engine::exit::Outcome;
 use hearsay_engine::judge::shell_word;
 use hearsay_engine::report::{JudgedVerdict, Problem, required_outcome};
 use hearsay_engine::store::{RunDirectory, plain_or_compressed};
-use hearsay_inputs::history_file::HistoryFile;
 use hearsay_inputs::model_program::{ProgramLimits, judge_by_program};
-use hearsay_report::{render_digest, render_verdicts, worst_of};
+use hearsay_report::{Layout, render_digest, render_verdicts, worst_of};
 use hearsay_runs::write_history_page;
 use serde::Serialize;
 
 use super::check::CheckArgs;
-use super::input::{self, Input, Loaded};
+use super::input::Input;
+use super::jepsen_store::Comparison;
 use super::progress::Progress;
 use super::strongest;
 use crate::cli::output::{Verbosity, print_json, print_result, report_usage_error, verbosity};
 
-/// Hearsay's own histories of at least this size are streamed, if the requested models allow it.
-const STREAM_BYTES_MIN: u64 = 32 << 20;
-/// Imported histories of at least this size are read into a compact form, if there is one.
-const COMPACT_BYTES_MIN: u64 = 4 << 20;
-/// The memory that one of Hearsay's own histories needs per byte of its file, including the models'
-/// data.
-const MEMORY_PER_BYTE: u64 = 4;
-
 /// The result, as `--json` prints it.
 #[derive(Debug, Serialize)]
-struct CheckResult {
+pub(super) struct CheckResult {
     path: String,
     format: Option<&'static str>,
-    found: Judgement,
+    pub(super) found: Judgement,
     outcome: Outcome,
-    exit_code: u8,
+    pub(super) exit_code: u8,
     notes: Vec<String>,
     verdicts: Verdicts,
+    /// The verdicts of models that the workload does not promise. They do not affect the exit code.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    information: Vec<Verdict>,
+    /// The verdict in the test's `results.edn`.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(super) stored: Option<Comparison>,
     /// Always empty. It is present for Hearsay's own histories, to match the output for a run.
     #[serde(skip_serializing_if = "Option::is_none")]
     problems: Option<Vec<Problem>>,
@@ -102,7 +101,13 @@ fn final_reads_note(args: &CheckArgs, verdicts: &[Verdict]) -> Option<String> {
 
 impl CheckResult {
     /// Builds the result. `format` is `None` for one of Hearsay's own histories.
-    fn new(args: &CheckArgs, format: Option<Format>, mut notes: Vec<String>, verdicts: Vec<Verdict>) -> CheckResult {
+    fn new(
+        args: &CheckArgs,
+        input: &Input,
+        format: Option<Format>,
+        mut notes: Vec<String>,
+        verdicts: Vec<Verdict>,
+    ) -> CheckResult {
         notes.extend(final_reads_note(args, &verdicts));
         let found = worst_of(&verdicts);
         let outcome = outcome_of(found);
@@ -119,6 +124,8 @@ impl CheckResult {
             outcome,
             exit_code: outcome.exit_code(),
             notes,
+            information: Vec::new(),
+            stored: input.test.as_ref().and_then(|test| test.compare(Some((found, &verdicts)))),
             verdicts: match format {
                 None => Verdicts::Expected(verdicts.into_iter().map(expected).collect()),
                 Some(_) => Verdicts::Found(
@@ -148,45 +155,95 @@ impl CheckResult {
             return ExitCode::from(self.exit_code);
         }
         let title = format!("hearsay check {}, commit {}", self.path, hearsay_engine::COMMIT);
-        let verdicts: Vec<Verdict> = match &self.verdicts {
-            Verdicts::Found(found) => found.iter().map(|found| found.verdict.clone()).collect(),
-            Verdicts::Expected(judged) => judged.iter().map(|entry| entry.judged.verdict.clone()).collect(),
-        };
-        print_result(&if verbosity() == Verbosity::Verbose {
+        let verdicts = self.plain_verdicts();
+        let mut text = if verbosity() == Verbosity::Verbose {
             render_verdicts(&title, &self.notes, &verdicts, self.found, self.exit_code)
         } else {
             render_digest(&title, &self.notes, &verdicts, self.lattice.as_ref(), self.exit_code)
-        });
+        };
+
+        let last_line = text.trim_end().rfind('\n').map_or(0, |at| at + 1);
+        text.insert_str(last_line, &Layout::terminal().wrap(&self.remarks()));
+        print_result(&text);
         ExitCode::from(self.exit_code)
+    }
+
+    /// The lines before the verdict: the models that do not count, and the stored verdict.
+    fn remarks(&self) -> String {
+        let information = self.information.iter().filter_map(|Verdict { checker, judgement, .. }| match judgement {
+            Judgement::Holds => Some(format!("For information: `{checker}` holds.")),
+            Judgement::Violated => Some(format!(
+                "For information: the stronger model `{checker}` does not hold. `--model {checker}` shows why."
+            )),
+            Judgement::Unknown => None,
+        });
+        information.chain(self.stored.as_ref().map(Comparison::describe)).map(|line| line + "\n").collect()
+    }
+
+    fn plain_verdicts(&self) -> Vec<Verdict> {
+        match &self.verdicts {
+            Verdicts::Found(found) => found.iter().map(|found| found.verdict.clone()).collect(),
+            Verdicts::Expected(judged) => judged.iter().map(|entry| entry.judged.verdict.clone()).collect(),
+        }
+    }
+
+    /// The models that set the exit code. A lattice is represented by its strongest model.
+    pub(super) fn required_models(&self) -> Vec<String> {
+        match self.lattice.as_ref().and_then(|lattice| lattice.standings.first()) {
+            Some(strongest) => vec![strongest.model.to_owned()],
+            None => self.plain_verdicts().into_iter().map(|verdict| verdict.checker).collect(),
+        }
     }
 }
 
 /// Checks the history and prints the result.
 pub(crate) fn run(args: &CheckArgs) -> ExitCode {
-    match check_history(args) {
-        Ok(code) => code,
+    // The process is about to exit, and freeing millions of values would only delay the result.
+    match check_history(args, std::mem::forget) {
+        Ok(Finished::Checked(result)) => result.print_and_exit_code(args),
+        Ok(Finished::Printed(code)) => code,
         Err(error) => report_usage_error(&error),
     }
 }
 
+/// Checks the history without printing the result, and frees its memory.
+pub(super) fn check_one_of_many(args: &CheckArgs) -> Result<CheckResult, String> {
+    match check_history(args, drop)? {
+        Finished::Checked(result) => Ok(*result),
+        Finished::Printed(_) => unreachable!("--strongest is refused for several histories"),
+    }
+}
+
+/// The end of a check. `--strongest` prints its own result.
+enum Finished {
+    Checked(Box<CheckResult>),
+    Printed(ExitCode),
+}
+
 /// Checks the history while it is read if possible, and otherwise loads and checks it.
-fn check_history(args: &CheckArgs) -> Result<ExitCode, String> {
+/// `release` receives a loaded history after the check.
+fn check_history(args: &CheckArgs, release: fn(Case)) -> Result<Finished, String> {
     let progress = Progress::start();
     let mut input = Input::open(&args.paths, &args.history, args.models.memory_bytes())?;
-    progress.follow(input.progress());
-    let streamed = match (input.own_file(), input.single()) {
-        (Some(file), _) => stream_own_history(args, &input, file)?,
-        (_, Some(file)) => match check_compact_form(args, &input, file) {
-            None => stream_imported(args, &input, file)?,
-            checked => checked,
-        },
-        _ => None,
-    };
-    if let Some(result) = streamed {
-        drop(progress);
-        return Ok(result.print_and_exit_code(args));
+    if args.model_program.is_none() {
+        input.settings.interpret_for_built_in_models(&args.models.options().ignored_functions);
     }
-    let mut loaded = input.load(args.known.as_deref())?;
+    progress.follow(input.progress());
+
+    let promised = input.test_settings.models_to_request();
+    let mut request = Request::default();
+    request.models = if args.model.is_empty() { &promised } else { &args.model };
+    request.needs_case = needs_complete_history(args);
+    request.wants_linearizations = args.json;
+    request.accepts_unknown = args.models.memory.is_some();
+    let mut loaded = check_or_load(args, &input, &request)?;
+    if let Some(Checked { verdicts, lattice, linearizations, .. }) = loaded.checked {
+        let checked: Vec<String> = verdicts.iter().map(|verdict| verdict.checker.clone()).collect();
+        loaded.notes.extend(input.test_settings.note(&checked).filter(|_| args.model.is_empty()));
+        let result = CheckResult::new(args, &input, loaded.format, loaded.notes, verdicts).with_orders(linearizations);
+        return Ok(Finished::Checked(Box::new(CheckResult { lattice, ..result })));
+    }
+
     require_time_unit(args, &input, &loaded)?;
     let mut doubt = None;
     if let Some(reason) = loaded.description.doubt.clone() {
@@ -195,7 +252,9 @@ fn check_history(args: &CheckArgs) -> Result<ExitCode, String> {
         let violated = violated_models(args, &input, &loaded.case, args.models.options())?;
         if !violated.is_empty() {
             input.settings.drops_doubtful = true;
-            loaded = input.load(args.known.as_deref())?;
+            request.needs_case = true;
+            drop(loaded);
+            loaded = check_or_load(args, &input, &request)?;
             doubt = Some(Doubt { reason, violated });
         }
     }
@@ -205,11 +264,23 @@ fn check_history(args: &CheckArgs) -> Result<ExitCode, String> {
         }
         let title = format!("hearsay check {}, commit {}", input.name(), hearsay_engine::COMMIT);
         let (options, svg) = (args.models.options(), args.models.svg.as_deref());
-        return Ok(strongest::check(&title, &loaded.notes, &loaded.case, &options, svg, args.json, progress));
+        let code = strongest::check(&title, &loaded.notes, &loaded.case, &options, svg, args.json, progress);
+        return Ok(Finished::Printed(code));
     }
-    let result = check_loaded(args, &input, loaded, doubt.as_ref())?;
-    drop(progress);
-    Ok(result.print_and_exit_code(args))
+
+    let (result, case) = check_loaded(args, &input, loaded, doubt.as_ref())?;
+    release(case);
+    Ok(Finished::Checked(Box::new(result)))
+}
+
+/// Reads the history, and adds the facts that its workload defines. A model program gets the
+/// records unchanged.
+fn check_or_load(args: &CheckArgs, input: &Input, request: &Request<'_>) -> Result<Routed, String> {
+    let mut routed = input.check_or_load(request, args.known.as_deref(), &|| args.models.options())?;
+    if let (Some(recording), None) = (&mut routed.case.recording, &args.model_program) {
+        routed.notes.extend(input.test_settings.interpret(recording));
+    }
+    Ok(routed)
 }
 
 /// Violations that may be artifacts of a file that a crash cut off.
@@ -242,10 +313,7 @@ impl Doubt {
 fn violated_models(args: &CheckArgs, input: &Input, case: &Case, options: CheckOptions) -> Result<Vec<String>, String> {
     let verdicts = match &args.model_program {
         Some(command) => vec![judge_by_program(command, case, &options, ProgramLimits::default())?],
-        None => match select_models(args, input, case)? {
-            Selection::Hierarchy => strongest_by(case, || options.clone()).verdicts(),
-            Selection::Models(names) => judge(case, &names, &options).map_err(|error| error.to_string())?,
-        },
+        None => check_models(args, input, case, &|| options.clone())?.verdicts,
     };
     let violated = verdicts.into_iter().filter(|verdict| verdict.judgement == Judgement::Violated);
     Ok(violated.map(|verdict| verdict.checker).collect())
@@ -255,7 +323,7 @@ fn violated_models(args: &CheckArgs, input: &Input, case: &Case, options: CheckO
 ///
 /// Nanoseconds, the assumed unit, make the error cover the most operations, and no error covers the
 /// fewest. If both give the same violations, so does every other unit.
-fn require_time_unit(args: &CheckArgs, input: &Input, loaded: &Loaded) -> Result<(), String> {
+fn require_time_unit(args: &CheckArgs, input: &Input, loaded: &Routed) -> Result<(), String> {
     let options = args.models.options();
     if options.clock_error == 0 || !loaded.description.is_time_unit_assumed {
         return Ok(());
@@ -270,32 +338,53 @@ fn require_time_unit(args: &CheckArgs, input: &Input, loaded: &Loaded) -> Result
     ))
 }
 
-/// The models to check.
-enum Selection {
-    /// All register models or all isolation levels, which are ordered by strength.
-    Hierarchy,
-    Models(Vec<String>),
+/// The verdicts on a loaded history.
+#[derive(Default)]
+struct Findings {
+    verdicts: Vec<Verdict>,
+    lattice: Option<Lattice>,
+    /// The verdicts that do not affect the exit code.
+    information: Vec<Verdict>,
+    /// The reason for the choice of models.
+    note: Option<String>,
 }
 
-/// Selects the models that the user named, or else those that fit the history.
-fn select_models(args: &CheckArgs, input: &Input, case: &Case) -> Result<Selection, String> {
+/// Checks the models that the user named, or else the default models. Each model gets new
+/// `options`, and so has its own deadline.
+fn check_models(
+    args: &CheckArgs,
+    input: &Input,
+    case: &Case,
+    options: &dyn Fn() -> CheckOptions,
+) -> Result<Findings, String> {
+    let check_each = |names: &[String]| {
+        let verdicts = names.iter().map(|name| judge(case, &[name], &options()).map_err(|error| error.to_string()));
+        verdicts.collect::<Result<Vec<_>, _>>().map(|verdicts| verdicts.concat())
+    };
     if !args.model.is_empty() {
-        return Ok(Selection::Models(args.model.clone()));
+        return Ok(Findings { verdicts: check_each(&args.model)?, ..Findings::default() });
     }
-    if !case.history.operations.is_empty() {
-        return Ok(Selection::Hierarchy);
-    }
-    let names = models_for(case, &args.models.options());
-    if names.is_empty() {
+
+    let DefaultModels { required, additional, note, .. } = input.test_settings.default_models(case, &options());
+    if required.is_empty() {
         return Err(input.error(&no_model(case)));
     }
-    let is_ordered = |model: &&str| {
-        Level::find(model).is_some() || REGISTER_MODELS.iter().any(|known| known.name == *model && known.unasked)
-    };
-    if names.len() > 1 && names.iter().all(is_ordered) {
-        return Ok(Selection::Hierarchy);
+
+    let is_register_model = |model: &String| REGISTER_MODELS.iter().any(|known| known.name == model && known.unasked);
+    let has_all_levels = Level::ALL.iter().all(|level| required.iter().any(|model| model == level.name()));
+    if !case.history.operations.is_empty()
+        || (has_all_levels && required.len() == Level::ALL.len())
+        || (required.len() > 1 && required.iter().all(is_register_model))
+    {
+        let lattice = strongest_by(case, options);
+        return Ok(Findings { verdicts: lattice.verdicts(), lattice: Some(lattice), note, ..Findings::default() });
     }
-    Ok(Selection::Models(names.into_iter().map(str::to_owned).collect()))
+
+    let mut verdicts = check_each(&required)?;
+    let (deciding, information): (Vec<_>, Vec<_>) =
+        check_each(&additional)?.into_iter().partition(|verdict| DefaultModels::decides(verdict, &verdicts));
+    verdicts.extend(deciding);
+    Ok(Findings { verdicts, lattice: None, information, note })
 }
 
 /// The error for a history that no model fits.
@@ -313,29 +402,31 @@ pub(crate) fn no_model(case: &Case) -> String {
 }
 
 /// Checks a history that is in memory, and writes the SVG and HTML files that were requested.
-fn check_loaded(args: &CheckArgs, input: &Input, loaded: Loaded, doubt: Option<&Doubt>) -> Result<CheckResult, String> {
+fn check_loaded(
+    args: &CheckArgs,
+    input: &Input,
+    loaded: Routed,
+    doubt: Option<&Doubt>,
+) -> Result<(CheckResult, Case), String> {
     let recorded = || input.read().1;
-    let Loaded { mut case, format, notes, .. } = loaded;
-    let mut lattice = None;
-    let mut verdicts = Vec::new();
+    let Routed { mut case, format, mut notes, .. } = loaded;
+
     // Collect a model program's linearizations during the check, so that it does not run twice.
     let program_orders = Orders::default();
-    if let Some(command) = &args.model_program {
+    let findings = if let Some(command) = &args.model_program {
         if case.recording.is_none() {
             case = Case { recording: Some(recorded()?), ..Case::default() };
         }
         let orders = args.json.then(|| program_orders.clone());
         let options = CheckOptions { orders, ..args.models.options() };
-        verdicts.push(judge_by_program(command, &case, &options, ProgramLimits::default())?);
-    } else if let Selection::Models(names) = select_models(args, input, &case)? {
-        for name in &names {
-            verdicts.extend(judge(&case, &[name], &args.models.options()).map_err(|error| error.to_string())?);
-        }
+        let verdicts = vec![judge_by_program(command, &case, &options, ProgramLimits::default())?];
+        Findings { verdicts, ..Findings::default() }
     } else {
-        let found = strongest_by(&case, || args.models.options());
-        verdicts = found.verdicts();
-        lattice = Some(found);
-    }
+        check_models(args, input, &case, &|| args.models.options())?
+    };
+    let Findings { mut verdicts, mut lattice, information, note } = findings;
+    notes.extend(note);
+
     if doubt.is_some_and(|doubt| doubt.apply(&mut verdicts)) {
         lattice = None;
     }
@@ -366,104 +457,12 @@ fn check_loaded(args: &CheckArgs, input: &Input, loaded: Loaded, doubt: Option<&
         }
         false => Vec::new(),
     };
-    // The process is about to exit, and freeing millions of values would only delay the result.
-    std::mem::forget(case);
-    Ok(CheckResult { lattice, ..CheckResult::new(args, format, notes, verdicts).with_orders(orders) })
-}
 
-/// Checks a large imported history without keeping its records. Returns `None` if the history
-/// should be streamed or loaded instead. Loading it would give the same result.
-fn check_compact_form(args: &CheckArgs, input: &Input, file: &HistoryFile) -> Option<CheckResult> {
-    if file.bytes() < COMPACT_BYTES_MIN || needs_complete_history(args) {
-        return None;
-    }
-    let open = &mut || Ok(Box::new(file.reader()) as Box<dyn std::io::Read>);
-    let mut settings = input.settings.clone();
-    if args.json {
-        // Leave memory for the linearizations.
-        settings.memory_bytes_max /= 2;
-    }
-    let checked = check_compact(open, file.bytes(), &settings, &args.model, &|| args.models.options())?;
-    let with_orders = checked.verdicts.iter().filter(|_| args.json);
-    let orders = with_orders.map(|verdict| checked.linearizations(&verdict.checker, &args.models.options())).collect();
-    let mut notes = input.import_notes(checked.format, checked.records, &checked.description);
-    notes.extend(checked.notes);
-    let result = CheckResult::new(args, Some(checked.format), notes, checked.verdicts).with_orders(orders);
-    Some(CheckResult { lattice: checked.lattice, ..result })
+    let result = CheckResult::new(args, input, format, notes, verdicts).with_orders(orders);
+    Ok((CheckResult { information, lattice, ..result }, case))
 }
 
 /// Whether an option needs the complete history in memory.
 fn needs_complete_history(args: &CheckArgs) -> bool {
-    args.models.strongest
-        || args.models.svg.is_some()
-        || args.known.is_some()
-        || args.model_program.is_some()
-        || args.html.is_some()
-}
-
-/// Checks one of Hearsay's own histories while it is read, if the file is large or memory is
-/// limited. Returns `None` if the history should be loaded instead.
-fn stream_own_history(args: &CheckArgs, input: &Input, file: &HistoryFile) -> Result<Option<CheckResult>, String> {
-    let input_error = |error: &dyn std::fmt::Display| input.error(error);
-    let bytes = file.bytes();
-    let needed = bytes.saturating_mul(MEMORY_PER_BYTE);
-    if needs_complete_history(args) {
-        return args.models.check_fits(needed).map(|()| None).map_err(|error| input_error(&error));
-    }
-    let should_stream =
-        bytes >= STREAM_BYTES_MIN || needed > args.models.memory_bytes() || args.models.memory.is_some();
-    let is_too_large = needed > args.models.options().budget.memory_bytes_max;
-    let models: Vec<String> = match args.model.as_slice() {
-        [] if is_too_large => REGISTER_MODELS.iter().map(|model| model.name.to_owned()).collect(),
-        asked => asked.to_vec(),
-    };
-    // The memory limit is always enforced. Models that cannot be streamed are then `unknown`.
-    let is_limited = needed > args.models.memory_bytes();
-    if !should_stream || models.is_empty() || !(is_limited || models.iter().all(|model| stream::can_judge(model))) {
-        return Ok(None);
-    }
-    let judged = match judge_jsonl(|| Ok(input::lines(file)), &models, &args.models.options()) {
-        // The file was edited, so it needs the general importer.
-        Err(JudgeFileError::Read(ReadError::History { .. } | ReadError::Malformed { .. })) => return Ok(None),
-        judged => judged.map_err(|error| input_error(&error))?,
-    };
-    let passes = if judged.passes == 1 { "1 pass".to_owned() } else { format!("{} passes", judged.passes) };
-    let mut notes = file.notes().to_vec();
-    notes.push(format!("Checked {} operations while reading, in {passes} over the file.", judged.operations));
-    notes.extend(judged.notes);
-    Ok(Some(CheckResult::new(args, None, notes, judged.verdicts)))
-}
-
-/// Checks a large history of another system while it is read. Returns `None` if the history should
-/// be loaded instead.
-fn stream_imported(args: &CheckArgs, input: &Input, file: &HistoryFile) -> Result<Option<CheckResult>, String> {
-    // The importer reports an unknown format, and it also finds a header by the names in --map.
-    let format = stream::format_of(file.reader(), args.history.format).unwrap_or(Format::Csv);
-    let options = args.models.options();
-    let needed = whole_bytes(file.bytes(), format);
-    if needed <= options.budget.memory_bytes_max {
-        return Ok(None);
-    }
-    // The importer measures records while it reads them and stops at the limit. For other formats,
-    // the estimate decides.
-    let is_measured = matches!(format, Format::Json | Format::Edn | Format::Csv | Format::Log);
-    let is_loadable = args.models.memory.is_none() && (is_measured || needed <= args.models.memory_bytes());
-    if needs_complete_history(args) || (args.models.memory.is_none() && !is_measured) {
-        let fits = if is_loadable { Ok(()) } else { args.models.check_fits(needed) };
-        return fits.map(|()| None).map_err(|error| input.error(&error));
-    }
-    let open = &mut || Ok(Box::new(file.reader()) as Box<dyn std::io::Read>);
-    let judged = check_stream(open, file.bytes(), &input.settings, &args.model, &options)
-        .map_err(|error| input.error(&error))?;
-    if (judged.needs_whole && is_loadable) || judged.judged.verdicts.is_empty() {
-        return Ok(None);
-    }
-    let mut notes = input.notes();
-    notes.push(input.format_note(judged.format, judged.records));
-    if !judged.needs_whole {
-        let (operations, passes) = (judged.judged.operations, judged.judged.passes);
-        notes.push(format!("Checked {operations} operations while reading, in {passes} passes over the file."));
-    }
-    notes.extend(judged.judged.notes);
-    Ok(Some(CheckResult::new(args, Some(judged.format), notes, judged.judged.verdicts)))
+    args.models.strongest || args.models.svg.is_some() || args.model_program.is_some() || args.html.is_some()
 }

@@ -33,7 +33,8 @@ fn export_format(name: &str) -> Result<ExportFormat, String> {
 
 /// Writes the history to standard output, and notes about it to standard error.
 pub(crate) fn run(args: &ConvertArgs) -> ExitCode {
-    let read = Input::open(&args.paths, &args.history, default_memory_bytes()).and_then(|input| {
+    let read = Input::open(&args.paths, &args.history, default_memory_bytes()).and_then(|mut input| {
+        input.settings.interpret_for_built_in_models(&[]);
         let (description, recording) = input.read();
         let recording = recording?;
         // The output has no way to express this doubt, so it could get a different verdict.

@@ -9,7 +9,7 @@ use clap::Args;
 use comfy_table::Table;
 use hearsay_checkers::import::Description;
 use hearsay_checkers::record::{Datum, RecordedOperation, Recording};
-use hearsay_checkers::{Case, CheckOptions, Outcome, closest_model, models_for};
+use hearsay_checkers::{Case, CheckOptions, Outcome, closest_model};
 use hearsay_inputs::default_memory_bytes;
 use serde::Serialize;
 
@@ -50,7 +50,7 @@ struct Inspection {
     times: Option<String>,
     counts: BTreeMap<String, Counts>,
     operations: Vec<Operation>,
-    models: Vec<&'static str>,
+    models: Vec<String>,
     notes: Vec<String>,
 }
 
@@ -85,15 +85,17 @@ struct Operation {
 }
 
 pub(crate) fn run(args: &InspectArgs) -> ExitCode {
-    let input = match Input::open(&args.paths, &args.history, default_memory_bytes()) {
+    let mut input = match Input::open(&args.paths, &args.history, default_memory_bytes()) {
         Ok(input) => input,
         Err(error) => return report_usage_error(&error),
     };
+    input.settings.interpret_for_built_in_models(&args.ignore);
     let (description, recording) = input.read();
     let mut inspection = Inspection::new(&description, &input);
-    let result = recording.and_then(|recording| {
+    let result = recording.and_then(|mut recording| {
         input.require_clients(&recording)?;
-        inspection.add_operations(recording, args).map_err(|error| input.error(&error))
+        inspection.notes.extend(input.test_settings.interpret(&mut recording));
+        inspection.add_operations(recording, &input, args).map_err(|error| input.error(&error))
     });
     // The mapping helps to understand an error, so it is shown even then.
     if !args.json && !description.formats.is_empty() {
@@ -125,7 +127,7 @@ impl Inspection {
     }
 
     /// Adds the operation counts, the first operations, and the models that fit the history.
-    fn add_operations(&mut self, recording: Recording, args: &InspectArgs) -> Result<(), String> {
+    fn add_operations(&mut self, recording: Recording, input: &Input, args: &InspectArgs) -> Result<(), String> {
         let operations = recording.operations().map_err(|error| error.to_string())?;
         for operation in &operations.all {
             let counts = self.counts.entry(operation.f().to_owned()).or_default();
@@ -144,8 +146,10 @@ impl Inspection {
         let notes: Vec<String> = recording.notes.iter().filter(|note| !is_repeated(note)).cloned().collect();
         self.notes.extend(notes.into_iter().chain(operations.notes));
         let case = Case { recording: Some(recording), ..Case::default() };
-        self.models =
-            models_for(&case, &CheckOptions { ignored_functions: args.ignore.clone(), ..CheckOptions::default() });
+        let options = CheckOptions { ignored_functions: args.ignore.clone(), ..CheckOptions::default() };
+        let models = input.test_settings.default_models(&case, &options);
+        self.models = models.required;
+        self.notes.extend(models.note);
         if self.models.is_empty() {
             self.notes.extend(case.recording.as_ref().and_then(closest_model).map(|misfit| misfit.to_string()));
         }

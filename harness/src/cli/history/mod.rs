@@ -5,6 +5,8 @@ mod check_file;
 pub(super) mod convert;
 mod input;
 pub(super) mod inspect;
+mod jepsen_store;
 mod models;
 mod progress;
+mod store_table;
 mod strongest;
