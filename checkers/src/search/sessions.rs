@@ -43,17 +43,18 @@ pub(crate) fn check_recording(checker: &str, recording: &Recording, options: &Ch
         .map(|operation| ((operation.index(), operation.process().to_string()), operation.client()))
         .collect();
 
-    let any_nil = objects.iter().any(|object| match &object.calls {
-        Calls::Register { calls, .. } => calls.iter().any(|call| call.call == RegisterCall::Read(0)),
-        Calls::Text { .. } => false,
-    });
+    let starts_empty = recording.reading.starts_empty
+        || objects.iter().any(|object| match &object.calls {
+            Calls::Register { calls, .. } => calls.iter().any(|call| call.call == RegisterCall::Read(0)),
+            Calls::Text { .. } => false,
+        });
 
     let check = |object: &Object| {
         let sessions: Vec<_> =
             object.labels.iter().map(|label| clients[&(label.index, label.process.clone())]).collect();
         match &object.calls {
             Calls::Register { calls, values, .. } => {
-                let zero = values.iter().position(|value| *value == Datum::Int(0)).filter(|_| !any_nil);
+                let zero = values.iter().position(|value| *value == Datum::Int(0)).filter(|_| !starts_empty);
                 let (result, initial) = check_register(calls, &sessions, values.len(), zero, &options.budget);
 
                 let is_changed = calls.iter().any(|call| stored(call.call).is_some());

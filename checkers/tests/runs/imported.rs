@@ -181,6 +181,12 @@ fn sequential_orders_compare_and_set() {
 }
 
 #[test]
+fn an_add_that_was_read_needs_no_acknowledgment() {
+    let cases = [("read =[1] final", "holds"), ("read =[] final", "lost"), ("read =[1,1] final", "duplicated")];
+    expect_all("eventual", "add 1 info; read =[1]", &cases);
+}
+
+#[test]
 fn named_clients_may_ask_for_views() {
     let recording = imported("view =['n2'] p'n1'; view =['n1'] p'n2' @n2").recording.unwrap();
     assert_eq!(applicable(&recording), ["views"]);

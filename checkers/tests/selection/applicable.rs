@@ -95,7 +95,7 @@ fn models_are_selected_by_workload() {
         // Minimal examples of other data types.
         ("add 1; read -> [1]", "set set-full", HOLDS),
         ("add 1; read -> []; read -> [1]", "set set-full", HOLDS),
-        ("add 1; read -> nil; read -> 1", "counter", HOLDS),
+        ("read -> nil; add 1; read -> 1", "counter", HOLDS),
         ("increment; increment; decrement; read -> 1", "counter", HOLDS),
         ("increment; increment; decrement; read -> 2", "counter", VIOLATED),
         ("add 1; remove [1]; read -> []", "removals", HOLDS),

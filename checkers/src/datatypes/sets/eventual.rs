@@ -148,7 +148,13 @@ fn check_key(operations: &[RecordedOperation<'_>], case: &Case, mut verdict: Ver
     verdict.count("acknowledged", acknowledged.len() as u64);
     verdict.count("nodes", last.len() as u64);
 
-    let is_idle = acknowledged.is_empty() && !removals.iter().any(|removal| removal.is_ok());
+    // An indeterminate add can be checked once a read shows data.
+    let shows_data = |read: &RecordedOperation<'_>| {
+        counter::total(read.value()) != Some(0) && contents(read).is_none_or(|items| !items.is_empty())
+    };
+    let is_idle = acknowledged.is_empty()
+        && (case.is_run() || adds.is_empty() || !reads().any(shows_data))
+        && !removals.iter().any(|removal| removal.is_ok());
     if !is_idle && last.is_empty() && silent.is_some() && !case.is_run() {
         return verdict.unknown(Reason::NotObserved, final_reads::NONE_SUCCEEDED);
     }
