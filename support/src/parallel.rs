@@ -1,11 +1,13 @@
-//! A parallel map whose result does not depend on the number of threads.
+//! A parallel map and a pipeline whose results do not depend on the number of threads.
 //!
 //! The results are in the order of the items, whichever thread finishes first. With one thread, the
 //! work runs on the caller's thread and no thread is started.
 
+use std::collections::VecDeque;
 use std::panic::resume_unwind;
-use std::sync::Mutex;
 use std::sync::atomic::{AtomicUsize, Ordering};
+use std::sync::mpsc::{self, Receiver, Sender, SyncSender};
+use std::sync::{Arc, Mutex};
 use std::{iter, thread};
 
 /// Applies `work` to every item on up to `threads` threads, and keeps the order of the items.
@@ -33,11 +35,98 @@ fn for_each_index(count: usize, threads: usize, work: &(dyn Fn(usize) + Sync)) {
     });
 }
 
+/// An item, and the channel on which it returns after the work.
+type Job<T> = (T, SyncSender<T>);
+
+/// A first-in, first-out queue that applies a function to its items on background threads.
+///
+/// The caller bounds the memory by limiting [`Pipeline::pending`]. It also does some of the work
+/// while it waits for an item, so the pipeline works even if no thread can be started.
+#[derive(Debug)]
+pub struct Pipeline<T> {
+    work: fn(&mut T),
+    /// Dropping this sender ends the workers.
+    submit: Option<Sender<Job<T>>>,
+    jobs: Arc<Mutex<Receiver<Job<T>>>>,
+    results: VecDeque<Receiver<T>>,
+    workers: Vec<thread::JoinHandle<()>>,
+}
+
+impl<T: Send + 'static> Pipeline<T> {
+    /// Starts up to `workers` threads, which end when the pipeline is dropped.
+    pub fn new(workers: u64, work: fn(&mut T)) -> Pipeline<T> {
+        let (submit, jobs) = mpsc::channel();
+        let jobs = Arc::new(Mutex::new(jobs));
+
+        let start = |_| {
+            let jobs = Arc::clone(&jobs);
+            let next = move || jobs.lock().ok()?.recv().ok();
+            thread::Builder::new().spawn(move || iter::from_fn(next).for_each(|job| run(job, work))).ok()
+        };
+        let workers = (0..workers).filter_map(start).collect();
+        Pipeline { work, submit: Some(submit), jobs, results: VecDeque::new(), workers }
+    }
+
+    /// The number of items that were pushed and not yet popped.
+    pub fn pending(&self) -> usize {
+        self.results.len()
+    }
+
+    /// Adds an item.
+    pub fn push(&mut self, item: T) {
+        let (done, result) = mpsc::sync_channel(1);
+        self.results.push_back(result);
+        self.submit.as_ref().and_then(|submit| submit.send((item, done)).ok()).expect("the pipeline owns both ends");
+    }
+
+    /// Returns the oldest item once the work on it is done, or `None` if there is no item.
+    ///
+    /// # Panics
+    /// Panics if the work on the item panicked.
+    pub fn pop(&mut self) -> Option<T> {
+        let result = self.results.pop_front()?;
+        loop {
+            if let Ok(item) = result.try_recv() {
+                return Some(item);
+            }
+
+            // A worker that holds the lock takes the next job itself.
+            let job = self.jobs.try_lock().ok().and_then(|jobs| jobs.try_recv().ok());
+            let Some(job) = job else { return Some(result.recv().expect("the worker did not panic")) };
+            run(job, self.work);
+        }
+    }
+}
+
+impl<T> Drop for Pipeline<T> {
+    fn drop(&mut self) {
+        self.submit = None;
+        // A panic matters only if its item is popped.
+        self.workers.drain(..).for_each(|worker| drop(worker.join()));
+    }
+}
+
+fn run<T>((mut item, done): Job<T>, work: fn(&mut T)) {
+    work(&mut item);
+    // The receiver is gone only if the caller has panicked.
+    let _ = done.send(item);
+}
+
 #[cfg(test)]
 mod tests {
     use std::sync::Barrier;
 
-    use super::map;
+    use super::{Pipeline, map};
+
+    #[test]
+    fn a_pipeline_keeps_the_order_with_any_number_of_workers() {
+        for workers in [0, 1, 4] {
+            let mut pipeline = Pipeline::new(workers, |item: &mut u64| *item *= 2);
+            (0..100).for_each(|item| pipeline.push(item));
+            assert!((0..90).all(|item| pipeline.pop() == Some(item * 2)));
+            assert_eq!(pipeline.pending(), 10);
+        }
+    }
 
     #[test]
     fn results_are_in_the_order_of_the_items() {

@@ -169,8 +169,8 @@ fn a_large_history_gets_the_same_result_in_less_memory() {
     workdir.file("set.edn", &history);
     // A diagram needs all records in memory, and they do not fit into the limit.
     let of_records = workdir.run(&["check", "set.edn", "--json", "--svg", "set.svg"]);
-    workdir.run(&["check", "set.edn", "--svg", "set.svg", "--memory", "48MB"]).expect_code(64);
-    let compact = workdir.run(&["check", "set.edn", "--json", "--memory", "48MB"]);
+    workdir.run(&["check", "set.edn", "--svg", "set.svg", "--memory", "36MB"]).expect_code(64);
+    let compact = workdir.run(&["check", "set.edn", "--json", "--memory", "36MB"]);
     assert_eq!((compact.code, &compact.stdout), (Some(1), &of_records.stdout), "{compact:?}");
     assert!(compact.stdout.contains("Permanently lost: 0."), "{compact:?}");
     workdir.run(&["check", "set.edn", "--memory", "10MB"]).expect_code(2).expect_output("Raise --memory");

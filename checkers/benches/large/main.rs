@@ -2,6 +2,7 @@
 //!
 //! Run `cargo bench -p hearsay-checkers --bench large`. Add `-- NAME` to select a history, and
 //! `-- --keep DIRECTORY` to keep the files, for example to profile `hearsay check` on them.
+//! `-- --limits` also estimates the lowest memory limit that admits each compact form.
 //!
 //! Each history is checked in its own process, with the default models and the allocator of
 //! `hearsay check`. An imported history is measured twice: in its compact form, as the command checks
@@ -19,13 +20,13 @@ mod usage;
 mod workloads;
 
 use std::fs::{self, File};
-use std::io::{BufReader, BufWriter, Read, Write};
+use std::io::{BufReader, BufWriter, Read, Seek, Write};
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
 use database::{Isolation, Shape};
 use hearsay_checkers::import::Settings;
-use hearsay_checkers::stream::check_compact;
+use hearsay_checkers::stream::{Reader, Request, Route, check_compact};
 use hearsay_checkers::{Case, CheckOptions, Judgement, Verdict, judge, models_for, read_jsonl, strongest};
 
 #[global_allocator]
@@ -92,14 +93,30 @@ fn settings() -> Settings {
     let mut settings = Settings::default();
     // With a limit, the importer measures every record, as it does for the command.
     settings.memory_bytes_max = 1 << 40;
+    settings.threads = std::thread::available_parallelism().map_or(1, |cores| cores.get() as u64);
     settings
 }
 
 fn check_compact_form(path: &Path, bytes: u64) -> Vec<Verdict> {
-    let open = &mut || Ok(Box::new(File::open(path)?) as Box<dyn Read>);
-    check_compact(open, bytes, &settings(), &[], &CheckOptions::default)
-        .expect("the history has a compact form")
-        .verdicts
+    let settings = settings();
+    let reader = Reader::new(&settings).file("", bytes, || File::open(path).expect("the file exists"));
+    let routed = reader.check_or_load(&Request::default(), &CheckOptions::default).expect("the history is valid");
+    assert_eq!(routed.route, Route::Compact);
+    routed.checked.expect("a compact form is checked while it is read").verdicts
+}
+
+/// Returns the memory limit in megabytes that the compact form needs. It extrapolates from the part
+/// of the file that a lower limit admits.
+fn limit_mb(path: &Path) -> f64 {
+    let file = File::open(path).expect("the file exists");
+    let bytes = file.metadata().expect("the file has a size").len();
+    let mut settings = settings();
+    settings.memory_bytes_max = 90_000_000;
+
+    let open = &mut || (&file).rewind().map(|()| Box::new(&file) as Box<dyn Read>);
+    check_compact(open, bytes, &settings, &[], &CheckOptions::default);
+    let read = (&file).stream_position().expect("the file has a position");
+    settings.memory_bytes_max as f64 / 1e6 * bytes as f64 / read as f64
 }
 
 /// Reads all records of a history. Like the command, the benchmark never frees them.
@@ -129,6 +146,7 @@ fn main() {
     {
         return measure(Path::new(path), form);
     }
+    let shows_limits = arguments.extract_if(.., |argument| argument == "--limits").count() > 0;
     let kept = arguments.iter().position(|argument| argument == "--keep").map(|at| {
         assert!(at + 1 < arguments.len(), "--keep needs a directory");
         arguments.remove(at);
@@ -149,6 +167,9 @@ fn main() {
         for form in [COMPACT, RECORDS].into_iter().filter(|form| is_imported || *form == RECORDS) {
             let status = Command::new(&program).arg("--measure").arg(&path).arg(form).status();
             has_failed |= !status.is_ok_and(|status| status.success());
+        }
+        if shows_limits && is_imported {
+            println!("{:<16} {:<8} {:>26.0}", benchmark.file, "limit", limit_mb(&path));
         }
     }
     if kept.is_none() {

@@ -2,15 +2,20 @@
 
 use std::fs;
 
-/// Returns the CPU seconds of this process's live threads. Threads that have exited are not
-/// counted.
+/// The unit of the times in /proc.
+const TICKS_PER_SECOND: f64 = 100.0;
+
+/// Returns the CPU seconds of this process, including the threads that have exited.
 pub(crate) fn cpu_seconds() -> f64 {
-    let mut sum = 0;
-    for task in fs::read_dir("/proc/self/task").expect("this is Linux").flatten() {
-        let text = fs::read_to_string(task.path().join("schedstat")).unwrap_or_default();
-        sum += text.split(' ').next().and_then(|part| part.parse::<u64>().ok()).unwrap_or_default();
-    }
-    sum as f64 / 1e9
+    let stat = fs::read_to_string("/proc/self/stat").expect("this is Linux");
+    let (_, fields) = stat.rsplit_once(')').expect("the program's name is in parentheses");
+    let user_and_system = fields.split_whitespace().skip(11).take(2);
+    let ticks: f64 = user_and_system.map(|ticks| ticks.parse::<f64>().expect("a number")).sum();
+
+    // The scheduler's figure is more precise, but it covers only the main thread.
+    let schedule = fs::read_to_string("/proc/self/schedstat").unwrap_or_default();
+    let nanoseconds = schedule.split(' ').next().and_then(|part| part.parse::<f64>().ok()).unwrap_or_default();
+    (ticks / TICKS_PER_SECOND).max(nanoseconds / 1e9)
 }
 
 /// Returns the peak memory of this process in megabytes.

@@ -103,10 +103,6 @@ impl TestSettings {
     /// Adds the facts that Maelstrom's protocol defines but its history omits. Call this before
     /// checking any built-in model. Returns a note if the meaning of reads changed.
     pub fn interpret(&self, recording: &mut Recording) -> Option<String> {
-        let has_lin_kv_error = |record: &Record| {
-            matches!(&*record.f, "read" | "cas")
-                && matches!(maelstrom_error(record), Some("key-does-not-exist" | "precondition-failed"))
-        };
         let is_lin_kv = match self.workload {
             Some(_) => self.promise() == Some(LINEARIZABLE),
             None => recording.records.iter().any(has_lin_kv_error),
@@ -172,6 +168,12 @@ impl TestSettings {
             format!("The store names the workload `{workload}`, but the operations fit other models.")
         })
     }
+}
+
+/// Whether the record has an error of Maelstrom's `lin-kv`, which [`TestSettings::interpret`] uses.
+pub(crate) fn has_lin_kv_error(record: &Record) -> bool {
+    matches!(maelstrom_error(record), Some("key-does-not-exist" | "precondition-failed"))
+        && matches!(&*record.f, "read" | "cas")
 }
 
 /// Returns the name of a definite error, which Maelstrom records as `[:name "text"]`.

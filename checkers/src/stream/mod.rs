@@ -42,6 +42,7 @@ use crate::checker::{RegisterProperties, clock_error};
 use crate::formats::import;
 use crate::formats::import::error::ImportError;
 use crate::formats::import::options::{ImportOptions, Settings};
+use crate::formats::import::ordered::{Declined, read_sample};
 use crate::history::jsonl::ReadError;
 use crate::history::recording::format::Format;
 use crate::history::recording::interpretation::NilReads;
@@ -60,13 +61,15 @@ use crate::verdict::options::CheckOptions;
 use crate::verdict::reason::Reason;
 use crate::verdict::{Judgement, Verdict};
 pub use compact::{CompactCheck, check_compact};
-use imported::{ImportedEvents, StreamError, survey};
+use imported::{ImportedEvents, survey};
 pub use route::{Checked, Reader, Request, Route, RouteError, Routed};
 use single_pass::{Linearizability, PassSettings, PassSummary, pass};
 
 /// The bytes needed to check one operation in memory, including the data structures of the most
 /// demanding per-key model. Measured with `cargo bench -p hearsay-checkers --bench cpu_time`.
 pub const OPERATION_BYTES: u64 = 700;
+/// The number of initial records from which the models of a streamed history are selected.
+const SAMPLE_RECORDS: usize = 10_000;
 
 /// The result of checking a file.
 #[derive(Clone, Debug, PartialEq)]
@@ -222,7 +225,7 @@ pub fn judge_records<R: Read, S: AsRef<str>>(
 /// # Errors
 /// See [`judge_jsonl`].
 pub fn check_stream<'r>(
-    mut open: &mut dyn FnMut() -> io::Result<Box<dyn Read + 'r>>,
+    open: &mut dyn FnMut() -> io::Result<Box<dyn Read + 'r>>,
     bytes: u64,
     settings: &Settings,
     models: &[String],
@@ -238,7 +241,7 @@ pub fn check_stream<'r>(
             Verdict::new(&model).unknown(Reason::Memory, why.to_owned()).unknown(
                 Reason::Memory,
                 format!(
-                    "Checking the complete history needs about {} for this file of {}, but the limit is {}. Raise --memory.",
+                    "Checking the complete history may need up to {} for this file of {}, but the limit is {}. Raise --memory.",
                     size(needed),
                     size(bytes),
                     size(memory_max)
@@ -256,30 +259,37 @@ pub fn check_stream<'r>(
         let models = if models.is_empty() { transaction_models() } else { models.to_vec() };
         return Ok(unknown(models, why, 0, Vec::new()));
     }
-    let survey = survey(&mut open, settings, options.nil_reads)?;
-    let models: Vec<String> = match models {
-        [] => applicable(&survey.sample).into_iter().map(str::to_owned).collect(),
-        _ => models.to_vec(),
+
+    let mut beginning = open().map_err(JudgeFileError::Open)?;
+    let sample = read_sample(&mut beginning, settings, SAMPLE_RECORDS).map_err(JudgeFileError::Import)?;
+    let defaults = applicable(&sample.recording);
+    drop((beginning, sample.recording));
+    let models = if models.is_empty() { names(&defaults) } else { models.to_vec() };
+    if options.clock_error > 0 {
+        return Ok(unknown(models, "With a clock error, the complete history has to be in memory.", 0, Vec::new()));
+    }
+
+    let surveyed = match survey(open(), settings, sample.is_keyed, options.nil_reads) {
+        Err(Declined::WrongKeys) => survey(open(), settings, !sample.is_keyed, options.nil_reads),
+        surveyed => surveyed,
+    };
+    let survey = match surveyed {
+        Ok(survey) => survey,
+        Err(declined) => return Ok(unknown(models, &explain(declined)?, 0, Vec::new())),
     };
     let (records, notes) = (survey.records, survey.notes.clone());
-    if options.clock_error > 0 {
-        let why = "With a clock error, the complete history has to be in memory.";
-        return Ok(unknown(models, why, records, notes));
-    }
-    if let Some(why) = &survey.unfit {
-        return Ok(unknown(models, why, records, notes));
-    }
-    if !applicable(&survey.sample).iter().any(|model| can_judge(model)) {
+    if !defaults.iter().any(|model| can_judge(model)) {
         return Ok(unknown(models, "The operations are not plain reads and writes of registers.", records, notes));
     }
-    let is_zero_first = survey.zeros.is_some();
-    let is_zero_written = survey.zeros.as_ref().is_some_and(|zeros| !zeros.is_empty());
+
+    let is_zero_first = survey.zeros().is_some();
+    let is_zero_written = survey.zeros().is_some_and(|zeros| !zeros.is_empty());
     let mut file = ImportedEvents::new(open, settings.clone(), survey, memory_max / 4);
     let mut judged = match check_events(&mut file, &models, options) {
         Ok(judged) => judged,
-        Err(StreamError::NeedsMemory(why)) => return Ok(unknown(models, &why, records, notes)),
-        Err(StreamError::Invalid(error)) => return Err(error),
+        Err(declined) => return Ok(unknown(models, &explain(declined)?, records, notes)),
     };
+
     if let Some(meaning) = file.survey.nil_reads {
         judged.passes += note_nil_read_dependence(&mut judged.verdicts, meaning, file, options)?;
     }
@@ -290,7 +300,7 @@ pub fn check_stream<'r>(
             let why = "A read returned 0, which could be the initial value or a written value, so one pass cannot decide this model.";
             let needed = size(whole_bytes(bytes, format));
             let help = format!(
-                "Checking the complete history needs about {needed}, but the limit is {}. Raise --memory.",
+                "Checking the complete history may need up to {needed}, but the limit is {}. Raise --memory.",
                 size(memory_max)
             );
             *verdict = Verdict::new("linearizable").unknown(Reason::Memory, why).unknown(Reason::Memory, help);
@@ -300,6 +310,15 @@ pub fn check_stream<'r>(
         }
     }
     Ok(JudgedForeign { format, records, needs_whole: false, judged })
+}
+
+/// Returns the reason why a file cannot be streamed, or the error if the file is invalid.
+fn explain(declined: Declined) -> Result<String, JudgeFileError> {
+    match declined {
+        Declined::NeedsMemory(why) => Ok(why),
+        Declined::WrongKeys => Ok("The file changed while it was read.".to_owned()),
+        Declined::Invalid(error) => Err(JudgeFileError::Import(error)),
+    }
 }
 
 /// Rechecks with the other meaning of nil reads, and adds an assumption to each verdict that
@@ -318,12 +337,11 @@ fn note_nil_read_dependence<R: Read>(
     if verdicts.is_empty() {
         return Ok(0);
     }
-    file.survey = file.survey.with_nil_reads(Some(other));
+    file.survey.nil_reads = Some(other);
     let models: Vec<String> = verdicts.iter().map(|verdict| verdict.checker.clone()).collect();
     let others = match check_events(&mut file, &models, options) {
         Ok(others) => others,
-        Err(StreamError::NeedsMemory(_)) => return Ok(0),
-        Err(StreamError::Invalid(error)) => return Err(error),
+        Err(declined) => return explain(declined).map(|_| 0),
     };
     for (verdict, other) in verdicts.iter_mut().zip(&others.verdicts) {
         let (looser, stricter) = if meaning == NilReads::Absent { (other, &**verdict) } else { (&**verdict, other) };

@@ -22,10 +22,9 @@ use crate::history::recording::format::Format;
 use crate::history::recording::{Known, KnownError};
 use crate::selection::lattice::Lattice;
 use crate::selection::register_models::REGISTER_MODELS;
-use crate::verdict::Verdict;
 use crate::verdict::options::CheckOptions;
-use crate::verdict::reason::Reason;
 use crate::verdict::witness::Linearization;
+use crate::verdict::{Judgement, Verdict};
 
 /// Imported histories of at least this size are read into a compact form, if there is one.
 const COMPACT_BYTES_MIN: u64 = 4 << 20;
@@ -212,8 +211,9 @@ impl<'a> Reader<'a> {
         let mut streamed = None;
         if whole_bytes(file.bytes, self.format(file)) > options().budget.memory_bytes_max {
             match self.stream(file, request, options)? {
-                (routed, true) if !routed.verdicts().iter().any(lacks_memory) => return Ok(routed),
-                incomplete => streamed = Some(incomplete),
+                (routed, true) if routed.holds() || !self.settings.may_hold(routed.records) => return Ok(routed),
+                // The records decide more models, and they explain a violation better.
+                other => streamed = Some(other),
             }
         }
 
@@ -384,8 +384,8 @@ impl Routed {
     fn verdicts(&self) -> &[Verdict] {
         self.checked.as_ref().map_or(&[], |checked| &checked.verdicts)
     }
-}
 
-fn lacks_memory(verdict: &Verdict) -> bool {
-    verdict.evidence.contains_key(Reason::Memory.name())
+    fn holds(&self) -> bool {
+        self.verdicts().iter().all(|verdict| verdict.judgement == Judgement::Holds)
+    }
 }

@@ -83,9 +83,16 @@ pub(crate) struct Interner {
     table: Table,
     /// The number that the last lookup returned.
     last: u32,
+    /// The memory that the texts have allocated.
+    text_bytes: usize,
 }
 
 impl Interner {
+    /// The memory in use. The hash table takes about half as much as the entries that it indexes.
+    pub(crate) fn bytes(&self) -> usize {
+        size_of_val(&*self.texts) * 3 / 2 + self.text_bytes
+    }
+
     /// Returns the number of a string, and assigns one if it is new.
     pub(crate) fn number(&mut self, text: &str) -> u32 {
         // An invocation and its completion often look up the same key twice in a row.
@@ -99,6 +106,7 @@ impl Interner {
         let number = self.table.find_or_insert(hash_bytes(text.as_bytes()), new, matches, hash_of);
         if number == new {
             self.texts.push(text.into());
+            self.text_bytes += text.len().next_multiple_of(8);
         }
         self.last = number;
         number

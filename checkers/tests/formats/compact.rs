@@ -41,9 +41,30 @@ const VALUES: [&str; 20] = [
     "[[:r 1 #{1}]]",
     "[[:w 1 nil] [:scan 1]]",
 ];
-const FUNCTIONS: [&str; 12] =
-    ["read", "final-read", "write", "delete", "add", "remove", "cas", "txn", "poll", "crash", "ping", "transfer"];
-const FIELDS: [&str; 5] = [":version 3", ":key 4", ":hearsay {:sessions-only true}", ":color :red", ":error :timeout"];
+const FUNCTIONS: [&str; 13] = [
+    "read",
+    "final-read",
+    "read-init",
+    "write",
+    "delete",
+    "add",
+    "remove",
+    "cas",
+    "txn",
+    "poll",
+    "crash",
+    "ping",
+    "transfer",
+];
+const FIELDS: [&str; 7] = [
+    ":final? true",
+    ":node \"n1\", :final? true",
+    ":version 3",
+    ":key 4",
+    ":hearsay {:sessions-only true}",
+    ":color :red",
+    ":error :timeout",
+];
 
 /// A history with one event per line, and the state of its random edits.
 struct Editor {
@@ -199,6 +220,7 @@ fn compare_edited(history: &str, names: &[&str]) -> u64 {
         (0..seed % 4).for_each(|_| editor.edit());
         let file = editor.file();
         let (mut settings, mut options, mut models) = (Settings::default(), CheckOptions::default(), Vec::new());
+        settings.interpret_for_built_in_models(&[]);
         // An edit that repeats a value starts a search, which should end quickly.
         options.budget.steps_max = 10_000;
         match draw(&mut editor.seed, 16) {

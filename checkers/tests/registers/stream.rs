@@ -191,8 +191,8 @@ fn unsupported_records_give_unknown_with_reason_and_help() {
         (record("0", "invoke", "read :value 7"), "Line 1: this read has an argument"),
         (record("0", "invoke", "write :value 1") + &record("0", "ok", "write :value 2"), "Line 2: this write returns"),
         (record("nil", "invoke", "read"), "Line 1: the record has no process."),
-        (record("0", "invoke", "read") + &record("0", "invoke", "read"), "Line 2: process 0 starts read while"),
-        (record("0", "invoke", "read") + &record("0", "ok", "write"), "Line 2: process 0 completes write, but"),
+        (record("0", "invoke", "read") + &record("0", "invoke", "read"), "Line 2: process 0 starts a read while"),
+        (record("0", "invoke", "read") + &record("0", "ok", "write"), "Line 2: process 0 completes (ok) a write, but"),
     ] {
         let judged = check_edn(&text, ImportOptions::default(), 1_000_000).judged;
         for verdict in &judged.verdicts {

@@ -410,6 +410,18 @@ impl Messages {
             }
         }
     }
+
+    /// Reserves space for this many operations.
+    pub(crate) fn reserve(&mut self, operations: usize) {
+        self.steps.reserve(operations);
+        self.occurrences.reserve(operations);
+    }
+
+    /// The memory in use.
+    pub(crate) fn bytes(&self) -> usize {
+        let messages = size_of_val(&*self.all) + size_of_val(&*self.first_with_value);
+        size_of_val(&*self.steps) + size_of_val(&*self.occurrences) + messages + self.keys.bytes() + self.values.bytes()
+    }
 }
 
 /// Parses an offset, which is an integer or nil.

@@ -167,4 +167,14 @@ impl SetHistoryBuilder {
         read_elements.iter_mut().for_each(|element| renumber(element, &mut elements));
         SetHistory { adds, reads, added, is_run: false, elements, read_elements }
     }
+
+    /// Reserves space for this many operations.
+    pub(crate) fn reserve(&mut self, operations: usize) {
+        self.adds.reserve(operations);
+    }
+
+    /// The memory in use.
+    pub(crate) fn bytes(&self) -> usize {
+        size_of_val(&*self.adds) + size_of_val(&*self.reads) + size_of_val(&*self.read_elements) + self.elements.bytes()
+    }
 }

@@ -7,6 +7,7 @@
 use std::io::{self, Read};
 
 use super::error::ImportError;
+use super::lookahead::Lookahead;
 
 /// The maximum length of a form or line in bytes. It prevents a file that is not a history from
 /// exhausting memory.
@@ -52,7 +53,7 @@ pub(crate) enum Next<T> {
 
 /// A window over a file. It is not generic over the reader, so the parsers are compiled only once.
 pub(crate) struct Source<'r> {
-    reader: &'r mut dyn Read,
+    reader: Lookahead<'r>,
     buffer: Vec<u8>,
     /// Start of the window in the buffer.
     start: usize,
@@ -74,7 +75,7 @@ pub(crate) struct Source<'r> {
 impl<'r> Source<'r> {
     pub(crate) fn new(reader: &'r mut dyn Read, memory_bytes_max: u64) -> Source<'r> {
         Source {
-            reader,
+            reader: Lookahead::new(reader),
             buffer: Vec::new(),
             start: 0,
             line: 1,
@@ -124,6 +125,20 @@ impl<'r> Source<'r> {
     /// Returns the buffered bytes that have not been consumed.
     pub(crate) fn window(&self) -> &[u8] {
         &self.buffer[self.start..]
+    }
+
+    /// Copies up to `bytes` bytes from an offset in the file, without changing the window. The
+    /// offset must be [`Source::consumed`] or the end of the previous copy, whichever is greater.
+    pub(crate) fn peek(&mut self, offset: u64, bytes: usize, copy: &mut Vec<u8>) {
+        let start = (offset - self.drained) as usize;
+        let buffered = self.buffer.get(start..).unwrap_or_default();
+        copy.clear();
+        copy.reserve(bytes);
+        copy.extend_from_slice(&buffered[..bytes.min(buffered.len())]);
+
+        if !self.ended {
+            self.reader.peek(start.saturating_sub(self.buffer.len()), bytes - copy.len(), copy);
+        }
     }
 
     /// Parses one form and consumes it. The parser gets the window and whether the file ends with

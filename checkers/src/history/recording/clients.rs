@@ -14,6 +14,7 @@
 //!
 //! The module also provides `ByProcess`, a map that stores one value for each process.
 
+use std::borrow::Cow;
 use std::cell::OnceCell;
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -107,7 +108,7 @@ pub(crate) struct ByProcess<'r, T> {
     /// The values of processes whose number is below [`DENSE_MAX`], indexed by that number.
     dense: Vec<T>,
     /// The values of named processes and of processes with larger numbers.
-    others: BTreeMap<&'r Process, T>,
+    others: BTreeMap<Cow<'r, Process>, T>,
 }
 
 impl<T> Default for ByProcess<'_, T> {
@@ -122,14 +123,21 @@ impl<'r, T: Default> ByProcess<'r, T> {
     pub(crate) fn of(&mut self, process: &'r Process) -> Option<&mut T> {
         match process {
             Process::Unnamed => None,
-            Process::Client(number) if *number < DENSE_MAX => {
-                let number = *number as usize;
-                if self.dense.len() <= number {
-                    self.dense.resize_with(number + 1, T::default);
-                }
-                Some(&mut self.dense[number])
-            }
-            process => Some(self.others.entry(process).or_default()),
+            Process::Client(number) => Some(self.of_number(*number)),
+            Process::Named(_) => Some(self.others.entry(Cow::Borrowed(process)).or_default()),
         }
+    }
+
+    /// Like [`ByProcess::of`], for a caller that does not keep the records.
+    pub(crate) fn of_number(&mut self, number: u64) -> &mut T {
+        if number >= DENSE_MAX {
+            return self.others.entry(Cow::Owned(Process::Client(number))).or_default();
+        }
+
+        let number = number as usize;
+        if self.dense.len() <= number {
+            self.dense.resize_with(number + 1, T::default);
+        }
+        &mut self.dense[number]
     }
 }

@@ -9,6 +9,7 @@
 use std::hash::{DefaultHasher, Hash, Hasher};
 
 use super::datum::Datum;
+use super::size::heap_bytes;
 use crate::util::hash::{Table, hash_pair};
 
 /// The maximum number of array slots for each value that the caller expects.
@@ -28,6 +29,8 @@ pub(crate) struct ValueInterner {
     hashed: Vec<(u64, u32)>,
     /// A hash table of indices into `hashed`.
     table: Table,
+    /// The memory that the values in `data` have allocated.
+    heap_bytes: usize,
 }
 
 impl ValueInterner {
@@ -45,6 +48,7 @@ impl ValueInterner {
     /// Assigns the next number to a value that has none.
     fn insert(&mut self, datum: &Datum) -> u32 {
         let new = u32::try_from(self.data.len()).ok().filter(|new| *new != NONE).expect("fewer than 2^32 values");
+        self.heap_bytes += heap_bytes(datum);
         self.data.push(datum.clone());
         if let Some(slot) = self.slot(datum) {
             self.slots.resize(self.slots.len().max(slot + 1), NONE);
@@ -78,6 +82,11 @@ impl ValueInterner {
     /// Returns the value with the given number.
     pub(crate) fn datum(&self, number: u32) -> &Datum {
         &self.data[number as usize]
+    }
+
+    /// The memory in use. The hash table takes about half as much as the entries that it indexes.
+    pub(crate) fn bytes(&self) -> usize {
+        size_of_val(&*self.data) + self.heap_bytes + size_of_val(&*self.slots) + size_of_val(&*self.hashed) * 3 / 2
     }
 
     /// Returns all values, indexed by their numbers.

@@ -35,6 +35,11 @@ impl Names {
         text
     }
 
+    /// The number of stored names.
+    pub(crate) fn count(&self) -> usize {
+        self.all.len()
+    }
+
     /// Returns the name if it is in the cache. The caller then need not validate its encoding.
     #[inline]
     pub(crate) fn cached(&self, name: &[u8]) -> Option<Text> {

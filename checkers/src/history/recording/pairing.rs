@@ -147,15 +147,63 @@ impl<'r> RecordedOperation<'r> {
     }
 }
 
-/// The state of one process during pairing.
+/// The effect of a record on its client.
+pub(crate) enum Step {
+    /// The record starts an operation. The caller stores it and sets [`ClientState::open`].
+    Begins,
+    /// The record completes the operation with this number.
+    Ends(usize),
+    EndsWithoutInvocation,
+}
+
+/// The pairing step for one client. Every reader of records uses it, however it stores operations.
+#[derive(Debug, Default)]
+pub(crate) struct ClientState {
+    /// The caller's number for the operation in flight.
+    pub(crate) open: Option<usize>,
+    /// Whether the last operation was indeterminate.
+    is_retired: bool,
+}
+
+impl ClientState {
+    /// Pairs the client's next record. `invocation` looks up an operation by its number. `reused`
+    /// counts the times that a client continues after an indeterminate operation.
+    #[inline]
+    pub(crate) fn step<'r>(
+        &mut self,
+        record: &Record,
+        invocation: impl FnOnce(usize) -> &'r Record,
+        reused: &mut u64,
+    ) -> Result<Step, PairingError> {
+        let was_retired = std::mem::replace(&mut self.is_retired, record.kind == EventType::Info);
+        match (self.open.take(), record.kind) {
+            (None, EventType::Invoke) => {
+                *reused += u64::from(was_retired);
+                Ok(Step::Begins)
+            }
+            (Some(open), EventType::Invoke) => {
+                Err(PairingError { line: record.line, problem: overlap_message(record, invocation(open)) })
+            }
+            (Some(open), _) => require_same_function(record, invocation(open)).map(|()| Step::Ends(open)),
+            (None, _) => Ok(Step::EndsWithoutInvocation),
+        }
+    }
+}
+
+#[inline]
+fn require_same_function(completion: &Record, invocation: &Record) -> Result<(), PairingError> {
+    if invocation.f == completion.f {
+        return Ok(());
+    }
+    Err(PairingError { line: completion.line, problem: mismatch_message(completion, invocation) })
+}
+
+/// The state of one process while a complete recording is paired.
 #[derive(Debug, Default)]
 struct ProcessState {
-    /// The index of the operation in flight.
-    open: Option<u32>,
+    client: ClientState,
     /// Position in the recording of the last completion.
     last_ended: u32,
-    /// Whether the last operation of the process was indeterminate.
-    retired: bool,
     /// See [`RecordedOperation::code`].
     code: u32,
 }
@@ -190,17 +238,7 @@ impl<'r> Pairing<'r> {
     /// Completes the operation at index `at` with the record at `position`.
     fn end(&mut self, at: u32, record: &'r Record, position: u32) -> Result<(), PairingError> {
         let operation = &mut self.all[at as usize];
-        if operation.invocation.f != record.f {
-            let problem = format!(
-                "{} completes ({}) {}, but its operation in flight is the {} from line {}",
-                record.process,
-                record.kind.as_str(),
-                with_article(&record.f),
-                operation.invocation.f,
-                operation.invocation.line
-            );
-            return Err(PairingError { line: record.line, problem });
-        }
+        require_same_function(record, operation.invocation)?;
         operation.complete(record, position);
         Ok(())
     }
@@ -285,25 +323,19 @@ pub(super) fn pair(recording: &Recording) -> Result<Operations<'_>, PairingError
         if state.code == 0 && !matches!(record.process, Process::Client(number) if number < SYNTHETIC_PROCESS_BASE) {
             state.code = pairing.code();
         }
-        if record.kind == EventType::Invoke {
-            if let Some(open) = state.open {
-                let open = pairing.all[open as usize].invocation;
-                return Err(PairingError { line: record.line, problem: overlap_message(record, open) });
+        let at = match state.client.step(record, |at| pairing.all[at].invocation, &mut pairing.reused)? {
+            Step::Begins => {
+                state.client.open = Some(pairing.begin(record, position, state.code) as usize);
+                continue;
             }
-            pairing.reused += u64::from(std::mem::take(&mut state.retired));
-            state.open = Some(pairing.begin(record, position, state.code));
-            continue;
-        }
-        let at = match state.open.take() {
-            Some(at) => at,
-            None => {
+            Step::Ends(at) => at,
+            Step::EndsWithoutInvocation => {
                 pairing.without_invocation += 1;
-                pairing.begin(record, state.last_ended, state.code)
+                pairing.begin(record, state.last_ended, state.code) as usize
             }
         };
-        pairing.end(at, record, position)?;
+        pairing.all[at].complete(record, position);
         state.last_ended = position;
-        state.retired = record.kind == EventType::Info;
         unnamed.ended(position);
     }
     let Pairing { mut all, codes, reused, without_invocation, first_ambiguous } = pairing;
@@ -338,6 +370,11 @@ fn with_article(f: &str) -> String {
 fn overlap_message(record: &Record, open: &Record) -> String {
     let (process, f) = (&record.process, &record.f);
     format!("{process} starts {} while its {} from line {} is still in flight", with_article(f), open.f, open.line)
+}
+
+fn mismatch_message(record: &Record, open: &Record) -> String {
+    let (process, kind, f) = (&record.process, record.kind.as_str(), with_article(&record.f));
+    format!("{process} completes ({kind}) {f}, but its operation in flight is the {} from line {}", open.f, open.line)
 }
 
 /// Describes the assumptions that pairing made.

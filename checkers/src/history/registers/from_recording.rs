@@ -165,4 +165,14 @@ impl RegistersBuilder {
         let values = (!self.is_plain).then(|| self.texts.into_texts());
         Registers { ops: self.ops, keys: self.keys.into_texts(), sessions: self.sessions.count, values, clock, notes }
     }
+
+    /// Reserves space for this many operations.
+    pub(crate) fn reserve(&mut self, operations: usize) {
+        self.ops.reserve(operations);
+    }
+
+    /// The memory in use.
+    pub(crate) fn bytes(&self) -> usize {
+        size_of_val(&*self.ops) + self.keys.bytes() + self.texts.bytes()
+    }
 }

@@ -345,6 +345,19 @@ impl TransactionHistoryBuilder {
         }
         Ok(if self.is_unsorted { sorted(self.history) } else { self.history })
     }
+
+    /// Reserves space for this many micro-operations, in transactions of a typical length.
+    pub(crate) fn reserve(&mut self, operations: usize) {
+        self.history.transactions.reserve(operations / 4);
+        self.history.operations.reserve(operations);
+    }
+
+    /// The memory in use.
+    pub(crate) fn bytes(&self) -> usize {
+        let TransactionHistory { transactions, operations, elements, keys, values, .. } = &self.history;
+        let texts = keys.bytes() + values.bytes();
+        size_of_val(&**transactions) + size_of_val(&**operations) + size_of_val(&**elements) + texts
+    }
 }
 
 /// Sorts the transactions by invocation time. The sort is stable.

@@ -27,6 +27,7 @@ use crate::selection::check::{judge, note_alias};
 use crate::selection::lattice::{self, Lattice, strongest_by};
 use crate::selection::register_models::REGISTER_MODELS;
 use crate::selection::registry::find;
+use crate::stream::imported::has_further_meaning;
 use crate::transactions::from_recording::{self, Converter};
 use crate::util::hash::PairInterner;
 use crate::verdict::Verdict;
@@ -68,9 +69,22 @@ pub(super) trait Collector {
     /// Adds the next operation in invocation order. Returns `false` to give up.
     fn add(&mut self, operation: &RecordedOperation<'_>) -> bool;
 
+    /// Reserves space for this many operations.
+    fn reserve(&mut self, operations: usize);
+
+    /// The memory that the form takes so far, plus the memory that checking it will take.
+    fn bytes(&self) -> u64;
+
     /// Checks the operations. Returns `None` if the verdicts need the complete records.
     fn check(self: Box<Self>, request: Request<'_>) -> Option<Checked>;
 }
+
+// The peak memory of a check as a multiple of its compact form. `cargo bench -p hearsay-checkers
+// --bench large -- --limits` compares the resulting limits with the measured peaks.
+const TRANSACTIONS_FACTOR: u64 = 4;
+const REGISTERS_FACTOR: u64 = 3;
+const SET_FACTOR: u64 = 2;
+const LOG_FACTOR: u64 = 2;
 
 const SET_MODELS: [&str; 2] = [set::CHECKER.name, set_full::CHECKER.name];
 const LOG_MODELS: [&str; 1] = [log::CHECKER.name];
@@ -129,6 +143,14 @@ impl Collector for TransactionCollector {
             && self.converter.add(operation).is_ok()
     }
 
+    fn reserve(&mut self, operations: usize) {
+        self.converter.builder.reserve(operations);
+    }
+
+    fn bytes(&self) -> u64 {
+        self.converter.builder.bytes() as u64 * TRANSACTIONS_FACTOR
+    }
+
     fn check(self: Box<Self>, request: Request<'_>) -> Option<Checked> {
         if !self.rules_out_long_fork {
             return None;
@@ -180,6 +202,7 @@ impl Collector for RegisterCollector {
         }
         let has_version = operation.invocation.version.or(operation.completion.and_then(|end| end.version)).is_some();
         let is_accepted = !has_version
+            && !std::iter::once(operation.invocation).chain(operation.completion).any(has_further_meaning)
             && operation.invocation.key.is_some() == self.has_keys
             && operation.key().is_some() == self.has_keys
             && !recorded_values(operation).any(is_composite)
@@ -189,6 +212,14 @@ impl Collector for RegisterCollector {
             self.builder.push(operation, f, false);
         }
         is_accepted
+    }
+
+    fn reserve(&mut self, operations: usize) {
+        self.builder.reserve(operations);
+    }
+
+    fn bytes(&self) -> u64 {
+        self.builder.bytes() as u64 * REGISTERS_FACTOR
     }
 
     fn check(self: Box<Self>, request: Request<'_>) -> Option<Checked> {
@@ -251,6 +282,14 @@ impl Collector for SetCollector {
         is_accepted
     }
 
+    fn reserve(&mut self, operations: usize) {
+        self.builder.reserve(operations);
+    }
+
+    fn bytes(&self) -> u64 {
+        self.builder.bytes() as u64 * SET_FACTOR
+    }
+
     fn check(self: Box<Self>, request: Request<'_>) -> Option<Checked> {
         let SetCollector { builder, format, has_result } = *self;
         let history = has_result.then(|| builder.finish())?;
@@ -276,6 +315,14 @@ impl Collector for Messages {
         };
         // Only a send without micro-operations can have a `[key value]` argument.
         is_accepted && self.push(operation, false).is_ok()
+    }
+
+    fn reserve(&mut self, operations: usize) {
+        Messages::reserve(self, operations);
+    }
+
+    fn bytes(&self) -> u64 {
+        Messages::bytes(self) as u64 * LOG_FACTOR
     }
 
     fn check(mut self: Box<Self>, request: Request<'_>) -> Option<Checked> {

@@ -17,23 +17,31 @@
 //! [`strongest_by`]: crate::strongest_by
 
 mod collectors;
+mod window;
 
 use std::io::{self, Read};
 
 use crate::checker::case::Case;
 use crate::formats::import::format_of;
 use crate::formats::import::importer::Description;
-use crate::formats::import::operations::{FileSummary, read_operations, read_sample};
 use crate::formats::import::options::Settings;
+use crate::formats::import::ordered::{FileSummary, read_records, read_sample};
 use crate::history::recording::format::Format;
 use crate::selection::lattice::Lattice;
 use crate::selection::linearization::{Linearization, linearizations};
 use crate::verdict::Verdict;
 use crate::verdict::options::CheckOptions;
 use collectors::{Checked, Request};
+use window::Window;
 
 /// A low estimate of the bytes that the two records of an operation take in a file.
 const OPERATION_FILE_BYTES: u64 = 64;
+/// The number of initial records from which the compact form is selected.
+const SAMPLE_RECORDS: usize = 500;
+/// The bytes of the memory limit for which one operation may be reserved.
+const LIMIT_BYTES_PER_RESERVATION: u64 = 512;
+/// The maximum number of operations that are reserved.
+const RESERVATIONS_MAX: u64 = 1 << 23;
 
 /// The result of [`check_compact`].
 #[derive(Debug)]
@@ -100,12 +108,22 @@ pub fn check_compact<'r>(
     if !matches!(format_of(&mut open().ok()?, settings).ok()?, Format::Edn | Format::Json | Format::Log) {
         return None;
     }
-    let sample = read_sample(&mut open().ok()?, settings)?;
-    let request = Request { models, options };
-    let operations = usize::try_from(bytes / OPERATION_FILE_BYTES).ok()?;
-    let mut collector = collectors::select(&sample.recording, operations, request)?;
-    let FileSummary { format, records, description, notes } =
-        read_operations(&mut open().ok()?, settings, &sample, &mut |operation| collector.add(operation))?;
+    let sample = read_sample(&mut open().ok()?, settings, SAMPLE_RECORDS).ok().filter(|sample| !sample.is_textual)?;
+    let (request, bytes_max) = (Request { models, options }, settings.memory_bytes_max);
+    let operations = bytes / OPERATION_FILE_BYTES;
+    let mut collector = collectors::select(&sample.recording, usize::try_from(operations).ok()?, request)?;
+    // Unused capacity takes only address space, whereas a vector that grows leaves copies behind.
+    collector.reserve(operations.min(bytes_max / LIMIT_BYTES_PER_RESERVATION).min(RESERVATIONS_MAX) as usize);
+
+    let mut window = Window::default();
+    let summary = read_records(&mut open().ok()?, settings, sample.is_keyed, &mut |record, place| {
+        let is_added = place.is_plain && window.add(record, place, &mut *collector).is_some();
+        // The user never sees the reason, because another route reads the file next.
+        if is_added && window.bytes() + collector.bytes() <= bytes_max { Ok(()) } else { Err(String::new()) }
+    });
+    let FileSummary { format, records, description, mut notes, .. } = summary.ok().filter(|it| it.is_plain)?;
+    notes.extend(window.finish(&mut *collector, bytes_max)?);
+
     let Checked { verdicts, lattice, case, is_unkeyed_register } = collector.check(request)?;
     Some(CompactCheck { format, records, description, notes, verdicts, lattice, case, is_unkeyed_register })
 }
