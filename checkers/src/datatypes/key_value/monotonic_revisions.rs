@@ -4,10 +4,16 @@
 //! A `revision` operation returns an integer that must not be less than that of any operation that
 //! completed before it began. Other operations only advance the revision. The verdict is unknown if
 //! no request began after an increase was observed.
+//!
+//! An imported history may instead have the revision of each operation in a field of its own.
+
+use std::collections::BTreeMap;
 
 use crate::checker::case::Case;
 use crate::checker::per_key::{self, IDLE_KEYS, operation_label};
+use crate::checker::read_results::is_read;
 use crate::checker::{Checker, Domain, TimeOrder};
+use crate::history::recording::datum::Datum;
 use crate::history::recording::pairing::RecordedOperation;
 use crate::util::text::{capitalized, counted};
 use crate::verdict::options::CheckOptions;
@@ -29,14 +35,55 @@ pub(crate) const CHECKER: Checker = Checker {
 };
 
 fn check(case: &Case, _options: &CheckOptions) -> Verdict {
-    per_key::check_each_key_filtered(CHECKER.name, case, |f| f == "revision", &check_key)
+    let mut operations = case.recorded_operations().map(|operations| operations.all).unwrap_or_default();
+    let has_requests = operations.iter().any(|operation| operation.f() == "revision" && field(operation).is_none());
+    operations.retain(|operation| field(operation).is_some());
+    if case.is_run() || has_requests || operations.is_empty() {
+        return per_key::check_each_key_filtered(CHECKER.name, case, |f| f == "revision", &check_key);
+    }
+
+    let each_key = per_key::check_each_key(CHECKER.name, case, |operations, verdict| {
+        let numbered: Vec<_> = operations.iter().copied().filter(|operation| field(operation).is_some()).collect();
+        let mut verdict = check_key(&numbered, verdict);
+        if verdict.judgement == Judgement::Unknown {
+            verdict.count(IDLE_KEYS, 1);
+        }
+        verdict
+    });
+    let store = check_key(&with_store_revisions(operations), Verdict::new(CHECKER.name));
+    if each_key.judgement == Judgement::Violated || store.judgement == Judgement::Unknown { each_key } else { store }
+}
+
+/// Returns the revision in the field of a successful operation. Clients log 0 if they have none.
+fn field(operation: &RecordedOperation<'_>) -> Option<i64> {
+    let revision = operation.completion.filter(|_| operation.is_ok())?.version?;
+    i64::try_from(revision).ok().filter(|revision| *revision > 0)
+}
+
+/// Keeps the operations whose field has the revision of the store, and not that of their key.
+fn with_store_revisions(mut operations: Vec<RecordedOperation<'_>>) -> Vec<RecordedOperation<'_>> {
+    let writes = || operations.iter().filter(|operation| !is_read(operation.f()) && operation.f() != "revision");
+    let first_revisions: BTreeMap<_, _> = writes().rev().map(|write| (write.key(), field(write))).collect();
+    if first_revisions.len() > 1 && first_revisions.values().all(|revision| *revision == Some(1)) {
+        return Vec::new();
+    }
+
+    // A read may report when its key last changed. It reports the store's revision if that revision
+    // belongs to a write of another key.
+    let keys: BTreeMap<_, _> = writes().map(|write| (field(write), write.key())).collect();
+    let mut reads = operations.iter().filter(|operation| is_read(operation.f()));
+    if !reads.any(|read| keys.get(&field(read)).is_some_and(|key| *key != read.key())) {
+        operations.retain(|operation| !is_read(operation.f()));
+    }
+    operations
 }
 
 /// Compares each revision with the highest revision that was returned before its request began.
 fn check_key(operations: &[RecordedOperation<'_>], mut verdict: Verdict) -> Verdict {
     let mut revisions = Vec::new();
     for operation in operations.iter().filter(|operation| operation.is_ok()) {
-        let Some(revision) = operation.value().as_int() else {
+        let requested = operation.result().filter(|_| operation.f() == "revision").and_then(Datum::as_int);
+        let Some(revision) = requested.or_else(|| field(operation)) else {
             let (who, value) = (capitalized(&operation_label(operation)), operation.value());
             return verdict
                 .unknown(Reason::Malformed, format!("{who} received the revision {value}, which is not an integer."));
