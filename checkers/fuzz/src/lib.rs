@@ -17,6 +17,9 @@ pub fn read(bytes: &[u8], format: Format) {
         ["a", "b", "c"].into_iter().zip(&mut parts).map(|(name, part)| (name, part as _)).collect();
     let mut settings = Settings::from(ImportOptions { format: Some(format), keyed: None });
     settings.drops_doubtful = bytes.len().is_multiple_of(2);
+    if !bytes.len().is_multiple_of(5) {
+        settings.interpret_for_built_in_models(&[]);
+    }
     let Ok(recording) = settings.read(&mut files).recording else { return };
     let _ = recording.operations();
     let _ = hearsay_checkers::applicable(&recording);

@@ -6,5 +6,7 @@ mod equivalence;
 mod fixtures;
 mod import;
 mod jsonl;
+mod log_conventions;
 mod random_logs;
 mod record_order;
+mod routes;

@@ -47,7 +47,8 @@ pub(crate) const CHECKER: Checker = Checker {
 };
 
 fn check(case: &Case, options: &CheckOptions) -> Verdict {
-    let format = case.recording.as_ref().and_then(|recording| recording.format);
+    let format =
+        case.recording.as_ref().and_then(|recording| recording.format.filter(|_| !recording.reading.is_textual));
     let requirements = Requirements::new(format, options);
     per_key::check_each_key(CHECKER.name, case, |operations, verdict| {
         check_history(&SetHistory::of(operations.iter(), case.is_run()), verdict, requirements)

@@ -107,6 +107,7 @@ struct Layout {
 fn hints(recording: &Recording) -> Hints {
     let has_nil_reads = recording.records.iter().any(nil_reads::is_nil_read);
     Hints {
+        ambiguous: recording.reading.caveat.is_some(),
         sessions_only: recording.no_real_time,
         tied: recording.reading.tied,
         unkeyed: recording.looks_keyed(),

@@ -8,18 +8,18 @@ use super::assembly::{intervals, merge};
 use super::error::{ImportError, LoadError};
 use super::fields::roles::Role;
 use super::fields::time::{Basis, Scale, TimeUnit};
-use super::fields::{functions, numbers};
+use super::fields::{functions, numbers, synonyms};
+use super::meaning::interpret::interpret;
 use super::metadata::Hints;
 use super::options::Settings;
 use super::scan::{Scan, Sink};
-use super::schema::mapping::{Layout, Use};
+use super::schema::mapping::{Layout, Style, Use};
 use crate::checker::ignorable::{IGNORABLE, is_ignorable};
 use crate::checker::per_key;
 use crate::checker::vocabulary::{Mismatch, Problem};
 use crate::history::event::EventType;
 use crate::history::jsonl::cut_off_warning;
 use crate::history::recording::clients::ByProcess;
-use crate::history::recording::datum::Datum;
 use crate::history::recording::format::Format;
 use crate::history::recording::{Record, Recording};
 use crate::selection::applicable;
@@ -81,6 +81,11 @@ fn describe(scan: &Scan, settings: &Settings) -> Description {
     let is_used = |field: usize| decoder.used[field] || !decoder.used.contains(&true);
     let name = |field: usize| rows.fields.all[field].name.to_string();
     for role in Role::all() {
+        if role == Role::Key && !decoder.mapping.key_parts.is_empty() {
+            let parts: Vec<String> = decoder.mapping.key_parts.iter().copied().map(name).collect();
+            description.roles.push((role.name(), parts.join("+")));
+            continue;
+        }
         description.roles.extend(
             decoder.mapping.fields(role).filter(|field| is_used(*field)).map(|field| (role.name(), name(field))),
         );
@@ -110,6 +115,12 @@ fn field_notes(scan: &Scan, description: &Description) -> Vec<String> {
     if rows.decoder.has_operation_codes {
         notes.push("Operation codes follow Porcupine: 0 or true is get, 1 or false is put, 2 is append.".to_owned());
     }
+    for (field, used) in rows.fields.all.iter().zip(&rows.decoder.mapping.uses) {
+        if matches!(used, Use::Bound(binding) if binding.style == Style::Grpc && binding.role.is_shared()) {
+            notes.push(format!("Numbers in `{}` are read as gRPC status codes.", field.name));
+        }
+    }
+    notes.extend(rows.decoder.translated.iter().map(|(name, standard)| synonyms::note(name, standard)));
     if !description.ignored.is_empty() {
         let more = if description.ignored.len() > IGNORED_MAX { " and more" } else { "" };
         let names = &description.ignored[..description.ignored.len().min(IGNORED_MAX)];
@@ -144,39 +155,6 @@ fn fill_completions(records: &mut [Record]) {
     }
 }
 
-/// An estimate of the memory that a record takes.
-pub(crate) fn record_bytes(record: &Record) -> u64 {
-    let parts = [Some(&record.value), record.key.as_ref(), record.error.as_deref(), record.details.as_deref()];
-    (size_of::<Record>() + parts.into_iter().flatten().map(heap_bytes).sum::<usize>()) as u64
-}
-
-#[inline]
-fn heap_bytes(value: &Datum) -> usize {
-    // Most values are numbers, which should not cost a call.
-    if matches!(value, Datum::Int(_) | Datum::Nil) { 0 } else { allocated_bytes(value) }
-}
-
-fn allocated_bytes(value: &Datum) -> usize {
-    match value {
-        Datum::List(items) | Datum::Set(items) => {
-            items.capacity() * size_of::<Datum>() + items.iter().map(heap_bytes).sum::<usize>()
-        }
-        Datum::Map(entries) => {
-            let nested: usize = entries.iter().map(|(key, value)| heap_bytes(key) + heap_bytes(value)).sum();
-            entries.capacity() * size_of::<(Datum, Datum)>() + nested
-        }
-        Datum::Tagged(_, value) => size_of::<Datum>() + heap_bytes(value),
-        // A text with more owners than this record and the name table is shared, so it is not
-        // counted.
-        Datum::Str(text) | Datum::Exact(text) | Datum::Keyword(text) | Datum::Symbol(text)
-            if std::sync::Arc::strong_count(text) <= 3 =>
-        {
-            text.len() + 16
-        }
-        _ => 0,
-    }
-}
-
 impl Settings {
     /// Reads the files of one history. Each reader comes with the name by which notes refer to it.
     pub fn read(&self, files: &mut [(&str, &mut dyn Read)]) -> Imported {
@@ -187,7 +165,7 @@ impl Settings {
         let is_limited = self.memory_bytes_max < u64::MAX;
         let scanned = scan.run(&mut readers, self, &mut |record, _| {
             if is_limited {
-                bytes += record_bytes(&record) * CHECKING_FACTOR;
+                bytes += record.bytes() * CHECKING_FACTOR;
             }
             records.push(record);
             bytes <= self.memory_bytes_max
@@ -201,6 +179,11 @@ impl Settings {
             Ok(()) => Ok(self.assemble(records, &scan, &names, &mut description)),
         };
         Imported { description, recording }
+    }
+
+    /// Whether this many records could be within the memory limit of [`Settings::read`].
+    pub(crate) fn may_hold(&self, records: u64) -> bool {
+        records * size_of::<Record>() as u64 * CHECKING_FACTOR <= self.memory_bytes_max
     }
 
     /// Applies the steps that need all records.
@@ -291,6 +274,8 @@ impl Settings {
         scan.hints.apply(&mut recording);
         recording.take_keys(self.options.keyed.or(scan.hints.unkeyed.then_some(false)));
         recording.split_versions();
+        recording.reading.is_textual = is_textual;
+        interpret(&mut recording, rows.map(|rows| &rows.decoder), &self.synonyms);
         let unknown_functions = skipped_function_notes(&recording);
         recording.notes.extend(unknown_functions);
         recording
@@ -312,7 +297,8 @@ impl Settings {
         notes.extend(field_notes(&scan, &description));
         let facts = StreamFacts {
             description,
-            has_hints: scan.hints != Hints::default(),
+            has_hints: scan.hints != Hints::default()
+                || scan.rows.as_ref().is_some_and(|rows| rows.decoder.needs_all_records),
             is_textual: scan.rows.as_ref().is_some_and(|rows| rows.decoder.is_textual),
             has_unterminated_line: !scan.last_lines.is_empty(),
         };

@@ -16,11 +16,14 @@ pub(crate) struct Hints {
     pub(crate) unkeyed: bool,
     /// The result of a read that returned nil is unknown, as in Knossos.
     pub(crate) nil_reads_unknown: bool,
+    /// The original log has another plausible meaning that could explain a violation.
+    pub(crate) ambiguous: bool,
 }
 
 impl Hints {
-    fn flags(&mut self) -> [(&'static str, &mut bool); 4] {
+    fn flags(&mut self) -> [(&'static str, &mut bool); 5] {
         [
+            ("ambiguous", &mut self.ambiguous),
             ("nil-reads-unknown", &mut self.nil_reads_unknown),
             ("sessions-only", &mut self.sessions_only),
             ("tied", &mut self.tied),
@@ -47,6 +50,8 @@ impl Hints {
         recording.no_real_time |= self.sessions_only;
         recording.reading.tied |= self.tied;
         recording.reading.nil_reads = self.nil_reads_unknown.then_some(NilReads::Unknown);
+        let caveat = "This history was converted from an ambiguous log. Check that log to see the cause.";
+        recording.reading.caveat = self.ambiguous.then(|| caveat.to_owned());
     }
 }
 

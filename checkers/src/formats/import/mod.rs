@@ -9,7 +9,7 @@
 //! assert_eq!(recording.operations().unwrap().all.len(), 1);
 //! ```
 //!
-//! CSV, JSON and EDN files go through the same steps. A reader turns each record into a row of
+//! CSV, JSON, logfmt and EDN go through the same steps. A reader turns each record into a row of
 //! named cells. A mapping gives each field a role, such as the process, the key or the start time.
 //! A decoder turns rows into records. An audit then refuses the history if a role is empty while an
 //! ignored field could fill it. [`Settings`] overrides the mapping and reads histories that consist
@@ -20,12 +20,15 @@
 //! length and the number of records are limited.
 
 pub(crate) mod assembly;
+mod chunks;
 pub(crate) mod error;
 mod fields;
 pub(crate) mod importer;
+mod lookahead;
+mod meaning;
 pub(crate) mod metadata;
-pub(crate) mod operations;
 pub(crate) mod options;
+pub(crate) mod ordered;
 mod rows;
 mod scan;
 mod schema;

@@ -1,6 +1,7 @@
 //! The options of an import.
 
 use super::fields::roles::FieldMap;
+use super::fields::synonyms::Synonyms;
 use super::fields::time::TimeUnit;
 use crate::history::recording::format::Format;
 
@@ -40,8 +41,20 @@ pub struct Settings {
     /// Whether to drop everything that a crash at the end of a file could have falsified. See
     /// [`Description::doubt`](crate::formats::import::importer::Description::doubt).
     pub drops_doubtful: bool,
+    pub(crate) synonyms: Synonyms,
     /// The number of threads that may parse a large EDN or JSON file. It does not affect the records.
     pub threads: u64,
+}
+
+impl Settings {
+    /// Rewrites an application's operations in the terms of the built-in models, as `hearsay check`
+    /// does. For example, `SELECT` becomes `get`, and a lock is released when its lease ends. The
+    /// `ignored` functions keep their names.
+    ///
+    /// This is off by default, because a model of your own expects the functions of the file.
+    pub fn interpret_for_built_in_models(&mut self, ignored: &[String]) {
+        self.synonyms = Synonyms { is_enabled: true, ignored: ignored.to_vec() };
+    }
 }
 
 impl Default for Settings {
@@ -53,6 +66,14 @@ impl Default for Settings {
 impl From<ImportOptions> for Settings {
     fn from(options: ImportOptions) -> Settings {
         let map = FieldMap::default();
-        Settings { options, map, time_unit: None, memory_bytes_max: u64::MAX, drops_doubtful: false, threads: 1 }
+        Settings {
+            options,
+            map,
+            time_unit: None,
+            memory_bytes_max: u64::MAX,
+            drops_doubtful: false,
+            synonyms: Synonyms::default(),
+            threads: 1,
+        }
     }
 }

@@ -1,8 +1,10 @@
-//! Reads the rows of CSV, JSON and EDN files, infers their mapping from a sample, and decodes them.
+//! Reads the rows of CSV, JSON, logfmt and EDN, infers their mapping from a sample, and decodes them.
 
+use super::chunks::Chunks;
 use super::error::{ImportError, LoadError};
 use super::fields::roles::Role;
 use super::fields::row::{Fields, Row};
+use super::fields::synonyms::Synonyms;
 use super::options::Settings;
 use super::schema::audit::{self, Audit, Context};
 use super::schema::clock::Clock;
@@ -11,10 +13,13 @@ use super::schema::decode::{Decoded, Decoder};
 use super::schema::flatten::Nesting;
 use super::schema::mapping::{Layout, Mapping, Use};
 use super::schema::profile::Sample;
+use super::schema::spelling::Spelling;
+use super::schema::unrelated::{Skipped, Unrelated};
 use super::source::{Next, Source, Stop};
 use super::syntax::csv::Table;
 use super::syntax::jepsen_edn::{self, Piece};
 use super::syntax::json;
+use super::syntax::logfmt::Lines;
 use crate::history::recording::format::Format;
 
 /// The number of rows from which the mapping is inferred, shared among all files.
@@ -30,6 +35,7 @@ const JEPSEN_FIELDS: [&str; 9] = ["type", "f", "value", "process", "time", "inde
 #[derive(Debug)]
 enum Reader {
     Table(Box<Table>),
+    Logfmt(Lines),
     /// JSON or EDN. `inside` is the bracket that closes the open list of records.
     Forms {
         format: Format,
@@ -41,6 +47,7 @@ enum Reader {
 pub(crate) struct RowFile<'r> {
     pub(crate) source: Source<'r>,
     reader: Reader,
+    chunks: Chunks,
     /// Rows that were read for the sample, last first.
     sampled: Vec<Row>,
     is_done: bool,
@@ -48,6 +55,8 @@ pub(crate) struct RowFile<'r> {
     pub(crate) cut_off: Option<u64>,
     /// Whether the list of records lacks its closing bracket.
     pub(crate) is_unclosed: bool,
+    pub(crate) skipped: Skipped,
+    has_operations: bool,
 }
 
 impl<'r> RowFile<'r> {
@@ -58,9 +67,21 @@ impl<'r> RowFile<'r> {
     ) -> Result<RowFile<'r>, ImportError> {
         let reader = match format {
             Format::Csv => Reader::Table(Box::new(Table::open(&mut source, &settings.map)?)),
+            Format::Log => Reader::Logfmt(Lines::new(&settings.map)),
             _ => Reader::Forms { format, inside: None },
         };
-        Ok(RowFile { source, reader, sampled: Vec::new(), is_done: false, cut_off: None, is_unclosed: false })
+        let chunks = Chunks::new(format, settings);
+        Ok(RowFile {
+            chunks,
+            source,
+            reader,
+            sampled: Vec::new(),
+            is_done: false,
+            cut_off: None,
+            is_unclosed: false,
+            skipped: Skipped::default(),
+            has_operations: false,
+        })
     }
 
     fn is_edn(&self) -> bool {
@@ -80,6 +101,14 @@ impl<'r> RowFile<'r> {
                     }
                     break;
                 }
+                Reader::Logfmt(lines) => {
+                    match lines.next(source, fields, row)? {
+                        Next::Form(true) => return Ok(true),
+                        Next::Form(false) => {}
+                        Next::CutOff => self.cut_off = Some(row.line),
+                    }
+                    break;
+                }
                 Reader::Forms { format, inside } => (*format, inside),
             };
             let blank = source.next(|window, ended| match format {
@@ -87,10 +116,21 @@ impl<'r> RowFile<'r> {
                 _ => jepsen_edn::blank(window, ended, &mut fields.names),
             })?;
             (row.line, row.column) = (source.line(), source.column());
+            if format == Format::Json
+                && inside.is_none()
+                && let Next::Form(Some(prose)) = source.next(json::prose)?
+            {
+                *row = Row { prose: Some(prose), line: row.line, column: row.column, ..Row::default() };
+                return Ok(true);
+            }
             let start = source.consumed();
+            self.chunks.follow(source, fields);
             let piece = match blank {
                 Next::CutOff => Next::CutOff,
                 Next::Form(()) => source.next(|window, ended| {
+                    if let Some(bytes) = self.chunks.take(start, window.len(), row) {
+                        return Ok((bytes, Piece::Row));
+                    }
                     row.cells.clear();
                     match format {
                         Format::Json => json::piece(window, ended, inside.is_some(), fields, row),
@@ -127,6 +167,8 @@ impl<'r> RowFile<'r> {
 
     /// Reads the first rows, which [`Rows::next`] returns later.
     fn read_sample(&mut self, fields: &mut Fields, rows_max: usize) -> Result<(), ImportError> {
+        // All files are sampled before any is read, and only one at a time should have workers.
+        let chunks = std::mem::take(&mut self.chunks);
         let mut row = Row::default();
         while self.sampled.len() < rows_max && self.source.consumed() < SAMPLE_BYTES && self.read(fields, &mut row)? {
             self.sampled.push(std::mem::take(&mut row));
@@ -134,6 +176,7 @@ impl<'r> RowFile<'r> {
                 break;
             }
         }
+        self.chunks = chunks;
         Ok(())
     }
 }
@@ -151,6 +194,7 @@ pub(crate) struct Rows {
     pub(crate) fields: Fields,
     pub(crate) decoder: Decoder,
     nesting: Nesting,
+    unrelated: Unrelated,
     sample: Sample,
     row: Row,
     is_edn: bool,
@@ -182,7 +226,7 @@ impl Rows {
             file.read_sample(&mut fields, rows_max).map_err(|error| LoadError::in_file(*number, error))?;
         }
         let is_edn = files.iter().all(|(_, file)| file.is_edn());
-        let has_table = files.iter().any(|(_, file)| matches!(file.reader, Reader::Table(_)));
+        let has_table = files.iter().any(|(_, file)| matches!(file.reader, Reader::Table(_) | Reader::Logfmt(_)));
         let is_textual = !is_edn && (has_table || !is_jepsen(&fields, false));
         let mut nesting = Nesting::new(&settings.map, &fields, &mut files.iter().flat_map(|(_, file)| &file.sampled));
         let mut sample = Sample::default();
@@ -192,18 +236,27 @@ impl Rows {
                 nesting.expand(row, &mut fields).map_err(|stop| LoadError::in_file(*number, located(row, stop)))?;
             }
         }
+        let mut log_rows = files.iter().filter(|_| is_textual).flat_map(|(_, file)| &file.sampled);
+        let unrelated = Unrelated::new(&settings.map, &fields, &mut log_rows);
+        for row in files.iter().flat_map(|(_, file)| &file.sampled).filter(|row| unrelated.matches(row, &fields)) {
+            sample.unrelated_fields.extend(row.cells.iter().map(|cell| cell.field));
+        }
         for (number, file) in files.iter_mut() {
             for row in &mut file.sampled {
                 nesting.expand(row, &mut fields).map_err(|stop| LoadError::in_file(*number, located(row, stop)))?;
-                sample.add(row.clone());
+                if !unrelated.matches(row, &fields) {
+                    sample.add(row.clone());
+                }
             }
             file.sampled.reverse();
         }
-        let mapping = Mapping::infer(&fields, &sample, &settings.map);
+        let synonyms = if is_textual { settings.synonyms.clone() } else { Synonyms::default() };
+        let mapping = Mapping::infer(&fields, &sample, &settings.map, &synonyms);
         let decoder = Decoder {
             clock: Clock {
                 scale: mapping.scale(&fields, &sample, settings.time_unit),
                 has_times: false,
+                previous: None,
                 user_unit: settings.time_unit,
             },
             audit: Audit::default(),
@@ -212,9 +265,12 @@ impl Rows {
             used: vec![false; fields.all.len()],
             hints: None,
             has_operation_codes: false,
+            spelling: Spelling::default(),
+            translated: Default::default(),
+            needs_all_records: false,
             mapping,
         };
-        Ok(Rows { fields, decoder, nesting, sample, row: Row::default(), is_edn })
+        Ok(Rows { fields, decoder, nesting, unrelated, sample, row: Row::default(), is_edn })
     }
 
     pub(crate) fn layout(&self) -> Layout {
@@ -245,19 +301,28 @@ impl Rows {
         audit::check_map(fields, mapping, map).map_err(LoadError::Mapping)?;
         let reports_success = self.decoder.conventions.confirms_any();
         let context = Context { fields, mapping, map, is_edn: self.is_edn, reports_success, has_several_files };
-        self.decoder.audit.finish(context).map_err(LoadError::Mapping)
+        self.decoder.audit.finish(context).and_then(|()| self.decoder.spelling.finish()).map_err(LoadError::Mapping)
     }
 
     /// Decodes the next row of a file.
     pub(crate) fn next(&mut self, file: &mut RowFile<'_>, settings: &Settings) -> Result<Option<Found>, ImportError> {
-        match file.sampled.pop() {
-            Some(row) => self.row = row,
-            None if file.read(&mut self.fields, &mut self.row)? => {
-                self.nesting.expand(&mut self.row, &mut self.fields).map_err(|stop| located(&self.row, stop))?;
+        loop {
+            match file.sampled.pop() {
+                Some(row) => self.row = row,
+                None if file.read(&mut self.fields, &mut self.row)? => {
+                    self.nesting.expand(&mut self.row, &mut self.fields).map_err(|stop| located(&self.row, stop))?;
+                }
+                None => return Ok(None),
             }
-            None => return Ok(None),
+            if !self.unrelated.matches(&self.row, &self.fields) {
+                break;
+            }
+            self.skip(file).map_err(|stop| located(&self.row, stop))?;
         }
-        if self.fields.all.len() > self.decoder.mapping.uses.len() {
+        file.has_operations = true;
+
+        let has_unrelated_field = self.sample.unrelated_fields.iter().any(|field| self.row.get(*field).is_some());
+        if has_unrelated_field || self.fields.all.len() > self.decoder.mapping.uses.len() {
             self.add_fields(settings);
         }
         let row = &mut self.row;
@@ -276,19 +341,42 @@ impl Rows {
         }
     }
 
+    /// Skips the current row, which has none of the fields of an operation.
+    fn skip(&mut self, file: &mut RowFile<'_>) -> Result<(), Stop> {
+        // Only an application's log has other text between its records.
+        if self.sample.rows.is_empty() || (file.has_operations && !self.decoder.is_textual) {
+            let problem = "expected an operation, but found other text\nhelp: write one record per operation, and start \
+                           other lines with `# `";
+            return Err(Stop::Invalid { at: 0, problem: problem.to_owned() });
+        }
+        self.unrelated.check(&self.row)?;
+        file.skipped.add(&self.row);
+        self.row.prose = None;
+
+        let (uses, count) = (&mut self.decoder.mapping.uses, self.fields.all.len());
+        self.sample.unrelated_fields.extend(uses.len()..count);
+        uses.resize(count, Use::Leftover);
+        self.decoder.used.resize(count, false);
+        Ok(())
+    }
+
     /// Extends the mapping to fields that first appear in the current row, such as an `error` after
     /// many successes.
     fn add_fields(&mut self, settings: &Settings) {
+        let unrelated = self.sample.unrelated_fields.iter().copied();
+        let new: Vec<usize> = unrelated.chain(self.decoder.mapping.uses.len()..self.fields.all.len()).collect();
         self.sample.add(self.row.clone());
-        let mapping = Mapping::infer(&self.fields, &self.sample, &settings.map);
+        let mapping = Mapping::infer(&self.fields, &self.sample, &settings.map, &self.decoder.mapping.synonyms);
         let known = &mut self.decoder.mapping;
-        for field in known.uses.len()..self.fields.all.len() {
-            let used = match mapping.uses[field].role() {
+        known.uses.resize(self.fields.all.len(), Use::Leftover);
+        for field in new {
+            known.uses[field] = match mapping.uses[field].role() {
                 // The layout is already fixed.
                 Some(Role::Start | Role::End | Role::Duration) if mapping.layout != known.layout => Use::Leftover,
+                // So is the form of the key.
+                Some(Role::Key) if mapping.key_parts != known.key_parts => Use::Leftover,
                 _ => mapping.uses[field],
             };
-            known.uses.push(used);
         }
         self.decoder.used.resize(known.uses.len(), false);
         if self.decoder.clock.scale.is_none() {

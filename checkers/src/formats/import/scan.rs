@@ -7,16 +7,16 @@ use std::ops::Range;
 use super::assembly::sort::Numbered;
 use super::assembly::truncation::LastLine;
 use super::error::{ImportError, LoadError};
-use super::fields::roles::Role;
+use super::fields::roles::{FieldMap, Role};
 use super::metadata::Hints;
 use super::options::Settings;
 use super::rows::{RowFile, Rows};
 use super::schema::decode::Decoded;
 use super::schema::mapping::Layout;
 use super::source::{Parsed, Source, Stop};
-use super::syntax::detect;
 use super::syntax::jepsen_log::{self, NO_INDEX};
 use super::syntax::transactions::Transactions;
+use super::syntax::{detect, logfmt};
 use crate::history::jsonl::cut_off_warning;
 use crate::history::recording::Record;
 use crate::history::recording::format::Format;
@@ -79,7 +79,8 @@ impl Scan {
             let mut source = Source::new(*reader, settings.memory_bytes_max);
             let format = detect_format(&mut source, settings).map_err(in_file)?;
             self.formats.push(format);
-            if matches!(format, Format::Json | Format::Edn | Format::Csv) {
+            let is_logfmt = format == Format::Log && detect::is_logfmt(source.window(), &settings.map);
+            if is_logfmt || matches!(format, Format::Json | Format::Edn | Format::Csv) {
                 row_files.push((number, RowFile::open(source, format, settings).map_err(in_file)?));
                 opened.push(Opened::Rows);
                 continue;
@@ -187,6 +188,7 @@ impl Scan {
         if let Some(line) = file.cut_off {
             self.cut_off(number, line);
         }
+        self.notes.extend(file.skipped.note().map(|note| (number, note)));
         if file.is_unclosed {
             self.notes.push((number, "warning: the list of records has no closing bracket.".to_owned()));
         }
@@ -195,10 +197,15 @@ impl Scan {
 
     fn read_log(&mut self, number: usize, source: &mut Source<'_>, sink: Sink<'_>) -> Result<(), ImportError> {
         let (mut names, mut hints, mut other_lines) = (Names::default(), None, 0_u64);
+        let (records_before, mut logfmt_line) = (self.records, None);
         while !self.is_stopped {
             let line = source.line();
             let next =
                 source.next_line(|text, is_terminated| match jepsen_log::line(text, &mut names, &mut hints) {
+                    Ok(None) if self.records == records_before && logfmt::is_operation(text, &FieldMap::default()) => {
+                        logfmt_line.get_or_insert(line);
+                        Ok((None, is_terminated, false))
+                    }
                     Ok(record) => Ok((record, is_terminated, text.trim_ascii().is_empty())),
                     Err(_) if !is_terminated => Ok((None, is_terminated, false)),
                     Err(stop) => Err(stop),
@@ -218,6 +225,11 @@ impl Scan {
                 Some((None, true, false)) => other_lines += 1,
                 Some((None, false, false)) => self.cut_off(number, line),
             }
+        }
+        if let Some(line) = logfmt_line.filter(|_| self.records == records_before) {
+            let problem =
+                "this operation is in logfmt, but the start of the file is not\nhelp: remove the lines above it";
+            return Err(ImportError::Malformed { line, column: 1, problem: problem.to_owned() });
         }
         if other_lines > 0 {
             self.notes.push((number, format!("Skipped {} without an operation.", counted(other_lines, "line"))));

@@ -10,7 +10,7 @@ pub enum Format {
     /// Jepsen's operations as EDN: one map per line, or one vector or list of maps. The maps may
     /// have a `:key`.
     Edn,
-    /// Jepsen's log lines: process, type, function, value.
+    /// Log lines: Jepsen's (process, type, function, value), or `name=value` pairs (logfmt).
     Log,
     /// `w(key,value,session,transaction)` per line, as AWDIT and Plume read them.
     Plume,
@@ -42,7 +42,7 @@ impl Format {
 
     /// Returns the format with the given name.
     pub fn find(name: &str) -> Option<Format> {
-        Format::ALL.into_iter().find(|format| format.name() == name)
+        Format::ALL.into_iter().find(|format| format.name() == name).or((name == "logfmt").then_some(Format::Log))
     }
 }
 

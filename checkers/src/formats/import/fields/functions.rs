@@ -1,6 +1,7 @@
 //! Function names as other tools spell them, and what the importer needs to know about each
 //! function.
 
+use super::synonyms;
 use crate::history::recording::datum::Datum;
 use crate::history::recording::names::Names;
 
@@ -71,17 +72,19 @@ const FUNCTIONS: [&str; 58] = [
 pub(crate) fn function(name: &str) -> Option<&'static str> {
     // Nearly all names are in lower case.
     let is_plain = !name.bytes().any(|byte| byte.is_ascii_uppercase() || matches!(byte, b':' | b' '));
-    if is_plain && !matches!(name, "set" | "del") {
+    if is_plain && !matches!(name, "set" | "del" | "read-init") {
         return None;
     }
     let name = name.trim().trim_start_matches(':');
-    let synonym = [("set", "write"), ("del", "delete")].into_iter().find(|(other, _)| other.eq_ignore_ascii_case(name));
+    let synonym = [("set", "write"), ("del", "delete"), ("read-init", "read")]
+        .into_iter()
+        .find(|(other, _)| other.eq_ignore_ascii_case(name));
     synonym.map(|(_, known)| known).or_else(|| FUNCTIONS.into_iter().find(|known| known.eq_ignore_ascii_case(name)))
 }
 
 /// Whether a model knows the function, in any spelling.
 pub(crate) fn is_function(name: &str) -> bool {
-    function(name).is_some() || FUNCTIONS.contains(&name)
+    function(name).is_some() || FUNCTIONS.contains(&name) || synonyms::unambiguous(name).is_some()
 }
 
 /// Whether the function reads one key.
@@ -98,6 +101,19 @@ pub(crate) fn returns_value(f: &str) -> bool {
 
 pub(crate) fn is_write(f: &str) -> bool {
     matches!(f, "write" | "w" | "put")
+}
+
+pub(crate) fn is_delete(f: &str) -> bool {
+    matches!(f, "delete" | "d" | "remove")
+}
+
+/// Returns 1 for an increment and -1 for a decrement.
+pub(crate) fn counter_step(f: &str) -> Option<i64> {
+    match f {
+        "inc" | "incr" | "increment" => Some(1),
+        "dec" | "decr" | "decrement" => Some(-1),
+        _ => None,
+    }
 }
 
 pub(crate) fn is_cas(f: &str) -> bool {

@@ -1,8 +1,10 @@
 //! Rows, the roles of their fields, and the interpretation of single field values.
 
 pub(crate) mod functions;
+pub(crate) mod marks;
 pub(crate) mod numbers;
 pub(crate) mod outcome;
 pub(crate) mod roles;
 pub(crate) mod row;
+pub(crate) mod synonyms;
 pub(crate) mod time;

@@ -58,6 +58,17 @@ pub(crate) fn is_nil(text: &str) -> bool {
         || matches!(text, "undefined" | "<none>" | "Optional.empty" | "N/A" | "NaN" | "\\N" | "-")
 }
 
+/// Whether a result may stand for a missing value, although a client could also write it.
+pub(crate) fn may_mean_absent(value: &Datum) -> bool {
+    const WORDS: [&str; 14] = [
+        "nan", "na", "n/a", "nil", "null", "none", "nothing", "undef", "missing", "absent", "empty", "unset",
+        "no value", "nullopt",
+    ];
+    let word = value.as_name().map(|text| text.trim_matches(['<', '>', '(', ')', '#', '_']));
+    matches!(value, Datum::Int(-1) | Datum::Bool(false))
+        || word.is_some_and(|word| WORDS.iter().any(|known| known.eq_ignore_ascii_case(word)))
+}
+
 /// Applies a function to every scalar in a value, including the keys of maps.
 fn for_scalars(value: &mut Datum, change: &mut impl FnMut(&mut Datum)) {
     match value {
@@ -93,7 +104,7 @@ fn is_number(value: &Datum) -> bool {
 }
 
 /// The integer that a number such as `007` or `7.0` stands for.
-fn as_integer(value: &Datum) -> Option<i64> {
+pub(crate) fn as_integer(value: &Datum) -> Option<i64> {
     let (is_negative, digits, exponent) = decimal(&Some(value).filter(|value| is_number(value))?.to_string())?;
     let digits: i64 = if digits.is_empty() { 0 } else { digits.parse().ok()? };
     let magnitude = digits.checked_mul(10_i64.checked_pow(u32::try_from(exponent).ok()?)?)?;

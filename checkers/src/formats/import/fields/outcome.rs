@@ -76,9 +76,11 @@ pub(crate) fn of_word(word: &str) -> Option<Signal> {
         | "applied" | "found" | "hit" => Signal::Ok,
         "failed" | "failure" => Signal::AmbiguousFailure,
         "fail" | "aborted" | "rejected" | "refused" | "rolledback" | "conflict" => Signal::Failed,
+        "alreadyexists" | "failedprecondition" | "invalidargument" | "permissiondenied" | "unauthenticated"
+        | "unimplemented" | "outofrange" | "notapplied" => Signal::Failed,
         "notfound" | "keynotfound" | "errnotfound" | "errkeynotfound" | "nosuchkey" | "errnokey" | "nonode"
         | "redisnil" | "miss" => Signal::NotFound,
-        "error" | "err" | "exception" | "unavailable" | "internal" => Signal::Error,
+        "error" | "err" | "exception" | "unavailable" | "internal" | "resourceexhausted" | "dataloss" => Signal::Error,
         "info" | "unknown" | "indeterminate" | "timeout" | "timedout" | "deadlineexceeded" | "canceled"
         | "cancelled" => Signal::NoAnswer,
         _ => return None,
@@ -88,14 +90,12 @@ pub(crate) fn of_word(word: &str) -> Option<Signal> {
 /// The signal of free text that describes an error. Returns `None` if nothing in the text suggests
 /// an error.
 pub(crate) fn of_message(text: &str) -> Option<Signal> {
-    const NO_ANSWER: [&str; 12] = [
+    const NO_ANSWER: [&str; 10] = [
         "timeout",
         "timedout",
         "deadline",
-        "reset",
         "closed",
         "brokenpipe",
-        "eof",
         "cancel",
         "disconnect",
         "connectionlo",
@@ -112,9 +112,11 @@ pub(crate) fn of_message(text: &str) -> Option<Signal> {
         ["conflict", "invalid", "precondition", "mismatch", "rejected", "denied", "rolledback", "comparefailed"];
     let squeezed = letters(text);
     let has = |parts: &[&str]| parts.iter().any(|part| squeezed.contains(part));
+    // Without their spaces, `value of` and `store set` would contain these words.
+    let is_cut = ["eof", "reset"].iter().any(|word| squeezed.contains(word) && text.to_lowercase().contains(word));
     if has(&NOT_FOUND) {
         Some(if has(&OTHER_THINGS) { Signal::Error } else { Signal::NotFound })
-    } else if has(&NO_ANSWER) {
+    } else if has(&NO_ANSWER) || is_cut {
         Some(Signal::NoAnswer)
     } else if has(&REJECTED) {
         Some(Signal::Failed)
@@ -133,6 +135,50 @@ pub(crate) fn of_http_status(code: i64) -> Option<Signal> {
         400 | 401 | 403 | 429 | 500 | 503 | 507 => Signal::Error,
         _ => return None,
     })
+}
+
+/// The signal of a gRPC status code.
+pub(crate) fn of_grpc_status(code: i64) -> Option<Signal> {
+    Some(match code {
+        0 => Signal::Ok,
+        5 => Signal::NotFound,
+        1 | 2 | 4 => Signal::NoAnswer,
+        3 | 6 | 7 | 9..=12 | 16 => Signal::Failed,
+        8 | 13..=15 => Signal::Error,
+        _ => return None,
+    })
+}
+
+/// The class of a log level.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Severity {
+    Routine,
+    Warning,
+    Error,
+}
+
+/// Parses the name of a log level, or its number in Pino and Bunyan.
+pub(crate) fn severity(level: &Datum) -> Option<Severity> {
+    let name = level.as_name().map(letters).unwrap_or_default();
+    Some(match name.as_str() {
+        "trace" | "debug" | "dbg" | "info" | "inf" | "information" | "notice" => Severity::Routine,
+        "warn" | "warning" | "wrn" => Severity::Warning,
+        "error" | "err" | "erro" | "eror" | "severe" | "critical" | "crit" | "fatal" | "panic" => Severity::Error,
+        _ => match level.as_int()? {
+            40 => Severity::Warning,
+            50 | 60 => Severity::Error,
+            _ => return None,
+        },
+    })
+}
+
+/// Whether a flag or a row count says that the operation changed something.
+pub(crate) fn effect(value: &Datum) -> Option<bool> {
+    // This is how `redis-cli` prints a count.
+    if let Some(count) = value.as_name().and_then(|text| text.strip_prefix("(integer) ")) {
+        return Some(count != "0");
+    }
+    flag(value).or_else(|| numbers::as_integer(value).filter(|count| (0..100).contains(count)).map(|count| count > 0))
 }
 
 /// Parses a Boolean, also from `0`, `1`, `yes` and `no`.

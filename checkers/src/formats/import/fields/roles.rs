@@ -33,6 +33,12 @@ pub(crate) enum Role {
     Index,
     Node,
     Version,
+    /// The position of a message in a log.
+    Offset,
+    /// The time to live of a key, or the lease of a lock.
+    Ttl,
+    /// A flag or a row count that says whether a successful request changed anything.
+    Applied,
 }
 
 /// Each role with its name in `--map` and its usual field names, best first.
@@ -45,6 +51,7 @@ const ROLES: [(Role, &str, &[&str]); Role::COUNT] = [
     (Role::Outcome, "outcome", &[
         "type", "event", "event-type", "kind", "phase", "status", "outcome", "status-code", "http-status", "success", "ok",
         "succeeded", "successful", "is-ok", "is-success", "failed", "timed-out", "is-error", "unknown", "found", "exists",
+        "existed", "grpc-status", "grpc-code", "grpc-status-code", "rpc-grpc-status-code", "rpc-status", "rpc-code",
     ]),
     (Role::Error, "error", &[
         "error", "err", "exception", "error-message", "error-msg", "err-msg", "errmsg", "error-code",
@@ -61,11 +68,17 @@ const ROLES: [(Role, &str, &[&str]); Role::COUNT] = [
     (Role::Duration, "duration", &["duration", "latency", "elapsed", "took"]),
     (Role::Index, "index", &["index", "idx"]),
     (Role::Node, "node", &["node", "host", "server", "replica", "endpoint"]),
-    (Role::Version, "version", &["version", "revision", "mod-revision"]),
+    (Role::Version, "version", &["version", "revision", "mod-revision", "rev"]),
+    (Role::Offset, "offset", &["offset", "offsets", "log-offset", "message-offset", "kafka-offset"]),
+    (Role::Ttl, "ttl", &["ttl", "lease", "expires", "expire", "expiry", "expiration", "lifetime", "time-to-live", "ex", "px"]),
+    (Role::Applied, "applied", &[
+        "applied", "was-applied", "swapped", "acquired", "deleted", "removed", "rows-affected", "affected-rows", "affected",
+        "rowcount", "row-count", "rows", "deleted-count", "matched-count", "matched",
+    ]),
 ];
 
 impl Role {
-    pub(crate) const COUNT: usize = 16;
+    pub(crate) const COUNT: usize = 19;
 
     pub(crate) fn all() -> impl Iterator<Item = Role> {
         ROLES.iter().map(|(role, ..)| *role)
@@ -148,14 +161,18 @@ pub(crate) fn suggested_role(name: &str) -> Option<(Role, u8)> {
             .into_iter()
             .flatten()
             .find_map(|name| find(name, |role| role.is_time() || role == Role::Duration));
-        identified.or(timed)
+        let expires = |word: &str| word.len() > 2 && find(word, |role| role == Role::Ttl).is_some();
+        let is_lifetime = name.split('-').any(expires)
+            || matches!(split_unit(name).0, "time-to-live" | "max-age" | "valid-until" | "exptime");
+        // The ID of a lease says less than its length.
+        identified.or(timed).or(is_lifetime.then_some((Role::Ttl, if name.ends_with("-id") { 50 } else { 0 })))
     })
 }
 
 /// The roles that the user assigned to fields, as in `process=client,start=t0,result=body`.
 ///
 /// A role without a field (`key=`) stays empty. A nested JSON field is written with a dot
-/// (`key=request.path`).
+/// (`key=request.path`). A key may consist of several fields (`key=bucket+name`).
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct FieldMap {
     pub(crate) entries: Vec<(Role, String)>,
@@ -174,12 +191,20 @@ impl FieldMap {
 
     /// The names of the fields that have a role.
     pub(crate) fn fields(&self) -> impl Iterator<Item = &str> {
-        self.entries.iter().map(|(_, field)| field.as_str()).filter(|field| !field.is_empty())
+        self.entries.iter().flat_map(|(role, field)| parts(*role, field)).filter(|field| !field.is_empty())
     }
 
     pub(crate) fn role_of(&self, field: &str) -> Option<Role> {
-        self.entries.iter().find(|(_, name)| is_same_field(name, field)).map(|(role, _)| *role)
+        let names_field = |(role, name): &&(Role, String)| {
+            is_same_field(name, field) || parts(*role, name).any(|part| is_same_field(part, field))
+        };
+        self.entries.iter().find(names_field).map(|(role, _)| *role)
     }
+}
+
+/// Splits an entry of `--map` into its fields. Only a key can have several.
+pub(crate) fn parts(role: Role, entry: &str) -> impl Iterator<Item = &str> {
+    entry.split(move |letter| letter == '+' && role == Role::Key).map(str::trim)
 }
 
 /// Whether a name in `--map` refers to a field of the file.
@@ -214,7 +239,7 @@ impl FromStr for FieldMap {
             if map.has(role) && !role.is_shared() {
                 return Err(FieldMapError(format!("the role `{name}` is assigned twice")));
             }
-            match (map.role_of(field), role) {
+            match (parts(role, field).find_map(|part| map.role_of(part)), role) {
                 (None, _) => map.entries.push((role, field.to_owned())),
                 // The role `value` covers both.
                 (Some(Role::Value), Role::Result) => map.entries.push((role, String::new())),

@@ -3,7 +3,7 @@
 
 use std::collections::BTreeMap;
 
-use super::roles::{Role, normalize, suggested_role};
+use super::roles::{FieldMap, Role, normalize, suggested_role};
 use crate::formats::import::source::{Parsed, syntax_error};
 use crate::history::recording::datum::Datum;
 use crate::history::recording::names::Names;
@@ -24,6 +24,44 @@ pub(crate) struct Field {
     pub(crate) parent: Option<usize>,
     /// The role that the name suggests, with its rank.
     pub(crate) suggested: Option<(Role, u8)>,
+}
+
+impl Field {
+    /// The role that `--map` or the name gives the field, before its values are considered.
+    pub(crate) fn role(&self, map: &FieldMap) -> Option<Role> {
+        map.role_of(&self.name).or(self.suggested.map(|(role, _)| role))
+    }
+
+    pub(crate) fn is_log_level(&self) -> bool {
+        let word = self.word.trim_start_matches("log").trim_start_matches('-');
+        matches!(word, "level" | "lvl" | "levelname" | "level-name" | "severity" | "severity-text" | "sev")
+    }
+
+    pub(crate) fn is_message(&self) -> bool {
+        matches!(self.word.as_str(), "msg" | "message")
+    }
+
+    /// The name without a suffix such as that of `bucket_name`.
+    fn stem(&self) -> &str {
+        self.word.trim_end_matches("-name").trim_end_matches("-id")
+    }
+
+    /// Whether equal keys with different values in this field are different objects.
+    pub(crate) fn is_namespace(&self) -> bool {
+        matches!(self.stem(), "bucket" | "namespace" | "table" | "collection" | "keyspace" | "tenant")
+    }
+
+    /// Whether the field could be a part of the key, but could also name a replica or a caller.
+    pub(crate) fn may_be_namespace(&self) -> bool {
+        const NAMES: &str = "account cf column container database db dir directory family field folder ns org partition \
+                             prefix project schema scope shard sort-key space subkey user";
+        self.is_namespace() || NAMES.split(' ').any(|name| name == self.stem())
+    }
+
+    /// Whether the field names the destination of a message.
+    pub(crate) fn is_topic(&self) -> bool {
+        matches!(self.stem(), "topic" | "queue" | "stream")
+    }
 }
 
 /// The fields of a history, numbered in the order of their first appearance.
@@ -115,6 +153,8 @@ pub(crate) struct Cell {
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Row {
     pub(crate) cells: Vec<Cell>,
+    /// The text of a line that has no fields, such as a title.
+    pub(crate) prose: Option<Box<str>>,
     /// The line on which the row starts, from 1.
     pub(crate) line: u64,
     /// The number of bytes before the row on that line.

@@ -1,6 +1,8 @@
 //! Converts the times of a file to nanoseconds.
 //!
-//! A time is a number or an ISO 8601 date. The unit of numbers comes from the first source that
+//! A time is a number, an ISO 8601 date or a time of day.
+//!
+//! The unit of numbers comes from the first source that
 //! applies: the user, the field name (`start_ms`), the magnitude of a Unix time, decimals
 //! (seconds), and finally Jepsen's convention (nanoseconds). Names of time zones and times before
 //! 1970 are not supported.
@@ -46,7 +48,7 @@ impl TimeUnit {
         ["s", "ms", "us", "ns"].iter().position(|known| *known == symbol).map(|position| TimeUnit::ALL[position])
     }
 
-    fn nanoseconds(self) -> u64 {
+    pub(crate) fn nanoseconds(self) -> u64 {
         [BILLION, 1_000_000, 1_000, 1][self as usize]
     }
 }
@@ -62,6 +64,7 @@ impl fmt::Display for TimeUnit {
 pub(crate) enum Stamp {
     Number { integer: u64, billionths: u64, is_decimal: bool },
     Date { nanoseconds: u64, has_zone: bool },
+    TimeOfDay { nanoseconds: u64 },
 }
 
 impl Stamp {
@@ -72,7 +75,9 @@ impl Stamp {
             }
             Datum::Float(time) => of_float(*time),
             Datum::Exact(text) => of_number(text.trim_end_matches(['N', 'M'])),
-            Datum::Str(text) | Datum::Symbol(text) => of_number(text.trim()).or_else(|| of_date(text.trim())),
+            Datum::Str(text) | Datum::Symbol(text) => {
+                of_number(text.trim()).or_else(|| of_date(text.trim())).or_else(|| of_time_of_day(text.trim()))
+            }
             _ => None,
         }
     }
@@ -96,6 +101,7 @@ pub(crate) enum Basis {
 pub(crate) enum Scale {
     Numbers(TimeUnit, Basis),
     Dates { has_zone: bool },
+    TimesOfDay,
 }
 
 impl Scale {
@@ -105,10 +111,13 @@ impl Scale {
         if let Stamp::Date { has_zone, .. } = sample.first()? {
             return Some(Scale::Dates { has_zone: *has_zone });
         }
+        if let Stamp::TimeOfDay { .. } = sample.first()? {
+            return Some(Scale::TimesOfDay);
+        }
         let numbers = || {
             sample.iter().filter_map(|stamp| match stamp {
                 Stamp::Number { integer, is_decimal, .. } => Some((*integer, *is_decimal)),
-                Stamp::Date { .. } => None,
+                Stamp::Date { .. } | Stamp::TimeOfDay { .. } => None,
             })
         };
         let (least, _) = numbers().min()?;
@@ -139,6 +148,12 @@ impl Scale {
         };
         let mixed = |problem: &str| format!("{value} {problem}\nhelp: write all times in the same form");
         match (self, stamp) {
+            (Scale::TimesOfDay, Stamp::TimeOfDay { nanoseconds }) => Ok(nanoseconds),
+            (Scale::TimesOfDay, _) => Err(mixed("is not a time of day, but earlier times are")),
+            (Scale::Numbers(_, Basis::User), Stamp::TimeOfDay { .. }) => {
+                Err(format!("{value} is a time of day, which has no unit\nhelp: remove --time-unit"))
+            }
+            (_, Stamp::TimeOfDay { .. }) => Err(mixed("is a time of day, but earlier times are not")),
             (Scale::Dates { has_zone: expected }, Stamp::Date { nanoseconds, has_zone }) if has_zone == expected => {
                 Ok(nanoseconds)
             }
@@ -175,6 +190,7 @@ pub(crate) fn in_unit(stamp: Stamp, unit: TimeUnit) -> Option<u64> {
 impl fmt::Display for Scale {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
+            Scale::TimesOfDay => f.write_str("times of day, which may pass midnight"),
             Scale::Dates { has_zone: true } => f.write_str("dates"),
             Scale::Dates { has_zone: false } => f.write_str("dates without a time zone, all read as UTC"),
             Scale::Numbers(unit, Basis::User) => write!(f, "{unit} (from --time-unit)"),
@@ -219,6 +235,23 @@ fn of_float(time: f64) -> Option<Stamp> {
     // `abs` turns -0 into 0.
     let digits = time.abs().to_string();
     of_number(&if digits.contains('.') { digits } else { digits + ".0" })
+}
+
+/// Parses `9:15:00`, with optional decimals and an optional `AM`, `PM` or `Z`.
+fn of_time_of_day(text: &str) -> Option<Stamp> {
+    let digits = text.trim_end_matches(char::is_alphabetic);
+    let mut parts = digits.trim_end().splitn(3, ':');
+    let (hours, minutes): (u64, u64) = (parts.next()?.parse().ok()?, parts.next()?.parse().ok()?);
+    let seconds = in_unit(of_number(&parts.next()?.replace(',', "."))?, TimeUnit::Seconds)?;
+
+    let hours = match (text[digits.len()..].to_ascii_lowercase().as_str(), hours) {
+        ("" | "z" | "utc", 0..24) => hours,
+        ("am", 1..=12) => hours % 12,
+        ("pm", 1..=12) => hours % 12 + 12,
+        _ => return None,
+    };
+    (minutes < 60 && seconds < 60 * BILLION)
+        .then(|| Stamp::TimeOfDay { nanoseconds: (hours * 60 + minutes) * 60 * BILLION + seconds })
 }
 
 fn of_date(text: &str) -> Option<Stamp> {

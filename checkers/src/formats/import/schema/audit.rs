@@ -4,13 +4,13 @@
 //! and without the outcome, a timeout looks like a success. The error names the fields and the
 //! `--map` option that settles the question.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
-use super::mapping::{Layout, Mapping, Use};
+use super::mapping::{Layout, Mapping, Use, names_failure};
 use super::profile::{Profile, Sample};
 use crate::formats::import::fields::functions;
 use crate::formats::import::fields::outcome::{self, Signal};
-use crate::formats::import::fields::roles::{FieldMap, Role, is_same_field, normalize};
+use crate::formats::import::fields::roles::{FieldMap, Role, is_same_field, normalize, parts};
 use crate::formats::import::fields::row::{Field, Fields};
 use crate::history::event::EventType;
 use crate::history::recording::Record;
@@ -58,6 +58,11 @@ fn is_metadata(field: &Field) -> bool {
         || matches!(field.word.as_str(), "request-id" | "req-id" | "op-id")
 }
 
+/// Whether a field is a log level that the decoder reads by itself, or that never changes.
+fn is_log_level(field: &Field, profile: &Profile, rows: u64) -> bool {
+    field.is_log_level() || (profile.levels == rows && !profile.varies)
+}
+
 /// Counts of the values that client records had in one leftover field.
 #[derive(Debug, Default)]
 struct Usage {
@@ -66,6 +71,10 @@ struct Usage {
     in_reads: u64,
     /// Values in successful reads that returned a value.
     with_results: u64,
+    /// Whether such reads had the flag `false`, and whether they had the flag `true`.
+    flags_with_results: [bool; 2],
+    /// Statuses and messages that suggest an error, in operations that count as successful.
+    in_successes: u64,
     /// Values in operations that need an argument.
     in_writes: u64,
     /// Messages about a missing answer in operations that count as certainly failed.
@@ -132,6 +141,7 @@ impl Audit {
             self.usages.resize_with(field + 1, Usage::default);
         }
         let usage = &mut self.usages[field];
+        let failures = usage.profile.failures;
         usage.profile.add(value);
         if value.is_nil() {
             return;
@@ -139,6 +149,12 @@ impl Audit {
         let is_read = record.kind == EventType::Ok && functions::returns_value(&record.f);
         usage.in_reads += u64::from(is_read);
         usage.with_results += u64::from(is_read && !record.value.is_nil());
+        let has_result = is_read && !matches!(record.value, Datum::Nil | Datum::Int(0));
+        if has_result && let Some(flag) = outcome::flag(value) {
+            usage.flags_with_results[usize::from(flag)] = true;
+        }
+        usage.in_successes +=
+            u64::from(record.kind == EventType::Ok && !has_result && usage.profile.failures > failures);
         let is_unanswered = || value.as_name().and_then(outcome::of_message) == Some(Signal::NoAnswer);
         usage.in_failures += u64::from(record.kind == EventType::Fail && is_unanswered());
         let is_swap = record.kind == EventType::Ok && functions::is_cas(&record.f);
@@ -159,12 +175,16 @@ impl Audit {
         let candidates = |fits: &dyn Fn(&Field, &Usage) -> bool| -> Vec<&str> {
             let all = fields.all.iter().zip(&self.usages).zip(&mapping.uses);
             all.filter(|((field, usage), used)| {
-                **used == Use::Leftover && usage.profile.values > 0 && fits(field, usage)
+                **used == Use::Leftover
+                    && usage.profile.values > 0
+                    && !is_log_level(field, &usage.profile, self.rows)
+                    && fits(field, usage)
             })
             .map(|((field, _), _)| &*field.name)
             .collect()
         };
         let is_unassigned = |role: Role| !mapping.has(role) && !map.has(role);
+        let joined;
         let mut gaps: Vec<(Role, Vec<&str>)> = Vec::new();
 
         if self.writes > 0 && self.writes_with_value == 0 && !map.has(Role::Value) {
@@ -188,13 +208,27 @@ impl Audit {
                 let differs = profile.varies || profile.values < self.completions;
                 profile.all(profile.flags) && differs && !is_metadata(field) && !reports_success
             };
-            let outcomes = candidates(&|field, usage| is_status(&usage.profile) || is_flag(field, &usage.profile));
-            let errors = candidates(&|field, Usage { profile, with_results, .. }| {
+            let names_status = |field: &Field| field.word.split('-').any(|word| STATUS_WORDS.contains(&word));
+            // Reads that returned a value show which value of a flag means success. In a return code,
+            // that value is 0.
+            let means_success = |field: &Field, usage: &Usage| match usage.flags_with_results {
+                [true, true] => None,
+                [false, false] if names_status(field) && usage.profile.booleans == 0 => Some(false),
+                [false, false] => Some(!names_failure(field)),
+                [_, flag] => Some(flag),
+            };
+            let outcomes = candidates(&|field, usage| {
+                (is_status(&usage.profile) && usage.in_successes > 0)
+                    || (is_flag(field, &usage.profile) && means_success(field, usage) == Some(!names_failure(field)))
+            });
+            let errors = candidates(&|field, usage @ Usage { profile, with_results, .. }| {
                 // An operation that returned a value had no error.
                 let is_occasional = profile.all(profile.texts) && profile.values * 2 < self.rows;
                 let is_message = is_occasional && *with_results < profile.values && !is_metadata(field);
-                let is_code = profile.varies && field.word.split('-').any(|word| STATUS_WORDS.contains(&word));
-                let is_error = is_code || (profile.texts > 0 && (profile.failures > 0 || is_message));
+                let is_code = profile.varies && names_status(field);
+                let is_error_flag = is_flag(field, profile) && means_success(field, usage) == Some(false);
+                let is_error =
+                    is_code || is_error_flag || (profile.texts > 0 && (usage.in_successes > 0 || is_message));
                 !outcomes.contains(&&*field.name) && is_error
             });
             gaps.push((Role::Outcome, outcomes));
@@ -236,7 +270,19 @@ impl Audit {
         };
         if is_unassigned(Role::Key) && self.transactions == 0 {
             let is_named = |field: &Field| !is_edn || KEY_WORDS.contains(&field.word.as_str());
-            gaps.push((Role::Key, candidates(&|field, usage| identifies(field, usage) && is_named(field))));
+            let mut found = candidates(&|field, usage| identifies(field, usage) && is_named(field));
+            // A namespace alone, or a name without its namespace, would merge different objects.
+            let mut key = candidates(&|field, _| found.contains(&&*field.name) && field.may_be_namespace());
+            let mut names: Vec<&str> = found.iter().copied().filter(|name| !key.contains(name)).collect();
+            if names.len() > 1 {
+                names.retain(|name| KEY_WORDS.contains(&normalize(name).as_str()));
+            }
+            key.extend(&names);
+            if key.len() > 1 && (!names.is_empty() || key.len() == found.len()) {
+                joined = key.join("+");
+                found = vec![&joined];
+            }
+            gaps.push((Role::Key, found));
         }
         if is_unassigned(Role::Process) && !has_several_files {
             gaps.push((Role::Process, candidates(&identifies)));
@@ -289,7 +335,7 @@ pub(crate) fn check_mapping(fields: &Fields, mapping: &Mapping, sample: &Sample,
         }
     }
     if gaps.is_empty() {
-        return Ok(());
+        return check_key(fields, mapping, sample, map);
     }
     // Log shippers wrap each line that a program prints in an object of their own.
     let is_wrapped =
@@ -323,9 +369,58 @@ pub(crate) fn check_mapping(fields: &Fields, mapping: &Mapping, sample: &Sample,
     Err(message)
 }
 
+/// Refuses a history in which a leftover field seems to divide one key into several objects: the key
+/// appears with several values of the field, and no written value appears with more than one.
+fn check_key(fields: &Fields, mapping: &Mapping, sample: &Sample, map: &FieldMap) -> Result<(), String> {
+    if map.has(Role::Key) || !mapping.has(Role::Key) || !mapping.synonyms.is_enabled {
+        return Ok(());
+    }
+    let key_fields: Vec<usize> = mapping.fields(Role::Key).collect();
+    let divides = |field: &usize| {
+        let (mut scopes, mut written, mut read) = (BTreeMap::new(), BTreeSet::new(), BTreeSet::new());
+        let mut differs = false;
+        for row in &sample.rows {
+            let Some(scope) = row.get(*field).filter(|scope| !scope.is_nil()) else { continue };
+            let key: Vec<_> = key_fields.iter().map(|part| row.get(*part)).collect();
+            differs |= *scopes.entry(key.clone()).or_insert(scope) != scope;
+
+            let is_value =
+                |field: usize| matches!(mapping.uses[field].role(), Some(Role::Value | Role::Input | Role::Result));
+            let values = row.cells.iter().filter(|cell| is_value(cell.field) && !cell.value.is_nil());
+            let side = if functions::returns_value(mapping.function(row)) { &mut read } else { &mut written };
+            side.extend(values.map(|cell| ((key.clone(), &cell.value), scope)));
+        }
+        let anywhere: BTreeSet<_> = written.iter().map(|(value, _)| value).collect();
+        differs && !read.difference(&written).any(|(value, _)| anywhere.contains(value))
+    };
+
+    let is_candidate = |field: &usize| mapping.uses[*field] == Use::Leftover && fields.all[*field].may_be_namespace();
+    let name = |field: usize| &*fields.all[field].name;
+    let scopes: Vec<&str> = (0..fields.all.len()).filter(is_candidate).filter(divides).map(name).collect();
+    if scopes.is_empty() {
+        return Ok(());
+    }
+
+    let key = key_fields.iter().copied().map(name).collect::<Vec<_>>().join("+");
+    let option = |key: &str| suggestion(&[(Role::Key, vec![key])], map);
+    Err(format!(
+        "one key appears with several values of {}, which could be a part of the key\nhelp: if those are different \
+         objects, add `{}`\nhelp: if they are copies of one object, add `{}`",
+        quoted(&scopes),
+        option(&format!("{}+{key}", scopes.join("+"))),
+        option(&key)
+    ))
+}
+
 /// Checks that every field in `--map` exists and is used. An error is a message with its help.
 pub(crate) fn check_map(fields: &Fields, mapping: &Mapping, map: &FieldMap) -> Result<(), String> {
-    for (role, name) in map.entries.iter().filter(|(_, name)| !name.is_empty()) {
+    let entries = map.entries.iter().filter(|(_, name)| !name.is_empty()).flat_map(|(role, name)| {
+        // The name of one field may contain a plus sign.
+        let is_one_field = fields.all.iter().any(|field| is_same_field(name, &field.name));
+        let names = if is_one_field { vec![name.as_str()] } else { parts(*role, name).collect() };
+        names.into_iter().map(move |name| (role, name))
+    });
+    for (role, name) in entries {
         let Some(field) = fields.all.iter().position(|field| is_same_field(name, &field.name)) else {
             let names: Vec<&str> = fields.all.iter().map(|field| &*field.name).collect();
             let help = suggest::nearest(name, names.iter().copied()).map_or_else(
@@ -336,6 +431,9 @@ pub(crate) fn check_map(fields: &Fields, mapping: &Mapping, map: &FieldMap) -> R
         };
         if mapping.uses[field].role() != Some(*role) {
             let help = match mapping.layout {
+                _ if matches!(role, Role::Offset | Role::Ttl | Role::Applied) => {
+                    "remove it; only the built-in models use this role, in application logs with suitable functions"
+                }
                 Layout::Operations => {
                     "each record is a complete operation, so map two of `start`, `end` and `duration`"
                 }
@@ -381,7 +479,7 @@ fn suggestion(gaps: &[(Role, Vec<&str>)], map: &FieldMap) -> String {
 /// Formats the `--map` option, quoted for a shell if necessary.
 fn map_option(map: &FieldMap) -> String {
     let text = map.to_string();
-    if text.chars().all(|letter| letter.is_alphanumeric() || "=,._-/@".contains(letter)) {
+    if text.chars().all(|letter| letter.is_alphanumeric() || "=,._-/@+".contains(letter)) {
         format!("--map {text}")
     } else {
         format!("--map '{}'", text.replace('\'', r"'\''"))

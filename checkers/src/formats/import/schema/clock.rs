@@ -2,13 +2,17 @@
 
 use super::mapping::{Mapping, Use, decimal_point};
 use super::slots::Slots;
+use crate::formats::import::fields::marks::Lifetime;
 use crate::formats::import::fields::numbers;
-use crate::formats::import::fields::roles::Role;
-use crate::formats::import::fields::row::Cell;
+use crate::formats::import::fields::roles::{Role, split_unit};
+use crate::formats::import::fields::row::{Cell, Fields};
 use crate::formats::import::fields::time::{Basis, Scale, Stamp, TimeUnit, in_unit};
 use crate::formats::import::source::{Parsed, syntax_error};
 use crate::formats::import::syntax::cell;
 use crate::history::recording::datum::Datum;
+
+const HOUR: u64 = 3_600_000_000_000;
+const DAY: u64 = 24 * HOUR;
 
 /// Converts the times of one history to nanoseconds, using the same scale for all rows.
 #[derive(Debug)]
@@ -17,6 +21,8 @@ pub(crate) struct Clock {
     pub(crate) scale: Option<Scale>,
     pub(crate) has_times: bool,
     pub(crate) user_unit: Option<TimeUnit>,
+    /// The previous time of day, counted from the midnight that starts the first day.
+    pub(crate) previous: Option<u64>,
 }
 
 /// The time unit in the name of a cell's field.
@@ -53,8 +59,85 @@ impl Clock {
         let scale = self.scale.unwrap_or(Scale::Numbers(TimeUnit::Nanoseconds, Basis::Assumed));
         scale
             .nanoseconds(value, unit_in_field_name(cell, mapping))
+            .and_then(|time| if scale == Scale::TimesOfDay { self.add_day(time) } else { Ok(time) })
             .map(Some)
             .or_else(|problem| syntax_error(cell.at, problem))
+    }
+
+    /// Assigns a time of day to the day that puts it closest to the previous time.
+    fn add_day(&mut self, time: u64) -> Result<u64, String> {
+        // If the log starts soon after midnight, a later line may belong to the day before.
+        let previous = self.previous.unwrap_or(if time < 6 * HOUR { DAY + time } else { time });
+        let same_day = previous - previous % DAY + time;
+
+        self.previous = match same_day.abs_diff(previous) / HOUR {
+            0..12 => Some(same_day),
+            12..18 => None,
+            _ if same_day < previous => same_day.checked_add(2 * DAY).map(|later| later - DAY),
+            _ => same_day.checked_sub(DAY),
+        };
+        self.previous.ok_or_else(|| {
+            "this time of day is so far from the previous one that its day is unclear\nhelp: add the date to all times"
+                .to_owned()
+        })
+    }
+
+    /// The time to live or the lease that a row states.
+    pub(crate) fn lifetime(&self, slots: &Slots<'_>, fields: &Fields) -> Option<Lifetime> {
+        let is_unlimited = |value: &Datum| {
+            is_never(value)
+                || numbers::as_integer(value).is_some_and(|length| length <= 0)
+                || *value == Datum::Bool(false)
+                || matches!(value.as_name(), Some("0s" | "never" | "none"))
+        };
+        let cell = slots.cell(Role::Ttl).filter(|cell| !is_unlimited(&cell.value))?;
+        let value = decimal_point(&cell.value, slots.row.has_decimal_comma);
+        Some(self.measure(&value, &fields.all[cell.field].word).unwrap_or(Lifetime::UNKNOWN))
+    }
+
+    /// Converts the value of the field `word` to a lifetime. Returns `None` if it is not a time.
+    fn measure(&self, value: &Datum, word: &str) -> Option<Lifetime> {
+        let (scale, (name, unit)) = (self.scale?, split_unit(word));
+        let is_guessed = matches!(scale, Scale::Numbers(_, Basis::Assumed | Basis::Convention));
+        let stamp = Stamp::parse(value);
+        let own_scale = stamp.and_then(|stamp| Scale::infer(&[stamp], false));
+        let point = |time: u64| Lifetime { shortest: time, longest: time, is_absolute: true };
+
+        if name.ends_with("-id") || (name == "lease" && unit.is_none() && stamp.is_some()) {
+            return None;
+        }
+        let names_point = ["-at", "-until", "-end", "-ts", "-deadline"].iter().any(|suffix| name.ends_with(suffix));
+        let may_be_point = name.contains("expir") && !name.ends_with("-in") && !name.ends_with("-after");
+        match own_scale {
+            Some(Scale::TimesOfDay) => return None,
+            Some(own @ (Scale::Dates { .. } | Scale::Numbers(_, Basis::UnixTime))) if names_point || may_be_point => {
+                return own.nanoseconds(value, unit).ok().filter(|_| !is_guessed).map(point);
+            }
+            _ if names_point => return scale.nanoseconds(value, unit.filter(|_| !is_guessed)).ok().map(point),
+            _ => {}
+        }
+
+        let unit =
+            unit.or((name == "px").then_some(TimeUnit::Milliseconds)).or((name == "ex").then_some(TimeUnit::Seconds));
+        let length = match stamp {
+            Some(stamp) => unit.and_then(|unit| in_unit(stamp, unit)),
+            None => Some(u64::try_from(value.as_name()?.parse::<jiff::SignedDuration>().ok()?.as_nanos()).ok()?),
+        };
+        let (shortest, longest) = match (length, scale) {
+            // The times were read as nanoseconds, but they could be seconds.
+            (Some(length), _) if is_guessed => (length / TimeUnit::Seconds.nanoseconds(), length),
+            (Some(length), _) => (length, length),
+            (None, _) => {
+                // The number is in seconds or in the unit of the times. Go logs nanoseconds.
+                let finest = match scale {
+                    _ if value.as_int() >= Some(100_000_000) => TimeUnit::Nanoseconds,
+                    Scale::Numbers(unit, _) => unit,
+                    _ => TimeUnit::Milliseconds,
+                };
+                (in_unit(stamp?, finest)?, in_unit(stamp?, TimeUnit::Seconds).unwrap_or(u64::MAX))
+            }
+        };
+        Some(Lifetime { shortest, longest, is_absolute: false })
     }
 
     /// The start and the end of an operation. The end is `None` if the operation never ended.

@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use super::mapping::{Mapping, Style, Use};
 use super::profile::Sample;
+use crate::datatypes::locks;
 use crate::formats::import::fields::functions;
 use crate::formats::import::fields::outcome::{self, Signal};
 use crate::formats::import::fields::roles::Role;
@@ -18,6 +19,8 @@ pub(crate) struct Conventions {
     pub(crate) stores_error_text: bool,
     /// A placeholder such as `ErrNone` that the error field has when there is no error.
     pub(crate) no_error: Option<Datum>,
+    /// For each field with flags or counts, and each function: whether some row has a positive value.
+    effects: BTreeMap<usize, BTreeMap<String, bool>>,
 }
 
 impl Conventions {
@@ -47,6 +50,13 @@ impl Conventions {
             if confirms && !conventions.confirmed.contains(f) {
                 conventions.confirmed.insert(f.to_owned());
             }
+            for cell in &row.cells {
+                if let Some(Role::Applied | Role::Result | Role::Outcome) = mapping.uses[cell.field].role()
+                    && let Some(has_effect) = outcome::effect(&cell.value)
+                {
+                    *conventions.effects.entry(cell.field).or_default().entry(f.to_owned()).or_default() |= has_effect;
+                }
+            }
             if functions::needs_value(f) {
                 let arguments = values(row, &[Role::Value, Role::Input]);
                 conventions.stores_error_text |=
@@ -69,6 +79,28 @@ impl Conventions {
     /// reported outcome is indeterminate.
     pub(crate) fn confirms(&self, f: &str) -> bool {
         self.confirmed.contains(f)
+    }
+
+    /// Whether 0 or `false` in a field means that the function changed nothing. It may instead be a
+    /// return code, or the default value of a field that only other functions set.
+    pub(crate) fn reports_effect(&self, field: usize, f: &str) -> bool {
+        let is_conditional = functions::is_cas(f) || locks::acquires(f) == Some(true);
+        let may_miss = functions::is_delete(f) || f == "update";
+        is_conditional
+            || self.effect(field, f) == Some(true)
+            || (may_miss && self.effect_of_writes(field) != Some(false))
+    }
+
+    pub(crate) fn is_true_in_writes(&self, field: usize) -> bool {
+        self.effect_of_writes(field) == Some(true)
+    }
+
+    fn effect(&self, field: usize, f: &str) -> Option<bool> {
+        self.effects.get(&field)?.get(f).copied()
+    }
+
+    fn effect_of_writes(&self, field: usize) -> Option<bool> {
+        ["write", "w", "put", "insert", "add"].into_iter().filter_map(|f| self.effect(field, f)).max()
     }
 
     pub(crate) fn confirms_any(&self) -> bool {

@@ -1,12 +1,17 @@
 //! Decodes a row into records according to the mapping. CSV, JSON and EDN share this code.
 
+use std::collections::BTreeMap;
+
 use super::audit::Audit;
 use super::clock::Clock;
 use super::conventions::Conventions;
+use super::effects;
 use super::mapping::{Binding, Layout, Mapping, Style, Use};
 use super::slots::{Slot, Slots};
+use super::spelling::Spelling;
 use crate::datatypes::locks;
-use crate::formats::import::fields::outcome::{self, Signal};
+use crate::formats::import::fields::marks::Mark;
+use crate::formats::import::fields::outcome::{self, Severity, Signal};
 use crate::formats::import::fields::roles::Role;
 use crate::formats::import::fields::row::{Fields, Row};
 use crate::formats::import::fields::{functions, numbers};
@@ -16,6 +21,9 @@ use crate::history::event::EventType;
 use crate::history::recording::clients::is_nemesis;
 use crate::history::recording::datum::{Datum, Text};
 use crate::history::recording::{Process, Record};
+
+/// The number of translated function names that the notes report.
+const TRANSLATED_MAX: usize = 32;
 
 /// The records of one row.
 #[derive(Debug)]
@@ -40,6 +48,11 @@ pub(crate) struct Decoder {
     pub(crate) used: Vec<bool>,
     pub(crate) hints: Option<Datum>,
     pub(crate) has_operation_codes: bool,
+    pub(crate) spelling: Spelling,
+    /// The standard name of each function that was translated.
+    pub(crate) translated: BTreeMap<Text, &'static str>,
+    /// Whether the meaning of some record depends on the rest of the history.
+    pub(crate) needs_all_records: bool,
 }
 
 impl Decoder {
@@ -57,10 +70,17 @@ impl Decoder {
             // If the flag is never true for this function, false is only its default value.
             slots.signal = slots.signal.max(Some(Signal::Error));
         }
+        if self.is_textual {
+            effects::apply_log_level(&mut slots, &f, fields);
+        }
+        if self.mapping.synonyms.is_enabled {
+            effects::apply_effect(&mut slots, &f, &self.conventions);
+            self.add_marks(&mut slots, &f, fields);
+        }
         let is_invocation = self.mapping.layout == Layout::Events && slots.signal == Some(Signal::Invoked);
         // A completion that did not succeed may describe the error in place of a value.
         let is_data = is_invocation || slots.signal.is_none_or(Signal::is_success);
-        let key = slots.has(Role::Key).then(|| self.data(&mut slots, Role::Key, true, fields)).transpose()?;
+        let key = slots.has(Role::Key).then(|| self.key(&mut slots, fields)).transpose()?;
         let mut value = self.data(&mut slots, Role::Value, is_data, fields)?;
         let mut result = Datum::Nil;
         let mut input = Datum::Nil;
@@ -115,6 +135,13 @@ impl Decoder {
         };
         if is_client {
             self.audit.add_record(record);
+            if self.mapping.synonyms.is_enabled {
+                if let Decoded::Operation(records) = &decoded {
+                    self.spelling.add(&records[0]);
+                }
+                self.spelling.add(record);
+                self.needs_all_records |= !functions::needs_value(&record.f) && numbers::may_mean_absent(&record.value);
+            }
             for cell in slots.row.cells.iter().filter(|_| slots.has_leftovers) {
                 if self.mapping.uses[cell.field] == Use::Leftover {
                     self.audit.add_leftover(cell.field, &cell.value, record);
@@ -124,10 +151,62 @@ impl Decoder {
         Ok(decoded)
     }
 
+    /// Notes the facts of a row that only the entire history can interpret.
+    fn add_marks(&mut self, slots: &mut Slots<'_>, f: &str, fields: &Fields) {
+        let reply = slots.cell(Role::Result).map(|cell| &cell.value).filter(|_| functions::is_delete(f));
+        if functions::is_delete(f) && slots.signal.max(reply.and_then(outcome::of_status)) == Some(Signal::NotFound) {
+            // An earlier attempt of a retried delete may have removed the key.
+            let is_retried = slots.row.cells.iter().any(|cell| match fields.all[cell.field].word.as_str() {
+                "attempt" | "attempts" => cell.value.as_int() > Some(1),
+                "retry" | "retries" | "retried" => outcome::effect(&cell.value) == Some(true),
+                _ => false,
+            });
+            slots.take(Role::Result);
+            slots.signal = Some(if is_retried { Signal::Ok } else { Signal::Failed });
+            slots.details.extend((!is_retried).then(|| Mark::NotFound.with(Datum::Nil)));
+        }
+        // A completion need not repeat its function.
+        if f.is_empty() && slots.signal == Some(Signal::NotFound) {
+            slots.details.push(Mark::NotFound.with(Datum::Nil));
+        }
+        if slots.is_vaguely_false && functions::is_cas(f) {
+            slots.details.push(Mark::Declined.with(Datum::Nil));
+        }
+
+        let (mut offset, _) = slots.take(Role::Offset);
+        numbers::unquote(&mut offset);
+        match numbers::as_integer(&offset).map_or(offset, Datum::Int) {
+            Datum::Nil | Datum::Int(..0) => {}
+            offset => slots.details.push(Mark::Offset.with(offset)),
+        }
+        if let Some(lifetime) = self.clock.lifetime(slots, fields) {
+            slots.details.push(Mark::Lifetime.with(lifetime.to_datum()));
+        }
+        self.needs_all_records |= !slots.details.is_empty();
+    }
+
+    /// Takes the key. A key of several fields is the list of their values.
+    #[inline]
+    fn key(&mut self, slots: &mut Slots<'_>, fields: &mut Fields) -> Parsed<Datum> {
+        if self.mapping.key_parts.is_empty() {
+            return self.data(slots, Role::Key, true, fields);
+        }
+
+        let mut parts = Vec::with_capacity(self.mapping.key_parts.len());
+        for &field in &self.mapping.key_parts {
+            let cell = (0..).zip(&slots.row.cells).find(|(_, cell)| cell.field == field);
+            slots.slots[Role::Key as usize] = cell.map(|(cell, _)| Slot { cell, rank: 0 });
+            parts.push(self.data(slots, Role::Key, true, fields)?);
+            self.used[field] = true;
+        }
+        Ok(if parts.iter().all(Datum::is_nil) { Datum::Nil } else { Datum::List(parts) })
+    }
+
     fn sort_cells<'r>(&mut self, row: &'r mut Row, fields: &Fields) -> Parsed<Slots<'r>> {
         let mut slots: [Option<Slot>; Role::COUNT] = [None; Role::COUNT];
         let (mut signal, mut event_type, mut details, mut has_leftovers) = (None, None, Vec::new(), false);
         let (mut error, mut is_missing, mut is_declined) = (None, false, false);
+        let (mut existence, mut false_flag) = (None, None);
         for (position, cell) in (0..).zip(&mut row.cells) {
             let binding = match self.mapping.uses[cell.field] {
                 Use::Bound(binding) => binding,
@@ -144,13 +223,31 @@ impl Decoder {
             if binding.role.is_shared() {
                 self.used[cell.field] = true;
                 let reported = match (binding.role, binding.style) {
+                    (_, Style::Level) if fields.all[cell.field].is_log_level() => None,
+                    (_, Style::Level) => {
+                        (outcome::severity(&cell.value) == Some(Severity::Error)).then_some(Signal::Error)
+                    }
+                    (_, Style::Message) => cell.value.as_name().and_then(outcome::of_message),
+                    (role, Style::Grpc) if let Some(reported) = grpc_status(&cell.value) => {
+                        signal = signal.max(Some(reported));
+                        Some(reported).filter(|reported| role == Role::Outcome || !reported.is_success())
+                    }
                     (Role::Error, _) if self.conventions.no_error.as_ref() == Some(&cell.value) => None,
                     (Role::Error, _) => outcome::of_error(&cell.value),
                     (_, Style::Existence) => {
+                        existence = Some(position);
                         is_missing |= outcome::flag(&cell.value) == Some(false);
                         None
                     }
-                    (_, Style::Flag) if cell.value == Datum::Bool(false) && fields.all[cell.field].parent.is_some() => {
+                    (_, Style::Answer | Style::Flag)
+                        if outcome::flag(&cell.value) == Some(false) && fields.all[cell.field].parent.is_none() =>
+                    {
+                        false_flag = false_flag.filter(|style| *style == Style::Flag).or(Some(binding.style));
+                        None
+                    }
+                    (_, Style::Flag | Style::Answer)
+                        if cell.value == Datum::Bool(false) && fields.all[cell.field].parent.is_some() =>
+                    {
                         is_declined = true;
                         None
                     }
@@ -178,16 +275,40 @@ impl Decoder {
             self.used[row.cells[usize::from(slot.cell)].field] = true;
         }
         let signal = Signal::combine(signal, error);
-        Ok(Slots { row, slots, signal, event_type, is_missing, is_declined, details, has_leftovers })
+        let is_answered = signal.is_none_or(Signal::is_success);
+        let is_declined = is_declined || (is_answered && false_flag == Some(Style::Answer));
+        let is_vaguely_false = is_answered && false_flag == Some(Style::Flag);
+        let signal = if is_vaguely_false { Some(Signal::Error) } else { signal };
+        Ok(Slots {
+            row,
+            slots,
+            signal,
+            event_type,
+            is_missing,
+            existence,
+            is_vaguely_false,
+            is_declined,
+            details,
+            has_leftovers,
+        })
     }
 
     fn function(&mut self, slots: &mut Slots<'_>, fields: &mut Fields) -> Parsed<Text> {
         let field = slots.cell(Role::Function).map(|cell| cell.field);
         match slots.take(Role::Function) {
             (Datum::Keyword(name) | Datum::Symbol(name) | Datum::Str(name), _) => {
-                Ok(functions::function(&name).map_or(name, |known| fields.names.get(known)))
+                let name = functions::function(&name).map_or(name, |known| fields.names.get(known));
+                let Some(standard) = self.mapping.synonyms.translate(&name) else { return Ok(name) };
+                if self.translated.len() < TRANSLATED_MAX {
+                    self.translated.insert(name, standard);
+                }
+                Ok(fields.names.get(standard))
             }
             (Datum::Nil, _) if self.mapping.layout == Layout::Events => Ok(fields.names.get("")),
+            (Datum::Nil, at) => syntax_error(
+                at,
+                "this record has no function\nhelp: add a name such as read or write, or remove the record",
+            ),
             (code, at) => {
                 let is_nested = field.is_some_and(|field| fields.all[field].parent.is_some());
                 let has_key = self.mapping.has(Role::Key);
@@ -224,7 +345,9 @@ impl Decoder {
             {
                 return syntax_error(at, problem);
             }
-            if matches!(&value, Datum::Str(text) if numbers::is_nil(text)) {
+            if matches!(&value, Datum::Str(text) if numbers::is_nil(text))
+                || matches!(value, Datum::Float(number) if number.is_nan())
+            {
                 return Ok(Datum::Nil);
             }
             numbers::unquote(&mut value);
@@ -414,16 +537,24 @@ fn process((value, at): (Datum, usize), fields: &mut Fields) -> Parsed<Process> 
     })
 }
 
+/// The signal of a gRPC status code, which may be quoted.
+fn grpc_status(value: &Datum) -> Option<Signal> {
+    outcome::of_grpc_status(numbers::as_integer(value).or_else(|| value.as_name()?.parse().ok())?)
+}
+
 /// The signal of an outcome field. An error is a message with its help.
 fn status(value: &Datum, binding: Binding, name: &str) -> Result<Option<Signal>, String> {
     if value.is_nil() || value.as_name() == Some("") {
         return Ok(None);
     }
-    let is_flag = matches!(binding.style, Style::Flag | Style::NegatedFlag) || matches!(value, Datum::Bool(_));
+    let is_flag =
+        matches!(binding.style, Style::Flag | Style::NegatedFlag | Style::Answer) || matches!(value, Datum::Bool(_));
     let signal = match outcome::flag(value).filter(|_| is_flag) {
         Some(false) if binding.style == Style::NegatedFlag => return Ok(None),
         Some(true) if binding.style != Style::NegatedFlag => Some(Signal::Ok),
         Some(_) => Some(Signal::Error),
+        // A consumer found no message.
+        None if matches!(value.as_name(), Some("empty" | "EMPTY")) => Some(Signal::Ok),
         None => outcome::of_status(value),
     };
     signal.map(Some).ok_or_else(|| match binding.style {

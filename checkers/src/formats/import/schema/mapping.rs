@@ -11,6 +11,7 @@ use crate::formats::import::fields::functions;
 use crate::formats::import::fields::outcome::{self, Signal};
 use crate::formats::import::fields::roles::{FieldMap, Role, split_unit};
 use crate::formats::import::fields::row::{Field, Fields, Row};
+use crate::formats::import::fields::synonyms::{IN_LOGS, Synonyms, standard_name};
 use crate::formats::import::fields::time::{Basis, Scale, Stamp, TimeUnit};
 use crate::formats::import::metadata::HINTS_FIELD;
 use crate::history::recording::datum::Datum;
@@ -38,6 +39,14 @@ pub(crate) enum Style {
     NegatedFlag,
     /// False means that a read found no value.
     Existence,
+    /// gRPC status codes.
+    Grpc,
+    /// True means success. For a compare-and-set, false is its answer.
+    Answer,
+    /// A log level, which matters only if no other field reports the outcome.
+    Level,
+    /// A log message, which successful operations have too.
+    Message,
 }
 
 /// The role of one field.
@@ -74,16 +83,21 @@ pub(crate) struct Mapping {
     /// Indexed by field.
     pub(crate) uses: Vec<Use>,
     pub(crate) layout: Layout,
+    /// The fields of a key that has several.
+    pub(crate) key_parts: Vec<usize>,
+    pub(crate) synonyms: Synonyms,
 }
 
 impl Mapping {
-    pub(crate) fn infer(fields: &Fields, sample: &Sample, map: &FieldMap) -> Mapping {
+    pub(crate) fn infer(fields: &Fields, sample: &Sample, map: &FieldMap, synonyms: &Synonyms) -> Mapping {
         let uses = (0..fields.all.len()).map(|field| use_of(field, fields, sample, map)).collect();
-        let mut mapping = Mapping { uses, layout: Layout::Events };
+        let mut mapping = Mapping { uses, layout: Layout::Events, key_parts: Vec::new(), synonyms: synonyms.clone() };
         mapping.resolve_type_fields(fields, sample, map);
         mapping.resolve_return_fields(fields, map);
         mapping.resolve_result_fields(fields, sample, map);
         mapping.drop_unrelated_results(fields, sample, map);
+        mapping.resolve_by_functions(fields, sample, map);
+        mapping.resolve_key_parts(fields, sample, map);
         let is_invoked = |field: usize| sample.profile(field).invocations * 4 > sample.rows.len() as u64;
         let has_invocations = mapping.fields(Role::Outcome).any(is_invoked);
         if !has_invocations && [Role::Start, Role::End, Role::Duration].into_iter().any(|role| mapping.has(role)) {
@@ -119,6 +133,77 @@ impl Mapping {
     fn set_role(&mut self, field: usize, role: Role) {
         if let Use::Bound(binding) = &mut self.uses[field] {
             (binding.role, binding.rank) = (role, u8::MAX - 1);
+        }
+    }
+
+    fn bind(&mut self, field: usize, role: Role) {
+        self.uses[field] = Use::Bound(Binding { role, rank: u8::MAX - 1, style: Style::Status, unit: None });
+    }
+
+    fn sends_messages(&self, sample: &Sample) -> bool {
+        sample.rows.iter().any(|row| matches!(standard_name(IN_LOGS, self.function(row)), Some("send" | "poll")))
+    }
+
+    /// Resolves the fields that have a role only next to certain functions of the built-in models.
+    fn resolve_by_functions(&mut self, fields: &Fields, sample: &Sample, map: &FieldMap) {
+        let is_enabled = self.synonyms.is_enabled;
+        for (number, field) in fields.all.iter().enumerate() {
+            let is_amount = |row: &Row| {
+                functions::counter_step(self.function(row)).is_some()
+                    && row.get(number).is_some_and(|cell| !cell.is_nil())
+            };
+            match self.uses[number].role() {
+                Some(Role::Offset | Role::Ttl | Role::Applied) if !is_enabled => self.uses[number] = Use::Leftover,
+                Some(Role::Offset) if !self.sends_messages(sample) => self.uses[number] = Use::Leftover,
+                None if is_enabled
+                    && matches!(field.word.as_str(), "amount" | "delta")
+                    && !map.has(Role::Input)
+                    && sample.rows.iter().any(is_amount) =>
+                {
+                    self.bind(number, Role::Input);
+                }
+                _ => {}
+            }
+        }
+    }
+
+    /// Finds the fields that form the key together: those of `--map key=a+b`, a key and its
+    /// namespaces, or a topic and its partition.
+    fn resolve_key_parts(&mut self, fields: &Fields, sample: &Sample, map: &FieldMap) {
+        let leftover = |fits: fn(&Field) -> bool| -> Vec<usize> {
+            let is_free = |field: &usize| self.uses[*field] == Use::Leftover && sample.profile(*field).values > 0;
+            (0..self.uses.len()).filter(|field| fits(&fields.all[*field])).filter(is_free).collect()
+        };
+        let mut parts: Vec<usize> = self.fields(Role::Key).collect();
+
+        if !map.has(Role::Key) {
+            if !self.synonyms.is_enabled || parts.len() > 1 {
+                return;
+            }
+            // Next to a topic, `key` is a property of the message.
+            let topics = leftover(Field::is_topic);
+            if !topics.is_empty() && (self.has(Role::Offset) || parts.is_empty()) && self.sends_messages(sample) {
+                parts = topics;
+            }
+            if let Some(&key) = parts.first() {
+                let has = |row: &Row, field: usize| row.get(field).is_some_and(|value| !value.is_nil());
+                let is_complete = |field: &usize| sample.rows.iter().all(|row| !has(row, key) || has(row, *field));
+                parts.extend(leftover(Field::is_namespace).into_iter().filter(is_complete));
+            }
+            if self.has(Role::Offset) {
+                parts.extend(leftover(|field| matches!(field.word.as_str(), "partition" | "partition-id")));
+            }
+        }
+
+        for field in 0..self.uses.len() {
+            match (parts.contains(&field), self.uses[field].role() == Some(Role::Key)) {
+                (true, false) => self.bind(field, Role::Key),
+                (false, true) => self.uses[field] = Use::Leftover,
+                _ => {}
+            }
+        }
+        if parts.len() > 1 {
+            self.key_parts = self.fields(Role::Key).collect();
         }
     }
 
@@ -224,7 +309,8 @@ impl Mapping {
     /// The function of a row in its standard spelling, or `""`.
     pub(crate) fn function<'r>(&self, row: &'r Row) -> &'r str {
         let f = self.fields(Role::Function).find_map(|field| row.get(field)?.as_name()).unwrap_or_default();
-        functions::function(f).unwrap_or(f)
+        let f = functions::function(f).unwrap_or(f);
+        self.synonyms.translate(f).unwrap_or(f)
     }
 
     /// The scale of the times. `unit` comes from the user.
@@ -245,7 +331,11 @@ impl Mapping {
         let is_jepsen = self.layout == Layout::Events && fields.all[field].word == "time";
         match (Scale::infer(&stamps, is_jepsen), split_unit(&fields.all[field].word).1) {
             // Next to dates, the user's unit can only be that of durations.
-            (Some(dates @ Scale::Dates { .. }), _) if unit.is_none() || self.has(Role::Duration) => Some(dates),
+            (Some(dates @ (Scale::Dates { .. } | Scale::TimesOfDay)), _)
+                if unit.is_none() || self.has(Role::Duration) =>
+            {
+                Some(dates)
+            }
             _ if let Some(unit) = unit => Some(Scale::Numbers(unit, Basis::User)),
             (_, Some(unit)) => Some(Scale::Numbers(unit, Basis::FieldName)),
             (scale, None) => scale,
@@ -267,11 +357,22 @@ pub(crate) fn decimal_point(value: &Datum, has_comma: bool) -> Datum {
 fn use_of(number: usize, fields: &Fields, sample: &Sample, map: &FieldMap) -> Use {
     let field = &fields.all[number];
     let profile = sample.profile(number);
+    if sample.unrelated_fields.contains(&number) {
+        return Use::Leftover;
+    }
+    let is_grpc = has_grpc_codes(field, number, sample);
     let bound = |role: Role, rank: u8| {
         let style = match field.word.as_str() {
             "type" => Style::EventType,
             "failed" | "timed-out" | "is-error" | "unknown" => Style::NegatedFlag,
-            "found" | "exists" => Style::Existence,
+            "found" | "exists" | "existed" => Style::Existence,
+            "hit" | "present" if profile.all(profile.flags) => Style::Existence,
+            _ if is_grpc => Style::Grpc,
+            _ if field.is_log_level() => Style::Level,
+            _ if field.suggested.is_none() && profile.levels == sample.rows.len() as u64 => Style::Level,
+            _ if field.is_message() && role == Role::Error => Style::Message,
+            _ if profile.all(profile.flags) && names_failure(field) => Style::NegatedFlag,
+            _ if matches!(field.suggested, Some((Role::Applied, _))) => Style::Answer,
             "success" | "ok" | "succeeded" | "successful" | "is-ok" | "is-success" => Style::Flag,
             // In a field named `status`, 0 could mean either success or failure.
             _ if profile.all(profile.flags) && field.suggested.is_none_or(|(role, _)| role != Role::Outcome) => {
@@ -289,7 +390,9 @@ fn use_of(number: usize, fields: &Fields, sample: &Sample, map: &FieldMap) -> Us
         "rebalance-log" | "seek-to-beginning?" | "final?" | "final" | "is_final" => return Use::Detail,
         _ => {}
     }
-    let Some((role, rank)) = role_by_name(field, fields) else { return Use::Leftover };
+    let Some((role, rank)) = role_by_name(field, fields).or(is_grpc.then_some((Role::Outcome, 50))) else {
+        return Use::Leftover;
+    };
     let is_standard = rank == 0 && field.parent.is_none();
     let has_other_values = profile.values > 0 && profile.times == 0;
     let role = match role {
@@ -310,6 +413,29 @@ fn use_of(number: usize, fields: &Fields, sample: &Sample, map: &FieldMap) -> Us
     }
     // `--map value=...` also replaces the fields that would otherwise supply arguments.
     if map.has(role) || (role == Role::Input && map.has(Role::Value)) { Use::Leftover } else { bound(role, rank + 1) }
+}
+
+/// Whether a flag with this name is true when something went wrong, as `has_error` is.
+pub(crate) fn names_failure(field: &Field) -> bool {
+    const WORDS: &str =
+        "aborted canceled cancelled err error errored exception fail failed failure rejected timed timedout timeout";
+    !field.word.starts_with("no") && field.word.split('-').any(|word| WORDS.split(' ').any(|known| known == word))
+}
+
+/// Whether a field holds gRPC status codes. Unless its name says so, the values must rule out a flag
+/// and an exit code, which are usually 0 or 1.
+fn has_grpc_codes(field: &Field, number: usize, sample: &Sample) -> bool {
+    if !field.word.ends_with("status") && !field.word.ends_with("code") && field.word != "rc" {
+        return false;
+    }
+    let has = |code: i64| sample.values(number).any(|value| *value == Datum::Int(code));
+    let are_codes = || sample.values(number).all(|value| matches!(value, Datum::Nil | Datum::Int(0..=16)));
+    let is_status = matches!(field.word.as_str(), "status" | "status-code" | "code");
+    field.name.to_lowercase().contains("grpc")
+        || (matches!(field.word.as_str(), "rc" | "error-code" | "err-code") && are_codes() && has(14))
+        || (field.word.starts_with("rpc") && are_codes())
+        || (is_status && are_codes() && has(0) && (has(4) || has(14) || (has(5) && !has(1))))
+        || (is_status && field.word != "code" && has(0) && !sample.profile(number).varies)
 }
 
 /// The role that a field's name suggests. Inside a wrapper, `value` is the argument or the result.

@@ -1,6 +1,8 @@
 //! Statistics about the values of a field. They settle names with several meanings and show which
 //! roles a field could fill.
 
+use std::collections::BTreeSet;
+
 use crate::formats::import::fields::functions;
 use crate::formats::import::fields::outcome::{self, Signal};
 use crate::formats::import::fields::row::Row;
@@ -22,6 +24,8 @@ pub(crate) struct Profile {
     /// Statuses and messages that suggest that something went wrong.
     pub(crate) failures: u64,
     pub(crate) texts: u64,
+    /// Names of log levels.
+    pub(crate) levels: u64,
     pub(crate) times: u64,
     /// Whether a time is smaller than the time before it.
     pub(crate) time_falls: bool,
@@ -47,6 +51,8 @@ impl Profile {
         let message = status.or_else(|| text.and_then(outcome::of_message));
         self.texts += u64::from(text.is_some());
         self.functions += u64::from(text.is_some_and(functions::is_function));
+        self.levels +=
+            u64::from(self.levels + 1 == self.values && text.is_some() && outcome::severity(value).is_some());
         self.booleans += u64::from(matches!(value, Datum::Bool(_)));
         self.flags += u64::from(outcome::flag(value).is_some());
         self.statuses += u64::from(status.is_some());
@@ -76,6 +82,8 @@ impl Profile {
 #[derive(Debug, Default)]
 pub(crate) struct Sample {
     pub(crate) rows: Vec<Row>,
+    /// The fields that have so far appeared only in lines that are not operations.
+    pub(crate) unrelated_fields: BTreeSet<usize>,
     /// Indexed by field.
     profiles: Vec<Profile>,
 }
@@ -90,6 +98,7 @@ impl Sample {
             }
             self.profiles[cell.field].add(&cell.value);
         }
+        self.unrelated_fields.retain(|field| row.get(*field).is_none());
         self.rows.push(row);
     }
 

@@ -23,6 +23,10 @@ pub(crate) struct Slots<'r> {
     pub(crate) event_type: Option<EventType>,
     /// Whether a field such as `found` is false.
     pub(crate) is_missing: bool,
+    /// The cell of a field such as `found`.
+    pub(crate) existence: Option<u16>,
+    /// Whether the only sign of an error is a false flag, which could also be an answer.
+    pub(crate) is_vaguely_false: bool,
     /// Whether a flag inside a response, such as `Output.Ok`, is false.
     pub(crate) is_declined: bool,
     pub(crate) details: Vec<(Datum, Datum)>,

@@ -23,6 +23,7 @@ pub(crate) fn value(text: &str, names: &mut Names) -> Datum {
         return number;
     }
     if text.starts_with(['[', '{', '(', '"', '#', ':'])
+        && !(text.starts_with('(') && numbers::may_mean_absent(&Datum::text(text)))
         && let Ok(value) = structured(text, names)
     {
         return value;

@@ -1,7 +1,7 @@
 //! Detects the format of a file from its first bytes.
 
 use super::csv::Header;
-use super::jepsen_log;
+use super::{jepsen_log, logfmt};
 use crate::formats::import::fields::roles::FieldMap;
 use crate::history::recording::format::Format;
 
@@ -18,6 +18,8 @@ pub(crate) fn guess(window: &[u8], map: &FieldMap) -> Option<Format> {
         _ if Header::by_names(window, map).is_some() => Some(Format::Csv),
         // A bare array of DBCop sessions.
         [b'[', rest @ ..] if beginning(rest).first() == Some(&b'[') && has(start, b"\"events\"") => Some(Format::Dbcop),
+        _ if has_titled_json(window, map) => Some(Format::Json),
+        _ if is_logfmt(window, map) => Some(Format::Log),
         [b'[' | b'(', ..] => Some(Format::Edn),
         [b'#', b'{' | b'_' | b':' | b'a'..=b'z', ..] => Some(Format::Edn),
         [b'w' | b'r', b'(', ..] => Some(Format::Plume),
@@ -27,6 +29,27 @@ pub(crate) fn guess(window: &[u8], map: &FieldMap) -> Option<Format> {
         [b'-', b'-', ..] | [b'=', b'=', ..] => Some(Format::Awdit),
         _ => None,
     }
+}
+
+fn lines(window: &[u8]) -> impl Iterator<Item = &[u8]> {
+    window.split(|byte| *byte == b'\n')
+}
+
+/// Whether a log is in logfmt, as opposed to Jepsen's log lines.
+pub(crate) fn is_logfmt(window: &[u8], map: &FieldMap) -> bool {
+    !lines(window).any(jepsen_log::is_operation) && lines(window).any(|line| logfmt::is_operation(line, map))
+}
+
+/// Whether JSON records follow some other text.
+fn has_titled_json(window: &[u8], map: &FieldMap) -> bool {
+    let is_record = |line: &&[u8]| match line.trim_ascii() {
+        [b'{', rest @ ..] | [b'[', b'{', rest @ ..] => rest.trim_ascii().starts_with(b"\"") && has(rest, b"\":"),
+        _ => false,
+    };
+    let records = lines(window).filter(is_record).count();
+    records > 0
+        && !lines(window).any(jepsen_log::is_operation)
+        && records > lines(window).filter(|line| logfmt::is_operation(line, map)).count()
 }
 
 /// Returns the offset in the window of an operation that follows a prefix on its line, such as the

@@ -36,6 +36,22 @@ pub(crate) fn blank(window: &[u8], ended: bool) -> Parsed<(usize, ())> {
     if at == window.len() && !ended { Err(Stop::More) } else { Ok((at, ())) }
 }
 
+/// Takes the next line if it is plain text, such as a title, and not JSON or a fragment of it.
+pub(crate) fn prose(window: &[u8], ended: bool) -> Parsed<(usize, Option<Box<str>>)> {
+    let start = window.strip_prefix(b"[").map_or(window, <[u8]>::trim_ascii_start);
+    match start.first() {
+        None if !ended => return Err(Stop::More),
+        None | Some(b'{' | b'[' | b']' | b'"') => return Ok((0, None)),
+        Some(_) => {}
+    }
+
+    let end = memchr::memchr(b'\n', window).or(ended.then_some(window.len())).ok_or(Stop::More)?;
+    let line = String::from_utf8_lossy(&window[..end]);
+    let has_words = line.contains(|letter: char| letter.is_alphabetic() || "=-*_".contains(letter));
+    let is_fragment = line.contains("\":") || line.contains('{') != line.contains('}');
+    Ok(if has_words && !is_fragment { (end, Some(line.into())) } else { (0, None) })
+}
+
 /// Parses the next piece of a file.
 pub(crate) fn piece(
     window: &[u8],

@@ -7,4 +7,5 @@ pub(crate) mod edn;
 pub(crate) mod jepsen_edn;
 pub(crate) mod jepsen_log;
 pub(crate) mod json;
+pub(crate) mod logfmt;
 pub(crate) mod transactions;

@@ -1,0 +1,103 @@
+//! Accounts for keys that expire.
+//!
+//! A key may vanish once its time to live has passed since the write began, unless the write was
+//! certainly overwritten. Systems expire keys lazily, so a key may also outlive that time.
+
+use std::collections::BTreeSet;
+
+use super::absence::{RunningMax, observed, register_name, stored};
+use super::edits::{Edits, by_key};
+use crate::checker::ignorable::is_ignorable;
+use crate::checker::read_results::collects_writes;
+use crate::formats::import::fields::marks::Lifetime;
+use crate::history::event::{EventType, Outcome};
+use crate::history::recording::datum::Datum;
+use crate::history::recording::pairing::RecordedOperation;
+
+/// Rewrites the operations that may have found a key expired.
+pub(super) fn delete_expired<'r>(operations: &[RecordedOperation<'r>], edits: &mut Edits<'r>) {
+    edits.note = "A read of nil after the key's time to live is checked as the delete of that key.";
+    let is_modeled = edits.recording.has_times() && !collects_writes(edits.recording);
+
+    for mut operations in by_key(operations) {
+        operations.retain(|operation| operation.outcome != Outcome::Fail && !is_ignorable(operation));
+        if is_modeled && operations.iter().all(|operation| register_name(operation).is_some()) {
+            expire_register(&operations, edits);
+        } else {
+            doubt_after_expiry(&operations, edits);
+        }
+    }
+}
+
+/// Makes violations uncertain if anything may have expired before the last of the operations.
+pub(super) fn doubt_after_expiry(operations: &[RecordedOperation<'_>], edits: &mut Edits<'_>) {
+    let end = operations.iter().filter_map(RecordedOperation::ended_at).max().unwrap_or(u64::MAX);
+    let expires = |operation: &&RecordedOperation<'_>| {
+        Lifetime::of(operation).is_some_and(|lifetime| lifetime.deadlines(operation)[0] <= end)
+    };
+
+    if let Some(operation) = operations.iter().find(expires) {
+        edits.caveat.get_or_insert(format!(
+            "The time to live or lease on line {} may have ended, and expiry is not modeled for these operations. \
+             Record a history in which nothing expires.",
+            operation.invocation.line
+        ));
+    }
+}
+
+/// Returns the caveat for an operation that follows an expiry under only one choice of units.
+pub(super) fn unit_caveat(line: u32) -> String {
+    format!(
+        "A time to live or lease may have ended before line {line}, but the log does not state its length in a known \
+         unit. Put the units into the field names, as in `ttl_ms` and `start_ms`."
+    )
+}
+
+fn expire_register<'r>(operations: &[RecordedOperation<'r>], edits: &mut Edits<'r>) {
+    let writes = || operations.iter().filter(|operation| stored(operation).is_some());
+    let expiring = || writes().filter_map(|write| Some((write, Lifetime::of(write)?)));
+    let expiring_values: BTreeSet<&Datum> = expiring().filter_map(|(write, _)| stored(write)).collect();
+
+    // Each entry is the first position by which this operation or a later one shows an overwrite.
+    let mut overwritten = vec![u32::MAX; operations.len() + 1];
+    for (at, operation) in operations.iter().enumerate().rev() {
+        let reads_other = observed(operation).is_some_and(|value| !value.is_nil() && !expiring_values.contains(value));
+        let end = operation.ended.filter(|_| reads_other || stored(operation).is_some());
+        overwritten[at] = overwritten[at + 1].min(end.unwrap_or(u32::MAX));
+    }
+    let current_until = |write: &RecordedOperation<'_>| {
+        overwritten[operations.partition_point(|other| other.began <= write.ended.unwrap_or(u32::MAX))]
+    };
+    let [possible, certain] = [0, 1].map(|bound| {
+        RunningMax::new(expiring().map(|(write, lifetime)| (lifetime.deadlines(write)[bound], current_until(write))))
+    });
+    let acknowledged = RunningMax::new(writes().filter_map(|write| Some((write.began.into(), write.ended?))));
+
+    for operation in operations {
+        let expects_nil =
+            register_name(operation) == Some("cas") && matches!(operation.argument().items(), Some([Datum::Nil, _]));
+        if !expects_nil && observed(operation) != Some(&Datum::Nil) {
+            continue;
+        }
+
+        let end = operation.ended_at().unwrap_or(u64::MAX - 1);
+        if certain.up_to(end) <= Some(operation.began) {
+            if possible.up_to(end) > Some(operation.began) {
+                edits.caveat.get_or_insert_with(|| unit_caveat(operation.invocation.line));
+            }
+        } else if let Some(value) = stored(operation) {
+            // Of two clients that race for an expired key, only one may win, so only the first to
+            // finish becomes an unconditional write.
+            if operation.ended.is_none_or(|ended| certain.up_to(end) >= Some(ended)) {
+                edits.replace(operation, "write", value);
+            } else if edits.caveat.is_none() {
+                doubt_after_expiry(operations, edits);
+            }
+        } else if acknowledged.up_to(operation.ended.map_or(u64::MAX, u64::from)) > Some(operation.began) {
+            // A delete could also explain the loss of the concurrent write.
+            edits.set_outcome(operation, EventType::Fail);
+        } else {
+            edits.replace(operation, "delete", &Datum::Nil);
+        }
+    }
+}

@@ -1,0 +1,71 @@
+//! Reads what a row says about an operation's effect apart from its status: its log level, and
+//! whether it found or changed anything.
+
+use super::conventions::Conventions;
+use super::slots::Slots;
+use crate::formats::import::fields::functions;
+use crate::formats::import::fields::marks::Mark;
+use crate::formats::import::fields::outcome::{self, Severity, Signal};
+use crate::formats::import::fields::roles::Role;
+use crate::formats::import::fields::row::{Field, Fields};
+use crate::history::recording::datum::Datum;
+
+/// Takes the outcome from the log level and the message, if no other field reports one.
+pub(super) fn apply_log_level(slots: &mut Slots<'_>, f: &str, fields: &Fields) {
+    if slots.signal > Some(Signal::Returned) {
+        return;
+    }
+    let find = |fits: fn(&Field) -> bool| {
+        slots.row.cells.iter().find(|cell| fits(&fields.all[cell.field])).map(|cell| &cell.value)
+    };
+    let Some(severity @ (Severity::Warning | Severity::Error)) = find(Field::is_log_level).and_then(outcome::severity)
+    else {
+        return;
+    };
+
+    // A client may log an error because the value that it read is wrong.
+    let has = |role: Role| {
+        slots
+            .cell(role)
+            .is_some_and(|cell| !matches!(cell.value, Datum::Nil | Datum::Int(0)) && cell.value.as_name() != Some(""))
+    };
+    if functions::returns_value(f) && (has(Role::Value) || has(Role::Result)) {
+        return;
+    }
+    let message = find(Field::is_message).and_then(Datum::as_name).and_then(outcome::of_message);
+    slots.signal = Signal::combine(slots.signal, message.or((severity == Severity::Error).then_some(Signal::Error)));
+}
+
+/// Applies a flag such as `applied`, a row count, or the reply to a delete.
+pub(super) fn apply_effect(slots: &mut Slots<'_>, f: &str, conventions: &Conventions) {
+    if !slots.signal.is_none_or(Signal::is_success) || functions::returns_value(f) {
+        return;
+    }
+    let is_delete = functions::is_delete(f);
+    let replies_with_count = is_delete || matches!(f, "insert" | "update");
+    let reply = slots.cell(Role::Result).filter(|_| replies_with_count);
+    let existence = slots.existence.filter(|_| is_delete).map(|cell| &slots.row.cells[usize::from(cell)]);
+    let candidates = [slots.cell(Role::Applied), existence, reply];
+    let found = candidates.into_iter().flatten().find_map(|cell| Some((cell.field, outcome::effect(&cell.value)?)));
+    let Some((field, has_effect)) = found else { return };
+
+    // If writes return `true`, then `false` may report an error.
+    let is_reply = reply.is_some_and(|reply| reply.field == field);
+    let is_flag = is_reply && reply.is_some_and(|reply| matches!(reply.value, Datum::Bool(_)));
+    if is_flag && (!is_delete || (slots.signal.is_none() && conventions.is_true_in_writes(field))) {
+        return;
+    }
+    // An insert into a set may repeat its element, and its reply may be an ID.
+    if is_reply && !is_delete && !reply.is_some_and(|reply| matches!(reply.value, Datum::Int(0 | 1))) {
+        return;
+    }
+    if is_reply {
+        slots.take(Role::Result);
+    }
+
+    if has_effect && f == "update" {
+        slots.details.push(Mark::Applied.with(Datum::Nil));
+    } else if !has_effect && conventions.reports_effect(field, f) {
+        slots.signal = Some(if is_delete { Signal::NotFound } else { Signal::Failed });
+    }
+}
