@@ -76,13 +76,18 @@ impl<'c> Prepared<'c> {
 /// Upgrades a vacuous linearizability verdict to `holds` if some operation observed a value. No
 /// read could have been stale, but one could have returned a value that was never written, so
 /// finding an order is still evidence.
-fn upgrade_vacuous(mut verdict: Verdict, recording: &Recording) -> Verdict {
+fn upgrade_vacuous(verdict: Verdict, recording: &Recording) -> Verdict {
     let observed = |record: &&Record| {
         let observes = is_read(&record.f) || matches!(&*record.f, "cas" | "compare-and-set");
         record.kind == EventType::Ok && observes && !record.value.is_nil()
     };
     let seen = recording.client_records().filter(observed).count() as u64;
-    if seen > 0 && !recording.no_real_time && has_nothing_to_judge(&verdict) {
+    if recording.no_real_time { verdict } else { upgrade_if_observed(verdict, seen) }
+}
+
+/// Like [`upgrade_vacuous`], for a history in which `seen` operations observed a value.
+pub(crate) fn upgrade_if_observed(mut verdict: Verdict, seen: u64) -> Verdict {
+    if seen > 0 && has_nothing_to_judge(&verdict) {
         let seen = counted(seen, "operation");
         let message =
             format!("{seen} observed a value, and one order explains every result. No read could have been stale.");

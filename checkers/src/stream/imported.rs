@@ -14,6 +14,7 @@
 use std::collections::BTreeMap;
 use std::io::{self, Read};
 
+use crate::checker::shape::is_composite;
 use crate::formats::import::error::ImportError;
 use crate::formats::import::options::Settings;
 use crate::formats::import::ordered::{Declined, FileSummary, Place, read_records};
@@ -44,6 +45,8 @@ pub(crate) struct Survey {
     is_plain: bool,
     /// The meaning of successful nil reads, or `None` if there are none.
     pub(crate) nil_reads: Option<NilReads>,
+    /// The number of reads that returned a value.
+    pub(crate) observations: u64,
     has_zero_read: bool,
     /// The earliest position at which 0 may have been written to each key.
     written_zeros: BTreeMap<Box<str>, u32>,
@@ -58,10 +61,14 @@ pub(crate) fn survey(
 ) -> Result<Survey, Declined> {
     let mut survey = Survey { is_keyed, is_plain: true, ..Survey::default() };
     let (mut has_nil_read, mut is_bare) = (false, true);
+    let (mut writes_collections, mut collection_read) = (false, None);
     let (summary, unfinished) = read_operations(file, settings, is_keyed, &mut |record, _, open| {
         is_bare &= nil_reads::is_bare(record);
+        writes_collections |= is_composite(&open.invocation.value);
         if record.kind == EventType::Ok && open.f == Function::Read {
             has_nil_read |= record.value.is_nil();
+            survey.observations += u64::from(!record.value.is_nil());
+            collection_read = collection_read.or(is_composite(&record.value).then_some(record.line));
             survey.has_zero_read |= record.value == Datum::Int(0);
         }
         if matches!(record.kind, EventType::Invoke | EventType::Ok) {
@@ -72,6 +79,12 @@ pub(crate) fn survey(
         }
         Ok(())
     })?;
+
+    // The models were selected from a sample, which may end before the first read.
+    if let Some(line) = collection_read.filter(|_| !writes_collections) {
+        let why = format!("Line {line}: this read returns a collection, so the writes may add elements to a set.");
+        return Err(Declined::NeedsMemory(why));
+    }
     unfinished.iter().for_each(|open| survey.note_zero(open));
 
     let by_format = || nil_reads::default_for_format(summary.format, summary.has_indices, is_bare);

@@ -55,7 +55,7 @@ use crate::registers::visibility::check::{self, Counts};
 use crate::selection::applicable::{applicable, models_of};
 use crate::selection::register_models::find_register_model;
 use crate::selection::registry::{UnknownChecker, find};
-use crate::selection::{nil_reads, uncertain_order};
+use crate::selection::{nil_reads, preparation, uncertain_order};
 use crate::util::text::counted;
 use crate::verdict::options::CheckOptions;
 use crate::verdict::reason::Reason;
@@ -282,6 +282,7 @@ pub fn check_stream<'r>(
         return Ok(unknown(models, "The operations are not plain reads and writes of registers.", records, notes));
     }
 
+    let observations = survey.observations;
     let is_zero_first = survey.zeros().is_some();
     let is_zero_written = survey.zeros().is_some_and(|zeros| !zeros.is_empty());
     let mut file = ImportedEvents::new(open, settings.clone(), survey, memory_max / 4);
@@ -296,6 +297,9 @@ pub fn check_stream<'r>(
     judged.notes.splice(0..0, notes);
     judged.passes += 1;
     for verdict in &mut judged.verdicts {
+        if verdict.checker == "linearizable" {
+            *verdict = preparation::upgrade_if_observed(verdict.clone(), observations);
+        }
         if is_zero_written && verdict.checker == "linearizable" && verdict.judgement == Judgement::Violated {
             let why = "A read returned 0, which could be the initial value or a written value, so one pass cannot decide this model.";
             let needed = size(whole_bytes(bytes, format));

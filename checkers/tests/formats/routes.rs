@@ -105,6 +105,21 @@ fn application_logs_get_one_verdict() {
 }
 
 #[test]
+fn a_read_beyond_the_sample_can_show_that_writes_are_not_on_a_register() {
+    let writes: String = (1..=PADDING).map(|value| update("write", &value.to_string())).collect();
+    let check_with = |result| check(&(writes.clone() + &operation("read", "nil", result)), "linearizable", TIGHT);
+
+    assert_eq!(check_with("1").unwrap(), (Route::Streamed, Judgement::Violated));
+    assert_eq!(check_with("#{1 2}").unwrap(), (Route::Streamed, Judgement::Unknown));
+}
+
+#[test]
+fn reads_that_could_not_be_stale_are_evidence_on_every_route() {
+    let file = update("put", "1").replace(":ok", ":info") + &operation("get", "nil", "1").repeat(PADDING as usize);
+    assert_routes(&file, "linearizable", Judgement::Holds, Some(Route::Streamed));
+}
+
+#[test]
 fn sets_get_one_verdict() {
     let elements: Vec<String> = (0..PADDING).map(|element| element.to_string()).collect();
     let start: String = elements.iter().map(|element| update("add", element)).collect();

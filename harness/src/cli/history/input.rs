@@ -6,7 +6,7 @@ use clap::Args;
 use hearsay_checkers::CheckOptions;
 use hearsay_checkers::import::{Description, FieldMap, Format, ImportOptions, LoadError, Settings, TimeUnit};
 use hearsay_checkers::jepsen_store::TestSettings;
-use hearsay_checkers::record::{Known, Process, Record, Recording};
+use hearsay_checkers::record::{Known, Record, Recording};
 use hearsay_checkers::stream::{Reader, Request, RouteError, Routed};
 use hearsay_engine::store::plain_or_compressed;
 use hearsay_inputs::history_file::{HistoryFile, ReadProgress};
