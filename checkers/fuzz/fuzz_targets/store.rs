@@ -8,7 +8,7 @@ use hearsay_checkers::jepsen_store::{StoredResult, read_settings};
 libfuzzer_sys::fuzz_target!(|bytes: &[u8]| {
     if let Some(stored) = StoredResult::parse(bytes) {
         for found in [Judgement::Holds, Judgement::Violated, Judgement::Unknown] {
-            assert_eq!(stored.difference(found, &[]).is_none(), found == stored.verdict);
+            assert!(stored.difference(found, &[]).is_some() || found == stored.verdict);
         }
     }
 

@@ -142,7 +142,8 @@ fn a_stored_result_separates_consistency_from_statistics() {
     let stored = StoredResult::parse(text.as_bytes()).unwrap();
     assert_eq!((stored.verdict, stored.consistency), (Violated, Holds));
     assert!(stored.difference(Holds, &[]).unwrap().contains("`cas` never succeeded"));
-    assert_eq!(stored.difference(Violated, &[]), None);
+    assert!(stored.difference(Violated, &[]).is_some());
+    assert_eq!(StoredResult::parse(b"{:valid? false}").unwrap().difference(Violated, &[]), None);
 
     assert!((0..text.len()).all(|end| StoredResult::parse(&text.as_bytes()[..end]).is_none()));
 }

@@ -62,7 +62,8 @@ impl StoredResult {
     /// Explains the difference from `found`, the combined result of `verdicts`. Returns `None` if
     /// both agree.
     pub fn difference(&self, found: Judgement, verdicts: &[Verdict]) -> Option<String> {
-        if found == self.verdict {
+        // A test that failed only in its statistics does not confirm our violation.
+        if found == self.verdict && (found == self.consistency || found != Judgement::Violated) {
             return None;
         }
 
