@@ -17,7 +17,7 @@
 //!
 //! `wrong-sum` and `resurrected` are liveness violations if the nodes differ. The verdict is unknown
 //! if no node was read after the last change, or if a node was asked and never answered. This model
-//! is never selected automatically, because few histories have such reads.
+//! is a default only for the workloads in [`crate::selection::promised`].
 
 use std::collections::{BTreeMap, BTreeSet};
 
