@@ -30,7 +30,7 @@ use crate::transactions::checker::{check_transactions, transactions};
 use crate::transactions::level::Level;
 use crate::util::text::counted;
 use crate::verdict::options::CheckOptions;
-use crate::verdict::reason::Inconclusive;
+use crate::verdict::reason::{Inconclusive, Reason};
 use crate::verdict::{Judgement, Verdict};
 
 /// A case as the models see it.
@@ -76,13 +76,18 @@ impl<'c> Prepared<'c> {
 /// Upgrades a vacuous linearizability verdict to `holds` if some operation observed a value. No
 /// read could have been stale, but one could have returned a value that was never written, so
 /// finding an order is still evidence.
-fn upgrade_vacuous(mut verdict: Verdict, recording: &Recording) -> Verdict {
+fn upgrade_vacuous(verdict: Verdict, recording: &Recording) -> Verdict {
     let observed = |record: &&Record| {
         let observes = is_read(&record.f) || matches!(&*record.f, "cas" | "compare-and-set");
         record.kind == EventType::Ok && observes && !record.value.is_nil()
     };
     let seen = recording.client_records().filter(observed).count() as u64;
-    if seen > 0 && !recording.no_real_time && has_nothing_to_judge(&verdict) {
+    if recording.no_real_time { verdict } else { upgrade_if_observed(verdict, seen) }
+}
+
+/// Like [`upgrade_vacuous`], for a history in which `seen` operations observed a value.
+pub(crate) fn upgrade_if_observed(mut verdict: Verdict, seen: u64) -> Verdict {
+    if seen > 0 && has_nothing_to_judge(&verdict) {
         let seen = counted(seen, "operation");
         let message =
             format!("{seen} observed a value, and one order explains every result. No read could have been stale.");
@@ -90,6 +95,18 @@ fn upgrade_vacuous(mut verdict: Verdict, recording: &Recording) -> Verdict {
         verdict = verdict.because(Judgement::Holds, message);
     }
     verdict
+}
+
+/// Makes a violation unknown if the importer found another plausible meaning of the log.
+fn apply_caveat(verdict: Verdict, recording: &Recording) -> Verdict {
+    let Some(caveat) = recording.reading.caveat.as_ref().filter(|_| verdict.judgement == Judgement::Violated) else {
+        return verdict;
+    };
+
+    let mut unknown = Verdict::new(&verdict.checker).unknown(Reason::Ambiguous, caveat.clone());
+    unknown.explanation.push("As it was read, the history would violate the model:".to_owned());
+    unknown.explanation.extend(verdict.explanation);
+    unknown
 }
 
 /// Returns the recording as the register models see it.
@@ -129,12 +146,21 @@ impl<'c> PreparedCase<'c> {
             }),
             None => self.check_case(checker, case, options),
         };
+        let verdict = apply_caveat(verdict, recording);
         unrecognized::account_for_mismatches(verdict, checker, (recording, vocabulary), unfit, options)
     }
 
     /// Runs the model. For a register model, also applies the rules for nil reads and for
     /// registers that start at 0.
     fn check_case(&self, checker: &Checker, case: &Case, options: &CheckOptions) -> Verdict {
+        // These models take nil for an empty object. Knossos's convention applies only to registers.
+        let reads_nil_as_empty =
+            matches!(checker.name, "set" | "set-full" | "removals" | "counter" | "eventual" | "bank");
+        if reads_nil_as_empty && !case.is_run() {
+            let nil_reads = options.nil_reads.or(Some(NilReads::Absent));
+            return super::nil_reads::check_model(checker, case, &CheckOptions { nil_reads, ..options.clone() });
+        }
+
         if checker.register_properties().is_none() {
             return uncertain_order::check_model(checker, case, options);
         }

@@ -7,12 +7,14 @@
 //! - A process that is a number is a client. A record without a process also comes from a client.
 //! - A name that starts with `nemesis` is not a client. It is Jepsen's fault injector.
 //! - A name with a `view` or `deliver` record is not a client. It is a node that reports its view
-//!   of the cluster or the delivery of a message.
+//!   of the cluster or the delivery of a message. If it also invokes these operations, it is a
+//!   client like any other.
 //! - Any other name, such as `"client-a"`, is a client unless all of its records have the type
 //!   `info`.
 //!
 //! The module also provides `ByProcess`, a map that stores one value for each process.
 
+use std::borrow::Cow;
 use std::cell::OnceCell;
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -84,16 +86,19 @@ pub(crate) fn is_nemesis(name: &str) -> bool {
 
 /// Scans the records for named clients, by the rules in the module documentation.
 fn names(records: &[Record]) -> Clients {
-    let (mut clients, mut nodes) = (BTreeSet::new(), BTreeSet::new());
+    let (mut clients, mut nodes, mut invokers) = (BTreeSet::new(), BTreeSet::new(), BTreeSet::new());
     for record in records {
         let Process::Named(name) = &record.process else { continue };
         if matches!(record.f.as_ref(), "view" | "deliver") {
-            nodes.insert(Text::clone(name));
+            let names = if record.kind == EventType::Invoke && !is_nemesis(name) { &mut invokers } else { &mut nodes };
+            names.insert(Text::clone(name));
         } else if record.kind != EventType::Info && !is_nemesis(name) && !clients.contains(name) {
             clients.insert(Text::clone(name));
         }
     }
+
     clients.retain(|name| !nodes.contains(name));
+    clients.append(&mut invokers);
     Clients(clients)
 }
 
@@ -103,7 +108,7 @@ pub(crate) struct ByProcess<'r, T> {
     /// The values of processes whose number is below [`DENSE_MAX`], indexed by that number.
     dense: Vec<T>,
     /// The values of named processes and of processes with larger numbers.
-    others: BTreeMap<&'r Process, T>,
+    others: BTreeMap<Cow<'r, Process>, T>,
 }
 
 impl<T> Default for ByProcess<'_, T> {
@@ -118,14 +123,21 @@ impl<'r, T: Default> ByProcess<'r, T> {
     pub(crate) fn of(&mut self, process: &'r Process) -> Option<&mut T> {
         match process {
             Process::Unnamed => None,
-            Process::Client(number) if *number < DENSE_MAX => {
-                let number = *number as usize;
-                if self.dense.len() <= number {
-                    self.dense.resize_with(number + 1, T::default);
-                }
-                Some(&mut self.dense[number])
-            }
-            process => Some(self.others.entry(process).or_default()),
+            Process::Client(number) => Some(self.of_number(*number)),
+            Process::Named(_) => Some(self.others.entry(Cow::Borrowed(process)).or_default()),
         }
+    }
+
+    /// Like [`ByProcess::of`], for a caller that does not keep the records.
+    pub(crate) fn of_number(&mut self, number: u64) -> &mut T {
+        if number >= DENSE_MAX {
+            return self.others.entry(Cow::Owned(Process::Client(number))).or_default();
+        }
+
+        let number = number as usize;
+        if self.dense.len() <= number {
+            self.dense.resize_with(number + 1, T::default);
+        }
+        &mut self.dense[number]
     }
 }

@@ -54,7 +54,7 @@ pub(crate) fn begins_as_zero(recording: &Recording) -> bool {
             zero |= record.value == Datum::Int(0);
         }
     }
-    zero
+    zero && !recording.reading.starts_empty
 }
 
 /// Returns, for each key, the earliest position at which 0 may have been written.
@@ -164,5 +164,15 @@ impl RegistersBuilder {
     pub(crate) fn finish(self, clock: Clock, notes: Vec<String>) -> Registers {
         let values = (!self.is_plain).then(|| self.texts.into_texts());
         Registers { ops: self.ops, keys: self.keys.into_texts(), sessions: self.sessions.count, values, clock, notes }
+    }
+
+    /// Reserves space for this many operations.
+    pub(crate) fn reserve(&mut self, operations: usize) {
+        self.ops.reserve(operations);
+    }
+
+    /// The memory in use.
+    pub(crate) fn bytes(&self) -> usize {
+        size_of_val(&*self.ops) + self.keys.bytes() + self.texts.bytes()
     }
 }
