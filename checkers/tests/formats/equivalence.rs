@@ -6,7 +6,8 @@ use hearsay_checkers::export::{ExportFormat, write_recording};
 use hearsay_checkers::import::{Format, ImportOptions, read_recording};
 use hearsay_checkers::stream::{ForeignFile, can_judge, judge_records};
 use hearsay_checkers::{
-    Budget, Case, CheckOptions, Event, EventType, Function, History, Judgement, ProcessId, checkers, judge,
+    Budget, Case, CheckOptions, Event, EventType, Function, History, Judgement, ProcessId, Reason, Verdict, checkers,
+    judge,
 };
 use proptest::prelude::*;
 use proptest::test_runner::{Config, TestRunner};
@@ -82,6 +83,11 @@ fn events(steps: &[Step], deletes: bool) -> Vec<Event> {
     events
 }
 
+/// Whether only the search for a sequential order, which needs all records, can decide the model.
+fn needs_search(verdict: &Verdict) -> bool {
+    verdict.checker == "sequential" && verdict.reason() == Some(Reason::Ambiguous)
+}
+
 #[test]
 fn verdicts_do_not_depend_on_the_form() {
     let models = models();
@@ -124,7 +130,9 @@ fn verdicts_do_not_depend_on_the_form() {
                 prop_assert_eq!(streamed.format, format);
                 for (streamed, in_memory) in streamed.judged.verdicts.iter().zip(&in_memory) {
                     let both = [streamed.judgement, in_memory.judgement];
-                    let may_be_unknown = memory_bytes_max == small_limit || in_memory.checker == "linearizable";
+                    let may_be_unknown = memory_bytes_max == small_limit
+                        || in_memory.checker == "linearizable"
+                        || needs_search(streamed);
                     let is_same = both[0] == both[1] || (may_be_unknown && both[0] == Judgement::Unknown);
                     let text = String::from_utf8_lossy(&text);
                     prop_assert!(is_same, "{form:?} of {memory_bytes_max}: {streamed:#?}\n{in_memory:#?}\n{text}");
@@ -136,8 +144,9 @@ fn verdicts_do_not_depend_on_the_form() {
             for (found, expected) in in_memory.iter().zip(&expected) {
                 // The evidence may differ if values are ordered differently.
                 let both = [found.judgement, expected.judgement];
-                let is_same =
-                    both[0] == both[1] || (!both.contains(&Judgement::Violated) && found.checker == "linearizable");
+                let is_same = both[0] == both[1]
+                    || (!both.contains(&Judgement::Violated) && found.checker == "linearizable")
+                    || needs_search(expected);
                 let text = String::from_utf8_lossy(&text);
                 prop_assert!(is_same, "{form:?} {}: {found:#?}\n{expected:#?}\n{text}", found.checker);
             }
