@@ -136,7 +136,10 @@ fn verdicts_do_not_depend_on_the_form() {
                     let is_same = both[0] == both[1] || (may_be_unknown && both[0] == Judgement::Unknown);
                     let text = String::from_utf8_lossy(&text);
                     prop_assert!(is_same, "{form:?} of {memory_bytes_max}: {streamed:#?}\n{in_memory:#?}\n{text}");
-                    if both[0] == Judgement::Holds {
+                    // If no read could be stale, the records are searched, which gives other evidence.
+                    let was_searched = streamed.checker == "linearizable"
+                        && streamed.evidence.get("reads_possibly_stale") == Some(&0.0);
+                    if both[0] == Judgement::Holds && !was_searched {
                         prop_assert_eq!(&streamed.evidence, &in_memory.evidence, "{}", text);
                     }
                 }
