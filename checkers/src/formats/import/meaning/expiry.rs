@@ -86,8 +86,8 @@ fn expire_register<'r>(operations: &[RecordedOperation<'r>], edits: &mut Edits<'
                 edits.caveat.get_or_insert_with(|| unit_caveat(operation.invocation.line));
             }
         } else if let Some(value) = stored(operation) {
-            // Of two clients that race for an expired key, only one may win, so only the first to
-            // finish becomes an unconditional write.
+            // Only one client may win a race for an expired key. The compare-and-set that finishes
+            // first therefore becomes an unconditional write.
             if operation.ended.is_none_or(|ended| certain.up_to(end) >= Some(ended)) {
                 edits.replace(operation, "write", value);
             } else if edits.caveat.is_none() {
