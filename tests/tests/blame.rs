@@ -58,6 +58,22 @@ fn a_crash_in_the_final_shutdown_counts_but_an_error_code_does_not() {
 }
 
 #[test]
+fn an_uncaught_exception_in_the_final_shutdown_counts_but_an_earlier_traceback_does_not() {
+    let run = |handler: &str| {
+        let place = workspace("start: [python3, node.py]", "phases: {warmup: 3s}");
+        let program = format!(
+            "import signal, sys, traceback\ntry: 1 / 0\nexcept Exception: traceback.print_exc()\n\
+             signal.signal(signal.SIGTERM, lambda *_: {handler})\nsignal.pause()\n"
+        );
+        place.file("node.py", &program);
+        place.run(&RUN)
+    };
+
+    run("sys.exit(1)").expect_code(0);
+    run("{}['term']").expect_code(1).expect_output("during the final shutdown").expect_output("KeyError");
+}
+
+#[test]
 fn a_corrupt_reply_to_a_readiness_check_counts() {
     for reply in [r#"{"corrupt": "12#x"}"#, r#"{"ok": "12#x"}"#] {
         let place = workspace(IDLE, "phases: {warmup: 1s}");

@@ -102,9 +102,9 @@ impl Slot {
     }
 
     /// Records the sidecars that have failed since the last call. This must be called before every
-    /// change of `asked_to_end`, `may_fail` or `may_end`, which decide how a failure counts.
+    /// change of `shutdown_start`, `may_fail` or `may_end`, which decide how a failure counts.
     fn collect_sidecar_failures(&mut self, node: NodeId) {
-        let Some(running) = self.running.as_mut().filter(|running| !running.asked_to_end) else { return };
+        let Some(running) = self.running.as_mut().filter(|running| running.shutdown_start.is_none()) else { return };
         let Some(status_file) = &mut running.sidecar_status else { return };
         let is_allowed = self.may_end || running.may_fail;
         self.sidecar_failures.extend(status_file.read(node, &self.places.log, running.log_start, is_allowed));
@@ -114,10 +114,11 @@ impl Slot {
 struct Running {
     pid: u32,
     start: u64,
-    asked_to_end: bool,
     may_fail: bool,
     /// The offset in the log at which the output of this start begins.
     log_start: u64,
+    /// The offset in the log at which the process was first asked to end.
+    shutdown_start: Option<u64>,
     sidecar_status: Option<StatusFile>,
 }
 
@@ -214,7 +215,7 @@ impl Nodes {
         let child = child.map_err(failed(format!("cannot start the process `{program}`")))?;
         let pid = child.id();
         slot.starts = start;
-        slot.running = Some(Running { pid, start, asked_to_end: false, may_fail: false, log_start, sidecar_status });
+        slot.running = Some(Running { pid, start, shutdown_start: None, may_fail: false, log_start, sidecar_status });
         drop(slots);
         child_sender.send(child).expect("the thread waits for it");
         Ok(pid)
@@ -431,7 +432,9 @@ impl Nodes {
         let slot = slots.get_mut(&node).ok_or(ProcessError::Unknown(node))?;
         slot.collect_sidecar_failures(node);
         let running = slot.running.as_mut().ok_or(ProcessError::NotRunning(node))?;
-        running.asked_to_end |= ends;
+        if ends {
+            running.shutdown_start.get_or_insert_with(|| logs::position(&slot.places.log));
+        }
         if signal == self.shared.place.stop_signal() {
             exits::stop_wrapper(running.pid, signal);
         }
@@ -516,8 +519,13 @@ impl Shared {
         // The range is fixed under the lock, before the next start can append to the log.
         let log = slot.places.log.clone();
         let log_range = slot.running.as_ref().map_or(0, |running| running.log_start)..logs::position(&log);
-        let excerpt = LazyCell::new(|| log::crash_excerpt(&log, log_range));
-        let has_crashed = |status: &ExitStatus| is_crash(&status.to_string(), || &excerpt);
+        let excerpt = LazyCell::new(|| log::crash_excerpt(&log, log_range.clone()));
+
+        // A stack trace from before the request to stop does not explain the exit.
+        let shutdown_start = slot.running.as_ref().and_then(|running| running.shutdown_start);
+        let last_range = shutdown_start.unwrap_or(log_range.start)..log_range.end;
+        let last_output = LazyCell::new(|| log::crash_excerpt(&log, last_range));
+        let has_crashed = |status: &ExitStatus| is_crash(&status.to_string(), || &last_output);
 
         // The stop signal may have killed a wrapper script, whose server then crashed.
         let was_stopped = status.signal() == Some(self.place.stop_signal() as i32);
@@ -527,7 +535,7 @@ impl Shared {
 
         slot.collect_sidecar_failures(node);
         let running = slot.running.take();
-        let asked = running.as_ref().is_some_and(|running| running.asked_to_end);
+        let asked = shutdown_start.is_some();
         let launch_failure = running.as_ref().and_then(|running| running.sidecar_status.as_ref()?.launch_failure());
         slot.last = Some((start, pid, status));
         let may_end = slot.may_end || (!status.success() && running.is_some_and(|running| running.may_fail));

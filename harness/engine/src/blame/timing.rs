@@ -19,7 +19,9 @@ pub(super) fn explains(delays: &Delays, plan: &Plan, case: Option<&Case>, failur
     match failure {
         Failure::WrongResult | Failure::Exit(Exit::Abort | Exit::Bug) => false,
         // Some systems exit on purpose when they lose a session. Hearsay's node never does.
-        Failure::Exit(Exit::Deliberate) => plan.subject.is_some() && delays.may_have_triggered(delays.ended),
+        Failure::Exit(Exit::Deliberate | Exit::Exception) => {
+            plan.subject.is_some() && delays.may_have_triggered(delays.ended)
+        }
         Failure::LogLine(verdict) => MATCH_TIMES.iter().all(|name| {
             verdict.evidence.get(*name).is_some_and(|time_ms| delays.may_have_triggered((time_ms * 1e6) as u64))
         }),

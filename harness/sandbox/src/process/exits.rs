@@ -108,7 +108,7 @@ impl Shared {
     /// The leader may be a wrapper script whose server is still saving its data. The caller that asked
     /// for the shutdown kills the group after its timeout, which ends the wait.
     pub(super) fn await_group_shutdown(&self, node: NodeId, leader: Pid) {
-        let was_asked = self.lock()[&node].running.as_ref().is_some_and(|running| running.asked_to_end);
+        let was_asked = self.lock()[&node].running.as_ref().is_some_and(|running| running.shutdown_start.is_some());
         let is_stopping = |pid: u32| {
             getpgid(Some(Pid::from_raw(pid as i32))) == Ok(leader) && !procfs::ignores(pid, self.place.stop_signal())
         };
