@@ -394,6 +394,27 @@ fn a_failing_node_does_not_reveal_the_password_and_its_run_can_be_replayed() {
 }
 
 #[test]
+fn the_kept_data_has_no_password_in_its_text_files() {
+    let place = TestDirectory::new();
+    let outside = place.path().join("outside");
+    place.file("outside", PASSWORD);
+    let script = format!(
+        "cd $1; mkdir etc; printf \"auth $2\" >etc/text; printf \"$2\\0\" >binary; ln -s {} link; exit 3",
+        outside.display()
+    );
+    place.file("node.sh", &script);
+    let subject = "subject: leaky\nnodes: 1\nstart: [sh, node.sh, '{data}', '{password}']\n\
+                   client: {name: redis, password: s3cret-Xy7}\npromises: {register: linearizable}\n";
+
+    run(&place, subject, "workload: {register: {keys: 1, clients: 1, rate: 5}}\nphases: {warmup: 1s}");
+
+    let data = place.latest().join("data/n1");
+    assert_eq!(read_text(&data.join("etc/text")), "auth [redacted]");
+    assert_eq!(read_text(&data.join("binary")), format!("{PASSWORD}\0"));
+    assert_eq!(read_text(&outside), PASSWORD);
+}
+
+#[test]
 fn options_that_a_client_cannot_use_are_errors() {
     let place = TestDirectory::new();
     for (client, message) in [

@@ -23,6 +23,7 @@ use super::run_files;
 use super::stop::{Stop, Watch, stop_for, until_ended_early};
 use super::system::System;
 use crate::disk::DiskKind;
+use crate::kept_data;
 use crate::overload::{Monitor, nanoseconds};
 use crate::progress::Progress;
 use crate::recorder::{Recorder, RecorderError, RecorderWriter};
@@ -88,6 +89,7 @@ pub async fn execute_on<S: System>(
         outcome.problem(ProblemKind::Harness, format_error_chain(&error));
     }
     run_files::close_logs(directory, &mut outcome);
+    kept_data::redact(directory, &mut outcome);
     outcome
 }
 

@@ -35,6 +35,7 @@ pub mod firewall;
 mod host;
 pub mod image;
 mod inside;
+mod kept_data;
 pub mod launcher;
 pub mod links;
 mod load;

@@ -23,5 +23,6 @@ mod tests;
 
 pub(crate) use limited_file::HEAD_BYTES;
 pub(crate) use log::Log;
+pub(crate) use redactor::Redactor;
 pub use registry::{begin_section, read_end, writer};
 pub(crate) use registry::{close_all, open, position};

@@ -4,19 +4,19 @@ use hearsay_plan::subject::Password;
 use memchr::memmem;
 
 /// The state of one stream.
-pub(super) struct Redactor {
+pub(crate) struct Redactor {
     spellings: Vec<String>,
     /// The end of the stream, if it may be the beginning of a password.
     held: Vec<u8>,
 }
 
 impl Redactor {
-    pub(super) fn new(passwords: &[Password]) -> Redactor {
+    pub(crate) fn new(passwords: &[Password]) -> Redactor {
         Redactor { spellings: passwords.iter().flat_map(Password::spellings).collect(), held: Vec::new() }
     }
 
     /// Takes the next bytes, and returns the output that later bytes cannot change.
-    pub(super) fn push(&mut self, bytes: &[u8]) -> Vec<u8> {
+    pub(crate) fn push(&mut self, bytes: &[u8]) -> Vec<u8> {
         self.held.extend_from_slice(bytes);
 
         let incomplete_length = |spelling: &String| {
@@ -29,7 +29,7 @@ impl Redactor {
     }
 
     /// Returns the output that remains if the stream ends here.
-    pub(super) fn rest(&self) -> Vec<u8> {
+    pub(crate) fn rest(&self) -> Vec<u8> {
         self.redact(self.held.len()).0
     }
 
