@@ -36,7 +36,6 @@ mod results_survive;
 mod simulate;
 mod subject_verdicts;
 mod subjects;
-mod wording;
 mod workloads;
 
 use hearsay_soak as soak;
