@@ -4,6 +4,7 @@
 //! [`Outcome`], and 64 for invalid usage or an invalid input file.
 
 mod analysis;
+mod help;
 mod history;
 mod init;
 mod lab;
@@ -21,7 +22,7 @@ use std::ffi::OsString;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::process::ExitCode;
 
-use clap::{Parser, Subcommand};
+use clap::{CommandFactory, FromArgMatches, Parser, Subcommand};
 use hearsay_engine::exit::Outcome;
 
 use analysis::{shrink, trace};
@@ -32,10 +33,12 @@ use reference::{list, manual, schema};
 use sandboxed::{bench, claims, doctor, maelstrom, subject};
 use store::{report, runs, serve};
 
+const HELP_COLUMNS_MAX: usize = 100;
+
 /// Hearsay is a Jepsen-style chaos testing harness. It runs a cluster, injects network, process,
 /// clock and disk faults, and checks the operations that clients observed.
 #[derive(Debug, Parser)]
-#[command(name = "hearsay", version, after_help = EXIT_CODES, max_term_width = 100)]
+#[command(name = "hearsay", version, after_help = EXIT_CODES, max_term_width = HELP_COLUMNS_MAX)]
 struct Cli {
     /// Print more detail, such as the verdict of every model and the coverage probes that were not
     /// hit
@@ -75,7 +78,9 @@ fn parse() -> Result<Cli, clap::Error> {
     if std::env::args_os().nth(1).is_some_and(|argument| argument == "node") {
         return NodeCli::try_parse().map(Cli::from);
     }
-    Cli::try_parse_from(join_keyed_value(std::env::args_os()))
+
+    let matches = help::with_groups(Cli::command()).try_get_matches_from(join_keyed_value(std::env::args_os()))?;
+    Cli::from_arg_matches(&matches)
 }
 
 /// Joins `--keyed yes` and `--keyed no` into single arguments. `--keyed` can also stand alone, so
@@ -97,7 +102,7 @@ fn join_keyed_value(arguments: impl Iterator<Item = OsString>) -> Vec<OsString> 
 const EXIT_CODES: &str = "\
 Exit codes:
    0  the result was as expected
-   1  a checker found a violation, or a node exited unexpectedly
+   1  a model was violated, or a node exited unexpectedly
    2  unknown: the evidence is insufficient, for example because a fault did not take effect
    3  the replicas did not converge
    4  nothing ran
@@ -135,7 +140,7 @@ enum Command {
     Maelstrom(maelstrom::MaelstromArgs),
     /// Check whether this machine can run real processes, and show how to fix problems
     Doctor(doctor::DoctorArgs),
-    /// List the built-in campaigns, subjects, checkers, faults and workloads
+    /// List the built-in campaigns, subjects, models, faults and workloads
     List(list::ListArgs),
     /// Show the guarantees of a node configuration, and test them in the simulator
     Promises(Box<promises::PromisesArgs>),
@@ -255,12 +260,12 @@ mod tests {
 
     #[test]
     fn the_clap_definitions_are_consistent() {
-        <Cli as clap::CommandFactory>::command().debug_assert();
+        Cli::command().debug_assert();
     }
 
     #[test]
     fn every_flag_takes_a_time_in_the_same_ways() {
-        let mut commands = vec![<Cli as clap::CommandFactory>::command()];
+        let mut commands = vec![Cli::command()];
         let mut flags = 0;
         while let Some(command) = commands.pop() {
             let is_time = |flag: &&clap::Arg| flag.get_value_names().is_some_and(|names| names == ["TIME"]);

@@ -23,6 +23,13 @@ const STORE: &str = "store";
 /// The maximum number of runs per campaign.
 const SEEDS_MAX: u64 = 100_000;
 
+// These are the headings of the options in `--help`.
+const PLAN: &str = "Plan";
+const BATCH: &str = "Many runs";
+const REAL: &str = "Real processes";
+const SIMULATOR: &str = "Simulator";
+const OUTPUT: &str = "Output";
+
 /// The arguments of `hearsay run`.
 #[derive(Clone, Debug, Args)]
 #[group(skip)]
@@ -36,77 +43,83 @@ pub(crate) struct RunArgs {
     pub(crate) more: Vec<String>,
     /// The seed that generates the faults and operations. By default, a random seed is chosen and
     /// printed
-    #[arg(long, value_name = "S", conflicts_with = "plan")]
+    #[arg(long, value_name = "S", conflicts_with = "plan", help_heading = PLAN)]
     pub(crate) seed: Option<u64>,
     /// Run N consecutive seeds and print one summary
     #[arg(long, value_name = "N", value_parser = clap::value_parser!(u64).range(1..=SEEDS_MAX), conflicts_with = "plan")]
+    #[arg(help_heading = BATCH)]
     pub(crate) seeds: Option<u64>,
     /// For each seed, use a random subset of the campaign's faults and operations, and vary the
     /// settings in its `swarm` section
-    #[arg(long, conflicts_with = "plan")]
+    #[arg(long, conflicts_with = "plan", help_heading = PLAN)]
     pub(crate) swarm: bool,
     /// Override a key of the campaign or a parameter of its subject, such as write_level=one. KEY is
     /// a dotted path or its last components, and VALUE is YAML. Can be repeated
-    #[arg(long, value_name = "KEY=VALUE", conflicts_with = "plan")]
+    #[arg(long, value_name = "KEY=VALUE", conflicts_with = "plan", help_heading = PLAN)]
     pub(crate) set: Vec<Override>,
     /// Run the campaign with each of these values, and print a table that compares the verdicts. If
     /// repeated, every combination runs
     #[arg(long, value_name = "KEY=A,B", conflicts_with_all = ["plan", "twice", "events", "require_marks"])]
+    #[arg(help_heading = BATCH)]
     pub(crate) matrix: Vec<Axis>,
     /// Start no new run after this time. Without --seeds, run as many seeds as fit
     #[arg(long = "for", value_name = "TIME", value_parser = parse_time, conflicts_with = "plan")]
+    #[arg(help_heading = BATCH)]
     pub(crate) time: Option<Duration>,
     /// Replay a saved plan, or the plan of a stored run such as `latest`
-    #[arg(long, value_name = "FILE", value_parser = paths::resolve_plan)]
+    #[arg(long, value_name = "FILE", value_parser = paths::resolve_plan, help_heading = PLAN)]
     pub(crate) plan: Option<PathBuf>,
     /// The firewall that creates network partitions
-    #[arg(long, value_enum, default_value_t)]
+    #[arg(long, value_enum, default_value_t, help_heading = REAL)]
     pub(crate) firewall: FirewallKind,
     /// The kind of disk that holds the nodes' data
-    #[arg(long, value_enum, default_value_t)]
+    #[arg(long, value_enum, default_value_t, help_heading = REAL)]
     pub(crate) disks: DiskKind,
     /// The directory in which runs are stored
-    #[arg(long, value_name = "DIR", default_value = STORE)]
+    #[arg(long, value_name = "DIR", default_value = STORE, help_heading = OUTPUT)]
     pub(crate) store: PathBuf,
     /// Print the verdict as one JSON object
-    #[arg(long)]
+    #[arg(long, help_heading = OUTPUT)]
     pub(crate) json: bool,
     /// Keep the nodes' data directories even if the result is as expected
-    #[arg(long)]
+    #[arg(long, help_heading = REAL)]
     pub(crate) keep_data: bool,
     /// Run in the deterministic simulator, in virtual time, instead of on real processes
-    #[arg(long, conflicts_with_all = ["firewall", "disks", "keep_data"])]
+    #[arg(long, conflicts_with_all = ["firewall", "disks", "keep_data"], help_heading = SIMULATOR)]
     pub(crate) sim: bool,
     /// The number of runs to execute in parallel. The default is 1 on real processes, and one per CPU
     /// core with --sim
     #[arg(long, value_name = "J", value_parser = clap::value_parser!(u16).range(1..=1024), conflicts_with = "plan")]
+    #[arg(help_heading = BATCH)]
     pub(crate) jobs: Option<u16>,
     /// Start no new run after K runs had an unexpected result
     #[arg(long, value_name = "K", value_parser = clap::value_parser!(u64).range(1..), requires = "many")]
+    #[arg(help_heading = BATCH)]
     pub(crate) stop_after: Option<u64>,
     /// Start no new run after a run shows this finding, even if the campaign expects it. Give a
-    /// kind such as stale-read, a checker, or "checker: kind" as in the summary
-    #[arg(long, value_name = "FINDING", requires = "many")]
+    /// kind such as stale-read, a model, or "model: kind" as in the summary
+    #[arg(long, value_name = "FINDING", requires = "many", help_heading = BATCH)]
     pub(crate) stop_on: Option<String>,
     /// Replay each failed run on real processes N times, and report how often the failure recurs
     #[arg(long, value_name = "N", value_parser = clap::value_parser!(u64).range(1..=1_000), requires = "many", conflicts_with = "sim")]
+    #[arg(help_heading = BATCH)]
     pub(crate) retry: Option<u64>,
     /// Also store the simulated runs whose result is as expected
-    #[arg(long, requires_all = ["sim", "many"])]
+    #[arg(long, requires_all = ["sim", "many"], help_heading = SIMULATOR)]
     pub(crate) store_all: bool,
     /// Enable this planted bug in every node (see `hearsay planted`)
     #[cfg(feature = "planted-bugs")]
-    #[arg(long, value_name = "BUG", value_parser = hearsay_node::cli::bug_name)]
+    #[arg(long, value_name = "BUG", value_parser = hearsay_node::cli::bug_name, help_heading = PLAN)]
     pub(crate) plant: Option<String>,
     /// Check determinism: simulate the plan twice, and show the first event that differs
-    #[arg(long, requires = "sim", conflicts_with_all = ["seeds", "events"])]
+    #[arg(long, requires = "sim", conflicts_with_all = ["seeds", "events"], help_heading = SIMULATOR)]
     pub(crate) twice: bool,
     /// Write every event of the run to this file, for `hearsay trace --compare`
-    #[arg(long, value_name = "FILE", requires = "sim", conflicts_with = "seeds")]
+    #[arg(long, value_name = "FILE", requires = "sim", conflicts_with = "seeds", help_heading = SIMULATOR)]
     pub(crate) events: Option<PathBuf>,
     /// Report `unknown` unless the runs hit every coverage probe. The probes mark rarely taken
     /// branches in the node's code
-    #[arg(long = "require-coverage", visible_alias = "require-marks", requires = "sim")]
+    #[arg(long = "require-coverage", visible_alias = "require-marks", requires = "sim", help_heading = SIMULATOR)]
     pub(crate) require_marks: bool,
     #[command(flatten)]
     pub(crate) batch: BatchArgs,
@@ -122,14 +135,15 @@ pub(crate) struct BatchArgs {
     #[command(flatten)]
     pub(crate) outputs: OutputArgs,
     /// Write the results to a new file in this directory, for `hearsay merge`
-    #[arg(long, value_name = "DIR")]
+    #[arg(long, value_name = "DIR", help_heading = OUTPUT)]
     pub(crate) results: Option<PathBuf>,
     /// Run only shard K of N. Each seed belongs to exactly one shard. All shards need the same
     /// --seed
-    #[arg(long, value_name = "K/N", requires_all = ["seed", "many"])]
+    #[arg(long, value_name = "K/N", requires_all = ["seed", "many"], help_heading = BATCH)]
     pub(crate) shard: Option<Shard>,
     /// Exit with code 4 (nothing ran) if fewer than N runs of a campaign reach a verdict
     #[arg(long, value_name = "N", value_parser = clap::value_parser!(u64).range(1..), requires = "many")]
+    #[arg(help_heading = BATCH)]
     pub(crate) at_least: Option<u64>,
     /// Write the tally of the runs to this file, or with `-` to the socket of the parent process
     #[arg(long, value_name = "FILE", hide = true)]
@@ -140,20 +154,20 @@ pub(crate) struct BatchArgs {
 #[derive(Clone, Debug, Default, Args)]
 #[group(skip)]
 pub(crate) struct OutputArgs {
-    /// Write a JUnit report with one test case per campaign and checker
-    #[arg(long, value_name = "FILE")]
+    /// Write a JUnit report with one test case per campaign and model
+    #[arg(long, value_name = "FILE", help_heading = OUTPUT)]
     pub(crate) junit: Option<PathBuf>,
     /// Append a Markdown summary to this file, worst findings first. The default is
     /// $GITHUB_STEP_SUMMARY, if it is set
-    #[arg(long, value_name = "FILE")]
+    #[arg(long, value_name = "FILE", help_heading = OUTPUT)]
     pub(crate) summary: Option<PathBuf>,
     /// Write an HTML page with all findings and the table of --matrix. It links to the reports of the
     /// runs that are available locally
-    #[arg(long, value_name = "FILE")]
+    #[arg(long, value_name = "FILE", help_heading = OUTPUT)]
     pub(crate) html: Option<PathBuf>,
     /// Track known findings in this file across batches, and report new findings first. A shard
     /// only reads the file; `hearsay merge` updates it
-    #[arg(long, value_name = "FILE")]
+    #[arg(long, value_name = "FILE", help_heading = OUTPUT)]
     pub(crate) known: Option<PathBuf>,
 }
 

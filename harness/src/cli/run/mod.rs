@@ -142,3 +142,6 @@ fn warn_about_unchecked_guarantees(name: &str, campaign: &Campaign) {
 fn random_seed() -> u64 {
     RandomState::new().build_hasher().finish() % RANDOM_SEED_END
 }
+
+#[cfg(test)]
+mod manual_tests;
