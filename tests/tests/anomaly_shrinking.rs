@@ -27,7 +27,7 @@ fn a_stored_run_becomes_a_small_plan_that_replays() {
     assert_eq!(code, 0);
     let (code, _, stderr) = hearsay(directory.path(), &["shrink", "store/latest"]);
     assert_eq!(code, 64);
-    assert!(stderr.contains("there is nothing to shrink") && stderr.contains("help: use --checker NAME"), "{stderr}");
+    assert!(stderr.contains("there is nothing to shrink") && stderr.contains("help: use --model NAME"), "{stderr}");
 
     let arguments = ["shrink", "store/latest", "--checker", "monotonic-quorum-reads", "--budget", "10m"];
     let (code, stdout, stderr) = hearsay(directory.path(), &arguments);
@@ -91,7 +91,7 @@ fn shrink_errors_explain_the_fix() {
     assert_eq!(code, 0);
     let (code, _, stderr) = hearsay(directory.path(), &["shrink", "store/latest", "--checker", "no-such"]);
     assert_eq!(code, 64);
-    assert!(stderr.contains("no checker `no-such`") && stderr.contains("monotonic-reads"), "{stderr}");
+    assert!(stderr.contains("no model `no-such`") && stderr.contains("monotonic-reads"), "{stderr}");
     // Without its faults, the plan no longer reproduces the failure of the run.
     let file = directory.path().join("store/latest/plan.yaml");
     let mut plan = Plan::load(&file).unwrap();

@@ -50,7 +50,7 @@ pub const SUCCESS_IN_FAULTS: KeySpec = key!(
     "success_in_faults",
     Shape::Pattern { label: "percentage, 1% to 100%", regex: "^[0-9]+%$", example: "80%" },
     unset "no minimum",
-    "The percentage of operations that must succeed during faults for the `availability` checker to hold."
+    "The percentage of operations that must succeed during faults for the `availability` model to hold."
 );
 
 /// The keys under `hot`.

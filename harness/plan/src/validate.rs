@@ -137,7 +137,7 @@ impl Plan {
             .concat();
         for checker in self.expect.keys().filter(|checker| !known.contains(&checker.as_str())) {
             problems.add(format!(
-                "the `{}` workload has no checker `{checker}`; allowed: {}",
+                "the `{}` workload has no model `{checker}`; allowed: {}",
                 self.workload.name(),
                 known.join(", ")
             ));

@@ -407,7 +407,7 @@ fn invalid_plans_are_rejected_with_a_reason() {
         |plan| {
             plan.expect.insert("bank".into(), hearsay_workloads::Expectation::Holds);
         },
-        "has no checker `bank`; allowed: monotonic-reads",
+        "has no model `bank`; allowed: monotonic-reads",
     );
     assert_problem(|plan| plan.operations.clear(), "0 operations");
     assert_problem(|plan| plan.operations.swap(0, 20), "sort operations by client, then time");

@@ -289,7 +289,7 @@ impl ReportWriter {
         if verdicts.is_empty() {
             return;
         }
-        let mut table = Table::new(&["checker", "expected", "found"], "evidence");
+        let mut table = Table::new(&["model", "expected", "found"], "evidence");
         for judged in verdicts {
             let verdict = &judged.verdict;
             let cells = vec![

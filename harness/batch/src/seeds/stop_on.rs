@@ -45,10 +45,10 @@ pub fn stop_on_warning(argument: &str) -> Option<String> {
         None => (argument, nearest(argument, all())),
     };
     let help = suggestion.map_or_else(
-        || "give a checker from `hearsay list --all`, a kind such as stale-read, or \"checker: kind\"".to_owned(),
+        || "give a model from `hearsay list --all`, a kind such as stale-read, or \"model: kind\"".to_owned(),
         |name| format!("did you mean `{name}`?"),
     );
-    Some(format!("--stop-on: `{unknown}` is not a known checker or kind of finding\nhelp: {help}"))
+    Some(format!("--stop-on: `{unknown}` is not a known model or kind of finding\nhelp: {help}"))
 }
 
 #[cfg(test)]

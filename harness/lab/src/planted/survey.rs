@@ -156,7 +156,7 @@ fn line(case: &'static Case, found: Option<Found>, seconds: f64) -> BugResult {
 pub fn text(summary: &Summary) -> String {
     let mut table = Table::new();
     table.load_style(presets::NOTHING);
-    table.set_header(["bug", "seen in", "campaign", "checker", "seeds", "seed limit", "seconds"]);
+    table.set_header(["bug", "seen in", "campaign", "model", "seeds", "seed limit", "seconds"]);
     for line in &summary.bugs {
         table.add_row([
             line.bug.to_owned(),

@@ -169,7 +169,7 @@ impl Audit<'_> {
             self.refuse(&["workload", "*", "value_bytes"], &message, &help);
         }
         if !self.campaign.expect.contains_key("availability") {
-            let message = "`success_in_faults` has no effect, because the `availability` checker does not run";
+            let message = "`success_in_faults` has no effect, because the `availability` model is not checked";
             self.refuse(&["workload", "*", "success_in_faults"], message, "add `availability: holds` to `expect`");
         }
         if let WorkloadSpec::Data(DataSpec { data: DataType::Maelstrom(spec), .. }) = workload

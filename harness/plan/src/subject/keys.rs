@@ -77,7 +77,7 @@ pub const SUBJECT_KEYS: &[KeySpec] = &[
         "How to find the leader for `target: leader`. A command runs once per node on the clients' network, and \
          prints the name or address of the leader as that node sees it. With `client`, the client program answers \
          `leader` requests."),
-    key!("promises", Shape::Dictionary("workload", &Shape::Text("checker")), default "{}",
+    key!("promises", Shape::Dictionary("workload", &Shape::Text("model")), default "{}",
         "The system's guarantee for each workload, such as `{register: linearizable}`. A campaign without `expect` \
          requires it to hold."),
     key!("levels", Shape::Map(LEVELS_KEYS), default "{}",
@@ -175,12 +175,12 @@ const UPGRADE_KEYS: &[KeySpec] = &[
 ];
 
 const LEVELS: Shape =
-    Shape::Dictionary("level", &Shape::Dictionary("workload", &Shape::OneOrMore(&Shape::Text("checker"))));
+    Shape::Dictionary("level", &Shape::Dictionary("workload", &Shape::OneOrMore(&Shape::Text("model"))));
 
 const LEVELS_KEYS: &[KeySpec] = &[
     key!("read", LEVELS, default "{}",
-        "The read levels, each with the checkers that hold at that level, such as `{local: {set: set}}`."),
-    key!("write", LEVELS, default "{}", "The write levels, each with the checkers that hold at that level."),
+        "The read levels, each with the models that hold at that level, such as `{local: {set: set}}`."),
+    key!("write", LEVELS, default "{}", "The write levels, each with the models that hold at that level."),
     key!("read_level", Shape::Scalar, unset "the first read level", "The read level, unless the campaign sets one."),
     key!("write_level", Shape::Scalar, unset "the first write level", "The write level, unless the campaign sets one."),
 ];

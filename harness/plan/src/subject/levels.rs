@@ -32,7 +32,7 @@ pub struct Levels {
 type Promises = BTreeMap<String, Checkers>;
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(untagged, expecting = "expected the name of a checker, or a list of names")]
+#[serde(untagged, expecting = "expected the name of a model, or a list of names")]
 enum Checkers {
     One(String),
     Many(Vec<String>),

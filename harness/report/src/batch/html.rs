@@ -45,7 +45,7 @@ pub fn html_with_matrix(batch: &Night, matrix: &Matrix, page_of: &dyn Fn(&str) -
                 @if !rows.is_empty() {
                     section {
                         h2 { (title) }
-                        @if number == 1 { p.soft { "Each finding is named by its campaign, its checker and the kind of failure." } }
+                        @if number == 1 { p.soft { "Each finding is named by its campaign, its model and the kind of failure." } }
                         @for (at, row) in rows.iter().enumerate() {
                             @let is_open = at < EXPANDED_MAX && row.known_since().is_none();
                             (render_finding(row, &format!("again-{number}-{at}"), is_open, page_of))

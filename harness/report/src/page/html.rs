@@ -131,7 +131,7 @@ fn render_verdict_table(report: &RunReport) -> Markup {
             section {
                 h2 { "Verdicts" }
                 table.checkers {
-                    thead { tr { th { "checker" } th { "expected" } th { "found" } th { "evidence" } } }
+                    thead { tr { th { "model" } th { "expected" } th { "found" } th { "evidence" } } }
                     tbody {
                         @for judged in &report.verdicts {
                             @let found = judged.verdict.judgement;
@@ -145,7 +145,7 @@ fn render_verdict_table(report: &RunReport) -> Markup {
                     }
                 }
                 @if report.verdicts.iter().any(|judged| judged.expectation == Expectation::Any) {
-                    p.soft { "A checker whose expectation is “any” is informational: its verdict does not affect the result." }
+                    p.soft { "A model whose expectation is “any” is informational: its verdict does not affect the result." }
                 }
             }
         }

@@ -120,7 +120,7 @@ Operations
   planned operations not started before the load ended: 9
 
 Verdicts
-  checker          expected  found     evidence
+  model            expected  found     evidence
   convergence      holds     holds     All equal.
   monotonic-reads  holds     violated  NOT AS EXPECTED: 3 violations, see below
 

@@ -34,9 +34,9 @@ pub(crate) struct ShrinkArgs {
     /// A stored run, such as `latest`, or a plan file
     #[arg(value_name = "RUN", value_parser = paths::resolve_run_or_its_plan)]
     run: PathBuf,
-    /// Preserve a violation of this checker, even if the campaign expects it. The default is the
+    /// Preserve a violation of this model, even if the campaign expects it. The default is the
     /// first unexpected failure
-    #[arg(long, value_name = "NAME")]
+    #[arg(long = "model", visible_alias = "checker", value_name = "NAME")]
     checker: Option<String>,
     /// Preserve a violation of this kind, such as stale-read or lost-write
     #[arg(long, value_name = "KIND")]
@@ -264,7 +264,7 @@ fn load_target(args: &ShrinkArgs, simulator: &Simulator) -> Result<ShrinkTarget,
     let choice = Choice { checker: args.checker.clone(), kind: args.kind.clone() };
     if let Some(checker) = args.checker.as_ref().filter(|checker| !plan.expect.contains_key(*checker)) {
         let known: Vec<&str> = plan.expect.keys().map(String::as_str).collect();
-        return Err(format!("the plan of {name} has no checker `{checker}`\nhelp: choose one of {}", known.join(", ")));
+        return Err(format!("the plan of {name} has no model `{checker}`\nhelp: choose one of {}", known.join(", ")));
     }
     let report: Option<RunReport> = if args.run.is_dir() {
         load_json(&RunDirectory::open(&plan_dir).verdict()).map_err(|error| error.to_string())?

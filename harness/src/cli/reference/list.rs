@@ -1,4 +1,4 @@
-//! `hearsay list`: the built-in campaigns, subjects, checkers, faults and workloads.
+//! `hearsay list`: the built-in campaigns, subjects, models, faults and workloads.
 
 use std::collections::BTreeMap;
 use std::path::Path;
@@ -32,7 +32,7 @@ pub(crate) struct ListArgs {
     /// List only this topic, in detail
     #[arg(value_name = "TOPIC")]
     what: Option<Topic>,
-    /// List every campaign, and describe every checker, fault and workload
+    /// List every campaign, and describe every model, fault and workload
     #[arg(long, conflicts_with = "what")]
     all: bool,
     /// Print the complete list as one JSON object
@@ -171,7 +171,7 @@ fn text(all: bool) -> String {
     }
     let topics = [
         ("Subjects: built-in descriptions of other systems (hearsay subject check NAME)", subjects),
-        ("Checkers (hearsay check PATH --model NAME)", checkers),
+        ("Models (hearsay check PATH --model NAME)", checkers),
         ("Faults (`hearsay list faults` shows their keys)", faults),
         ("Workloads", workloads),
     ];

@@ -173,7 +173,7 @@ fn closed_object(entries: impl Iterator<Item = (&'static str, &'static str, Valu
 /// The valid names of a kind of string, with descriptions, if a registry defines them.
 fn registered_names(kind: &str) -> Option<Vec<(&'static str, &'static str)>> {
     match kind {
-        "checker" => {
+        "model" => {
             let checkers = hearsay_checkers::checkers().iter().map(|checker| (checker.name, checker.meaning));
             let others = [
                 (RESTARTS, "Every node of a subject starts again after a fault."),

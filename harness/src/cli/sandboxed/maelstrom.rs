@@ -46,7 +46,7 @@ enum MaelstromCommand {
 // A flag that applies to only some runs is an `Option`, so that a warning can name it.
 #[derive(Debug, Args)]
 struct TestArgs {
-    /// The workload, which also selects the checkers
+    /// The workload, which also selects the models
     #[arg(short, long, default_value = "lin-kv", value_parser = PossibleValuesParser::new(MaelstromWorkload::ALL.iter().map(|(name, ..)| *name)))]
     workload: String,
     /// The node program. Put its arguments at the end, after `--`

@@ -52,7 +52,7 @@ pub const CAMPAIGN_KEYS: &[KeySpec] = &[
         "The length of each phase of a run, such as `{warmup: 2s, faults: 20s, healed: 3s}`."
     ),
     key!("faults", Shape::Map(FAULTS_KEYS), unset "no faults", "The faults to inject, and their schedule."),
-    key!("expect", Shape::Dictionary("checker", &Shape::Word(&["holds", "violated", "any"])),
+    key!("expect", Shape::Dictionary("model", &Shape::Word(&["holds", "violated", "any"])),
         unset "the guarantees of the cluster configuration, or the subject's `promises`",
         "The expected verdict of each checker, such as `{convergence: holds}`. With Hearsay's own node, it is required \
          for the `broadcast` and `options` workloads."),

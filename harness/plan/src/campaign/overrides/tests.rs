@@ -84,7 +84,7 @@ fn errors_point_at_the_option() {
         (
             &["expect.linearizible=holds"],
             false,
-            "--set expect.linearizible=holds: the `register` workload has no checker",
+            "--set expect.linearizible=holds: the `register` workload has no model",
         ),
         (&["between=10s"], false, "with --set between=10s: "),
         (&["key_choice=zipf", "hot={keys: 1, share: 5}"], false, "--set key_choice=zipf: `key_choice` has no effect"),

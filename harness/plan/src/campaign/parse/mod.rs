@@ -526,7 +526,7 @@ fn read_expectations(
     reader: &mut Reader,
 ) -> Option<BTreeMap<String, Expectation>> {
     let allowed = || join(["holds", "violated", "any"]);
-    let entries = reader.map(node, "expect", "a map from checkers to verdicts, such as {convergence: holds}")?;
+    let entries = reader.map(node, "expect", "a map from models to verdicts, such as {convergence: holds}")?;
     let mut checkers = workload.map_or_else(Vec::new, |workload| workload.checkers().to_vec());
     let mut on_demand = workload.map_or_else(Vec::new, |workload| workload.checkers_on_demand());
     if is_subject {
@@ -560,7 +560,7 @@ fn read_expectations(
                     "`removals` needs `remove` in the workload's `mix`, and `set` and `set-full` need a mix without it"
                         .to_owned()
                 }
-                false => format!("the `{}` workload has no checker `{}`", workload.name(), checker.name),
+                false => format!("the `{}` workload has no model `{}`", workload.name(), checker.name),
             };
             let available = [checkers.as_slice(), &on_demand].concat();
             let diagnostic = Mistake::new(checker.place, message).allowed(join(available.iter().copied()));

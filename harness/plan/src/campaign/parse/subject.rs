@@ -104,12 +104,12 @@ pub(super) fn subject_expectations(
     if promised.is_empty() && workload.main_checker().is_none() {
         let message =
             format!("the subject {system} promises nothing for the `{data}` workload, so nothing would be checked");
-        let help = "add a checker to `expect` in this campaign, or to `promises` in the subject file";
+        let help = "add a model to `expect` in this campaign, or to `promises` in the subject file";
         reader.note(error_with_choices(message).help(help));
         return None;
     }
     if let Some(model) = promised.keys().find(|model| !available.contains(model)) {
-        let message = format!("the subject {system} promises `{model}`, but the `{data}` workload has no such checker");
+        let message = format!("the subject {system} promises `{model}`, but the `{data}` workload has no such model");
         reader.note_nearest(error_with_choices(message), model, &available);
         return None;
     }

@@ -39,7 +39,7 @@ expected verdicts. This is a complete campaign:
         editor_support("campaign")
     );
     text += &key_table(CAMPAIGN_KEYS);
-    text += "The [models](models.md) page lists the checkers for `expect`. The [faults](faults.md) page lists the\n\
+    text += "The [models](models.md) page lists the models for `expect`. The [faults](faults.md) page lists the\n\
              entries of `faults.kinds`.\n\n";
     for key in CAMPAIGN_KEYS {
         text += &match key.shape {

@@ -19,17 +19,17 @@ the same name, whose verdict is `holds`, `violated` or `unknown`. Use the names 
     let checkers = hearsay_checkers::checkers().iter();
     let rows = checkers.map(|checker| [format!("`{}`", checker.name), checker.meaning.into(), checker.source.into()]);
     text += &table(["Model", "Meaning of `holds`", "Source"], rows);
-    text += "## Checkers of each workload
+    text += "## Models of each workload
 
-With Hearsay's own node, the checkers in the second column always run, and those in the third run if
-`expect` names them. With a subject, only the checkers named in `expect` or `promises` run.
+With Hearsay's own node, the models in the second column are always checked, and those in the third if
+`expect` names them. With a subject, only the models named in `expect` or `promises` are checked.
 
 ";
-    text += &table(["Workload", "Checkers", "On request"], workload_rows());
+    text += &table(["Workload", "Models", "On request"], workload_rows());
     text + &format!(
         "With Hearsay's own node, every campaign may also expect {}.
 
-Those checkers and `acknowledged-writes` are not available for a subject. `convergence` is available
+Those models and `acknowledged-writes` are not available for a subject. `convergence` is available
 if the subject has a client program and runs the `register` or `broadcast` workload.
 [Test a gossip system](../guides/test-a-gossip-system.md) defines `membership`, and the meaning of
 `broadcast` and `convergence` for a subject. [Write your own model](../guides/write-a-model.md)
