@@ -12,7 +12,7 @@
 //! | `missing` | Only some nodes have an element (a liveness violation). |
 //! | `resurrected` | A node has an element whose removal was acknowledged. |
 //! | `duplicated` | A read contains an element twice. |
-//! | `unexpected` | A read contains an element that was never added. |
+//! | `unexpected` | Any read, final or not, contains an element that was never added, or whose adds all failed. |
 //! | `wrong-sum` | A counter is not the sum of all acknowledged and some indeterminate adds. |
 //!
 //! `wrong-sum` and `resurrected` are liveness violations if the nodes differ. The verdict is unknown
@@ -211,11 +211,12 @@ fn check_key(operations: &[RecordedOperation<'_>], case: &Case, mut verdict: Ver
 fn check_set<'o, 'r: 'o>(
     adds: &[&'o RecordedOperation<'r>],
     elements: &Elements<'o, 'r>,
-    reads: impl Iterator<Item = &'o RecordedOperation<'r>>,
+    reads: impl Iterator<Item = &'o RecordedOperation<'r>> + Clone,
     last: &FinalReads<'o, 'r>,
     mut verdict: Verdict,
 ) -> Verdict {
-    let by_element: BTreeMap<&Datum, &RecordedOperation<'_>> = adds.iter().map(|add| (add.argument(), *add)).collect();
+    let by_element: BTreeMap<&Datum, &RecordedOperation<'_>> =
+        adds.iter().filter(|add| add.outcome != Outcome::Fail).map(|add| (add.argument(), *add)).collect();
     let contents: Vec<Contents<'_, '_>> = last
         .iter()
         .map(|(node, read)| (node.as_str(), *read, read.value().items().unwrap_or_default().iter().collect()))
@@ -231,7 +232,7 @@ fn check_set<'o, 'r: 'o>(
 
     // An element must exist if it was acknowledged, or seen before the first final read began.
     let first = last.iter().map(|(_, read)| read.began).min().unwrap_or(0);
-    let seen = reads.filter(|read| read.ended.is_some_and(|ended| ended < first));
+    let seen = reads.clone().filter(|read| read.ended.is_some_and(|ended| ended < first));
     let seen = seen
         .flat_map(|read| read.value().items().unwrap_or_default())
         .filter(|element| by_element.contains_key(element));
@@ -245,9 +246,8 @@ fn check_set<'o, 'r: 'o>(
         .copied()
         .filter(|element| count_nodes_without(element) > 0)
         .partition(|element| count_nodes_without(element) == contents.len());
-    let unexpected: BTreeSet<&Datum> = contents
-        .iter()
-        .flat_map(|(_, _, contents)| contents.iter().copied())
+    let unexpected: BTreeSet<&Datum> = reads
+        .flat_map(|read| read.value().items().unwrap_or_default())
         .filter(|element| !by_element.contains_key(element))
         .collect();
     let repeated_elements = |read: &RecordedOperation<'r>| {
@@ -284,7 +284,7 @@ fn check_set<'o, 'r: 'o>(
     if !unexpected.is_empty() {
         verdict.found("unexpected", unexpected.len() as u64);
         verdict.explanation.push(format!(
-            "Elements that appear in a final read but were never added: {}.",
+            "Elements that appear in a read but were never added, or only by adds that failed: {}.",
             per_key::abbreviated_list(unexpected)
         ));
     }

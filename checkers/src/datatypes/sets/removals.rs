@@ -101,7 +101,7 @@ fn check_key(operations: &[RecordedOperation<'_>], premises: Premises, mut verdi
         if removals == 0 {
             verdict.count(per_key::IDLE_KEYS, 1);
         }
-        let removals = counted(removals, "removal");
+        let removals = counted(removals, "acknowledged removal");
         return verdict.unknown(
             Reason::NothingToJudge,
             format!("The history has {removals}, but no later read could have shown a removed element."),
