@@ -82,6 +82,10 @@ impl TestSettings {
         promise_of(self.workload.as_deref()?)
     }
 
+    pub(crate) fn is_lin_kv(&self) -> bool {
+        self.promise() == Some(LINEARIZABLE)
+    }
+
     /// Returns the isolation levels that replace the default, which is to require all levels.
     fn weaker_levels(&self) -> &[String] {
         let is_weaker = |model: &String| {
@@ -104,7 +108,7 @@ impl TestSettings {
     /// checking any built-in model. Returns a note if the meaning of reads changed.
     pub fn interpret(&self, recording: &mut Recording) -> Option<String> {
         let is_lin_kv = match self.workload {
-            Some(_) => self.promise() == Some(LINEARIZABLE),
+            Some(_) => self.is_lin_kv(),
             None => recording.records.iter().any(has_lin_kv_error),
         };
         if !is_lin_kv || !recording.client_records().all(|record| matches!(&*record.f, "read" | "write" | "cas")) {
@@ -117,7 +121,10 @@ impl TestSettings {
                 (record.kind, record.value, record.error) = (EventType::Ok, Datum::Nil, None);
             }
         }
-        Some("In Maelstrom's `lin-kv`, keys start empty, and `key-does-not-exist` is a read of no value.".to_owned())
+        Some(
+            "In Maelstrom's `lin-kv`, keys start empty, and a read that gets `key-does-not-exist` returns nil."
+                .to_owned(),
+        )
     }
 
     /// Chooses the models for a history that this test recorded.

@@ -47,7 +47,7 @@ pub(crate) struct Survey {
     pub(crate) nil_reads: Option<NilReads>,
     /// The number of reads that returned a value.
     pub(crate) observations: u64,
-    has_zero_read: bool,
+    may_read_initial_zero: bool,
     /// The earliest position at which 0 may have been written to each key.
     written_zeros: BTreeMap<Box<str>, u32>,
 }
@@ -69,7 +69,7 @@ pub(crate) fn survey(
             has_nil_read |= record.value.is_nil();
             survey.observations += u64::from(!record.value.is_nil());
             collection_read = collection_read.or(is_composite(&record.value).then_some(record.line));
-            survey.has_zero_read |= record.value == Datum::Int(0);
+            survey.may_read_initial_zero |= record.value == Datum::Int(0) && !settings.starts_empty;
         }
         if matches!(record.kind, EventType::Invoke | EventType::Ok) {
             survey.is_plain &= matches!(record.value, Datum::Nil | Datum::Int(0..));
@@ -96,7 +96,7 @@ impl Survey {
     /// If registers start at 0, returns the earliest position at which 0 may have been written to
     /// each key.
     pub(crate) fn zeros(&self) -> Option<&BTreeMap<Box<str>, u32>> {
-        (self.has_zero_read && self.nil_reads != Some(NilReads::Absent)).then_some(&self.written_zeros)
+        (self.may_read_initial_zero && self.nil_reads != Some(NilReads::Absent)).then_some(&self.written_zeros)
     }
 
     /// Records the position of an operation that may have taken effect, if it writes 0.

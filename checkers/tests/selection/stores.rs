@@ -1,8 +1,9 @@
 //! Histories in the shapes that Maelstrom records, and the other files of a store.
 
 use hearsay_checkers::Judgement::{self, Holds, Unknown, Violated};
-use hearsay_checkers::import::{ImportOptions, read_recording};
+use hearsay_checkers::import::{ImportOptions, Settings, read_recording};
 use hearsay_checkers::jepsen_store::{DefaultModels, StoredResult, read_settings};
+use hearsay_checkers::stream::{Reader, Request, Route};
 use hearsay_checkers::{Case, CheckOptions, judge};
 
 /// Writes sequential operations as EDN. Each is `PROCESS FUNCTION ARGUMENT => TYPE RESULT`, or
@@ -94,6 +95,36 @@ fn the_keys_of_lin_kv_start_empty() {
     let absent = "1 read [7 nil] => fail [7 nil] :error [:key-does-not-exist nil]";
     assert_eq!(check("", &format!("{absent}; {write}")), Holds);
     assert_eq!(check("", &format!("{write}; {absent}")), Violated);
+}
+
+#[test]
+fn the_keys_of_lin_kv_start_empty_in_a_streamed_history() {
+    let pairs = (1..4_000).map(|value| format!("; 0 write {value} => ok {value}; 1 read nil => ok {value}"));
+    let file = edn(&format!("1 read nil => ok 0{}", pairs.collect::<String>()));
+    let models = ["linearizable".to_owned()];
+    let mut request = Request::default();
+    request.models = &models;
+
+    for (directory, expected) in [("lin-kv", Violated), ("zookeeper", Holds)] {
+        let mut settings = Settings::default();
+        settings.memory_bytes_max = 4_000_000;
+        settings.interpret_for_test(&read_settings(&[directory], ""));
+
+        let reader = Reader::new(&settings).file("", file.len() as u64, || file.as_bytes());
+        let routed = reader.check_or_load(&request, &CheckOptions::default).unwrap();
+        assert_eq!((routed.route, routed.checked.unwrap().verdicts[0].judgement), (Route::Streamed, expected));
+    }
+}
+
+#[test]
+fn no_read_may_return_an_element_that_no_add_can_explain() {
+    let set = |outcome: &str, early: &str, last: &str| {
+        let script = format!("0 add 1 => ok 1; 2 add 2 => {outcome} 2; 1 read nil => ok {early}");
+        check("g-set", &format!("{script}; {}", final_reads(last, last)))
+    };
+
+    assert_eq!([set("info", "[]", "ok [1 2]"), set("fail", "[]", "ok [1 2]")], [Holds, Violated]);
+    assert_eq!([set("fail", "[1]", "ok [1]"), set("fail", "[9]", "ok [1]")], [Holds, Violated]);
 }
 
 #[test]

@@ -4,6 +4,7 @@ use super::fields::roles::FieldMap;
 use super::fields::synonyms::Synonyms;
 use super::fields::time::TimeUnit;
 use crate::history::recording::format::Format;
+use crate::selection::promised::TestSettings;
 
 /// The basic options for importing a file.
 #[derive(Clone, Copy, Debug, Default)]
@@ -42,6 +43,8 @@ pub struct Settings {
     /// [`Description::doubt`](crate::formats::import::importer::Description::doubt).
     pub drops_doubtful: bool,
     pub(crate) synonyms: Synonyms,
+    /// Whether registers are known to start without a value, so that they cannot start at 0.
+    pub(crate) starts_empty: bool,
     /// The number of threads that may parse a large EDN or JSON file. It does not affect the records.
     pub threads: u64,
 }
@@ -54,6 +57,11 @@ impl Settings {
     /// This is off by default, because a model of your own expects the functions of the file.
     pub fn interpret_for_built_in_models(&mut self, ignored: &[String]) {
         self.synonyms = Synonyms { is_enabled: true, ignored: ignored.to_vec() };
+    }
+
+    /// Applies the facts of [`TestSettings::interpret`] to a history that is checked while it is read.
+    pub fn interpret_for_test(&mut self, test: &TestSettings) {
+        self.starts_empty = test.is_lin_kv();
     }
 }
 
@@ -73,6 +81,7 @@ impl From<ImportOptions> for Settings {
             memory_bytes_max: u64::MAX,
             drops_doubtful: false,
             synonyms: Synonyms::default(),
+            starts_empty: false,
             threads: 1,
         }
     }

@@ -227,6 +227,7 @@ fn check_history(args: &CheckArgs, release: fn(Case)) -> Result<Finished, String
     let mut input = Input::open(&args.paths, &args.history, args.models.memory_bytes())?;
     if args.model_program.is_none() {
         input.settings.interpret_for_built_in_models(&args.models.options().ignored_functions);
+        input.settings.interpret_for_test(&input.test_settings);
     }
     progress.follow(input.progress());
 

@@ -87,7 +87,7 @@ pub(super) fn run(args: &CheckArgs, listing: &Listing) -> ExitCode {
     }
 
     let print_row = |[ours, stored, models, test]: [&str; 4]| {
-        announce(&format!("{ours:<10}  {stored:<10}  {models:<19}  {}\n", test.replace('\n', "\\n")));
+        announce(&format!("{ours:<10}  {stored:<10}  {models:<25}  {}\n", test.replace('\n', "\\n")));
     };
     announce(&format!(
         "hearsay check of {}, commit {}\n\n",
