@@ -139,6 +139,8 @@ fn times_of_day_may_pass_midnight() {
 fn a_namespace_is_part_of_the_key() {
     assert_both("op,bucket,key,value; put,a,k,1; put,b,k,2; get,a,k,?", REGISTER, "1", "2");
     assert_both("op,db,key,value; put,a,k,1; put,a,k,2; get,b,k,?", REGISTER, "2", "1");
+    assert_both("op,key,field,value; hset,k,a,1; hset,k,b,2; hget,k,a,?", REGISTER, "1", "2");
+    assert_both("op,key,value; put,k,1; get,k,1; get,b'k',?", REGISTER, "1", "");
 }
 
 #[test]
@@ -146,6 +148,9 @@ fn a_suggested_map_gives_the_right_verdict() {
     for table in [
         "op,bucket,name,value; put,a,k,1; put,a,k,2; put,b,k,3; put,a,j,4; get,a,k,?",
         "op,db,key,value; put,a,k,1; put,a,k,2; put,b,k,3; get,a,k,?",
+        "op,db,key,value; put,0,k,2; put,1,k,1; get,0,k,?",
+        "op,column,key,value; put,a,k,2; put,b,k,1; get,a,k,?",
+        "op,user,key,value; put,a,k,2; get,a,k,2; put,b,k,3; get,b,k,3; put,b,k,4; get,b,k,4; put,b,k,1; get,b,k,1; get,a,k,?",
         "op,value,rc; put,1,0; put,2,0; put,3,1; get,?,0",
         "op,value,priority; put,1,INFO; put,2,INFO; put,3,ERROR; get,?,INFO",
         "op,value,has_error; put,1,false; put,2,false; put,3,true; get,?,false",
@@ -174,6 +179,7 @@ fn all_models_share_the_function_names() {
     assert_both("op,value; read-init,0; write,1; read-init,?", REGISTER, "1", "0");
     assert_both("op,value; publish,a; publish,b; receive,a; receive,?; receive,", "total-queue", "b", "");
     assert_both("op,value; SADD,1; SMEMBERS,?", "set", "[1]", "[]");
+    assert_both("op,member,result; SADD,7,1; SADD,7,0; SMEMBERS,,?", "set", "[7]", "[]");
     assert_both("op,value; INCRBY,5; INCRBY,2; GET,?", "counter", "7", "5");
 }
 
@@ -313,4 +319,44 @@ fn offsets_and_revisions_may_have_their_own_fields() {
     assert_both(revisions, "monotonic-revisions", "42", "3");
     let versions = "op,key,value,version; put,k,x,1; put,k,y,2; put,j,x,1; get,k,y,?";
     assert_both(versions, "monotonic-revisions", "2", "1");
+}
+
+#[test]
+fn only_a_missing_key_is_a_read_of_nil() {
+    for (other, key) in [
+        ("dial unix /run/kv.sock: connect: no such file or directory", "open k: no such file or directory"),
+        ("prepared statement s1 does not exist", "key session-1 does not exist"),
+        ("API key not found", "etcdserver: key not found"),
+    ] {
+        assert_both("op,value,error; put,1,; get,1,; get,,?", REGISTER, other, key);
+    }
+    assert_both("op,value,grpc_code,error; put,1,0,; get,1,0,; get,,?,not found", REGISTER, "14", "5");
+}
+
+#[test]
+fn the_timeout_of_a_lock_may_be_its_lease() {
+    let table = "thread,op,timeout_ms; a,lock,?; b,lock,5000; a,unlock,; b,unlock,";
+    assert_table(&table.replace('?', "5000"), "mutex", Violated);
+
+    for log in forms(&table.replace('?', "300")) {
+        for (map, expected) in [("", Unknown), ("ttl=timeout_ms", Holds), ("ttl=", Violated)] {
+            assert_log(&log, map, "mutex", expected);
+        }
+    }
+}
+
+#[test]
+fn each_consumer_group_may_receive_a_message() {
+    let table = "op,topic,group,value; publish,t,,a; consume,t,g1,a; consume,t,?,a";
+    assert_table(&table.replace('?', "g1"), "queue", Violated);
+    assert_table(&table.replace('?', "g2"), "queue", Unknown);
+}
+
+#[test]
+fn the_time_of_a_logger_is_suggested_as_the_end() {
+    let log = "ts=2024-05-06T10:00:00.010Z level=info client=1 op=put value=a duration=1ms\n";
+    for (log, expected) in [(log.to_owned(), "end=ts"), (log.replace("level=info ", ""), "start=ts")] {
+        let error = import(&log, "").unwrap_err();
+        assert_eq!(error.split('`').find_map(|code| code.strip_prefix("--map ")), Some(expected), "{error}");
+    }
 }

@@ -99,6 +99,13 @@ pub(crate) fn unquote(value: &mut Datum) {
     });
 }
 
+/// Removes the wrapper with which Python prints a byte string, as in `b'k1'`.
+pub(crate) fn unwrap_bytes(value: &mut Datum) {
+    if let Some(inner) = value.as_name().and_then(|text| text.strip_prefix("b'")?.strip_suffix('\'')) {
+        *value = Datum::text(inner);
+    }
+}
+
 fn is_number(value: &Datum) -> bool {
     matches!(value, Datum::Int(_) | Datum::Float(_) | Datum::Exact(_))
 }

@@ -106,8 +106,12 @@ pub(crate) fn of_message(text: &str) -> Option<Signal> {
     const NOT_FOUND: [&str; 8] =
         ["notfound", "nosuch", "notexist", "norows", "nodocuments", "cachemiss", "nonodeex", "keyerror"];
     // These can be missing, too, and then the key was never looked up.
-    const OTHER_THINGS: [&str; 11] =
-        ["host", "addrinfo", "leader", "route", "command", "table", "bucket", "region", "session", "server", "member"];
+    #[rustfmt::skip]
+    const OTHER_THINGS: [&str; 32] = [
+        "accesskey", "addrinfo", "apikey", "bucket", "certificate", "class", "cluster", "column", "command", "connect", "cursor",
+        "database", "dial", "endpoint", "function", "host", "keyspace", "leader", "member", "method", "partition", "region",
+        "relation", "replica", "route", "server", "service", "session", "shard", "statement", "table", "transaction",
+    ];
     const REJECTED: [&str; 8] =
         ["conflict", "invalid", "precondition", "mismatch", "rejected", "denied", "rolledback", "comparefailed"];
     let squeezed = letters(text);
@@ -115,7 +119,8 @@ pub(crate) fn of_message(text: &str) -> Option<Signal> {
     // Without their spaces, `value of` and `store set` would contain these words.
     let is_cut = ["eof", "reset"].iter().any(|word| squeezed.contains(word) && text.to_lowercase().contains(word));
     if has(&NOT_FOUND) {
-        Some(if has(&OTHER_THINGS) { Signal::Error } else { Signal::NotFound })
+        let is_about_key = names_missing_key(text) || !(has(&OTHER_THINGS) || has(&["timeout", "timedout"]));
+        Some(if is_about_key { Signal::NotFound } else { Signal::Error })
     } else if has(&NO_ANSWER) || is_cut {
         Some(Signal::NoAnswer)
     } else if has(&REJECTED) {
@@ -125,14 +130,22 @@ pub(crate) fn of_message(text: &str) -> Option<Signal> {
     }
 }
 
+/// Whether a clause of a "not found" message has the key as its subject, as in `etcdserver: key not
+/// found`. The other clauses and the key's name can then contain any word.
+fn names_missing_key(text: &str) -> bool {
+    const SUBJECTS: [&str; 5] = ["key ", "no such key", "nosuchkey", "keynotfound", "keyerror"];
+    let text = text.to_lowercase();
+    text.split([':', '=']).any(|clause| SUBJECTS.iter().any(|subject| clause.trim_start().starts_with(subject)))
+}
+
 /// The signal of an HTTP status code.
 pub(crate) fn of_http_status(code: i64) -> Option<Signal> {
     Some(match code {
         200 | 201 | 204 => Signal::Ok,
         404 => Signal::NotFound,
         409 | 412 => Signal::Failed,
-        408 | 499 | 502 | 504 => Signal::NoAnswer,
-        400 | 401 | 403 | 429 | 500 | 503 | 507 => Signal::Error,
+        408 | 499 | 502..=504 => Signal::NoAnswer,
+        400 | 401 | 403 | 429 | 500 | 507 => Signal::Error,
         _ => return None,
     })
 }
@@ -142,9 +155,9 @@ pub(crate) fn of_grpc_status(code: i64) -> Option<Signal> {
     Some(match code {
         0 => Signal::Ok,
         5 => Signal::NotFound,
-        1 | 2 | 4 => Signal::NoAnswer,
+        1 | 2 | 4 | 14 => Signal::NoAnswer,
         3 | 6 | 7 | 9..=12 | 16 => Signal::Failed,
-        8 | 13..=15 => Signal::Error,
+        8 | 13 | 15 => Signal::Error,
         _ => return None,
     })
 }

@@ -51,11 +51,21 @@ impl Field {
         matches!(self.stem(), "bucket" | "namespace" | "table" | "collection" | "keyspace" | "tenant")
     }
 
-    /// Whether the field could be a part of the key, but could also name a replica or a caller.
+    /// Whether the field could be a part of the key.
     pub(crate) fn may_be_namespace(&self) -> bool {
-        const NAMES: &str = "account cf column container database db dir directory family field folder ns org partition \
-                             prefix project schema scope shard sort-key space subkey user";
-        self.is_namespace() || NAMES.split(' ').any(|name| name == self.stem())
+        const NAMES: &str =
+            "cf column dir directory family field folder ns prefix project schema scope sort-key space subkey";
+        self.is_namespace() || self.may_share_objects() || NAMES.split(' ').any(|name| name == self.stem())
+    }
+
+    /// Whether the field could be a part of the key, but could also name a replica or a caller.
+    pub(crate) fn may_share_objects(&self) -> bool {
+        matches!(self.stem(), "account" | "container" | "database" | "db" | "org" | "partition" | "shard" | "user")
+    }
+
+    /// Whether the field names a group of consumers that receives its own copy of each message.
+    pub(crate) fn is_consumer_group(&self) -> bool {
+        matches!(self.stem(), "group" | "consumer-group" | "subscription")
     }
 
     /// Whether the field names the destination of a message.

@@ -49,7 +49,7 @@ pub(super) fn doubt_after_expiry(operations: &[RecordedOperation<'_>], edits: &m
 pub(super) fn unit_caveat(line: u32) -> String {
     format!(
         "A time to live or lease may have ended before line {line}, but the log does not state its length in a known \
-         unit. Put the units into the field names, as in `ttl_ms` and `start_ms`."
+         unit. Log that length, and put the units into the field names, as in `ttl_ms` and `start_ms`."
     )
 }
 

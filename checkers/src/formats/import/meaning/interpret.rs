@@ -20,6 +20,11 @@ pub(crate) fn interpret(recording: &mut Recording, decoder: Option<&Decoder>, sy
     };
     let has = |role: Role| decoder.mapping.has(role);
 
+    if decoder.mapping.has_consumer_groups {
+        let caveat = "Several groups consume the messages, and each may receive its own copy. Log the offsets, or check \
+                      the consumers of one group at a time.";
+        recording.reading.caveat = Some(caveat.to_owned());
+    }
     if decoder.needs_all_records {
         apply(recording, absence::spelled_out);
     }
@@ -36,7 +41,9 @@ pub(crate) fn interpret(recording: &mut Recording, decoder: Option<&Decoder>, sy
 
     apply(recording, absence::missed_deletes);
     apply(recording, absence::declined_swaps);
-    if has(Role::Ttl) {
+    if decoder.mapping.is_lease_guessed {
+        apply(recording, leases::doubt_after_timeout);
+    } else if has(Role::Ttl) {
         let has_locks = recording.records.iter().any(|record| locks::acquires(&record.f) == Some(true));
         apply(recording, if has_locks { leases::release_expired } else { expiry::delete_expired });
     }

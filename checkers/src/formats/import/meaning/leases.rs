@@ -66,6 +66,21 @@ pub(super) fn release_expired<'r>(operations: &[RecordedOperation<'r>], edits: &
     edits.inserted.values_mut().for_each(|records| records.sort_by_key(|record| record.time));
 }
 
+/// Makes violations uncertain if a lock was held for longer than a timeout that may be its lease.
+pub(super) fn doubt_after_timeout<'r>(operations: &[RecordedOperation<'r>], edits: &mut Edits<'r>) {
+    let end = operations.iter().filter_map(RecordedOperation::ended_at).max();
+    let outlasts = |hold: &Hold<'_>| {
+        let until = hold.release.map_or(end, |release| release.invoked_at());
+        hold.acquire.is_ok() && until.is_none_or(|until| until >= hold.deadlines[0])
+    };
+
+    if holds(operations).is_none_or(|holds| holds.iter().any(outlasts)) {
+        let caveat = "A lock may have been held for longer than its timeout. If that field is a lease, name it with \
+                      `--map ttl=FIELD`. If it only limits the wait for the lock, add `--map ttl=`.";
+        edits.caveat = Some(caveat.to_owned());
+    }
+}
+
 /// Matches releases and renewals to acquires. Returns `None` if a lock is acquired reentrantly, or if
 /// an owner may act through several processes.
 fn holds<'r>(operations: &[RecordedOperation<'r>]) -> Option<Vec<Hold<'r>>> {

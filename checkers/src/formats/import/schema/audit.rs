@@ -21,6 +21,8 @@ use crate::util::{suggest, text};
 const REMEMBERED_MAX: usize = 1 << 18;
 /// With fewer operations than this, a key or process can appear only once by chance.
 const OPERATIONS_FOR_REPEATS: u64 = 6;
+/// If at most one in this many reads returns the value of another scope, the cause may be a bug.
+const READS_PER_LEAK: usize = 5;
 /// The number of field names in one message.
 const LISTED_MAX: usize = 8;
 
@@ -206,7 +208,11 @@ impl Audit {
             let is_status = |profile: &Profile| profile.all(profile.statuses) && profile.failures > 0;
             let is_flag = |field: &Field, profile: &Profile| {
                 let differs = profile.varies || profile.values < self.completions;
-                profile.all(profile.flags) && differs && !is_metadata(field) && !reports_success
+                profile.all(profile.flags)
+                    && differs
+                    && !is_metadata(field)
+                    && !field.may_be_namespace()
+                    && !reports_success
             };
             let names_status = |field: &Field| field.word.split('-').any(|word| STATUS_WORDS.contains(&word));
             // Reads that returned a value show which value of a flag means success. In a return code,
@@ -360,17 +366,19 @@ pub(crate) fn check_mapping(fields: &Fields, mapping: &Mapping, sample: &Sample,
         text::listed(&roles),
         quoted(&leftover(&|_| true))
     );
+    if mapping.has(Role::Duration) && gaps.last().is_some_and(|(role, _)| *role == Role::Start) {
+        return Err(start_or_end_error(gaps, fields, map, &problem));
+    }
+
     let mut message = missing_role_error(&gaps, map, &problem);
-    if mapping.has(Role::Duration) && !mapping.has(Role::Start) {
-        message.push_str("\nhelp: if that time is the end of the operation, give it the role `end` instead");
-    } else if gaps.iter().any(|(role, _)| role.is_time()) {
+    if gaps.iter().any(|(role, _)| role.is_time()) {
         message.push_str("\nhelp: a record needs start and end times, or an event type (invoke, ok, fail or info)");
     }
     Err(message)
 }
 
 /// Refuses a history in which a leftover field seems to divide one key into several objects: the key
-/// appears with several values of the field, and no written value appears with more than one.
+/// appears with several values of the field, and they do not share their data as replicas would.
 fn check_key(fields: &Fields, mapping: &Mapping, sample: &Sample, map: &FieldMap) -> Result<(), String> {
     if map.has(Role::Key) || !mapping.has(Role::Key) || !mapping.synonyms.is_enabled {
         return Ok(());
@@ -391,7 +399,13 @@ fn check_key(fields: &Fields, mapping: &Mapping, sample: &Sample, map: &FieldMap
             side.extend(values.map(|cell| ((key.clone(), &cell.value), scope)));
         }
         let anywhere: BTreeSet<_> = written.iter().map(|(value, _)| value).collect();
-        differs && !read.difference(&written).any(|(value, _)| anywhere.contains(value))
+        let crossings = read.difference(&written).filter(|(value, _)| anywhere.contains(value)).count();
+
+        // Redis numbers its databases.
+        let is_numbered = fields.all[*field].word == "db" && sample.profile(*field).texts == 0;
+        let is_shared =
+            fields.all[*field].may_share_objects() && !is_numbered && crossings * READS_PER_LEAK > read.len();
+        differs && !is_shared
     };
 
     let is_candidate = |field: &usize| mapping.uses[*field] == Use::Leftover && fields.all[*field].may_be_namespace();
@@ -405,7 +419,7 @@ fn check_key(fields: &Fields, mapping: &Mapping, sample: &Sample, map: &FieldMap
     let option = |key: &str| suggestion(&[(Role::Key, vec![key])], map);
     Err(format!(
         "one key appears with several values of {}, which could be a part of the key\nhelp: if those are different \
-         objects, add `{}`\nhelp: if they are copies of one object, add `{}`",
+         objects, use `{}`\nhelp: if they are copies of one object, use `{}`",
         quoted(&scopes),
         option(&format!("{}+{key}", scopes.join("+"))),
         option(&key)
@@ -490,6 +504,19 @@ fn missing_role_error(gaps: &[(Role, Vec<&str>)], map: &FieldMap, problem: &str)
     format!("{problem}\nhelp: assign the fields with `{}`", suggestion(gaps, map))
 }
 
+/// Asks whether the time that accompanies a duration is the start or the end. It is the last gap.
+fn start_or_end_error(mut gaps: Vec<(Role, Vec<&str>)>, fields: &Fields, map: &FieldMap, problem: &str) -> String {
+    // A logger adds the time at which it writes the line, and the duration is known only at the end.
+    let is_from_logger = fields.all.iter().any(|field| field.is_log_level() || field.is_message());
+    let roles = if is_from_logger { [Role::End, Role::Start] } else { [Role::Start, Role::End] };
+
+    let [likely, other] = roles.map(|role| {
+        gaps.last_mut().expect("the time is a gap").0 = role;
+        format!("help: if the time is the {} of the operation, use `{}`", role.name(), suggestion(&gaps, map))
+    });
+    format!("{problem}\n{likely}\n{other}")
+}
+
 fn ambiguous_role_error(gaps: &[(Role, Vec<&str>)], map: &FieldMap) -> String {
     let describe = |(role, candidates): &(Role, Vec<&str>)| {
         format!("no field has the role `{}`, but {} could have it", role.name(), quoted(candidates))
@@ -497,8 +524,9 @@ fn ambiguous_role_error(gaps: &[(Role, Vec<&str>)], map: &FieldMap) -> String {
     let mut without = map.clone();
     without.entries.extend(gaps.iter().map(|(role, _)| (*role, String::new())));
     format!(
-        "{}\nhelp: if so, add `{}`\nhelp: if not, leave the role empty with `{}`",
+        "{}\nhelp: if so, {} `{}`\nhelp: if not, leave the role empty with `{}`",
         gaps.iter().map(describe).collect::<Vec<_>>().join("; "),
+        if map.is_empty() { "add" } else { "change the option to" },
         suggestion(gaps, map),
         map_option(&without)
     )

@@ -299,6 +299,11 @@ impl Decoder {
             (Datum::Keyword(name) | Datum::Symbol(name) | Datum::Str(name), _) => {
                 let name = functions::function(&name).map_or(name, |known| fields.names.get(known));
                 let Some(standard) = self.mapping.synonyms.translate(&name) else { return Ok(name) };
+                // Redis replies with the number of new elements, and 0 is a success too.
+                if standard == "add" && slots.cell(Role::Result).and_then(|cell| outcome::effect(&cell.value)).is_some()
+                {
+                    slots.take(Role::Result);
+                }
                 if self.translated.len() < TRANSLATED_MAX {
                     self.translated.insert(name, standard);
                 }
@@ -349,6 +354,9 @@ impl Decoder {
                 || matches!(value, Datum::Float(number) if number.is_nan())
             {
                 return Ok(Datum::Nil);
+            }
+            if role == Role::Key && self.mapping.synonyms.is_enabled {
+                numbers::unwrap_bytes(&mut value);
             }
             numbers::unquote(&mut value);
         }

@@ -7,6 +7,7 @@
 use std::collections::BTreeSet;
 
 use super::profile::Sample;
+use crate::datatypes::locks;
 use crate::formats::import::fields::functions;
 use crate::formats::import::fields::outcome::{self, Signal};
 use crate::formats::import::fields::roles::{FieldMap, Role, split_unit};
@@ -86,18 +87,31 @@ pub(crate) struct Mapping {
     /// The fields of a key that has several.
     pub(crate) key_parts: Vec<usize>,
     pub(crate) synonyms: Synonyms,
+    /// Whether the role `ttl` belongs to the timeout of a lock, which may only limit the wait for it.
+    pub(crate) is_lease_guessed: bool,
+    /// Whether several groups consume messages that have no offsets.
+    pub(crate) has_consumer_groups: bool,
 }
 
 impl Mapping {
     pub(crate) fn infer(fields: &Fields, sample: &Sample, map: &FieldMap, synonyms: &Synonyms) -> Mapping {
         let uses = (0..fields.all.len()).map(|field| use_of(field, fields, sample, map)).collect();
-        let mut mapping = Mapping { uses, layout: Layout::Events, key_parts: Vec::new(), synonyms: synonyms.clone() };
+        let mut mapping = Mapping {
+            uses,
+            layout: Layout::Events,
+            key_parts: Vec::new(),
+            synonyms: synonyms.clone(),
+            is_lease_guessed: false,
+            has_consumer_groups: false,
+        };
         mapping.resolve_type_fields(fields, sample, map);
         mapping.resolve_return_fields(fields, map);
         mapping.resolve_result_fields(fields, sample, map);
         mapping.drop_unrelated_results(fields, sample, map);
         mapping.resolve_by_functions(fields, sample, map);
         mapping.resolve_key_parts(fields, sample, map);
+        mapping.find_consumer_groups(fields, sample);
+
         let is_invoked = |field: usize| sample.profile(field).invocations * 4 > sample.rows.len() as u64;
         let has_invocations = mapping.fields(Role::Outcome).any(is_invoked);
         if !has_invocations && [Role::Start, Role::End, Role::Duration].into_iter().any(|role| mapping.has(role)) {
@@ -144,13 +158,23 @@ impl Mapping {
         sample.rows.iter().any(|row| matches!(standard_name(IN_LOGS, self.function(row)), Some("send" | "poll")))
     }
 
+    fn find_consumer_groups(&mut self, fields: &Fields, sample: &Sample) {
+        let is_group = |field: usize| {
+            self.uses[field] == Use::Leftover && fields.all[field].is_consumer_group() && sample.profile(field).varies
+        };
+        self.has_consumer_groups =
+            (0..self.uses.len()).any(is_group) && !self.has(Role::Offset) && self.sends_messages(sample);
+    }
+
     /// Resolves the fields that have a role only next to certain functions of the built-in models.
     fn resolve_by_functions(&mut self, fields: &Fields, sample: &Sample, map: &FieldMap) {
         let is_enabled = self.synonyms.is_enabled;
         for (number, field) in fields.all.iter().enumerate() {
-            let is_amount = |row: &Row| {
-                functions::counter_step(self.function(row)).is_some()
-                    && row.get(number).is_some_and(|cell| !cell.is_nil())
+            let is_set_in = |fits: fn(&str) -> bool| {
+                sample
+                    .rows
+                    .iter()
+                    .any(|row| fits(self.function(row)) && row.get(number).is_some_and(|cell| !cell.is_nil()))
             };
             match self.uses[number].role() {
                 Some(Role::Offset | Role::Ttl | Role::Applied) if !is_enabled => self.uses[number] = Use::Leftover,
@@ -158,9 +182,26 @@ impl Mapping {
                 None if is_enabled
                     && matches!(field.word.as_str(), "amount" | "delta")
                     && !map.has(Role::Input)
-                    && sample.rows.iter().any(is_amount) =>
+                    && is_set_in(|f| functions::counter_step(f).is_some()) =>
                 {
                     self.bind(number, Role::Input);
+                }
+                None if is_enabled
+                    && matches!(field.word.as_str(), "member" | "element")
+                    && [Role::Value, Role::Input].iter().all(|role| !self.has(*role) && !map.has(*role))
+                    && is_set_in(|f| f == "add") =>
+                {
+                    self.bind(number, Role::Input);
+                }
+                None if is_enabled
+                    && field.word.split('-').any(|word| word == "timeout")
+                    && !self.has(Role::Ttl)
+                    && !map.has(Role::Ttl)
+                    && !sample.profile(number).all(sample.profile(number).flags)
+                    && is_set_in(|f| locks::acquires(f) == Some(true)) =>
+                {
+                    self.bind(number, Role::Ttl);
+                    self.is_lease_guessed = true;
                 }
                 _ => {}
             }
@@ -189,6 +230,11 @@ impl Mapping {
                 let has = |row: &Row, field: usize| row.get(field).is_some_and(|value| !value.is_nil());
                 let is_complete = |field: &usize| sample.rows.iter().all(|row| !has(row, key) || has(row, *field));
                 parts.extend(leftover(Field::is_namespace).into_iter().filter(is_complete));
+
+                let is_hash_read = |name: &Datum| name.as_name().is_some_and(|name| name.eq_ignore_ascii_case("hget"));
+                if self.fields(Role::Function).flat_map(|field| sample.values(field)).any(is_hash_read) {
+                    parts.extend(leftover(|field| field.word == "field").into_iter().filter(is_complete));
+                }
             }
             if self.has(Role::Offset) {
                 parts.extend(leftover(|field| matches!(field.word.as_str(), "partition" | "partition-id")));

@@ -3,6 +3,8 @@
 
 use std::collections::BTreeMap;
 
+use base64::prelude::{BASE64_STANDARD_NO_PAD, Engine};
+
 use crate::formats::import::fields::synonyms::{IN_QUEUES, IN_REGISTERS, standard_name};
 use crate::formats::import::fields::{functions, numbers};
 use crate::history::event::EventType;
@@ -112,14 +114,5 @@ fn encodes(outer: &str, inner: &str) -> bool {
             || outer == Datum::numbers(inner.bytes().map(i64::from)).to_string()
             || outer.eq_ignore_ascii_case(inner)
             || outer.trim_start_matches("0x").trim_start_matches("\\x").eq_ignore_ascii_case(&hexadecimal())
-            || outer.trim_end_matches('=').bytes().eq(base64(inner.as_bytes())))
-}
-
-/// Encodes bytes in Base64, without padding.
-fn base64(bytes: &[u8]) -> impl Iterator<Item = u8> {
-    const DIGITS: &[u8; 64] = b"ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/";
-    (0..bytes.len() * 8).step_by(6).map(|start| {
-        let window = u16::from_be_bytes([bytes[start / 8], bytes.get(start / 8 + 1).copied().unwrap_or(0)]);
-        DIGITS[usize::from(window >> (10 - start % 8)) % 64]
-    })
+            || outer.trim_end_matches('=') == BASE64_STANDARD_NO_PAD.encode(inner))
 }
