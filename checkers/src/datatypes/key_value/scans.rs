@@ -125,7 +125,7 @@ fn check(case: &Case, options: &CheckOptions) -> Verdict {
         violations.extend(check_row_structure(scan, prefix, limit, &rows));
         let last_key = if rows.len() >= limit { rows.last().map(|(key, _)| *key) } else { None };
         let in_range = changes_by_key.range(prefix..).take_while(|(key, _)| key.starts_with(prefix));
-        let in_range = in_range.filter(|(key, _)| last_key.is_none_or(|last_key| **key <= last_key));
+        let in_range = in_range.filter(|(key, _)| limit > 0 && last_key.is_none_or(|last_key| **key <= last_key));
         let returned: BTreeMap<&str, &Datum> = rows.iter().copied().collect();
         for (key, changes) in in_range {
             let ended = scan.ended.expect("a scan that is ok has ended");
