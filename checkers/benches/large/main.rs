@@ -1,4 +1,4 @@
-//! Measures the CPU time and peak memory from a file of one million operations to its verdicts.
+//! Measures the time and peak memory from a file of one million operations to its verdicts.
 //!
 //! Run `cargo bench -p hearsay-checkers --bench large`. Add `-- NAME` to select a history, and
 //! `-- --keep DIRECTORY` to keep the files, for example to profile `hearsay check` on them.
@@ -8,7 +8,7 @@
 //! `hearsay check`. An imported history is measured twice: in its compact form, as the command checks
 //! it by default, and with all records in memory. The benchmark needs Linux's /proc.
 
-#![expect(clippy::disallowed_methods, reason = "a benchmark reads files")]
+#![expect(clippy::disallowed_methods, reason = "a benchmark reads files and the clock")]
 
 #[path = "../../tests/support/database.rs"]
 mod database;
@@ -23,6 +23,7 @@ use std::fs::{self, File};
 use std::io::{BufReader, BufWriter, Read, Seek, Write};
 use std::path::{Path, PathBuf};
 use std::process::Command;
+use std::time::Instant;
 
 use database::{Isolation, Shape};
 use hearsay_checkers::import::Settings;
@@ -155,7 +156,7 @@ fn main() {
     let temporary = std::env::temp_dir().join(format!("hearsay-large-{}", std::process::id()));
     let directory = kept.as_ref().unwrap_or(&temporary);
     fs::create_dir_all(directory).expect("the directory is created");
-    println!("{:<16} {:<8} {:>8} {:>8} {:>8}", "history", "form", "file MB", "CPU s", "peak MB");
+    println!("{:<16} {:<8} {:>8} {:>8} {:>8} {:>8}", "history", "form", "file MB", "CPU s", "peak MB", "wall s");
     let mut has_failed = false;
     for benchmark in BENCHMARKS.iter().filter(|benchmark| arguments.iter().all(|name| benchmark.file.contains(name))) {
         let path = directory.join(benchmark.file);
@@ -183,11 +184,15 @@ fn measure(path: &Path, form: &str) {
     let benchmark = BENCHMARKS.iter().find(|benchmark| path.ends_with(benchmark.file)).expect("a benchmark's file");
     let file = File::open(path).expect("the file exists");
     let bytes = file.metadata().expect("the file has a size").len();
+
+    let started = Instant::now();
     let verdicts = if form == COMPACT { check_compact_form(path, bytes) } else { (benchmark.check)(file) };
     assert!(!verdicts.is_empty(), "no model applies");
     for verdict in verdicts {
         assert_eq!(verdict.judgement, Judgement::Holds, "{}: {:?}", verdict.checker, verdict.explanation);
     }
+
+    let (cpu, peak, wall) = (usage::cpu_seconds(), usage::peak_mb(), started.elapsed().as_secs_f64());
     let file_mb = bytes as f64 / 1e6;
-    println!("{:<16} {form:<8} {file_mb:>8.0} {:>8.2} {:>8.0}", benchmark.file, usage::cpu_seconds(), usage::peak_mb());
+    println!("{:<16} {form:<8} {file_mb:>8.0} {cpu:>8.2} {peak:>8.0} {wall:>8.2}", benchmark.file);
 }

@@ -50,7 +50,7 @@ pub(super) fn find_cycle(messages: &Messages, order: &Order) -> Option<PollCycle
     edges.iter().for_each(|edge| in_degree[edge.to] += 1);
     // For each step, the latest start among it and its predecessors, and the edge that leads there.
     let began = |step: usize| messages.steps[step].operation.began;
-    let mut latest_start: Vec<(u32, Option<Edge>)> = (0..steps).map(|step| (began(step), None)).collect();
+    let mut latest_start: Vec<(u32, Option<&Edge>)> = (0..steps).map(|step| (began(step), None)).collect();
     let mut ready: Vec<usize> = (0..steps).filter(|step| in_degree[*step] == 0).collect();
     let (mut ended_too_early, mut shortest_path): (u64, Option<Vec<Edge>>) = (0, None);
     while let Some(step) = ready.pop() {
@@ -65,7 +65,7 @@ pub(super) fn find_cycle(messages: &Messages, order: &Order) -> Option<PollCycle
         }
         for edge in outgoing_edges(step) {
             if latest_start[step].0 > latest_start[edge.to].0 {
-                latest_start[edge.to] = (latest_start[step].0, Some(*edge));
+                latest_start[edge.to] = (latest_start[step].0, Some(edge));
             }
             in_degree[edge.to] -= 1;
             if in_degree[edge.to] == 0 {
@@ -98,7 +98,7 @@ fn build_edges(messages: &Messages, order: &Order) -> Vec<Edge> {
             *sender = if *sender == NO_SENDER || *sender == at { at } else { SEVERAL_SENDERS };
         }
     }
-    let mut edges = Vec::new();
+    let mut edges = Vec::with_capacity(messages.occurrences.iter().filter(|occurrence| !occurrence.is_send).count());
     for (to, step) in messages.steps.iter().enumerate() {
         for occurrence in messages.occurrences_of(step).iter().filter(|occurrence| !occurrence.is_send) {
             let from = senders[occurrence.message as usize];
@@ -113,10 +113,10 @@ fn build_edges(messages: &Messages, order: &Order) -> Vec<Edge> {
 }
 
 /// Returns the path from the predecessor with the latest start to this step.
-fn path_from_latest_start(step: usize, latest_start: &[(u32, Option<Edge>)]) -> Vec<Edge> {
+fn path_from_latest_start(step: usize, latest_start: &[(u32, Option<&Edge>)]) -> Vec<Edge> {
     let mut path = Vec::new();
     let mut at = step;
-    while let Some(edge) = latest_start[at].1 {
+    while let Some(&edge) = latest_start[at].1 {
         path.push(edge);
         at = edge.from;
     }

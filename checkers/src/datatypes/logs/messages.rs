@@ -415,6 +415,7 @@ impl Messages {
     pub(crate) fn reserve(&mut self, operations: usize) {
         self.steps.reserve(operations);
         self.occurrences.reserve(operations);
+        self.values.reserve(operations);
     }
 
     /// The memory in use.

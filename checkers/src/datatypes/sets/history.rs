@@ -3,8 +3,6 @@
 //! Each distinct element is stored once and has a number, so a read takes four bytes per element.
 //! The elements that clients tried to add have the lowest numbers, in the order of their first add.
 
-use std::ops::Range;
-
 use crate::checker::final_reads::{self, Attempt, Finality, LastChange};
 use crate::checker::read_results::is_read;
 use crate::history::recording::datum::{Datum, Text};
@@ -46,9 +44,15 @@ pub(super) struct Read {
     /// Whether the history marks the read as final.
     pub(super) is_final: bool,
     pub(super) node: Option<Text>,
-    /// The range of the result in `SetHistory::read_elements`, or the value if the read failed or
-    /// did not return a collection.
-    result: Result<Range<usize>, Datum>,
+    /// The elements of the result, or the value if the read failed or did not return a collection.
+    result: Result<Box<[u32]>, Datum>,
+}
+
+impl Read {
+    /// Returns the elements that a successful read returned, or else the value of the read.
+    pub(super) fn result(&self) -> Result<&[u32], &Datum> {
+        self.result.as_deref()
+    }
 }
 
 /// The operations on one set. Adds and reads are each in invocation order.
@@ -59,9 +63,10 @@ pub(crate) struct SetHistory {
     pub(super) added: u32,
     /// Whether the history comes from a run, whose engine examines the final reads itself.
     is_run: bool,
+    /// The elements in the order of their first appearance.
     elements: Vec<Datum>,
-    /// The results of all reads, one after another.
-    read_elements: Vec<u32>,
+    /// The index in `elements` of each element.
+    indices: Vec<u32>,
 }
 
 impl SetHistory {
@@ -72,10 +77,7 @@ impl SetHistory {
     ) -> SetHistory {
         let count = operations.clone().count();
         let mut builder = SetHistoryBuilder::expecting(count);
-        builder.adds.reserve_exact(count);
-        builder
-            .read_elements
-            .reserve_exact(operations.clone().filter_map(|it| it.result()?.items()).map(<[_]>::len).sum());
+        builder.reserve(count);
         operations.for_each(|operation| builder.push(operation));
         SetHistory { is_run, ..builder.finish() }
     }
@@ -100,12 +102,7 @@ impl SetHistory {
 
     /// Returns the element with this number.
     pub(super) fn element(&self, number: u32) -> &Datum {
-        &self.elements[number as usize]
-    }
-
-    /// Returns the elements that a successful read returned, or else the value of the read.
-    pub(super) fn result<'h>(&'h self, read: &'h Read) -> Result<&'h [u32], &'h Datum> {
-        read.result.as_ref().map(|range| &self.read_elements[range.clone()])
+        &self.elements[self.indices[number as usize] as usize]
     }
 }
 
@@ -115,7 +112,8 @@ pub(crate) struct SetHistoryBuilder {
     reads: Vec<Read>,
     /// Numbers the elements in the order of their first appearance in any operation.
     elements: ValueInterner,
-    read_elements: Vec<u32>,
+    /// The total number of elements in all results.
+    read_elements: usize,
 }
 
 impl SetHistoryBuilder {
@@ -123,7 +121,7 @@ impl SetHistoryBuilder {
     /// memory.
     pub(crate) fn expecting(operations: usize) -> SetHistoryBuilder {
         let elements = ValueInterner::expecting(operations);
-        SetHistoryBuilder { adds: Vec::new(), reads: Vec::new(), elements, read_elements: Vec::new() }
+        SetHistoryBuilder { adds: Vec::new(), reads: Vec::new(), elements, read_elements: 0 }
     }
 
     /// Adds an operation. Operations other than adds and reads are ignored.
@@ -134,11 +132,10 @@ impl SetHistoryBuilder {
             let is_write = !matches!(recorded.f(), "add" | "broadcast");
             self.adds.push(Add { operation, ended_at, element, is_write });
         } else if is_read(recorded.f()) {
-            let first = self.read_elements.len();
             let result = match contents(recorded) {
                 Some(items) => {
-                    self.read_elements.extend(items.iter().map(|item| self.elements.number(item)));
-                    Ok(first..self.read_elements.len())
+                    self.read_elements += items.len();
+                    Ok(items.iter().map(|item| self.elements.number(item)).collect())
                 }
                 None => Err(recorded.value().clone()),
             };
@@ -150,31 +147,38 @@ impl SetHistoryBuilder {
     /// Renumbers the elements in the order of their first add. This differs from the order of
     /// appearance because a slow read can return elements whose adds began after it.
     pub(crate) fn finish(self) -> SetHistory {
-        let SetHistoryBuilder { mut adds, reads, elements, mut read_elements } = self;
-        let mut by_appearance = elements.into_values();
-        let mut numbers = vec![UNASSIGNED; by_appearance.len()];
-        let mut elements = Vec::with_capacity(by_appearance.len());
-        let mut renumber = |element: &mut u32, elements: &mut Vec<Datum>| {
+        let SetHistoryBuilder { mut adds, mut reads, elements, .. } = self;
+        let elements = elements.into_values();
+
+        let mut numbers = vec![UNASSIGNED; elements.len()];
+        let mut indices = Vec::with_capacity(elements.len());
+        let mut renumber = |element: &mut u32, indices: &mut Vec<u32>| {
             let number = &mut numbers[*element as usize];
             if *number == UNASSIGNED {
-                *number = elements.len() as u32;
-                elements.push(std::mem::replace(&mut by_appearance[*element as usize], Datum::Nil));
+                *number = indices.len() as u32;
+                indices.push(*element);
             }
             *element = *number;
         };
-        adds.iter_mut().for_each(|add| renumber(&mut add.element, &mut elements));
-        let added = elements.len() as u32;
-        read_elements.iter_mut().for_each(|element| renumber(element, &mut elements));
-        SetHistory { adds, reads, added, is_run: false, elements, read_elements }
+
+        adds.iter_mut().for_each(|add| renumber(&mut add.element, &mut indices));
+        let added = indices.len() as u32;
+        let results = reads.iter_mut().filter_map(|read| read.result.as_deref_mut().ok());
+        results.flatten().for_each(|element| renumber(element, &mut indices));
+        SetHistory { adds, reads, added, is_run: false, elements, indices }
     }
 
     /// Reserves space for this many operations.
     pub(crate) fn reserve(&mut self, operations: usize) {
         self.adds.reserve(operations);
+        self.elements.reserve(operations);
     }
 
     /// The memory in use.
     pub(crate) fn bytes(&self) -> usize {
-        size_of_val(&*self.adds) + size_of_val(&*self.reads) + size_of_val(&*self.read_elements) + self.elements.bytes()
+        size_of_val(&*self.adds)
+            + size_of_val(&*self.reads)
+            + self.read_elements * size_of::<u32>()
+            + self.elements.bytes()
     }
 }

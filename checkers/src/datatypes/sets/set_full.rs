@@ -138,11 +138,8 @@ fn follow_elements(history: &SetHistory, mut verdict: Verdict, requirements: Req
             state.record_known(add.operation.ended, add.ended_at);
         }
     }
-    let reads: Vec<(&OperationSummary, Option<u64>, &[u32])> = history
-        .reads
-        .iter()
-        .filter_map(|read| Some((&read.operation, read.ended_at, history.result(read).ok()?)))
-        .collect();
+    let reads: Vec<(&OperationSummary, Option<u64>, &[u32])> =
+        history.reads.iter().filter_map(|read| Some((&read.operation, read.ended_at, read.result().ok()?))).collect();
     let mut unexpected: BTreeMap<&Datum, &OperationSummary> = BTreeMap::new();
     let mut duplicated: BTreeMap<&Datum, (&OperationSummary, u64)> = BTreeMap::new();
     // The reads are in invocation order, so the last one visited is the last to begin.

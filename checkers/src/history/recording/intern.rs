@@ -39,6 +39,11 @@ impl ValueInterner {
         ValueInterner { slots_max: values.saturating_mul(SLOTS_PER_VALUE), ..ValueInterner::default() }
     }
 
+    /// Reserves space for this many values.
+    pub(crate) fn reserve(&mut self, values: usize) {
+        self.data.reserve(values);
+    }
+
     /// Returns the number of a value, and assigns one if it is new.
     #[inline]
     pub(crate) fn number(&mut self, datum: &Datum) -> u32 {

@@ -225,7 +225,8 @@ impl<'a> Tarjan<'a> {
     }
 
     fn run(mut self) -> Components {
-        for state in 0..self.discovered.len() as u32 {
+        // Most edges lead to later transactions, so starting at the end keeps each search short.
+        for state in (0..self.discovered.len() as u32).rev() {
             if self.discovered[state as usize] == 0 {
                 self.search(state);
             }
@@ -252,25 +253,32 @@ impl<'a> Tarjan<'a> {
     /// Runs a depth-first search from an unvisited state.
     fn search(&mut self, root: u32) {
         self.discover(root);
-        while let Some((state, next)) = self.path.last_mut() {
-            let (state, at) = (*state, *next as usize);
-            *next += 1;
-            let (node, phase) = (state / self.phases, state % self.phases);
-            let Some(arc) = self.graph.outgoing(node).get(at) else {
-                self.leave(state);
-                continue;
-            };
-            if arc.kind & self.mask == 0 {
-                continue;
-            }
-            let Some(phase) = self.rule.step(phase, arc.kind) else { continue };
-            let to = arc.to * self.phases + phase;
-            if self.discovered[to as usize] == 0 {
-                self.discover(to);
-            } else if self.low[to as usize] != DONE {
-                self.low[state as usize] = self.low[state as usize].min(self.discovered[to as usize]);
+        while let Some(&(state, _)) = self.path.last() {
+            match self.next_unvisited() {
+                Some(to) => self.discover(to),
+                None => self.leave(state),
             }
         }
+    }
+
+    /// Follows the remaining edges of the last state on the path until one leads to an unvisited state.
+    fn next_unvisited(&mut self) -> Option<u32> {
+        let (state, next) = self.path.last_mut()?;
+        let (node, phase) = if self.rule == Rule::Any { (*state, 0) } else { (*state / 2, *state % 2) };
+
+        for arc in &self.graph.outgoing(node)[*next as usize..] {
+            *next += 1;
+            let Some(phase) = self.rule.step(phase, arc.kind).filter(|_| arc.kind & self.mask != 0) else { continue };
+            let to = arc.to * self.phases + phase;
+            if self.low[to as usize] == DONE {
+                continue;
+            }
+            if self.discovered[to as usize] == 0 {
+                return Some(to);
+            }
+            self.low[*state as usize] = self.low[*state as usize].min(self.discovered[to as usize]);
+        }
+        None
     }
 
     /// Finishes a state whose edges are all explored. If it is the root of a component, removes

@@ -33,7 +33,9 @@ pub(crate) fn time_edges(history: &TransactionHistory, participates: &[bool]) ->
     let ended = history.iter().filter(|(_, transaction)| transaction.outcome == Outcome::Ok);
     let mut completions: Vec<(u64, u32)> = ended.filter_map(|(id, t)| Some((t.completed?, id.0))).collect();
     completions.sort_unstable();
-    let mut edges = Vec::with_capacity(3 * completions.len());
+
+    // Callers append the session edges, of which there is at most one for each transaction.
+    let mut edges = Vec::with_capacity(2 * completions.len() + 2 * transactions as usize);
     for (at, (_, id)) in completions.iter().enumerate() {
         let moment = transactions + at as u32;
         edges.push(Edge { from: *id, to: moment, kind: TIME, origin: 0 });

@@ -234,6 +234,8 @@ pub(crate) fn link(history: &TransactionHistory, observed: &Observed, lists: &mu
             by_key[*key as usize].push(id.0);
         }
     }
+
+    lists.edges.reserve(by_key.iter().map(Vec::len).sum::<usize>() + 2 * observed.list_reads.len());
     for key in 0..keys {
         let elements = history.list(lists.longest[key]);
         let order;
