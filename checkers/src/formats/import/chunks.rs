@@ -9,6 +9,8 @@
 //! its offset on, so a wrong guess costs time but cannot change a record, an error or a line number.
 //! The sequential reader parses the records that are invalid, span chunks or introduce a field.
 
+use std::collections::VecDeque;
+
 use hearsay_support::parallel::Pipeline;
 
 use super::fields::row::{Cell, Fields, Row};
@@ -31,14 +33,12 @@ const MEMORY_BYTES_MIN: u64 = 100_000_000;
 const GUESSES_MAX: usize = 64;
 /// The number of names beyond which a chunk starts a new table of names.
 const NAMES_MAX: usize = 1 << 13;
-/// The capacity beyond which the vector of a row is not reused.
-const SPARE_CELLS_MAX: usize = 16;
 
-/// The cells of a row, and its place in the file.
+/// The place of a row in the file, and the number of its cells.
 struct ParsedRow {
     offset: u64,
     bytes: usize,
-    cells: Vec<Cell>,
+    cells: usize,
 }
 
 /// A part of a file, and the rows that were found in it. Its buffers are reused for later parts.
@@ -52,11 +52,10 @@ struct Chunk {
     fields: Fields,
     /// The number of fields that have the same number for the reader.
     shared_fields: usize,
-    rows: Vec<ParsedRow>,
-    /// The number of rows that the reader has passed.
-    passed: usize,
-    /// Empty vectors for further rows.
-    spare: Vec<Vec<Cell>>,
+    /// The rows that the reader has not passed yet.
+    rows: VecDeque<ParsedRow>,
+    /// The cells of all these rows. Memory that another core wrote is slow to read unless it is contiguous.
+    cells: VecDeque<Cell>,
 }
 
 impl Chunk {
@@ -72,10 +71,8 @@ impl Chunk {
     }
 
     fn parse(&mut self) {
-        self.passed = 0;
-        self.spare.clear();
-        self.spare.extend(self.rows.drain(..).map(|row| row.cells).filter(|cells| cells.capacity() <= SPARE_CELLS_MAX));
-        self.spare.iter_mut().for_each(Vec::clear);
+        self.rows.clear();
+        self.cells.clear();
 
         let (mut at, mut row) = (0, Row::default());
         for _ in 0..GUESSES_MAX {
@@ -91,7 +88,7 @@ impl Chunk {
 
     /// Parses consecutive rows, and advances `at` to the first piece that is not a row.
     fn parse_rows(&mut self, at: &mut usize, row: &mut Row) -> Parsed<()> {
-        let Chunk { offset, text, is_json, fields, shared_fields, rows, spare, .. } = self;
+        let Chunk { offset, text, is_json, fields, shared_fields, rows, cells } = self;
         loop {
             row.cells.clear();
             let (bytes, piece) = if *is_json {
@@ -106,8 +103,8 @@ impl Chunk {
             }
 
             if row.cells.iter().all(|cell| cell.field < *shared_fields) {
-                let cells = std::mem::replace(&mut row.cells, spare.pop().unwrap_or_default());
-                rows.push(ParsedRow { offset: *offset + *at as u64, bytes, cells });
+                rows.push_back(ParsedRow { offset: *offset + *at as u64, bytes, cells: row.cells.len() });
+                cells.extend(row.cells.drain(..));
             }
             *at += bytes;
         }
@@ -159,15 +156,14 @@ impl Chunks {
     /// Gives `row` the cells of the row at `offset` and returns its length, if that row was
     /// parsed ahead and is at most `bytes_max` long.
     pub(crate) fn take(&mut self, offset: u64, bytes_max: usize, row: &mut Row) -> Option<usize> {
-        let Chunk { rows, passed, .. } = &mut self.current;
-        while rows.get(*passed)?.offset < offset {
-            *passed += 1;
+        let Chunk { rows, cells, .. } = &mut self.current;
+        while let Some(passed) = rows.pop_front_if(|parsed| parsed.offset < offset) {
+            cells.drain(..passed.cells);
         }
 
-        let parsed = rows.get_mut(*passed).filter(|parsed| parsed.offset == offset && parsed.bytes <= bytes_max)?;
-        *passed += 1;
-        // A worker frees the previous cells when it reuses the chunk.
-        std::mem::swap(&mut row.cells, &mut parsed.cells);
+        let parsed = rows.pop_front_if(|parsed| parsed.offset == offset && parsed.bytes <= bytes_max)?;
+        row.cells.clear();
+        row.cells.extend(cells.drain(..parsed.cells));
         Some(parsed.bytes)
     }
 }

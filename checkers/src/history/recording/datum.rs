@@ -13,6 +13,8 @@ pub type Text = Arc<str>;
 
 /// An EDN or JSON value.
 #[derive(Clone, Debug)]
+// A smaller tag saves no memory, and it makes the compiler move values in unaligned pieces.
+#[repr(u64)]
 pub enum Datum {
     /// `nil`, `null`.
     Nil,

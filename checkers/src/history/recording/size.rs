@@ -1,7 +1,7 @@
 //! Measures the memory that records and values take, so that readers can enforce a limit.
 
 use super::Record;
-use super::datum::Datum;
+use super::datum::{Datum, Text};
 
 impl Record {
     /// The memory that the record takes, including its values.
@@ -20,8 +20,17 @@ impl Record {
 /// The memory that a value has allocated.
 #[inline]
 pub(super) fn heap_bytes(value: &Datum) -> usize {
-    // Most values are numbers, which should not cost a call.
-    if matches!(value, Datum::Int(_) | Datum::Nil) { 0 } else { allocated_bytes(value) }
+    // Most values are numbers or shared keywords, which should not cost a call.
+    match value {
+        Datum::Int(_) | Datum::Nil => 0,
+        Datum::Keyword(text) => text_bytes(text),
+        _ => allocated_bytes(value),
+    }
+}
+
+/// A text with more owners than its record and the name table is shared, so it is not counted.
+fn text_bytes(text: &Text) -> usize {
+    if Text::strong_count(text) <= 3 { text.len() + 16 } else { 0 }
 }
 
 fn allocated_bytes(value: &Datum) -> usize {
@@ -34,13 +43,7 @@ fn allocated_bytes(value: &Datum) -> usize {
             entries.capacity() * size_of::<(Datum, Datum)>() + nested
         }
         Datum::Tagged(_, value) => size_of::<Datum>() + heap_bytes(value),
-        // A text with more owners than this record and the name table is shared, so it is not
-        // counted.
-        Datum::Str(text) | Datum::Exact(text) | Datum::Keyword(text) | Datum::Symbol(text)
-            if std::sync::Arc::strong_count(text) <= 3 =>
-        {
-            text.len() + 16
-        }
+        Datum::Str(text) | Datum::Exact(text) | Datum::Symbol(text) => text_bytes(text),
         _ => 0,
     }
 }

@@ -73,7 +73,7 @@ impl Window {
         let oldest = self.pending.front()?;
         let is_accepted = collector.add(&oldest.operation());
         self.value_bytes -= oldest.value_bytes;
-        self.pending.pop_front();
+        self.pending.drain(..1);
         self.collected += 1;
         is_accepted.then_some(())
     }

@@ -16,8 +16,9 @@ pub(crate) const FIELDS_MAX: usize = 1024;
 pub(crate) struct Field {
     /// The name in the file. A nested field has a dotted name, such as `Input.Key`.
     pub(crate) name: Box<str>,
-    /// Whether the name is written the same way in a JSON string and in an EDN keyword.
-    is_simple: bool,
+    /// The bytes of the name as an integer, with their mask. It is set if the name is short, and is
+    /// written the same way in a JSON string and in an EDN keyword.
+    pattern: Option<(u128, u128)>,
     /// The last part of the name, normalized.
     pub(crate) word: String,
     /// The field that contains this field.
@@ -39,6 +40,10 @@ impl Field {
 
     pub(crate) fn is_message(&self) -> bool {
         matches!(self.word.as_str(), "msg" | "message")
+    }
+
+    pub(crate) fn is_timeout(&self) -> bool {
+        self.word.split('-').any(|word| word == "timeout")
     }
 
     /// The name without a suffix such as that of `bucket_name`.
@@ -83,6 +88,8 @@ pub(crate) struct Fields {
     previous: Vec<usize>,
     /// Interned texts of the file.
     pub(crate) names: Names,
+    /// An empty buffer that the EDN parser reuses for each row.
+    pub(crate) spare_items: Vec<Datum>,
 }
 
 impl Fields {
@@ -104,15 +111,14 @@ impl Fields {
     }
 
     /// The field that the previous row had at `position`, with the length of its name, if `bytes`
-    /// start with that name.
+    /// start with that name. The result is `None` for a long name and near the end of `bytes`.
     ///
     /// This spares the readers from parsing and validating the same names in every record.
     pub(crate) fn predicted(&self, position: usize, bytes: &[u8]) -> Option<(usize, usize)> {
         let field = *self.previous.get(position)?;
-        let Field { name, is_simple, .. } = &self.all[field];
-        // For names this short, a loop is faster than the `memcmp` call of `starts_with`.
-        let is_prefix = name.len() <= bytes.len() && name.bytes().zip(bytes).all(|(a, b)| a == *b);
-        (*is_simple && is_prefix).then_some((field, name.len()))
+        let (pattern, mask) = self.all[field].pattern?;
+        let is_prefix = u128::from_le_bytes(*bytes.first_chunk()?) & mask == pattern;
+        is_prefix.then_some((field, self.all[field].name.len()))
     }
 
     /// The number of a field inside another field.
@@ -130,9 +136,13 @@ impl Fields {
         }
         let word = normalize(name);
         self.numbers.insert(path.into(), self.all.len());
-        let is_simple =
-            !path.is_empty() && path.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"-_".contains(&byte));
-        self.all.push(Field { name: path.into(), is_simple, suggested: suggested_role(&word), word, parent });
+        self.all.push(Field {
+            name: path.into(),
+            pattern: pattern(path),
+            suggested: suggested_role(&word),
+            word,
+            parent,
+        });
         Ok(self.all.len() - 1)
     }
 
@@ -141,6 +151,15 @@ impl Fields {
         let role = self.all[field].suggested.map(|(role, _)| role);
         matches!(role, Some(Role::Process | Role::Function | Role::Outcome | Role::Key | Role::Node))
     }
+}
+
+/// Returns [`Field::pattern`] for a name.
+fn pattern(name: &str) -> Option<(u128, u128)> {
+    let mut bytes = [0; size_of::<u128>()];
+    bytes.get_mut(..name.len())?.copy_from_slice(name.as_bytes());
+
+    let is_simple = !name.is_empty() && name.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"-_".contains(&byte));
+    is_simple.then(|| (u128::from_le_bytes(bytes), u128::MAX >> (8 * (bytes.len() - name.len()))))
 }
 
 fn too_many<T>(at: usize) -> Parsed<T> {

@@ -272,7 +272,7 @@ impl Audit {
             // A log of events may name the key only in the invocation.
             let is_everywhere = profile.values * 2 >= self.rows && profile.collections == 0;
             let may_repeat = *repeats || self.completions < OPERATIONS_FOR_REPEATS || profile.values < self.rows;
-            is_everywhere && profile.varies && may_repeat && !is_metadata(field)
+            is_everywhere && profile.varies && may_repeat && !is_metadata(field) && !field.is_timeout()
         };
         if is_unassigned(Role::Key) && self.transactions == 0 {
             let is_named = |field: &Field| !is_edn || KEY_WORDS.contains(&field.word.as_str());

@@ -47,6 +47,14 @@ impl Clock {
         else {
             return Ok(None);
         };
+        // Jepsen's times need no conversion.
+        if let (Datum::Int(time @ 0..), Some(Scale::Numbers(TimeUnit::Nanoseconds, _)), None) =
+            (&cell.value, self.scale, unit_in_field_name(cell, mapping))
+        {
+            self.has_times = true;
+            return Ok(Some(time.cast_unsigned()));
+        }
+
         if let Some(problem) = cell::rounded(&cell.value).filter(|_| slots.row.is_text) {
             return syntax_error(cell.at, problem);
         }

@@ -121,34 +121,34 @@ impl Decoder {
             slots.details.sort();
             record.details = Some(Box::new(Datum::Map(std::mem::take(&mut slots.details))));
         }
-        let decoded = match self.mapping.layout {
-            Layout::Events => self.event(record, input, result, &mut slots)?,
-            Layout::Operations => self.operation(record, input, result, &mut slots)?,
-        };
-        let record = match &decoded {
-            Decoded::Event(record, _) => record,
-            Decoded::Operation(records) => &records[1],
-        };
-        let is_client = match &record.process {
-            Process::Named(name) => !is_nemesis(name),
-            _ => true,
-        };
-        if is_client {
-            self.audit.add_record(record);
-            if self.mapping.synonyms.is_enabled {
-                if let Decoded::Operation(records) = &decoded {
-                    self.spelling.add(&records[0]);
-                }
-                self.spelling.add(record);
-                self.needs_all_records |= !functions::needs_value(&record.f) && numbers::may_mean_absent(&record.value);
-            }
-            for cell in slots.row.cells.iter().filter(|_| slots.has_leftovers) {
-                if self.mapping.uses[cell.field] == Use::Leftover {
-                    self.audit.add_leftover(cell.field, &cell.value, record);
-                }
+
+        if self.mapping.layout == Layout::Events {
+            let has_index = self.event(&mut record, input, result, &mut slots)?;
+            self.observe(None, &record, &slots);
+            return Ok(Decoded::Event(record, has_index));
+        }
+
+        let invocation = self.operation(&mut record, input, result, &mut slots)?;
+        self.observe(Some(&invocation), &record, &slots);
+        Ok(Decoded::Operation(Box::new([invocation, record])))
+    }
+
+    /// Passes the records of a client's row to the checks that need the entire history.
+    fn observe(&mut self, invocation: Option<&Record>, record: &Record, slots: &Slots<'_>) {
+        if matches!(&record.process, Process::Named(name) if is_nemesis(name)) {
+            return;
+        }
+
+        self.audit.add_record(record);
+        if self.mapping.synonyms.is_enabled {
+            invocation.into_iter().chain([record]).for_each(|record| self.spelling.add(record));
+            self.needs_all_records |= !functions::needs_value(&record.f) && numbers::may_mean_absent(&record.value);
+        }
+        for cell in if slots.has_leftovers { &slots.row.cells[..] } else { &[] } {
+            if self.mapping.uses[cell.field] == Use::Leftover {
+                self.audit.add_leftover(cell.field, &cell.value, record);
             }
         }
-        Ok(decoded)
     }
 
     /// Notes the facts of a row that only the entire history can interpret.
@@ -206,7 +206,7 @@ impl Decoder {
         let mut slots: [Option<Slot>; Role::COUNT] = [None; Role::COUNT];
         let (mut signal, mut event_type, mut details, mut has_leftovers) = (None, None, Vec::new(), false);
         let (mut error, mut is_missing, mut is_declined) = (None, false, false);
-        let (mut existence, mut false_flag) = (None, None);
+        let (mut existence, mut false_flag, mut has_unused_field) = (None, None, false);
         for (position, cell) in (0..).zip(&mut row.cells) {
             let binding = match self.mapping.uses[cell.field] {
                 Use::Bound(binding) => binding,
@@ -269,10 +269,11 @@ impl Decoder {
             let slot = &mut slots[binding.role as usize];
             if slot.is_none_or(|slot| binding.rank < slot.rank) {
                 *slot = Some(Slot { cell: position, rank: binding.rank });
+                has_unused_field |= !self.used[cell.field];
             }
         }
-        for slot in slots.iter().flatten() {
-            self.used[row.cells[usize::from(slot.cell)].field] = true;
+        if has_unused_field {
+            slots.iter().flatten().for_each(|slot| self.used[row.cells[usize::from(slot.cell)].field] = true);
         }
         let signal = Signal::combine(signal, error);
         let is_answered = signal.is_none_or(Signal::is_success);
@@ -379,7 +380,8 @@ impl Decoder {
         if parts.is_empty() { Datum::Nil } else { Datum::Map(parts) }
     }
 
-    fn event(&mut self, mut record: Record, input: Datum, result: Datum, slots: &mut Slots<'_>) -> Parsed<Decoded> {
+    /// Completes the record of an event, and returns whether it has its own index.
+    fn event(&mut self, record: &mut Record, input: Datum, result: Datum, slots: &mut Slots<'_>) -> Parsed<bool> {
         let is_plain = input.is_nil() && result.is_nil();
         match (slots.event_type, slots.signal) {
             (Some(kind), _) if is_plain && (!self.is_textual || kind != EventType::Ok) => record.kind = kind,
@@ -395,7 +397,7 @@ impl Decoder {
                 }
             }
             (event_type, _) => {
-                self.complete(&mut record, input, result, slots)?;
+                self.complete(record, input, result, slots)?;
                 if let Some(kind @ (EventType::Fail | EventType::Info)) = event_type {
                     record.kind = kind;
                 }
@@ -413,10 +415,11 @@ impl Decoder {
             }
         };
         record.index = index.unwrap_or_default();
-        Ok(Decoded::Event(record, index.is_some()))
+        Ok(index.is_some())
     }
 
-    fn operation(&mut self, mut record: Record, input: Datum, result: Datum, slots: &mut Slots<'_>) -> Parsed<Decoded> {
+    /// Makes `record` the completion of an operation, and returns the invocation.
+    fn operation(&mut self, record: &mut Record, input: Datum, result: Datum, slots: &mut Slots<'_>) -> Parsed<Record> {
         let (start, end) = self.clock.interval(slots, &self.mapping)?;
         let returns_value = functions::returns_value(&record.f);
         // Go writes 0 for the unused argument of a read.
@@ -432,7 +435,7 @@ impl Decoder {
         }
         let argument = if input.is_nil() && !returns_value { record.value.clone() } else { input.clone() };
         let has_result = !result.is_nil();
-        self.complete(&mut record, input, result, slots)?;
+        self.complete(record, input, result, slots)?;
         if end.is_none() && record.kind == EventType::Ok {
             let evidence = if claims_success { "succeeded" } else { "returned a value" };
             return syntax_error(0, format!("this operation {evidence}, but it has no end time\nhelp: add the time"));
@@ -453,7 +456,7 @@ impl Decoder {
             ..record.clone()
         };
         record.time = Some(end.unwrap_or(start));
-        Ok(Decoded::Operation(Box::new([invocation, record])))
+        Ok(invocation)
     }
 
     /// Sets the type and the value of a completion.

@@ -194,7 +194,7 @@ impl Mapping {
                     self.bind(number, Role::Input);
                 }
                 None if is_enabled
-                    && field.word.split('-').any(|word| word == "timeout")
+                    && field.is_timeout()
                     && !self.has(Role::Ttl)
                     && !map.has(Role::Ttl)
                     && !sample.profile(number).all(sample.profile(number).flags)

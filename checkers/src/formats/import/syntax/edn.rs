@@ -35,7 +35,7 @@ pub(crate) struct Cursor<'a> {
     pub(crate) ended: bool,
     /// The items of the collections that are open, innermost last. A collection moves its items out
     /// when it closes, so that it allocates exactly the memory that it needs.
-    open_items: Vec<Datum>,
+    pub(super) open_items: Vec<Datum>,
 }
 
 impl<'a> Cursor<'a> {
@@ -147,6 +147,12 @@ impl<'a> Cursor<'a> {
     }
 
     fn items(&mut self, names: &mut Names, depth: usize, close: u8) -> Parsed<Vec<Datum>> {
+        let first = self.parse_items(names, depth, close)?;
+        Ok(self.close_items(first))
+    }
+
+    /// Parses a collection into `open_items`, and returns the index of its first item.
+    fn parse_items(&mut self, names: &mut Names, depth: usize, close: u8) -> Parsed<usize> {
         let start = self.at;
         self.at += 1;
         let first = self.open_items.len();
@@ -157,18 +163,21 @@ impl<'a> Cursor<'a> {
             self.blank(names, depth)?;
             match self.peek()? {
                 // Most items are numbers, keywords and vectors, which need no further dispatch.
-                b'0'..=b'9' if let Some(number) = self.short_integer() => self.open_items.push(Datum::Int(number)),
-                b':' => {
-                    let keyword = self.keyword(names)?;
-                    self.open_items.push(keyword);
+                b'0'..=b'9' if let Some(number) = self.short_integer() => {
+                    push_with(&mut self.open_items, || Datum::Int(number))
                 }
+                b':' if let Some(name) = self.cached_keyword(names) => {
+                    push_with(&mut self.open_items, || Datum::Keyword(name))
+                }
+                b'n' if self.skip_nil() => push_with(&mut self.open_items, || Datum::Nil),
                 b'[' if depth < DEPTH_MAX => {
-                    let items = self.items(names, depth + 1, b']')?;
-                    self.open_items.push(Datum::List(items));
+                    let first = self.parse_items(names, depth + 1, b']')?;
+                    let items = self.close_items(first);
+                    push_with(&mut self.open_items, || Datum::List(items));
                 }
                 byte if byte == close => {
                     self.at += 1;
-                    return Ok(self.close_items(first));
+                    return Ok(first);
                 }
                 other @ (b']' | b')' | b'}') => return syntax_error(self.at, self.unclosed(start, other)),
                 _ => {
@@ -180,6 +189,7 @@ impl<'a> Cursor<'a> {
     }
 
     /// Removes and returns the open items from index `first` on.
+    #[inline]
     fn close_items(&mut self, first: usize) -> Vec<Datum> {
         if first == 0 && self.open_items.len() > COPIED_ITEMS_MAX {
             let mut items = std::mem::take(&mut self.open_items);
@@ -243,20 +253,26 @@ impl<'a> Cursor<'a> {
         }
     }
 
+    /// A fast path for a keyword that was parsed recently. The cursor must be at its colon. For any
+    /// other keyword, it consumes nothing and returns `None`.
     #[inline]
-    fn keyword(&mut self, names: &mut Names) -> Parsed<Datum> {
+    pub(crate) fn cached_keyword(&mut self, names: &Names) -> Option<Text> {
         let rest = &self.bytes[self.at + 1..];
-        if let Some(length @ 1..) = rest.iter().position(|byte| is_delimiter(*byte))
-            && let Some(name) = names.cached(&rest[..length])
-        {
-            self.at += 1 + length;
-            return Ok(Datum::Keyword(name));
-        }
-        self.uncached_keyword(names)
+        let length = rest.iter().position(|byte| is_delimiter(*byte)).filter(|length| *length > 0)?;
+        let name = names.cached(&rest[..length])?;
+        self.at += 1 + length;
+        Some(name)
     }
 
-    #[inline(never)]
-    fn uncached_keyword(&mut self, names: &mut Names) -> Parsed<Datum> {
+    /// Consumes `nil` if a delimiter follows it.
+    #[inline]
+    fn skip_nil(&mut self) -> bool {
+        let is_nil = matches!(self.bytes[self.at..], [b'n', b'i', b'l', next, ..] if is_delimiter(next));
+        self.at += if is_nil { "nil".len() } else { 0 };
+        is_nil
+    }
+
+    fn keyword(&mut self, names: &mut Names) -> Parsed<Datum> {
         let start = self.at;
         let token = self.token()?;
         let name = self.text(start, &token[1..])?;
@@ -314,27 +330,33 @@ impl<'a> Cursor<'a> {
     }
 
     /// A fast path for a few decimal digits that a delimiter follows, which most numbers are. For
-    /// any other input, it consumes nothing and returns `None`.
-    #[inline]
+    /// any other input, and near the end of the window, it consumes nothing and returns `None`.
+    #[inline(always)]
     pub(crate) fn short_integer(&mut self) -> Option<i64> {
-        let start = self.at;
-        let (mut at, mut number) = (start, 0_i64);
-        while let Some(digit @ b'0'..=b'9') = self.bytes.get(at).copied()
-            && at - start < SHORT_DIGITS_MAX
-        {
-            number = number * 10 + i64::from(digit - b'0');
-            at += 1;
-        }
-        let is_decimal = at == start + 1 || (at > start && self.bytes[start] != b'0');
-        if is_decimal && self.bytes.get(at).copied().is_some_and(is_delimiter) {
-            self.at = at;
-            return Some(number);
+        // A fixed length lets the compiler unroll the loop and omit its bounds checks.
+        let bytes: &[u8; SHORT_DIGITS_MAX + 1] = self.bytes[self.at..].first_chunk()?;
+
+        let mut number = 0_u64;
+        for (length, byte) in bytes.iter().enumerate() {
+            let digit = u64::from(*byte).wrapping_sub(u64::from(b'0'));
+            if digit > 9 {
+                let is_decimal = length == 1 || (length > 1 && bytes[0] != b'0');
+                return (is_decimal && is_delimiter(*byte)).then(|| {
+                    self.at += length;
+                    number.cast_signed()
+                });
+            }
+            number = number * 10 + digit;
         }
         None
     }
 
     fn long_number(&mut self, start: usize) -> Parsed<Datum> {
         let token = self.token()?;
+        if let ([b'1'..=b'9', ..] | [b'0'], Some(number)) = (token, parse_integer(token)) {
+            return Ok(Datum::Int(number));
+        }
+
         let text = self.text(start, token)?;
         let digits = text.strip_prefix(['+', '-']).unwrap_or(text);
         let is_octal =
@@ -450,15 +472,47 @@ impl<'a> Cursor<'a> {
     }
 }
 
+/// Appends an item that is built in its final place. `push` builds it on the stack and copies it,
+/// which stalls the CPU for longer than parsing a number takes.
+#[inline]
+pub(super) fn push_with<T>(items: &mut Vec<T>, build: impl FnOnce() -> T) {
+    items.extend(std::iter::once_with(build));
+}
+
 /// Sorts the elements of a set. Large sets usually hold integers, which sort faster on their own.
 fn sort_elements(elements: &mut [Datum]) {
-    match elements.iter().map(Datum::as_int).collect::<Option<Vec<i64>>>() {
-        Some(mut numbers) => {
-            numbers.sort_unstable();
-            elements.iter_mut().zip(numbers).for_each(|(element, number)| *element = Datum::Int(number));
-        }
-        None => elements.sort(),
+    let mut numbers = Vec::with_capacity(elements.len());
+    numbers.extend(elements.iter().map_while(Datum::as_int));
+    if numbers.len() < elements.len() {
+        return elements.sort();
     }
+
+    if sort_dense(&mut numbers).is_none() {
+        numbers.sort_unstable();
+    }
+    for (element, sorted) in elements.iter_mut().zip(numbers) {
+        if let Datum::Int(number) = element {
+            *number = sorted;
+        }
+    }
+}
+
+/// Sorts distinct numbers from a narrow range in linear time. For other numbers, it changes nothing
+/// and returns `None`.
+fn sort_dense(numbers: &mut Vec<i64>) -> Option<()> {
+    let (lowest, highest) = (*numbers.iter().min()?, *numbers.iter().max()?);
+    let width = usize::try_from(highest.abs_diff(lowest)).ok().filter(|width| width / 4 < numbers.len())?;
+
+    let mut is_present = vec![false; width + 1];
+    for number in &*numbers {
+        if std::mem::replace(&mut is_present[number.abs_diff(lowest) as usize], true) {
+            return None;
+        }
+    }
+
+    numbers.clear();
+    numbers.extend((0..).zip(is_present).filter(|(_, is_present)| *is_present).map(|(offset, _)| lowest + offset));
+    Some(())
 }
 
 /// Adds the map's namespace to each key that has none.
@@ -606,4 +660,22 @@ fn from_hex(text: &str) -> Option<u32> {
         return None;
     }
     u32::from_str_radix(text, 16).ok()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::{Datum, sort_elements};
+
+    #[test]
+    fn sets_of_integers_are_sorted_like_other_sets() {
+        for numbers in [&[][..], &[3, -1, 0, 2], &[2, 1, 2], &[i64::MAX, i64::MIN], &[i64::MAX, i64::MAX - 2], &[99, 1]]
+        {
+            let mut elements: Vec<Datum> = numbers.iter().copied().map(Datum::Int).collect();
+            let mut expected = elements.clone();
+            expected.sort();
+
+            sort_elements(&mut elements);
+            assert_eq!(elements, expected);
+        }
+    }
 }

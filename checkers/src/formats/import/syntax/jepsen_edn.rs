@@ -2,7 +2,7 @@
 //! Maps may be tagged (`#jepsen.history.Op{..}`), may have their keys in any order, and may have a
 //! separate `:key`.
 
-use super::edn::{Cursor, describe_byte};
+use super::edn::{Cursor, describe_byte, push_with};
 use crate::formats::import::fields::row::{Cell, Fields, Row};
 use crate::formats::import::source::{Parsed, Stop, syntax_error};
 use crate::history::recording::datum::Datum;
@@ -23,6 +23,10 @@ pub(crate) enum Piece {
 
 /// Skips to the next piece, so that its starting line is known.
 pub(crate) fn blank(window: &[u8], ended: bool, names: &mut Names) -> Parsed<(usize, ())> {
+    if let [b'\n', b'{', ..] = window {
+        return Ok((1, ()));
+    }
+
     let mut cursor = Cursor::new(window, ended);
     cursor.blank(names, 0)?;
     if cursor.at == window.len() && !ended { Err(Stop::More) } else { Ok((cursor.at, ())) }
@@ -48,7 +52,9 @@ pub(crate) fn piece(
     let start = cursor.at;
     let piece = match (cursor.peek()?, inside) {
         (b'{', _) => {
+            cursor.open_items = std::mem::take(&mut fields.spare_items);
             cells(&mut cursor, fields, row)?;
+            fields.spare_items = cursor.open_items;
             return Ok((cursor.at, Piece::Row));
         }
         (b'[', None) => Piece::Open(b']'),
@@ -88,9 +94,15 @@ fn cells(cursor: &mut Cursor<'_>, fields: &mut Fields, row: &mut Row) -> Parsed<
         {
             let at = key_at + length + 2;
             cursor.at = at;
-            match cursor.short_integer() {
-                Some(number) => row.cells.push(Cell { field, at, value: Datum::Int(number) }),
-                None => row.cells.push(Cell { field, at, value: cursor.datum(&mut fields.names, 1)? }),
+            if let Some(number) = cursor.short_integer() {
+                push_with(&mut row.cells, || Cell { field, at, value: Datum::Int(number) });
+            } else if next == b':'
+                && let Some(name) = cursor.cached_keyword(&fields.names)
+            {
+                push_with(&mut row.cells, || Cell { field, at, value: Datum::Keyword(name) });
+            } else {
+                let value = cursor.datum(&mut fields.names, 1)?;
+                push_with(&mut row.cells, || Cell { field, at, value });
             }
             continue;
         }
