@@ -225,6 +225,16 @@ fn a_delete_that_found_nothing_is_an_observation() {
 }
 
 #[test]
+fn a_deleted_key_cannot_be_deleted_again() {
+    for field in ["deleted", "rows_affected", "result"] {
+        let start = format!("op,value,{field},status; put,x,,ok; get,x,,ok; delete,,1,ok");
+        assert_both(&format!("{start}; delete,,?,ok"), REGISTER, "0", "1");
+        assert_both(&format!("{start}; put,y,,?; delete,,1,ok"), REGISTER, "timeout", "fail");
+    }
+    assert_table("op,value,applied; put,x,true; get,x,true; delete,,true; delete,,true", REGISTER, Holds);
+}
+
+#[test]
 fn a_completion_without_a_function_may_report_a_missing_key() {
     let log = "client,event,op,key,value,status\n1,start,put,k,x,\n1,end,,,,200\n1,start,get,k,,\n1,end,,,x,200\n\
                1,start,?,,\n1,end,,,,404\n";

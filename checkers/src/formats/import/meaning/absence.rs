@@ -67,6 +67,32 @@ pub(super) fn missed_deletes<'r>(operations: &[RecordedOperation<'r>], edits: &m
     }
 }
 
+/// Turns a delete that found its key into a read, if the key had certainly been deleted before.
+pub(super) fn repeated_deletes<'r>(operations: &[RecordedOperation<'r>], edits: &mut Edits<'r>) {
+    edits.note = "A delete that found a key after its deletion is checked as a read of the key's last value.";
+    let read = operations.iter().map(RecordedOperation::f).find(|f| functions::is_read(f)).unwrap_or("read");
+    let end = |operation: &RecordedOperation<'_>| operation.ended.unwrap_or(u32::MAX);
+
+    for mut operations in by_key(operations).filter(|all| all.iter().all(|it| register_name(it).is_some())) {
+        operations.retain(|operation| operation.outcome != Outcome::Fail);
+        let writes: Vec<_> = operations.iter().filter_map(|write| Some((write, stored(write)?))).collect();
+        let deletes = operations.iter().filter(|it| register_name(it) == Some("delete") && it.argument().is_nil());
+        let write_ends = RunningMax::new(writes.iter().map(|(write, _)| (write.began.into(), end(write))));
+        let delete_starts = RunningMax::new(deletes.clone().map(|delete| (end(delete).into(), delete.began)));
+
+        for delete in deletes.filter(|delete| delete.is_ok() && Mark::Applied.of(delete).is_some()) {
+            let begun = writes.partition_point(|(write, _)| write.began < end(delete));
+            if let Some((_, value)) = writes[..begun].last()
+                && delete_starts.up_to(delete.began.into()) > write_ends.up_to(end(delete).into())
+                && let Some(completion) = delete.completion
+            {
+                edits.replace(delete, read, &Datum::Nil);
+                edits.record(completion).value = Datum::clone(value);
+            }
+        }
+    }
+}
+
 /// Prevents a pass that relies on the effect of a compare-and-set whose flag is false.
 pub(super) fn declined_swaps<'r>(operations: &[RecordedOperation<'r>], edits: &mut Edits<'r>) {
     let is_declined = |operation: &&RecordedOperation<'_>| Mark::Declined.of(operation).is_some();

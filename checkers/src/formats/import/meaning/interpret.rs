@@ -39,6 +39,7 @@ pub(crate) fn interpret(recording: &mut Recording, decoder: Option<&Decoder>, sy
         return;
     }
 
+    apply(recording, absence::repeated_deletes);
     apply(recording, absence::missed_deletes);
     apply(recording, absence::declined_swaps);
     if decoder.mapping.is_lease_guessed {

@@ -74,7 +74,7 @@ impl Decoder {
             effects::apply_log_level(&mut slots, &f, fields);
         }
         if self.mapping.synonyms.is_enabled {
-            effects::apply_effect(&mut slots, &f, &self.conventions);
+            effects::apply_effect(&mut slots, &f, fields, &self.conventions);
             self.add_marks(&mut slots, &f, fields);
         }
         let is_invocation = self.mapping.layout == Layout::Events && slots.signal == Some(Signal::Invoked);

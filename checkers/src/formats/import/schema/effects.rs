@@ -37,7 +37,7 @@ pub(super) fn apply_log_level(slots: &mut Slots<'_>, f: &str, fields: &Fields) {
 }
 
 /// Applies a flag such as `applied`, a row count, or the reply to a delete.
-pub(super) fn apply_effect(slots: &mut Slots<'_>, f: &str, conventions: &Conventions) {
+pub(super) fn apply_effect(slots: &mut Slots<'_>, f: &str, fields: &Fields, conventions: &Conventions) {
     if !slots.signal.is_none_or(Signal::is_success) || functions::returns_value(f) {
         return;
     }
@@ -59,11 +59,15 @@ pub(super) fn apply_effect(slots: &mut Slots<'_>, f: &str, conventions: &Convent
     if is_reply && !is_delete && !reply.is_some_and(|reply| matches!(reply.value, Datum::Int(0 | 1))) {
         return;
     }
+
+    // A true flag may only report success, and so may a reply that writes give too.
+    let is_count = slots.row.get(field).is_some_and(|value| outcome::flag(value).is_none() || value.as_int().is_some())
+        && if is_reply { !conventions.is_true_in_writes(field) } else { fields.all[field].word != "applied" };
     if is_reply {
         slots.take(Role::Result);
     }
 
-    if has_effect && f == "update" {
+    if has_effect && (f == "update" || (is_delete && is_count)) {
         slots.details.push(Mark::Applied.with(Datum::Nil));
     } else if !has_effect && conventions.reports_effect(field, f) {
         slots.signal = Some(if is_delete { Signal::NotFound } else { Signal::Failed });
