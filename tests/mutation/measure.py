@@ -1,6 +1,7 @@
-"""How many mutants of node/core get past its tests and a minute of simulated campaigns?
+"""Measures how many mutants of node/core or of the checkers' models are caught by tests and simulated campaigns.
 
     python3 tests/mutation/measure.py --seed 1
+    python3 tests/mutation/measure.py --package checkers --seed 1 --tests-for 10
 
 All mutants of the sample are in one build of a copy of the tree, below target/mutation, each behind a switch. What was measured is kept
 beside it, so that an interrupted measurement goes on where it was.
@@ -18,7 +19,7 @@ from concurrent.futures import ThreadPoolExecutor, as_completed
 from dataclasses import asdict
 from pathlib import Path
 
-from mutants import Mutant, SetupError, drawn, listed, sample_that_compiles
+from mutants import PACKAGES, Mutant, SetupError, drawn, listed, sample_that_compiles
 from trials import Processes, Stopped, Trials, Verdict
 
 TOP = Path(__file__).resolve().parents[2]
@@ -28,8 +29,16 @@ WORK = TOP / "target" / "mutation"
 def arguments() -> argparse.Namespace:
     """The command line."""
     parser = argparse.ArgumentParser(description=__doc__.split("\n")[0])
+    parser.add_argument("--package", choices=PACKAGES, default="core", help="the crate to mutate (%(default)s)")
     parser.add_argument("--seed", type=int, default=1, help="draws the sample (%(default)s)")
     parser.add_argument("--mutants", type=int, default=60, help="how many (%(default)s)")
+    parser.add_argument(
+        "--part",
+        type=int,
+        nargs=2,
+        metavar=("FIRST", "LAST"),
+        help="try only these mutants of the sample, counted from 1; all parts share one build",
+    )
     parser.add_argument(
         "--campaigns-for",
         type=float,
@@ -46,7 +55,13 @@ def arguments() -> argparse.Namespace:
         help="only those again that nothing caught, after a test or campaign was added",
     )
     parser.add_argument("--jobs", type=int, default=os.cpu_count(), help="mutants side by side (%(default)s)")
-    return parser.parse_args()
+    options = parser.parse_args()
+
+    if options.part and not 1 <= options.part[0] <= options.part[1] <= options.mutants:
+        parser.error(f"--part must be a range within 1 to {options.mutants}, the value of --mutants")
+    if not PACKAGES[options.package].has_campaigns:
+        options.campaigns_for = 0
+    return options
 
 
 def say(text: str) -> None:
@@ -83,7 +98,15 @@ class Results:
     """What was measured, in a file that is complete after each mutant."""
 
     def __init__(self, options: argparse.Namespace, sample: list[Mutant]) -> None:
-        self.path = WORK / f"seed-{options.seed}.json"
+        first, last = options.part or (1, len(sample))
+        self.skipped: int = first - 1
+        sample = sample[self.skipped : last]
+        if not sample:
+            raise SetupError("no mutant is selected: check --only and --part")
+
+        prefix = "" if options.package == "core" else f"{options.package}-"
+        suffix = f"-part-{first}-{last}" if options.part else ""
+        self.path = WORK / f"{prefix}seed-{options.seed}{suffix}.json"
         self.sample, self.options = sample, options
         self.verdicts: dict[str, dict] = {}
         self.state = f"{state_of_copy()} {options.tests_for} {options.campaigns_for}"
@@ -95,7 +118,7 @@ class Results:
 
     def missing(self) -> list[int]:
         """The numbers of those that are still to be tried."""
-        return [number for number, mutant in enumerate(self.sample) if mutant.name not in self.verdicts]
+        return [number for number, mutant in enumerate(self.sample, self.skipped) if mutant.name not in self.verdicts]
 
     def take(self, mutant: Mutant, verdict: dict) -> None:
         """Keeps what a mutant met, and prints its line of the table."""
@@ -122,7 +145,7 @@ def state_of_copy() -> str:
 def try_mutant(trials: Trials, number: int, options: argparse.Namespace) -> dict:
     """The tests, then the campaigns."""
     tests = trials.meets_tests(number, options.tests_for)
-    if tests.by and not options.both:
+    if (tests.by and not options.both) or not PACKAGES[options.package].has_campaigns:
         return as_found(tests)
     campaigns = trials.meets_campaigns(number, options.campaigns_for)
     found = as_found(campaigns)
@@ -142,16 +165,19 @@ def as_found(verdict: Verdict) -> dict:
 
 def measure(options: argparse.Namespace, pool: ThreadPoolExecutor, processes: Processes) -> Results:
     """Everything between the command line and the last line."""
-    order = drawn([mutant for mutant in listed(TOP) if re.search(options.only, mutant.name)], options.seed)
+    package = PACKAGES[options.package]
+    order = drawn([mutant for mutant in listed(TOP, WORK, package) if re.search(options.only, mutant.name)], options.seed)
     say(f"{len(order)} mutants, of which {options.mutants} are drawn with seed {options.seed}")
-    sample = sample_that_compiles(TOP, WORK / "tree", order, options.mutants, cargo, say)
+    sample = sample_that_compiles(TOP, WORK / "tree", package, order, options.mutants, cargo, say)
     results = Results(options, sample)
     if not results.missing():
         return results
-    tests = program("test", "--no-run", "--package", "hearsay-core", "--lib")
+    tests = [program("test", "--no-run", "--package", package.name, target) for target in package.test_targets]
     hearsay = program("build", "--package", "hearsay", "--bin", "hearsay") if options.campaigns_for else None
     trials = Trials(tests, hearsay, TOP / "workloads" / "campaigns", processes)
     trials.try_without(lambda each, items: list(pool.map(each, items)), say)
+    baseline = [{"name": test.name, "processor_s": test.processor_s, "reached": sorted(test.reached)} for test in trials.tests_by_time]
+    (WORK / f"{options.package}-tests.json").write_text(json.dumps(baseline) + "\n")
 
     tried = {pool.submit(try_mutant, trials, number, options): number for number in results.missing()}
     for ended in as_completed(tried):

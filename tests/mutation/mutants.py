@@ -1,9 +1,10 @@
-"""The mutants that `cargo-mutants` names for node/core, and a copy of the tree that has a sample of them behind one switch.
+"""The mutants that `cargo-mutants` names for a package, and a copy of the tree that has a sample of them behind one switch.
 
 A function that holds mutated code gets its body once for each mutant, and once as it was:
 `if crate::mutant::is(17) { MUTATED } else { ORIGINAL }`. So one build serves all of them.
 """
 
+import hashlib
 import itertools
 import json
 import random
@@ -14,9 +15,27 @@ from collections import defaultdict
 from dataclasses import dataclass
 from pathlib import Path
 
-CORE = "node/core/src"
 
-# What the copy gets as node/core/src/mutant.rs.
+@dataclass(frozen=True)
+class Package:
+    """A crate whose tests can be measured."""
+
+    name: str
+    sources: str
+    # The directories of `sources` that are mutated. If there are none, the whole crate is mutated.
+    directories: tuple[str, ...]
+    # The arguments of `cargo test` that select each test program.
+    test_targets: tuple[str, ...]
+    has_campaigns: bool
+
+
+MODELS = ("datatypes", "registers", "transactions", "search", "cluster", "durability")
+PACKAGES = {
+    "core": Package("hearsay-core", "node/core/src", (), ("--lib",), has_campaigns=True),
+    "checkers": Package("hearsay-checkers", "checkers/src", MODELS, ("--lib", "--test=all"), has_campaigns=False),
+}
+
+# The text of mutant.rs in the copy of the package.
 SWITCH = """\
 //! Which mutant is switched on, and which are reached.
 use std::fs::{File, OpenOptions};
@@ -133,16 +152,34 @@ def left_out(mutant: dict, text: str, dead: list[tuple[int, int]]) -> str | None
     return None
 
 
-def listed(top: Path) -> list[Mutant]:
-    """Every mutant of node/core that a switch can have, in the order of the code."""
-    command = ["cargo", "mutants", "--list", "--json", "--diff", "--package", "hearsay-core"]
+def digest(top: Path, package: Package, *inputs: object) -> str:
+    """Returns a hash of the package's sources and of other inputs, for the name of a cache file."""
+    sources = {str(path): path.read_text() for path in sorted((top / package.sources).rglob("*.rs"))}
+    return hashlib.sha256(json.dumps([sources, inputs]).encode()).hexdigest()[:16]
+
+
+def cached_listing(top: Path, cache: Path, package: Package) -> str:
+    """Returns the JSON list of cargo-mutants, which takes about a minute to generate for a large package."""
+    command = ["cargo", "mutants", "--list", "--json", "--diff", "--package", package.name]
+    command += [f"--file={package.sources}/{directory}/**" for directory in package.directories]
+    saved = cache / f"list-{digest(top, package, command)}.json"
+    if saved.exists():
+        return saved.read_text()
+
     listing = subprocess.run(command, cwd=top, capture_output=True, text=True, check=False)
     if "no such command" in listing.stderr:
         raise SetupError("cargo-mutants names the mutants: cargo install cargo-mutants --locked")
     if listing.returncode != 0:
         raise SetupError(f"{' '.join(command)}: {listing.stderr.strip()}")
+
+    write_if_changed(saved, listing.stdout.encode())
+    return listing.stdout
+
+
+def listed(top: Path, cache: Path, package: Package) -> list[Mutant]:
+    """Every mutant of the package that a switch can have, in the order of the code."""
     texts, dead, found = {}, {}, []
-    for mutant in json.loads(listing.stdout):
+    for mutant in json.loads(cached_listing(top, cache, package)):
         file = mutant["file"]
         if file not in texts:
             texts[file] = (top / file).read_text()
@@ -178,13 +215,13 @@ def write_if_changed(path: Path, content: bytes) -> None:
         path.write_bytes(content)
 
 
-def copy_tree(top: Path, copy: Path) -> None:
-    """Copies the files of the working tree that git knows or would take, but for the core's sources."""
+def copy_tree(top: Path, copy: Path, package: Package) -> None:
+    """Copies the files of the working tree that git knows or would take, but for the package's sources."""
     command = ["git", "ls-files", "--cached", "--others", "--exclude-standard", "-z"]
     names = subprocess.run(command, cwd=top, capture_output=True, text=True, check=True).stdout.split("\0")
-    wanted = {name for name in names if name and (top / name).is_file()} | {f"{CORE}/mutant.rs"}
+    wanted = {name for name in names if name and (top / name).is_file()} | {f"{package.sources}/mutant.rs"}
     for name in wanted:
-        if not name.startswith(f"{CORE}/"):
+        if not (name.startswith(f"{package.sources}/") and name.endswith(".rs")):
             write_if_changed(copy / name, (top / name).read_bytes())
             shutil.copymode(top / name, copy / name)
     for path in [path for path in copy.rglob("*") if path.is_file()]:
@@ -202,13 +239,13 @@ class Place:
     mutants: tuple[Mutant, ...]
 
 
-def plant(top: Path, copy: Path, sample: list[Mutant]) -> list[Place]:
-    """Writes the core's sources with the sample behind the switch; returns the mutated bodies, then whole functions."""
+def plant(top: Path, copy: Path, package: Package, sample: list[Mutant]) -> list[Place]:
+    """Writes the package's sources with the sample behind the switch; returns the mutated bodies, then whole functions."""
     by_file = defaultdict(lambda: defaultdict(list))
     for number, mutant in enumerate(sample):
         by_file[mutant.file][mutant.body].append((number, mutant))
     bodies, functions = [], []
-    for path in sorted((top / CORE).rglob("*.rs")):
+    for path in sorted((top / package.sources).rglob("*.rs")):
         file = path.relative_to(top).as_posix()
         text, written, done = path.read_text(), b"", 0
         for body, mutants in sorted(by_file[file].items()):
@@ -225,19 +262,22 @@ def plant(top: Path, copy: Path, sample: list[Mutant]) -> list[Place]:
             functions.append(Place(file, function_begins, len(written), tuple(mutant for _, mutant in mutants)))
             done = ends
         written += text[done:].encode()
-        if path.name == "lib.rs" and path.parent == top / CORE:
+        if path.name == "lib.rs" and path.parent == top / package.sources:
             written = with_switch(written.decode()).encode()
         write_if_changed(copy / file, written)
     switch = SWITCH.replace("; MUTANTS]", f"; {len(sample)}]")
-    write_if_changed(copy / CORE / "mutant.rs", switch.encode())
+    write_if_changed(copy / package.sources / "mutant.rs", switch.encode())
     return bodies + functions
 
 
 def with_switch(root: str) -> str:
     """The root of the crate with the standard library, the switch, and no lints that refuse mutated code."""
+    if "#![no_std]" not in root:
+        return f"#![allow(warnings, arithmetic_overflow, unconditional_panic)]\n{root}\nmod mutant;\n"
+
     std = "#[cfg(test)]\nextern crate std;"
     if std not in root:
-        raise SetupError(f"{CORE}/lib.rs has changed: the copy needs the standard library in place of `{std}`")
+        raise SetupError(f"lib.rs has changed: the copy needs the standard library in place of `{std}`")
     root = root.replace(std, "#[macro_use]\nextern crate std;\nmod mutant;")
     return root.replace("#![no_std]", "#![no_std]\n#![allow(warnings, arithmetic_overflow, unconditional_panic)]")
 
@@ -264,16 +304,26 @@ def blamed(message: dict, places: list[Place]) -> tuple[Mutant, ...]:
     return ()
 
 
-def sample_that_compiles(top: Path, copy: Path, order: list[Mutant], count: int, cargo, say) -> list[Mutant]:
+def sample_that_compiles(top: Path, copy: Path, package: Package, order: list[Mutant], count: int, cargo, say) -> list[Mutant]:
     """Plants the first so many mutants of the order that compile; says which ones don't."""
-    copy_tree(top, copy)
+    copy_tree(top, copy, package)
+
+    # Checking the same draw again would rewrite the sources, so a new test would rebuild the whole package.
+    saved = copy.parent / f"sample-{digest(top, package, [mutant.name for mutant in order], count)}.json"
+    if saved.exists():
+        names = set(json.loads(saved.read_text()))
+        sample = [mutant for mutant in order if mutant.name in names]
+        plant(top, copy, package, sample)
+        return sample
+
     order = list(order)
     # Some of the first draw won't compile: with a few more the next check is of mutants that were checked already.
     for spare in itertools.chain([count // 4], itertools.repeat(0)):
         sample = switchable(order, count + spare)
-        places = plant(top, copy, sample)
-        errors = [line["message"] for line in cargo("check", "--package", "hearsay-core") if is_error(line)]
+        places = plant(top, copy, package, sample)
+        errors = [line["message"] for line in cargo("check", "--package", package.name) if is_error(line)]
         if not errors and not spare:
+            saved.write_text(json.dumps([mutant.name for mutant in sample]))
             return sample
         refused = {mutant for message in errors for mutant in blamed(message, places)}
         if errors and not refused:

@@ -1,4 +1,4 @@
-"""What a mutant meets: the tests of node/core, then simulated campaigns. Each is a process with a limit on its processor time."""
+"""What a mutant meets: the tests of its package, then simulated campaigns. Each is a process with a limit on its processor time."""
 
 import itertools
 import json
@@ -87,8 +87,9 @@ class Processes:
 
 @dataclass(frozen=True)
 class Test:
-    """A test of the core, as it passes without a mutant."""
+    """A test of the package, as it passes without a mutant."""
 
+    program: Path
     name: str
     processor_s: float
     reached: frozenset[int]
@@ -118,9 +119,9 @@ class Verdict:
 
 
 class Trials:
-    """The two programs, and how they behave without a mutant."""
+    """The programs, and how they behave without a mutant."""
 
-    def __init__(self, tests: Path, hearsay: Path | None, campaigns: Path, processes: Processes) -> None:
+    def __init__(self, tests: list[Path], hearsay: Path | None, campaigns: Path, processes: Processes) -> None:
         self.tests, self.hearsay, self.processes = tests, hearsay, processes
         self.names = shipped(campaigns) if hearsay else []
         self.tests_by_time: list[Test] = []
@@ -129,20 +130,21 @@ class Trials:
 
     def try_without(self, run_each, say) -> None:
         """Runs everything without a mutant: all has to be as expected, and what it reaches is remembered."""
-        listing = self.processes.run([self.tests, "--list"], 10).lines
-        names = [line.removesuffix(": test") for line in listing if line.endswith(": test")]
+        listing = [(program, line) for program in self.tests for line in self.processes.run([program, "--list"], 10).lines]
+        names = [(program, line.removesuffix(": test")) for program, line in listing if line.endswith(": test")]
         self.tests_by_time = sorted(run_each(self.test_without, names), key=lambda test: test.processor_s)
         seconds = sum(test.processor_s for test in self.tests_by_time)
         say(f"{len(names)} tests pass without a mutant, in {seconds:.0f} s of processor time")
         self.campaigns = sorted(filter(None, run_each(self.campaign_without, self.names)), key=lambda c: c.processor_s)
 
-    def test_without(self, name: str) -> Test:
+    def test_without(self, program_and_name: tuple[Path, str]) -> Test:
         """In a process of its own, which tells what this test alone reaches."""
+        program, name = program_and_name
         with tempfile.NamedTemporaryFile() as reached:
-            ended = self.run_test(name, None, 600, MUTANTS_REACHED=reached.name)
+            ended = self.run_test(program, name, None, 600, MUTANTS_REACHED=reached.name)
             if ended.code != 0:
                 raise SystemExit(f"{name} fails without a mutant:\n" + "\n".join(ended.lines[-30:]))
-            return Test(name, ended.processor_s, numbers(reached))
+            return Test(program, name, ended.processor_s, numbers(reached))
 
     def campaign_without(self, name_and_swarm: tuple[str, bool]) -> Campaign | None:
         """A campaign that takes too long for a minute with others, or isn't as expected, is left out."""
@@ -154,12 +156,12 @@ class Trials:
                 return None
             return Campaign(name, swarm, ended.processor_s, report(ended)["hash_of_all"], numbers(reached))
 
-    def run_test(self, name: str, mutant: int | None, processor_s: float, **environment: str) -> Ended:
-        """Runs one of the core's tests."""
+    def run_test(self, program: Path, name: str, mutant: int | None, processor_s: float, **environment: str) -> Ended:
+        """Runs one of the package's tests."""
         # The same random cases each time, and none kept for the next mutant.
         cases = {"HEARSAY_SOAK": "1", "PROPTEST_RNG_SEED": "1", "PROPTEST_DISABLE_FAILURE_PERSISTENCE": "1"}
         quick_to_fail = {"PROPTEST_MAX_SHRINK_ITERS": "0", "RUST_BACKTRACE": "0"}
-        return self.processes.run([self.tests, "--exact", name], processor_s, **cases, **quick_to_fail, **switch(mutant), **environment)
+        return self.processes.run([program, "--exact", name], processor_s, **cases, **quick_to_fail, **switch(mutant), **environment)
 
     def run_campaign(self, name: str, swarm: bool, seed: int, mutant: int | None, processor_s: float, **environment: str) -> Ended:
         """Runs one seed of a campaign."""
@@ -175,7 +177,7 @@ class Trials:
         for test in reaching:
             if verdict.processor_s > budget_s:
                 break
-            ended = self.run_test(test.name, mutant, 5 * test.processor_s + 3)
+            ended = self.run_test(test.program, test.name, mutant, 5 * test.processor_s + 3)
             verdict.processor_s += ended.processor_s
             if ended.code != 0:
                 verdict.by, verdict.said = "tests", test.name + ": timeout" * ended.timed_out
