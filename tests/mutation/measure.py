@@ -47,6 +47,7 @@ def arguments() -> argparse.Namespace:
         help="processor time of the campaigns of each (%(default)s)",
     )
     parser.add_argument("--tests-for", type=float, default=float("inf"), metavar="S", help="the same of its tests (no limit)")
+    parser.add_argument("--quick", action="store_true", help="run the tests without HEARSAY_SOAK, so that more of them fit the limit")
     parser.add_argument("--only", default="", metavar="REGEX", help="draw only mutants whose names, with their files, match")
     parser.add_argument("--both", action="store_true", help="campaigns for those, too, that the tests catch")
     parser.add_argument(
@@ -109,7 +110,7 @@ class Results:
         self.path = WORK / f"{prefix}seed-{options.seed}{suffix}.json"
         self.sample, self.options = sample, options
         self.verdicts: dict[str, dict] = {}
-        self.state = f"{state_of_copy()} {options.tests_for} {options.campaigns_for}"
+        self.state = f"{state_of_copy()} {options.tests_for} {options.campaigns_for} {options.quick}"
         before = json.loads(self.path.read_text()) if self.path.exists() else {}
         if options.survivors or before.get("state") == self.state:
             names = {mutant.name for mutant in sample}
@@ -174,7 +175,7 @@ def measure(options: argparse.Namespace, pool: ThreadPoolExecutor, processes: Pr
         return results
     tests = [program("test", "--no-run", "--package", package.name, target) for target in package.test_targets]
     hearsay = program("build", "--package", "hearsay", "--bin", "hearsay") if options.campaigns_for else None
-    trials = Trials(tests, hearsay, TOP / "workloads" / "campaigns", processes)
+    trials = Trials(tests, hearsay, TOP / "workloads" / "campaigns", processes, options.quick)
     trials.try_without(lambda each, items: list(pool.map(each, items)), say)
     baseline = [{"name": test.name, "processor_s": test.processor_s, "reached": sorted(test.reached)} for test in trials.tests_by_time]
     (WORK / f"{options.package}-tests.json").write_text(json.dumps(baseline) + "\n")

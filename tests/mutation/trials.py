@@ -121,7 +121,8 @@ class Verdict:
 class Trials:
     """The programs, and how they behave without a mutant."""
 
-    def __init__(self, tests: list[Path], hearsay: Path | None, campaigns: Path, processes: Processes) -> None:
+    def __init__(self, tests: list[Path], hearsay: Path | None, campaigns: Path, processes: Processes, quick: bool) -> None:
+        self.quick = quick
         self.tests, self.hearsay, self.processes = tests, hearsay, processes
         self.names = shipped(campaigns) if hearsay else []
         self.tests_by_time: list[Test] = []
@@ -159,7 +160,7 @@ class Trials:
     def run_test(self, program: Path, name: str, mutant: int | None, processor_s: float, **environment: str) -> Ended:
         """Runs one of the package's tests."""
         # The same random cases each time, and none kept for the next mutant.
-        cases = {"HEARSAY_SOAK": "1", "PROPTEST_RNG_SEED": "1", "PROPTEST_DISABLE_FAILURE_PERSISTENCE": "1"}
+        cases = {"HEARSAY_SOAK": "0" if self.quick else "1", "PROPTEST_RNG_SEED": "1", "PROPTEST_DISABLE_FAILURE_PERSISTENCE": "1"}
         quick_to_fail = {"PROPTEST_MAX_SHRINK_ITERS": "0", "RUST_BACKTRACE": "0"}
         return self.processes.run([program, "--exact", name], processor_s, **cases, **quick_to_fail, **switch(mutant), **environment)
 
