@@ -1,5 +1,6 @@
 //! Tests on the histories of runs, which have keys, nodes, times and phases.
 
+mod boundaries;
 mod imported;
 mod lost_writes;
 mod opportunities;
