@@ -3,6 +3,7 @@
 
 mod datatypes;
 mod formats;
+mod generated;
 mod registers;
 mod render;
 mod runs;
