@@ -241,8 +241,9 @@ impl Simulation {
         let mut text = phases();
         for Operation { turn, call, outcome, began_ms, ended_ms } in &self.operations {
             let value = if *outcome == "ok" { &call.result } else { &call.argument }.replace("nil", "null");
-            let (process, f, key, node) = (turn.process, &call.f[..1], turn.key, turn.client % NODES);
-            writeln!(text, "p{process} {f} k{key}={value} [{began_ms}..{ended_ms}] {outcome} @n{node}").unwrap();
+            let (process, f, key, node) =
+                (turn.process, &call.f[..1], call.key.as_deref().unwrap_or("k0"), turn.client % NODES);
+            writeln!(text, "p{process} {f} {key}={value} [{began_ms}..{ended_ms}] {outcome} @n{node}").unwrap();
         }
 
         writeln!(text, "final replication={NODES} converged=40 deadline=1000").unwrap();

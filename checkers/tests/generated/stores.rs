@@ -157,6 +157,13 @@ fn session_guarantees() {
 }
 
 #[test]
+fn often_deleted_register() {
+    let suite = Suite::new(systems::often_deleted_register, &["monotonic-reads", "monotonic-quorum-reads"]);
+    let options = &["{}", r#"{"real_time_writes": false}"#];
+    Suite { format: Simulation::native, options, histories: 400, ..suite }.check("often-deleted-register");
+}
+
+#[test]
 fn final_states() {
     check_native_registers("final-states", &["convergence", "acknowledged-writes"]);
 }

@@ -53,6 +53,16 @@ pub(super) fn register(store: &mut Store, mut turn: Turn) -> Call {
     keyed(turn, call)
 }
 
+/// A single register with so many deletes that a read of nil rarely identifies its delete.
+pub(super) fn often_deleted_register(store: &mut Store, mut turn: Turn) -> Call {
+    if turn.choose(4) < 3 {
+        return register(store, Turn { key: 0, keys: 1, style: 2, ..turn });
+    }
+
+    store.lists[0].push(0);
+    update("delete", "nil")
+}
+
 pub(super) fn cas_register(store: &mut Store, mut turn: Turn) -> Call {
     if turn.style.is_multiple_of(5) || turn.choose(3) < 2 {
         return register(store, turn);
@@ -69,7 +79,7 @@ pub(super) fn cas_register(store: &mut Store, mut turn: Turn) -> Call {
 pub(super) fn versioned_register(store: &mut Store, turn: Turn) -> Call {
     let call = cas_register(store, turn);
     let version = if turn.style % 7 < 4 { store.lists[turn.key].len() } else { store.lists.iter().map(Vec::len).sum() };
-    Call { version: (!turn.seed.is_multiple_of(8) || call.result == "nil").then_some(version as i64), ..call }
+    Call { version: (!turn.seed.is_multiple_of(8)).then_some(version as i64), ..call }
 }
 
 /// A list or a string. The parts of a string, such as `1` and `12`, can be ambiguous.
@@ -145,11 +155,11 @@ pub(super) fn long_fork(store: &mut Store, mut turn: Turn) -> Call {
 
 pub(super) fn bank(store: &mut Store, mut turn: Turn) -> Call {
     if turn.choose(2) == 0 {
-        let balances = store.lists.iter().map(|amounts| amounts.iter().sum::<i64>()).enumerate();
+        let balances = store.lists.iter().map(|amounts| amounts.iter().sum::<i64>());
         let result = match turn.style % 3 {
-            0 => list(balances.map(|(account, balance)| format!("[{account} {balance}]"))),
-            1 => list(balances.map(|(_, balance)| balance)),
-            _ => format!("{{{}}}", joined(balances.map(|(account, balance)| format!("{account} {balance}")))),
+            0 => list(balances.zip(0..).map(|(balance, account)| format!("[{account} {balance}]"))),
+            1 => list(balances),
+            _ => format!("{{{}}}", joined(balances.zip(0..).map(|(balance, account)| format!("{account} {balance}")))),
         };
         return call("read", "nil", result);
     }
@@ -315,7 +325,7 @@ pub(super) fn semaphore(store: &mut Store, mut turn: Turn) -> Call {
 pub(super) fn fenced_lock(store: &mut Store, turn: Turn) -> Call {
     let turn = Turn { key: 0, ..turn };
     store.revision += i64::from(store.lists[0].is_empty());
-    let (call, token) = (lock(store, turn, 1, false), store.revision + 1);
+    let (call, token) = (lock(store, turn, 1, turn.style % 5 < 2), store.revision + 1);
 
     match (call.f, turn.style % 4) {
         ("acquire", 0..3) => Call { result: token.to_string(), ..call },
@@ -432,7 +442,7 @@ pub(super) fn simple_log(store: &mut Store, mut turn: Turn) -> Call {
 pub(super) fn scans(store: &mut Store, mut turn: Turn) -> Call {
     if turn.choose(3) > 0 {
         let key = turn.choose(3);
-        return register(store, Turn { key, keys: 3, style: 1, ..turn });
+        return register(store, Turn { key, keys: 3, ..turn });
     }
 
     let limit = 4 - turn.choose(4);

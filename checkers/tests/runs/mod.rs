@@ -1,6 +1,7 @@
 //! Tests on the histories of runs, which have keys, nodes, times and phases.
 
 mod boundaries;
+mod false_alarms;
 mod imported;
 mod lost_writes;
 mod opportunities;

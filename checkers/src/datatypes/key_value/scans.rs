@@ -235,8 +235,9 @@ fn check_row_value<'o, 'r>(
     changes: &[Change<'o, 'r>],
     (ended, siblings): (u32, bool),
 ) -> Option<Violation<'o, 'r>> {
-    let written = changes.iter().find(|change| change.value == Some(value) && change.operation.began < ended);
-    let Some(written) = written else {
+    // If several writes have the value, the one that ended last is the last to be overwritten.
+    let writes = changes.iter().filter(|change| change.value == Some(value) && change.operation.began < ended);
+    let Some(written) = writes.max_by_key(|write| write.operation.ended.unwrap_or(u32::MAX)) else {
         let description = format!("returned {key} = {value}, but no client had written that value to the key");
         return Some(Violation { kind: "unwritten", scan, change: None, description });
     };

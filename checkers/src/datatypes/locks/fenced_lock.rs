@@ -40,6 +40,47 @@ fn check(case: &Case, _options: &CheckOptions) -> Verdict {
     check_each_lock(CHECKER.name, case, |_, lock_ops, verdict| check_key(lock_ops, case.is_run(), verdict))
 }
 
+/// Returns the pairs of acquires that got the same token, unless the second may have re-entered the lock.
+fn find_equal_tokens(
+    lock_ops: &LockOperations<'_, '_>,
+    granted: &[(&LockOperation<'_, '_>, i64)],
+) -> Vec<(&'static str, usize, usize)> {
+    // For each owner, the ends of its releases and the starts of its indeterminate acquires.
+    let mut releases: Vec<Vec<u64>> = vec![Vec::new(); lock_ops.owners.len()];
+    let mut indeterminate = releases.clone();
+    for op in &lock_ops.all {
+        if !op.acquires {
+            releases[op.owner as usize].extend(op.ended());
+        } else if op.ended().is_none() {
+            indeterminate[op.owner as usize].push(op.began());
+        }
+    }
+    releases.iter_mut().for_each(|ends| ends.sort_unstable());
+
+    let mut by_token: Vec<usize> = (0..granted.len()).collect();
+    by_token.sort_by_key(|at| (granted[*at].1, granted[*at].0.ended()));
+
+    let mut violations = Vec::new();
+    for same_token in by_token.chunk_by(|a, b| granted[*a].1 == granted[*b].1) {
+        // The acquire that began the current hold, and the number of acquires in that hold.
+        let (mut first, mut acquired) = (granted[same_token[0]].0, 1);
+        for pair in same_token.windows(2) {
+            let (next, ends) = (granted[pair[1]].0, &releases[first.owner as usize]);
+            let later = &ends[ends.partition_point(|end| Some(*end) <= first.ended())..];
+            let released = later.partition_point(|end| *end < next.began());
+            let maybe_acquired = indeterminate[first.owner as usize].partition_point(|began| *began < next.began());
+
+            if first.owner == next.owner && released < acquired + maybe_acquired {
+                acquired += 1;
+            } else {
+                violations.push(("equal-token", pair[0], pair[1]));
+                (first, acquired) = (next, 1);
+            }
+        }
+    }
+    violations
+}
+
 /// Checks the tokens of one lock: first for duplicates, then for decreases in real-time order.
 fn check_key(lock_ops: &LockOperations<'_, '_>, is_run: bool, mut verdict: Verdict) -> Verdict {
     // `granted` is in invocation order, and `ended` indexes it in completion order.
@@ -48,27 +89,9 @@ fn check_key(lock_ops: &LockOperations<'_, '_>, is_run: bool, mut verdict: Verdi
     let mut ended: Vec<usize> = (0..granted.len()).collect();
     ended.sort_by_cached_key(|at| granted[*at].0.ended());
     verdict.count("tokens", granted.len() as u64);
-    let mut releases: Vec<Vec<u64>> = vec![Vec::new(); lock_ops.owners.len()];
-    for op in lock_ops.all.iter().filter(|op| !op.acquires) {
-        releases[op.owner as usize].extend(op.ended());
-    }
-    releases.iter_mut().for_each(|ends| ends.sort_unstable());
-    // Whether the owner released the lock between two of its acquires.
-    let released = |before: &LockOperation<'_, '_>, after: &LockOperation<'_, '_>| {
-        let ends = &releases[before.owner as usize];
-        let next = ends.partition_point(|end| Some(*end) <= before.ended());
-        ends.get(next).is_some_and(|end| *end < after.began())
-    };
+
     // Each entry has the kind of violation and the indices of two acquires in `granted`.
-    let mut violations: Vec<(&'static str, usize, usize)> = Vec::new();
-    let mut by_token: Vec<usize> = (0..granted.len()).collect();
-    by_token.sort_by_key(|at| (granted[*at].1, granted[*at].0.ended()));
-    for pair in by_token.windows(2).filter(|pair| granted[pair[0]].1 == granted[pair[1]].1) {
-        let (a, b) = (granted[pair[0]].0, granted[pair[1]].0);
-        if a.owner != b.owner || released(a, b) {
-            violations.push(("equal-token", pair[0], pair[1]));
-        }
-    }
+    let mut violations = find_equal_tokens(lock_ops, &granted);
     let (mut next, mut highest): (usize, Option<usize>) = (0, None);
     for (at, (op, token)) in granted.iter().enumerate() {
         while let Some(other) = ended.get(next).filter(|other| granted[**other].0.ended() < Some(op.began())) {

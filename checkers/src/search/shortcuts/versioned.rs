@@ -150,7 +150,13 @@ fn real_time_violation(register: Register<'_>, sorted: &[Versioned]) -> Option<D
         ended: calls[call].ended.unwrap_or(u64::MAX),
         call,
     };
-    let mut all: Vec<Placed> = sorted.iter().map(|at| place(at.call, at.version)).collect();
+    let placed = |part: &[Versioned]| -> Vec<Placed> { part.iter().map(|at| place(at.call, at.version)).collect() };
+
+    // Reads of the key before its first write may report the store's version. They have no order
+    // relative to reads of nil without a version, so the two groups are checked separately.
+    let absent = sorted.iter().take_while(|at| calls[at.call].call == RegisterCall::Read(NIL)).count();
+    let mut all = placed(&sorted[absent..]);
+
     // If there are no deletes, a read of nil precedes the first version.
     let lowest = sorted.first().map_or(0, |at| at.version);
     let is_nil_read = |(at, call): &(usize, &Called<RegisterCall>)| {
@@ -159,7 +165,9 @@ fn real_time_violation(register: Register<'_>, sorted: &[Versioned]) -> Option<D
     if lowest > 0 && calls.iter().all(|call| stored_value(call.call) != Some(NIL)) {
         all.extend(calls.iter().enumerate().filter(is_nil_read).map(|(at, _)| Placed { place: 0, ..place(at, 0) }));
     }
-    let (early, late) = contradiction(&mut all)?;
+
+    let with_absent = || if absent > 0 { contradiction(&mut placed(sorted)) } else { None };
+    let (early, late) = contradiction(&mut all).or_else(with_absent)?;
     let is_nil = versions[early.call].is_none();
     let (kind, sentence) = match (early.is_read, late.is_read) {
         (true, _) if is_nil => (
