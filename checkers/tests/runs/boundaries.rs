@@ -2,7 +2,7 @@
 
 use hearsay_checkers::import::Settings;
 use hearsay_checkers::search::{Called, CasRegister, Ended, Limits, RegisterCall, linearize};
-use hearsay_checkers::transactions::Allowed;
+use hearsay_checkers::transactions::{Allowed, Level, Scope};
 use hearsay_checkers::{Budget, Case, CheckOptions, Judgement, dsl, judge, models_of};
 
 use super::script::{expect, imported, summary, verdict};
@@ -120,7 +120,9 @@ fn reads_in_an_allowed_incompatible_order_cause_no_other_anomaly() {
 fn a_list_with_32_unread_appends_is_still_decided() {
     let appends: String = (1..=33).map(|value| format!("p0 txn append(x,{value}) [{value}0..{value}5]\n")).collect();
     let text = appends + "p1 txn r(x)=[1] [900..910]";
-    assert_eq!(judgement("serializable", &text, &[]), Judgement::Holds);
+    for level in Level::ALL.into_iter().filter(|level| level.scope() != Scope::RealTime) {
+        assert_eq!(judgement(level.name(), &text, &[]), Judgement::Holds, "{level:?}");
+    }
     assert_eq!(judgement("strict-serializable", &text, &[]), Judgement::Violated);
 }
 
@@ -161,5 +163,87 @@ fn a_long_search_frees_its_old_states() {
         let calls: Vec<_> = calls.zip(0..).map(timed).collect();
 
         assert_eq!(linearize(&CasRegister, &[0], &calls, Limits { budget: &budget }), expected);
+    }
+}
+
+#[test]
+fn each_lost_message_excuses_one_stalled_watch_up_to_a_limit() {
+    // With about 70 watches, the limit is two.
+    let healthy = format!("write 1; write 2; watch =[1,2]; {}", "watch =[];".repeat(70));
+    for (lost, stalls, expected) in [(1, 3, "holds"), (1, 4, "unknown"), (5, 4, "holds"), (5, 5, "unknown")] {
+        let lost: String = (0..lost).map(|at| format!("write 1{at} info;")).collect();
+        let stalls = "final-watch info 9000..10000;".repeat(stalls);
+        expect("watch", &format!("{healthy} {lost} {stalls} write 3 9500..9501"), expected);
+    }
+}
+
+#[test]
+fn a_sent_pair_is_one_message_unless_polls_have_keys() {
+    let sends = "send ['a',7] =0; send ['b',8] =1";
+    expect("log", &format!("{sends}; poll =[[0,['a',7]],[1,['b',8]]]"), "holds");
+    expect("log", &format!("{sends}; poll ={{'a':[[0,7]],'b':[[1,8]]}}"), "holds");
+    expect("log", &format!("{sends}; poll =[[1,['b',8]]]"), "lost-write");
+}
+
+#[test]
+fn a_sibling_may_vanish_only_after_a_delete_or_a_write_that_follows_its_read() {
+    for (operations, siblings, expected) in [
+        ("", "2 siblings: [1, 2]", "holds"),
+        ("", "1 siblings: [2]", "lost-sibling"),
+        ("p2 r x=1 [25..40]", "1 siblings: [2]", "holds"),
+        ("p2 r x=1 [25..41]", "1 siblings: [2]", "lost-sibling"),
+        ("p2 d x [0..10]", "1 siblings: [2]", "holds"),
+        ("p2 d x [0..9]", "1 siblings: [2]", "lost-sibling"),
+        ("p2 d x [0..9] info", "1 siblings: [2]", "holds"),
+        ("p2 d x [25..30] fail", "1 siblings: [2]", "lost-sibling"),
+    ] {
+        let state = "final replication=1 converged=1 deadline=9\nfinal n1 x=2";
+        let mut case = dsl::case(&format!("p0 w x=1 [10..20]\np1 w x=2 [40..50]\n{operations}\n{state}")).unwrap();
+        case.final_state.as_mut().unwrap().entries[0].content = Some(siblings.to_owned());
+
+        assert_eq!(summary(&verdict("acknowledged-writes", &case)), expected, "{operations}, {siblings}");
+    }
+}
+
+#[test]
+fn a_read_of_another_kind_of_value_than_every_write_is_not_a_violation() {
+    for (written, read, expected) in [
+        ("[1,2,3]", "[1,2,3]", Judgement::Holds),
+        ("[1,2,3]", "[4,5,6]", Judgement::Violated),
+        ("[1,2,3]", "7", Judgement::Unknown),
+        ("7", "[1,2,3]", Judgement::Unknown),
+    ] {
+        let case = imported(&format!("write {written}; read ={read}"));
+        assert_eq!(verdict("linearizable", &case).judgement, expected, "{written}, {read}");
+    }
+}
+
+#[test]
+fn each_read_of_an_absent_key_needs_its_own_indeterminate_delete() {
+    for (rounds, deletes) in [(2, 2), (3, 3), (5, 5), (2, 1), (5, 4)] {
+        let mut text: String = (1..=deletes).map(|at| format!("p{at} d x [{at}..] info\n")).collect();
+        for at in 1..=rounds {
+            text += &format!("p0 w x={at} [{at}0..{at}1]\np0 r x={at} [{at}2..{at}3]\np0 r x=null [{at}4..{at}5]\n");
+        }
+
+        let holds = judgement("monotonic-reads", &text, &[]) == Judgement::Holds;
+        assert_eq!(holds, deletes == rounds, "{text}");
+    }
+}
+
+#[test]
+fn a_send_that_returns_its_argument_reports_no_offset() {
+    expect("log", "send 7; poll =[[0,7]]", "holds");
+    assert_eq!(verdict("log", &imported("send 7 =5; poll =[[0,7]]")).judgement, Judgement::Violated);
+}
+
+#[test]
+fn polls_without_a_process_are_not_one_session() {
+    for (process, expected) in [("", Judgement::Holds), (":process 1", Judgement::Violated)] {
+        let poll = ("poll", "[[:poll]]", "[[:poll {:x [[0 7]]}]]");
+        let operations = [("send", "[[:send :x 7]]", "[[:send :x [0 7]]]"), poll, poll].map(|(f, argument, result)| {
+            format!("{{:type :invoke {process} :f :{f} :value {argument}}}\n{{:type :ok {process} :f :{f} :value {result}}}\n")
+        });
+        assert_eq!(judgement("log", &operations.concat(), &[]), expected, "{process}");
     }
 }
