@@ -139,6 +139,13 @@ fn allowed_stale_reads() {
 }
 
 #[test]
+fn allowed_incompatible_orders() {
+    let options = &[r#"{"transactions": {"allow": ["incompatible-order"]}}"#];
+    Suite { options, histories: 40, ..Suite::new(systems::list_append, &["serializable"]) }
+        .check("incompatible-orders");
+}
+
+#[test]
 fn atomicity() {
     check_native_registers("atomicity", &["linearizable", "sequential", "regular", "safe", "two-atomic", "staleness"]);
 }

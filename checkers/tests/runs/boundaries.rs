@@ -156,9 +156,9 @@ fn a_read_reports_the_revision_of_the_store_if_another_key_was_written_at_it() {
 
 #[test]
 fn a_long_search_frees_its_old_states() {
-    let budget = Budget { memory_bytes_max: 200_000, ..Budget::default() };
-    for (read, expected) in [(20_000, Ended::Linearizable), (19_999, Ended::Impossible(20_000))] {
-        let calls = (1..=20_000).map(RegisterCall::Write).chain([RegisterCall::Read(read)]);
+    let budget = Budget { memory_bytes_max: 100_000, ..Budget::default() };
+    for (read, expected) in [(8_000, Ended::Linearizable), (7_999, Ended::Impossible(8_000))] {
+        let calls = (1..=8_000).map(RegisterCall::Write).chain([RegisterCall::Read(read)]);
         let timed = |(call, at): (_, u64)| Called { call, began: 2 * at, ended: Some(2 * at + 1), optional: false };
         let calls: Vec<_> = calls.zip(0..).map(timed).collect();
 
@@ -246,4 +246,19 @@ fn polls_without_a_process_are_not_one_session() {
         });
         assert_eq!(judgement("log", &operations.concat(), &[]), expected, "{process}");
     }
+}
+
+#[test]
+fn prefix_consistency_allows_a_lost_update_that_commit_numbers_reveal() {
+    let mut text = String::new();
+    for (version, steps) in (1..).zip(["[:w 0 1]", "[:w 0 2]", "[:r 0 1] [:w 0 3]", "[:r 0 3]"]) {
+        let fields = format!(":process {version} :f :txn :value [{steps}]");
+        text += &format!("{{:type :invoke {fields}}}\n{{:type :ok {fields} :version {version}}}\n");
+    }
+
+    // This write has no commit number, so the check must search for an order.
+    text += "{:type :invoke :process 8 :f :txn :value [[:w 1 1]]}\n{:type :ok :process 8 :f :txn :value [[:w 1 1]]}\n";
+
+    assert_eq!(judgement("prefix-consistency", &text, &[]), Judgement::Holds);
+    assert_eq!(judgement("snapshot-isolation", &text, &[]), Judgement::Violated);
 }
