@@ -243,6 +243,7 @@ impl Registers {
                 "The history has no real-time order, which this model requires.",
             ));
         }
+
         // A process that continues after an indeterminate operation starts a new session.
         let unit = if self.clock == Clock::Positions { NANOS_PER_POSITION } else { 1 };
         let mut process_of = vec![None; self.sessions as usize];

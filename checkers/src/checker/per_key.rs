@@ -82,10 +82,12 @@ pub(crate) fn check_each_key_filtered(
     if operations.iter().all(|operation| operation.key() == operations[0].key()) {
         return check(&operations, verdict);
     }
+
     let mut keys: BTreeMap<Option<&Datum>, Vec<RecordedOperation<'_>>> = BTreeMap::new();
     for operation in operations {
         keys.entry(operation.key()).or_default().push(operation);
     }
+
     let key_verdicts = keys.iter().map(|(key, operations)| {
         let key_verdict = check(operations, Verdict::new(name));
         let is_idle = key_verdict.judgement == Judgement::Unknown && key_verdict.evidence.contains_key(IDLE_KEYS);
@@ -93,6 +95,7 @@ pub(crate) fn check_each_key_filtered(
     });
     let (idle, checked): (Vec<_>, Vec<_>) = key_verdicts.partition(|(_, is_idle, _)| *is_idle);
     let (idle_keys, key_verdicts) = if checked.is_empty() { (0, idle) } else { (idle.len() as u64, checked) };
+
     let mut verdict =
         merge_key_verdicts(verdict, key_verdicts.into_iter().map(|(key, _, key_verdict)| (key, key_verdict)).collect());
     if idle_keys > 0 {
@@ -116,9 +119,11 @@ fn merge_key_verdicts(mut verdict: Verdict, key_verdicts: Vec<(Option<&Datum>, V
         (0, 0) => Judgement::Holds,
     };
     let keys = key_verdicts.len() as u64;
+
     // Prefer the reason of a key that had something to check.
     let reasons = || key_verdicts.iter().filter_map(|(_, key_verdict)| key_verdict.reason());
     let reason = reasons().find(|reason| !reason.is_vacuous()).or_else(|| reasons().next());
+
     let mut explained = false;
     for (key, key_verdict) in key_verdicts {
         verdict.add_evidence(key_verdict.evidence);
@@ -146,10 +151,12 @@ fn merge_key_verdicts(mut verdict: Verdict, key_verdicts: Vec<(Option<&Datum>, V
             key_verdict.kinds.into_iter().for_each(|kind| verdict.found(&kind.kind, kind.count));
         }
     }
+
     verdict.count("keys", keys);
     if let Some(reason) = reason.filter(|_| worst == Judgement::Unknown) {
         verdict.count(reason.name(), 1);
     }
+
     let summary = |count: u64, predicate: &str| format!("{count} of {keys} keys {predicate}.");
     verdict.explanation.extend(match worst {
         Judgement::Violated => {

@@ -103,6 +103,7 @@ pub(crate) fn is_long_fork(workload: &Workload<'_>) -> bool {
     let (mut invoked, mut acknowledged, mut failed, mut read) =
         (BTreeSet::new(), BTreeSet::new(), BTreeSet::new(), BTreeSet::new());
     let one = Datum::Int(1);
+
     for record in workload.recording.client_records() {
         let Some(all) = micro_operations(&record.value).filter(|all| !all.is_empty()) else {
             if matches!(record.kind, EventType::Fail | EventType::Info) {
@@ -110,6 +111,7 @@ pub(crate) fn is_long_fork(workload: &Workload<'_>) -> bool {
             }
             return false;
         };
+
         if let [("w", key, value)] = all[..] {
             let key = (record.key.as_ref(), key);
             let is_first = match record.kind {
@@ -123,6 +125,7 @@ pub(crate) fn is_long_fork(workload: &Workload<'_>) -> bool {
             }
             continue;
         }
+
         let group: BTreeSet<&Datum> = all.iter().map(|(_, key, _)| *key).collect();
         for (f, key, value) in all {
             let key = (record.key.as_ref(), key);
@@ -135,6 +138,7 @@ pub(crate) fn is_long_fork(workload: &Workload<'_>) -> bool {
             read.extend((!value.is_nil()).then_some(key));
         }
     }
+
     let is_written = |key| !failed.contains(key) && (invoked.is_empty() || invoked.contains(key));
     groups.values().any(|group| group.len() > 1) && read.iter().all(is_written)
 }

@@ -176,6 +176,7 @@ fn collect_observations(case: &Case, key: &FinalKey<'_>, final_reads: &[&Operati
         }
         return observations;
     };
+
     let mut values: Vec<Option<u64>> = key.entries.iter().map(|entry| entry.value).collect();
     if (values.len() as u64) < state.replication {
         // A replica has no entry: it never had the key, or its tombstone was garbage-collected.
@@ -184,6 +185,7 @@ fn collect_observations(case: &Case, key: &FinalKey<'_>, final_reads: &[&Operati
     values.sort_unstable();
     values.dedup();
     observations.push(Observation { values, description: key.describe_holders(), operation: None });
+
     if state.converged_after.is_some() {
         observations.extend(reads.map(|read| Observation {
             values: vec![read.value],

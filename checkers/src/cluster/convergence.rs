@@ -41,6 +41,7 @@ fn check(case: &Case, options: &CheckOptions) -> Verdict {
         let assumption = "A write that was acknowledged or read before another write began is the older of the two.";
         verdict.assumptions.push(assumption.to_owned());
     }
+
     let histories = by_key(&case.history);
     let keys = final_keys(case, &histories);
     let all_reachable = state.unreachable.is_empty();
@@ -54,6 +55,7 @@ fn check(case: &Case, options: &CheckOptions) -> Verdict {
         if !equal {
             differing.push(key);
         }
+
         if let Some((kind, explanation)) = find_impossible_value(key) {
             wrong.push((kind, explanation, Vec::new()));
         } else if let (true, true, Some(history)) =
@@ -68,6 +70,7 @@ fn check(case: &Case, options: &CheckOptions) -> Verdict {
             }
         }
     }
+
     verdict.count("keys_judged", keys.len() as u64);
     verdict.count("keys_stored", stored);
     verdict.count("keys_differing", differing.len() as u64);
@@ -76,6 +79,7 @@ fn check(case: &Case, options: &CheckOptions) -> Verdict {
     if let Some(after) = state.converged_after {
         verdict.measure("converged_after_ms", after as f64 / 1e6);
     }
+
     let violations = (wrong.len() + differing.len()) as u64;
     wrong.iter().for_each(|(kind, ..)| verdict.found(kind, 1));
     if let Some((_, explanation, operations)) = wrong.into_iter().next() {
@@ -85,6 +89,7 @@ fn check(case: &Case, options: &CheckOptions) -> Verdict {
         operations.into_iter().for_each(|operation| verdict.involve(operation));
         return verdict;
     }
+
     if !all_reachable {
         let nodes = listed(&state.unreachable);
         return verdict.unknown(Reason::NotObserved, format!("The final state of {nodes} could not be read."));
@@ -92,6 +97,7 @@ fn check(case: &Case, options: &CheckOptions) -> Verdict {
     if let Some(message) = duplicate_entry {
         return verdict.unknown(Reason::Malformed, format!("The recorded final state is invalid: {message}"));
     }
+
     let differ = differing
         .iter()
         .take(LISTED_KEYS_MAX)

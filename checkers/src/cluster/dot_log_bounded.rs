@@ -52,9 +52,11 @@ fn check(case: &Case, _options: &CheckOptions) -> Verdict {
         let dots = counted(log.dots, "dot");
         verdict.explanation.push(format!("{} has {dots} in its dot log at the end of the run, {problem}.", node.node));
     }
+
     verdict.count("dots_seen", seen);
     verdict.count("dots_left", remaining);
     verdict.count("dots_dropped", dropped);
+
     if verdict.violations > 0 {
         verdict.found("log-too-long", verdict.violations);
         verdict.judgement = Judgement::Violated;
@@ -63,6 +65,7 @@ fn check(case: &Case, _options: &CheckOptions) -> Verdict {
     if seen == 0 {
         return verdict.unknown(Reason::TooLittle, "No node reported any dots, so there is nothing to check.");
     }
+
     let at_limit = if dropped > 0 { format!("; {dropped} were dropped because a log was full") } else { String::new() };
     let message =
         format!("The nodes saw {seen} dots, and their dot logs hold {remaining} at the end of the run{at_limit}.");

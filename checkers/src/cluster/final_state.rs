@@ -125,12 +125,14 @@ pub(crate) fn find_lost_changes(key: &KeyHistory<'_>, stored: &[Option<u64>], re
     // Only the latest changes matter, because the earlier ones were legitimately overwritten.
     acknowledged.retain(|(_, visible_at)| *visible_at >= latest_start);
     acknowledged.sort_by_key(|(change, _)| std::cmp::Reverse((key.operation(*change).invoked, *change)));
+
     let last_delete_end =
         key.deletes.iter().map(|delete| key.operation(*delete).acknowledged().unwrap_or(u64::MAX)).max();
     let visibility_of = |stored: u64| match key.origin(stored, u64::MAX) {
         Origin::Written(at) => Some(write_visibility_times[at as usize]),
         _ => None,
     };
+
     let mut report = LossReport::default();
     for (change, _) in acknowledged {
         let operation = key.operation(change);
@@ -147,6 +149,7 @@ pub(crate) fn find_lost_changes(key: &KeyHistory<'_>, stored: &[Option<u64>], re
             report.superseded += u64::from(!stored.contains(&own_value));
             continue;
         }
+
         let when = format_seconds(operation.acknowledged().unwrap_or_default());
         let (process, index) = (operation.process, operation.index);
         let value_text = format_value(operation.value);
@@ -158,6 +161,7 @@ pub(crate) fn find_lost_changes(key: &KeyHistory<'_>, stored: &[Option<u64>], re
             ("lost-write", "the write was lost")
         };
         let change_name = if is_delete { "the delete".to_owned() } else { format!("the write of {value_text}") };
+
         let mut operations = vec![index];
         let mut reasons = Vec::new();
         for stored in stored.iter().rev() {
@@ -179,6 +183,7 @@ pub(crate) fn find_lost_changes(key: &KeyHistory<'_>, stored: &[Option<u64>], re
                 ),
             }
         }
+
         let mut justification = Vec::new();
         if !reasons.is_empty() {
             let reasons = text::capitalized(&listed(&reasons));
@@ -188,6 +193,7 @@ pub(crate) fn find_lost_changes(key: &KeyHistory<'_>, stored: &[Option<u64>], re
         if stored.contains(&None) && last_delete_end.is_none() {
             justification.push("The key was never deleted.".to_owned());
         }
+
         report.lost.push(LostChange { kind, change_description, loss, justification, operations });
     }
     report

@@ -57,6 +57,7 @@ fn check(case: &Case, options: &CheckOptions) -> Verdict {
     let delivered = sum(|gossip| gossip.delivered);
     verdict.count("nodes", counters.len() as u64);
     verdict.count("delivered", delivered);
+
     for (node, _) in counters.iter().filter(|(_, gossip)| gossip.flawed) {
         verdict.violations += 1;
         verdict.found("flawed-tables", 1);
@@ -64,6 +65,7 @@ fn check(case: &Case, options: &CheckOptions) -> Verdict {
             .explanation
             .push(format!("{node} has inconsistent gossip state: its broadcast peers do not match its neighbors."));
     }
+
     let mut within_limits = Vec::new();
     for (name, description, counter, bound) in COSTS {
         let count = sum(counter);
@@ -82,10 +84,12 @@ fn check(case: &Case, options: &CheckOptions) -> Verdict {
             within_limits.push(format!("{cost_text} (limit {percent})"));
         }
     }
+
     if verdict.violations > 0 {
         verdict.judgement = Judgement::Violated;
         return verdict;
     }
+
     let unreported: Vec<&str> = nodes().filter(|node| node.gossip.is_none()).map(|node| node.node.as_str()).collect();
     if counters.is_empty() || !unreported.is_empty() {
         let missing = if unreported.is_empty() { "any node".to_owned() } else { text::listed(&unreported) };
@@ -104,6 +108,7 @@ fn check(case: &Case, options: &CheckOptions) -> Verdict {
             "The campaign sets no limit on gossip cost. Add `at_most` to its workload.",
         );
     }
+
     verdict.because(
         Judgement::Holds,
         format!("The cost of {delivered} deliveries is within the limits: {}.", within_limits.join("; ")),

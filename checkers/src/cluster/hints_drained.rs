@@ -40,13 +40,16 @@ fn check(case: &Case, _options: &CheckOptions) -> Verdict {
             None => unreported.push(node.node.as_str()),
         }
     }
+
     verdict.count("nodes", node_count);
     verdict.count("hints_kept", stored);
+
     if verdict.violations > 0 {
         verdict.found("hints-left", verdict.violations);
         verdict.judgement = Judgement::Violated;
         return verdict;
     }
+
     if node_count == 0 {
         return verdict.unknown(Reason::NotObserved, "Hint counts were not collected from any node.");
     }
@@ -60,6 +63,7 @@ fn check(case: &Case, _options: &CheckOptions) -> Verdict {
             "No node has stored a hint since it last started, so hinted handoff was not tested.",
         );
     }
+
     let message = format!("The nodes stored {} for other nodes, and none is still pending.", counted(stored, "hint"));
     verdict.because(Judgement::Holds, message)
 }

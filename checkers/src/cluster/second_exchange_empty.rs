@@ -50,14 +50,17 @@ fn check(case: &Case, _options: &CheckOptions) -> Verdict {
             ));
         }
     }
+
     verdict.count("nodes", node_count);
     verdict.count("peers_compared", peers);
     verdict.count("ranges_compared", ranges);
+
     if verdict.violations > 0 {
         verdict.found("second-exchange", verdict.violations);
         verdict.judgement = Judgement::Violated;
         return verdict;
     }
+
     if node_count == 0 || ranges == 0 {
         return verdict
             .unknown(Reason::NotObserved, "No anti-entropy exchange was recorded after the workload stopped.");
@@ -67,6 +70,7 @@ fn check(case: &Case, _options: &CheckOptions) -> Verdict {
             format!("The second anti-entropy exchange was incomplete or not recorded for {}.", listed(&incomplete));
         return verdict.unknown(Reason::NotObserved, reason);
     }
+
     let (nodes, ranges) = (counted(node_count, "node"), counted(ranges, "range"));
     let message = format!(
         "In the second anti-entropy exchange, {nodes} compared {ranges} with their neighbors and found no \

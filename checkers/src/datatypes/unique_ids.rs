@@ -47,11 +47,13 @@ fn check_key(operations: &[RecordedOperation<'_>], mut verdict: Verdict) -> Verd
             again.entry(operation.value()).or_default().push(operation);
         }
     }
+
     let given_twice: usize = again.values().map(Vec::len).sum();
     verdict.count("attempted", generates().count() as u64);
     verdict.count("acknowledged", (first.len() + given_twice) as u64);
     verdict.count("duplicated", again.len() as u64);
     verdict.violations = given_twice as u64;
+
     if let Some((id, others)) = again.first_key_value() {
         verdict.found("duplicated", given_twice as u64);
         for operation in [first[id], others[0]] {
@@ -61,6 +63,7 @@ fn check_key(operations: &[RecordedOperation<'_>], mut verdict: Verdict) -> Verd
         let ids = per_key::abbreviated_list(again.keys().copied());
         return verdict.because(Judgement::Violated, format!("IDs generated more than once: {ids}."));
     }
+
     if first.len() < 2 {
         return verdict.unknown(Reason::NothingToJudge, "Fewer than two IDs were generated.");
     }

@@ -46,6 +46,7 @@ pub fn case(text: &str) -> Result<Case, String> {
     let mut operations = String::new();
     let (mut recorded, mut format) = (String::new(), None);
     let mut transactions = String::new();
+
     for (at, line) in text.lines().enumerate() {
         // Preserve line numbers for error messages.
         recorded.push('\n');
@@ -58,6 +59,7 @@ pub fn case(text: &str) -> Result<Case, String> {
             transactions.push('\n');
             continue;
         }
+
         let code = line.split('#').next().unwrap_or_default().trim();
         let tokens: Vec<&str> = code.split_ascii_whitespace().collect();
         let parsed = match tokens.as_slice() {
@@ -86,10 +88,12 @@ pub fn case(text: &str) -> Result<Case, String> {
             }
         };
         parsed.map_err(|problem| format!("line {}: {problem}", at + 1))?;
+
         // Preserve line numbers for error messages.
         operations.push('\n');
         transactions.push('\n');
     }
+
     case.history = history(&operations)?;
     if format.is_some() {
         // Move the leading newline to the end.
@@ -180,12 +184,14 @@ fn operation(line: &str) -> Result<(Event, Option<Event>), String> {
     let process = next("a process such as p0")?;
     let process = process.strip_prefix('p').and_then(|number| number.parse().ok());
     let process = ProcessId(process.ok_or("expected a process such as p0 at the start of the line")?);
+
     let f = match next("a function")? {
         "r" => Function::Read,
         "w" => Function::Write,
         "d" => Function::Delete,
         other => return Err(format!("unknown function `{other}`: expected r, w or d")),
     };
+
     let register = next("a key")?;
     let (key, value) = register.split_once('=').map_or((register, None), |(key, value)| (key, Some(value)));
     let value = match value {
@@ -194,6 +200,7 @@ fn operation(line: &str) -> Result<(Event, Option<Event>), String> {
             Some(number.parse::<u64>().map_err(|_| format!("invalid value `{number}`: expected a number or null"))?)
         }
     };
+
     let (begin, end) = parse_interval(next("times such as [0..10]")?)?;
     let (mut kind, mut node) = (EventType::Ok, None);
     for word in tokens {
@@ -208,6 +215,7 @@ fn operation(line: &str) -> Result<(Event, Option<Event>), String> {
     if end.is_none() && kind != EventType::Info {
         return Err("an operation without an end time must have the outcome info".to_owned());
     }
+
     let event = |kind, time: u64, value| Event {
         index: 0,
         time,

@@ -112,6 +112,7 @@ impl HistoryBuilder {
             }
             Some(ProcessState::Idle(_)) | None => {}
         }
+
         self.has_collections |= matches!(event.f, Function::Add | Function::Remove);
         let value = match (event.f, event.value) {
             (Function::Add, None) => return Err("an add is invoked without a value: expected a number".to_owned()),
@@ -123,6 +124,7 @@ impl HistoryBuilder {
             // The value in a read's invocation is not a result, so ignore it.
             (Function::Read | Function::Delete | Function::Remove | Function::Scan, _) => None,
         };
+
         self.processes.insert(process, ProcessState::Busy(self.operations.len()));
         self.operations.push(Operation {
             index: OpIndex(event.index),
@@ -151,6 +153,7 @@ impl HistoryBuilder {
         }) else {
             return Err(format!("{process} completes ({kind}) a {} that it never invoked", event.f.as_str()));
         };
+
         let operation = &mut self.operations[position];
         if (event.f, &event.key) != (operation.f, &operation.key) {
             return Err(format!(
@@ -168,6 +171,7 @@ impl HistoryBuilder {
                 operation.index, event.time, operation.invoked
             ));
         }
+
         match operation.f {
             Function::Write | Function::Add if event.value.is_some() && event.value != operation.value => {
                 let f = operation.f.as_str();
@@ -189,6 +193,7 @@ impl HistoryBuilder {
             }
             _ => {}
         }
+
         (operation.outcome, operation.completed) = match event.kind {
             EventType::Ok => (Outcome::Ok, Some(event.time)),
             EventType::Fail => (Outcome::Fail, Some(event.time)),
@@ -201,6 +206,7 @@ impl HistoryBuilder {
         if event.error.is_some() {
             operation.error = event.error;
         }
+
         *state = match event.kind {
             EventType::Info => ProcessState::Retired(operation.index),
             _ => ProcessState::Idle(event.time),

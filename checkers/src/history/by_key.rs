@@ -47,6 +47,7 @@ pub(crate) enum Origin {
 pub(crate) fn by_key(history: &History) -> Vec<KeyHistory<'_>> {
     let operations = history.operations.as_slice();
     assert!(u32::try_from(operations.len()).is_ok(), "a history of 2^32 operations or more is not supported");
+
     let mut keys: Vec<KeyHistory<'_>> = Vec::new();
     let mut key_indices: BTreeMap<&str, usize> = BTreeMap::new();
     // A small cache indexed by key hash. With few keys, it avoids nearly every map lookup.
@@ -71,6 +72,7 @@ pub(crate) fn by_key(history: &History) -> Vec<KeyHistory<'_>> {
                 });
             }
         }
+
         let key = &mut keys[*key_index];
         match (operation.f, operation.outcome) {
             (Function::Write, Outcome::Fail) => &mut key.failed_writes,
@@ -82,6 +84,7 @@ pub(crate) fn by_key(history: &History) -> Vec<KeyHistory<'_>> {
         }
         .push(position as u32);
     }
+
     keys.sort_unstable_by_key(|key| key.key);
     for key in &mut keys {
         let operation = |position: &u32| &operations[*position as usize];

@@ -99,6 +99,7 @@ fn read_history(mut reader: &mut dyn BufRead) -> Result<History, ReadError> {
     let mut buffer = Vec::with_capacity(256);
     let mut line = 0;
     let mut cut_off = None;
+
     loop {
         line += 1;
         buffer.clear();
@@ -106,6 +107,7 @@ fn read_history(mut reader: &mut dyn BufRead) -> Result<History, ReadError> {
         if read.map_err(|source| ReadError::Io { line, source })? == 0 {
             break;
         }
+
         let complete = buffer.last() == Some(&b'\n');
         if !complete && buffer.len() > LINE_BYTES_MAX {
             let problem = format!("the line is longer than {LINE_BYTES_MAX} bytes");
@@ -115,6 +117,7 @@ fn read_history(mut reader: &mut dyn BufRead) -> Result<History, ReadError> {
         if text.trim_ascii_start().is_empty() {
             continue;
         }
+
         let event = match parse_fast(text) {
             Some(event) => event,
             None => match serde_json::from_slice(text) {
@@ -128,6 +131,7 @@ fn read_history(mut reader: &mut dyn BufRead) -> Result<History, ReadError> {
         };
         builder.push(event).map_err(|source| ReadError::History { line, source })?;
     }
+
     let mut history = builder.finish();
     if let Some(line) = cut_off {
         history.notes.insert(0, cut_off_warning(line));
@@ -205,6 +209,7 @@ pub(crate) fn parse_line(text: &[u8]) -> Option<(Line<'_>, &[u8])> {
         "info" => EventType::Info,
         _ => return None,
     };
+
     rest.literal(b",\"process\":")?;
     let process = ProcessId(rest.number()?);
     rest.literal(b",\"f\":")?;
@@ -213,6 +218,7 @@ pub(crate) fn parse_line(text: &[u8]) -> Option<(Line<'_>, &[u8])> {
     let key = rest.string()?;
     rest.literal(b",\"value\":")?;
     let value = if rest.literal(b"null").is_some() { None } else { Some(rest.number()?) };
+
     let mut text = |name: &[u8]| -> Option<Option<&str>> {
         if rest.literal(name).is_some() { Some(Some(rest.string()?)) } else { Some(None) }
     };
@@ -295,6 +301,7 @@ mod tests {
                 proptest::collection::vec(any::<char>(), 0..6).prop_map(|c| c.into_iter().collect())
             ]
         };
+
         (
             any::<(u64, u64)>(),
             kind,

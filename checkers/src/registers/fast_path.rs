@@ -117,6 +117,7 @@ fn possibly_stale(graph: &Graph<'_>, guarantee: Guarantee) -> u64 {
         SessionGuarantee::OwnWrites => !is_read,
         SessionGuarantee::Everything => true,
     };
+
     let keys = graph.registers.keys.len();
     // For each key, the time at which the first change was acknowledged. `OPEN` means never.
     let mut first_acknowledged = vec![OPEN; keys];
@@ -125,12 +126,14 @@ fn possibly_stale(graph: &Graph<'_>, guarantee: Guarantee) -> u64 {
         let op = graph.op(at as u32);
         *first = (*first).min(if op.outcome == Outcome::Ok { op.completed } else { OPEN });
     }
+
     // Whether the operation of node `at` read or wrote a newer version, as defined above.
     let is_newer_version = |at: usize| {
         let node = graph.nodes[at];
         let is_version = node.version != INITIAL && node.version != UNKNOWN;
         is_version && graph.op(node.version).invoked > first_acknowledged[node.key as usize]
     };
+
     // For each key, the earliest time at which an operation on a newer version completed. This is
     // filled in only if the guarantee uses real time.
     let mut newer_seen_at = vec![OPEN; keys];
@@ -147,6 +150,7 @@ fn possibly_stale(graph: &Graph<'_>, guarantee: Guarantee) -> u64 {
             }
         }
     }
+
     let mut count = 0;
     for (at, node) in graph.nodes.iter().enumerate() {
         let session_key = (node.session, node.key);

@@ -132,11 +132,13 @@ pub(crate) fn check_intervals(
     if registers.clock == Clock::Nothing {
         return verdict.unknown(Reason::NoRealTime, "The history has no real-time order, which this model requires.");
     }
+
     let mut changes = vec![Vec::new(); registers.keys.len()];
     for (at, op) in registers.ops.iter().enumerate().filter(|(_, op)| op.is_change()) {
         changes[op.key as usize].push(at as u32);
     }
     let changes: Vec<Changes<'_>> = changes.iter().map(|changes| Changes::new(&registers.ops, changes)).collect();
+
     let (mut reads, mut checked, mut possibly_stale) = (0_u64, 0_u64, 0_u64);
     let (mut stale, mut thin_air) = (0_u64, 0_u64);
     let mut first_violation: Option<(&RegisterOp, Option<&RegisterOp>, Option<&RegisterOp>)> = None;
@@ -156,11 +158,13 @@ pub(crate) fn check_intervals(
             }
         }
     }
+
     verdict.count("operations_judged", registers.ops.iter().filter(|op| op.is_read() || op.is_change()).count() as u64);
     verdict.count("reads_judged", checked);
     verdict.count("reads_possibly_stale", possibly_stale);
     verdict.count("reads_stale", stale);
     verdict.count("reads_impossible", thin_air);
+
     if let Some((read, returned, missed)) = first_violation {
         let first = if returned.is_some() || read.absent { ("stale-read", stale) } else { ("thin-air", thin_air) };
         let second = if first.0 == "stale-read" { ("thin-air", thin_air) } else { ("stale-read", stale) };
@@ -173,6 +177,7 @@ pub(crate) fn check_intervals(
         explain(&mut verdict, registers, read, returned, missed);
         return verdict;
     }
+
     if possibly_stale == 0 {
         let reason = match guarantee {
             Guarantee::Regular => {
@@ -191,6 +196,7 @@ pub(crate) fn check_intervals(
         };
         return verdict.unknown(Reason::NothingToJudge, reason);
     }
+
     let message = format!(
         "Checked {} of {}: {possibly_stale} could have been stale, and none was.",
         counted(checked, "read"),
@@ -217,6 +223,7 @@ fn explain(
             .push(format!("No write of {value} that could have taken effect had begun when that read completed."));
         return;
     }
+
     let describe = |op: &RegisterOp| match op.f {
         Function::Delete => format!("deleted the key ({})", op.index),
         _ => format!("wrote {} ({})", registers.text_of(op.value()), op.index),
@@ -225,6 +232,7 @@ fn explain(
         verdict.involve(returned.index);
         verdict.explanation.push(text::capitalized(&format!("{} {}.", returned.process, describe(returned))));
     }
+
     if let Some(missed) = missed {
         verdict.involve(missed.index);
         let after = if returned.is_some() { " afterward" } else { "" };

@@ -93,12 +93,14 @@ impl<'h> Graph<'h> {
             unknown_reads: 0,
             reads: 0,
         };
+
         // Index the writes, and find the keys that may have been deleted.
         let writes = Writes::new(registers, &mut graph.duplicate_writes);
         let mut deleted = vec![false; registers.keys.len()];
         for op in ops.iter().filter(|op| op.f == Function::Delete && op.is_change()) {
             deleted[op.key as usize] = true;
         }
+
         // Create the nodes. `node_of_write` maps the index of a change in `ops` to its node.
         let mut node_of_write = vec![NONE; ops.len()];
         graph.nodes.reserve(ops.len());
@@ -113,6 +115,7 @@ impl<'h> Graph<'h> {
                 graph.nodes.push(node);
             }
         }
+
         // Link each read to the version that it returned.
         for at in 0..graph.nodes.len() {
             let node = graph.nodes[at];

@@ -53,6 +53,7 @@ pub(crate) fn zones_by_key(registers: &Registers, nodes: &[Node], impossible: &[
     assert!(impossible.is_empty(), "every read returned a known version");
     let time = |time: u64| if time == OPEN { NEVER } else { i64::try_from(time).unwrap_or(NEVER) };
     let op = |node: &Node| -> &RegisterOp { &registers.ops[node.op as usize] };
+
     let mut zone_of = vec![NONE; nodes.len()];
 
     let mut changes = vec![0; registers.keys.len()];
@@ -67,6 +68,7 @@ pub(crate) fn zones_by_key(registers: &Registers, nodes: &[Node], impossible: &[
         let (begin, end) = (time(op(node).invoked), time(op(node).completed));
         zones.push(Zone { first_end: end, write_begin: begin, last_read: BEFORE_ALL, took_effect: end != NEVER });
     }
+
     for node in nodes.iter().filter(|node| node.is_read && node.version != UNKNOWN) {
         let zones = &mut by_key[node.key as usize].zones;
         let zone = if node.version == INITIAL { 0 } else { zone_of[node.version as usize] as usize };
@@ -75,6 +77,7 @@ pub(crate) fn zones_by_key(registers: &Registers, nodes: &[Node], impossible: &[
         zone.first_end = zone.first_end.min(time(op(node).completed));
         zone.last_read = zone.last_read.max(time(op(node).invoked));
     }
+
     for zones in &mut by_key {
         zones.zones.retain(|zone| zone.took_effect);
         zones.zones.sort_unstable_by_key(|zone| zone.first_end);
@@ -103,6 +106,7 @@ impl Zones {
         // if `latest` is the zone itself.
         let mut latest = (i64::MIN, usize::MAX);
         let mut second = i64::MIN;
+
         // In order of `last_begin`, the set of a version's predecessors only grows.
         let mut by_begin: Vec<(i64, usize)> =
             self.zones.iter().enumerate().map(|(at, zone)| (zone.last_begin(delta), at)).collect();
@@ -119,6 +123,7 @@ impl Zones {
                 }
                 next += 1;
             }
+
             let other = if latest.1 == at { second } else { latest.0 };
             if other + tie_margin > self.zones[at].first_end {
                 return false;

@@ -50,6 +50,7 @@ pub(crate) fn anomaly_panel(history: &TransactionHistory, finding: &Finding) -> 
         Some(last) => (vec![last.clone()], GAP),
         None => (finding.sentences.iter().skip(boxes.len()).cloned().map(truncate).collect(), GAP / 4.0),
     };
+
     let width_of =
         |texts: &[String]| texts.iter().map(|text| text.chars().count()).max().unwrap_or(0) as f64 * CHAR_WIDTH;
     let between = &reasons[..reasons.len().saturating_sub(1)];
@@ -57,6 +58,7 @@ pub(crate) fn anomaly_panel(history: &TransactionHistory, finding: &Finding) -> 
     let top = |at: usize| MARGIN / 2.0 + at as f64 * (BOX_HEIGHT + gap);
     let (right, side, first) = (MARGIN + box_width, MARGIN + box_width + 48.0, top(0) + BOX_HEIGHT / 2.0);
     let end = top(boxes.len()) - gap + 2.0 * LINE;
+
     let body = html! {
         g font-family="monospace" {
             @for (at, label) in boxes.iter().enumerate() {
@@ -83,6 +85,7 @@ pub(crate) fn anomaly_panel(history: &TransactionHistory, finding: &Finding) -> 
             }
         }
     };
+
     let width = (if is_cycle { side } else { right }).max(MARGIN + width_of(&below)) + MARGIN;
     Panel { width, height: end + LINE * below.len() as f64, body }
 }

@@ -157,16 +157,19 @@ pub(super) fn lanes(
         Bar::new(span, lane, operations.label(*at))
     };
     let bars: Vec<Bar> = shown.iter().map(bar).collect();
+
     let axis = Axis::of(&bars);
     let times = || axis.events.iter().filter_map(|(_, time, _)| *time);
     let (first, last) = (times().min().unwrap_or(u64::MAX), times().max().unwrap_or(0));
     let active = case.faults.iter().filter(|fault| fault.from <= last && fault.to >= first);
     let bands = Bands::new(active, |time| axis.x_between(time));
+
     let top = bands.height() + 20.0;
     let bottom = top + LANE_HEIGHT * processes.len() as f64;
     let mut names = Relabeler::new(case, checker);
     let names: Vec<String> = processes.iter().map(|process| names.names(&process.to_string())).collect();
     let points = points(&bars, &axis, highlights);
+
     let body = html! {
         (bands.render(0.0, bottom))
         @for (x, label) in axis.ticks() {
@@ -200,6 +203,7 @@ pub(super) fn lanes(
             }
         }
     };
+
     Panel { width: axis.right.max(bands.right()) + MARGIN, height: bottom + 14.0, body }
 }
 

@@ -58,6 +58,7 @@ impl Lattice {
         let is_of_registers = self.standings.iter().any(|standing| standing.model == "linearizable");
         let family = if is_of_registers { "Register consistency models" } else { "Transaction isolation levels" };
         let highlighted = [self.strongest(), self.weakest_broken()].concat();
+
         let body = html! {
             @for (stronger, weaker) in self.implications() {
                 @let ((_, x1, y1), (_, x2, y2)) = (position_of(stronger), position_of(weaker));
@@ -81,6 +82,7 @@ impl Lattice {
                  one."
             }
         };
+
         let title = format!("{family}: verdicts for this history");
         picture("Which models hold", &[heading(&title, &[]), Panel { width: 1_120.0, height: lowest + 80.0, body }])
     }

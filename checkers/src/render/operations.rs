@@ -75,6 +75,7 @@ impl<'c> RenderedOperations<'c> {
             ended: operation.ended.map(|position| moment(position, operation.ended_at())),
         };
         let spans = operations.iter().map(span).collect();
+
         let history = transactions(case).ok();
         let ids: BTreeMap<OpIndex, TransactionId> = history
             .iter()

@@ -182,12 +182,14 @@ fn check_register_two_atomic(
     let by_search = |calls: &[Called<RegisterCall>], budget: &Budget| {
         check_object(&two, &[vec![0]], None, calls, tied_calls, budget)
     };
+
     if calls.len() as u64 > budget.steps_max {
         return ObjectResult::Unknown(step_limit_reached(budget));
     }
     if budget.is_over() {
         return ObjectResult::Unknown(time_limit_reached());
     }
+
     let accesses: Vec<Access> = calls.iter().map(access).collect();
     match check_last_two(&accesses) {
         TimingResult::Valid => match tied_calls {
@@ -206,6 +208,7 @@ fn check_register_two_atomic(
             {
                 return violated;
             }
+
             let subset: Vec<Called<RegisterCall>> = chosen.iter().map(|at| calls[*at].clone()).collect();
             if let ObjectResult::Violated { failed, core } = check_object(&two, &[vec![0]], None, &subset, None, &short)
             {
@@ -213,6 +216,7 @@ fn check_register_two_atomic(
                 let core = Core { needed: positions(core.needed), others: positions(core.others), ..core };
                 return ObjectResult::Violated { failed: chosen[failed], core };
             }
+
             let failed = chosen.iter().copied().max_by_key(|at| (calls[*at].ended.unwrap_or(0), *at));
             let core = Core { needed: chosen, ..Core::default() };
             ObjectResult::Violated { failed: failed.expect("what has no order is not nothing"), core }
@@ -249,6 +253,7 @@ fn check_linearizability(objects: &[Object], starts_empty: bool, options: &Check
         Calls::Register { .. } => check_register(&object.calls, any_nil || starts_empty, budget),
         Calls::Text { calls, elements } => check_text(calls, elements, budget),
     };
+
     // Keys that are checked in parallel share the memory budget. A key that exceeds its share is
     // checked again alone with the full budget, so the verdict does not depend on the number of
     // threads.
@@ -260,6 +265,7 @@ fn check_linearizability(objects: &[Object], starts_empty: bool, options: &Check
             *result = check(object, &options.budget);
         }
     }
+
     let mut method_counts = [0_u64; 3];
     results.iter().for_each(|(_, method)| method_counts[*method as usize] += 1);
     let results = results.into_iter().map(|(result, _)| result).collect();
@@ -358,6 +364,7 @@ fn conclude<C>(
     let mut smallest: Option<(usize, &Object<C>, usize, Core)> = None;
     let mut violated = 0;
     let mut kinds: Vec<&'static str> = Vec::new();
+
     for (object, report) in objects.iter().zip(results) {
         operations += object.labels.len() as u64;
         let (outcome, evidence, assumption) = report;
@@ -380,9 +387,11 @@ fn conclude<C>(
             }
         }
     }
+
     verdict.count("keys_judged", keys);
     verdict.count("operations_judged", operations);
     verdict.count("reads_judged", observations);
+
     if let Some((_, object, failed, core)) = smallest {
         verdict.judgement = Judgement::Violated;
         verdict.violations = violated;
@@ -393,12 +402,14 @@ fn conclude<C>(
         if others > 0 {
             verdict.found(kind, others);
         }
+
         verdict.explanation = explain_core(object.key.as_deref(), &object.labels, failed, &core);
         for at in named(&core, failed) {
             verdict.involve(object.labels[at].index);
         }
         return verdict;
     }
+
     if let Some(why) = unknown {
         return verdict.inconclusive(why);
     }
@@ -409,6 +420,7 @@ fn conclude<C>(
         );
         return verdict.unknown(Reason::NothingToJudge, reason);
     }
+
     let sentence = format!(
         "Checked {} on {}; {observations} observed a key after it changed. One order explains every result.",
         counted(operations, "operation"),
@@ -427,6 +439,7 @@ fn check_register(register: &Calls, any_nil: bool, budget: &Budget) -> (ObjectRe
     let evidence = count_observations(&CasRegister, calls) + count_observing_cas(calls);
     let zero = values.iter().position(|value| *value == Datum::Int(0)).filter(|_| !any_nil).map(|zero| zero as u32);
     let assumed = |initial: u32| (initial > 0).then_some(INITIAL_ZERO_ASSUMPTION);
+
     let initial_values = std::iter::once(0).chain(zero);
     for initial in initial_values.clone() {
         match versioned::decide(Register { calls, versions, initial }) {
@@ -437,6 +450,7 @@ fn check_register(register: &Calls, any_nil: bool, budget: &Budget) -> (ObjectRe
             Decided::Open => {}
         }
     }
+
     let by_time = |initial: u32| by_time(calls, tied_calls, initial);
     // The initial value and the calls of a violation. It is kept only if timing rules out every
     // possible initial value.
@@ -451,6 +465,7 @@ fn check_register(register: &Calls, any_nil: bool, budget: &Budget) -> (ObjectRe
             }
         }
     }
+
     let all_states: Option<Vec<u32>> = (values.len() <= ANY_STATE_MAX).then(|| (0..values.len() as u32).collect());
     if let Some((initial, found)) = broken {
         return (
@@ -462,6 +477,7 @@ fn check_register(register: &Calls, any_nil: bool, budget: &Budget) -> (ObjectRe
             Method::Time,
         );
     }
+
     let result = match linearize_with_ties(&CasRegister, &[0], calls, tied_calls, Limits { budget }) {
         TiedResult::Ended(Ended::Linearizable) => (ObjectResult::Holds, evidence, None),
         TiedResult::Ended(Ended::Unknown(why)) => (ObjectResult::Unknown(why), evidence, None),

@@ -97,6 +97,7 @@ pub(crate) fn core<M: SequentialModel>(
     let steps_left = ALL_STEPS_MAX.min(budget.steps_max);
     let model = Borrowed::new(model);
     let mut minimizer = Minimizer { model: &model, runs: 0, steps_left, budget, is_cut_short: false };
+
     let end = calls[failed].ended.expect("what is impossible has ended");
     // Calls that had not completed by then are indeterminate.
     let with_end = |call: &Called<M::Call>| call.ended.filter(|ended| *ended <= end);
@@ -110,12 +111,14 @@ pub(crate) fn core<M: SequentialModel>(
             (at, Called { call: &call.call, began: call.began, ended, optional: call.optional })
         })
         .collect();
+
     let mut start = initial;
     let mut from_any_state = false;
     if let Some(all_states) = all_states {
         let mut ends: Vec<u64> = prefix.iter().filter_map(|(_, call)| call.ended).collect();
         ends.sort_unstable();
         ends.dedup();
+
         // Returns the history from `moment` on. Calls that were in flight at that time become
         // optional.
         let since = |moment: u64| -> Vec<IndexedCall<'_, M::Call>> {
@@ -124,6 +127,7 @@ pub(crate) fn core<M: SequentialModel>(
             calls.iter_mut().for_each(|(_, call)| call.optional |= call.began < moment);
             calls
         };
+
         // The *window* is the number of final completions that are kept. A longer window can only
         // add contradictions. So double it until it has no linearization, and then find the
         // shortest such window by binary search.
@@ -145,6 +149,7 @@ pub(crate) fn core<M: SequentialModel>(
             (start, from_any_state) = (all_states, true);
         }
     }
+
     minimizer.make_optional(start, &mut prefix);
     let (others, needed): (Vec<_>, Vec<_>) = prefix.iter().partition(|(_, call)| call.optional || call.ended.is_none());
     let positions = |calls: Vec<&IndexedCall<'_, M::Call>>| calls.into_iter().map(|(at, _)| *at).collect();

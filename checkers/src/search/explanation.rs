@@ -38,10 +38,12 @@ pub(crate) fn explain_core(key: Option<&str>, labels: &[OperationLabel], failed:
             capitalized(&text)
         });
     }
+
     if let Some(why) = &core.why {
         sentences.push(why.sentence.clone());
         return sentences;
     }
+
     let unlisted = core.needed.len().saturating_sub(named.len());
     if core.is_cut_short && unlisted > 0 {
         sentences.push(format!(
@@ -54,6 +56,7 @@ pub(crate) fn explain_core(key: Option<&str>, labels: &[OperationLabel], failed:
         );
         return sentences;
     }
+
     let more = if unlisted > 0 {
         format!(" and {} before them", counted(unlisted as u64, "operation"))
     } else {

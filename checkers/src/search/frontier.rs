@@ -213,6 +213,7 @@ impl ConfigSet {
         if group == self.states.len() {
             self.states.push((config.state, u32::MAX));
         }
+
         let mut at = self.states[group].1;
         let mut compared = 0;
         while at != u32::MAX && compared < COMPARED_MAX {
@@ -226,6 +227,7 @@ impl ConfigSet {
             compared += 1;
             at = self.next[at as usize];
         }
+
         self.configs.push((config, false));
         self.next.push(self.states[group].1);
         self.states[group].1 = new;
@@ -424,11 +426,13 @@ impl<'s, M: SequentialModel> Search<'s, M> {
             })
             .collect();
         observations.sort_by_cached_key(|at| calls[*at as usize].ended);
+
         let mut overwrites_begin: Vec<u64> = with(Effect::Overwrites).map(|call| call.began).collect();
         let mut overwrites_end: Vec<u64> =
             with(Effect::Overwrites).map(|call| call.ended.unwrap_or(u64::MAX)).collect();
         overwrites_begin.sort_unstable();
         overwrites_end.sort_unstable();
+
         Search {
             model,
             calls,
@@ -465,6 +469,7 @@ impl<'s, M: SequentialModel> Search<'s, M> {
             events.extend(call.ended.map(|ended| (ended, true, at as u32)));
         }
         events.sort_unstable();
+
         for (time, is_end, call) in events {
             self.now = time;
             let slot = self.slot_of[call as usize];
@@ -541,6 +546,7 @@ impl<'s, M: SequentialModel> Search<'s, M> {
             );
             return Err(Inconclusive::new(Reason::Undecided, message));
         }
+
         let slot = (!self.live).trailing_zeros() as usize;
         let bit = 1_u128 << slot;
         self.slots[slot] = at;
@@ -551,6 +557,7 @@ impl<'s, M: SequentialModel> Search<'s, M> {
             Effect::Observes => self.observing |= bit,
             Effect::Changes => {}
         }
+
         self.work += if is_free { 0 } else { self.frontier.len() as u64 };
         for config in &mut self.frontier {
             let fits = || self.model.step(&self.states.all[config.state as usize], &call.call).is_some();
@@ -572,6 +579,7 @@ impl<'s, M: SequentialModel> Search<'s, M> {
         {
             self.next_observation += 1;
         }
+
         let slot = self.slot_of[at as usize];
         if slot == u8::MAX {
             // The call got no slot, or it is an optional observation.
@@ -579,6 +587,7 @@ impl<'s, M: SequentialModel> Search<'s, M> {
         }
         let slot = slot as usize;
         self.pruned_by = None;
+
         // `ended` collects the next frontier. `open` holds the configurations still to be extended.
         let mut ended = ConfigSet::default();
         let mut open = ConfigSet::default();
@@ -590,6 +599,7 @@ impl<'s, M: SequentialModel> Search<'s, M> {
                 open.add(config);
             }
         }
+
         let mut next = 0;
         while next < open.configs.len() {
             let (config, is_covered) = open.configs[next];
@@ -598,12 +608,14 @@ impl<'s, M: SequentialModel> Search<'s, M> {
                 self.expand(config, slot, &mut open, &mut ended)?;
             }
         }
+
         let bit = 1_u128 << slot;
         self.live &= !bit;
         self.overwriting &= !bit;
         self.observing &= !bit;
         self.slots[slot] = u32::MAX;
         self.slot_of[at as usize] = u8::MAX;
+
         self.frontier = ended.into_uncovered();
         if self.frontier.len() > self.hints.width {
             keep_likeliest(&mut self.frontier, self.hints.width);
@@ -647,11 +659,13 @@ impl<'s, M: SequentialModel> Search<'s, M> {
             if self.has_earlier_equivalent(config, candidate, possible) {
                 continue;
             }
+
             let call = &self.calls[self.slots[candidate] as usize].call;
             let Some(state) = self.model.step(&self.states.all[config.state as usize], call) else {
                 self.spend(1, open, ended)?;
                 continue;
             };
+
             let bit = 1_u128 << candidate;
             let (used, free) = (config.used | bit, config.free & !bit);
             let inversions = config.inversions + self.out_of_turn(&config, candidate);
@@ -659,10 +673,12 @@ impl<'s, M: SequentialModel> Search<'s, M> {
             if self.hints.records_order {
                 after.trail = self.trails.add(config.trail, self.slots[candidate], self.now);
             }
+
             // Any other pending overwrite may have happened, unobserved, just before this one.
             if self.overwriting & bit != 0 {
                 after.free |= self.overwriting & !after.used;
             }
+
             // A pending observation that matches the new state may have happened now, so it becomes
             // free.
             let mut reads = self.observing & !after.free;
@@ -674,6 +690,7 @@ impl<'s, M: SequentialModel> Search<'s, M> {
                     after.free |= 1 << read;
                 }
             }
+
             if !self.passes_lookahead(&after) {
                 self.spend(1, open, ended)?;
                 continue;

@@ -192,12 +192,14 @@ pub(crate) fn objects_of_history(history: &History) -> Vec<Object> {
     for operation in history.operations.iter().filter(|operation| operation.f.is_of_register()) {
         by_key.entry(&operation.key).or_default().push(operation);
     }
+
     let object = |(key, operations): (&str, Vec<&Operation>)| {
         let mut values: Vec<Option<u64>> = operations.iter().map(|operation| operation.value).collect();
         values.push(None);
         values.sort_unstable();
         values.dedup();
         let number = |value: Option<u64>| values.binary_search(&value).expect("every value is in") as u32;
+
         let (mut calls, mut labels, mut sessions) = (Vec::new(), Vec::new(), Vec::new());
         let mut read: Vec<Option<u64>> = operations.iter().filter(|op| is_read(op)).map(|op| op.value).collect();
         read.sort_unstable();
@@ -212,6 +214,7 @@ pub(crate) fn objects_of_history(history: &History) -> Vec<Object> {
                 (Function::Write | Function::Delete, _) => RegisterCall::Write(number(operation.value)),
                 (Function::Add | Function::Remove | Function::Scan, _) => continue,
             };
+
             let description = match operation.f {
                 Function::Read => format!("read {}", text::format_value(operation.value)),
                 Function::Write => format!("wrote {}", text::format_value(operation.value)),
@@ -226,12 +229,14 @@ pub(crate) fn objects_of_history(history: &History) -> Vec<Object> {
             calls.push(Called { call, began: operation.invoked, ended: operation.completed, optional: false });
             sessions.push((operation.process.0, operation.invoked, operation.completed));
         }
+
         let values =
             values.into_iter().map(|value| value.map_or(Datum::Nil, |value| Datum::Exact(value.to_string().into())));
         let tied_calls = TiedCalls::new(&sessions);
         let calls = Calls::Register { calls, values: values.collect(), tied_calls, versions: Vec::new() };
         Object { key: Some(key.to_owned()), calls, labels }
     };
+
     by_key.into_iter().map(object).collect()
 }
 
@@ -240,6 +245,7 @@ fn object(key: Option<&Datum>, operations: &[&RecordedOperation<'_>], versioned:
     let is_text = operations.iter().any(|operation| operation.f() == "append");
     let mut list = (is_text && is_list(operations)).then(ListEncoder::default);
     let expected = if list.is_some() { "a list" } else { "a string" };
+
     let (mut labels, mut versions) = (Vec::new(), Vec::new());
     let mut add_label = |operation: &RecordedOperation<'_>, mut description: String| {
         if versioned {
@@ -255,6 +261,7 @@ fn object(key: Option<&Datum>, operations: &[&RecordedOperation<'_>], versioned:
             action: description,
         });
     };
+
     let mut register = Vec::new();
     let mut text = Vec::new();
     let mut values = vec![Datum::Nil];
@@ -277,6 +284,7 @@ fn object(key: Option<&Datum>, operations: &[&RecordedOperation<'_>], versioned:
             }
             number
         };
+
         match operation.f() {
             "read" | "r" | "get" => {
                 let Some(value) = operation.result() else { continue };
@@ -329,6 +337,7 @@ fn object(key: Option<&Datum>, operations: &[&RecordedOperation<'_>], versioned:
             }
         }
     }
+
     let calls = if is_text {
         let elements = list.map_or(Elements::Letters, |list| Elements::Of(list.elements));
         Calls::Text { calls: text, elements }

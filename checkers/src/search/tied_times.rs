@@ -60,6 +60,7 @@ impl TiedCalls {
                 last.remove(session);
             }
         }
+
         if before.iter().all(Option::is_none) {
             return None;
         }
@@ -119,6 +120,7 @@ where
         Ended::Impossible(_) => {}
         ended => return TiedResult::Ended(ended),
     }
+
     let orders = ExhaustiveSearch { model, initial, calls, before: &tied_calls.before, budget: limits.budget };
     let everything = vec![true; calls.len()];
     match orders.has_valid_order(&everything) {
@@ -154,12 +156,14 @@ impl<M: SequentialModel> ExhaustiveSearch<'_, M> {
         if self.calls.len() > CALLS_MAX || self.budget.is_over() {
             return None;
         }
+
         let bit = |at: usize| 1_u128 << at;
         let mask_where = |wanted: &dyn Fn(usize) -> bool| {
             (0..self.calls.len()).filter(|at| wanted(*at)).map(bit).fold(0, |all, bit| all | bit)
         };
         let excluded = mask_where(&|at| !chosen[at]);
         let required = mask_where(&|at| chosen[at] && self.calls[at].ended.is_some());
+
         // For each call, the mask of the calls that must precede it.
         let earlier: Vec<u128> = (0..self.calls.len())
             .map(|at| {
@@ -169,6 +173,7 @@ impl<M: SequentialModel> ExhaustiveSearch<'_, M> {
                 })
             })
             .collect();
+
         let mut states: Vec<M::State> = Vec::new();
         let mut number = |state: M::State| {
             let existing = states.iter().position(|existing| *existing == state);
@@ -187,6 +192,7 @@ impl<M: SequentialModel> ExhaustiveSearch<'_, M> {
                 open.push((node.0, node.1, state.clone()));
             }
         }
+
         let mut visited = 0_usize;
         while let Some((done, _, state)) = open.pop() {
             if required & !done == 0 {
@@ -196,6 +202,7 @@ impl<M: SequentialModel> ExhaustiveSearch<'_, M> {
             if seen.len() > NODES_MAX || (visited.is_multiple_of(NODES_PER_BUDGET_CHECK) && self.budget.is_over()) {
                 return None;
             }
+
             for at in (0..self.calls.len()).filter(|at| done & bit(*at) == 0 && earlier[*at] & !done == 0) {
                 let Some(after) = self.model.step(&state, &self.calls[at].call) else { continue };
                 let node = (done | bit(at), number(after.clone()));

@@ -50,6 +50,7 @@ impl Trails {
         if self.taken.len() < COLLECTION_THRESHOLD.max(2 * self.retained) {
             return;
         }
+
         let ends: Vec<&mut u32> = ends.collect();
         let mut new_index = vec![EMPTY_TRAIL; self.taken.len()];
         for end in &ends {
@@ -59,6 +60,7 @@ impl Trails {
                 at = self.taken[at as usize].before;
             }
         }
+
         // A step's predecessor has a lower index, so it is already renumbered.
         let mut retained = 0;
         for at in 0..self.taken.len() {
@@ -75,6 +77,7 @@ impl Trails {
         }
         self.taken.truncate(retained);
         self.retained = retained;
+
         for end in ends.into_iter().filter(|end| **end != EMPTY_TRAIL) {
             *end = new_index[*end as usize];
         }
@@ -115,12 +118,14 @@ pub(crate) fn order<M: SequentialModel>(
     let mut waiting: Vec<u32> = Vec::new();
     let mut state = initial.clone();
     let mut order = Vec::with_capacity(calls.len());
+
     for position in 0..=trail.len() {
         let next = trail.get(position);
         let until = next.map_or(u64::MAX, |(_, now)| *now);
         while let Some(call) = others.next_if(|call| calls[*call as usize].began <= until) {
             waiting.push(call);
         }
+
         waiting.retain(|at| {
             let call = &calls[*at as usize].call;
             let fits = model.effect(call) == Effect::Observes && model.step(&state, call).is_some();
@@ -129,6 +134,7 @@ pub(crate) fn order<M: SequentialModel>(
             }
             !fits
         });
+
         let Some((call, _)) = next else { break };
         let taken = &calls[*call as usize].call;
         if model.effect(taken) == Effect::Overwrites {
@@ -143,6 +149,7 @@ pub(crate) fn order<M: SequentialModel>(
         order.push(*call);
         state = model.step(&state, taken).expect("what took effect in the search does so again");
     }
+
     assert!(waiting.is_empty(), "the search explained a call that has no place in its order");
     order
 }

@@ -78,6 +78,7 @@ where
         (found.ended == Ended::Linearizable)
             .then(|| Order { order: found.order.iter().map(original_index).collect(), omitted })
     };
+
     let mut excluded: Vec<u32> = Vec::new();
     let mut best = search_without(&excluded)?;
     let mut tried_calls = 0;
@@ -96,6 +97,7 @@ where
                 && *at != first
                 && model.effect(&call.call) != Effect::Observes
         };
+
         let mut better = None;
         for change in
             (0..calls.len() as u32).rev().filter(is_change).filter(|at| !excluded.contains(at)).take(TRIED_MAX)
@@ -110,6 +112,7 @@ where
                 better = Some((tried, order));
             }
         }
+
         let Some(found) = better else { break };
         (excluded, best) = found;
     }

@@ -85,11 +85,13 @@ fn registers(case: &Case, options: &CheckOptions) -> Vec<Linearization> {
             Err(_) => return Vec::new(),
         },
     };
+
     let saw_nil = |object: &Object| match &object.calls {
         Calls::Register { calls, .. } => calls.iter().any(|call| call.call == RegisterCall::Read(0)),
         Calls::Text { .. } => false,
     };
     let any_nil = objects.iter().any(saw_nil);
+
     let budget = &options.budget;
     let found = parallel::map(&objects, options.threads, |object| {
         let order = match &object.calls {

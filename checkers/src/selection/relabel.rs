@@ -151,6 +151,7 @@ impl<'c> Relabeler<'c> {
         if matches!(self.times, TimeMeaning::Nanoseconds) && self.start == 0 {
             return sentence.to_owned();
         }
+
         let tokens: Vec<&str> = sentence.split(' ').collect();
         let mut rewritten = String::with_capacity(sentence.len());
         let mut at = 0;
@@ -160,6 +161,7 @@ impl<'c> Relabeler<'c> {
             let end = end.filter(|end| end.chars().all(|character| matches!(character, ',' | '.' | ';' | ':' | ')')));
             let time = end.and_then(|_| parse_milliseconds(tokens[at]));
             let time = time.and_then(|milliseconds| self.replace_time(milliseconds, &tokens[at + 2..], involved));
+
             if at > 0 {
                 rewritten.push(' ');
             }

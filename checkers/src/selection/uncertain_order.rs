@@ -68,6 +68,7 @@ pub(crate) fn check_model_with(
     {
         return verdict;
     }
+
     if recording.is_some_and(|recording| is_recorded && recording.no_real_time) {
         if orders_versions(checker) {
             return check_sessions(checker, case, options);
@@ -77,15 +78,18 @@ pub(crate) fn check_model_with(
             return Verdict::new(checker.name).unknown(Reason::Order, message);
         }
     }
+
     let has_order = checker.order != TimeOrder::Any;
     if options.clock_error > 0 && has_order {
         return check_with_clock_error(checker, case, options);
     }
+
     let mut verdict = check_as_recorded();
     Relabeler::new(case, checker.name).verdict(&mut verdict);
     if verdict.judgement != Judgement::Violated || !has_order || !is_recorded {
         return verdict;
     }
+
     let Some(recording) = recording.filter(|recording| !recording.no_real_time) else { return verdict };
     let unnamed = Some(recording).filter(|recording| !recording.has_sessions());
     let ambiguous =
@@ -189,6 +193,7 @@ fn confirm_violation(
             return late;
         }
     }
+
     if let Some(weaker) = implied_session_model(checker)
         && case.recording.as_ref().is_none_or(Recording::has_sessions)
     {
@@ -198,6 +203,7 @@ fn confirm_violation(
             return verdict;
         }
     }
+
     undecided_order(checker.name, tight, message)
 }
 

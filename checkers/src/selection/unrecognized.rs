@@ -62,6 +62,7 @@ pub(crate) fn account_for_mismatches(
             verdict.assume(format!("`{}` does not affect the data, as `--ignore` specifies.", operation.f()));
         }
     }
+
     let Some(first) = unchecked.first() else { return verdict };
     let operations = recording.operations().unwrap_or_default().all;
     let (place, reason) = (first.location(), first.reason());
@@ -72,6 +73,7 @@ pub(crate) fn account_for_mismatches(
             .assume(format!("{} was not checked, but it cannot explain the violation: {reason}.", capitalized(&place)));
         return verdict;
     }
+
     let all = match unchecked.len() as u64 {
         1 => String::new(),
         count => format!(" In total, {count} operations do not fit."),
@@ -83,6 +85,7 @@ pub(crate) fn account_for_mismatches(
         }
         _ => String::new(),
     };
+
     let why = if fits_nothing { Reason::NotApplicable } else { Reason::Ambiguous };
     let mut unknown = Verdict::new(&verdict.checker)
         .unknown(why, format!("{} does not fit: {reason}.{all}{help}", capitalized(&place)));

@@ -59,6 +59,7 @@ pub(crate) fn build<E: Events>(
     let mut names = Interner::default();
     let mut found: BTreeMap<Option<u64>, ValueOperations> =
         values.iter().map(|value| (*value, ValueOperations::default())).collect();
+
     let op = |begun: PendingOperation, event: &RegisterEvent<'_>, session, value: Option<u64>, ended| {
         let (outcome, completed) = ended;
         RegisterOp {
@@ -74,6 +75,7 @@ pub(crate) fn build<E: Events>(
             absent: value.is_none(),
         }
     };
+
     events.read(|event| {
         let number = names.number(event.key);
         if event.kind == EventType::Invoke {
@@ -92,6 +94,7 @@ pub(crate) fn build<E: Events>(
         }
         Ok(())
     })?;
+
     let mut ops: Vec<RegisterOp> = found
         .into_values()
         .flat_map(|operations| operations.writes.into_iter().chain(operations.reads.into_iter().flatten()))
@@ -103,6 +106,7 @@ pub(crate) fn build<E: Events>(
     };
     ops.sort_by_cached_key(place);
     ops.dedup_by_key(|op| place(op));
+
     let registers = Registers {
         ops,
         keys: vec![key.into()],
@@ -116,6 +120,7 @@ pub(crate) fn build<E: Events>(
     if verdict.judgement != Judgement::Violated {
         return Ok(None);
     }
+
     verdict.evidence.clear();
     verdict.count("keys_judged", summary.keys.len() as u64);
     verdict.count("operations_judged", summary.reads + summary.changes);

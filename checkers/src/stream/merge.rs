@@ -18,6 +18,7 @@ pub(crate) fn merge_verdicts(parts: Vec<Verdict>) -> Verdict {
         .or_else(|| first_with(Judgement::Unknown))
         .or_else(|| first_with(Judgement::Holds))
         .unwrap_or(0);
+
     let mut verdict = parts[worst].clone();
     for (_, part) in parts.into_iter().enumerate().filter(|(at, _)| *at != worst) {
         verdict.add_evidence(part.evidence);
@@ -25,6 +26,7 @@ pub(crate) fn merge_verdicts(parts: Vec<Verdict>) -> Verdict {
         part.kinds.into_iter().for_each(|kind| verdict.found(&kind.kind, kind.count));
         part.assumptions.into_iter().for_each(|assumption| verdict.assume(assumption));
     }
+
     if count > 1 && verdict.judgement == Judgement::Holds {
         let number = |name: &str| verdict.evidence.get(name).copied().unwrap_or_default() as u64;
         verdict.explanation = vec![format!(

@@ -378,10 +378,12 @@ fn check_events<E: Events, S: AsRef<str>>(
     let memory_max = options.budget.memory_bytes_max;
     let summary = pass(events, with_sessions, PassSettings { bytes_max: memory_max, ..PassSettings::default() })?;
     let mut passes = 1;
+
     // A history that is valid with equal clocks is also valid with a clock error.
     let proven =
         |model| proven(model, &summary, options).map(|verdict| clock_error::note_clock_error(verdict, options));
     let mut verdicts: Vec<Option<Verdict>> = names().map(proven).collect();
+
     let undecided = |verdicts: &[Option<Verdict>], wanted: &dyn Fn(&str) -> bool| -> Vec<usize> {
         let at = |at: &usize| verdicts[*at].is_none() && wanted(models[*at].as_ref());
         (0..models.len()).filter(at).collect()
@@ -389,6 +391,7 @@ fn check_events<E: Events, S: AsRef<str>>(
     let operations = summary.operations.iter().sum::<u64>();
     let fits_in_memory = operations * OPERATION_BYTES <= memory_max;
     let is_local = is_by_key;
+
     let mut verdicts_by_part: Vec<Vec<Verdict>> = models.iter().map(|_| Vec::new()).collect();
     let groups = if fits_in_memory { Some(vec![0; summary.keys.len()]) } else { groups(&summary, memory_max) };
     let wanted = if fits_in_memory { undecided(&verdicts, &can_judge) } else { undecided(&verdicts, &is_local) };
@@ -403,6 +406,7 @@ fn check_events<E: Events, S: AsRef<str>>(
                 in_group(key - 1)
             })?;
             passes += 1;
+
             let case = Case { registers: Some(registers), ..Case::default() };
             for at in &wanted {
                 let checker = find(models[*at].as_ref()).expect("looked for above");
@@ -413,6 +417,7 @@ fn check_events<E: Events, S: AsRef<str>>(
             verdicts[at] = Some(merge::merge_verdicts(std::mem::take(&mut verdicts_by_part[at])));
         }
     }
+
     for at in undecided(&verdicts, &|_| true) {
         let model = models[at].as_ref();
         let explained = match &summary.linearizability {
@@ -425,6 +430,7 @@ fn check_events<E: Events, S: AsRef<str>>(
         };
         verdicts[at] = Some(explained.unwrap_or_else(|| too_large(model, &summary, memory_max)));
     }
+
     let verdicts = verdicts.into_iter().map(|verdict| verdict.expect("each was judged")).collect();
     Ok(JudgedFile { verdicts, notes: summary.notes, operations, passes, versions_max: summary.versions_max })
 }
@@ -436,11 +442,13 @@ fn proven(model: &str, summary: &PassSummary, options: &CheckOptions) -> Option<
     {
         return None;
     }
+
     let properties = find_register_model(model)?;
     let count = properties.one_pass?(&summary.evidence);
     if count == 0 {
         return None;
     }
+
     let keys = summary.keys.len() as u64;
     let Some(guarantee) = properties.guarantee else {
         let counts = Counts {
@@ -453,6 +461,7 @@ fn proven(model: &str, summary: &PassSummary, options: &CheckOptions) -> Option<
         };
         return Some(check::holding_verdict(check::initial_verdict(model, &counts), &counts));
     };
+
     let real_time_writes = options.real_time_writes && model != "sequential";
     let verdict = crate::registers::versions::check::initial_verdict(
         model,

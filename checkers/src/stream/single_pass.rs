@@ -147,6 +147,7 @@ pub(crate) fn pass<E: Events>(
         versions_max: 0,
         versions: 0,
     };
+
     let notes = events.read(|event| {
         let key = names.number(event.key);
         if key as usize == pass.keys.len() {
@@ -154,6 +155,7 @@ pub(crate) fn pass<E: Events>(
             pass.keys.push((new, Versions::new(settings.versions_min)));
             pass.operations.push(0);
         }
+
         pass.time(event, &processes);
         if event.kind == EventType::Invoke {
             let (_, begun) = processes.begin(event, key, 0)?;
@@ -165,6 +167,7 @@ pub(crate) fn pass<E: Events>(
         }
         Ok(())
     })?;
+
     for open in processes.open().filter(|open| open.f != Function::Read) {
         pass.changes += 1;
         if let Some(value) = open.value {
@@ -175,6 +178,7 @@ pub(crate) fn pass<E: Events>(
     for key in 0..pass.keys.len() as u32 {
         pass.prune(key);
     }
+
     Ok(PassSummary {
         linearizability: pass.linearizability,
         keys: names.into_texts(),
@@ -279,6 +283,7 @@ impl Pass {
         } else {
             self.changes += u64::from(event.kind != EventType::Fail);
         }
+
         if self.linearizability != Linearizability::Linearizable {
             return;
         }
@@ -400,6 +405,7 @@ mod tests {
                     (kind, (f, key, if f == Function::Read { read } else { value }))
                 }
             };
+
             let process = ProcessId(processes[*client]);
             events.push(Event {
                 index: 0,

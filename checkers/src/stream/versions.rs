@@ -177,11 +177,13 @@ impl Versions {
             let first = self.live.iter().chain(&self.closed).min_by_key(|version| version.first_end);
             return Err(Conflict([None].into_iter().chain(first.map(|first| Some(first.value))).collect()));
         }
+
         let mut existing: Vec<Version> = self.live.iter().filter(|version| version.exists()).copied().collect();
         existing.extend_from_slice(&self.closed);
         if let Some((one, other)) = find_mutual_precedence(&mut existing) {
             return Err(Conflict(vec![Some(one), Some(other)]));
         }
+
         // Among the versions that ended before all future reads, the two that began last determine
         // which others are closed.
         let over = beginning(horizon.reads);
@@ -193,6 +195,7 @@ impl Versions {
             let other = latest.iter().find(|latest| latest.value != version.value);
             other.is_some_and(|other| other.last_begin > version.first_end)
         };
+
         let mut closed = std::mem::take(&mut self.closed);
         self.live.retain(|version| {
             let is_over = version.first_end < over && version.last_begin < end(horizon.events);
@@ -203,6 +206,7 @@ impl Versions {
             !is_closed && !version.failed
         });
         self.closed = closed;
+
         self.table.clear();
         for at in 0..self.live.len() {
             let live = &self.live;

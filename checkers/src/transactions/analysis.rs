@@ -83,6 +83,7 @@ fn propagate_implications(levels: &mut [LevelVerdict], is_something_allowed: boo
             levels[at].follows(Judgement::Violated, format!("This level implies {}, which is violated.", below.name()));
         }
     }
+
     if is_something_allowed {
         return;
     }

@@ -77,6 +77,7 @@ pub(crate) fn check_transactions(
     if let Some(skipped) = &history.skipped {
         return verdict.unknown(Reason::Ambiguous, skipped);
     }
+
     let level_checker = LevelChecker::new(history, &options.transactions);
     // The user may allow some anomalies, which the check then ignores. `seen` counts how often each
     // of them occurred.
@@ -87,6 +88,7 @@ pub(crate) fn check_transactions(
     verdict.count("indeterminate", indeterminate);
     verdict.count("reads", reads);
     verdict.count("writes", writes);
+
     if level.is_real_time() {
         verdict.assumptions.push("A transaction that completed before another was invoked comes first.".to_owned());
     } else if level.keeps_sessions() && history.has_no_sessions() {
@@ -98,6 +100,7 @@ pub(crate) fn check_transactions(
     if history.has_versions() && options.transactions.versions {
         verdict.assumptions.push("Versions are commit numbers, and a later commit has a higher number.".to_owned());
     }
+
     // Report each allowed anomaly with its number of occurrences.
     for anomaly in options.transactions.allow.iter() {
         let count = seen.iter().filter(|(seen, _)| anomaly.is_kind_of(**seen)).map(|(_, count)| count).sum();
@@ -105,6 +108,7 @@ pub(crate) fn check_transactions(
         verdict.assumptions.push(format!("Allowed: {anomaly} ({}), {times}.", anomaly.meaning()));
         verdict.count(format!("allowed {anomaly}"), count);
     }
+
     // `broken_by` is the anomaly that violates the level. Without one, the level holds or is
     // undecided.
     let Some(finding) = found.broken_by else {
@@ -113,6 +117,7 @@ pub(crate) fn check_transactions(
             None => verdict.because(found.judgement, found.reason),
         };
     };
+
     verdict.judgement = found.judgement;
     let among = match finding.transactions.len() as u64 {
         0 => String::new(),

@@ -70,9 +70,11 @@ impl TransactionHistory {
                 }
             }
         }
+
         if found == 0 {
             return Ok(None);
         }
+
         let mut builder = converter.builder;
         if recording.no_real_time {
             builder.untimed();
@@ -161,6 +163,7 @@ impl Converter {
         }
         let version = operation.completion.and_then(|record| record.version).or(operation.invocation.version);
         version.into_iter().for_each(|version| self.builder.version(version));
+
         let is_ok = operation.outcome == Outcome::Ok;
         let line = operation.completion.unwrap_or(operation.invocation).line;
         let has_results = is_ok && !list_items(operation.value()).is_empty();
@@ -172,6 +175,7 @@ impl Converter {
                 Some(outer) => self.builder.key(&format!("{}/{}", text(outer), text(key))),
                 None => self.key(key),
             };
+
             match (f, value.untagged()) {
                 (Function::Append, value) => {
                     let value = self.value(value);
@@ -196,6 +200,7 @@ impl Converter {
                 }
             }
         }
+
         let completed = if operation.outcome == Outcome::Info { None } else { operation.ended.map(u64::from) };
         self.builder.end(operation.outcome, completed);
         Ok(())

@@ -175,6 +175,7 @@ impl<'f> Order<'f> {
         if *first >= members.len() {
             return;
         }
+
         let mut release = |position: u32| {
             if !std::mem::replace(&mut free[position as usize], true) {
                 let node = members[position as usize].node;
@@ -184,12 +185,14 @@ impl<'f> Order<'f> {
                 }
             }
         };
+
         let lowest = by_enter[*first];
         let enter_min = members[lowest as usize].enter;
         while *freed < members.len() && members[by_exit[*freed] as usize].exit <= enter_min {
             release(by_exit[*freed]);
             *freed += 1;
         }
+
         // A member does not precede itself, so compare the lowest member with the second lowest.
         let enter_second = by_enter.get(*second).map_or(u64::MAX, |position| members[*position as usize].enter);
         if members[lowest as usize].exit <= enter_second {
@@ -242,6 +245,7 @@ impl<'f> Order<'f> {
             let family = membership.family as usize;
             exit_of_start[family] = self.families[family].members[membership.position as usize].exit;
         }
+
         let mut layer = vec![start];
         for _ in 0..length_max {
             let mut next = Vec::new();
@@ -259,6 +263,7 @@ impl<'f> Order<'f> {
                         cycle.reverse();
                         return Some(cycle);
                     }
+
                     // Members above the lowest threshold used so far have been reached already.
                     while unexpanded[number] > 0 {
                         let member = family.members[family.by_exit[unexpanded[number] - 1] as usize];

@@ -72,6 +72,7 @@ fn check_key(operations: &[RecordedOperation<'_>], mut verdict: Verdict) -> Verd
             by_key.entry(key).or_default().push(insert);
         }
     }
+
     // `contested` counts the keys with a committed insert and another attempt. `skewed` lists the
     // keys with two committed inserts.
     let (mut contested, mut skewed) = (0_u64, Vec::new());
@@ -82,6 +83,7 @@ fn check_key(operations: &[RecordedOperation<'_>], mut verdict: Verdict) -> Verd
             skewed.push((*key, [*first, *second]));
         }
     }
+
     verdict.count("contested_keys", contested);
     verdict.violations = skewed.len() as u64;
     if let Some((key, inserts)) = skewed.first() {
@@ -94,6 +96,7 @@ fn check_key(operations: &[RecordedOperation<'_>], mut verdict: Verdict) -> Verd
         return verdict
             .because(Judgement::Violated, "In a serial order, the second would have seen the first row (G2).");
     }
+
     if contested == 0 {
         verdict.count(per_key::IDLE_KEYS, 1);
         return verdict.unknown(Reason::NothingToJudge, "No key had a committed insert and a competing insert.");

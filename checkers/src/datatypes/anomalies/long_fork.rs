@@ -53,6 +53,7 @@ fn check_key(operations: &[RecordedOperation<'_>], mut verdict: Verdict) -> Verd
     let (mut reads, mut others) = (0_u64, 0_u64);
     // The number of reads of each group, including reads with equal results.
     let mut reads_of: BTreeMap<Vec<&Datum>, u64> = BTreeMap::new();
+
     for operation in operations {
         let Some(all) = micro_operations(operation.value()).filter(|all| !all.is_empty()) else { continue };
         if all.iter().all(|(f, ..)| matches!(*f, "r" | "read")) {
@@ -78,6 +79,7 @@ fn check_key(operations: &[RecordedOperation<'_>], mut verdict: Verdict) -> Verd
             others += 1;
         }
     }
+
     verdict.count("reads", reads);
     verdict.count("writes", written.len() as u64);
     verdict.count("groups", groups.len() as u64);
@@ -88,6 +90,7 @@ fn check_key(operations: &[RecordedOperation<'_>], mut verdict: Verdict) -> Verd
         );
         return verdict.unknown(Reason::NotApplicable, reason);
     }
+
     let mut explained = false;
     for states in groups.values() {
         // Sort the results by the number of writes that they saw. They form a chain exactly if each
@@ -107,6 +110,7 @@ fn check_key(operations: &[RecordedOperation<'_>], mut verdict: Verdict) -> Verd
                 );
                 return verdict.unknown(Reason::Ambiguous, reason);
             }
+
             let only_first = both().find(|(_, a, b)| !a.is_nil() && b.is_nil());
             let only_second = both().find(|(_, a, b)| a.is_nil() && !b.is_nil());
             if let (Some((x, a, _)), Some((y, _, b))) = (only_first, only_second) {
@@ -128,6 +132,7 @@ fn check_key(operations: &[RecordedOperation<'_>], mut verdict: Verdict) -> Verd
             }
         }
     }
+
     if explained {
         verdict.judgement = Judgement::Violated;
         return verdict;

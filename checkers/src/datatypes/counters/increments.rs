@@ -86,16 +86,19 @@ pub(crate) fn check(
         verdict.assume(convention.description);
         verdict
     };
+
     let verdict = check_with_convention(RETURNS_NEW_VALUE);
     if verdict.judgement != Judgement::Violated {
         return verdict;
     }
+
     let (previous, creates) =
         (check_with_convention(RETURNS_PREVIOUS_VALUE), check_with_convention(FIRST_INCREMENT_CREATES));
     let starts_at_zero = results.contains(&0);
     if previous.judgement == Judgement::Holds && starts_at_zero {
         return previous;
     }
+
     let others = [(RETURNS_PREVIOUS_VALUE, &previous), (FIRST_INCREMENT_CREATES, &creates)];
     let possible = others.into_iter().find(|(_, other)| other.judgement != Judgement::Violated);
     match possible {
@@ -172,10 +175,12 @@ fn check_by_position(operations: &[RecordedOperation<'_>], mut verdict: Verdict,
         Some(Observation { count, is_read, operation })
     });
     let observations: Vec<Observation<'_, '_>> = observations.collect();
+
     let indeterminate =
         operations.iter().filter(|operation| is_increment(operation) && operation.outcome == Outcome::Info);
     let mut indeterminate: Vec<u32> = indeterminate.map(|operation| operation.began).collect();
     indeterminate.sort_unstable();
+
     let mut increments: BTreeMap<i128, Observation<'_, '_>> = BTreeMap::new();
     // Each entry has the kind of violation, the operations involved, and an explanation.
     let mut violations: Vec<(&str, Vec<Observation<'_, '_>>, &str)> = Vec::new();
@@ -184,6 +189,7 @@ fn check_by_position(operations: &[RecordedOperation<'_>], mut verdict: Verdict,
             violations.push(("lost-update", vec![other, *increment], "Two increments cannot return the same value."));
         }
     }
+
     let counts: Vec<i128> = increments.into_keys().collect();
     let mut by_end = observations.clone();
     by_end.sort_by_key(|observation| observation.operation.ended);
@@ -195,6 +201,7 @@ fn check_by_position(operations: &[RecordedOperation<'_>], mut verdict: Verdict,
         while let Some(completed) = by_end.next_if(|other| other.operation.ended < Some(began)) {
             highest = highest.into_iter().chain([completed]).max_by_key(Observation::position);
         }
+
         let unfilled_positions =
             observation.count - counts.partition_point(|count| *count <= observation.count) as i128;
         if observation.count < i128::from(!observation.is_read) {
@@ -208,6 +215,7 @@ fn check_by_position(operations: &[RecordedOperation<'_>], mut verdict: Verdict,
             violations.push(("too-high", vec![*observation], explanation));
         }
     }
+
     verdict.count("adds", (counts.len() + indeterminate.len()) as u64);
     verdict.count("reads", observations.iter().filter(|observation| observation.is_read).count() as u64);
     verdict.violations = violations.len() as u64;
@@ -219,6 +227,7 @@ fn check_by_position(operations: &[RecordedOperation<'_>], mut verdict: Verdict,
         }
         return verdict.because(Judgement::Violated, *explanation);
     }
+
     if observations.is_empty() {
         verdict.count(per_key::IDLE_KEYS, 1);
         return verdict.unknown(Reason::NothingToJudge, "No increment or read of the counter succeeded.");

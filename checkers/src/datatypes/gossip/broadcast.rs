@@ -143,6 +143,7 @@ impl<'r> Broadcast<'r> {
                 _ => {}
             }
         }
+
         // If deliveries name processes, count only those processes as nodes.
         if all.nodes.iter().any(|node| node.contains('#')) {
             all.nodes.retain(|node| node.contains('#'));
@@ -193,6 +194,7 @@ impl<'r> Broadcast<'r> {
                 }
             }
         }
+
         // A correct node must deliver its own acknowledged messages, and any that another node did.
         let (mut validity_violations, mut agreement_violations) = (Vec::new(), Vec::new());
         let no_deliveries = BTreeMap::new();
@@ -206,6 +208,7 @@ impl<'r> Broadcast<'r> {
                 }
             }
         }
+
         let everywhere = self.messages.keys().filter(|message| {
             let deliverers = self.deliveries.get(*message).unwrap_or(&no_deliveries);
             correct.iter().all(|node| deliverers.contains_key(node.as_str()))
@@ -224,6 +227,7 @@ impl<'r> Broadcast<'r> {
             verdict.measure("last_hop_mean", self.hops.values().sum::<i64>() as f64 / self.hops.len() as f64);
             verdict.measure("last_hop_max", *last_hop as f64);
         }
+
         if let Some((message, record, published)) = created.first() {
             verdict.found("created", created.len() as u64);
             verdict.involve(record.op_index());
@@ -232,6 +236,7 @@ impl<'r> Broadcast<'r> {
             let index = record.op_index();
             verdict.explanation.push(format!("Node {} delivered {message} ({index}), {why}.", node_of(record)));
         }
+
         if let Some((message, before, record)) = self.duplicates.first() {
             verdict.found("duplicate", self.duplicates.len() as u64);
             verdict.involve(before.op_index());
@@ -241,6 +246,7 @@ impl<'r> Broadcast<'r> {
                 .explanation
                 .push(format!("Node {} delivered {message} twice ({first} and {second}).", node_of(record)));
         }
+
         let safety_holds = verdict.kinds.is_empty();
         for (kind, missing, origin) in
             [("missing-at-origin", &validity_violations, true), ("missing", &agreement_violations, false)]
@@ -255,18 +261,21 @@ impl<'r> Broadcast<'r> {
             };
             verdict.explanation.push(format!("Node {node} never delivered {message}, although {why}."));
         }
+
         verdict.violations = verdict.kinds.iter().map(|kind| kind.count).sum();
         if verdict.violations > 0 {
             verdict.liveness = safety_holds;
             verdict.judgement = Judgement::Violated;
             return verdict;
         }
+
         if self.delivered == 0 || self.nodes.len() < 2 {
             return verdict.unknown(
                 Reason::NothingToJudge,
                 "There is nothing to check: fewer than two nodes took part, or no message was delivered.",
             );
         }
+
         let deliveries = capitalized(&counted(self.delivered, "delivery").replace("deliverys", "deliveries"));
         let messages = counted(self.messages.len() as u64, "message");
         verdict.because(

@@ -276,6 +276,7 @@ impl Violations<'_> {
                 self.found("too-large", &[sample.record], message);
             }
         }
+
         if let Some(both) = sample.active.iter().find(|peer| sample.passive.contains(peer)) {
             let message = format!("Node {node} has {both} in both its active and its passive view ({index}).");
             self.found("overlap", &[sample.record], message);

@@ -95,6 +95,7 @@ fn check_key(operations: &[RecordedOperation<'_>], mut verdict: Verdict) -> Verd
         return verdict
             .unknown(Reason::NothingToJudge, "No operation returned a revision, so there is nothing to check.");
     };
+
     let mut by_end = revisions.clone();
     by_end.sort_by_cached_key(|(_, operation)| operation.ended.map(u64::from));
     let mut by_end = by_end.into_iter().peekable();
@@ -110,6 +111,7 @@ fn check_key(operations: &[RecordedOperation<'_>], mut verdict: Verdict) -> Verd
             first_violation.get_or_insert([before, (revision, operation)]);
         }
     }
+
     verdict.count("revisions_at_risk", constrained_requests);
     if let Some(both @ [(from, _), (to, _)]) = first_violation {
         verdict.found("revision-went-back", verdict.violations);
@@ -124,6 +126,7 @@ fn check_key(operations: &[RecordedOperation<'_>], mut verdict: Verdict) -> Verd
         );
         return verdict.because(Judgement::Violated, message);
     }
+
     match constrained_requests {
         0 => verdict.unknown(
             Reason::NothingToJudge,

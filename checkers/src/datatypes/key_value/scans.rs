@@ -83,6 +83,7 @@ fn check(case: &Case, options: &CheckOptions) -> Verdict {
             example, because node clocks are skewed).";
         return verdict.unknown(Reason::NotApplicable, reason);
     }
+
     let operations = match recording.operations() {
         Ok(operations) => operations.all,
         Err(error) => {
@@ -95,6 +96,7 @@ fn check(case: &Case, options: &CheckOptions) -> Verdict {
             .assumptions
             .push("A write that was acknowledged before another write began is the older of the two.".to_owned());
     }
+
     let mut changes_by_key: BTreeMap<&str, Vec<Change<'_, '_>>> = BTreeMap::new();
     for operation in &operations {
         let Some(key) = operation.key().and_then(Datum::as_name) else { continue };
@@ -106,6 +108,7 @@ fn check(case: &Case, options: &CheckOptions) -> Verdict {
         };
         changes_by_key.entry(key).or_default().push(Change { operation, value });
     }
+
     let scans = operations.iter().filter(|operation| operation.f() == "scan" && operation.is_ok());
     let (mut checked, mut row_count, mut absent, mut scans_at_limit) = (0_u64, 0_u64, 0_u64, 0_u64);
     let mut violations = Vec::new();
@@ -119,10 +122,12 @@ fn check(case: &Case, options: &CheckOptions) -> Verdict {
             );
             return verdict.unknown(Reason::Malformed, reason);
         };
+
         let limit = scan.argument().as_int().and_then(|limit| usize::try_from(limit).ok()).unwrap_or(usize::MAX);
         checked += 1;
         scans_at_limit += u64::from(rows.len() >= limit);
         violations.extend(check_row_structure(scan, prefix, limit, &rows));
+
         let last_key = if rows.len() >= limit { rows.last().map(|(key, _)| *key) } else { None };
         let in_range = changes_by_key.range(prefix..).take_while(|(key, _)| key.starts_with(prefix));
         let in_range = in_range.filter(|(key, _)| limit > 0 && last_key.is_none_or(|last_key| **key <= last_key));
@@ -150,6 +155,7 @@ fn check(case: &Case, options: &CheckOptions) -> Verdict {
                 }
             }
         }
+
         row_count += returned.len() as u64;
         violations.extend(rows.iter().filter(|(key, _)| !changes_by_key.contains_key(key)).map(|(key, value)| {
             Violation {
@@ -160,10 +166,12 @@ fn check(case: &Case, options: &CheckOptions) -> Verdict {
             }
         }));
     }
+
     verdict.count("scans", checked);
     verdict.count("scans_up_to_limit", scans_at_limit);
     verdict.count("rows", row_count);
     verdict.count("rows_away", absent);
+
     verdict.violations = violations.len() as u64;
     if !violations.is_empty() {
         verdict.judgement = Judgement::Violated;
@@ -179,12 +187,14 @@ fn check(case: &Case, options: &CheckOptions) -> Verdict {
         }
         return verdict;
     }
+
     if row_count == 0 {
         return verdict.unknown(
             Reason::NothingToJudge,
             format!("{} returned no rows, so there is nothing to check.", capitalized(&counted(checked, "scan"))),
         );
     }
+
     let none = if options.siblings { "none was missing" } else { "none was missing, stale or previously deleted" };
     let message = format!(
         "Checked {} ({scans_at_limit} reached the row limit) with {}: {none}.",

@@ -389,6 +389,7 @@ impl<'o, 'r> Changes<'o, 'r> {
             if !change.is_seen && change.ended == NEVER {
                 continue;
             }
+
             let mut run = Run { earliest_end: (change.ended, head), began: (change.began, head), is_watch: false };
             let mut next = Some(head);
             while let Some(at) = next {
@@ -408,6 +409,7 @@ impl<'o, 'r> Changes<'o, 'r> {
             }
             runs.push(run);
         }
+
         if let Some(first) = is_placed.iter().zip(&self.all).position(|(placed, change)| !placed && change.is_seen) {
             violations.push(self.explain_cycle(first as u32));
         }
@@ -486,6 +488,7 @@ impl<'o, 'r> Changes<'o, 'r> {
             }
             earliest_ending.push(earliest_two);
         }
+
         let mut violations = Vec::new();
         for (at, run) in runs.iter().enumerate() {
             let later = runs.partition_point(|other| other.began.0 > run.earliest_end.0);

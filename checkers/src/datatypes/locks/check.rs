@@ -129,6 +129,7 @@ fn check_lock(
             Ended::Unknown(why) => return verdict.inconclusive(why),
         }
     }
+
     verdict.count("held_max", analysis.held_max);
     let mut ambiguity = None;
     for violation in &analysis.examples {
@@ -145,10 +146,12 @@ fn check_lock(
     if let Some(reason) = ambiguity {
         return verdict.unknown(Reason::Ambiguous, reason);
     }
+
     if acquires < 2 {
         verdict.count(per_key::IDLE_KEYS, 1);
         return verdict.unknown(Reason::TooLittle, "Fewer than two acquires succeeded, so no conflict was possible.");
     }
+
     let (acquires, owners) = (counted(acquires, "acquire"), counted(lock_ops.owners.len() as u64, "owner"));
     let summary = match (rules.is_exclusive, rules.permits) {
         (true, _) => "no two owners held the lock at the same time".to_owned(),
@@ -234,6 +237,7 @@ fn explain(
                     .explanation
                     .push(format!("Further holders are not shown ({} more).", holders.len() - LISTED_HOLDERS_MAX));
             }
+
             let acquire = operation(*by);
             verdict.involve(acquire.index());
             let who = capitalized(&format_owner(lock_ops, *by));
@@ -280,6 +284,7 @@ fn explain(
             verdict.involve(by.index());
             let who = capitalized(&format_owner(lock_ops, *release));
             let when = format_time("at", by.invoked_at(), by).replace("at op", "in op");
+
             let mut before =
                 lock_ops.all[..*release].iter().rev().filter(|op| op.owner == lock_ops.all[*release].owner);
             let resource = if rules.is_exclusive { "the lock" } else { "permits" };

@@ -104,6 +104,7 @@ fn check_key(lock_ops: &LockOperations<'_, '_>, is_run: bool, mut verdict: Verdi
             violations.push(("falling-token", highest, at));
         }
     }
+
     violations.sort_by_cached_key(|(_, _, after)| granted[*after].0.ended());
     if let Some((kind, before, after)) = violations.first() {
         verdict.violations = violations.len() as u64;
@@ -111,6 +112,7 @@ fn check_key(lock_ops: &LockOperations<'_, '_>, is_run: bool, mut verdict: Verdi
         if let Some((other, ..)) = violations.iter().find(|(other, ..)| other != kind) {
             verdict.found(other, violations.iter().filter(|(kind, ..)| kind == other).count() as u64);
         }
+
         let describe = |at: &usize| {
             let (op, token) = granted[*at];
             let owner = &lock_ops.owners[op.owner as usize];
@@ -129,12 +131,14 @@ fn check_key(lock_ops: &LockOperations<'_, '_>, is_run: bool, mut verdict: Verdi
         };
         return verdict.because(Judgement::Violated, format!("{}, {ending}.", describe(after)));
     }
+
     let lacks_token =
         |op: &LockOperation<'_, '_>| op.acquires && op.operation.result().is_some_and(|result| result.is_nil());
     if is_run && !granted.is_empty() && lock_ops.all.iter().any(lacks_token) {
         return verdict
             .unknown(Reason::Malformed, "Some successful acquires returned a fencing token, and others none.");
     }
+
     if granted.len() < 2 {
         let mut results = lock_ops.all.iter().filter(|op| op.acquires).filter_map(|op| op.operation.result());
         if let Some(text) = results.find(|result| result.as_name().is_some_and(|text| text.parse::<i128>().is_ok())) {
@@ -147,6 +151,7 @@ fn check_key(lock_ops: &LockOperations<'_, '_>, is_run: bool, mut verdict: Verdi
             "Fewer than two acquires returned a fencing token, so there is nothing to compare.",
         );
     }
+
     let analysis = analyze(lock_ops, Rules { is_exclusive: true, is_reentrant: true, permits: 1 });
     let acquired_while_held = if analysis.needs_search
         || analysis.examples.iter().any(|violation| !matches!(violation, Violation::OverLimit { .. }))
@@ -156,6 +161,7 @@ fn check_key(lock_ops: &LockOperations<'_, '_>, is_run: bool, mut verdict: Verdi
         analysis.violations
     };
     verdict.count("taken", acquired_while_held);
+
     let mut summary = format!("Checked {}: the fencing tokens increase", counted(granted.len() as u64, "acquire"));
     if acquired_while_held > 0 {
         summary += &format!(

@@ -120,11 +120,13 @@ pub(super) fn analyze(lock_ops: &LockOperations<'_, '_>, rules: Rules) -> Analys
     for indices in &by_owner {
         owner_holds.add_owner(&lock_ops.all, indices, rules);
     }
+
     // At equal times releases sort first, so holds that only touch do not overlap.
     let OwnerHolds { mut changes, brief_holds, examples, overlaps, may_reacquire } = owner_holds;
     changes.sort_by_key(|change| (change.at, lock_ops.all[change.by].acquires, change.by));
     let mut analysis = Analysis { violations: examples.len() as u64, examples, held_max: 0, needs_search: overlaps };
     analysis.examples.truncate(EXAMPLES_MAX);
+
     // For each owner: the number of permits held, and the acquire that began the hold.
     let mut held: Vec<(u64, usize)> = vec![(0, 0); lock_ops.owners.len()];
     let (mut total, mut totals) = (0, Vec::with_capacity(changes.len()));
@@ -141,6 +143,7 @@ pub(super) fn analyze(lock_ops: &LockOperations<'_, '_>, rules: Rules) -> Analys
             }
         }
     }
+
     for hold in brief_holds {
         let first = totals.partition_point(|(at, _)| *at <= hold.after);
         let initial_total = if first == 0 { 0 } else { totals[first - 1].1 };
@@ -148,6 +151,7 @@ pub(super) fn analyze(lock_ops: &LockOperations<'_, '_>, rules: Rules) -> Analys
         if std::iter::once(initial_total).chain(later).any(|total| total + hold.blocked_permits <= rules.permits) {
             continue;
         }
+
         analysis.violations += 1;
         if analysis.examples.len() < EXAMPLES_MAX {
             let next = changes.partition_point(|change| change.at <= hold.after);
@@ -160,6 +164,7 @@ pub(super) fn analyze(lock_ops: &LockOperations<'_, '_>, rules: Rules) -> Analys
             analysis.examples.push(over_limit_violation(&by, &held_at_start, &changes[next..]));
         }
     }
+
     analysis.needs_search |= may_reacquire && analysis.violations > 0;
     analysis
 }
@@ -185,6 +190,7 @@ impl OwnerHolds {
         let (mut next_acquire, mut next_release) = (0, 0);
         // The number of indeterminate acquires that precede the owner's latest successful release.
         let mut acquires_before_release = 0;
+
         for at in indices {
             let op = &all[*at];
             self.overlaps |= ended > op.began();
@@ -193,6 +199,7 @@ impl OwnerHolds {
                 continue;
             };
             ended = end;
+
             if op.acquires {
                 if !rules.is_reentrant && balance > 0 {
                     let Some(release) = releases.get(next_release) else {
@@ -210,6 +217,7 @@ impl OwnerHolds {
                     }
                     balance = 0;
                 }
+
                 balance += op.permits;
                 balances.push((end, balance, *at));
             } else if balance >= op.permits {
@@ -227,12 +235,14 @@ impl OwnerHolds {
                     self.examples.push(Violation::NotHeld { release: *at });
                     continue;
                 }
+
                 let blocked_permits = rules.blocked_permits(available - balance);
                 self.brief_holds.push(BriefHold { after: op.began(), before: end, blocked_permits, by: *at });
                 balance = available - op.permits;
                 balances.push((end, balance, *at));
             }
         }
+
         let unused = &releases[next_release..];
         // An indeterminate acquire matters only if a successful release follows it.
         self.may_reacquire |= !unused.is_empty() && acquires_before_release > next_acquire;
@@ -254,6 +264,7 @@ impl OwnerHolds {
             minimum = minimum.min(*balance);
             min_later_balance[position] = minimum;
         }
+
         let (mut unused, mut released_permits, mut held) = (unused.iter().peekable(), 0_u64, 0_u64);
         for (position, (time, balance, by)) in balances.iter().enumerate() {
             let owner = all[*by].owner;
@@ -265,6 +276,7 @@ impl OwnerHolds {
             if held != before {
                 self.changes.push(Change { at: *time, owner, held, by: *by });
             }
+
             let op = &all[*by];
             // Some permits were released immediately, but were still held for an instant.
             let is_short = rules.blocked_permits(held) < rules.blocked_permits(before + op.permits);
@@ -272,6 +284,7 @@ impl OwnerHolds {
                 let blocked_permits = rules.blocked_permits(op.permits);
                 self.brief_holds.push(BriefHold { after: op.began(), before: end, blocked_permits, by: *by });
             }
+
             let next = balances.get(position + 1).map_or(u64::MAX, |(time, ..)| *time);
             while let Some(release) = unused.next_if(|release| all[**release].began() < next) {
                 released_permits += all[*release].permits;

@@ -154,6 +154,7 @@ fn parse_report<'o, 'r>(operation: &'o RecordedOperation<'r>) -> Option<Report<'
         None if is_event => &operation.invocation.value,
         None => return None,
     };
+
     let report_of = |(term, leader): (i64, &Datum)| {
         let leader = leader.as_name().map_or_else(|| leader.to_string(), str::to_owned);
         Report { term, leader, is_process: false, by: operation }
@@ -161,6 +162,7 @@ fn parse_report<'o, 'r>(operation: &'o RecordedOperation<'r>) -> Option<Report<'
     if let Some(term_and_leader) = parse_term_and_leader(value) {
         return Some(report_of(term_and_leader));
     }
+
     let term = find_field(value, &TERM_FIELDS).or(Some(value)).and_then(Datum::as_int)?;
     if let Some(leader) = find_field(value, &LEADER_FIELDS) {
         return Some(report_of((term, leader)));
@@ -170,6 +172,7 @@ fn parse_report<'o, 'r>(operation: &'o RecordedOperation<'r>) -> Option<Report<'
     {
         return Some(report_of((term, node)));
     }
+
     // A report with a nil leader field does not declare the reporter to be the leader.
     if !(is_become_leader_function(operation.f()) || has_leader_role(value)) || names_a_leader(value) {
         return None;
@@ -190,6 +193,7 @@ fn check_key(operations: &[RecordedOperation<'_>], mut verdict: Verdict) -> Verd
     if reports.iter().any(|report| !report.is_process) {
         reports.retain(|report| !report.is_process);
     }
+
     let mut first_reports: BTreeMap<i64, &Report<'_, '_>> = BTreeMap::new();
     let mut last_term: BTreeMap<&Process, i64> = BTreeMap::new();
     let mut conflicting_reports: BTreeMap<i64, &Report<'_, '_>> = BTreeMap::new();
@@ -204,6 +208,7 @@ fn check_key(operations: &[RecordedOperation<'_>], mut verdict: Verdict) -> Verd
         let before = last_term.insert(report.by.process(), report.term);
         term_decreases += u64::from(before.is_some_and(|before| before > report.term));
     }
+
     verdict.count("testimonies", reports.len() as u64);
     verdict.count("terms", first_reports.len() as u64);
     verdict.count("falling_terms", term_decreases);
@@ -219,6 +224,7 @@ fn check_key(operations: &[RecordedOperation<'_>], mut verdict: Verdict) -> Verd
         let terms = per_key::abbreviated_list(&terms);
         return verdict.because(Judgement::Violated, format!("Terms with more than one leader: {terms}."));
     }
+
     if first_reports.len() < 2 && agreeing_reports == 0 {
         if reports.is_empty() {
             verdict.count(per_key::IDLE_KEYS, 1);
@@ -228,6 +234,7 @@ fn check_key(operations: &[RecordedOperation<'_>], mut verdict: Verdict) -> Verd
             "Fewer than two operations reported a leader and its term, so there is nothing to compare.",
         );
     }
+
     let terms = counted(first_reports.len() as u64, "term");
     let mut message = format!("Checked {} leader reports covering {terms}: no term had two leaders", reports.len());
     if term_decreases > 0 {

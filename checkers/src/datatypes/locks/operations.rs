@@ -154,6 +154,7 @@ impl ValueRole {
         let (mut processes_share_value, mut process_uses_several_values, mut value_acquired_twice) =
             (false, false, false);
         let (mut calls_lock, mut all_numbers, mut has_owners, mut has_ids) = (false, true, false, false);
+
         for record in recording.client_records() {
             let Some(acquires) = acquires(&record.f) else { continue };
             if record.kind == EventType::Info {
@@ -164,6 +165,7 @@ impl ValueRole {
                 has_ids |= find_field(&record.value, &["uid", "requestid"]).is_some();
                 continue;
             }
+
             let Some(value) = as_plain_value(&record.value) else { continue };
             all_numbers &= value.as_int().is_some();
             calls_lock |= matches_name(&record.f, "lock") || matches_name(&record.f, "unlock");
@@ -175,6 +177,7 @@ impl ValueRole {
             usage.acquires |= acquires;
             usage.releases |= !acquires;
         }
+
         if !uses.values().any(|usage| usage.acquires) {
             return ValueRole::Nothing;
         }
@@ -188,6 +191,7 @@ impl ValueRole {
             (false, true) if !value_acquired_twice => ValueRole::Nothing,
             _ => ValueRole::Locks,
         };
+
         match value_role {
             // If results name the owners, an argument is a lock, unless it is known to be a request
             // ID.
@@ -372,6 +376,7 @@ pub(super) fn lock_operations<'o, 'r>(
         }
     }
     let has_named_owners = !next_owner.is_empty();
+
     let are_booleans = !counts_tokens && are_booleans(operations);
     let returned_zero = |operation: &RecordedOperation<'_>| are_booleans && number(operation) == Some(0);
     let mut lock_ops = LockOperations { has_named_owners, ..LockOperations::default() };
@@ -384,6 +389,7 @@ pub(super) fn lock_operations<'o, 'r>(
         if operation.outcome == Outcome::Fail || is_refused(operation) || returned_zero(operation) {
             continue;
         }
+
         let owner = next_owner.get(operation.process()).copied();
         let process = owner.is_none().then(|| operation.process());
         let owners = &mut lock_ops.owners;

@@ -136,6 +136,7 @@ fn check_key(operations: &[RecordedOperation<'_>], mut verdict: Verdict) -> Verd
             format!("{label} called `{f}`, but this model applies only if elements are never removed or replaced.");
         return verdict.unknown(Reason::NotApplicable, reason);
     }
+
     let mut numbers = ValueInterner::default();
     let (elements, writes) = group_writes_by_element(operations, &mut numbers);
     // The position of each element's first acknowledgment, and the element's number.
@@ -145,6 +146,7 @@ fn check_key(operations: &[RecordedOperation<'_>], mut verdict: Verdict) -> Verd
         .filter_map(|(element, number)| element.acknowledged.map(|(ended, _)| (ended, number)))
         .collect();
     acknowledged.sort_unstable();
+
     // For each element, the ordinal of the last read that contained it. Storing an ordinal instead
     // of a flag avoids clearing the vector between reads.
     let mut last_read_containing = vec![0_usize; elements.len()];
@@ -163,6 +165,7 @@ fn check_key(operations: &[RecordedOperation<'_>], mut verdict: Verdict) -> Verd
             );
             return verdict.unknown(Reason::Malformed, reason);
         };
+
         reads += 1;
         elements_read.clear();
         for number in items.iter().filter_map(|item| numbers.find(item)) {
@@ -170,6 +173,7 @@ fn check_key(operations: &[RecordedOperation<'_>], mut verdict: Verdict) -> Verd
                 elements_read.push(number);
             }
         }
+
         let Some(latest_write_start) = elements_read.iter().map(|number| elements[*number as usize].write.began).max()
         else {
             continue;
@@ -182,6 +186,7 @@ fn check_key(operations: &[RecordedOperation<'_>], mut verdict: Verdict) -> Verd
         constrained_reads += u64::from(required_count > 0);
         violating_reads += u64::from(missing_count > 0);
         missing += missing_count as u64;
+
         if missing_count > 0 && counterexample.is_none() {
             let earlier = acknowledged[..required_count]
                 .iter()
@@ -194,6 +199,7 @@ fn check_key(operations: &[RecordedOperation<'_>], mut verdict: Verdict) -> Verd
             counterexample = Some(Counterexample { read, earlier: write, later: elements[later as usize].write });
         }
     }
+
     verdict.count("writes", writes);
     verdict.count("acknowledged", acknowledged.len() as u64);
     verdict.count("reads", reads as u64);
@@ -204,6 +210,7 @@ fn check_key(operations: &[RecordedOperation<'_>], mut verdict: Verdict) -> Verd
          never removed."
             .into(),
     );
+
     verdict.violations = violating_reads;
     if let Some(counterexample) = counterexample {
         verdict.found(KIND, violating_reads);
@@ -215,6 +222,7 @@ fn check_key(operations: &[RecordedOperation<'_>], mut verdict: Verdict) -> Verd
         verdict.judgement = Judgement::Violated;
         return verdict;
     }
+
     if constrained_reads == 0 {
         if acknowledged.is_empty() {
             verdict.count(per_key::IDLE_KEYS, 1);
@@ -226,6 +234,7 @@ fn check_key(operations: &[RecordedOperation<'_>], mut verdict: Verdict) -> Verd
         );
         return verdict.unknown(Reason::NothingToJudge, reason);
     }
+
     let reads = counted(reads as u64, "read");
     let message = format!(
         "Checked {reads}: every read that saw a write also saw all writes that were acknowledged before that \

@@ -46,12 +46,14 @@ pub(super) fn find_cycle(messages: &Messages, order: &Order) -> Option<PollCycle
     let mut first_edge = vec![edges.len(); steps];
     edges.iter().enumerate().rev().for_each(|(at, edge)| first_edge[edge.from] = at);
     let outgoing_edges = |from: usize| edges[first_edge[from]..].iter().take_while(move |edge| edge.from == from);
+
     let mut in_degree = vec![0_u32; steps];
     edges.iter().for_each(|edge| in_degree[edge.to] += 1);
     // For each step, the latest start among it and its predecessors, and the edge that leads there.
     let began = |step: usize| messages.steps[step].operation.began;
     let mut latest_start: Vec<(u32, Option<&Edge>)> = (0..steps).map(|step| (began(step), None)).collect();
     let mut ready: Vec<usize> = (0..steps).filter(|step| in_degree[*step] == 0).collect();
+
     let (mut ended_too_early, mut shortest_path): (u64, Option<Vec<Edge>>) = (0, None);
     while let Some(step) = ready.pop() {
         if messages.steps[step].operation.ended.is_some_and(|ended| ended < latest_start[step].0) {
@@ -63,6 +65,7 @@ pub(super) fn find_cycle(messages: &Messages, order: &Order) -> Option<PollCycle
             // Reset the bound so that successors are checked independently of this violation.
             latest_start[step] = (began(step), None);
         }
+
         for edge in outgoing_edges(step) {
             if latest_start[step].0 > latest_start[edge.to].0 {
                 latest_start[edge.to] = (latest_start[step].0, Some(edge));
@@ -73,6 +76,7 @@ pub(super) fn find_cycle(messages: &Messages, order: &Order) -> Option<PollCycle
             }
         }
     }
+
     let poll_cycle = find_poll_cycle(&edges, &in_degree);
     let count = ended_too_early + u64::from(poll_cycle.is_some());
     let is_poll_cycle = poll_cycle.is_some();

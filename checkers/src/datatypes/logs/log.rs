@@ -72,12 +72,14 @@ fn applies(workload: &Workload<'_>) -> bool {
             return true;
         }
     }
+
     if any(|f| matches!(f, "poll" | "consume" | "fetch")) {
         let mut polled = recording
             .client_records()
             .filter(|record| record.kind == EventType::Ok && messages::is_poll_function(&record.f));
         return any(messages::is_send_function) && polled.any(|record| messages::poll_has_offsets(&record.value));
     }
+
     if !any(messages::is_send_function) || !workload.has_only(|f| messages::is_send_function(f) || f == "read") {
         return false;
     }
@@ -116,6 +118,7 @@ pub(crate) fn check_log(messages: &Messages, mut verdict: Verdict) -> Verdict {
     let is_subscription =
         messages.steps.iter().any(|step| matches!(step.action, Action::Assign { is_subscription: true, .. }));
     let (unseen, unseen_is_violation) = log.find_unseen_messages();
+
     // Each row has the kind of anomaly, its findings, and whether they count as violations.
     let findings = [
         ("inconsistent-offsets", log.find_inconsistent_offsets(), true),
@@ -134,6 +137,7 @@ pub(crate) fn check_log(messages: &Messages, mut verdict: Verdict) -> Verdict {
         ("int-send-skip", log.explain_jumps(&sessions.sends_within.skip, "sent"), false),
         ("unseen", unseen, unseen_is_violation),
     ];
+
     log.record_evidence(&mut verdict);
     verdict.assumptions.push("Consumers start at the beginning of a log unless a poll specifies an offset.".to_owned());
     let mut allowed = Vec::new();
@@ -151,12 +155,14 @@ pub(crate) fn check_log(messages: &Messages, mut verdict: Verdict) -> Verdict {
             _ => {}
         }
     }
+
     if verdict.violations > 0 {
         verdict.judgement = Judgement::Violated;
         // An unseen message may still arrive. Every other finding violates safety.
         verdict.liveness = verdict.kinds.iter().all(|kind| kind.kind == "unseen");
         return verdict;
     }
+
     let (polled, compared) = (log.count(|status| status.polled), log.count_messages_in_several_steps());
     let mut verdict = match (polled, compared) {
         (0, _) => verdict.unknown(Reason::TooLittle, "No message was polled, so there is nothing to check."),
@@ -333,6 +339,7 @@ impl Log<'_> {
             let (_, last, _) = self.order.slots_of(message)?;
             farthest[last.key as usize].filter(|farthest| last.rank <= farthest.rank)
         };
+
         self.find_messages(
             |message| {
                 let status = &self.order.statuses[message as usize];
@@ -349,6 +356,7 @@ impl Log<'_> {
                 };
                 let sender = self.find_step(sent).expect("a committed message was sent");
                 let reader = self.find_step(polled).expect("it was polled");
+
                 let explanation = format!(
                     "{} sent {}{}, but no consumer polled it, although {} polled {}.",
                     capitalized(&self.label(sender)),
@@ -422,6 +430,7 @@ impl Log<'_> {
             if occurrences.iter().all(|occurrence| occurrence.is_send) {
                 continue;
             }
+
             let mut sent: BTreeMap<u32, u32> = BTreeMap::new();
             for own in occurrences.iter().filter(|occurrence| occurrence.is_send) {
                 *sent.entry(own.message).or_default() += u32::from(step.operation.outcome != Outcome::Fail);
@@ -431,6 +440,7 @@ impl Log<'_> {
                 !occurrence.is_send
                     && sent.get(&occurrence.message) == Some(&self.order.statuses[occurrence.message as usize].sends)
             };
+
             if let Some(own) = occurrences.iter().find(is_own) {
                 found.count += 1;
                 found.example.get_or_insert_with(|| {
@@ -458,6 +468,7 @@ impl Log<'_> {
         if all.count == 0 || final_rewinds_by_key.is_empty() {
             return (all, false);
         }
+
         // The first acknowledged sender of each message.
         let mut senders: Vec<Option<usize>> = vec![None; self.messages.all.len()];
         for (at, step) in self.messages.steps.iter().enumerate().filter(|(_, step)| step.operation.is_ok()) {
@@ -465,6 +476,7 @@ impl Log<'_> {
                 senders[occurrence.message as usize].get_or_insert(at);
             }
         }
+
         let missed_by = |message: u32| {
             let reader = *final_rewinds_by_key.get(&self.messages.key_of(message))?;
             let sender = senders[message as usize].filter(|_| !self.order.statuses[message as usize].polled)?;
@@ -512,6 +524,7 @@ impl Log<'_> {
                 }
             }
         }
+
         let mut readers = BTreeMap::new();
         let done = rewinds_by_process
             .into_values()

@@ -267,10 +267,12 @@ impl Messages {
                     }
                     return Ok(Some(Action::SendOrPoll(Start::Cursor)));
                 }
+
                 if is_send_function(f) && !matches!(result, Datum::List(items) if items.is_empty()) {
                     self.parse_send(operation, result, keyed_sends)?;
                     return Ok(Some(Action::SendOrPoll(Start::Cursor)));
                 }
+
                 if !is_poll_function(f) && !matches!(f, "txn" | "send") {
                     return Ok(None);
                 }

@@ -63,6 +63,7 @@ impl Order {
                 }
             }
         }
+
         let mut slots = Vec::with_capacity(messages.all.len());
         // Most occurrences of a message repeat its previous offset, and need not be sorted.
         let mut previous_offsets = vec![None; messages.all.len()];
@@ -81,6 +82,7 @@ impl Order {
         }
         slots.sort_unstable();
         slots.dedup();
+
         let mut ranges = vec![(0, 0, 0); messages.all.len()];
         for at in 0..slots.len() {
             if at > 0 && slots[at].key == slots[at - 1].key {

@@ -97,6 +97,7 @@ impl Sessions {
                     if !is_session(process) {
                         continue;
                     }
+
                     if *from == Start::Cursor {
                         advance_cursors(&mut found.polls, polled, step_index, step, &polls);
                         if step.operation.outcome == Outcome::Info {

@@ -117,6 +117,7 @@ pub(super) fn elements<'o, 'r>(
         lifetimes
             .sort_by_cached_key(|at| (end(elements.lifetimes[*at].inserted), begin(elements.lifetimes[*at].inserted)));
     }
+
     let mut removals: BTreeMap<&Datum, Vec<&RecordedOperation<'_>>> = BTreeMap::new();
     for operation in not_failed() {
         let Some(kind) = classify(operation.f()).filter(|kind| *kind != ElementOperation::Insert) else { continue };
@@ -130,6 +131,7 @@ pub(super) fn elements<'o, 'r>(
             elements.found_empty.push(operation);
             continue;
         }
+
         let name = name_removed(result);
         let Some(lifetimes) = by_name.get(name) else {
             return Err(ElementViolation { kind: "unexpected", element: result, operations: vec![operation] });
@@ -143,6 +145,7 @@ pub(super) fn elements<'o, 'r>(
         if begin(inserted) > end(operation) {
             return Err(ElementViolation { kind: "too-early", element: result, operations: vec![operation, inserted] });
         }
+
         if kind == ElementOperation::Peek {
             elements.peeks += 1;
             elements.lifetimes[first].peeks.push(operation);
@@ -151,6 +154,7 @@ pub(super) fn elements<'o, 'r>(
             removals.entry(name).or_default().push(operation);
         }
     }
+
     for (name, removals) in removals {
         let lifetimes = &by_name[name];
         if let Some(operations) = find_excess_removals(&elements.lifetimes, lifetimes, &removals) {
@@ -158,6 +162,7 @@ pub(super) fn elements<'o, 'r>(
         }
         elements.is_unmatched |= !match_equal_elements(&mut elements.lifetimes, lifetimes, &removals, newest_first);
     }
+
     let is_seen = |lifetime: &Lifetime<'_, '_>| lifetime.removed.is_some() || !lifetime.peeks.is_empty();
     elements.lifetimes.retain(|lifetime| lifetime.inserted.is_ok() || is_seen(lifetime));
     Ok(elements)

@@ -34,11 +34,13 @@ pub(super) fn is_nested(elements: &[PushPopTimes]) -> bool {
     if elements.len() < 2 {
         return true;
     }
+
     let mut elements = elements.to_vec();
     elements.sort_by_cached_key(|element| element.inside.0);
     let count = elements.len();
     // The range of elements whose interval starts within this element's interval.
     let within = |at: usize| (at + 1, elements.partition_point(|other| other.inside.0 < elements[at].inside.1));
+
     // For each element, the number of others that are definitely inside when its interval starts.
     let mut inside = CountTree::new(count);
     for at in 0..count {
@@ -47,6 +49,7 @@ pub(super) fn is_nested(elements: &[PushPopTimes]) -> bool {
             inside.add(first, end - 1, 1);
         }
     }
+
     let mut remaining = MinTree::new((0..count).map(|at| at as u64));
     let mut latest_inside = MinTree::new(elements.iter().map(|element| u64::MAX - element.inside.1));
     // `cannot_be_first` has the elements that cannot be pushed first yet, keyed by the start of
@@ -54,6 +57,7 @@ pub(super) fn is_nested(elements: &[PushPopTimes]) -> bool {
     // Subtracting a key from `u64::MAX` turns a minimum query into a maximum query.
     let mut cannot_be_first = MinTree::new(elements.iter().map(|element| element.first));
     let mut bottom_candidates = MinTree::new(elements.iter().map(|_| u64::MAX));
+
     let mut parts = vec![(0, count - 1)];
     while let Some((first, last)) = parts.pop() {
         let (smallest_index, first) = remaining.range_minimum(first, last);
@@ -65,6 +69,7 @@ pub(super) fn is_nested(elements: &[PushPopTimes]) -> bool {
             parts.push((empty, last));
             continue;
         }
+
         let begins = elements[first].inside.0;
         while let (began, at) = cannot_be_first.range_minimum(first, last)
             && began < begins
@@ -72,12 +77,14 @@ pub(super) fn is_nested(elements: &[PushPopTimes]) -> bool {
             cannot_be_first.set(at, u64::MAX);
             bottom_candidates.set(at, u64::MAX - elements[at].last);
         }
+
         let ends = u64::MAX - latest_inside.range_minimum(first, last).0;
         let (from_end, bottom) = bottom_candidates.range_minimum(first, last);
         let is_last = |element: &PushPopTimes| element.last == NEVER || element.last > ends;
         if from_end == u64::MAX || !is_last(&elements[bottom]) {
             return false;
         }
+
         let (next, end) = within(bottom);
         if next < end {
             inside.add(next, end - 1, -1);

@@ -196,6 +196,7 @@ fn check_key(operations: &[RecordedOperation<'_>], mut verdict: Verdict, form: E
         Ok(elements) => elements,
         Err(impossible) => return impossible.explain(verdict),
     };
+
     verdict.count("inserted", elements.lifetimes.len() as u64);
     verdict.count("removed", elements.removed);
     verdict.count("found_empty", elements.found_empty.len() as u64);
@@ -204,6 +205,7 @@ fn check_key(operations: &[RecordedOperation<'_>], mut verdict: Verdict, form: E
         verdict.count(per_key::IDLE_KEYS, 1);
         return verdict.unknown(Reason::TooLittle, "No removal or peek completed, so there is nothing to check.");
     }
+
     let first = if form.is_max { "largest" } else { "smallest" };
     verdict.assumptions.push(format!("The element with the {first} priority is removed first."));
     let inserted: Vec<&Datum> = elements.lifetimes.iter().map(|lifetime| lifetime.inserted.argument()).collect();
@@ -212,6 +214,7 @@ fn check_key(operations: &[RecordedOperation<'_>], mut verdict: Verdict, form: E
         let overdue = overdue(&elements, &ranks);
         elements.assign_indeterminate_removals(overdue)
     };
+
     let violations = violations(&elements, &ranks);
     // A peek at one of several equal elements may have seen any of them.
     let is_unclear = elements.is_unmatched || (elements.repeated.is_some() && elements.peeks > 0);
@@ -220,6 +223,7 @@ fn check_key(operations: &[RecordedOperation<'_>], mut verdict: Verdict, form: E
         return verdict
             .because(Judgement::Holds, format!("Checked {removed}: the history is linearizable as a priority queue."));
     }
+
     // With equal elements, an indeterminate removal may have taken one that was matched to another.
     let is_certain = match &elements.repeated {
         _ if is_unclear => false,
@@ -236,6 +240,7 @@ fn check_key(operations: &[RecordedOperation<'_>], mut verdict: Verdict, form: E
     if is_certain {
         return explain(&elements, &ranks, &violations, form, verdict);
     }
+
     verdict.count(NEEDS_SEARCH, 1);
     let why = match elements.repeated {
         Some(element) => format!("{element} was inserted more than once"),
@@ -273,6 +278,7 @@ fn violations<'o, 'r>(elements: &Elements<'o, 'r>, ranks: &[usize]) -> Vec<Viola
     let lifetimes = &elements.lifetimes;
     let mut in_order: Vec<usize> = (0..lifetimes.len()).collect();
     in_order.sort_by_cached_key(|at| ranks[*at]);
+
     let mut cover = Cover::default();
     let mut violations = Vec::new();
     for equals in in_order.chunk_by(|a, b| ranks[*a] == ranks[*b]) {
@@ -287,6 +293,7 @@ fn violations<'o, 'r>(elements: &Elements<'o, 'r>, ranks: &[usize]) -> Vec<Viola
                 violation(removed);
                 continue;
             }
+
             for peek in peeks {
                 let seen = cover.first_gap(begin(peek).max(begin(inserted)), end(peek));
                 let is_gone = removal.0 != lifetimes::NEVER && seen >= latest_removal_time;
@@ -297,6 +304,7 @@ fn violations<'o, 'r>(elements: &Elements<'o, 'r>, ranks: &[usize]) -> Vec<Viola
         }
         equals.iter().filter_map(|at| lifetimes[*at].inside()).for_each(|inside| cover.add(inside));
     }
+
     for found in &elements.found_empty {
         if cover.first_gap(begin(found), end(found)).is_none() {
             violations.push(Violation { lifetime: None, operation: found, is_definite: true });
@@ -324,10 +332,12 @@ fn explain(
     }
     kinds.into_iter().filter(|(_, count)| *count > 0).for_each(|(kind, count)| verdict.found(kind, count));
     verdict.violations = violations.len() as u64;
+
     let Some(lifetime) = *lifetime else { return explain_not_empty(lifetimes, operation, "queue", verdict) };
     let before = |at: usize| lifetimes[at].inside().filter(|_| ranks[at] < ranks[lifetime]).unwrap_or((0, 0));
     let spans: Vec<(u64, u64)> = (0..lifetimes.len()).map(before).collect();
     explain_blockers(lifetimes, &spans, operation, &mut verdict);
+
     verdict.involve(operation.index());
     let who = capitalized(&per_key::operation_label(operation));
     let order = if form.is_max { "larger" } else { "smaller" };

@@ -81,6 +81,7 @@ fn check_key(operations: &[RecordedOperation<'_>], mut verdict: Verdict) -> Verd
         }
     }
     events.sort_by_cached_key(|(position, is_dequeue, _)| (u64::from(*position), u64::from(*is_dequeue)));
+
     let mut queued: BTreeMap<&Datum, u64> = BTreeMap::new();
     let mut last_dequeues: BTreeMap<&Datum, &RecordedOperation<'_>> = BTreeMap::new();
     let (mut enqueues, mut dequeues) = (0_u64, 0_u64);
@@ -101,6 +102,7 @@ fn check_key(operations: &[RecordedOperation<'_>], mut verdict: Verdict) -> Verd
             last_dequeues.insert(element, operation);
         }
     }
+
     verdict.count("enqueues", enqueues);
     verdict.count("dequeues", dequeues);
     verdict.count("left", queued.values().sum());
@@ -115,12 +117,14 @@ fn check_key(operations: &[RecordedOperation<'_>], mut verdict: Verdict) -> Verd
             format!("Checked {dequeues}: each returned an element that had been enqueued."),
         );
     };
+
     let twice = violations.iter().filter(|(_, _, previous_dequeue)| previous_dequeue.is_some()).count() as u64;
     let mut kinds = [("duplicated", twice), ("unexpected", violations.len() as u64 - twice)];
     if previous_dequeue.is_none() {
         kinds.reverse();
     }
     kinds.into_iter().filter(|(_, count)| *count > 0).for_each(|(kind, count)| verdict.found(kind, count));
+
     if let Some(previous_dequeue) = previous_dequeue {
         verdict.involve(previous_dequeue.index());
         verdict

@@ -92,6 +92,7 @@ fn check_key(operations: &[RecordedOperation<'_>], mut verdict: Verdict, budget:
         Ok(elements) => elements,
         Err(impossible) => return impossible.explain(verdict),
     };
+
     verdict.count("pushes", elements.lifetimes.len() as u64);
     verdict.count("pops", elements.removed);
     verdict.count("found_empty", elements.found_empty.len() as u64);
@@ -100,10 +101,12 @@ fn check_key(operations: &[RecordedOperation<'_>], mut verdict: Verdict, budget:
         verdict.count(per_key::IDLE_KEYS, 1);
         return verdict.unknown(Reason::TooLittle, "No pop or peek completed, so there is nothing to check.");
     }
+
     let had_enough_pops = elements.indeterminate_removals.is_empty() || {
         let overdue = overdue(&elements);
         elements.assign_indeterminate_removals(overdue)
     };
+
     let violation = violation(&elements);
     let is_certain = elements.repeated.is_none();
     match violation {
@@ -122,6 +125,7 @@ fn check_key(operations: &[RecordedOperation<'_>], mut verdict: Verdict, budget:
         Some(violation) if is_certain => return explain(&elements, violation, verdict, budget),
         _ => {}
     }
+
     verdict.count(NEEDS_SEARCH, 1);
     let why = match elements.repeated {
         Some(element) => format!("{element} was pushed more than once"),
@@ -181,6 +185,7 @@ fn explain(elements: &Elements<'_, '_>, violation: Violation, mut verdict: Verdi
         let pop = elements.found_empty[at];
         return explain_not_empty(lifetimes, pop, "stack", verdict);
     }
+
     verdict.found("not-on-top", 1);
     let mut all: Vec<usize> = (0..lifetimes.len()).filter(|at| lifetimes[*at].inside().is_some()).collect();
     all.sort_by_cached_key(|at| (lifetimes[*at].removal.0, *at));
@@ -194,6 +199,7 @@ fn explain(elements: &Elements<'_, '_>, violation: Violation, mut verdict: Verdi
              stack.",
         );
     };
+
     needed.sort_by_cached_key(|at| begin(lifetimes[*at].inserted));
     for at in &needed {
         verdict.involve(lifetimes[*at].inserted.index());
@@ -201,6 +207,7 @@ fn explain(elements: &Elements<'_, '_>, violation: Violation, mut verdict: Verdi
             verdict.involve(pop.index());
         }
     }
+
     for at in &needed {
         let pushed = lifetimes[*at].inserted;
         verdict.explanation.push(format!(
@@ -209,6 +216,7 @@ fn explain(elements: &Elements<'_, '_>, violation: Violation, mut verdict: Verdi
             pushed.argument()
         ));
     }
+
     needed.sort_by_cached_key(|at| lifetimes[*at].removal);
     for at in &needed {
         let element = lifetimes[*at].inserted.argument();
@@ -217,6 +225,7 @@ fn explain(elements: &Elements<'_, '_>, violation: Violation, mut verdict: Verdi
             None => format!("No completed pop returned {element}."),
         });
     }
+
     verdict.because(
         Judgement::Violated,
         "In every order that respects real time, one of these elements is popped while another is above it on \

@@ -123,6 +123,7 @@ fn check_key(operations: &[RecordedOperation<'_>], mut verdict: Verdict, shows_d
             }
         }
     }
+
     let sum = |count: fn(&Element<'_, '_>) -> u64| elements.values().map(count).sum::<u64>();
     let (attempts, acknowledged, dequeue_count) = (sum(|e| e.attempts), sum(|e| e.acknowledged), sum(|e| e.dequeued));
     let lost = sum(|e| e.must_be_dequeued.saturating_sub(e.dequeued));
@@ -130,6 +131,7 @@ fn check_key(operations: &[RecordedOperation<'_>], mut verdict: Verdict, shows_d
     let unexpected = sum(|e| if e.attempts == 0 { e.dequeued } else { 0 });
     let duplicated = sum(|e| if e.attempts == 0 { 0 } else { e.dequeued.saturating_sub(e.attempts) });
     let recovered = sum(|e| e.dequeued.min(e.attempts).saturating_sub(e.acknowledged));
+
     for (name, count) in [
         ("enqueues", attempts),
         ("acknowledged", acknowledged),
@@ -142,6 +144,7 @@ fn check_key(operations: &[RecordedOperation<'_>], mut verdict: Verdict, shows_d
     ] {
         verdict.count(name, count);
     }
+
     let lost_elements = || elements.iter().filter(|(_, element)| element.must_be_dequeued > element.dequeued);
     let is_definitely_lost = lost > 0 && !has_indeterminate_drain && lost > indeterminate_dequeues;
     if is_definitely_lost && let Some((element, Element { first: Some(enqueue), .. })) = lost_elements().next() {
@@ -155,6 +158,7 @@ fn check_key(operations: &[RecordedOperation<'_>], mut verdict: Verdict, shows_d
         let others = per_key::abbreviated_list(lost_elements().map(|(element, _)| *element));
         verdict.explanation.push(format!("Enqueued and never dequeued: {others}."));
     }
+
     if unexpected > 0 {
         let mut never_enqueued = elements.iter().filter(|(_, element)| element.attempts == 0);
         verdict.found("unexpected", unexpected);
@@ -165,10 +169,12 @@ fn check_key(operations: &[RecordedOperation<'_>], mut verdict: Verdict, shows_d
             verdict.explanation.push(format!("{who} dequeued {element}, which no client enqueued."));
         }
     }
+
     if verdict.violations > 0 {
         verdict.judgement = Judgement::Violated;
         return verdict;
     }
+
     if lost > 0 {
         let lost = format!("Clients never dequeued {}", counted(lost, "acknowledged element"));
         let reason = if has_indeterminate_drain {
@@ -181,6 +187,7 @@ fn check_key(operations: &[RecordedOperation<'_>], mut verdict: Verdict, shows_d
         };
         return verdict.unknown(Reason::Ambiguous, reason);
     }
+
     if remaining > 0 {
         let remaining = counted(remaining, "element");
         let reason = format!("{remaining} may still be in the queue, which was not drained after the last enqueue.");
@@ -190,6 +197,7 @@ fn check_key(operations: &[RecordedOperation<'_>], mut verdict: Verdict, shows_d
         return verdict
             .unknown(Reason::NothingToJudge, "The history has no acknowledged enqueue or no successful dequeue.");
     }
+
     let also = match (duplicated, recovered) {
         (0, 0) => String::new(),
         _ => format!(" ({duplicated} more than once, and {recovered} more whose enqueue was not acknowledged)"),

@@ -202,6 +202,7 @@ fn explain(
             .explanation
             .push(format!("{} added {element}{add_outcome}.", capitalized(&per_key::operation_label(add))));
     }
+
     if let Some(removal) =
         state.and_then(|state| state.forbidden_by(read)).filter(|_| violation == Violation::Resurrected)
     {
@@ -209,6 +210,7 @@ fn explain(
         let who = capitalized(&per_key::operation_label(removal));
         verdict.explanation.push(format!("{who} removed the element, and the removal was acknowledged."));
     }
+
     verdict.involve(read.index());
     let who = capitalized(&per_key::operation_label(read));
     verdict.explanation.push(match violation {

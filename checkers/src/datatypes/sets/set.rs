@@ -68,12 +68,14 @@ pub(crate) fn conflicts<'r>(operations: &[RecordedOperation<'r>]) -> Vec<Conflic
     };
     let reads = || operations.iter().enumerate().filter_map(|(at, operation)| Some((at, items(operation)?)));
     let (Some(_), Some((_, first))) = (adds().next(), reads().next()) else { return Vec::new() };
+
     // A pair without a separate key is one element for Jepsen's checker, even if the reads do not
     // return pairs.
     let is_batch = |add: &RecordedOperation<'_>| {
         is_composite(add.argument())
             && (add.key().is_some() || add.argument().items().is_none_or(|items| items.len() != 2))
     };
+
     // In the dirty-reads workloads, a write updates every row of a table, and a read returns one
     // value per row.
     let is_table = |(_, rows): (usize, &[Datum])| {
@@ -81,6 +83,7 @@ pub(crate) fn conflicts<'r>(operations: &[RecordedOperation<'r>]) -> Vec<Conflic
             && rows.iter().all(|row| *row == rows[0])
             && adds().filter(|add| *add.argument() == rows[0]).count() < rows.len()
     };
+
     let clause = if adds().all(|add| !is_composite(add.argument()))
         && reads().all(|(_, items)| items.iter().any(is_composite))
     {
@@ -203,6 +206,7 @@ fn check_read(history: &SetHistory, read: &Read, mut verdict: Verdict) -> Verdic
             return verdict.unknown(Reason::Malformed, reason);
         }
     };
+
     // For each element, the most certain add, and among acknowledged adds the first to complete.
     // The second field counts how often the read contains the element.
     let mut adds: Vec<(&OperationSummary, u64)> = Vec::with_capacity(history.added as usize);
@@ -216,6 +220,7 @@ fn check_read(history: &SetHistory, read: &Read, mut verdict: Verdict) -> Verdic
             *best = add;
         }
     }
+
     let mut unexpected: BTreeMap<&Datum, u64> = BTreeMap::new();
     for element in elements {
         match adds.get_mut(*element as usize) {
@@ -223,6 +228,7 @@ fn check_read(history: &SetHistory, read: &Read, mut verdict: Verdict) -> Verdic
             None => *unexpected.entry(history.element(*element)).or_default() += 1,
         }
     }
+
     // Returns the matching elements in ascending order, each with its add.
     let sorted = |matches: &dyn Fn(&OperationSummary, u64) -> bool| {
         let matching = adds.iter().zip(0..).filter(|((add, times), _)| matches(add, *times));
@@ -233,6 +239,7 @@ fn check_read(history: &SetHistory, read: &Read, mut verdict: Verdict) -> Verdic
     let is_required = |add: &OperationSummary| add.is_ok() && add.ended < Some(read.began);
     let lost = sorted(&|add, times| is_required(add) && times == 0);
     let revived = sorted(&|add, times| add.outcome == Outcome::Fail && times > 0);
+
     let acknowledged = adds.iter().filter(|(add, _)| add.is_ok()).count() as u64;
     let required_count = adds.iter().filter(|(add, _)| is_required(add)).count();
     let present =
@@ -240,6 +247,7 @@ fn check_read(history: &SetHistory, read: &Read, mut verdict: Verdict) -> Verdic
     let times_read = || adds.iter().map(|(_, times)| times).chain(unexpected.values());
     let duplicated = times_read().filter(|times| **times > 1).count() as u64;
     let recovered = present(Outcome::Info);
+
     verdict.count("adds", adds.len() as u64);
     verdict.count("acknowledged", acknowledged);
     verdict.count("read", times_read().filter(|times| **times > 0).count() as u64);
@@ -249,6 +257,7 @@ fn check_read(history: &SetHistory, read: &Read, mut verdict: Verdict) -> Verdic
     verdict.count("lost", lost.len() as u64);
     verdict.count("unexpected", unexpected.len() as u64);
     verdict.violations = (lost.len() + unexpected.len() + revived.len()) as u64;
+
     let mut problems = Vec::new();
     if let Some((element, add)) = lost.first() {
         verdict.found("lost", lost.len() as u64);
@@ -270,10 +279,12 @@ fn check_read(history: &SetHistory, read: &Read, mut verdict: Verdict) -> Verdic
         let elements = per_key::abbreviated_list(revived.iter().map(|(element, _)| *element));
         problems.push(format!("contains {elements}, which only failed operations added"));
     }
+
     verdict.involve(read.index);
     if verdict.violations > 0 {
         return verdict.because(Judgement::Violated, format!("{reader} {}.", problems.join(" and ")));
     }
+
     if required_count == 0 {
         if acknowledged == 0 {
             verdict.count(per_key::IDLE_KEYS, 1);
@@ -281,6 +292,7 @@ fn check_read(history: &SetHistory, read: &Read, mut verdict: Verdict) -> Verdic
         let reason = "No add was acknowledged before the final read, so no element could have been lost.";
         return verdict.unknown(Reason::NothingToJudge, reason);
     }
+
     let mut summary = format!(
         "{reader} contains {} acknowledged before it started{}, and no unexpected element.",
         if required_count == 1 { "the 1 element".to_owned() } else { format!("all {required_count} elements") },

@@ -31,12 +31,14 @@ pub(super) fn write(record: &Record, hints: Option<&Datum>, layout: Layout, line
                 name(f, line);
             }
         }
+
         let value = Edn(&record.value);
         match &record.key {
             Some(key) if layout.keys_in_pairs => write!(line, ", :value [{} {value}]", Edn(key))?,
             Some(key) => write!(line, ", :key {}, :value {value}", Edn(key))?,
             None => write!(line, ", :value {value}")?,
         }
+
         if let Some(node) = &record.node {
             write!(line, ", :node {}", Datum::Str(node.clone()))?;
         }

@@ -23,6 +23,7 @@ pub(super) fn write(record: &Record, hints: Option<Datum>, layout: Layout, line:
                 write!(line, ":client")?;
             }
         }
+
         let f = if is_keyword(&record.f) { &record.f } else { "operation" };
         if f != &*record.f {
             extra("f", Datum::Str(record.f.clone()));
@@ -30,6 +31,7 @@ pub(super) fn write(record: &Record, hints: Option<Datum>, layout: Layout, line:
         for part in ["\t:", record.kind.as_str(), "\t:", f, "\t"] {
             line.extend_from_slice(part.as_bytes());
         }
+
         match &record.key {
             Some(key) if layout.keys_in_pairs => write!(line, "[{} {}]", Edn(key), Edn(&record.value))?,
             key => {
@@ -43,6 +45,7 @@ pub(super) fn write(record: &Record, hints: Option<Datum>, layout: Layout, line:
         Ok::<(), std::io::Error>(())
     })();
     written.expect("writing to memory cannot fail");
+
     let numbers = [
         ("index", Some(record.index).filter(|_| layout.needs_indices)),
         ("time", record.time.filter(|_| layout.needs_times)),

@@ -21,6 +21,7 @@ pub(super) fn write(record: &Record, hints: Option<&Datum>, line: &mut Vec<u8>) 
             Process::Named(name) => string(name, line),
             Process::Unnamed => write!(line, "null")?,
         }
+
         write!(line, ",\"f\":")?;
         string(&record.f, line);
         if let Some(key) = &record.key {
@@ -29,6 +30,7 @@ pub(super) fn write(record: &Record, hints: Option<&Datum>, line: &mut Vec<u8>) 
         }
         write!(line, ",\"value\":")?;
         datum(&record.value, line);
+
         if let Some(node) = &record.node {
             write!(line, ",\"node\":")?;
             string(node, line);

@@ -111,6 +111,7 @@ impl<'r> RowFile<'r> {
                 }
                 Reader::Forms { format, inside } => (*format, inside),
             };
+
             let blank = source.next(|window, ended| match format {
                 Format::Json => json::blank(window, ended),
                 _ => jepsen_edn::blank(window, ended, &mut fields.names),
@@ -123,6 +124,7 @@ impl<'r> RowFile<'r> {
                 *row = Row { prose: Some(prose), line: row.line, column: row.column, ..Row::default() };
                 return Ok(true);
             }
+
             let start = source.consumed();
             self.chunks.follow(source, fields);
             let piece = match blank {
@@ -138,6 +140,7 @@ impl<'r> RowFile<'r> {
                     }
                 })?,
             };
+
             match piece {
                 Next::Form(Piece::Row) => {
                     row.newlines.clear();
@@ -161,6 +164,7 @@ impl<'r> RowFile<'r> {
                 }
             }
         }
+
         self.is_done = true;
         Ok(false)
     }
@@ -225,9 +229,11 @@ impl Rows {
         for (number, file) in files.iter_mut() {
             file.read_sample(&mut fields, rows_max).map_err(|error| LoadError::in_file(*number, error))?;
         }
+
         let is_edn = files.iter().all(|(_, file)| file.is_edn());
         let has_table = files.iter().any(|(_, file)| matches!(file.reader, Reader::Table(_) | Reader::Logfmt(_)));
         let is_textual = !is_edn && (has_table || !is_jepsen(&fields, false));
+
         let mut nesting = Nesting::new(&settings.map, &fields, &mut files.iter().flat_map(|(_, file)| &file.sampled));
         let mut sample = Sample::default();
         // The first pass finds all wrappers, so that the second can expand those that were empty.
@@ -236,11 +242,13 @@ impl Rows {
                 nesting.expand(row, &mut fields).map_err(|stop| LoadError::in_file(*number, located(row, stop)))?;
             }
         }
+
         let mut log_rows = files.iter().filter(|_| is_textual).flat_map(|(_, file)| &file.sampled);
         let unrelated = Unrelated::new(&settings.map, &fields, &mut log_rows);
         for row in files.iter().flat_map(|(_, file)| &file.sampled).filter(|row| unrelated.matches(row, &fields)) {
             sample.unrelated_fields.extend(row.cells.iter().map(|cell| cell.field));
         }
+
         for (number, file) in files.iter_mut() {
             for row in &mut file.sampled {
                 nesting.expand(row, &mut fields).map_err(|stop| LoadError::in_file(*number, located(row, stop)))?;
@@ -250,6 +258,7 @@ impl Rows {
             }
             file.sampled.reverse();
         }
+
         let synonyms = if is_textual { settings.synonyms.clone() } else { Synonyms::default() };
         let mapping = Mapping::infer(&fields, &sample, &settings.map, &synonyms);
         let decoder = Decoder {

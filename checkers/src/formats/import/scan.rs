@@ -85,6 +85,7 @@ impl Scan {
                 opened.push(Opened::Rows);
                 continue;
             }
+
             let problem = if !settings.map.is_empty() || settings.time_unit.is_some() {
                 format!("the format {format} has no field names and no times\nhelp: remove --map and --time-unit")
             } else if has_several_files && format != Format::Log {
@@ -95,6 +96,7 @@ impl Scan {
             };
             return Err(LoadError::Mapping(problem));
         }
+
         if !row_files.is_empty() {
             let rows = self.rows.insert(Rows::new(&mut row_files, settings)?);
             rows.check_start(settings)?;
@@ -105,6 +107,7 @@ impl Scan {
                 return Err(LoadError::Mapping(problem.to_owned()));
             }
         }
+
         let mut row_files = row_files.into_iter();
         for (number, file) in opened.into_iter().enumerate() {
             let start = self.records as usize;
@@ -122,6 +125,7 @@ impl Scan {
                 Opened::Other(mut source) => self.read_transactions(&mut source, sink).map(|()| source.padding()),
             };
             let padding = padding.map_err(|error| LoadError::in_file(number, error))?;
+
             if self.is_stopped {
                 return Ok(());
             }
@@ -130,6 +134,7 @@ impl Scan {
             }
             self.ranges.push(start..self.records as usize);
         }
+
         let Some(rows) = &self.rows else { return Ok(()) };
         if let Some(hints) = &rows.decoder.hints {
             self.hints = Hints::parse(hints);
@@ -185,6 +190,7 @@ impl Scan {
                 self.last_lines.push((number, LastLine { records: start..self.records as usize, role, is_short }));
             }
         }
+
         if let Some(line) = file.cut_off {
             self.cut_off(number, line);
         }
@@ -210,6 +216,7 @@ impl Scan {
                     Err(_) if !is_terminated => Ok((None, is_terminated, false)),
                     Err(stop) => Err(stop),
                 })?;
+
             match next {
                 None => break,
                 Some((Some(mut record), is_terminated, _)) => {
@@ -226,6 +233,7 @@ impl Scan {
                 Some((None, false, false)) => self.cut_off(number, line),
             }
         }
+
         if let Some(line) = logfmt_line.filter(|_| self.records == records_before) {
             let problem =
                 "this operation is in logfmt, but the start of the file is not\nhelp: remove the lines above it";
@@ -284,6 +292,7 @@ pub(crate) fn transactions(
         source.next(|window, ended| transactions.dbcop(window, ended, &mut names))?;
         return Ok(transactions);
     }
+
     loop {
         let number = source.line();
         let next = source.next_line(|line, is_terminated| {

@@ -207,21 +207,25 @@ impl<'r> Source<'r> {
         if window >= FORM_BYTES_MAX {
             return Err(self.error(0, format!("this record is longer than the limit of {} MiB", FORM_BYTES_MAX >> 20)));
         }
+
         self.drained += self.start as u64;
         self.buffer.drain(..self.start);
         self.start = 0;
+
         // A long form is parsed again from its start, so double the window to keep the cost linear.
         let mut wanted = window.max(CHUNK_BYTES);
         // Long forms, such as the reads of a set, usually have similar lengths.
         if window > CHUNK_BYTES && self.always_fits(window + self.longest_form) {
             wanted = wanted.max(self.longest_form);
         }
+
         let read = (&mut self.reader).take(wanted as u64).read_to_end(&mut self.buffer);
         let read = read.map_err(|source: io::Error| ImportError::Io { line: self.line, source })?;
         self.ended = read < wanted;
         if let Some(nul) = memchr::memchr(0, &self.buffer[window..]) {
             self.drop_padding(window + nul)?;
         }
+
         if window > CHUNK_BYTES && self.exceeds_memory() {
             return Err(self.error(
                 0,

@@ -116,6 +116,7 @@ impl<'r> Unnamed<'r> {
                 }
             }
         };
+
         let group = &mut self.groups[group_index];
         let (operation, _) = group.in_flight.pop_front().expect("what is kept has an open operation");
         let earliest = group.staggered.then_some(group.earliest);

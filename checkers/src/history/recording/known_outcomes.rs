@@ -64,6 +64,7 @@ impl Known {
                 [] => continue,
                 ["op", number, statement @ ..] | [number, statement @ ..] => (*number, statement),
             };
+
             let took_effect = match statement {
                 ["took", "effect"] => Some(true),
                 ["did", "not", "take", "effect"] | ["didn't", "take", "effect"] => Some(false),
@@ -76,6 +77,7 @@ impl Known {
                 );
                 return Err(KnownError { line, problem });
             };
+
             let (before, at) = *known.operations.entry(number).or_insert((took_effect, line));
             if before != took_effect {
                 let problem =
@@ -123,6 +125,7 @@ impl Recording {
         let invocations = (0..).zip(&self.records).filter(|(_, record)| record.kind == EventType::Invoke);
         let positions_by_index: BTreeMap<u64, u32> =
             invocations.map(|(position, record)| (record.index, position)).collect();
+
         let mut positions = BTreeMap::new();
         let mut lines: Vec<_> = known.operations.iter().collect();
         lines.sort_by_cached_key(|(_, (_, line))| *line);
@@ -145,6 +148,7 @@ impl Recording {
                     ),
                 });
             };
+
             if operation.is_ok() && !took_effect {
                 let end = operation.completion.map_or(0, |completion| completion.line);
                 return reject(format!(
@@ -175,6 +179,7 @@ pub(super) fn apply<'r>(all: &mut [RecordedOperation<'r>], records: &'r [Record]
         .map(|operation| operation.f())
         .chain(FUNCTIONS_WITH_RESULTS)
         .collect();
+
     for operation in all.iter_mut().filter(|operation| operation.invocation.kind == EventType::Invoke) {
         let Some(took_effect) = reading.known.get(&operation.began) else { continue };
         let was_indeterminate = operation.outcome == Outcome::Info;
@@ -190,6 +195,7 @@ pub(super) fn apply<'r>(all: &mut [RecordedOperation<'r>], records: &'r [Record]
         } else {
             operation.outcome = Outcome::Fail;
         }
+
         if was_indeterminate {
             // Its process continued, so the operation is no longer part of that session.
             operation.ended = Some(records.len() as u32);

@@ -307,6 +307,7 @@ pub(super) fn pair(recording: &Recording) -> Result<Operations<'_>, PairingError
     let mut states: ByProcess<'_, ProcessState> = ByProcess::default();
     let mut unnamed = Unnamed::default();
     let mut open_by_index = BTreeMap::new();
+
     for (position, record) in records.iter().enumerate().filter(|(_, record)| clients.has(&record.process)) {
         let position = position as u32;
         let Some(state) = states.of(&record.process) else {
@@ -320,6 +321,7 @@ pub(super) fn pair(recording: &Recording) -> Result<Operations<'_>, PairingError
             }
             continue;
         };
+
         if state.code == 0 && !matches!(record.process, Process::Client(number) if number < SYNTHETIC_PROCESS_BASE) {
             state.code = pairing.code();
         }
@@ -338,12 +340,14 @@ pub(super) fn pair(recording: &Recording) -> Result<Operations<'_>, PairingError
         state.last_ended = position;
         unnamed.ended(position);
     }
+
     let Pairing { mut all, codes, reused, without_invocation, first_ambiguous } = pairing;
     let reading = &recording.reading;
     let mut out_of_order = without_invocation > 0;
     if !reading.known.is_empty() {
         known_outcomes::apply(&mut all, records, reading, codes);
     }
+
     if recording.no_real_time {
         for operation in &mut all {
             operation.began = 0;
@@ -357,6 +361,7 @@ pub(super) fn pair(recording: &Recording) -> Result<Operations<'_>, PairingError
     if out_of_order {
         all.sort_by_cached_key(|operation| operation.began);
     }
+
     let without_invocation = if recording.no_real_time { 0 } else { without_invocation };
     Ok(Operations { notes: notes(&all, reused, without_invocation), all, ambiguous_line: first_ambiguous })
 }

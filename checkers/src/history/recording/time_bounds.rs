@@ -33,6 +33,7 @@ pub(super) fn apply(all: &mut [RecordedOperation<'_>], records: &[Record], readi
         // Give each operation its own client number (`code`), so that no process order remains.
         (1..).zip(all.iter_mut()).for_each(|(code, operation)| operation.code = code);
     }
+
     if reading.clock_error == 0 && !reading.tied {
         // The recorded order is exact, and the records may have no times at all. Only an operation
         // whose invocation is ambiguous has to move, to its earliest possible start.
@@ -45,6 +46,7 @@ pub(super) fn apply(all: &mut [RecordedOperation<'_>], records: &[Record], readi
         // Only tied timestamps are in doubt, and the tight bound keeps their recorded order.
         return;
     }
+
     let time_of = |position: u32| records.get(position as usize).map_or(u64::MAX, |record| record.time.unwrap_or(0));
     // Each entry has a sort key, the index of its operation, and whether it is the end.
     let mut events: Vec<(EventKey, u32, bool)> = Vec::with_capacity(all.len() * 2);
@@ -59,6 +61,7 @@ pub(super) fn apply(all: &mut [RecordedOperation<'_>], records: &[Record], readi
             began = began.min(time);
         }
         events.push(((began, false, number + 1), at as u32, false));
+
         if let Some(ended) = operation.ended {
             let ended = time_of(ended).max(began).saturating_add(reading.clock_error);
             let mut end_key = (ended, true, number);
@@ -71,6 +74,7 @@ pub(super) fn apply(all: &mut [RecordedOperation<'_>], records: &[Record], readi
             next_starts.insert(operation.client(), (began, false, number + 1));
         }
     }
+
     events.sort_unstable();
     for (position, (_, at, is_end)) in (0..).zip(events) {
         let operation = &mut all[at as usize];

@@ -36,6 +36,7 @@ fn has_versioned_values(recording: &Recording) -> bool {
     // The value with which each process invoked its pending operation.
     let mut pending_arguments: BTreeMap<&Process, &Datum> = BTreeMap::new();
     let mut has_version_evidence = false;
+
     for record in recording.client_records() {
         let is_register_operation =
             is_read(record) || matches!(&*record.f, "write" | "w" | "put" | "cas" | "compare-and-set");

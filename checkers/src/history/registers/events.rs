@@ -141,11 +141,13 @@ impl Processes {
         if !f.is_of_register() {
             return Err(format!("`{}` is not a register operation: expected read, write or delete", f.as_str()));
         }
+
         let mut session = self.session_of(process);
         if self.allows_reuse && matches!(self.states[session as usize], State::Retired) {
             self.sessions.retire(process);
             session = self.session_of(process);
         }
+
         match self.states[session as usize] {
             State::Busy(at) => {
                 let open = self.open[at as usize].expect("a busy process has an operation").index;
@@ -163,6 +165,7 @@ impl Processes {
             }
             State::Idle(_) => {}
         }
+
         match (f, value) {
             (Function::Write, None) => return Err("a write is invoked without a value: expected a number".to_owned()),
             (Function::Delete, Some(value)) => {
@@ -170,6 +173,7 @@ impl Processes {
             }
             _ => {}
         }
+
         // The value in a read's invocation is not a result, so ignore it.
         let value = value.filter(|_| f == Function::Write);
         let begun = PendingOperation { index: OpIndex(event.index), invoked: time, value, key, token, f };
@@ -190,6 +194,7 @@ impl Processes {
         let State::Busy(at) = self.states[session as usize] else {
             return Err(format!("{process} completes ({kind}) a {} that it never invoked", f.as_str()));
         };
+
         let op = self.open[at as usize].expect("a busy process has an operation");
         if (op.f, op.key) != (f, key) {
             return Err(format!(
@@ -205,6 +210,7 @@ impl Processes {
                 op.index, op.invoked
             ));
         }
+
         match (f, value) {
             (Function::Write, Some(value)) if op.value != Some(value) => {
                 return Err(format!(
@@ -218,6 +224,7 @@ impl Processes {
             }
             _ => {}
         }
+
         self.open[at as usize] = None;
         self.free.push(at);
         self.states[session as usize] = if event.kind == EventType::Info { State::Retired } else { State::Idle(time) };
@@ -241,6 +248,7 @@ pub(crate) fn read_events(
         events += 1;
         result.map_err(|problem| ReadError::History { line, source: HistoryError { index, problem, is_misplaced } })
     };
+
     let mut buffer = Vec::with_capacity(256);
     let mut notes = Vec::new();
     loop {
@@ -248,6 +256,7 @@ pub(crate) fn read_events(
         if text.is_empty() {
             break;
         }
+
         // Parse complete lines directly from the reader's buffer, without copying.
         let mut rest = text;
         while let Some((event, after)) = parse_line(rest)
@@ -260,6 +269,7 @@ pub(crate) fn read_events(
         }
         let used = text.len() - rest.len();
         reader.consume(used);
+
         // The next line misses the fast path or extends past the buffer.
         buffer.clear();
         let mut limited = std::io::Read::take(&mut reader, LINE_BYTES_MAX as u64 + 1);
@@ -267,6 +277,7 @@ pub(crate) fn read_events(
         if read == 0 {
             break;
         }
+
         let complete = buffer.last() == Some(&b'\n');
         if !complete && buffer.len() > LINE_BYTES_MAX {
             let problem = format!("the line is longer than {LINE_BYTES_MAX} bytes");
@@ -277,6 +288,7 @@ pub(crate) fn read_events(
             line += 1;
             continue;
         }
+
         let event: Event = match serde_json::from_slice(text) {
             Ok(event) => event,
             Err(_) if !complete => {

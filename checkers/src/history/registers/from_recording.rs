@@ -140,6 +140,7 @@ impl RegistersBuilder {
             Some(number) if self.is_plain => number as u64,
             _ => u64::from(self.texts.number(&value.to_string())),
         });
+
         self.ops.push(RegisterOp {
             invoked: u64::from(operation.began),
             completed: operation.ended.map_or(OPEN, u64::from),

@@ -46,6 +46,7 @@ pub(crate) fn registers_of_keys<E: Events>(
     let mut keys = Interner::default();
     // Maps a key's number in the file to its number in the result.
     let mut numbers: Vec<u32> = Vec::new();
+
     let notes = events.read(|event| {
         let key = keys.number(event.key);
         // Keys are numbered in order of appearance, so this is the first event of a new key.
@@ -58,6 +59,7 @@ pub(crate) fn registers_of_keys<E: Events>(
             });
         }
         let number = numbers[key as usize];
+
         if event.kind == EventType::Invoke {
             // Store the operation as indeterminate (`Info`, with no end time) until it completes.
             // Its index in `ops` is passed along, and comes back below as `begun.token`.
@@ -78,11 +80,13 @@ pub(crate) fn registers_of_keys<E: Events>(
             }
             return Ok(());
         }
+
         // The event is a completion, so fill in the result and the outcome.
         let (_, begun) = processes.end(event, key)?;
         if number == SKIPPED {
             return Ok(());
         }
+
         let op = &mut registers.ops[begun.token as usize];
         if op.f == Function::Read && event.kind == EventType::Ok {
             (op.value, op.absent) = (event.value.unwrap_or_default(), event.value.is_none());
@@ -94,6 +98,7 @@ pub(crate) fn registers_of_keys<E: Events>(
         };
         Ok(())
     })?;
+
     registers.sessions = processes.sessions();
     registers.clock = events.clock();
     registers.values = events.values();

@@ -109,6 +109,7 @@ impl Registers {
             u32::try_from(history.operations.len()).is_ok(),
             "a history of 2^32 operations or more is not supported"
         );
+
         let mut keys = Interner::default();
         let mut sessions = Sessions::default();
         let register_operations = history.operations.iter().filter(|operation| operation.f.is_of_register());
@@ -125,6 +126,7 @@ impl Registers {
             outcome: operation.outcome,
             absent: operation.value.is_none(),
         }));
+
         Registers {
             ops,
             keys: keys.into_texts(),

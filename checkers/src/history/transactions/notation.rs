@@ -80,6 +80,7 @@ fn line(
         ProcessId(process.ok_or("expected the line to start with a process, such as p0")?),
         from,
     );
+
     if tokens.next() != Some("txn") {
         return Err("expected `txn` after the process".to_owned());
     }
@@ -87,6 +88,7 @@ fn line(
     for token in tokens.by_ref().take_while(|token| !is_times(token)) {
         operation(builder, token)?;
     }
+
     for token in tokens {
         outcome = match token {
             "ok" => Outcome::Ok,
@@ -108,6 +110,7 @@ fn operation(builder: &mut TransactionHistoryBuilder, token: &str) -> Result<(),
         || format!("unknown operation `{token}`; expected append(x,1), w(x,1), r(x)=[1,2], r(x)=1, r(x)=null or r(x)");
     let (name, rest) = token.split_once('(').ok_or_else(not_understood)?;
     let (arguments, result) = rest.split_once(')').ok_or_else(not_understood)?;
+
     match (name, arguments.split_once(','), result.strip_prefix('=')) {
         ("append", Some((key, value)), None) => {
             let (key, value) = (builder.key(key), builder.value(value));

@@ -143,6 +143,7 @@ fn check(case: &Case, options: &CheckOptions) -> Verdict {
         let reason = "Linearizability requires real-time order, but the option `real_time_writes` is false.";
         return Verdict::new(CHECKER.name).unknown(Reason::NotApplicable, reason);
     }
+
     let has_versions = case.recording.iter().flat_map(|it| &it.records).any(|record| record.version.is_some());
     // The zone test does not count the reads near faults, and does not validate recorded versions.
     if case.registers.is_none()
@@ -152,6 +153,7 @@ fn check(case: &Case, options: &CheckOptions) -> Verdict {
     {
         return verdict;
     }
+
     // The case contains only an imported history.
     if let Some(recording) = &case.recording
         && case.history.operations.is_empty()
@@ -186,6 +188,7 @@ fn check(case: &Case, options: &CheckOptions) -> Verdict {
             }),
         };
     }
+
     // The case contains only a `Registers` history. Try it as it is, before converting it.
     if let Some(registers) = &case.registers
         && case.history.operations.is_empty()
@@ -197,6 +200,7 @@ fn check(case: &Case, options: &CheckOptions) -> Verdict {
             return verdict;
         }
     }
+
     let Ok(history) = case.named_history() else {
         return check_guarantee(CHECKER.name, GUARANTEE, case, options);
     };
@@ -210,6 +214,7 @@ fn check(case: &Case, options: &CheckOptions) -> Verdict {
             confirm_null_reads(&history, options, verdict)
         };
     }
+
     // Check the keys with unique values by the version graph, and the other keys by the search.
     let (mut unique, mut duplicated) = (history.clone().into_owned(), history.into_owned());
     unique.operations.retain(|operation| !duplicate_keys.contains(&operation.key));
@@ -219,6 +224,7 @@ fn check(case: &Case, options: &CheckOptions) -> Verdict {
     if fast.judgement == Judgement::Violated {
         return fast;
     }
+
     let fast = confirm_null_reads(&case.history, options, fast);
     if fast.judgement == Judgement::Violated {
         return fast;

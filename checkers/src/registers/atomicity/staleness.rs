@@ -58,10 +58,12 @@ fn check_registers(registers: &Registers, options: &CheckOptions) -> Verdict {
         return verdict
             .unknown(Reason::NotApplicable, "The history has no timestamps, so staleness cannot be measured.");
     }
+
     let graph = Graph::new(registers);
     if let Some(message) = graph.duplicate_write_message() {
         return verdict.unknown(Reason::Ambiguous, message);
     }
+
     if let Some(impossible_read) = graph.impossible.first() {
         let read = &registers.ops[impossible_read.read() as usize];
         verdict.judgement = Judgement::Violated;
@@ -78,6 +80,7 @@ fn check_registers(registers: &Registers, options: &CheckOptions) -> Verdict {
         verdict.explanation.push("No amount of staleness can explain that read.".to_owned());
         return verdict;
     }
+
     let zones = zones_by_key(registers, &graph.nodes, &graph.impossible);
     let delta = zones.iter().filter_map(|zones| zones.delta()).max().unwrap_or(0);
     let (reads, mut stale) = measure(&graph);
@@ -89,6 +92,7 @@ fn check_registers(registers: &Registers, options: &CheckOptions) -> Verdict {
             that were deleted are not measured.";
         return verdict.unknown(Reason::NothingToJudge, reason);
     }
+
     stale.sort_by_cached_key(|stale| (stale.time, stale.read.index));
     let mut versions: Vec<u64> = stale.iter().map(|stale| stale.versions).collect();
     versions.sort_unstable();
@@ -101,6 +105,7 @@ fn check_registers(registers: &Registers, options: &CheckOptions) -> Verdict {
         verdict.measure(format!("stale_ms_{name}"), time as f64 / 1e6);
         verdict.measure(format!("stale_versions_{name}"), at(versions.len()).map_or(0, |at| versions[at]) as f64);
     }
+
     let delta_ms = delta as f64 / 1e6;
     let summary = format!(
         "Of {} that could have been stale, {} returned an overwritten value, up to {:.3} ms and {} behind. Delta \
@@ -144,6 +149,7 @@ fn measure<'h>(graph: &Graph<'h>) -> (u64, Vec<Stale<'h>>) {
         let (key, at) = (node.key as usize, at as u32);
         if node.is_read { reads[key].push(at) } else { writes[key].push(at) }
     }
+
     let (mut possible, mut stale) = (0, Vec::new());
     for key in (0..registers.keys.len()).filter(|key| !deleted[*key]) {
         // The start and completion of each write, sorted by start. The writes that overwrite a
@@ -156,6 +162,7 @@ fn measure<'h>(graph: &Graph<'h>) -> (u64, Vec<Stale<'h>>) {
         for at in (0..by_begin.len()).rev() {
             earliest_end[at] = earliest_end[at + 1].min(by_begin[at].1);
         }
+
         let mut by_end: Vec<(u64, usize)> = by_begin.iter().enumerate().map(|(at, write)| (write.1, at)).collect();
         by_end.sort_unstable();
         // Visit the reads in order of their start, and mark the writes that have completed by then.
@@ -169,6 +176,7 @@ fn measure<'h>(graph: &Graph<'h>) -> (u64, Vec<Stale<'h>>) {
                 next += 1;
             }
             possible += u64::from(next > 0);
+
             // The position in `by_begin` of the first write that overwrites the returned version.
             let newer = match version {
                 UNKNOWN => continue,

@@ -65,12 +65,14 @@ pub(crate) fn check_guarantee(checker: &str, guarantee: Guarantee, case: &Case, 
     {
         return fast_verdict;
     }
+
     let near_faults = NearFaults::new(&case.faults, options.fault_aftermath);
     let mut counts = Counts::default();
     // The shortest violation among all keys, with its length.
     let mut best: Option<(usize, Explanation)> = None;
     let mut found: Vec<(&'static str, u64)> = Vec::new();
     let mut unknown_reasons = Vec::new();
+
     let history = match case.named_history() {
         Ok(history) => history,
         Err(unknown) => return unknown.verdict(checker),
@@ -85,6 +87,7 @@ pub(crate) fn check_guarantee(checker: &str, guarantee: Guarantee, case: &Case, 
                 continue;
             }
         };
+
         counts.add(&key_result);
         unknown_reasons.extend(unproven);
         verdict.violations += violations;
@@ -96,6 +99,7 @@ pub(crate) fn check_guarantee(checker: &str, guarantee: Guarantee, case: &Case, 
             best = Some((length, explanation));
         }
     }
+
     counts.record_evidence(&mut verdict);
     found.into_iter().filter(|(_, count)| *count > 0).for_each(|(kind, count)| verdict.found(kind, count));
     if let Some((_, explanation)) = best {
@@ -104,6 +108,7 @@ pub(crate) fn check_guarantee(checker: &str, guarantee: Guarantee, case: &Case, 
         explanation.operations.into_iter().for_each(|operation| verdict.involve(operation));
         return verdict;
     }
+
     let seen = match (guarantee.session, guarantee.real_time) {
         (SessionGuarantee::Reads, false) => "its session had read",
         (SessionGuarantee::Reads, true) => "another read had returned",
@@ -121,6 +126,7 @@ pub(crate) fn check_guarantee(checker: &str, guarantee: Guarantee, case: &Case, 
         );
         return verdict.unknown(Reason::NothingToJudge, reason);
     }
+
     let message = format!(
         "Checked {} of {}: {} could have been stale ({} during or shortly after a fault), and none was.",
         counted(counts.reads, "read"),
@@ -159,11 +165,13 @@ fn check_key(
         let unique_result = by_key(&unique).first().map(|key| check_key(key, guarantee, options, near_faults));
         return unique_result.and_then(Result::ok).filter(|key_result| key_result.violations > 0).ok_or(message);
     }
+
     let graph = VersionGraph::new(key, guarantee, real_time_writes);
     let mut hints: Vec<u32> = graph.stale.iter().map(|(_, node)| *node).take(HINTS_MAX).collect();
     hints.dedup();
     let cycle = find_cycle(graph.nodes.len(), &graph.families, &hints);
     assert!(cycle.is_some() || graph.stale.is_empty(), "a stale read of {} contradicts nothing", key.key);
+
     // Count the reads that are wrong by themselves. A cycle counts as one more violation only if no
     // stale read accounts for it.
     let direct = graph.findings.len() + graph.stale.len();
@@ -173,6 +181,7 @@ fn check_key(
         (0, Some(_)) => kinds.push((CONTRADICTION, 1)),
         (stale, _) => kinds.push((STALE_READ, stale)),
     }
+
     let best = match (graph.findings.first(), &cycle) {
         (Some(finding), _) => Some((1, finding.kind(), explain_finding(&graph, *finding))),
         (None, Some(cycle)) => {
@@ -181,6 +190,7 @@ fn check_key(
         }
         (None, None) => None,
     };
+
     let counts = Counts::of(&graph, near_faults);
     // For linearizability, the search resolves ambiguous reads later. For weaker guarantees, a
     // linearization is one way to prove them.

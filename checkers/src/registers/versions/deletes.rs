@@ -67,6 +67,7 @@ pub(crate) fn explains_reads_by_moving_deletes(
             Err(Some(missing)) => missing,
             Err(None) => return false,
         };
+
         let possible = ordered.deletes.iter().filter(|delete| may_observe(read, delete.operation));
         let Some(delete) = possible.min_by_key(|delete| {
             let moved = moves.get(&(read.index, delete.node)).copied().unwrap_or(0);
@@ -75,6 +76,7 @@ pub(crate) fn explains_reads_by_moving_deletes(
             return false;
         };
         *moves.entry((read.index, delete.node)).or_insert(0) += 1;
+
         // Keep the current order, but ask for the delete to come directly after the floor. Doubling
         // the positions leaves a gap for it.
         priority = ordered.position.iter().map(|position| 2 * position).collect();
@@ -138,6 +140,7 @@ impl<'g> OrderedGraph<'g> {
         for (at, node) in (1..).zip(order) {
             position[node as usize] = at;
         }
+
         let (mut deletes, mut begun) = (Vec::new(), Vec::new());
         for ((at, node), position) in (0..).zip(&graph.nodes).zip(&mut position) {
             match node.version {
@@ -151,6 +154,7 @@ impl<'g> OrderedGraph<'g> {
                 begun.push((node.begun, *position));
             }
         }
+
         deletes.sort_by_cached_key(|delete| delete.position);
         begun.sort_unstable();
         for at in (1..begun.len()).rev() {
@@ -167,6 +171,7 @@ impl<'g> OrderedGraph<'g> {
         if self.guarantee.real_time {
             visits.sort_by_cached_key(|visit| (operation(visit).invoked, visit.operation));
         }
+
         // `ends` maps completion times to positions. `completed_floor` is the newest position among
         // the operations that completed before the current one.
         let mut ends = BTreeMap::<u64, u64>::new();
@@ -179,6 +184,7 @@ impl<'g> OrderedGraph<'g> {
             floor,
             seen: first_observers.keys().copied().collect(),
         };
+
         for visit in visits {
             let op = operation(visit);
             let is_read = op.f == Function::Read;
@@ -187,6 +193,7 @@ impl<'g> OrderedGraph<'g> {
             }
             let session_floor = session_floors.entry(visit.process).or_insert(0);
             let floor = completed_floor.max(*session_floor);
+
             let position = match self.graph.nodes[visit.node as usize].version {
                 Version::SomeDelete(_) => {
                     let position = self
@@ -197,6 +204,7 @@ impl<'g> OrderedGraph<'g> {
                 }
                 _ => self.position[visit.node as usize],
             };
+
             // `is_bound`: earlier operations constrain this one. `binds`: it constrains later ones.
             if self.guarantee.session.is_bound(is_read) && position < floor {
                 return Err(first_observers.get(&floor).map(|blamed| missing(*blamed, &first_observers)));

@@ -33,6 +33,7 @@ pub(crate) fn explain_finding(graph: &VersionGraph<'_>, finding: Finding) -> Exp
     | Finding::LaterWrite { read, .. }
     | Finding::Vanished { read, .. }) = finding;
     let read = graph.history.operation(read);
+
     if let Finding::Vanished { seen, .. } = finding {
         let seen = graph.history.operation(seen);
         let (before, seen_index) = (describe(graph, seen), explanation.mention(seen));
@@ -54,9 +55,11 @@ pub(crate) fn explain_finding(graph: &VersionGraph<'_>, finding: Finding) -> Exp
         ));
         return explanation;
     }
+
     let (value, time) = (format_value(read.value), format_seconds(read.completed.unwrap_or(read.invoked)));
     let index = explanation.mention(read);
     explanation.sentences.push(format!("Key {key}: {} read {value} at {time} ({index}).", read.process));
+
     let reason = match finding {
         Finding::FailedWrite { write, .. } => {
             let write = graph.history.operation(write);
@@ -92,10 +95,12 @@ pub(crate) fn explain_cycle(graph: &VersionGraph<'_>, cycle: &[Edge]) -> Explana
     let begin =
         observed_starts.min().or_else(|| (0..parts.len()).min_by_key(|at| parts[*at].1.operations.first().copied()));
     parts.rotate_left(begin.unwrap_or_default());
+
     let pairs: Vec<String> = parts
         .iter()
         .map(|(edge, _)| format!("{} must precede {}", version_name(graph, edge.from), version_name(graph, edge.to)))
         .collect();
+
     let mut explanation = Explanation::default();
     for (_, part) in parts {
         let text = part.sentences.concat();
@@ -104,6 +109,7 @@ pub(crate) fn explain_cycle(graph: &VersionGraph<'_>, cycle: &[Edge]) -> Explana
         explanation.sentences.push(format!("{text}."));
         explanation.operations.extend(part.operations);
     }
+
     explain_inferred_reads(graph, &mut explanation);
     explanation
         .sentences
@@ -267,6 +273,7 @@ fn explain_real_time_writes(graph: &VersionGraph<'_>, explanation: &mut Explanat
             cause.process
         );
     };
+
     let change = history.operation(change);
     // The clearest witness is an earlier operation of the same writer.
     let saw_older = |operation: &&Operation| {
@@ -281,6 +288,7 @@ fn explain_real_time_writes(graph: &VersionGraph<'_>, explanation: &mut Explanat
     let writer_ops = writer_ops.filter(|operation| operation.process == change.process);
     let witness = writer_ops.filter(saw_older).max_by_key(|operation| operation.index);
     let witness = witness.unwrap_or_else(|| history.operation(older.visible_by));
+
     let (witness_did, change_did) = (
         describe_and_mention(explanation, witness, history.key),
         describe_and_mention(explanation, change, history.key),

@@ -164,12 +164,14 @@ impl<'k> VersionGraph<'k> {
             stale: Vec::new(),
             possibly_stale: Vec::new(),
         };
+
         let finished = if required.real_time {
             CompletedOperations::new(history, required.session)
         } else {
             CompletedOperations::default()
         };
         graph.add_visits(required, real_time_writes, &finished);
+
         graph.add_initial_family();
         // Explanations use the first family that has an edge. If writes are visits, the visit
         // families repeat the write edges less clearly, so the write family goes first.
@@ -184,6 +186,7 @@ impl<'k> VersionGraph<'k> {
         if real_time_writes && !writes_first {
             graph.add_real_time_writes();
         }
+
         graph.find_stale(required.session, real_time_writes, &finished);
         graph
     }
@@ -202,11 +205,13 @@ impl<'k> VersionGraph<'k> {
             operations.extend(changes.filter(counts));
         }
         operations.sort_by_cached_key(|position| (history.operation(*position).process, *position));
+
         let mut node_of_delete: Vec<(u32, u32)> = Vec::with_capacity(history.deletes.len());
         node_of_delete
             .extend(history.deletes.iter().zip(self.first_delete_node()..).map(|(delete, node)| (*delete, node)));
         node_of_delete.sort_unstable();
         let deletes = Deletes::new(history);
+
         let mut process = None;
         let mut session_floor: Floor = None;
         for position in operations {
@@ -214,6 +219,7 @@ impl<'k> VersionGraph<'k> {
             if process.replace(operation.process) != Some(operation.process) {
                 session_floor = None;
             }
+
             let is_read = operation.f == Function::Read;
             let node = match (operation.f, operation.value) {
                 (Function::Delete, _) => {
@@ -237,6 +243,7 @@ impl<'k> VersionGraph<'k> {
                     self.node_for_null_read(position, floor, real_time_writes, &deletes)
                 }
             };
+
             let Some(node) = node else { continue };
             self.visits.push(Visit { process: operation.process, operation: position, node });
             // `binds` is true if the guarantee requires later operations to reflect this one.
@@ -269,6 +276,7 @@ impl<'k> VersionGraph<'k> {
         if deletes.first_begun > done {
             return Some(INITIAL);
         }
+
         let some_delete =
             |begun| Node { version: Version::SomeDelete(read), begun, visible_at: done, visible_by: read };
         let node = match floor {
@@ -282,6 +290,7 @@ impl<'k> VersionGraph<'k> {
                 if possible.is_empty() || deletes.begun_min_from[from] > done {
                     return self.record_finding(Finding::Vanished { read, seen });
                 }
+
                 // A session cannot observe its own later delete, which tied times would otherwise
                 // allow.
                 let reader = self.history.operation(read);
@@ -296,6 +305,7 @@ impl<'k> VersionGraph<'k> {
                 if first.is_none() && are_all {
                     return self.record_finding(Finding::Vanished { read, seen });
                 }
+
                 if let (Some(only), None, true) = (first, second, are_all) {
                     let node = self.first_delete_node() + only.number;
                     let delete_node = &mut self.nodes[node as usize];
@@ -309,6 +319,7 @@ impl<'k> VersionGraph<'k> {
                 some_delete(deletes.begun_min_from[from])
             }
         };
+
         self.nodes.push(node);
         Some(self.nodes.len() as u32 - 1)
     }
@@ -398,6 +409,7 @@ impl<'k> VersionGraph<'k> {
         let history = self.history;
         let changes = history.writes.iter().chain(&history.deletes);
         let first_acknowledged = changes.filter_map(|change| history.operation(*change).acknowledged()).min();
+
         // Per session, track the first visit of each node, the start of the current run of equal
         // nodes, and the newest version.
         let mut first_visit: Vec<(ProcessId, usize)> = vec![(ProcessId(0), usize::MAX); self.nodes.len()];
@@ -414,6 +426,7 @@ impl<'k> VersionGraph<'k> {
             if !same_session || before.is_some_and(|before| before.node != visit.node) {
                 run_start = at;
             }
+
             let node = self.nodes[visit.node as usize];
             let operation = history.operation(visit.operation);
             let is_read = operation.f == Function::Read;
@@ -431,6 +444,7 @@ impl<'k> VersionGraph<'k> {
             if first.1 == usize::MAX || first.0 != visit.process {
                 *first = (visit.process, at);
             }
+
             if is_read {
                 let finished = finished.floor(operation.invoked);
                 let newest = session_newest.max(finished.map_or(0, |(begun, _)| begun));
@@ -443,6 +457,7 @@ impl<'k> VersionGraph<'k> {
                     self.possibly_stale.push(visit.operation);
                 }
             }
+
             if required.binds(is_read) && (operation.value.is_some() || !is_read) {
                 session_newest = session_newest.max(node.begun);
                 session_seen = true;

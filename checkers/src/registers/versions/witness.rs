@@ -37,6 +37,7 @@ pub(crate) fn order(calls: &[Called<RegisterCall>]) -> Option<Vec<u32>> {
     if values == usize::MAX {
         return None;
     }
+
     let unwritten = Version { write: None, reads: Vec::new(), first_end: u64::MAX, last_begin: 0 };
     let mut versions = vec![unwritten; values + 1];
     versions[INITIAL].first_end = 0;
@@ -54,6 +55,7 @@ pub(crate) fn order(calls: &[Called<RegisterCall>]) -> Option<Vec<u32>> {
         version.first_end = version.first_end.min(call.ended.map_or(u64::MAX, |ended| ended + 1));
         version.last_begin = version.last_begin.max(call.began + 1);
     }
+
     // Omit indeterminate writes that no read observed.
     let took_effect = |version: &Version| version.first_end != u64::MAX;
     let effective: Vec<&Version> = versions.iter().filter(|version| took_effect(version)).collect();
@@ -66,6 +68,7 @@ pub(crate) fn order(calls: &[Called<RegisterCall>]) -> Option<Vec<u32>> {
     if !effective.iter().all(is_written_in_time) {
         return None;
     }
+
     // `some_order` puts `a` before `b` whenever `a.enter < b.exit`.
     let member = |(node, version): (usize, &&Version)| Member {
         node: node as u32,
@@ -75,6 +78,7 @@ pub(crate) fn order(calls: &[Called<RegisterCall>]) -> Option<Vec<u32>> {
     let family: Vec<Member> = effective.iter().enumerate().map(member).collect();
     let priority: Vec<u64> = effective.iter().map(|version| version.first_end).collect();
     let order = some_order(effective.len(), &[family], &priority)?;
+
     let calls_of = |node: &u32| {
         let version = effective[*node as usize];
         version.write.into_iter().chain(version.reads.iter().copied())

@@ -64,6 +64,7 @@ pub(crate) fn check_visibility(checker: &str, model: Model, registers: &Register
         unknown_reads: graph.unknown_reads,
         evidence,
     };
+
     let mut verdict = initial_verdict(checker, &counts);
     if let Some(message) = graph.duplicate_write_message() {
         return verdict.unknown(Reason::Ambiguous, message);
@@ -71,6 +72,7 @@ pub(crate) fn check_visibility(checker: &str, model: Model, registers: &Register
     if evidence > 0 && fast_path::has_one_order(&graph) {
         return holding_verdict(verdict, &counts);
     }
+
     let mut check = VisibilityCheck { graph: &graph, options, found: Vec::new(), explanation: None };
     let ended = check.run(model);
     for impossible_read in &graph.impossible {
@@ -84,6 +86,7 @@ pub(crate) fn check_visibility(checker: &str, model: Model, registers: &Register
         explanation.operations.into_iter().for_each(|operation| verdict.involve(operation));
         return verdict;
     }
+
     match ended {
         Err(why) => verdict.inconclusive(why),
         Ok(()) if evidence == 0 => {
@@ -249,6 +252,7 @@ impl VisibilityCheck<'_, '_> {
         // index then holds the reads, each of which stands for the version that it returned.
         let after_reads = model == Model::Session(SessionEdges::AfterReads);
         let by_key = ByKey::new(graph, session_order, |node| graph.nodes[node as usize].is_read == after_reads);
+
         // `overwrites` collects new constraints on the version order. `stale` collects the edges
         // that contradict visibility. `initial_reads` pairs a visible write with a read that
         // returned the initial version.
@@ -262,6 +266,7 @@ impl VisibilityCheck<'_, '_> {
             if !node.is_read || node.version == UNKNOWN {
                 continue;
             }
+
             let read = at as u32;
             let row = clocks.row(read);
             for group in by_key.groups(node.key) {
@@ -276,6 +281,7 @@ impl VisibilityCheck<'_, '_> {
                     initial_reads.push((older, read));
                     break;
                 }
+
                 let edge = Overwrite { older, newer: node.version, read };
                 if after_reads {
                     overwrites.push(edge);
@@ -286,12 +292,14 @@ impl VisibilityCheck<'_, '_> {
                 }
             }
         }
+
         if !initial_reads.is_empty() {
             self.found.push(("initial-read", initial_reads.len() as u64));
         }
         if !stale.is_empty() {
             self.found.push(("stale-read", stale.len() as u64));
         }
+
         if let Some((change, read)) = initial_reads.first() {
             self.explanation = Some(Explainer::new(graph).initial_read(
                 &|_| EdgeGraph::new(graph, session_order, &[]),
@@ -345,6 +353,7 @@ impl VisibilityCheck<'_, '_> {
             chains[*chain as usize].push(node as u32);
         }
         let views = Views { graph, session_order, changes: &changes, chains: &chains, others_read };
+
         let mut steps_left = self.options.budget.steps_max;
         for chain in 0..session_order.chains() as u32 {
             if self.options.budget.is_over() {
@@ -360,6 +369,7 @@ impl VisibilityCheck<'_, '_> {
                 );
                 Inconclusive::new(Reason::Steps, message)
             })?;
+
             let session = graph.nodes[chains[chain as usize][0] as usize].session;
             let reader = (!others_read).then_some(session);
             match found {

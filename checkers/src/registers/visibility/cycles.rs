@@ -146,6 +146,7 @@ impl EdgeGraph<'_> {
             if states[*start as usize] != VisitState::New {
                 continue;
             }
+
             // Each stack entry is the edge into an open node and the number of its edges explored
             // so far.
             let mut path = vec![(Edge { to: *start, kind: EdgeKind::Session }, 0)];

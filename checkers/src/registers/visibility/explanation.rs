@@ -165,6 +165,7 @@ impl Explainer<'_, '_> {
             })
             .collect();
         self.explain_overwrites(edge_graph, cycle, &mut Vec::new());
+
         // Describe the runs of other edges that connect the overwrite edges.
         let mut at = 0;
         while at < cycle.len() {
@@ -176,6 +177,7 @@ impl Explainer<'_, '_> {
             }
             at += run.max(1);
         }
+
         let (last, first) = (overwrites.last(), overwrites.first());
         if let (Some(last), Some(first)) = (last, first) {
             let conclusion = if overwrites.len() == 1 {

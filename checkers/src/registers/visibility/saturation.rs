@@ -163,6 +163,7 @@ impl View<'_, '_, '_> {
                 path.push(before);
                 continue;
             }
+
             path.pop();
             self.spend_steps(self.width)?;
             let row = self.rows.len();
@@ -175,6 +176,7 @@ impl View<'_, '_, '_> {
                     self.rows.extend_from_within(from..from + self.width);
                 }
             }
+
             if predecessors[1] != NONE {
                 self.merge_clock(node, predecessors[1]);
                 self.next_reader[node as usize] = self.first_reader[predecessors[1] as usize];
@@ -243,17 +245,20 @@ impl View<'_, '_, '_> {
         self.next_from.push(self.first_from[edge.older as usize]);
         self.first_from[edge.older as usize] = self.overwrites.len() as u32;
         self.overwrites.push(edge);
+
         let mut pending_edges = vec![(edge.older, edge.newer)];
         while let Some((from, to)) = pending_edges.pop() {
             self.spend_steps(self.width)?;
             if !self.merge_clock(to, from) {
                 continue;
             }
+
             let node = self.shared.graph.nodes[to as usize];
             let chain = self.shared.session_order.chain[to as usize];
             if node.is_read && chain == self.chain {
                 reads_to_check.push(to);
             }
+
             // The clock grew, so pass it on to all successors: the next operation of the chain, the
             // readers, and the targets of overwrite edges.
             let after =

@@ -44,6 +44,7 @@ impl SessionOrder {
             position: vec![0; count],
             lengths: Vec::new(),
         };
+
         // For each session, the chain and last node of its reads and of its writes.
         let mut reads = vec![(NONE, NONE); sessions];
         let mut writes = vec![(NONE, NONE); sessions];
@@ -57,6 +58,7 @@ impl SessionOrder {
                     continue;
                 }
             };
+
             if tail.0 == NONE {
                 tail.0 = session_order.lengths.len() as u32;
                 session_order.lengths.push(0);
@@ -83,6 +85,7 @@ pub(crate) fn topological_order(graph: &Graph<'_>, session_order: &SessionOrder)
     const NEW: u8 = 0;
     const OPEN: u8 = 1;
     const DONE: u8 = 2;
+
     let count = graph.nodes.len();
     let mut state = vec![NEW; count];
     let mut order = Vec::with_capacity(count);
@@ -91,6 +94,7 @@ pub(crate) fn topological_order(graph: &Graph<'_>, session_order: &SessionOrder)
         if state[start as usize] == DONE {
             continue;
         }
+
         path.push(start);
         while let Some(node) = path.last().copied() {
             state[node as usize] = OPEN;
@@ -238,6 +242,7 @@ impl ByKey {
         if members.first().is_none_or(|first| first.0 >= visible) {
             return None;
         }
+
         // The operations on a key are usually spread evenly over the chain, so guess the position
         // by interpolation. Then take growing steps from the guess until the answer lies between
         // `low` and `high`, and finish with a binary search.
@@ -266,6 +271,7 @@ impl ByKey {
                 step *= 4;
             }
         }
+
         let within = members[low..high].partition_point(|member| member.0 < visible);
         Some(members[low + within - 1].1)
     }

@@ -30,6 +30,7 @@ pub(super) fn turns<M: SequentialModel<Call = Call>>(
     let puts = puts(calls);
     let mut both = puts.iter().filter_map(|(put, taken)| Some((*put, (*taken)?)));
     let (Some(first), Some(other)) = (both.next(), both.next()) else { return Vec::new() };
+
     // Run two puts and their takes in both orders. A queue accepts only takes in the order of the
     // puts, and a stack accepts only the reverse.
     let is_possible = |order: [usize; 4]| {
@@ -42,6 +43,7 @@ pub(super) fn turns<M: SequentialModel<Call = Call>>(
             (false, true) => (lifo_order(calls, &puts), true),
             _ => return Vec::new(),
         };
+
     let mut turns = vec![None; calls.len()];
     for (place, put) in (1..).zip(order) {
         let (call, taken) = puts[put as usize];

@@ -202,6 +202,7 @@ pub(crate) fn check_as_recorded<M: Model>(name: &str, model: &M, case: &Case, op
     if recording.no_real_time {
         return verdict.unknown(Reason::NoRealTime, "The history has no real-time order, which this model requires.");
     }
+
     let operations = match recording.operations() {
         Ok(operations) => operations,
         Err(error) => {
@@ -209,6 +210,7 @@ pub(crate) fn check_as_recorded<M: Model>(name: &str, model: &M, case: &Case, op
             return verdict.unknown(Reason::Malformed, format!("{problem}, so the history cannot be checked."));
         }
     };
+
     let mut objects: BTreeMap<Option<Datum>, Object<Vec<Called<Call>>>> = BTreeMap::new();
     for operation in operations.all.iter().filter(|operation| operation.outcome != Outcome::Fail) {
         let call = Call::of(operation);
@@ -220,6 +222,7 @@ pub(crate) fn check_as_recorded<M: Model>(name: &str, model: &M, case: &Case, op
         let (began, ended) = (u64::from(operation.began), operation.ended.map(u64::from));
         object.calls.push(Called { call, began, ended, optional: false });
     }
+
     let objects: Vec<_> = objects.into_values().collect();
     check_objects(&objects, verdict, options, "not-linearizable", PriorCounts::default(), |object| {
         (check_calls(model, object, &options.budget, options.orders.as_ref()), count_observations(&object.calls), None)
@@ -236,6 +239,7 @@ fn check_calls<M: Model>(
     let (adapter, initial, calls) = (ModelAdapter(model), [model.initial()], &object.calls);
     let turns = heuristic::turns(&adapter, &initial[0], calls);
     let model_failure = || model.failure().map(|why| ObjectResult::Unknown(Inconclusive::new(Reason::GaveUp, why)));
+
     let mut found = Ended::Linearizable;
     for width in WIDTHS.into_iter().chain([usize::MAX]) {
         let hints = SearchHints { width, turns: &turns, records_order: orders.is_some(), ..SearchHints::default() };
@@ -254,6 +258,7 @@ fn check_calls<M: Model>(
             break;
         }
     }
+
     let failed = match found {
         Ended::Impossible(failed) => failed,
         Ended::Unknown(why) => return ObjectResult::Unknown(why),
@@ -262,6 +267,7 @@ fn check_calls<M: Model>(
     if let Some(orders) = orders {
         orders.add_longest(&adapter, &initial[0], object, budget);
     }
+
     // Minimize the counterexample if it is small enough. Otherwise report all calls that began
     // before the failed call ended.
     let end = calls[failed].ended.expect("an operation that cannot be linearized has completed");

@@ -170,6 +170,7 @@ impl Appended<'_, '_> {
         if let Some(violation) = self.thin_air(longest, &parsed) {
             return Some(violation);
         }
+
         for read in &self.reads {
             work.spend(1 + read.1.len() as u64 / 64)?;
             if !longest.1.starts_with(read.1) {
@@ -181,9 +182,11 @@ impl Appended<'_, '_> {
                 return self.thin_air(*read, &parsed);
             }
         }
+
         let Some(ends) = parsed.ends() else { return self.check_contents_and_lengths(work) };
         let texts: Vec<&str> =
             std::iter::once(0).chain(ends.iter().copied()).zip(&ends).map(|(from, to)| &longest.1[from..*to]).collect();
+
         // Match equal appends in order of completion. Success gives a valid order, but failure
         // proves nothing, because another matching may work.
         let mut unmatched: BTreeMap<&str, std::vec::IntoIter<usize>> = BTreeMap::new();
@@ -209,6 +212,7 @@ impl Appended<'_, '_> {
             is_unambiguous &= self.parts.calls[text].len() == 1;
             all.push(change(at, call));
         }
+
         // Acknowledged appends that no read contains come after all reads.
         for (text, calls) in &self.parts.calls {
             let unseen: Vec<usize> = unmatched.remove(text).map_or_else(|| calls.clone(), Iterator::collect);
@@ -216,6 +220,7 @@ impl Appended<'_, '_> {
                 unseen.into_iter().map(|call| change(texts.len() + 1, call)).filter(|call| call.ended != u64::MAX),
             );
         }
+
         for (at, text) in &self.reads {
             let place = match ends.binary_search(&text.len()) {
                 _ if text.is_empty() => 0,
@@ -229,6 +234,7 @@ impl Appended<'_, '_> {
             let Called { began, ended, .. } = self.calls[*at];
             all.push(Placed { place: 2 * place as u64 + 1, is_read: true, began, ended: ended?, call: *at });
         }
+
         let Some((early, late)) = contradiction(&mut all) else { return Some(Decided::Holds) };
         if !is_unambiguous {
             return self.check_contents_and_lengths(work);
@@ -375,6 +381,7 @@ impl Appended<'_, '_> {
                 *length = sum;
             });
         }
+
         // Returns `count` with the total length of the first `count` appends of a list.
         let up_to = |list: &[(u64, u64)], count: usize| if count == 0 { (0, 0) } else { (count, list[count - 1].1) };
         let mut scanned_bytes = 0;
@@ -389,6 +396,7 @@ impl Appended<'_, '_> {
             {
                 return Some(lost_append);
             }
+
             let appends = |count: usize| text::counted(count as u64, "append");
             if (text.len() as u64) < before.1 {
                 let sentence = format!(
@@ -418,11 +426,13 @@ impl Appended<'_, '_> {
             }
         }
         puts.sort_unstable();
+
         // A running maximum: the latest time at which any put so far may have taken effect.
         let mut until: Vec<u64> = puts.iter().map(|(_, ended, _)| *ended).collect();
         for at in 1..until.len() {
             until[at] = until[at].max(until[at - 1]);
         }
+
         let texts: std::collections::BTreeSet<&str> = puts.iter().map(|(_, _, text)| *text).collect();
         let mut scanned_bytes = 0;
         for (read, text) in &self.reads {
@@ -430,6 +440,7 @@ impl Appended<'_, '_> {
             if scanned_bytes > SCANNED_BYTES_MAX {
                 return None;
             }
+
             let mut starts: Vec<usize> =
                 texts.iter().filter(|put| text.starts_with(**put)).map(|put| put.len()).collect();
             starts.push(0);
@@ -438,6 +449,7 @@ impl Appended<'_, '_> {
                 let sentence = "No put followed by appends produces this result.";
                 return Some(Decided::violated("thin-air", vec![*read], sentence));
             }
+
             let call = &self.calls[*read];
             let begun = puts.partition_point(|(began, ..)| Some(*began) <= call.ended);
             // No put can have replaced an append that started at or after this time.

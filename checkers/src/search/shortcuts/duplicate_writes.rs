@@ -69,6 +69,7 @@ pub(crate) fn decide(accesses: &[Access], initial: Option<u64>) -> TimingResult 
     // Shift times by one, so that 0 precedes every operation.
     let begin = |access: &Access| access.began.saturating_add(1);
     let end = |access: &Access| access.ended.map_or(u64::MAX, |ended| ended.saturating_add(1));
+
     // Create the initial version, and then one version for each write.
     let mut versions =
         vec![Version { first_end: 0, last_begin: 0, first_end_access: usize::MAX, last_begin_access: usize::MAX }];
@@ -91,6 +92,7 @@ pub(crate) fn decide(accesses: &[Access], initial: Option<u64>) -> TimingResult 
             completed.push((write.ended, write.began));
         }
     }
+
     for value_writes in value_writes.values_mut() {
         value_writes.completed.sort_by_cached_key(|write| (write.began, write.version));
         value_writes.indeterminate.sort_by_cached_key(|write| (write.began, write.version));
@@ -100,12 +102,14 @@ pub(crate) fn decide(accesses: &[Access], initial: Option<u64>) -> TimingResult 
         });
         value_writes.latest = latest.collect();
     }
+
     // `completed` holds the completion and invocation time of each completed write. Sort it by
     // completion, and replace each invocation time with the latest one so far.
     completed.sort_unstable();
     for at in 1..completed.len() {
         completed[at].1 = completed[at].1.max(completed[at - 1].1);
     }
+
     // Add the reads. `versions` gets every read, and `certain` gets only those with one candidate.
     let mut certain = versions.clone();
     let mut all_certain = true;
@@ -123,6 +127,7 @@ pub(crate) fn decide(accesses: &[Access], initial: Option<u64>) -> TimingResult 
                 None | Some(Candidates::Nothing) => return TimingResult::Violated(vec![at]),
             };
         all_certain &= is_certain;
+
         // Extends the time bounds of a version to include this read.
         let see = |version: &mut Version| {
             if ended < version.first_end {
@@ -137,6 +142,7 @@ pub(crate) fn decide(accesses: &[Access], initial: Option<u64>) -> TimingResult 
             see(&mut certain[seen]);
         }
     }
+
     match (contradiction(&versions), all_certain) {
         (None, _) => TimingResult::Valid,
         (Some(found), true) => TimingResult::Violated(found),
@@ -161,6 +167,7 @@ impl ValueWrites {
         // Count the writes of each kind that started before the read completed.
         let indeterminate = self.indeterminate.partition_point(|write| write.began <= ended);
         let begun = self.completed.partition_point(|write| write.began <= ended);
+
         let mut possible = 0;
         let mut best: Option<Write> = None;
         let mut examined = 0;
@@ -176,6 +183,7 @@ impl ValueWrites {
                 possible += 1;
                 break;
             }
+
             let write = self.completed[at];
             if write.ended >= overwritten {
                 possible += 1;
@@ -187,6 +195,7 @@ impl ValueWrites {
                 }
             }
         }
+
         let best = best.or_else(|| self.indeterminate[..indeterminate].last().copied());
         match (best, possible + indeterminate) {
             (Some(write), 1) => Candidates::One(write.version),
@@ -203,6 +212,7 @@ fn contradiction(versions: &[Version]) -> Option<Vec<usize>> {
     let mut by_end: Vec<u32> = (0..versions.len() as u32).collect();
     by_end.sort_by_cached_key(|at| (versions[*at as usize].first_end, *at));
     let version_at = |at: u32| &versions[at as usize];
+
     // For each prefix of `by_end`, the two versions with the latest invocations. The second is
     // needed because a version must not be compared with itself.
     let mut last: Vec<[u32; 2]> = Vec::with_capacity(by_end.len());
@@ -218,6 +228,7 @@ fn contradiction(versions: &[Version]) -> Option<Vec<usize>> {
             [first, second]
         });
     }
+
     for at in &by_end {
         let version = version_at(*at);
         // The first `before` versions must precede this version. There is a conflict if this

@@ -125,10 +125,12 @@ impl Versions {
             let end = access.ended.map_or(u64::MAX, time);
             zones.push(Zone { written: time(access.began), first_end: end, last_read: 0 });
         }
+
         by_value.sort_unstable();
         if by_value.windows(2).any(|pair| pair[0].0 == pair[1].0) {
             return None;
         }
+
         for (at, read) in accesses.iter().enumerate().filter(|(_, access)| access.is_read) {
             let version = match read.value {
                 Some(value) => match by_value.binary_search_by_key(&value, |(value, _)| *value) {
@@ -191,6 +193,7 @@ fn order(zones: &[Zone]) -> Result<(), Vec<u32>> {
     }
     forward.sort_by_cached_key(|at| (zone_at(*at).first_end, *at));
     others.sort_by_cached_key(|at| (zone_at(*at).last_begin(), *at));
+
     // Each iteration forms one chunk. It consists of `forward[from..to]`, which spans the times
     // `begin..end`, and of the other zones `within` that span.
     let (mut from, mut next_other) = (0, 0);
@@ -202,6 +205,7 @@ fn order(zones: &[Zone]) -> Result<(), Vec<u32>> {
             end = end.max(zone_at(forward[to]).last_begin());
             to += 1;
         }
+
         while next_other < others.len() && zone_at(others[next_other]).last_begin() <= begin {
             next_other += 1;
         }
@@ -210,6 +214,7 @@ fn order(zones: &[Zone]) -> Result<(), Vec<u32>> {
             within.extend(Some(others[next_other]).filter(|at| zone_at(*at).first_end < end));
             next_other += 1;
         }
+
         order_of_chunk(zones, &forward[from..to], &within)?;
         from = to;
     }

@@ -123,11 +123,13 @@ fn check_version_values(register: Register<'_>, sorted: &[Versioned]) -> Result<
             }
         }
     }
+
     let writes = sorted.iter().filter(|at| !is_read(call(at))).count();
     // These numbers probably count something other than writes of this key.
     if (writes > 2 && written * 2 <= writes) || (wrong > right && wrong > 1) {
         return Err(Decided::Open);
     }
+
     if let Some(calls) = twice {
         let sentence = "Two writes cannot have the same version.";
         return Err(Decided::violated("version-written-twice", calls.to_vec(), sentence));
@@ -232,6 +234,7 @@ impl<'c> VersionOrder<'c> {
     fn fill(&self) -> Result<Vec<usize>, Decided> {
         let Register { calls, versions, initial } = self.register;
         let ended = |call: usize| calls[call].ended.unwrap_or(u64::MAX);
+
         // The unversioned changes, grouped by stored value and sorted by invocation time.
         let mut by_value: BTreeMap<u32, Vec<usize>> = BTreeMap::new();
         for (at, call) in calls.iter().enumerate().filter(|(at, _)| versions[*at].is_none()) {
@@ -239,6 +242,7 @@ impl<'c> VersionOrder<'c> {
                 by_value.entry(value).or_default().push(at);
             }
         }
+
         // For each value, the index in its `by_value` list of the first change that may still be
         // usable.
         let mut next: BTreeMap<u32, usize> = BTreeMap::new();
@@ -251,6 +255,7 @@ impl<'c> VersionOrder<'c> {
         // The current value, the position since which the register has held it, and the last
         // versioned write.
         let (mut value, mut since, mut written_by) = (initial, 0, None);
+
         for (at, Versioned { call, version }) in self.sorted.iter().enumerate() {
             // An inserted write needs an unused version between this call and the previous one.
             let own = u64::from(!is_read(calls[*call].call));
@@ -265,6 +270,7 @@ impl<'c> VersionOrder<'c> {
                 while all.get(*first).is_some_and(|other| used[*other] || ended(*other) < self.begun[at]) {
                     *first += 1;
                 }
+
                 let is_candidate = |other: &usize| {
                     let is_valid = found(calls[*other].call).is_none_or(|found| found == value);
                     has_version_gap
@@ -286,12 +292,14 @@ impl<'c> VersionOrder<'c> {
                         _ => Decided::Open,
                     });
                 };
+
                 used[source] = true;
                 order.push((at, Role::Needed, calls[source].began, source));
                 value_spans.entry(value).or_default().push((since, at));
                 // At one position, reads sort before the needed write.
                 (value, since) = (needed, at + 1);
             }
+
             order.push((at, Role::Itself, 0, *call));
             if let Some(new) = stored_value(calls[*call].call) {
                 if since <= at {
@@ -301,12 +309,14 @@ impl<'c> VersionOrder<'c> {
             }
         }
         value_spans.entry(value).or_default().push((since, self.sorted.len()));
+
         // For each position, the next position whose call overwrites the value without observing
         // it.
         let mut next_overwrite = vec![self.sorted.len(); self.sorted.len() + 1];
         for (at, Versioned { call, .. }) in self.sorted.iter().enumerate().rev() {
             next_overwrite[at] = if found(calls[*call].call).is_none() { at } else { next_overwrite[at + 1] };
         }
+
         // Place the remaining unversioned calls that must take effect. Real time allows each of
         // them the positions `from..to`.
         for (at, call) in calls.iter().enumerate().filter(|(at, _)| versions[*at].is_none() && !used[*at]) {
@@ -327,6 +337,7 @@ impl<'c> VersionOrder<'c> {
             let (place, role) = place.ok_or(Decided::Open)?;
             order.push((place, role, call.began, at));
         }
+
         order.sort_unstable();
         Ok(order.into_iter().map(|(.., call)| call).collect())
     }

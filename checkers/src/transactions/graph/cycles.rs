@@ -177,6 +177,7 @@ impl<'a, 'b> Search<'a, 'b> {
         let mut queue = VecDeque::from([(start, 0)]);
         // The best goal so far: its predecessor, the edge from there, and the distance.
         let mut end: Option<(u32, u32, u32)> = None;
+
         while let Some((vertex, length)) = queue.pop_front() {
             if end.is_some_and(|(_, _, shortest)| shortest <= length) {
                 break;
@@ -188,6 +189,7 @@ impl<'a, 'b> Search<'a, 'b> {
             if !self.step_budget.spend(self.graph.outgoing(node).len() as u64 + 1) {
                 return None;
             }
+
             for (at, arc) in (0_u32..).zip(self.graph.outgoing(node)) {
                 if arc.kind & self.mask == 0 {
                     continue;
@@ -197,6 +199,7 @@ impl<'a, 'b> Search<'a, 'b> {
                 if is_goal(arc.to, next) && end.is_none_or(|(_, _, shortest)| length < shortest) {
                     end = Some((vertex, at, length));
                 }
+
                 let to = arc.to * self.states + next;
                 let (round, before) = self.visited[to as usize];
                 if (round == self.rounds && before <= length) || !may_visit(arc.to, next) {
@@ -207,6 +210,7 @@ impl<'a, 'b> Search<'a, 'b> {
                 if arc.kind & PASS != 0 { queue.push_front((to, length)) } else { queue.push_back((to, length)) }
             }
         }
+
         let (mut vertex, at, _) = end?;
         let mut walk = vec![(vertex / self.states, at)];
         while vertex != start {
@@ -328,6 +332,7 @@ pub(crate) fn find_named(
     else {
         return None;
     };
+
     let scope_edge = match scope {
         Scope::Plain => 0,
         Scope::Session => SESSION,
@@ -342,6 +347,7 @@ pub(crate) fn find_named(
         Anomaly::GSingle(_) => (RW, WW | WR),
         _ => (RW, WW | WR | RW),
     };
+
     let step = |state: u32, kind: u8| {
         let kind = kind & !INFERRED;
         if kind & PASS != 0 {
@@ -358,6 +364,7 @@ pub(crate) fn find_named(
         }
         Some(next)
     };
+
     let is_done = |state: u32| {
         let scope_seen = scope == Scope::Plain || state & SEEN_SCOPE != 0;
         scope_seen
@@ -368,6 +375,7 @@ pub(crate) fn find_named(
                 _ => true,
             }
     };
+
     let mut search = Search::new(graph, (deps | scope_mask(scope)) & components.mask, STATES, step_budget);
     let mut best: Option<Vec<Step>> = None;
     for members in &components.members {
@@ -377,6 +385,7 @@ pub(crate) fn find_named(
                 if kind != first || !components.same_component(from, arc.to) {
                     continue;
                 }
+
                 let start = match kind {
                     RW => AFTER_RW,
                     WR => SEEN_WR,
@@ -389,6 +398,7 @@ pub(crate) fn find_named(
                     walk.insert(0, (from, at));
                     simple_cycle(search.steps(&walk), &|part| part.len() > 1 && classify(part) == anomaly)
                 });
+
                 if let Some(cycle) = cycle
                     && best.as_ref().is_none_or(|best| cycle.len() < best.len())
                 {

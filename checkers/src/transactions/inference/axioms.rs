@@ -81,6 +81,7 @@ pub(crate) fn direct(history: &TransactionHistory, observed: &Observed, in_order
         if reads.len() < 2 {
             continue;
         }
+
         sources.load(id.0, reads);
         for (earlier, first) in &sources.first {
             let from = if in_order { *first as usize + 1 } else { 0 };
@@ -90,6 +91,7 @@ pub(crate) fn direct(history: &TransactionHistory, observed: &Observed, in_order
                     out.push(Inferred { key: read.key, earlier: *earlier, later: read.from, reader: id.0 });
                 }
             };
+
             // Find the reads of keys that `earlier` wrote, by iterating over the shorter of the two
             // lists.
             if rest.len() <= 2 * writes.len() {
@@ -171,6 +173,7 @@ pub(crate) fn closure(
         if !step_budget.spend(order.len() as u64 * COLUMNS as u64) {
             return false;
         }
+
         for node in &order {
             let mut clock = clocks[*node as usize];
             if let Some((chain, position)) = chains.positions.get(*node as usize)
@@ -184,6 +187,7 @@ pub(crate) fn closure(
                 to.iter_mut().zip(clock).for_each(|(to, from)| *to = (*to).max(from));
             }
         }
+
         for (id, _) in history.iter() {
             let clock = &clocks[id.0 as usize];
             for read in observed.reads.of(id.0) {
@@ -206,6 +210,7 @@ pub(crate) fn closure(
                     out.push(Inferred { key: read.key, earlier: last.transaction, later: read.from, reader: id.0 });
                 }
             }
+
             if extent == Extent::New {
                 continue;
             }
@@ -297,6 +302,7 @@ impl Chains {
                 count += 1;
             }
         }
+
         // Counting sort by key, then sort each key's writers by chain.
         let mut keys = vec![0_u32; history.key_count() + 1];
         for key in observed.writes.all() {
@@ -305,6 +311,7 @@ impl Chains {
         for at in 1..keys.len() {
             keys[at] += keys[at - 1];
         }
+
         let mut next = keys.clone();
         let mut writers = vec![ChainWriter { position: 0, transaction: 0 }; observed.writes.all().len()];
         for (id, _) in history.iter() {
@@ -314,6 +321,7 @@ impl Chains {
                 next[*key as usize] += 1;
             }
         }
+
         let chain_of = |writer: &ChainWriter| positions[writer.transaction as usize].0;
         let mut groups: Vec<Group> = Vec::new();
         let mut first_groups = Vec::with_capacity(keys.len());
@@ -357,6 +365,7 @@ fn partition_near(writers: &[ChainWriter], seen: u32) -> usize {
     if seen > last.position {
         return writers.len();
     }
+
     let guess = (writers.len() as u64 * u64::from(seen) / (u64::from(last.position) + 1)) as usize;
     let (mut low, mut high) = (0, writers.len() - 1);
     let mut step = 2;
@@ -381,6 +390,7 @@ fn partition_near(writers: &[ChainWriter], seen: u32) -> usize {
             step *= 4;
         }
     }
+
     low + writers[low..high].partition_point(|writer| writer.position < seen)
 }
 

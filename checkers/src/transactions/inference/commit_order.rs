@@ -32,12 +32,14 @@ pub(crate) fn order(history: &TransactionHistory, observed: &mut Observed, lists
     if !history.has_versions() {
         return;
     }
+
     let commits = commits(history, observed);
     let mut writers = vec![0; commits.len()];
     observed.writes.all().iter().for_each(|key| writers[*key as usize] += 1);
     let mut is_contradicted = vec![false; commits.len()];
     check_lists(history, lists, findings, &mut is_contradicted);
     check_reads(history, observed, &commits, findings, &mut is_contradicted);
+
     for (key, commits) in (0_u32..).zip(&commits) {
         check_session_and_time_order(history, Key(key), commits, findings);
         // Skip a key whose numbers are contradicted, missing or not distinct.
@@ -45,12 +47,14 @@ pub(crate) fn order(history: &TransactionHistory, observed: &mut Observed, lists
         {
             continue;
         }
+
         let is_list = observed.is_list[key as usize];
         if !is_list && writers[key as usize] == commits.len() {
             observed.is_ordered[key as usize] = true;
             lists.writers[key as usize] = commits.iter().map(|(_, writer)| *writer).collect();
             continue;
         }
+
         // The numbers give only a partial order here, because some writers have none or the list
         // already orders most writers. Add the edges that they do give.
         let unseen = &lists.unseen[key as usize];
@@ -59,6 +63,7 @@ pub(crate) fn order(history: &TransactionHistory, observed: &mut Observed, lists
         let next = unordered_writers.windows(2).map(|pair| Edge { from: pair[0], to: pair[1], kind: WW, origin: key });
         lists.numbered.extend(next);
     }
+
     lists.edges.extend(&lists.numbered);
     add_register_edges(history, observed, lists);
 }
@@ -145,6 +150,7 @@ fn check_reads(
         let reads_single_key = reads.iter().all(|read| read.key == reads[0].key);
         let is_certain =
             |key: u32| if writes.is_empty() { reads_single_key } else { writes.binary_search(&key).is_ok() };
+
         for read in reads.iter().filter(|read| is_certain(read.key)) {
             let key = || key_text(history, Key(read.key));
             if version_of(read.from).is_some_and(|from| from > version) {
@@ -159,6 +165,7 @@ fn check_reads(
             if !writes.is_empty() || (read.from != INITIAL && version_of(read.from).is_none()) {
                 continue;
             }
+
             // The read must return the last write at or before the snapshot.
             let commits = &commits[read.key as usize];
             let up_to = commits.partition_point(|(commit_number, _)| *commit_number <= version);
@@ -181,6 +188,7 @@ fn check_reads(
 fn check_session_and_time_order(history: &TransactionHistory, key: Key, commits: &[Commit], findings: &mut Findings) {
     let transaction = |id: u32| history.transaction(TransactionId(id));
     let completed = |id: u32| transaction(id).completed.filter(|_| transaction(id).outcome == Outcome::Ok);
+
     // The loop visits the commits from the highest number down. Among those visited so far, this is
     // the one that completed first, with its completion time.
     let mut first: Option<(u64, Commit)> = None;
@@ -200,6 +208,7 @@ fn check_session_and_time_order(history: &TransactionHistory, key: Key, commits:
             first = Some((end, (*version, *id)));
         }
     }
+
     by_session.sort_unstable();
     for pair in by_session.windows(2) {
         let is_before = pair[0].0 == pair[1].0 && transaction(pair[0].1).outcome == Outcome::Ok;

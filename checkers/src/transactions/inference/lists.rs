@@ -63,6 +63,7 @@ pub(crate) fn order(history: &TransactionHistory, observed: &mut Observed, findi
         unseen: vec![Vec::new(); keys],
         ..Lists::default()
     };
+
     // The sort is stable, so the reads of each key stay in history order.
     let mut reads: Vec<ListRead> = observed.list_reads.clone();
     reads.sort_by_key(|read| read.key);
@@ -77,10 +78,12 @@ pub(crate) fn order(history: &TransactionHistory, observed: &mut Observed, findi
                 longest = *read;
             }
         }
+
         passes += 1;
         if check_elements(history, observed, findings, longest, &mut seen_in, passes) {
             lists.repeated.insert(longest.key);
         }
+
         let order = history.list(longest.list);
         // The length of the prefix on which all reads of the key agree.
         let mut agreed = order.len();
@@ -98,6 +101,7 @@ pub(crate) fn order(history: &TransactionHistory, observed: &mut Observed, findi
                 );
             }
         }
+
         if agreed < order.len() {
             let beyond = reads.iter().filter(|read| read.list.len() as usize > agreed);
             observed.anomalous_reads.extend(beyond.map(|read| (Anomaly::IncompatibleOrder, read.reader, read.key)));
@@ -137,6 +141,7 @@ fn check_elements(
     let elements = history.list(read.list);
     let shown = || format!("{} = {}", key_text(history, key), list_text(history, elements));
     let (mut aborted, mut is_reported) = (None, false);
+
     for (at, element) in elements.iter().enumerate() {
         let number = observed.writers.number(key.0, *element);
         if let Some(number) = number {
@@ -149,6 +154,7 @@ fn check_elements(
                     format!("{} read {}, which contains {element} twice.", transaction_name(history, reader), shown())
                 });
             }
+
             if writer.transaction == read.reader {
                 continue;
             }
@@ -167,6 +173,7 @@ fn check_elements(
                     )
                 });
             }
+
             let writer = &mut observed.writers.by_number[number as usize];
             let outcome = history.transaction(TransactionId(writer.transaction)).outcome;
             if outcome != Outcome::Fail {
@@ -189,6 +196,7 @@ fn check_elements(
             }
             aborted = Some((TransactionId(writer.transaction), *element));
         }
+
         // The last external element was already checked when the read was collected.
         if at + 1 != elements.len() {
             source(history, observed, findings, reader, key, *element, false, &shown);
@@ -227,6 +235,7 @@ pub(crate) fn link(history: &TransactionHistory, observed: &Observed, lists: &mu
     // For each key and prefix length, the number of visible writers.
     let mut seen: Vec<Vec<u32>> = vec![Vec::new(); keys];
     let mut is_shown = vec![false; history.transactions().len()];
+
     // The transactions that appended to each key.
     let mut by_key: Vec<Vec<u32>> = vec![Vec::new(); keys];
     for (id, _) in history.iter() {
@@ -243,6 +252,7 @@ pub(crate) fn link(history: &TransactionHistory, observed: &Observed, lists: &mu
         for pair in order.windows(2) {
             lists.edges.push(Edge { from: pair[0], to: pair[1], kind: WW, origin: key as u32 });
         }
+
         // A writer counts as observed if its final append was read. So does the last visible
         // writer, whose remaining appends do not affect the order.
         let finals = elements.iter().filter_map(|element| observed.writers.number(key as u32, *element));
@@ -259,6 +269,7 @@ pub(crate) fn link(history: &TransactionHistory, observed: &Observed, lists: &mu
             let completed = |id: &u32| history.transaction(TransactionId(*id)).completed.unwrap_or(u64::MAX);
             unseen.sort_by_cached_key(|id| (completed(id), *id));
         }
+
         if let Some(from) = order.last() {
             let linked = unseen.iter().take(UNSEEN_MAX);
             lists.edges.extend(linked.map(|to| Edge { from: *from, to: *to, kind: WW, origin: key as u32 }));
@@ -266,6 +277,7 @@ pub(crate) fn link(history: &TransactionHistory, observed: &Observed, lists: &mu
         lists.writers[key] = order;
         lists.unseen[key] = unseen;
     }
+
     for read in &observed.list_reads {
         let key = read.key as usize;
         let list = history.list(read.list);

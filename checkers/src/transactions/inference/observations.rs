@@ -249,6 +249,7 @@ fn collect_writes(history: &TransactionHistory, observed: &mut Observed) {
                 MicroOp::Append(..) => observed.is_list[key.0 as usize] = true,
                 _ => is_register[key.0 as usize] = true,
             }
+
             let previous = last.get(id.0, key.0).unwrap_or(INITIAL);
             let writer = Writer { transaction: id.0, key: key.0, previous, is_final: true, is_seen: false };
             let number = match observed.writers.add(writer, value) {
@@ -269,12 +270,14 @@ fn collect_writes(history: &TransactionHistory, observed: &mut Observed) {
                     continue;
                 }
             };
+
             if let Some(earlier) = observed.writers.by_number.get_mut(previous as usize) {
                 earlier.is_final = false;
             }
             last.set(id.0, key.0, number);
         }
     }
+
     let both = (0..history.key_count()).find(|key| observed.is_list[*key] && is_register[*key]);
     if let Some(key) = both {
         let key = key_text(history, Key(key as u32));
@@ -348,6 +351,7 @@ fn read_register(
 ) {
     let text = |value: Option<Value>| value.map_or_else(|| "null".to_owned(), |value| history.value_text(value));
     let key_name = || key_text(history, key);
+
     let own = scratch.own.get(id.0, key.0);
     if let Some(own) = own {
         if own == value {
@@ -362,6 +366,7 @@ fn read_register(
                 text(value)
             )
         });
+
         // A read of a value that this transaction wrote and then overwrote says nothing about other
         // transactions.
         let number = |value: Option<Value>| value.and_then(|value| observed.writers.number(key.0, value));
@@ -372,6 +377,7 @@ fn read_register(
             return;
         }
     }
+
     if let Some(Seen::Value(before)) = scratch.seen.get(id.0, key.0)
         && before != value
         && (own.is_none() || scratch.may_miss_own)
@@ -388,6 +394,7 @@ fn read_register(
         });
     }
     scratch.seen.set(id.0, key.0, Seen::Value(value));
+
     let Some(value) = value else {
         observed.reads.items.push(ExternalRead { key: key.0, from: INITIAL });
         return;
@@ -427,6 +434,7 @@ pub(crate) fn source(
         });
         return None;
     };
+
     let writer = &mut observed.writers.by_number[number as usize];
     writer.is_seen = true;
     let writer = *writer;
@@ -438,6 +446,7 @@ pub(crate) fn source(
         });
         return None;
     }
+
     if history.transaction(from).outcome == Outcome::Fail {
         findings.add(Anomaly::G1a, &[from, reader], || {
             let (value, from) = (history.value_text(value), transaction_name(history, from));
@@ -449,6 +458,7 @@ pub(crate) fn source(
         });
         return None;
     }
+
     if is_last && !writer.is_final {
         observed.anomalous_reads.push((Anomaly::G1b, reader.0, key.0));
         findings.add(Anomaly::G1b, &[from, reader], || {

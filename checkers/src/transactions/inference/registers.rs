@@ -73,6 +73,7 @@ pub(crate) fn derive(
         axioms::closure(history, observed, before, mask, extent, max, &mut inferred, &mut step_budget);
     }
     inferred.retain(|order| !observed.is_ordered[order.key as usize]);
+
     // A read may imply an order of two writers that contradicts session order or real time. Reverse
     // such an order, so that the reported cycle goes through the faulty read. Transaction IDs
     // follow invocation order, so only an order with `later < earlier` can be affected.
@@ -81,11 +82,13 @@ pub(crate) fn derive(
             *order = Inferred { key: order.key, earlier: order.later, later: order.earlier, reader: order.earlier };
         }
     }
+
     // Prefer orders that need no third transaction, because they are easier to explain.
     inferred.sort_unstable_by_key(|order| {
         (order.key, order.earlier, order.later, order.reader != order.later, order.reader)
     });
     inferred.dedup_by_key(|order| (order.key, order.earlier, order.later));
+
     // An order is *direct* if it needs no third transaction as its reader. Drop any other order
     // that contradicts a direct one, because its reader is then on a shorter cycle.
     let direct_orders: Vec<(u32, u32, u32)> = inferred
@@ -96,6 +99,7 @@ pub(crate) fn derive(
     inferred.retain(|order| {
         order.reader == order.later || direct_orders.binary_search(&(order.key, order.later, order.earlier)).is_err()
     });
+
     // The key, writer and reader of each read of a register without a known order.
     let mut readers: Vec<(u32, u32, u32)> = Vec::new();
     for (id, _) in history.iter() {
@@ -104,6 +108,7 @@ pub(crate) fn derive(
     }
     readers.sort_unstable();
     readers.dedup();
+
     let mut edges = Vec::new();
     // Adds an edge, unless it is a loop or a limit has been reached.
     let mut link = |edge: Edge| {
@@ -123,6 +128,7 @@ pub(crate) fn derive(
             link(Edge { from: *reader, to: order.later, kind: RW | INFERRED, origin: at });
         }
     }
+
     // A reader of the initial version precedes the first writers of the key.
     let mut is_later = vec![false; observed.writes.all().len()];
     let mut writers: Vec<(u32, u32)> = Vec::with_capacity(is_later.len());
@@ -135,6 +141,7 @@ pub(crate) fn derive(
             is_later[at] = true;
         }
     }
+
     for (key, _, reader) in readers.iter().filter(|(_, from, _)| *from == INITIAL) {
         let from = writers.partition_point(|writer| writer.0 < *key);
         for (at, (_, writer)) in writers.iter().enumerate().skip(from).take_while(|(_, writer)| writer.0 == *key) {

@@ -135,11 +135,13 @@ mod tests {
             ("both ends", |at| ((at % 3) as u32, if at % 2 == 0 { i64::MIN + at } else { i64::MAX - at })),
             ("twice", |at| ((at % 5) as u32, at % 500)),
         ];
+
         for (shape, pair) in shapes {
             let pairs: Vec<(u32, i64)> = (0..1_000).map(pair).collect();
             let mut written = ValueRanges::new(8);
             pairs.iter().for_each(|(key, value)| written.add(*key, *value));
             let mut places = WriteIndex::new(written);
+
             let (mut existing, mut keys) = (BTreeMap::new(), Vec::new());
             for (key, value) in &pairs {
                 let number = keys.len() as u32;
@@ -150,6 +152,7 @@ mod tests {
                     keys.push(*key);
                 }
             }
+
             for (key, value) in pairs {
                 for (key, value) in [(key, value), (key, value.wrapping_add(1)), (7, value), (0, i64::MAX)] {
                     let found = places.find(key, value, |number| keys[number as usize]);

@@ -115,16 +115,19 @@ impl<'a> LevelChecker<'a> {
                 has_registers: false,
             };
         }
+
         let mut lists = lists::order(history, &mut observed, &mut findings);
         let allowed_reads = std::mem::take(&mut observed.anomalous_reads)
             .into_iter()
             .filter(|(anomaly, ..)| options.allow.covers(*anomaly));
         observed.exempt(allowed_reads.map(|(_, reader, key)| (reader, key)).chain(exempt_reads).collect());
         observations::resolve_participants(history, &mut observed);
+
         let lost = registers::lost_updates(history, &observed, &mut findings);
         if options.allow.covers(Anomaly::LostUpdate) {
             observed.exempt(lost);
         }
+
         lists::link(history, &observed, &mut lists);
         if options.versions {
             commit_order::order(history, &mut observed, &mut lists, &mut findings);
@@ -158,12 +161,14 @@ impl<'a> LevelChecker<'a> {
             |judgement, reason, broken_by| LevelVerdict { level, judgement, reason, unknown: None, broken_by };
         let without_reads = |verdict| (verdict, Vec::new());
         let inconclusive = |why| (verdict(Judgement::Unknown, String::new(), None).inconclusive(why), Vec::new());
+
         if let Some(sentence) = &self.observed.ambiguous {
             if self.observed.mixes_types {
                 return inconclusive(Inconclusive::new(Reason::Ambiguous, sentence));
             }
             return without_reads(duplicate_writes::check_level(self.history, (level, scope), sentence, options));
         }
+
         let allowed = &options.transactions.allow;
         let mut forbidden = self.findings.values().filter(|finding| level.forbids(finding.anomaly));
         if let Some(finding) = forbidden.find(|finding| !allowed.covers(finding.anomaly)) {
@@ -173,6 +178,7 @@ impl<'a> LevelChecker<'a> {
             let sentence = "No committed transaction read a key that another transaction could have written.";
             return inconclusive(Inconclusive::new(Reason::NothingToJudge, sentence));
         }
+
         let is_timed = scope != Scope::RealTime || self.history.is_timed();
         let scope = if is_timed { scope } else { Scope::Session };
         let broken = |finding: Finding, reads| (verdict(Judgement::Violated, finding.reason(), Some(finding)), reads);
@@ -244,6 +250,7 @@ impl<'a> LevelChecker<'a> {
                 return self.result_without_cycle();
             }
         }
+
         let (mut extra, nodes) = self.scope_edges(scope);
         let transactions = self.history.transactions().len() as u32;
         let mask = class_mask(class, scope);
@@ -256,6 +263,7 @@ impl<'a> LevelChecker<'a> {
                 cycles::find_any(&deps, &components, if class == Cycles::Writes { class } else { Cycles::Deps });
             return self.proven(class, scope, found_cycle, Derived::default(), options);
         }
+
         let mut inferred = Vec::new();
         match class {
             Cycles::Writes | Cycles::Deps => return self.result_without_cycle(),
@@ -291,9 +299,11 @@ impl<'a> LevelChecker<'a> {
                 return self.check_with_rw_edges(level, scope, &graph, derived, options);
             }
         }
+
         if let Some(order) = inferred.iter().find(|order| order.later == INITIAL) {
             return Found::InitialRead(*order, class);
         }
+
         let edges = inferred_edges(&inferred);
         extra.extend(&edges);
         let graph = Graph::new(transactions, nodes, &[&self.lists.edges, &self.reads_from, &extra]);
@@ -358,6 +368,7 @@ impl<'a> LevelChecker<'a> {
             let found_cycle = cycles::find_any(graph, &components, class);
             return self.proven(class, scope, found_cycle, derived, options);
         }
+
         let Some(open) = self.needs_search(level) else { return Found::Nothing };
         if !self.has_registers
             && self.lists.truncated_key.is_none()
@@ -365,12 +376,14 @@ impl<'a> LevelChecker<'a> {
         {
             return Found::Nothing;
         }
+
         if class == Cycles::OneRw
             && options.transactions.allow.is_empty()
             && let Some(found) = self.find_cycle_after_read_prefixes(scope, &derived, options)
         {
             return found;
         }
+
         let search = Search::new(self.history, &self.observed, graph, scope_mask(scope), class);
         match search.run(options) {
             search::Outcome::Order(_) => Found::Nothing,
@@ -481,6 +494,7 @@ impl<'a> LevelChecker<'a> {
         let Derived { inferred, edges } = derived;
         let by_axiom = matches!(class, Cycles::CommittedReads | Cycles::AtomicReads | Cycles::Causal);
         let named = (by_axiom && !edges.is_empty()).then_some(class);
+
         // Even for a very long history, allow several passes over all operations.
         let steps_max = shortest_cycle::STEPS_MAX.max(MIN_PASSES * self.history.operation_count() as u64);
         let mut step_budget = StepBudget::new(&options.budget, steps_max);
@@ -492,6 +506,7 @@ impl<'a> LevelChecker<'a> {
                 named,
             });
         }
+
         let proof = Proof::new(
             self.history,
             &self.observed,
@@ -501,6 +516,7 @@ impl<'a> LevelChecker<'a> {
         );
         let mut shortest =
             proof.shortest(class, scope, &mut step_budget).filter(|cycle| cycle.len() <= found_cycle.len());
+
         // A cycle of only inferred ww edges is short but hard to follow. Prefer a small cycle
         // through a read that missed a write.
         if named.is_none() && shortest.as_ref().is_some_and(|cycle| is_version_cycle(cycle)) {
@@ -511,6 +527,7 @@ impl<'a> LevelChecker<'a> {
                 proof.shortest(class, scope, &mut step_budget).filter(|cycle| cycle.len() <= READABLE_CYCLE_MAX);
             shortest = easier.or(shortest);
         }
+
         let is_cut_short = step_budget.is_over() && shortest.as_ref().unwrap_or(&found_cycle).len() > 2;
         Found::Cycle(ProvenCycle { cycle: shortest.unwrap_or(found_cycle), inferred, named, is_cut_short })
     }
@@ -543,6 +560,7 @@ impl<'a> LevelChecker<'a> {
         let steps = cycle.iter().filter(|step| step.kind & INFERRED != 0);
         let explained: Vec<Inferred> = steps.map(|step| inferred[step.origin as usize]).collect();
         let reasons = self.reasons(scope, inferred, &explained);
+
         // If an inferred order depends on session or real-time edges, the anomaly has that scope
         // too.
         let all_steps = reasons.paths.values().flatten().chain(&cycle);
@@ -551,6 +569,7 @@ impl<'a> LevelChecker<'a> {
             Some(class) if !explained.is_empty() => axiom_anomaly(*class, needed),
             _ => renamed(&cycle, cycles::classify(&cycle)).within(needed),
         };
+
         let mut finding = Finding::new(anomaly);
         finding.transactions = cycle.iter().map(|step| TransactionId(step.from)).collect();
         finding.operations = finding.transactions.iter().map(|id| self.history.transaction(*id).index).collect();
@@ -586,6 +605,7 @@ impl<'a> LevelChecker<'a> {
         if self.observed.ambiguous.is_some() {
             return;
         }
+
         for scope in Scope::ALL {
             if scope == Scope::RealTime && !self.history.is_timed() {
                 continue;
@@ -594,6 +614,7 @@ impl<'a> LevelChecker<'a> {
             let transactions = self.history.transactions().len() as u32;
             let mask = class_mask(Cycles::Any, scope);
             let graph = Graph::new(transactions, nodes, &[&self.lists.edges, &self.reads_from, &extra]);
+
             let mut derived = Derived::default();
             let is_acyclic = || graph.components(mask & !RW, Rule::Any).is_empty();
             let graph = if self.has_registers && is_acyclic() {
@@ -603,10 +624,12 @@ impl<'a> LevelChecker<'a> {
             } else {
                 graph
             };
+
             let components = graph.components(mask, Rule::Any);
             if components.is_empty() {
                 continue;
             }
+
             for anomaly in [
                 Anomaly::G0(scope),
                 Anomaly::G1c(scope),

@@ -48,6 +48,7 @@ pub(crate) fn check_with_exemptions(
     let non_cycles = level_checker.findings.values().filter(|finding| level.forbids(finding.anomaly));
     let non_cycles = non_cycles.filter(|finding| allowed.covers(finding.anomaly));
     let mut seen: BTreeMap<Anomaly, u64> = non_cycles.map(|finding| (finding.anomaly, finding.count)).collect();
+
     let is_allowed = |verdict: &LevelVerdict| {
         let anomaly = verdict.broken_by.as_ref().map(|finding| finding.anomaly);
         anomaly.filter(|anomaly| allowed.covers(*anomaly))
@@ -56,6 +57,7 @@ pub(crate) fn check_with_exemptions(
     if is_allowed(&verdict).is_none() {
         return ExemptedVerdict { verdict, seen };
     }
+
     // Check the weaker scopes first, so that reads exempted for session or real-time anomalies
     // cannot hide their violations.
     let mut exempt_reads: Vec<(u32, u32)> = Vec::new();
@@ -65,6 +67,7 @@ pub(crate) fn check_with_exemptions(
             let mut reads;
             (verdict, reads) = rechecked.as_ref().unwrap_or(level_checker).check(level, scope, options);
             let Some(anomaly) = is_allowed(&verdict) else { break };
+
             // This anomaly is a stale read. Exempt all stale reads at once instead of one per
             // round.
             if anomaly == Anomaly::GSingle(Scope::RealTime)
@@ -75,11 +78,13 @@ pub(crate) fn check_with_exemptions(
             reads.sort_unstable();
             reads.dedup();
             reads.retain(|read| exempt_reads.binary_search(read).is_err());
+
             *seen.entry(anomaly).or_default() += reads.len().max(1) as u64;
             let is_exhausted = round == ROUNDS_MAX || options.budget.is_over();
             if reads.is_empty() || is_exhausted {
                 return ExemptedVerdict { verdict: undecided(verdict, anomaly, is_exhausted), seen };
             }
+
             exempt_reads.append(&mut reads);
             exempt_reads.sort_unstable();
             rechecked = Some(LevelChecker::without(level_checker.history, &options.transactions, exempt_reads.clone()));
@@ -88,6 +93,7 @@ pub(crate) fn check_with_exemptions(
             break;
         }
     }
+
     let has_reads = rechecked.is_none_or(|rechecked| !rechecked.observed.reads.all().is_empty());
     if verdict.judgement == Judgement::Unknown && !has_reads {
         let sentence = "Every external read is part of an allowed anomaly, so nothing is left to check.";
@@ -125,6 +131,7 @@ fn stale_reads(level_checker: &LevelChecker<'_>) -> Vec<(u32, u32)> {
     for (id, _) in history.iter() {
         observed.writes.of(id.0).iter().for_each(|key| writers[*key as usize].push(id.0));
     }
+
     // For a key with a known order of writers, returns one time for each position in that order:
     // the earliest completion among the writers from that position on. A read is stale if it
     // started after the time at the first position that it missed.
@@ -138,6 +145,7 @@ fn stale_reads(level_checker: &LevelChecker<'_>) -> Vec<(u32, u32)> {
         ends.reverse();
         ends
     };
+
     // For a register without a known order, returns the completion times of its writers, sorted.
     // Each is paired with the latest invocation among the writers that had completed by then.
     let by_end = |key: usize| {
@@ -151,11 +159,13 @@ fn stale_reads(level_checker: &LevelChecker<'_>) -> Vec<(u32, u32)> {
         });
         ends
     };
+
     let keys = 0..history.key_count();
     let ends: Vec<Vec<u64>> =
         keys.clone().map(|key| if observed.is_ordered[key] { earliest(key) } else { Vec::new() }).collect();
     let spans: Vec<Vec<(u64, u64)>> =
         keys.clone().map(|key| if observed.is_ordered[key] { Vec::new() } else { by_end(key) }).collect();
+
     // For each list and each prefix length, the number of writers that the prefix shows.
     let seen: Vec<Vec<u32>> = keys
         .map(|key| {
@@ -166,6 +176,7 @@ fn stale_reads(level_checker: &LevelChecker<'_>) -> Vec<(u32, u32)> {
             }
         })
         .collect();
+
     let mut found = Vec::new();
     for read in &observed.list_reads {
         let key = read.key as usize;
@@ -174,6 +185,7 @@ fn stale_reads(level_checker: &LevelChecker<'_>) -> Vec<(u32, u32)> {
             && ends[key][seen[key][list.len()] as usize] < transaction(read.reader).invoked;
         found.extend(is_stale.then_some((read.reader, read.key)));
     }
+
     for (id, reader) in history.iter() {
         for read in observed.reads.of(id.0).iter().filter(|read| !observed.is_list[read.key as usize]) {
             let key = read.key as usize;

@@ -56,10 +56,12 @@ impl Reasons<'_> {
             }
             mentioned.extend([inference.earlier, inference.reader]);
         }
+
         let mut sentences = self.contents(&mentioned);
         for step in visibility_paths.into_iter().flatten() {
             sentences.push(self.follows(*step));
         }
+
         for (at, step) in cycle.iter().enumerate().filter(|(at, _)| is_printed(*at)) {
             let (from, to) = (self.name(step.from), self.name(step.to));
             let why = self.why(*step);
@@ -126,6 +128,7 @@ impl Reasons<'_> {
         if step.kind & INFERRED != 0 {
             return self.why_inferred(step);
         }
+
         let is_list = self.is_list.get(step.origin as usize).copied().unwrap_or_default();
         match step.base() {
             SESSION => {
@@ -165,6 +168,7 @@ impl Reasons<'_> {
                     let (first, second) = (self.wrote(step.from, step.origin), self.wrote(step.to, step.origin));
                     return format!("{from} {first} in commit {earlier}, and {to} {second} in commit {later}");
                 }
+
                 if self.lists.disputed.contains(&step.origin) {
                     return format!("{first} from {from} precedes {second} from {to} in every read of {key}");
                 }

@@ -31,6 +31,7 @@ pub(crate) fn schedule(history: &TransactionHistory, observed: &Observed, extra_
     let mut examined = vec![0_u32; sessions.current.len()];
     let mut order = Vec::with_capacity(sessions.transactions);
     let mut ready: Vec<u32> = (0..sessions.current.len() as u32).rev().collect();
+
     while let Some(session) = ready.pop() {
         let at = session as usize;
         while sessions.current[at] != NONE {
@@ -45,10 +46,12 @@ pub(crate) fn schedule(history: &TransactionHistory, observed: &Observed, extra_
                 next_waiting[at] = std::mem::replace(&mut waiting[missing as usize], session);
                 break;
             }
+
             is_scheduled[transaction as usize] = true;
             order.push(transaction);
             examined[at] = 0;
             sessions.current[at] = sessions.next[transaction as usize];
+
             let mut woken = waiting[transaction as usize];
             while woken != NONE {
                 ready.push(woken);

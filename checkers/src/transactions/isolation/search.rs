@@ -115,6 +115,7 @@ impl Search {
             Cycles::Prefix => OrderKind::Snapshots { writers_overlap: true },
             _ => OrderKind::Snapshots { writers_overlap: false },
         };
+
         let transactions = graph.transactions;
         let events_per = if kind == OrderKind::Serial { 1 } else { 2 };
         let first_time_node = transactions * events_per;
@@ -136,6 +137,7 @@ impl Search {
         };
         search.number_versions(history, observed);
         search.add_graph_edges(graph, scope);
+
         let mut turns = vec![0_u64; history.session_count()];
         for (id, transaction) in history.iter().filter(|(id, _)| observed.participates[id.0 as usize]) {
             search.remaining += events_per;
@@ -145,6 +147,7 @@ impl Search {
             let turn = &mut turns[transaction.session as usize];
             *turn += 1;
             let end = if history.is_timed() { transaction.completed.unwrap_or(transaction.invoked) } else { *turn };
+
             if kind == OrderKind::Serial {
                 search.ranks[id.0 as usize] = if is_reader { 0 } else { end };
                 continue;
@@ -155,6 +158,7 @@ impl Search {
             search.ranks[start as usize] = if is_reader { 0 } else { end.max(1) };
             search.ranks[commit as usize] = if search.is_forced(commit) { 0 } else { end };
         }
+
         for event in 0..events as u32 {
             let participates = event >= first_time_node || observed.participates[(event / events_per) as usize];
             if search.unplaced_predecessors[event as usize] == 0 && participates {
@@ -235,11 +239,13 @@ impl Search {
         // After backtracking, the move that was just undone. The search resumes with the next one.
         let mut last: Option<(u64, Event)> = None;
         let mut steps = 0;
+
         loop {
             if self.remaining == 0 {
                 let events = path.iter().map(|placed| placed.event);
                 return Outcome::Order(events.filter(|event| *event < self.first_time_node).collect());
             }
+
             let from = last.take().map_or(Unbounded, Excluded);
             let mut next = None;
             for (rank, event) in self.ready.range((from, Unbounded)) {
@@ -256,11 +262,13 @@ impl Search {
                     break;
                 }
             }
+
             if let Some((rank, event)) = next {
                 let placed = self.place(rank, event);
                 path.push(placed);
                 continue;
             }
+
             // No move remains, so this set is a dead end. So is every set that led here by a forced
             // move.
             loop {

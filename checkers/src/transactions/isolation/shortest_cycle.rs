@@ -64,6 +64,7 @@ impl<'a> Proof<'a> {
             let (order, unseen) = (&lists.writers[key as usize], &lists.unseen[key as usize]);
             let first = chains.versions(key, order, unseen);
             first_nodes.push(first);
+
             // For each prefix length of the list, the number of writers that the prefix shows.
             let seen =
                 if observed.is_list[key as usize] { lists::runs(history, observed, lists, key).1 } else { Vec::new() };
@@ -78,6 +79,7 @@ impl<'a> Proof<'a> {
                 }
             }
         }
+
         // Add the rw edges of the registers whose writers are ordered by commit numbers.
         let is_numbered = |key: u32| observed.is_ordered[key as usize] && !observed.is_list[key as usize];
         for (id, _) in history.iter().filter(|_| history.has_versions()) {
@@ -87,12 +89,14 @@ impl<'a> Proof<'a> {
                 chains.edges.push(Edge { from: id.0, to, kind: RW, origin: read.key });
             }
         }
+
         if scope != Scope::Plain {
             chains.sessions(history, &observed.participates);
         }
         let mut parts = vec![chains.edges.as_slice()];
         parts.extend(others);
         let graph = Graph::new(history.transactions().len() as u32, chains.nodes, &parts);
+
         let (mut by_completion, mut completion_ranks) = (Vec::new(), Vec::new());
         if scope == Scope::RealTime {
             let ended = history.iter().filter(|(_, t)| t.outcome == Outcome::Ok && t.completed.is_some());
@@ -114,6 +118,7 @@ impl<'a> Proof<'a> {
             (*scope, mask, self.graph.components(mask, Rule::Any))
         };
         let parts: Vec<_> = scopes.iter().map(components).filter(|(_, _, components)| !components.is_empty()).collect();
+
         let mut walks = WalkSearch::new(&self.graph, class);
         for length in LENGTHS {
             for (scope, mask, components) in &parts {
@@ -151,15 +156,18 @@ impl<'a> Proof<'a> {
         let (transactions, nodes, states) = (self.graph.transactions, self.graph.nodes(), states(class));
         let mask = mask(class) | SESSION | PASS;
         let state_index = |node: u32, state: u32| (node * states + state) as usize;
+
         // For each node and state, the rank of the earliest completion that it reaches.
         let mut earliest = vec![u32::MAX; nodes as usize * states as usize];
         for (node, completion) in (0_u32..).zip(&self.completion_ranks) {
             (0..states).for_each(|state| earliest[state_index(node, state)] = *completion);
         }
+
         for steps in 1_u32.. {
             if !step_budget.spend(u64::from(nodes) * u64::from(states)) {
                 return None;
             }
+
             let mut next = earliest.clone();
             // Helper nodes lead at no cost to transactions and higher helper nodes, so process them
             // in reverse.
@@ -169,6 +177,7 @@ impl<'a> Proof<'a> {
                     next[state_index(node, state)] = first.unwrap_or(u32::MAX);
                 }
             }
+
             for node in 0..transactions {
                 for state in 0..states {
                     let mut first = earliest[state_index(node, state)];
@@ -180,6 +189,7 @@ impl<'a> Proof<'a> {
                     next[state_index(node, state)] = first;
                 }
             }
+
             let has_ended_before = |node: u32| {
                 let completed = self.by_completion.get(next[state_index(node, 0)] as usize);
                 let completed = completed.and_then(|id| self.history.transactions()[*id as usize].completed);
@@ -194,6 +204,7 @@ impl<'a> Proof<'a> {
                 cycle.push(Step { from: to, to: from, kind: TIME, origin: 0 });
                 return simple_cycle(cycle, &|part| part.len() > 1 && is_in_class(class, part));
             }
+
             if next == earliest {
                 return None;
             }
@@ -336,6 +347,7 @@ impl<'a> WalkSearch<'a> {
         let (mut current, mut later) = (vec![start], Vec::new());
         // The best goal so far: its predecessor, the edge from there, and the distance.
         let mut end: Option<(u32, u32, u32)> = None;
+
         for length in 0..=max {
             while let Some(state_index) = current.pop() {
                 if self.visited[state_index as usize] != (self.walk, length) {
@@ -346,6 +358,7 @@ impl<'a> WalkSearch<'a> {
                 if !step_budget.spend(arcs.len() as u64 + 1) {
                     return None;
                 }
+
                 for (at, arc) in (0_u32..).zip(arcs).filter(|(_, arc)| arc.kind & self.mask != 0) {
                     let is_free = arc.kind & PASS != 0;
                     if length == max && !is_free {
@@ -357,6 +370,7 @@ impl<'a> WalkSearch<'a> {
                     if is_end && end.is_none_or(|(_, _, shortest)| length < shortest) {
                         end = Some((state_index, at, length));
                     }
+
                     let next = arc.to * self.states + next;
                     let visited = self.visited[next as usize];
                     if visited.0 == self.walk && visited.1 <= length {
@@ -367,6 +381,7 @@ impl<'a> WalkSearch<'a> {
                     if is_free { current.push(next) } else { later.push(next) }
                 }
             }
+
             if let Some((state_index, at, _)) = end.filter(|(_, _, shortest)| *shortest <= length + 1) {
                 return Some(self.steps(start, state_index, at));
             }

@@ -29,6 +29,7 @@ pub(crate) fn separate_clients(records: &mut [Record], files: &[(&str, Range<usi
         has_one_process_each &= of_file.len() <= 1;
         of_file.into_iter().for_each(|(process, activity)| activities.entry(process).or_default().push(activity));
     }
+
     let has_unnamed = activities.remove(&Process::Unnamed).is_some();
     let collides = activities.into_values().any(|mut all| {
         all.sort_unstable();
@@ -37,6 +38,7 @@ pub(crate) fn separate_clients(records: &mut [Record], files: &[(&str, Range<usi
     if !collides && !has_unnamed {
         return None;
     }
+
     for (file, range) in files {
         let mut names: BTreeMap<Process, Text> = BTreeMap::new();
         for record in records[range.clone()].iter_mut().filter(|record| is_client(&record.process)) {
@@ -50,6 +52,7 @@ pub(crate) fn separate_clients(records: &mut [Record], files: &[(&str, Range<usi
             }
         }
     }
+
     Some(if collides {
         "Several files use the same process, so their clients are named after the files.".to_owned()
     } else {

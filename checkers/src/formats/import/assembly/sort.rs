@@ -164,16 +164,19 @@ pub(crate) fn arrange(recording: &mut Recording, numbered: &Numbered) {
     if recording.no_real_time {
         return;
     }
+
     if recording.records.iter().find_map(|record| record.time).is_some_and(|time| time >= UNIX_TIME_MIN)
         && let Some(start) = recording.records.iter().filter_map(|record| record.time).min()
         && let Some(date) = date(start)
     {
         recording.notes.push(format!("Times are shown relative to {date}."));
     }
+
     let mut order = OrderTracker::default();
     let clients = LazyClients::new(&recording.records);
     recording.records.iter().filter(|record| clients.has(&record.process)).for_each(|record| order.see(record));
     let clients = &clients.finish();
+
     let records = &mut recording.records;
     let all_numbered = are_numbered(records, clients, numbered);
     let indices = match order.index_falls {
@@ -183,6 +186,7 @@ pub(crate) fn arrange(recording: &mut Recording, numbered: &Numbered) {
         _ => Indices::Unusable,
     };
     recording.reading.paired_by_index = all_numbered && indices == Indices::PerOperation;
+
     if indices == Indices::PerEvent {
         if order.index_falls.is_some() {
             let mut keys = keys(records, |record| clients.has(&record.process).then_some(record.index));
@@ -195,6 +199,7 @@ pub(crate) fn arrange(recording: &mut Recording, numbered: &Numbered) {
         }
         return;
     }
+
     let is_timed = order.timed == order.clients;
     match order.time_falls {
         Some(_) if is_timed => by_time(recording, clients),
@@ -222,6 +227,7 @@ pub(crate) fn arrange(recording: &mut Recording, numbered: &Numbered) {
         }
         None => {}
     }
+
     // Explanations refer to operations by index, so indices must not be shared.
     let was_sorted = order.time_falls.is_some() && is_timed;
     let is_renumbered = match indices {
@@ -369,6 +375,7 @@ fn invocations_first(records: &[Record], same: &mut [(u64, u32)]) -> bool {
     let mut queues: Vec<VecDeque<u32>> = waiting.into_values().collect();
     let is_tied = queues.len() > 1;
     queues.sort_by_cached_key(|queue| queue[0]);
+
     let mut put = same.iter_mut();
     let mut place = |at: u32| *put.next().expect("there are as many places as records") = (time, at);
     let begins = |at: u32| records[at as usize].kind == EventType::Invoke;

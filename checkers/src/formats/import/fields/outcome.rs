@@ -114,6 +114,7 @@ pub(crate) fn of_message(text: &str) -> Option<Signal> {
     ];
     const REJECTED: [&str; 8] =
         ["conflict", "invalid", "precondition", "mismatch", "rejected", "denied", "rolledback", "comparefailed"];
+
     let squeezed = letters(text);
     let has = |parts: &[&str]| parts.iter().any(|part| squeezed.contains(part));
     // Without their spaces, `value of` and `store set` would contain these words.

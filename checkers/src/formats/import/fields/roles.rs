@@ -236,6 +236,7 @@ impl FromStr for FieldMap {
                     FieldMapError(format!("`{name}` is not a role; the roles are {}", roles.join(", ")))
                 })?,
             };
+
             if map.has(role) && !role.is_shared() {
                 return Err(FieldMapError(format!("the role `{name}` is assigned twice")));
             }

@@ -114,6 +114,7 @@ impl Scale {
         if let Stamp::TimeOfDay { .. } = sample.first()? {
             return Some(Scale::TimesOfDay);
         }
+
         let numbers = || {
             sample.iter().filter_map(|stamp| match stamp {
                 Stamp::Number { integer, is_decimal, .. } => Some((*integer, *is_decimal)),
@@ -123,6 +124,7 @@ impl Scale {
         let (least, _) = numbers().min()?;
         let (greatest, _) = numbers().max()?;
         let has_decimals = numbers().any(|(_, is_decimal)| is_decimal);
+
         let is_unix = |unit: &TimeUnit| {
             let per_second = BILLION / unit.nanoseconds();
             // The first operations of a Jepsen test can be 1.7 billion nanoseconds after its start.

@@ -148,6 +148,7 @@ impl Audit {
         if value.is_nil() {
             return;
         }
+
         let is_read = record.kind == EventType::Ok && functions::returns_value(&record.f);
         usage.in_reads += u64::from(is_read);
         usage.with_results += u64::from(is_read && !record.value.is_nil());
@@ -155,6 +156,7 @@ impl Audit {
         if has_result && let Some(flag) = outcome::flag(value) {
             usage.flags_with_results[usize::from(flag)] = true;
         }
+
         usage.in_successes +=
             u64::from(record.kind == EventType::Ok && !has_result && usage.profile.failures > failures);
         let is_unanswered = || value.as_name().and_then(outcome::of_message) == Some(Signal::NoAnswer);
@@ -162,6 +164,7 @@ impl Audit {
         let is_swap = record.kind == EventType::Ok && functions::is_cas(&record.f);
         usage.in_swaps += u64::from(is_swap && *value == Datum::Bool(false));
         usage.in_writes += u64::from(functions::needs_value(&record.f));
+
         if record.kind != EventType::Invoke && !usage.repeats && usage.profile.collections == 0 {
             usage.repeats = usage.seen.contains(value);
             if self.remembered < REMEMBERED_MAX {
@@ -310,6 +313,7 @@ pub(crate) fn check_mapping(fields: &Fields, mapping: &Mapping, sample: &Sample,
         let profile = sample.profile(field);
         profile.statuses > 0 || fields.all[field].word == "type"
     });
+
     let mut gaps = Vec::new();
     let functions = leftover(&|profile| profile.most(profile.functions));
     // Elle's histories of transactions may omit the function.
@@ -317,6 +321,7 @@ pub(crate) fn check_mapping(fields: &Fields, mapping: &Mapping, sample: &Sample,
     if !mapping.has(Role::Function) && !may_omit_function {
         gaps.push((Role::Function, functions));
     }
+
     let event_types = leftover(&|profile| profile.all(profile.statuses) && profile.invocations > 0);
     let has_invocations = mapping.fields(Role::Outcome).any(|field| sample.profile(field).invocations > 0);
     if !event_types.is_empty() && !has_invocations && !mapping.has(Role::Start) {
@@ -332,6 +337,7 @@ pub(crate) fn check_mapping(fields: &Fields, mapping: &Mapping, sample: &Sample,
             times.retain(is_time);
         }
         times.extend(mapping.fields(Role::Time).map(|field| &*fields.all[field].name));
+
         let implies_start = mapping.has(Role::End) && mapping.has(Role::Duration);
         if !mapping.has(Role::Start) && !implies_start {
             gaps.push((Role::Start, times.clone()));
@@ -340,9 +346,11 @@ pub(crate) fn check_mapping(fields: &Fields, mapping: &Mapping, sample: &Sample,
             gaps.push((Role::End, times));
         }
     }
+
     if gaps.is_empty() {
         return check_key(fields, mapping, sample, map);
     }
+
     // Log shippers wrap each line that a program prints in an object of their own.
     let is_wrapped =
         |field: &usize| sample.values(*field).any(|value| value.as_name().is_some_and(|value| value.contains("{\"")));
@@ -352,6 +360,7 @@ pub(crate) fn check_mapping(fields: &Fields, mapping: &Mapping, sample: &Sample,
              .{field} FILE`"
         ));
     }
+
     let is_list =
         |field: &usize| sample.rows.len() == 1 && sample.values(*field).any(|value| value.as_list().is_some());
     if let Some(field) = (0..fields.all.len()).find(is_list).map(|field| &fields.all[field].name) {
@@ -360,6 +369,7 @@ pub(crate) fn check_mapping(fields: &Fields, mapping: &Mapping, sample: &Sample,
              extract it with `jq .{field} FILE`"
         ));
     }
+
     let roles: Vec<&str> = gaps.iter().map(|(role, _)| role.name()).collect();
     let problem = format!(
         "no field gives the {} of an operation; the fields without a role are {}",
@@ -434,6 +444,7 @@ pub(crate) fn check_map(fields: &Fields, mapping: &Mapping, map: &FieldMap) -> R
         let names = if is_one_field { vec![name.as_str()] } else { parts(*role, name).collect() };
         names.into_iter().map(move |name| (role, name))
     });
+
     for (role, name) in entries {
         let Some(field) = fields.all.iter().position(|field| is_same_field(name, &field.name)) else {
             let names: Vec<&str> = fields.all.iter().map(|field| &*field.name).collect();
@@ -443,6 +454,7 @@ pub(crate) fn check_map(fields: &Fields, mapping: &Mapping, map: &FieldMap) -> R
             );
             return Err(format!("--map names the field `{name}`, which the history does not have\nhelp: {help}"));
         };
+
         if mapping.uses[field].role() != Some(*role) {
             let help = match mapping.layout {
                 _ if matches!(role, Role::Offset | Role::Ttl | Role::Applied) => {

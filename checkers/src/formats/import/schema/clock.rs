@@ -175,6 +175,7 @@ impl Clock {
         {
             return Ok(u64::try_from(duration.as_nanos()).ok());
         }
+
         let unit = match (unit_in_field_name(cell, mapping).or(self.user_unit), self.scale) {
             (Some(_), Some(Scale::Numbers(_, Basis::Assumed | Basis::Decimals))) => {
                 return syntax_error(
@@ -189,6 +190,7 @@ impl Clock {
                 return syntax_error(cell.at, problem);
             }
         };
+
         let value = decimal_point(&cell.value, slots.row.has_decimal_comma);
         match Stamp::parse(&value).and_then(|duration| in_unit(duration, unit)) {
             Some(duration) => Ok(Some(duration)),

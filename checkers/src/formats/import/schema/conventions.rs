@@ -32,6 +32,7 @@ impl Conventions {
                 .filter(|cell| mapping.uses[cell.field].role().is_some_and(|role| roles.contains(&role)));
             cells.filter(|cell| !cell.value.is_nil()).map(|cell| cell.value.clone()).collect()
         };
+
         let mut conventions = Conventions::default();
         // For each value of an error field: its number of rows, and whether one of these rows
         // returned a value.
@@ -50,6 +51,7 @@ impl Conventions {
             if confirms && !conventions.confirmed.contains(f) {
                 conventions.confirmed.insert(f.to_owned());
             }
+
             for cell in &row.cells {
                 if let Some(Role::Applied | Role::Result | Role::Outcome) = mapping.uses[cell.field].role()
                     && let Some(has_effect) = outcome::effect(&cell.value)
@@ -57,6 +59,7 @@ impl Conventions {
                     *conventions.effects.entry(cell.field).or_default().entry(f.to_owned()).or_default() |= has_effect;
                 }
             }
+
             if functions::needs_value(f) {
                 let arguments = values(row, &[Role::Value, Role::Input]);
                 conventions.stores_error_text |=
@@ -68,6 +71,7 @@ impl Conventions {
                 *has_result |= functions::returns_value(f) && !values(row, &[Role::Value, Role::Result]).is_empty();
             }
         }
+
         let is_placeholder = |(error, (rows, has_result)): &(Datum, (usize, bool))| {
             *has_result && rows * 2 > sample.rows.len() && outcome::of_error(error) <= Some(Signal::Remark)
         };

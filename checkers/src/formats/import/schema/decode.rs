@@ -61,6 +61,7 @@ impl Decoder {
         let mut slots = self.sort_cells(row, fields)?;
         let process = process(slots.take(Role::Process), fields)?;
         let f = self.function(&mut slots, fields)?;
+
         if slots.is_missing && functions::is_read(&f) && slots.signal.is_none_or(Signal::is_success) {
             slots.signal = Some(Signal::NotFound);
         }
@@ -70,6 +71,7 @@ impl Decoder {
             // If the flag is never true for this function, false is only its default value.
             slots.signal = slots.signal.max(Some(Signal::Error));
         }
+
         if self.is_textual {
             effects::apply_log_level(&mut slots, &f, fields);
         }
@@ -77,6 +79,7 @@ impl Decoder {
             effects::apply_effect(&mut slots, &f, fields, &self.conventions);
             self.add_marks(&mut slots, &f, fields);
         }
+
         let is_invocation = self.mapping.layout == Layout::Events && slots.signal == Some(Signal::Invoked);
         // A completion that did not succeed may describe the error in place of a value.
         let is_data = is_invocation || slots.signal.is_none_or(Signal::is_success);
@@ -95,6 +98,7 @@ impl Decoder {
         if slots.has_leftovers && value.is_nil() && locks::has_compound_value(&f) {
             value = self.lock_parts(slots.row, fields);
         }
+
         let mut optional = |role: Role| slots.has(role).then(|| slots.take(role).0);
         let (node, error, version) = (optional(Role::Node), optional(Role::Error), optional(Role::Version));
         let mut record = Record {
@@ -220,6 +224,7 @@ impl Decoder {
                     continue;
                 }
             };
+
             if binding.role.is_shared() {
                 self.used[cell.field] = true;
                 let reported = match (binding.role, binding.style) {
@@ -260,12 +265,14 @@ impl Decoder {
                     _ => status(&cell.value, binding, &fields.all[cell.field].name)
                         .or_else(|problem| syntax_error(cell.at, problem))?,
                 };
+
                 let strongest = if binding.role == Role::Error { &mut error } else { &mut signal };
                 *strongest = reported.max(*strongest);
                 if binding.role == Role::Outcome || cell.value.is_nil() || (reported.is_none() && self.is_textual) {
                     continue;
                 }
             }
+
             let slot = &mut slots[binding.role as usize];
             if slot.is_none_or(|slot| binding.rank < slot.rank) {
                 *slot = Some(Slot { cell: position, rank: binding.rank });
@@ -275,6 +282,7 @@ impl Decoder {
         if has_unused_field {
             slots.iter().flatten().for_each(|slot| self.used[row.cells[usize::from(slot.cell)].field] = true);
         }
+
         let signal = Signal::combine(signal, error);
         let is_answered = signal.is_none_or(Signal::is_success);
         let is_declined = is_declined || (is_answered && false_flag == Some(Style::Answer));
@@ -320,6 +328,7 @@ impl Decoder {
                 let has_key = self.mapping.has(Role::Key);
                 let input = slots.cell(Role::Input).map(|cell| &cell.value);
                 let has_input = input.is_some_and(|input| !input.is_nil() && input.as_name() != Some(""));
+
                 // The operation codes of Porcupine's key-value and register models.
                 let f = match code {
                     Datum::Int(0) if is_nested && has_key && !has_input => "get",
@@ -403,9 +412,11 @@ impl Decoder {
                 }
             }
         }
+
         let other = if record.kind == EventType::Invoke { Role::Start } else { Role::End };
         let role = if slots.has(Role::Time) { Role::Time } else { other };
         record.time = self.clock.time(slots, role, &self.mapping)?;
+
         let index = match slots.take(Role::Index) {
             (Datum::Int(index @ 0..), _) => Some(index.cast_unsigned()),
             // Jepsen writes -1 for an operation that has no index yet.
@@ -424,6 +435,7 @@ impl Decoder {
         let returns_value = functions::returns_value(&record.f);
         // Go writes 0 for the unused argument of a read.
         let input = if returns_value && input == Datum::Int(0) { Datum::Nil } else { input };
+
         let claims_success = slots.signal.is_some_and(Signal::is_success);
         if end.is_none() && slots.signal.is_none() && !(returns_value && (!result.is_nil() || !record.value.is_nil())) {
             slots.signal = Some(Signal::NoAnswer);
@@ -433,6 +445,7 @@ impl Decoder {
         if slots.signal.is_none() && !has_value && self.conventions.confirms(&record.f) {
             slots.signal = Some(Signal::NoAnswer);
         }
+
         let argument = if input.is_nil() && !returns_value { record.value.clone() } else { input.clone() };
         let has_result = !result.is_nil();
         self.complete(record, input, result, slots)?;
@@ -440,6 +453,7 @@ impl Decoder {
             let evidence = if claims_success { "succeeded" } else { "returned a value" };
             return syntax_error(0, format!("this operation {evidence}, but it has no end time\nhelp: add the time"));
         }
+
         // Without this, an increment by 1 that returned 1 would look as if it only repeated its
         // argument.
         let is_implied = has_result && argument == Datum::Int(1) && matches!(&*record.f, "inc" | "incr" | "increment");
@@ -447,6 +461,7 @@ impl Decoder {
         // Some logs have the value of a write in the result field.
         let argument =
             if argument.is_nil() && functions::needs_value(&record.f) { record.value.clone() } else { argument };
+
         let invocation = Record {
             kind: EventType::Invoke,
             time: Some(start),
@@ -494,6 +509,7 @@ impl Decoder {
                 }
                 _ => outcome::of_status(&result).filter(|_| result.as_name().is_some()),
             };
+
             if reported.is_none()
                 && only_acknowledges
                 && !argument.is_nil()
@@ -510,11 +526,13 @@ impl Decoder {
                     ),
                 );
             }
+
             signal = signal.max(reported.unwrap_or(Signal::Returned));
             let is_acknowledgment =
                 reported.is_some() || (only_acknowledges && !(argument.is_nil() && functions::needs_value(f)));
             record.value = if result.is_nil() || is_acknowledgment { argument } else { result };
         }
+
         record.kind = match signal {
             Signal::Returned | Signal::Ok => EventType::Ok,
             Signal::NotFound if functions::is_read(f) => {

@@ -49,6 +49,7 @@ impl Nesting {
         let Some(mut position) = row.cells.iter().position(|cell| matches!(cell.value, Datum::Map(_))) else {
             return Ok(());
         };
+
         while let Some(cell) = row.cells.get_mut(position) {
             position += 1;
             let Datum::Map(entries) = &mut cell.value else { continue };
@@ -57,6 +58,7 @@ impl Nesting {
                 self.candidates.push(self.is_candidate(field));
                 self.wrappers.push(self.is_mapped_into(field));
             }
+
             let names_role = |(name, _): &(Datum, Datum)| {
                 let role = name.as_name().and_then(|name| suggested_role(&normalize(name)));
                 matches!(role, Some((Role::Function | Role::Key | Role::Value | Role::Outcome | Role::Error, _)))
@@ -69,6 +71,7 @@ impl Nesting {
             {
                 continue;
             }
+
             self.wrappers[parent] = true;
             let entries = std::mem::take(entries);
             position -= 1;

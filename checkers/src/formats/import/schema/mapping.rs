@@ -117,6 +117,7 @@ impl Mapping {
         if !has_invocations && [Role::Start, Role::End, Role::Duration].into_iter().any(|role| mapping.has(role)) {
             mapping.layout = Layout::Operations;
         }
+
         // In a Jepsen history, `start` and `end` are not times but arguments, for example of a
         // scan.
         let unused: &[Role] = match mapping.layout {
@@ -306,6 +307,7 @@ impl Mapping {
             {
                 continue;
             }
+
             let (mut reads, mut elsewhere) = (false, false);
             for row in &sample.rows {
                 let f = self.function(row);
@@ -319,6 +321,7 @@ impl Mapping {
                         others.any(|other| other != field && row.get(other).is_some_and(|cell| !cell.is_nil()));
                 }
             }
+
             // Otherwise the statuses are data, which writes must have stored.
             let is_written = |value: &Datum| {
                 let mut arguments = self.fields(Role::Value).chain(self.fields(Role::Input));
@@ -406,6 +409,7 @@ fn use_of(number: usize, fields: &Fields, sample: &Sample, map: &FieldMap) -> Us
     if sample.unrelated_fields.contains(&number) {
         return Use::Leftover;
     }
+
     let is_grpc = has_grpc_codes(field, number, sample);
     let bound = |role: Role, rank: u8| {
         let style = match field.word.as_str() {
@@ -428,6 +432,7 @@ fn use_of(number: usize, fields: &Fields, sample: &Sample, map: &FieldMap) -> Us
         };
         Use::Bound(Binding { role, rank, style, unit: split_unit(&field.word).1 })
     };
+
     if let Some(role) = map.role_of(&field.name) {
         return bound(role, 0);
     }
@@ -436,6 +441,7 @@ fn use_of(number: usize, fields: &Fields, sample: &Sample, map: &FieldMap) -> Us
         "rebalance-log" | "seek-to-beginning?" | "final?" | "final" | "is_final" => return Use::Detail,
         _ => {}
     }
+
     let Some((role, rank)) = role_by_name(field, fields).or(is_grpc.then_some((Role::Outcome, 50))) else {
         return Use::Leftover;
     };
@@ -453,6 +459,7 @@ fn use_of(number: usize, fields: &Fields, sample: &Sample, map: &FieldMap) -> Us
         }
         role => role,
     };
+
     // A mapped outcome field does not replace the field that tells invocations from completions.
     if role == Role::Outcome && profile.invocations * 4 > profile.values {
         return bound(role, rank + 1);

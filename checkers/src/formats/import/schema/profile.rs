@@ -46,6 +46,7 @@ impl Profile {
             self.collections += 1;
             return;
         }
+
         let text = value.as_name();
         let status = text.map_or_else(|| value.as_int().and_then(outcome::of_http_status), outcome::of_word);
         let message = status.or_else(|| text.and_then(outcome::of_message));
@@ -58,6 +59,7 @@ impl Profile {
         self.statuses += u64::from(status.is_some());
         self.invocations += u64::from(status == Some(Signal::Invoked));
         self.failures += u64::from(message.is_some_and(|signal| !signal.is_success()));
+
         // Parsing dates is slow, so stop at the first value that is not a time.
         if self.times + 1 == self.values
             && let Some(time) = Stamp::parse(value)

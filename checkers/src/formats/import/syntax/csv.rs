@@ -189,6 +189,7 @@ impl Table {
             return Ok((0, Line::End));
         }
         let Some(used) = self.split_line(window, ended)? else { return Ok((window.len(), Line::CutOff)) };
+
         let mut texts = Vec::with_capacity(self.cells.len());
         let mut start = 0;
         for &(at, end) in &self.cells {
@@ -199,6 +200,7 @@ impl Table {
             }
             start = end;
         }
+
         let is_column = |text: &&str| self.columns.iter().any(|field| *fields.all[*field].name == **text);
         let is_repeated = texts.len() == self.columns.len() && texts.iter().all(is_column);
         // The cheap test for digits spares nearly all rows the comparison with the usual names.
@@ -219,6 +221,7 @@ impl Table {
             self.columns = columns;
             return Ok((used, Line::Header));
         }
+
         if !self.is_terminated && texts.len() < self.columns.len() {
             return Ok((used, Line::CutOff));
         }
@@ -235,12 +238,14 @@ impl Table {
                 ),
             );
         }
+
         row.cells.clear();
         for (position, &field) in self.columns.iter().enumerate() {
             let at = self.cells.get(position).map_or(used - 1, |(at, _)| *at);
             let value = cell::value(texts.get(position).unwrap_or(&""), &mut fields.names);
             row.cells.push(Cell { field, at, value });
         }
+
         let width = texts.get(self.columns.len() - 1).map_or(0, |text| text.len());
         let may_be_cut = !self.is_terminated && texts.len() == self.columns.len() && !window.ends_with(b"\"");
         row.unterminated = may_be_cut.then_some(Unterminated { is_short: width < self.last_width_max });
@@ -260,6 +265,7 @@ impl Table {
         self.reader.reset();
         self.cells.clear();
         self.is_terminated = true;
+
         let (mut used, mut written) = (0, 0);
         while self.cells.len() < FIELDS_MAX {
             let at = used;
@@ -278,6 +284,7 @@ impl Table {
                 self.is_terminated = false;
                 (result, ..) = self.reader.read_field(b"\n", &mut self.text[written..]);
             }
+
             self.cells.push((at, written));
             match result {
                 ReadFieldResult::Field { record_end: true } => return Ok(Some(used)),

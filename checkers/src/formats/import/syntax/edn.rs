@@ -111,6 +111,7 @@ impl<'a> Cursor<'a> {
         if depth > DEPTH_MAX {
             return too_deep(self.at);
         }
+
         self.blank(names, depth)?;
         let start = self.at;
         match self.peek()? {
@@ -159,6 +160,7 @@ impl<'a> Cursor<'a> {
         if self.open_items.capacity() == 0 {
             self.open_items.reserve(OPEN_ITEMS_CAPACITY);
         }
+
         loop {
             self.blank(names, depth)?;
             match self.peek()? {

@@ -45,10 +45,12 @@ pub(crate) fn piece(
     if cursor.at == window.len() && ended && inside.is_none() {
         return Ok((cursor.at, Piece::End));
     }
+
     // Only a bracket ends a record, so a token at the end of the file is always truncated.
     cursor.ended = false;
     cursor.skip_tag()?;
     cursor.blank(&mut fields.names, 0)?;
+
     let start = cursor.at;
     let piece = match (cursor.peek()?, inside) {
         (b'{', _) => {
@@ -86,6 +88,7 @@ fn cells(cursor: &mut Cursor<'_>, fields: &mut Fields, row: &mut Row) -> Parsed<
             other @ (b']' | b')') => return syntax_error(cursor.at, cursor.unclosed(start, other)),
             _ => {}
         }
+
         let key_at = cursor.at;
         if cursor.peek()? == b':'
             && let Some((field, length)) = fields.predicted(row.cells.len(), &cursor.bytes[key_at + 1..])
@@ -106,6 +109,7 @@ fn cells(cursor: &mut Cursor<'_>, fields: &mut Fields, row: &mut Row) -> Parsed<
             }
             continue;
         }
+
         let key;
         let name = if cursor.peek()? == b':' {
             let token = cursor.token()?;
@@ -117,6 +121,7 @@ fn cells(cursor: &mut Cursor<'_>, fields: &mut Fields, row: &mut Row) -> Parsed<
             key = cursor.datum(&mut fields.names, 1)?;
             key.as_name()
         };
+
         cursor.blank(&mut fields.names, 1)?;
         let value_at = cursor.at;
         let key_text = || String::from_utf8_lossy(cursor.bytes[key_at..value_at].trim_ascii()).into_owned();
@@ -129,6 +134,7 @@ fn cells(cursor: &mut Cursor<'_>, fields: &mut Fields, row: &mut Row) -> Parsed<
                 format!("{} is not a field name\nhelp: write a keyword such as :type", key_text()),
             );
         };
+
         let field = fields.number(name, row.cells.len(), key_at)?;
         let value = cursor.datum(&mut fields.names, 1)?;
         row.cells.push(Cell { field, at: value_at, value });

@@ -34,12 +34,14 @@ pub(crate) fn line(line: &[u8], names: &mut Names, hints: &mut Option<Datum>) ->
     if let Some(rest) = line.strip_prefix(b"\xef\xbb\xbf") {
         return self::line(rest, names, hints);
     }
+
     let (line, extras) = split_extras(line, names)?;
     let Some(Beginning { process_at, process, kind_at, kind_end, kind }) = beginning(line) else { return Ok(None) };
     let Some(kind) = kind else {
         let kind = String::from_utf8_lossy(&line[kind_at..kind_end]);
         return syntax_error(kind_at, format!("{kind} is not an event type\nhelp: write :invoke, :ok, :fail or :info"));
     };
+
     let process = match (process[0], std::str::from_utf8(process)) {
         (b':', Ok(name)) => Process::Named(names.get(&name[1..])),
         (b'0'..=b'9', Ok(number)) => match number.parse() {
@@ -49,6 +51,7 @@ pub(crate) fn line(line: &[u8], names: &mut Names, hints: &mut Option<Datum>) ->
         (_, Ok(name)) => Process::Named(names.get(name)),
         (_, Err(_)) => return syntax_error(process_at, NOT_UTF8),
     };
+
     let f_at = skip(line, kind_end);
     let f_end = f_at + line[f_at..].iter().position(|byte| is_gap(*byte)).unwrap_or(line.len() - f_at);
     let f = match std::str::from_utf8(&line[f_at..f_end]) {
@@ -59,6 +62,7 @@ pub(crate) fn line(line: &[u8], names: &mut Names, hints: &mut Option<Datum>) ->
         }
         Err(_) => return syntax_error(f_at, NOT_UTF8),
     };
+
     let mut record = Record {
         index: NO_INDEX,
         time: None,
@@ -76,10 +80,12 @@ pub(crate) fn line(line: &[u8], names: &mut Names, hints: &mut Option<Datum>) ->
     if let Some(extras) = extras {
         apply_extras(extras, &mut record, hints);
     }
+
     let value_at = skip(line, f_end);
     if value_at == line.len() {
         return Ok(Some(record));
     }
+
     // A failure may be described in free text. Arguments and results must be EDN.
     let allows_text = matches!(kind, EventType::Fail | EventType::Info);
     let (value, end) = match jepsen_edn::value(&line[value_at..], names) {
@@ -88,6 +94,7 @@ pub(crate) fn line(line: &[u8], names: &mut Names, hints: &mut Option<Datum>) ->
         Err(Stop::Invalid { at, problem }) => return syntax_error(value_at + at, problem),
         Err(Stop::More) => unreachable!("a line is whole"),
     };
+
     let error_at = skip(line, end);
     if error_at < line.len() {
         let rest = &line[error_at..];

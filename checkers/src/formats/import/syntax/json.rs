@@ -168,6 +168,7 @@ pub(crate) fn datum(cursor: &mut Cursor<'_>, names: &mut Names, depth: usize) ->
     if depth > DEPTH_MAX {
         return too_deep(cursor.at);
     }
+
     cursor.at = skip(cursor.bytes, cursor.at);
     let start = cursor.at;
     match cursor.peek()? {
@@ -274,6 +275,7 @@ fn string<'a>(cursor: &mut Cursor<'a>, escaped: &mut String) -> Parsed<Option<&'
             Ok(text) => text,
             Err(error) => return syntax_error(plain + error.valid_up_to(), NOT_UTF8),
         };
+
         match rest[end] {
             b'"' => {
                 cursor.at = at + 1;

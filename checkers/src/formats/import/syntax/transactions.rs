@@ -151,6 +151,7 @@ impl Transactions {
         if text.is_empty() {
             return Ok(());
         }
+
         let start = line.len() - line.trim_ascii_start().len();
         let expected = "expected w(key,value,session,transaction) or r(..) with four integers";
         let write = match text {
@@ -161,6 +162,7 @@ impl Transactions {
         let Some(inner) = text[2..].strip_suffix(b")") else {
             return syntax_error(start + text.len(), format!("the closing `)` is missing: {expected}"));
         };
+
         let mut numbers = [0_i64; 4];
         let mut parts = inner.split(|byte| *byte == b',');
         let mut at = start + 2;
@@ -173,6 +175,7 @@ impl Transactions {
         if parts.next().is_some() {
             return syntax_error(at - 1, expected);
         }
+
         let [key, value, session, transaction] = numbers;
         let Ok(process) = u64::try_from(session) else {
             return syntax_error(start, "a session number must not be negative");
@@ -180,6 +183,7 @@ impl Transactions {
         if transaction < 0 && !write {
             return Ok(());
         }
+
         let place = (session, transaction);
         let last = self.last.filter(|(last, _)| *last == place).map(|(_, number)| number);
         let existing = last.or_else(|| self.numbers_by_id.get(&place).copied()).filter(|_| transaction >= 0);
@@ -226,6 +230,7 @@ impl Transactions {
         if !ended {
             return Err(Stop::More);
         }
+
         let mut cursor = Cursor::new(window, true);
         let document = match json::datum(&mut cursor, names, 0) {
             Err(Stop::More) => return syntax_error(window.len(), "the file is incomplete"),
@@ -234,6 +239,7 @@ impl Transactions {
         let Some(sessions) = document.get("data").unwrap_or(&document).as_list() else {
             return syntax_error(0, DBCOP);
         };
+
         for (session, transactions) in sessions.iter().enumerate() {
             let Some(transactions) = transactions.as_list() else { return syntax_error(0, DBCOP) };
             for transaction in transactions {
