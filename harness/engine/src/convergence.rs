@@ -30,6 +30,7 @@ pub fn differing(scans: &Scans, replication: usize, tombstones_collected: bool) 
             Err(reason) => differing.push(format!("{node} could not be scanned ({reason})")),
         }
     }
+
     for (key, copies) in by_key {
         let name = key.0.escape_ascii();
         let (first_node, first) = copies[0];
@@ -37,6 +38,7 @@ pub fn differing(scans: &Scans, replication: usize, tombstones_collected: bool) 
         if tombstones_collected && all_deleted {
             continue;
         }
+
         if let Some((node, other)) =
             copies.iter().find(|(_, entry)| (entry.stamp, &entry.value) != (first.stamp, &first.value))
         {

@@ -95,6 +95,7 @@ fn require_every_node(case: &Case, mut verdict: Verdict) -> Verdict {
     let Some(operations) = case.recording.as_ref().and_then(|recording| recording.operations().ok()) else {
         return verdict;
     };
+
     let mut adds: BTreeMap<_, Vec<_>> = BTreeMap::new();
     let mut last_reads = BTreeMap::new();
     // A node that has left the cluster has no final reads.
@@ -108,12 +109,14 @@ fn require_every_node(case: &Case, mut verdict: Verdict) -> Verdict {
             _ => {}
         }
     }
+
     for ((key, node), read) in last_reads {
         let Some(elements) = read.value().items().filter(|_| read.is_ok()) else { continue };
         let elements: BTreeSet<_> = elements.iter().collect();
         let earlier_adds = adds.get(&key).into_iter().flatten().filter(|add| add.ended < Some(read.began));
         let missing: Vec<_> = earlier_adds.filter(|add| !elements.contains(add.argument())).collect();
         let Some(first) = missing.first() else { continue };
+
         let (set, count) = (key.and_then(|key| key.as_name()).unwrap_or("the set"), missing.len() as u64);
         verdict.explanation = vec![
             format!("The nodes did not converge: the final read of {set} at {node} lacks acknowledged elements."),
@@ -123,6 +126,7 @@ fn require_every_node(case: &Case, mut verdict: Verdict) -> Verdict {
         verdict.kinds = vec![KindCount { kind: "missing".to_owned(), count }];
         return Verdict { judgement: Judgement::Violated, liveness: true, violations: count, ..verdict };
     }
+
     verdict
 }
 

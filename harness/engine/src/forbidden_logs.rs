@@ -181,6 +181,7 @@ impl Findings {
     fn verdict(&self, logs: u64, describe_time: impl Fn(Duration) -> String) -> Verdict {
         let mut verdict = empty_verdict();
         let redact = |text: &str| self.password.as_ref().map_or_else(|| text.to_owned(), |secret| secret.redact(text));
+
         let mut matches: Vec<_> = self.matches.iter().collect();
         matches.sort_by_key(|((node, _), (first, _))| (first.time, *node, first.number));
         for (position, ((node, pattern), (first, count))) in matches.into_iter().enumerate() {
@@ -194,6 +195,7 @@ impl Findings {
                     first.text
                 ));
             }
+
             let kind = kind_of(&pattern);
             match verdict.kinds.iter_mut().find(|known| known.kind == kind) {
                 Some(known) => known.count += count,
@@ -201,9 +203,11 @@ impl Findings {
             }
             verdict.violations += count;
         }
+
         let gaps = self.gaps.iter().take(SHOWN_MAX).map(|(node, reason)| format!("The log of {node} {reason}."));
         verdict.evidence.insert("lines_checked".to_owned(), self.lines_checked as f64);
         verdict.evidence.insert("lines_allowed".to_owned(), self.lines_allowed as f64);
+
         if verdict.violations > 0 {
             verdict.judgement = Judgement::Violated;
         } else if self.gaps.is_empty() {

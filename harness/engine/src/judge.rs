@@ -269,9 +269,11 @@ pub fn about(plan: &Plan) -> String {
         spares => format!(" and {spares} spare"),
     };
     let planted = plan.planted.as_ref().map_or(String::new(), |bug| format!("; PLANTED BUG: {bug}"));
+
     // Shrunk plans often have counts of 1, so handle the singular.
     let counted = |count: usize, noun: &str| if count == 1 { format!("1 {noun}") } else { format!("{count} {noun}s") };
     let nodes = counted(cluster.members.len(), "node");
+
     let (read_level, write_level) = plan.level_names();
     let system = match &plan.subject {
         Some(subject) => {
@@ -288,6 +290,7 @@ pub fn about(plan: &Plan) -> String {
             )
         }
     };
+
     let faults = counted(plan.faults.len(), "fault");
     match (Topic::of(plan), &plan.workload) {
         (_, WorkloadSpec::Membership(membership)) => {
@@ -303,6 +306,7 @@ pub fn about(plan: &Plan) -> String {
         }
         _ => {}
     }
+
     format!(
         "{system}; {}, {}, read level {read_level}, write level {write_level}; {}, {faults}{planted}",
         counted(register.clients as usize, "client"),

@@ -20,6 +20,7 @@ pub(super) fn judge_limits(limits: &BTreeMap<String, (u64, u64)>, totals: &BTree
             missing.push(format!("No node reported a counter named {name}. See metrics.jsonl for the valid names."));
             continue;
         };
+
         evidence.insert(name.clone(), *count as f64);
         let message = format!("The counter {name} totals {count}; the campaign allows {min} to {max}.");
         if (min..=max).contains(&count) {
@@ -30,6 +31,7 @@ pub(super) fn judge_limits(limits: &BTreeMap<String, (u64, u64)>, totals: &BTree
             kinds.push(KindCount { kind: format!("too-{side}-{}", name.replace('_', "-")), count: 1 });
         }
     }
+
     let (judgement, explanation) = match (violated.is_empty(), missing.is_empty()) {
         (false, _) => (Judgement::Violated, violated),
         (true, false) => (Judgement::Unknown, missing),

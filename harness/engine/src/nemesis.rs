@@ -135,6 +135,7 @@ impl<'a> Nemesis<'a> {
     pub(super) async fn run(&mut self) -> Done<()> {
         let environment = self.environment;
         let mut ended = false;
+
         // A third-party system may take seconds to stop or to remove a member. All later steps are
         // delayed by that time, because faults would otherwise be healed right after their
         // injection.
@@ -145,6 +146,7 @@ impl<'a> Nemesis<'a> {
             if ended {
                 break;
             }
+
             match step {
                 FaultStep::Inject
                     // The clients follow the planned members, so a change of the members is never skipped.
@@ -161,6 +163,7 @@ impl<'a> Nemesis<'a> {
                 }
                 _ => self.take_step(step, index).await?,
             }
+
             let mut took = primitives.now().saturating_sub(due);
             if step == FaultStep::Inject && self.fault(index).is_procedure() {
                 // A procedure is over once it is injected. It is late only by what exceeds its reserved time.
@@ -171,10 +174,12 @@ impl<'a> Nemesis<'a> {
                 delay += took;
             }
         }
+
         for index in 0..self.faults.len() {
             // Healing an inactive fault does nothing.
             self.take_step(FaultStep::Heal, index).await?;
         }
+
         ended = ended
             || unless_ended(environment, async { while self.record_next_verification().await {} }).await.is_none();
         if ended {
@@ -248,6 +253,7 @@ impl<'a> Nemesis<'a> {
         }
         let (id, fault) = (&planned.id, &self.fault(index).clone());
         let mut report = new_report(id, fault);
+
         let only_target = self.probe.non_members.borrow().only_target(fault);
         if let Some(node) = only_target.filter(|node| !self.environment.runs(*node)) {
             return self.skip(index, report, left_before(node), None);
@@ -262,11 +268,13 @@ impl<'a> Nemesis<'a> {
             self.reports.insert(index, report);
             return Ok(());
         }
+
         if fault.restarts() {
             let statuses = self.probe.brief_statuses(ActiveFaults::of([fault]).absent).await;
             let known = statuses.into_iter().filter_map(|(node, status)| Some((node, status.ok()?.incarnation)));
             self.incarnations_before.insert(index, known.collect());
         }
+
         self.environment.fault_begins(id, &format!("{} {}", report.name, report.nodes));
         let began = self.environment.primitives().now();
         let evidence = self.probe.injector.inject(self.environment.primitives(), id, fault).await?;
@@ -279,10 +287,12 @@ impl<'a> Nemesis<'a> {
             self.environment.fault_ends(id);
             return self.skip(index, report, left_before(node), None);
         }
+
         // A subject's nodes are stopped and started even if its `leave` commands fail.
         if evidence.bit == Some(true) || !self.environment.primitives().nodes_tell() {
             self.probe.non_members.borrow_mut().begin(fault);
         }
+
         report.from = Some(if fault.acts_during_injection() { began } else { self.environment.primitives().now() });
         report.bit_evidence = fault.effect_summary(&evidence, None);
         report.bit = evidence.bit.unwrap_or(false);
@@ -396,15 +406,18 @@ impl<'a> Nemesis<'a> {
             let known = self.note_phases_promptly(change, &mut evidence).await;
             evidence.bit = evidence.bit.map(|bit| bit && known);
         }
+
         // Other faults can delay a ring change past its planned end, before any node knows of it.
         let unobserved_change =
             fault.ring_change().filter(|_| took_effect == Some(true) && evidence.bit == Some(false));
         self.environment.fault_ends(id);
+
         let mut report = self.reports.remove(&index).expect("an injected fault has a report");
         report.to = Some(self.environment.primitives().now());
         report.bit = evidence.bit.unwrap_or(false);
         report.bit_evidence = fault.effect_summary(&injected, Some(&evidence));
         report.heal_evidence = fault.heal_summary(&evidence);
+
         if self.environment.primitives().nodes_tell()
             && !report.bit
             && injected.bit != Some(false)
@@ -416,6 +429,7 @@ impl<'a> Nemesis<'a> {
             self.partitions_probed.push(evidence.get("probes").is_some());
         }
         self.log_step(&report, "heal", Some(&evidence), None)?;
+
         if evidence.healed == Some(true) {
             let restarted_from = self.incarnations_before.remove(&index).unwrap_or_default();
             let mut required = Requirements { restarted_from, ..Requirements::default() };
@@ -431,6 +445,7 @@ impl<'a> Nemesis<'a> {
                 (index, proof, Some(late).filter(|late| late.bit == Some(true)))
             }));
         }
+
         self.reports.insert(index, report);
         Ok(())
     }

@@ -183,12 +183,14 @@ impl<'a> Observer<'a> {
         let began = self.primitives().now();
         let deadline = self.plan.phases.converge_within_ms * NS_PER_MS;
         self.environment.phase("waiting for the nodes to agree", Some(Duration::from_nanos(deadline)));
+
         let changes = match self.topic {
             Topic::Views => Changes::default(),
             _ => Changes::of(&self.environment.history().await?),
         };
         let timeout = Duration::from_millis(self.plan.workload.client_timeout_ms()) + FINAL_TIMEOUT_MARGIN;
         let nodes: Vec<NodeId> = self.state.borrow().members().map(|(node, _)| node).collect();
+
         let (mut late_rounds, mut has_agreed) = (0, false);
         let waited = loop {
             let round = self.primitives().now();
@@ -196,6 +198,7 @@ impl<'a> Observer<'a> {
             let answers = join_all(nodes.iter().map(|node| self.poll(*node, timeout, u64::MAX))).await;
             let all_answered = !answers.into_iter().collect::<Done<Vec<bool>>>()?.contains(&false);
             let agree = all_answered && self.agree(&changes);
+
             // The nodes are not polled at the same instant, and an indeterminate write may still be
             // in flight, so a second round without changes must confirm the agreement.
             let is_confirmed = self.topic == Topic::Views || (has_agreed && self.state.borrow().last_change() < round);
@@ -205,12 +208,14 @@ impl<'a> Observer<'a> {
             if (agree && is_confirmed) || is_over || self.state.borrow().invalid.is_some() {
                 break waited;
             }
+
             has_agreed = agree;
             let next = self.primitives().now() + u64::try_from(self.interval.as_nanos()).unwrap_or(0);
             self.primitives()
                 .sleep_until(if late_rounds > 0 || extension > 0 { next } else { next.min(began + deadline) })
                 .await;
         };
+
         self.record(&Observation::End { time: self.primitives().now(), waited })
     }
 

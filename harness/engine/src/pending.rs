@@ -71,9 +71,11 @@ fn explain_on_ring(cluster: &ClusterConfig, ring: &Ring, snapshot: &LastPoll<'_>
             messages.push(format!("{node} could not be scanned: {reason}."));
         }
     }
+
     let differing = find_differing_keys(ring, snapshot);
     messages.extend(truncate_messages(describe_lagging_nodes(&differing), "groups of nodes"));
     messages.extend(truncate_messages(describe_misplaced_keys(ring, snapshot.scans), "nodes"));
+
     let all: BTreeSet<NodeId> = ring.members().collect();
     let healthy = Requirements { ready: all.clone(), linked: all, ..Requirements::default() };
     let unmet = missing(&healthy, &ActiveFaults::default(), &Neighbourhood::on(ring), snapshot.statuses);
@@ -81,10 +83,12 @@ fn explain_on_ring(cluster: &ClusterConfig, ring: &Ring, snapshot: &LastPoll<'_>
         unmet.into_iter().map(|unmet| format!("{unmet}.")).collect(),
         "connectivity or readiness problems",
     ));
+
     messages.extend(truncate_messages(
         describe_undetectable_differences(ring, &differing, snapshot.statuses),
         "pairs of nodes",
     ));
+
     // If the cluster stores data for unreachable nodes, list the nodes that still store some.
     if stores_hints(cluster) {
         messages.extend(truncate_messages(undelivered_hints(snapshot.statuses), "nodes"));
@@ -92,6 +96,7 @@ fn explain_on_ring(cluster: &ClusterConfig, ring: &Ring, snapshot: &LastPoll<'_>
     if cluster.merkle_interval_ms == 0 {
         messages.push("Periodic Merkle exchanges are disabled, because merkle_interval is 0.".to_owned());
     }
+
     let involved: BTreeSet<NodeId> =
         differing.iter().flat_map(|key| key.behind.iter().chain(&key.ahead)).copied().collect();
     messages.extend(truncate_messages(describe_exchanges(&involved, snapshot), "nodes"));
@@ -224,6 +229,7 @@ fn describe_exchanges(nodes: &BTreeSet<NodeId>, snapshot: &LastPoll<'_>) -> Vec<
         let before = snapshot.before.and_then(|(statuses, ago)| Some((statuses.get(&node)?.as_ref().ok()?, ago)));
         // A restarted node counts from zero.
         let before = before.filter(|(before, _)| before.incarnation == status.incarnation);
+
         let count = |status: &StatusReport, name: &str| status.counters.get(name).copied().unwrap_or(0);
         let recent = |name: &str| {
             count(status, name) - before.map_or(0, |(before, _)| count(before, name)).min(count(status, name))
@@ -232,6 +238,7 @@ fn describe_exchanges(nodes: &BTreeSet<NodeId>, snapshot: &LastPoll<'_>) -> Vec<
             || "since it started".to_owned(),
             |(_, ago)| format!("in the last {:.1} s", ago as f64 / 1e9),
         );
+
         let sync = |name: &str| recent(&format!("sync_{name}"));
         let mut message = format!(
             "{node} {when}: {} exchanges started, {} finished, {} abandoned, {} differing ranges found, {} versions applied",
@@ -241,6 +248,7 @@ fn describe_exchanges(nodes: &BTreeSet<NodeId>, snapshot: &LastPoll<'_>) -> Vec<
             sync("ranges_differing"),
             sync("keys_applied"),
         );
+
         let dropped = status.counters.keys().filter(|name| name.starts_with("transport_dropped"));
         let dropped: u64 = dropped.map(|name| recent(name)).sum();
         if dropped > 0 {

@@ -84,6 +84,7 @@ pub fn missing(
 ) -> Vec<String> {
     let mut missing = Vec::new();
     let present = |node: &NodeId| !active.absent.contains(node);
+
     let mut silent = BTreeSet::new();
     let asked = required.restarted_from.keys().chain(&required.ready).chain(&required.linked);
     for &node in asked.collect::<BTreeSet<_>>().into_iter().filter(|node| present(node)) {
@@ -92,11 +93,13 @@ pub fn missing(
             missing.push(format!("{node} did not report its status ({reason})"));
         }
     }
+
     for (&node, &old_incarnation) in &required.restarted_from {
         if present(&node) && reported_status(statuses, node).is_ok_and(|status| status.incarnation == old_incarnation) {
             missing.push(format!("{node} has not restarted: it still has incarnation {old_incarnation:x}"));
         }
     }
+
     for &node in required.ready.iter().filter(|node| present(node)) {
         if let Ok(status) = reported_status(statuses, node)
             && !status.ready
@@ -105,12 +108,14 @@ pub fn missing(
             missing.push(format!("{node} is not ready: it still has to catch up from {from}"));
         }
     }
+
     for &(a, b) in &neighbourhood.pairs {
         let is_required = required.linked.contains(&a) || required.linked.contains(&b);
         let cut = active.cuts(Endpoint::Node(a), Endpoint::Node(b));
         if !is_required || cut || !present(&a) || !present(&b) {
             continue;
         }
+
         for (node, peer) in [(a, b), (b, a)] {
             if silent.contains(&node) {
                 continue;
@@ -123,6 +128,7 @@ pub fn missing(
             }
         }
     }
+
     missing
 }
 

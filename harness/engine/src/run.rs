@@ -111,17 +111,20 @@ impl Run<'_> {
             None => (load.await, Ok(())),
         };
         let load_ended = self.now();
+
         nemesis.report_leader_misses(outcome);
         nemesis.report_idle_partitions(outcome);
         nemesis.report_untested_faults(outcome);
         nemesis.report_overruns(outcome, self.plan.phases.load_ms());
         outcome.faults = nemesis.into_reports();
+
         let recovered_at = faults.as_ref().ok().and_then(|recovered_at| recovered_at.as_ref().ok().copied().flatten());
         outcome.phases = phases_until(&self.plan.phases, recovered_at, load_ended);
         outcome.note_faults();
         outcome.note_late_recovery(&self.plan.phases, recovered_at);
         // Store the observations so far, in case a later step fails.
         self.environment.keep_observed(&outcome.observed(self.now()))?;
+
         // `undone` counts the planned operations that never started.
         outcome.undone = unstarted_operations?;
         if let Err(missing) = faults? {
@@ -129,10 +132,12 @@ impl Run<'_> {
             outcome.problem(ProblemKind::HealNotProven, message);
         }
         polled?;
+
         if let Some(observer) = &observer {
             let Some(polled) = unless_ended(self.environment, observer.await_agreement()).await else { return Ok(()) };
             polled?;
         }
+
         if self.environment.primitives().nodes_tell() {
             let Some((state, explanation)) = unless_ended(self.environment, self.await_convergence()).await else {
                 return Ok(());
@@ -140,6 +145,7 @@ impl Run<'_> {
             self.environment.keep_final_state(&state)?;
             (outcome.final_state, outcome.pending) = (Some(state), explanation);
         }
+
         self.environment.phase("final reads", None);
         let from = self.now();
         if let Some(read) = unless_ended(self.environment, self.environment.final_reads()).await {
@@ -218,6 +224,7 @@ impl Run<'_> {
         let members = self.probe.members();
         let copies = if kind.is_fully_replicated() { members.len() } else { usize::from(cluster.replication) };
         let statuses = || self.probe.statuses(members.iter().copied());
+
         let (began, mut before) = (self.now(), None);
         let (scans, converged_after) = loop {
             let scans = self.probe.scans(members.iter().copied(), kind).await;
@@ -228,6 +235,7 @@ impl Run<'_> {
             if equal && (!stores_hints(cluster) || undelivered_hints(&statuses().await).is_empty()) {
                 break (scans, Some(waited));
             }
+
             if waited >= deadline + self.environment.extension(began, deadline) {
                 break (scans, None);
             }
@@ -236,6 +244,7 @@ impl Run<'_> {
             }
             self.environment.primitives().sleep(self.environment.look_interval()).await;
         };
+
         let mut explanation = Vec::new();
         if converged_after.is_none() {
             let (statuses, now) = (statuses().await, self.now());
@@ -244,6 +253,7 @@ impl Run<'_> {
             explanation =
                 pending(self.plan, &LastPoll { scans: &scans, tombstones_collected, statuses: &statuses, before });
         }
+
         let nodes = self.collect_end_state(converged_after.is_some()).await;
         let (mut entries, unreachable) = final_entries(&scans, kind);
         if cluster.conflict == Conflict::Dcc && kind == DataKind::Register {

@@ -35,6 +35,7 @@ pub fn unsettled(required: &Requirements, active: &ActiveFaults, rings: &Rings, 
         missing.push("no member is up to confirm the ring change".to_owned());
     }
     missing.extend(running.iter().map(|node| format!("{node} has not exited")));
+
     let mut views: BTreeMap<u64, NodeId> = BTreeMap::new();
     for (node, ring) in rings {
         let ring = match ring {
@@ -45,6 +46,7 @@ pub fn unsettled(required: &Requirements, active: &ActiveFaults, rings: &Rings, 
             }
         };
         views.entry(ring.view).or_insert(*node);
+
         let phase_of =
             |wanted: NodeId| ring.members.iter().find(|member| member.node == wanted).map(|member| member.phase);
         for (member, wanted) in &required.phases {
@@ -56,6 +58,7 @@ pub fn unsettled(required: &Requirements, active: &ActiveFaults, rings: &Rings, 
                 None => missing.push(format!("{node} has not heard of {member}")),
             }
         }
+
         if required.settled {
             let changing = ring.members.iter().filter(|member| member.phase.is_changing());
             missing
@@ -65,6 +68,7 @@ pub fn unsettled(required: &Requirements, active: &ActiveFaults, rings: &Rings, 
             }
         }
     }
+
     if required.settled && views.len() > 1 {
         let nodes: Vec<String> = views.values().map(ToString::to_string).collect();
         missing.push(format!("{} disagree about the ring's members", nodes.join(" and ")));

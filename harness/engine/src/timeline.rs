@@ -55,16 +55,19 @@ fn format_groups(pairs: &[Pair]) -> String {
     for &(from, to) in pairs {
         destinations.entry(from).or_default().push(to);
     }
+
     let mut groups: BTreeMap<Vec<Endpoint>, Vec<Endpoint>> = BTreeMap::new();
     for (from, mut to) in destinations {
         to.sort();
         to.dedup();
         groups.entry(to).or_default().push(from);
     }
+
     let mut text = String::new();
     if groups.len() > GROUPS_NAMED_MAX {
         return format!("{} directed pairs", pairs.len());
     }
+
     let names = |ends: &[Endpoint]| match ends.len() {
         ..=NODES_NAMED_MAX => ends.iter().map(Endpoint::to_string).collect::<Vec<_>>().join(" "),
         many => format!("{many} nodes"),

@@ -142,6 +142,7 @@ impl Collections {
             Some(LastRead { content, context }) => (content, context),
             None => (Content::empty(kind, causal), None),
         };
+
         let content = match content {
             Content::Elements(mut elements) => {
                 elements.insert(value);
@@ -155,6 +156,7 @@ impl Collections {
             }
             Content::Sum(sum) => Content::Sum(sum.saturating_add(value)),
         };
+
         let (stored_key, value) = (Key(key.as_bytes().to_vec()), content.encode());
         match context {
             Some(context) => ClientRequest::Write { key: stored_key, value: Some(value), level, context },

@@ -128,6 +128,7 @@ impl ClientProcess {
         let options = WriteOptions { level: write_level, primaries: write_primaries, durable: None };
         let bytes = |key: &str| Key(key.as_bytes().to_vec());
         let get = |key: &str| ClientRequest::Get { key: bytes(key), level: read_level };
+
         let is_update = matches!(operation.action, Action::Update { .. });
         let mut items = None;
         let (f, key, value, request) = match operation.action {
@@ -195,6 +196,7 @@ impl ClientProcess {
             }
             Action::Call(_) => unreachable!("a valid plan has custom operations only for a subject"),
         };
+
         let invocation = Event {
             index: 0,
             time: 0,
@@ -265,12 +267,14 @@ impl ClientProcess {
             (_, Err(CallError::NotSent(reason))) => (EventType::Fail, event.value, Some(reason)),
             (_, Err(CallError::Unknown(reason))) => (EventType::Info, event.value, Some(reason)),
         };
+
         if kind == EventType::Info {
             self.schedule.retire_process();
         }
         if let (EventType::Fail, Function::Add, Some(amount)) = (kind, event.f, event.value) {
             self.collections.failed(&event.key, amount);
         }
+
         event.kind = kind;
         event.value = value;
         event.error = error;

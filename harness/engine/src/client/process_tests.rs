@@ -77,14 +77,17 @@ fn a_set_is_read_added_to_and_removed_from_with_its_elements_recorded() {
         let values = texts.iter().map(|text| Value(text.as_bytes().to_vec())).collect();
         Ok(ClientResponse::Siblings { values, context: vec![5] })
     };
+
     let first = start(&mut client, 0);
     assert_eq!(first.invocation.f, Function::Read, "nothing was seen that could be removed");
     assert_eq!(client.complete(siblings(&["3,5", "4"])).items, Some(Items::Numbers(vec![3, 4, 5])));
+
     let add = start(&mut client, 0);
     assert_eq!((add.invocation.f, add.invocation.value), (Function::Add, Some(9)));
     assert!(matches!(&add.request, ClientRequest::Write { value: Some(value), .. } if value.0 == b"3,4,5,9"));
     let added = client.complete(Ok(ClientResponse::Written { stamp: WallTime(0) }));
     assert_eq!((added.kind, added.value, added.items), (EventType::Ok, Some(9), None));
+
     start(&mut client, 0);
     client.complete(siblings(&["9"]));
     let remove = start(&mut client, 0);

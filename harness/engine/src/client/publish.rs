@@ -137,6 +137,7 @@ pub fn entries_of_node(node: NodeId, response: ClientResponse) -> Result<Vec<Loc
         ClientResponse::Failed(error) => return Err(error.message),
         _ => return Err(format!("{node} sent an incomplete response, or a response of the wrong type")),
     };
+
     entries.sort_by(|a, b| a.key.cmp(&b.key));
     entries.dedup_by(|a, b| a.key == b.key);
     Ok(entries)

@@ -139,6 +139,7 @@ pub(crate) fn delivery(state: &State, changes: &Changes) -> Conclusion {
             conclusion.definite.add("duplicate", index, || format!("{node} delivered message {message} twice."));
         }
     }
+
     let processes = processes(state, &publishes);
     let (mut required, mut missing, mut latencies) = (0, 0, Vec::new());
     for (&message, publish) in publishes.iter().filter(|(_, publish)| publish.outcome != Outcome::Fail) {
@@ -150,6 +151,7 @@ pub(crate) fn delivery(state: &State, changes: &Changes) -> Conclusion {
             (None, Some(process)) => (process.node, "acknowledged it"),
             (None, None) => continue,
         };
+
         required += usize::from(owing.len() > 1);
         for process in owing.iter().filter(|process| process.delivered_at(message).is_none()) {
             missing += 1;
@@ -164,14 +166,17 @@ pub(crate) fn delivery(state: &State, changes: &Changes) -> Conclusion {
                 )
             });
         }
+
         let times: Option<Vec<u64>> = owing.iter().map(|process| process.delivered_at(message)).collect();
         let last = times.filter(|times| times.len() > 1).and_then(|times| times.into_iter().max());
         latencies.extend(last.map(|last| last.saturating_sub(publish.invoked)));
     }
+
     conclusion.count("messages", publishes.len());
     conclusion.count("messages_checked", required);
     conclusion.count("missing", missing);
     conclusion.durations("latency", latencies);
+
     let vacuous = "There is nothing to check: no message was published while two nodes were running that did not \
          restart later. Make `phases.healed` longer than `phases.converge_within`.";
     conclusion.untested = if required == 0 { Some(vacuous.to_owned()) } else { untested_restart(state, &publishes) };
@@ -187,6 +192,7 @@ pub(crate) fn delivery(state: &State, changes: &Changes) -> Conclusion {
 pub(crate) fn convergence(state: &State, changes: &Changes) -> Conclusion {
     let (mut conclusion, publishes) = (Conclusion::default(), publishes(changes));
     find_created(state, &publishes, &mut conclusion.definite);
+
     let mut messages = BTreeSet::new();
     for (&message, publish) in &publishes {
         let has_not_restarted = |node: &NodeState| node.restarted.is_none_or(|time| time < publish.invoked);
@@ -194,6 +200,7 @@ pub(crate) fn convergence(state: &State, changes: &Changes) -> Conclusion {
         let holder = state.members().find(|(_, node)| node.has(message));
         let origin = || state.members().find(|(node, state)| is_origin(*node) && has_not_restarted(state));
         let Some((witness, _)) = holder.or_else(origin) else { continue };
+
         messages.insert(message);
         for (node, _) in state.members().filter(|(_, node)| !node.has(message)) {
             conclusion.pending.add("missing", Some(publish.index), || {
@@ -207,6 +214,7 @@ pub(crate) fn convergence(state: &State, changes: &Changes) -> Conclusion {
             });
         }
     }
+
     let nodes = state.members().count();
     conclusion.untested = (messages.is_empty() || nodes < 2)
         .then(|| "There is nothing to compare: fewer than two nodes were polled, or no node has a message.".to_owned());

@@ -203,6 +203,7 @@ impl Measurement {
     /// Updates the figures with an answer that has already been applied to the state.
     fn measure_answer(&mut self, node: NodeId, (asked, time): (u64, u64), removed: &[Item]) {
         let Some(view) = self.state.polled.get(&node) else { return };
+
         // A peer left the view at some time after the previous poll began.
         let earliest = self.asked.insert(node, asked).unwrap_or(0);
         for &peer in self.state.all.iter().filter(|peer| **peer != node) {
@@ -212,6 +213,7 @@ impl Measurement {
                 let is_justified = self.is_disturbed(pair) || self.disturbed.get(&pair).is_some_and(is_recent);
                 self.false_suspicions += usize::from(!is_justified);
             }
+
             let Some(unnoticed) = self.unnoticed.get_mut(&pair) else { continue };
             let since = unnoticed.since;
             if !lists(view, peer) {
@@ -220,6 +222,7 @@ impl Measurement {
                 self.noticed.insert(pair, since);
                 continue;
             }
+
             unnoticed.has_answered = true;
             let Some(limit) = self.detect_within.filter(|limit| asked >= since + limit) else { continue };
             unnoticed.is_late = true;
@@ -236,6 +239,7 @@ impl Measurement {
                 });
             }
         }
+
         if let Some((healed, wrong)) = self.recovering.as_mut().filter(|(healed, _)| asked >= *healed) {
             match misjudged(&self.state, node, view).next() {
                 Some(_) => wrong.insert(node),

@@ -78,6 +78,7 @@ fn by_phase(operations: &[Timed], phases: &[Phase]) -> Vec<PhaseOperations> {
                 (Outcome::Info, _) => info += 1,
             }
         }
+
         let milliseconds = |quantile: f64| latencies.value_at_quantile(quantile) as f64 / 1e3;
         let seconds = ended.saturating_sub(phase.from) as f64 / 1e9;
         PhaseOperations {
@@ -90,6 +91,7 @@ fn by_phase(operations: &[Timed], phases: &[Phase]) -> Vec<PhaseOperations> {
             p99_ms: milliseconds(0.99),
         }
     };
+
     let mut counted = Vec::with_capacity(phases.len());
     for (at, phase) in phases.iter().enumerate() {
         let from = if at == 0 { 0 } else { phase.from };
