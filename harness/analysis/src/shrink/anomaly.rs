@@ -133,6 +133,7 @@ pub fn choose(run: &str, report: &RunReport, choice: &Choice) -> Result<Anomaly,
     if let Some(found) = matching.next() {
         return Ok(found.anomaly.clone());
     }
+
     let run = run.to_owned();
     let all = found.iter().map(|found| found.anomaly.to_string()).collect::<Vec<_>>().join(", ");
     if has_choice {
@@ -145,6 +146,7 @@ pub fn choose(run: &str, report: &RunReport, choice: &Choice) -> Result<Anomaly,
         };
         return Err(NothingToShrink::NotFound { run, asked, allowed });
     }
+
     let missed_violation = report
         .verdicts
         .iter()
@@ -152,6 +154,7 @@ pub fn choose(run: &str, report: &RunReport, choice: &Choice) -> Result<Anomaly,
     if let Some(judged) = missed_violation {
         return Err(NothingToShrink::NotShown { run, checker: judged.verdict.checker.clone() });
     }
+
     let mend = if all.is_empty() {
         "shrink a run in which a checker found a violation or a node died".to_owned()
     } else {

@@ -87,6 +87,7 @@ fn write_text(out: &mut String, shrunk: &Shrunk, plan: &Plan) -> std::fmt::Resul
     for ((name, before), (_, after)) in rows {
         writeln!(out, "  {name:<10}  {before:>8}  {after:>8}")?;
     }
+
     let (tried, kept, real_s) = (shrunk.tried, shrunk.kept, shrunk.real_s);
     let ended = match shrunk.ended {
         Ended::Minimal => "no smaller plan was found",
@@ -97,12 +98,14 @@ fn write_text(out: &mut String, shrunk: &Shrunk, plan: &Plan) -> std::fmt::Resul
     if shrunk.seed != shrunk.seed_before {
         writeln!(out, "the seed changed to {} (it was {})", shrunk.seed, shrunk.seed_before)?;
     }
+
     if shrunk.after.faults * 2 + shrunk.after.operations <= LINES_MAX {
         writeln!(out, "\nShrunk plan")?;
         for (at_ms, line) in lines(plan) {
             writeln!(out, "  {:>6} ms  {line}", at_ms)?;
         }
     }
+
     writeln!(out, "\n{}", shrunk.anomaly)?;
     for sentence in &shrunk.explanation {
         writeln!(out, "  {sentence}")?;
@@ -110,6 +113,7 @@ fn write_text(out: &mut String, shrunk: &Shrunk, plan: &Plan) -> std::fmt::Resul
     for note in &shrunk.notes {
         writeln!(out, "\n{note}")?;
     }
+
     let (directory, replay, code) = (&shrunk.directory, &shrunk.replay, shrunk.replay_exit_code);
     writeln!(out, "\nevidence: {directory}\nreplay: {replay}")?;
     let count = |count: usize, noun: &str| format!("{count} {noun}{}", if count == 1 { "" } else { "s" });

@@ -69,6 +69,7 @@ impl<'a> Search<'a> {
     ) -> Option<Search<'a>> {
         assert!(jobs > 0 && seeds > 0, "`jobs` and `seeds` must be positive");
         assert!(jobs == 1 || budget.processor.is_none(), "a CPU time budget requires a single job");
+
         let mut search = Search {
             trial,
             anomaly,
@@ -85,6 +86,7 @@ impl<'a> Search<'a> {
             stop: None,
             on_kept,
         };
+
         // Try the original plan even without budget. Otherwise it would appear not to fail.
         match search.try_plan(plan) {
             Some(witness) => {
@@ -99,6 +101,7 @@ impl<'a> Search<'a> {
                 })?;
             }
         }
+
         // Changing the seed does not count as progress.
         search.kept = 0;
         Some(search)
@@ -198,6 +201,7 @@ impl<'a> Search<'a> {
                 }
             }
         };
+
         if self.jobs == 1 || count == 1 {
             work();
         } else {
@@ -207,6 +211,7 @@ impl<'a> Search<'a> {
                 }
             });
         }
+
         let (number, plan, witness) = earliest_success.into_inner().expect("the lock is not poisoned")?;
         (self.best, self.witness) = (plan, witness);
         self.kept += 1;

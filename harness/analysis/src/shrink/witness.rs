@@ -83,6 +83,7 @@ pub fn witness_of(
             if problems.iter().any(broken) {
                 return None;
             }
+
             let case = case?;
             let expect = [(checker.clone(), Expectation::Holds)].into();
             let mut verdicts = judge_case(case, &expect, |checker| options_of(plan, ended, checker)).ok()?;
@@ -116,6 +117,7 @@ fn witness_from_verdict(plan: &Plan, case: &Case, verdict: &Verdict) -> Witness 
     let slots = Load::of(plan).slots();
     let executed = executed(plan, case);
     witness.started = executed.iter().map(|(&position, operation)| (position, operation.invoked / 1_000_000)).collect();
+
     let named = case.history.operations.iter().filter(|operation| verdict.operations.contains(&operation.index));
     for operation in named {
         witness.keys.insert(operation.key.clone());
@@ -125,12 +127,14 @@ fn witness_from_verdict(plan: &Plan, case: &Case, verdict: &Verdict) -> Witness 
         }
         witness.until_ms = witness.until_ms.max(operation.invoked / 1_000_000 + 1);
     }
+
     let named = executed.iter().filter(|(_, operation)| verdict.operations.contains(&operation.index));
     witness.focuses.extend(focus_of(named));
     if witness.keys.is_empty() {
         witness.keys = differing_keys(case);
         witness.until_ms = load_ms;
     }
+
     if witness.focuses.is_empty() {
         let last_writes_focus = |key: &String| {
             let writes = executed.iter().filter(|(_, done)| done.key == *key && !done.f.is_read());
@@ -141,6 +145,7 @@ fn witness_from_verdict(plan: &Plan, case: &Case, verdict: &Verdict) -> Witness 
         };
         witness.focuses = witness.keys.iter().filter_map(last_writes_focus).take(FOCUSES_MAX).collect();
     }
+
     // Workloads of other systems have their operation times only in the recording.
     if witness.focuses.is_empty()
         && let Some(focus) = recorded_focus(case, verdict)
@@ -148,11 +153,13 @@ fn witness_from_verdict(plan: &Plan, case: &Case, verdict: &Verdict) -> Witness 
         witness.until_ms = focus.until_ms;
         witness.focuses.push(focus);
     }
+
     // Any later write of the key may determine the final state.
     if verdict.checker == "convergence" || verdict.checker == "acknowledged-writes" {
         witness.until_ms = load_ms;
         witness.clients.clear();
     }
+
     witness.until_ms = witness.until_ms.min(load_ms);
     witness
 }

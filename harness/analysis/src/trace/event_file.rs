@@ -67,6 +67,7 @@ pub fn write_events(
     let write = || -> std::io::Result<u64> {
         serde_json::to_writer(&mut out, header)?;
         out.write_all(b"\n")?;
+
         let (mut previous_time, mut count) = (0, 0_u64);
         let mut record = Vec::with_capacity(32);
         for event in events {
@@ -80,6 +81,7 @@ pub fn write_events(
             previous_time = event.time;
             count += 1;
         }
+
         record.clear();
         push_varint(&mut record, 0);
         push_varint(&mut record, count);
@@ -87,6 +89,7 @@ pub fn write_events(
         out.flush()?;
         Ok(count)
     };
+
     write().map_err(|error| file_error(path, format!("cannot write the file: {error}")))
 }
 

@@ -107,6 +107,7 @@ pub fn find_focus(
     let operations = &case.history.operations;
     let find = |index: u64| operations.iter().find(|operation| operation.index == OpIndex(index));
     let ended = |operation: &Operation| operation.completed.unwrap_or(operation.invoked + timeout);
+
     let (named, why) = match around {
         Around::Operation(index) => {
             let operation = find(*index).ok_or_else(|| {
@@ -131,6 +132,7 @@ pub fn find_focus(
             let explanation_text = verdict.verdict.explanation.join(" ");
             let mut named: Vec<&Operation> =
                 verdict.verdict.operations.iter().filter_map(|index| find(index.0)).take(OPERATIONS_MAX).collect();
+
             if named.is_empty() {
                 let tokens: BTreeSet<&str> =
                     explanation_text.split(|c: char| !(c.is_ascii_alphanumeric() || "-_/.".contains(c))).collect();
@@ -141,6 +143,7 @@ pub fn find_focus(
             if named.is_empty() {
                 return Err(FocusError::NothingNamed(explanation_text));
             }
+
             let keys: BTreeSet<&str> = named.iter().map(|operation| operation.key.as_str()).collect();
             let last = named.iter().map(|&operation| ended(operation)).max().unwrap_or_default();
             let is_related =
@@ -150,11 +153,13 @@ pub fn find_focus(
             if related.len() <= RELATED_MAX {
                 named = related;
             }
+
             let mut why = vec![format!("{}: {}", verdict.verdict.checker, verdict.verdict.judgement)];
             why.extend(verdict.verdict.explanation.iter().map(|sentence| format!("  {sentence}")));
             (named, why)
         }
     };
+
     let first = named.iter().map(|operation| operation.invoked).min().unwrap_or_default();
     let last = named.iter().map(|&operation| ended(operation)).max().unwrap_or_default();
     let margin = window.unwrap_or_default();
@@ -162,6 +167,7 @@ pub fn find_focus(
         Some(at) => (at.saturating_sub(margin), at.saturating_add(margin)),
         None => (first.saturating_sub(margin), last.saturating_add(margin)),
     };
+
     let is_key_trace = matches!(around, Around::Key(_));
     let is_in_span =
         |operation: &&&Operation| !is_key_trace || (operation.invoked <= span.1 && ended(operation) >= span.0);
@@ -172,6 +178,7 @@ pub fn find_focus(
         let (key, first, last) = (key.clone(), seconds(first), seconds(last));
         return Err(FocusError::NothingThere { key, from, to, first, last });
     }
+
     Ok(Focus {
         operations: shown,
         keys: named.iter().map(|operation| operation.key.clone()).collect(),

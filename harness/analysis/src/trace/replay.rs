@@ -49,6 +49,7 @@ pub fn chart_of(
             "{reason}, so there are no messages to trace\nhelp: read the run's report.html and the node logs instead"
         ))
     })?;
+
     let simulated = simulate(plan, Settings::default());
     recorded.verify_run_hash(&simulated)?;
     let report = simulated.report(plan, String::new(), String::new());
@@ -60,6 +61,7 @@ pub fn chart_of(
             return Err(ReplayError::Simulation(format!("the simulation did not start: {}", problems.join("; "))));
         }
     };
+
     let mut lines = vec![
         format!("hearsay trace {}, seed {}, simulated, commit {}", plan.campaign, plan.seed, hearsay_engine::COMMIT),
         about(plan),
@@ -75,6 +77,7 @@ pub fn chart_of(
             around = Around::Operation(operation.index.0);
         }
     }
+
     let timeout = u64::try_from(Load::of(plan).timeout().as_nanos()).unwrap_or(u64::MAX);
     let focus = find_focus(&around, (at, window), case, &report, timeout).map_err(input_error)?;
     let watch = Watch { tape: Some(Trace::of(focus.keys.iter().cloned())), ..Watch::default() };
@@ -87,6 +90,7 @@ pub fn chart_of(
             traced.run_hash()
         )));
     }
+
     let trace = traced.tape.expect("the simulation was started with a trace");
     let mut chart = tell(&trace, &focus, &case.history, &report.faults);
     lines.append(&mut chart.title);

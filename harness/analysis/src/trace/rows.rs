@@ -80,6 +80,7 @@ impl Index {
         let mut open: BTreeMap<u64, u64> = BTreeMap::new();
         let mut requests: BTreeMap<(NodeId, u64), (u64, u64)> = BTreeMap::new();
         let mut work: BTreeMap<(NodeId, OperationId), u64> = BTreeMap::new();
+
         for Note { time, what } in notes {
             match what {
                 What::History(event) if event.kind == EventType::Invoke => {
@@ -158,6 +159,7 @@ impl Index {
                 _ => {}
             }
         }
+
         index
     }
 
@@ -243,12 +245,14 @@ impl<'a> RowBuilder<'a> {
                 nodes.insert(*node);
             }
         }
+
         let span = (start + focus.span.0, start + focus.span.1);
         for message in index.messages.values() {
             if is_shown(message.owner, &message.says, message.created_at, focus, span) {
                 nodes.extend([message.from, message.to]);
             }
         }
+
         let has_column_per_client = clients.len() <= CLIENT_COLUMNS_MAX;
         let mut columns: Vec<String> = match has_column_per_client {
             true => clients.iter().map(|slot| format!("c{slot}")).collect(),
@@ -259,9 +263,11 @@ impl<'a> RowBuilder<'a> {
             .enumerate()
             .map(|(place, slot)| (*slot, if has_column_per_client { place } else { 0 }))
             .collect();
+
         let first = columns.len();
         columns.extend(nodes.iter().map(NodeId::to_string));
         let nodes = nodes.into_iter().enumerate().map(|(place, node)| (node, first + place)).collect();
+
         let lives = vec![Life::Up; columns.len()];
         RowBuilder {
             index,

@@ -39,6 +39,7 @@ fn a_write() -> (Trace, Focus, History) {
         let version = Some(version("311"));
         What::Stores { step, node, batch, key: key.clone(), version }
     };
+
     let happened = [
         (0, What::History(event(0, 0, EventType::Invoke))),
         (0, What::Call { operation: 0, call: 1, slot: 4, node: n(1) }),
@@ -71,6 +72,7 @@ fn a_write() -> (Trace, Focus, History) {
         (50 * MS, What::Boots { node: n(2), empty: false }),
     ];
     let notes = happened.into_iter().map(|(time, what)| Note { time, what }).collect();
+
     let events = vec![event(0, 0, EventType::Invoke), event(1, 12 * MS, EventType::Ok)];
     let focus = Focus {
         operations: BTreeSet::from([OpIndex(0)]),
