@@ -68,6 +68,7 @@ pub fn choose<'a>(
     if typed.len() * combinations.len() > CAMPAIGNS_MAX {
         return Err(BatchError::TooManyCampaigns(typed.len() * combinations.len(), CAMPAIGNS_MAX));
     }
+
     let mut sources_by_name: BTreeMap<String, &String> = BTreeMap::new();
     let mut all = Vec::new();
     for source in &typed {
@@ -84,6 +85,7 @@ pub fn choose<'a>(
             all.push(chosen);
         }
     }
+
     if !variation.axes.is_empty() {
         check_the_same_models(&mut all, variation.is_swarm);
     }

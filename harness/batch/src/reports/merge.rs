@@ -47,6 +47,7 @@ fn collect(search_paths: &[PathBuf], problems: &mut BTreeMap<String, String>) ->
             }
         }
     }
+
     let current_dir = std::env::current_dir().unwrap_or_default();
     let mut all = Vec::new();
     for path in paths {
@@ -83,6 +84,7 @@ fn join(found: &[LoadedResults], shards: Option<u64>, night: &mut Night) {
             }
         }
     }
+
     let of = shards.or_else(|| found.iter().map(|(_, results)| results.shard.of).max()).unwrap_or(1);
     let is_present = |shard: &Shard| found.iter().any(|(_, results)| results.shard == *shard);
     // Unsharded results are complete on their own, even next to sharded ones.
@@ -92,6 +94,7 @@ fn join(found: &[LoadedResults], shards: Option<u64>, night: &mut Night) {
         let message = "the shard has no results: it did not run, or its results were not copied here".to_owned();
         night.problems.insert(format!("shard {shard} is missing"), message);
     }
+
     for ((name, command), files) in &by_campaign {
         let is_unsharded = shards.is_none() && files.iter().all(|(_, results)| results.shard == Shard::WHOLE);
         let has = |shard: &Shard| files.iter().any(|(_, results)| results.shard == *shard);
@@ -100,6 +103,7 @@ fn join(found: &[LoadedResults], shards: Option<u64>, night: &mut Night) {
                 .problems
                 .insert(format!("shard {shard} did not run {name}"), format!("other shards ran it with: {command}"));
         }
+
         for (at, (path, results)) in files.iter().enumerate() {
             let (shard, path) = (results.shard, path.display());
             if !is_unsharded && shard.of != of {
@@ -112,6 +116,7 @@ fn join(found: &[LoadedResults], shards: Option<u64>, night: &mut Night) {
                 night.problems.insert(format!("shard {shard} appears twice"), message);
             }
         }
+
         let seeds =
             describe_disagreement(files, |results| results.seeds.clone().unwrap_or_else(|| "random seeds".to_owned()));
         if let Some(message) = seeds.filter(|_| !is_unsharded) {
@@ -125,6 +130,7 @@ fn join(found: &[LoadedResults], shards: Option<u64>, night: &mut Night) {
             night.problems.insert(format!("the campaign {name} differs between shards"), message);
         }
     }
+
     let all: Vec<&LoadedResults> = found.iter().collect();
     let commits = describe_disagreement(&all, |results| results.commit.clone());
     night.notes.extend(commits.map(|message| format!("The results come from different commits: {message}.")));

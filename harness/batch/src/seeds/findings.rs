@@ -123,6 +123,7 @@ impl Findings {
 pub(super) fn names(report: &RunReport) -> Vec<String> {
     let anomalies = anomalies_of(report).into_iter().filter(|found| !found.expected);
     let mut names: Vec<String> = anomalies.map(|found| stable_name(&found.anomaly)).collect();
+
     for judged in report.verdicts.iter().filter(|judged| judged.outcome != Outcome::AsExpected) {
         let checker = &judged.verdict.checker;
         match judged.verdict.judgement {
@@ -131,6 +132,7 @@ pub(super) fn names(report: &RunReport) -> Vec<String> {
             Judgement::Holds => names.push(format!("{checker}: not violated")),
         }
     }
+
     for problem in &report.problems {
         names.push(match problem.kind {
             // These were already added as anomalies.
@@ -147,6 +149,7 @@ pub(super) fn names(report: &RunReport) -> Vec<String> {
             ProblemKind::MarksNotHit => PROBES_NOT_HIT.to_owned(),
         });
     }
+
     names.sort();
     names.dedup();
     names

@@ -216,11 +216,13 @@ impl Series {
                 self.last_report = Some(report);
             }
         }
+
         if let Some(Retries { times, found }) = run.again {
             run.why.push_str(&format!("\n    reproduced in {found} of {times} replays"));
         }
         let (outcome, overloaded) = (run.outcome, if run.overloaded { " (overloaded)" } else { "" });
         let description = format!("seed {seed}: {}{overloaded}  {}{}\n", outcome.words(), run.directory, run.why);
+
         self.summary.add(run);
         let reason = self.seed_loop.reason_to_stop(seed, matches_stop_on, self.summary.unexpected());
         self.summary.stopped = self.summary.stopped.take().or(reason);

@@ -130,12 +130,14 @@ impl Workers {
                 }
             }
         };
+
         let mut totals = thread::scope(|scope| {
             for _ in 0..self.jobs {
                 let sender = sender.clone();
                 scope.spawn(move || work(sender));
             }
             drop(sender);
+
             let mut totals = Totals::default();
             // Dropping the receiver after an error releases the workers that wait to send.
             let results = done;
@@ -143,6 +145,7 @@ impl Workers {
                 let stored = to_store.map_or(Ok(()), |to_store| store(&to_store.0, &to_store.1, &mut report));
                 recorder.add(&report);
                 stored.inspect_err(|_| self.stop.store(true, Ordering::Relaxed))?;
+
                 shortest.directory.clone_from(&report.directory);
                 let matches_stop_on = totals.add(&report, &shortest, seed_loop.stop_on.as_deref());
                 let unexpected = totals.failing.len();
@@ -150,6 +153,7 @@ impl Workers {
                     totals.stopped.get_or_insert(reason);
                     self.stop.store(true, Ordering::Relaxed);
                 }
+
                 let failure = (report.outcome != Outcome::AsExpected).then(|| {
                     format!(
                         "seed {}: {}  {}{}\n",
@@ -163,6 +167,7 @@ impl Workers {
             }
             Ok(totals)
         })?;
+
         totals.too_few = recorder.too_few_runs_reason(self.interrupted.load(Ordering::Relaxed));
         if (totals.hashes.len() as u64) < seed_loop.seeds.count() {
             totals.stopped = totals.stopped.or_else(|| seed_loop.expired(began));
@@ -243,11 +248,13 @@ impl Totals {
         let is_incomplete = interrupted || (require_coverage && !never_hit(&self.marks).is_empty());
         let outcome = if is_incomplete { worst.max(Outcome::Unknown) } else { worst };
         let outcome = if self.too_few.is_some() { outcome.max(Outcome::NothingRan) } else { outcome };
+
         let mut hasher = blake3::Hasher::new();
         for (seed, hash) in &self.hashes {
             hasher.update(&seed.to_le_bytes());
             hasher.update(hash.as_bytes());
         }
+
         Summary {
             campaign: campaign.to_owned(),
             planted,
@@ -295,6 +302,7 @@ fn write_text(
     if let Some(reason) = &summary.stopped {
         writeln!(out, "\nstopped early: {reason}")?;
     }
+
     let counts: Vec<String> =
         summary.by_outcome.iter().map(|(outcome, count)| format!("{count} {}", outcome.words())).collect();
     let Summary { runs, events, virtual_s, real_s, hash_of_all, outcome, exit_code, .. } = summary;
@@ -306,6 +314,7 @@ fn write_text(
         writeln!(out, "{line}")?;
     }
     writeln!(out, "hash of all runs: {hash_of_all}")?;
+
     if let Some(reason) = &summary.too_few {
         writeln!(out, "{reason}")?;
     }
@@ -345,6 +354,7 @@ mod tests {
             virtual_s: 300.0,
             real_s: 2.0,
         };
+
         let expected = "\nstopped early: seed 3 found stale-read\n\n\
                         5 runs: 3 as expected, 2 VIOLATION\n1000 events, 300 s of virtual time in 2.0 s, 150 times real time\n\
                         hash of all runs: ab\n\
