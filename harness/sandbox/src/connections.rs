@@ -56,6 +56,7 @@ impl Connections {
                 connection
             }
         };
+
         let remaining = deadline.saturating_duration_since(Instant::now());
         let response = connection.request(request, remaining).await;
         if response.is_err() {

@@ -176,9 +176,11 @@ fn network_checks(probe: Probe, firewall: FirewallKind, needs_bad_links: bool) -
         None => (true, "works (tested in a sandbox)".to_string()),
         Some(problem) => (false, problem),
     };
+
     let (veth, found) = works(probe.veth);
     let veth =
         Check::new("veth", "the network between the nodes", true).verdict(veth, found, "run `sudo modprobe veth`");
+
     let (nftables, found_nftables) = works(probe.nftables);
     let (iptables, found_iptables) = works(probe.iptables);
     let nftables_required = firewall == FirewallKind::Nftables || firewall == FirewallKind::Auto && !iptables;
@@ -193,6 +195,7 @@ fn network_checks(probe: Probe, firewall: FirewallKind, needs_bad_links: bool) -
         found_iptables,
         "run `sudo apt-get install iptables`",
     );
+
     let (tun, found) = works(probe.tun);
     let tun = Check::new(
         "tun",
@@ -204,6 +207,7 @@ fn network_checks(probe: Probe, firewall: FirewallKind, needs_bad_links: bool) -
         found,
         "run `sudo modprobe tun` and `sudo chmod 666 /dev/net/tun`; in a container, pass `--device /dev/net/tun`",
     );
+
     vec![veth, nft, legacy, tun]
 }
 
@@ -261,11 +265,13 @@ pub(super) fn probe() -> i32 {
             probe.iptables = Iptables::open(16).err().map(|error| error.to_string());
         }
     }
+
     probe.disks = Disk::serve(&Sandbox::inside(), "probe").err().map(|error| error.to_string());
     match host::probe(&Sandbox::inside()) {
         Ok(problem) => probe.sync_calls = problem,
         Err(error) => probe.hosts = Some(error.to_string()),
     }
+
     match serde_json::to_string(&probe) {
         Ok(text) => {
             println!("{text}");

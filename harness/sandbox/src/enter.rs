@@ -167,6 +167,7 @@ pub fn supervise() -> Result<ExitCode, SandboxError> {
     if directory == Path::new(RUN) {
         return Err(SandboxError::WorkingDirectory(directory));
     }
+
     let mut init = Init::spawn("inside")?;
     let mut interrupted: Option<Instant> = None;
     let status = loop {
@@ -187,6 +188,7 @@ pub fn supervise() -> Result<ExitCode, SandboxError> {
             }
             Err(error) => return Err(SandboxError::setup("waiting for signals", error)),
         }
+
         if let Some(status) = init.child.try_wait().map_err(|e| SandboxError::setup("waiting for the sandbox", e))? {
             break status;
         }

@@ -262,6 +262,7 @@ impl Netlink {
         self.grow_send_buffer(batch.size_bytes());
         self.discard_stale_responses();
         self.send(&batch)?;
+
         let mut done = false;
         let mut refused: Option<NetlinkError> = None;
         let mut refusals = 0;
@@ -275,6 +276,7 @@ impl Netlink {
                     done |= message.sequence as usize == acknowledged;
                     continue;
                 }
+
                 refusals += 1;
                 if refused.is_none() {
                     let index = message.sequence;
@@ -289,6 +291,7 @@ impl Netlink {
                 }
             }
         }
+
         match refused {
             Some(NetlinkError::Refused { sent, index, kind, reason, errno, .. }) => {
                 Err(NetlinkError::Refused { refused: refusals, sent, index, kind, reason, errno })
@@ -313,6 +316,7 @@ impl Netlink {
             batch.message(kind, DUMP, &fill);
             self.discard_stale_responses();
             self.send(&batch)?;
+
             let (mut done, mut interrupted) = (false, false);
             while !done && self.receive()? {
                 for message in split_messages(&self.buffer) {
@@ -328,6 +332,7 @@ impl Netlink {
                     }
                 }
             }
+
             if !done {
                 return Err(NetlinkError::Unacknowledged(1));
             }

@@ -89,12 +89,14 @@ impl Network {
         let ends: Vec<Endpoint> =
             std::iter::once(Endpoint::Clients).chain(nodes.iter().copied().map(Endpoint::Node)).collect();
         harness_address().map_err(|e| NetworkError::netlink("cannot assign an address to the harness", e))?;
+
         // A separate thread creates the namespaces, because doing so moves the calling thread into
         // them.
         let created: Result<Vec<_>, _> = std::thread::scope(|scope| {
             let spokes = || ends.iter().map(|&end| Ok((end, create_spoke(end, router.as_raw_fd())?))).collect();
             scope.spawn(spokes).join().expect("making namespaces does not panic")
         });
+
         let failed = |source| NetworkError::netlink("cannot set up the router", source);
         let mut netlink = Netlink::open(NETLINK_ROUTE).map_err(failed)?;
         for ends in ends.chunks(ROUTER_BATCH_NODES) {
@@ -105,6 +107,7 @@ impl Network {
             let last = batch.len() - 1;
             netlink.execute(batch, last).map_err(failed)?;
         }
+
         // The router's ends come up first. The kernel activates the second end of a veth pair at
         // once, but the first end only later, and it drops all packets until then. A single query
         // can check all of the router's ends.
@@ -114,6 +117,7 @@ impl Network {
                 .map_err(|e| NetworkError::netlink(format!("cannot set up the network of {end}"), e))?;
             spokes.insert(end, namespace);
         }
+
         wait_until_active(&mut netlink, &ends)?;
         names::configure_resolution(sandbox, nodes)
             .map_err(|e| NetworkError::new("cannot set up name resolution", e))?;
@@ -233,6 +237,7 @@ fn wait_until_active(netlink: &mut Netlink, ends: &[Endpoint]) -> Result<(), Net
     const HEADER_BYTES: usize = 16;
     const ATTRIBUTE_STATE: u16 = 16;
     const STATE_UP: u8 = 6;
+
     let wanted: BTreeSet<u32> = ends.iter().map(|&end| addresses::interface_index(end)).collect();
     let began = Instant::now();
     loop {
@@ -248,6 +253,7 @@ fn wait_until_active(netlink: &mut Netlink, ends: &[Endpoint]) -> Result<(), Net
             },
         );
         let active = active.map_err(|e| NetworkError::netlink("cannot list the router's interfaces", e))?;
+
         let missing = wanted.difference(&active).count();
         if missing == 0 {
             return Ok(());

@@ -185,6 +185,7 @@ impl Nodes {
         if slot.running.is_some() {
             return Err(ProcessError::Running(node));
         }
+
         if let DiskPlace::Plain(path) = &slot.places.disk {
             fs::create_dir_all(path).map_err(failed(format!("cannot create the disk {}", path.display())))?;
         }
@@ -194,11 +195,13 @@ impl Nodes {
         let sidecar_status =
             slot.host.as_ref().map(|host| StatusFile::create(&host.directory(), &slot.places.log)).transpose();
         let sidecar_status = sidecar_status.map_err(failed("cannot create the sidecar status file".to_string()))?;
+
         let mut command = (self.shared.factory)(node);
         command.envs(sidecar_status.iter().map(|file| (STATUS_VARIABLE, &file.path)));
         command.stdin(Stdio::null()).stdout(stdout).stderr(stderr).env_remove(MARKER).process_group(0);
         let program = command.get_program().to_string_lossy().into_owned();
         let start = slot.starts + 1;
+
         // The monitoring thread starts first, so that no process can run without it.
         let shared = Arc::clone(&self.shared);
         let (child_sender, started) = std::sync::mpsc::channel();
@@ -207,12 +210,14 @@ impl Nodes {
             .stack_size(128 * 1024)
             .spawn(move || started.recv().into_iter().for_each(|child| shared.watch(node, start, child)))
             .map_err(failed("cannot start the monitoring thread".to_string()))?;
+
         let spawn = |command| self.shared.place.spawn(node, command);
         let child = match &mut slot.host {
             Some(host) => host.run(&slot.places.disk, command, spawn),
             None => spawn(command),
         };
         let child = child.map_err(failed(format!("cannot start the process `{program}`")))?;
+
         let pid = child.id();
         slot.starts = start;
         slot.running = Some(Running { pid, start, shutdown_start: None, may_fail: false, log_start, sidecar_status });
@@ -405,6 +410,7 @@ impl Nodes {
             nodes.iter().map(|&node| Ok((node, self.signal(node, signal, true)?))).collect();
         after_signals();
         let waited_for = signals?;
+
         let mut ended = Vec::new();
         for (node, (start, pid)) in waited_for {
             let mut slots = self.shared.lock();

@@ -197,6 +197,7 @@ mod tests {
         if !IS_SUPPORTED {
             return;
         }
+
         // The program prints the time in seconds for each line that it reads.
         let program = "import sys, time\nfor line in sys.stdin: print(time.time(), time.monotonic(), flush=True)";
         let mut child = Command::new("python3")
@@ -205,6 +206,7 @@ mod tests {
             .stdout(Stdio::piped())
             .spawn()
             .expect("python3 is there");
+
         let (mut stdin, stdout) = (child.stdin.take().expect("piped"), child.stdout.take().expect("piped"));
         let mut lines = BufReader::new(stdout).lines();
         let mut off_by_s = || {
@@ -214,6 +216,7 @@ mod tests {
             (reported - SystemTime::now().duration_since(UNIX_EPOCH).expect("after 1970").as_secs_f64()).round()
         };
         assert_eq!(off_by_s(), 0.0);
+
         // The process is blocked on its input, so it is safe to patch.
         let pid = child.id();
         for seconds in [3_600, -90] {
@@ -221,6 +224,7 @@ mod tests {
             assert_eq!(offset_ns(pid).expect("the offset can be read"), seconds * SECOND_NS + 250);
             assert_eq!(off_by_s(), seconds as f64);
         }
+
         assert!(restore(pid).expect("the clock can be restored"));
         assert!(!restore(pid).expect("a correct clock can be restored"));
         assert_eq!((off_by_s(), offset_ns(pid).expect("the offset can be read")), (0.0, 0));

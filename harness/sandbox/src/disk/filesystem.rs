@@ -253,6 +253,7 @@ impl Filesystem for DiskFilesystem {
             }
             stat(volume.tree(), ino.0)
         });
+
         reply_attributes(reply, result);
     }
 
@@ -402,6 +403,7 @@ impl Filesystem for DiskFilesystem {
             }
             written
         };
+
         match result {
             Ok(written) => reply.written(written as u32),
             Err(errno) => reply.error(fuse_error(errno)),

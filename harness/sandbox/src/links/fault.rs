@@ -96,6 +96,7 @@ impl BadLinks {
         evidence.took(began.elapsed());
         let drained = self.emulator.drained_within(DRAINED_WITHIN);
         let routes_match = self.emulator.is_as_wanted()?;
+
         // Record the packet statistics in the evidence.
         tally.tell(evidence);
         evidence.say(match (routes_match, self.emulator.pairs()) {
@@ -108,6 +109,7 @@ impl BadLinks {
         if !drained {
             evidence.say(format!("The emulator still held packets after {} s.", DRAINED_WITHIN.as_secs()));
         }
+
         let latency_after = self.measure_latency(&pairs, blocked)?;
         record_probe(evidence, "after", latency_after);
         // If partitions block every pair, the kernel's routes are the only evidence.
@@ -118,6 +120,7 @@ impl BadLinks {
         if !is_fast {
             evidence.say("The links are still slower than before the fault.");
         }
+
         evidence.bit = Some(tally.shows(&conditions));
         evidence.healed = Some(drained && routes_match && is_fast);
         Ok(())

@@ -59,6 +59,7 @@ impl MachineTools<'_> {
         let (up, down): (Vec<NodeId>, Vec<NodeId>) =
             nodes.iter().copied().partition(|&node| self.nodes.pid(node).is_some());
         let mut is_graceful = down.is_empty() && !nodes.is_empty();
+
         let began = Instant::now();
         let stopped = self.nodes.stop(&up, within);
         evidence.took(began.elapsed());
@@ -81,6 +82,7 @@ impl MachineTools<'_> {
             }
             Err(error) => return Err(harness_error(error)),
         };
+
         for node in down {
             evidence.say(format!("{node} was not running, so it could not shut down."));
         }
@@ -100,6 +102,7 @@ impl MachineTools<'_> {
             nodes.iter().filter_map(|&node| Some((node, served(self.nodes, node)?))).collect();
         let mut cuts = Vec::new();
         let killed = self.kill(evidence, nodes, || cuts.extend(disks.iter().map(|(_, disk)| disk.cut())));
+
         // Restore the power even if the kill failed.
         cuts.resize_with(disks.len(), Default::default);
         let (mut all, mut syncs_held, mut held_for) = (Loss::default(), 0, Duration::ZERO);
@@ -109,6 +112,7 @@ impl MachineTools<'_> {
             let Loss { files, bytes_lost, bytes_kept, changes_lost, changes_kept } = loss;
             (syncs_held, held_for) = (syncs_held + cut.syncs_held, held_for.max(cut.held_for));
             all = all.and(loss);
+
             evidence.number(format!("{node}_bytes_lost"), bytes_lost);
             evidence.number(format!("{node}_syncs_held"), cut.syncs_held);
             evidence.say(format!(
@@ -118,6 +122,7 @@ impl MachineTools<'_> {
                 cut.syncs_held
             ));
         }
+
         let killed = killed?;
         disks.iter().try_for_each(|(_, disk)| disk.check_mounted()).map_err(harness_error)?;
         evidence.number("syncs_held", syncs_held);
@@ -126,6 +131,7 @@ impl MachineTools<'_> {
         evidence.number("bytes_kept", all.bytes_kept);
         evidence.number("changes_lost", all.changes_lost);
         evidence.number("changes_kept", all.changes_kept);
+
         let had_unsynced = all.is_anything() || syncs_held > 0;
         if !had_unsynced {
             evidence.say("There was no unsynced data.");

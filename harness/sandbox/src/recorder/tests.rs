@@ -35,6 +35,7 @@ fn index_order_is_time_order_across_threads() {
     let directory = tempfile::tempdir().unwrap();
     let path = directory.path().join("history.jsonl");
     let (recorder, writer) = Recorder::create(&path, Instant::now()).unwrap();
+
     let threads: Vec<_> = (0..4)
         .map(|process| {
             let recorder = recorder.clone();
@@ -49,10 +50,12 @@ fn index_order_is_time_order_across_threads() {
     for thread in threads {
         thread.join().unwrap();
     }
+
     assert_eq!(recorder.counts(), Counts { invoked: 4000, ok: 4000, fail: 0, info: 0 });
     let summary = writer.finish().unwrap();
     assert_eq!(summary.events, 8000);
     assert_eq!(summary.bytes, std::fs::metadata(&path).unwrap().len());
+
     let events = lines_of(&path);
     assert!(events.iter().enumerate().all(|(at, event)| event.index == at as u64));
     assert!(events.is_sorted_by_key(|event| event.time));
@@ -113,6 +116,7 @@ fn a_full_buffer_refuses_and_stops_instead_of_waiting() {
     let pipe = std::fs::OpenOptions::new().read(true).write(true).open(&path).unwrap();
     let mut reader = pipe.try_clone().unwrap();
     let (recorder, writer) = Recorder::with_file(pipe, &path, Instant::now());
+
     let mut recorded = 0;
     let error = loop {
         match recorder.record(event(EventType::Invoke, recorded)) {
@@ -123,6 +127,7 @@ fn a_full_buffer_refuses_and_stops_instead_of_waiting() {
     };
     assert_eq!(error, RecorderError::Overflow { path: path.clone() });
     assert!(recorded >= BUFFERED_EVENTS_MAX as u64);
+
     // Once the pipe is drained, every accepted event must appear.
     let draining = std::thread::spawn(move || {
         let mut seen = 0;

@@ -24,6 +24,7 @@ pub(super) fn write_events(shared: &Shared, mut file: File) -> Result<Summary, R
             std::mem::swap(&mut buffer.events, &mut batch);
             buffer.finished || buffer.failure.is_some()
         };
+
         lines.clear();
         for event in &batch {
             event.write(&mut lines);
@@ -37,6 +38,7 @@ pub(super) fn write_events(shared: &Shared, mut file: File) -> Result<Summary, R
             buffer.events = Vec::new();
             return Err(error);
         }
+
         summary.events += batch.len() as u64;
         summary.bytes += lines.len() as u64;
         shared.written.store(summary.events, Ordering::Release);

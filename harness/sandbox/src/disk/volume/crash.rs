@@ -152,6 +152,7 @@ impl Volume {
         let survival_rate = SURVIVAL_RATES[random.random_range(0..SURVIVAL_RATES.len())];
         // On ext4, new blocks and a new length are journaled after all earlier metadata changes.
         let may_allocate = |position| barrier.is_none() && (!is_ext4 || position <= committed);
+
         let mut written = 0;
         for (&page, dirty_page) in &dirty.pages {
             let (start, has_block) = (page * PAGE_BYTES, durable.page(page).is_some());
@@ -162,6 +163,7 @@ impl Volume {
             } else {
                 continue;
             };
+
             let earlier = dirty_page.earlier_versions.get(random.random_range(0..=dirty_page.earlier_versions.len()));
             let content = earlier.or(cached.page(page)).expect("a dirty page is cached");
             // ext4 exposes a new block only after all of it was written.
@@ -174,6 +176,7 @@ impl Volume {
                 }
             }
         }
+
         if random.random_bool(LENGTH_SURVIVAL_RATE) && dirty.pages.values().all(|page| may_allocate(page.position)) {
             durable.extend_to(cached.length());
         }

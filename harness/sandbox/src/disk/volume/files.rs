@@ -62,6 +62,7 @@ impl Volume {
         if range.is_empty() {
             return Ok(0);
         }
+
         let written = (range.end - range.start) as usize;
         let (position, is_ext4) = (self.journal.last(), self.is_ext4());
         let inode = self.cached.get_mut(ino).expect("the file was found above");
@@ -71,6 +72,7 @@ impl Volume {
             self.writeback_queue.insert((self.age, ino));
             DirtyFile { since: self.age, pages: BTreeMap::new() }
         });
+
         let state = self.inode_states.entry(ino).or_default();
         // Growing a file or filling a hole changes metadata that is needed to read the data.
         let mut changes_layout = range.end > file.length();
@@ -85,6 +87,7 @@ impl Volume {
             }
             state.dropped_pages.remove(&page);
         }
+
         self.allocated_pages += file.allocated().missing(pages_touched(&range));
         file.write(offset, &bytes[..written]);
         if is_ext4 {

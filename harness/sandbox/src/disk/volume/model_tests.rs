@@ -61,6 +61,7 @@ impl Test {
         let (from, to, file) = (self.location(), self.location(), self.pick(|kind| matches!(kind, Kind::File(_))));
         let (offset, length) = (self.random.random_range(0..12_000), self.random.random_range(1..6_000));
         let operation = self.random.random_range(0..24);
+
         let volume = &mut self.volume;
         let _ = match (operation, file) {
             (0..=1, _) => volume.create(from, attributes(), Kind::File(Pages::default())).map(drop),
@@ -93,6 +94,7 @@ impl Test {
             }
             _ => Ok(()),
         };
+
         match (operation, file) {
             (0..=9, _) => self.synced.retain(|&ino| ino != from.0 && ino != to.0),
             (10..=16, Some(file)) => drop(self.synced.remove(&file)),

@@ -69,6 +69,7 @@ impl Volume {
                 } else {
                     self.sync_inode(ino, data_only);
                 }
+
                 let state = self.inode_states.entry(ino).or_default();
                 state.reported_errors = state.write_errors;
                 let handle = self.handles.get_mut(&handle).expect("the handle was found above");
