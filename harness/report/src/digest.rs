@@ -63,6 +63,7 @@ fn write_lattice(out: &mut String, lattice: &Lattice) -> std::fmt::Result {
         |model: &str| verdicts.iter().find(|verdict| verdict.checker == model).expect("each has a verdict");
     let holds = lattice.strongest();
     let broken = lattice.weakest_broken();
+
     if let Some(first) = lattice.clearest_broken() {
         writeln!(out, "{}", describe_strongest(&holds))?;
         let above = match lattice.broken_above(first) {
@@ -89,6 +90,7 @@ fn write_lattice(out: &mut String, lattice: &Lattice) -> std::fmt::Result {
     } else if !holds.is_empty() {
         writeln!(out, "{}", describe_strongest(&holds))?;
     }
+
     write_unknown(out, &verdicts)
 }
 

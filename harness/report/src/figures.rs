@@ -20,6 +20,7 @@ fn figures(verdict: &Verdict) -> Vec<(&'static str, String)> {
         times.map_or("not observed".to_owned(), |(median, max)| format!("median {median}, maximum {max}"))
     };
     let count = |name: &str| number(name).unwrap_or(0.0);
+
     match verdict.checker.as_str() {
         "membership" => {
             let (detected, failures) = (count("failures_detected"), count("failures"));

@@ -32,6 +32,7 @@ pub fn html_with_matrix(batch: &Night, matrix: &Matrix, page_of: &dyn Fn(&str) -
         (_, None) => 1,
         _ => 2,
     };
+
     let body = html! {
         header {
             p.run { b { "Hearsay" } " batch report" }
@@ -57,6 +58,7 @@ pub fn html_with_matrix(batch: &Night, matrix: &Matrix, page_of: &dyn Fn(&str) -
         }
         footer { "Exit code " (outcome.exit_code()) "." }
     };
+
     document(&format!("{}: {headline}", outcome.words()), &body, "")
 }
 

@@ -27,12 +27,14 @@ pub fn markdown_with_matrix(batch: &Night, matrix: &Matrix, bytes_max: usize) ->
     if !page.push(&head) {
         return None;
     }
+
     for note in &batch.notes {
         page.push(&format!("{}\n\n", format_cell(note)));
     }
     if !matrix.is_empty() {
         push_matrix(&mut page, &Table::of(matrix));
     }
+
     let (known, new): (Vec<Row<'_>>, Vec<Row<'_>>) =
         batch.rows().into_iter().partition(|row| row.known_since().is_some());
     if !new.is_empty() {
@@ -43,6 +45,7 @@ pub fn markdown_with_matrix(batch: &Night, matrix: &Matrix, bytes_max: usize) ->
         let header = "| runs | known finding | since | replay |\n|---|---|---|---|\n";
         page.table(header, "known finding", known.iter().map(format_known_finding));
     }
+
     let mut tallies: Vec<&CampaignTally> = batch.campaigns.iter().collect();
     tallies.sort_by_key(|tally| std::cmp::Reverse(tally.outcome));
     if !tallies.is_empty() {

@@ -212,6 +212,7 @@ impl CampaignTally {
             replay: replay.to_owned(),
             directory: report.directory.clone(),
         };
+
         for judged in &report.verdicts {
             let verdict = &judged.verdict;
             let check = self.checkers.entry(verdict.checker.clone()).or_default();
@@ -219,6 +220,7 @@ impl CampaignTally {
             if judged.outcome == Outcome::AsExpected {
                 continue;
             }
+
             let said = verdict.explanation.join("\n");
             let kinds: Vec<&str> = match verdict.judgement {
                 Judgement::Violated if verdict.kinds.is_empty() => vec!["violated"],
@@ -230,6 +232,7 @@ impl CampaignTally {
                 check.record_finding(kind, judged.outcome, example(&said));
             }
         }
+
         // A run counts once, however many problems of one kind it has.
         let mut seen = std::collections::BTreeSet::new();
         for problem in report.problems.iter().filter(|problem| seen.insert(problem_name(problem.kind))) {
@@ -237,6 +240,7 @@ impl CampaignTally {
             let outcome = problem.kind.outcome();
             self.problems.entry(name.to_owned()).or_default().record_finding(name, outcome, example(&problem.message));
         }
+
         let is_complete = !report.interrupted && report.problems.iter().all(|it| it.kind != ProblemKind::DidNotEnd);
         if is_complete && !matches!(report.outcome, Outcome::NothingRan | Outcome::HarnessFailed) {
             self.finished += 1;

@@ -136,6 +136,7 @@ impl<'a> Data<'a> {
         let slots_used: BTreeSet<u64> = operations.iter().map(|operation| slot_of(operation.process)).collect();
         let lanes: BTreeMap<u64, usize> = slots_used.into_iter().zip(0..).collect();
         self.lanes = lanes.keys().map(|slot| format!("c{slot}")).collect();
+
         let (mut functions, mut keys, mut nodes, mut errors) =
             <(Interner<'a>, Interner<'a>, Interner<'a>, Interner<'a>)>::default();
         let (mut index, mut invoked) = (0, 0);
@@ -160,6 +161,7 @@ impl<'a> Data<'a> {
                 columns.error.insert(position, errors.position(error));
             }
         }
+
         self.functions = functions.texts;
         self.nodes = nodes.texts;
         self.keys = keys.texts.into_iter().map(|text| clip.truncate(text)).collect();

@@ -39,6 +39,7 @@ pub fn render_page_with(page: &Page<'_>, curves: &[Curve]) -> String {
     let json = data.to_json();
     let simulated = if report.simulation.is_some() { ", simulated" } else { "" };
     let headline = headline(report);
+
     let body = html! {
         header {
             p.run {
@@ -78,6 +79,7 @@ pub fn render_page_with(page: &Page<'_>, curves: &[Curve]) -> String {
         div #tip hidden {}
         script #data type="application/json" { (PreEscaped(&json)) }
     };
+
     document(&format!("{}: {}", report.outcome.words(), report.campaign), &body, SCRIPT)
 }
 
@@ -98,6 +100,7 @@ fn headline(report: &RunReport) -> String {
             format!("{} is violated.", verdict.checker)
         });
     }
+
     let judged = |expectation| report.verdicts.iter().filter(move |judged| judged.expectation == expectation);
     let expected_violations: Vec<&str> =
         judged(Expectation::Violated).map(|judged| judged.verdict.checker.as_str()).collect();
@@ -326,6 +329,7 @@ fn render_fault_table(page: &Page<'_>, end: u64) -> Markup {
     let ok = page.operations.iter().filter(|operation| operation.outcome == OperationOutcome::Ok);
     let mut successes: Vec<u64> = ok.filter_map(|operation| operation.ended).collect();
     successes.sort_unstable();
+
     let format_time = |nanoseconds| format_seconds(nanoseconds, end);
     let format_outage = |fault: &FaultReport| {
         fault
@@ -333,6 +337,7 @@ fn render_fault_table(page: &Page<'_>, end: u64) -> Markup {
             .and_then(|from| longest_outage(&successes, (from, fault.to), end))
             .map_or("-".to_owned(), format_time)
     };
+
     html! {
         @if !faults.is_empty() {
             section {
@@ -395,6 +400,7 @@ fn render_phase_table(report: &RunReport) -> Markup {
             }
         }
     };
+
     html! {
         @if !report.operations.is_empty() {
             section {

@@ -114,12 +114,14 @@ impl Plots<'_> {
                 }
             });
         }
+
         let rows = chart.lines.len();
         self.plot(TOP_MARGIN + BOTTOM_MARGIN + ROW_HEIGHT * rows as u32, rows as f64, &|_| String::new(), &|area| {
             for ((name, values), row) in chart.lines.iter().zip((0..rows).rev()) {
                 let (row, right) = (row as f64, Pos::new(HPos::Right, VPos::Center));
                 let name = Text::new(name.clone(), (-6, 0), font().pos(right));
                 area.draw_series([EmptyElement::at((0.0, row + 0.5)) + name]).expect(CANNOT_FAIL);
+
                 // The square root keeps low traffic visible. Only an idle link is blank.
                 let shade = |value: Option<u64>| ((value.unwrap_or(0) as f64 / high).sqrt() * SHADES).ceil() / SHADES;
                 let cells: Vec<Point> = peaks(times, values, CELLS_MAX).map(|(to, value)| (to, shade(value))).collect();

@@ -44,6 +44,7 @@ pub(super) fn element_arrows(
         let (one, other) = (operations[from].index, operations[to].index);
         arrows.push(Arrow { from, to, why: format!("op {one} before op {other}: {why}.") });
     };
+
     for (&take, &put) in puts {
         let (f, value) = (&operations[take].f, shown_value(&operations[take]));
         add_arrow(put, take, format!("the {f} returned the inserted element {value}"));
@@ -51,6 +52,7 @@ pub(super) fn element_arrows(
             add_arrow(take, second_take, format!("both removed {value}, which was inserted only once"));
         }
     }
+
     let with_function =
         |fs: &'static [&str]| shown.iter().copied().filter(move |at| fs.contains(&operations[*at].f.as_str()));
     for put in with_function(&PUTS).filter(|at| operations[*at].value.is_some()) {
@@ -71,6 +73,7 @@ pub(super) fn element_arrows(
             }
         }
     }
+
     arrows
 }
 

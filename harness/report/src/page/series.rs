@@ -44,6 +44,7 @@ impl Series {
             p95: vec![None; steps],
             p99: vec![None; steps],
         };
+
         let mut latencies: Vec<(usize, u64)> = Vec::new();
         for operation in operations {
             let ended = operation.ended.unwrap_or(operation.invoked);
@@ -57,6 +58,7 @@ impl Series {
                 Outcome::Info => series.info[at] += 1,
             }
         }
+
         latencies.sort_unstable_by_key(|(at, _)| *at);
         let mut histogram = Histogram::<u64>::new_with_bounds(1, 600_000_000, 2).expect("these bounds suit it");
         for step_latencies in latencies.chunk_by(|one, next| one.0 == next.0) {
@@ -106,6 +108,7 @@ impl Samples {
         for (sender, bytes) in samples.iter().flat_map(|sample| &sample.sent) {
             *totals.entry(sender).or_default() += bytes;
         }
+
         let mut senders: Vec<&String> = totals.keys().copied().collect();
         senders.sort_by_key(|sender| Reverse(totals[sender]));
         senders.truncate(SENDERS_MAX);
@@ -117,6 +120,7 @@ impl Samples {
             let values = samples.iter().map(|sample| sample.sent.get(*sender).copied()).collect();
             (sender.to_string(), values)
         };
+
         let chart = |name, unit, lines| Chart { name, unit, times: None, lines };
         // A single state means that no node diverges.
         let divergent_states =

@@ -322,6 +322,7 @@ fn a_longer_history_keeps_what_is_around_the_violation_and_says_what_is_missing(
     report.verdicts = vec![violated(&[100_000])];
     let html = render_page(&page(&report, &operations));
     let data = data_of(&html);
+
     let steps: Vec<i64> = serde_json::from_value(data["operations"]["index"].clone()).expect("numbers");
     assert_eq!(steps.len(), OPERATIONS_MAX);
     let mut index = 0;
@@ -335,6 +336,7 @@ fn a_longer_history_keeps_what_is_around_the_violation_and_says_what_is_missing(
     let around = kept.iter().filter(|index| (98_000..102_000).contains(*index)).count();
     assert_eq!(around, 2_000, "all around the violation");
     assert_eq!(kept[data["findings"][0]["named"][0].as_u64().expect("a place") as usize], 100_000);
+
     let counted: u64 = ["ok", "fail", "info"]
         .iter()
         .map(|kind| {

@@ -11,6 +11,7 @@ pub(super) fn render_versions(versions: &[VersionSpan]) -> Markup {
     let end = versions.iter().map(|span| span.to).max().unwrap_or(0).max(1);
     let pixels = |time: u64| format!("{:.1}", time as f64 / end as f64 * WIDTH);
     let seconds = |time: u64| format!("{:.1}", time as f64 / 1e9);
+
     html! {
         @if !versions.is_empty() {
             section #versions {

@@ -74,12 +74,14 @@ impl<'a> Table<'a> {
                 axes.push(&setting.key);
             }
         }
+
         let has_several_campaigns = all.iter().any(|row| row.campaign != all[0].campaign);
         let models: BTreeSet<&str> = all.iter().flat_map(|row| row.models.keys().map(String::as_str)).collect();
         let keys = has_several_campaigns.then_some("campaign").into_iter().chain(axes.iter().copied());
         let model_headings =
             models.iter().map(|model| if *model == "availability" { "availability-check" } else { model });
         let headings = keys.chain(model_headings).chain(["availability", "p99", "result"]);
+
         let entries = |row: &'a Configuration| {
             let value = |axis: &&str| row.settings.iter().find(|it| it.key == *axis).map(|it| it.value.clone());
             let verdict =
@@ -92,6 +94,7 @@ impl<'a> Table<'a> {
             entries.push(Entry::new(row.outcome.words(), tone(row.outcome)));
             entries
         };
+
         Table {
             headings: headings.map(str::to_owned).collect(),
             key_columns: usize::from(has_several_campaigns) + axes.len(),
@@ -111,6 +114,7 @@ impl<'a> Table<'a> {
         if (0..headings.len()).map(|column| column_width(&headings, column)).sum::<usize>() > width {
             headings.iter_mut().for_each(|heading| *heading = heading.replace('-', "-\n"));
         }
+
         let mut blocks: Vec<Vec<usize>> = Vec::new();
         for column in self.key_columns..headings.len() {
             let fits = |block: &[usize]| {
@@ -121,6 +125,7 @@ impl<'a> Table<'a> {
                 _ => blocks.push((0..self.key_columns).chain([column]).collect()),
             }
         }
+
         let mut text = String::new();
         for block in blocks {
             let mut table = comfy_table::Table::new();
@@ -131,6 +136,7 @@ impl<'a> Table<'a> {
             text.extend(table.lines().map(|line| format!(" {}\n", line.trim_end())));
             text.push('\n');
         }
+
         text.extend(self.legend.iter().map(|sentence| format!("{sentence}\n")));
         text
     }
