@@ -25,12 +25,14 @@ pub fn make_plan(campaign: &Campaign, seed: u64) -> Plan {
         node: servers[usize::from(operation.node)],
         action: operation.action,
     });
+
     let schedule = campaign.faults.as_ref();
     let (faults, leader_faults) = schedule
         .map(|schedule| generate_faults(schedule, &campaign.phases, nodes, campaign.subject.is_some(), seed))
         .unwrap_or_default();
     let at_leader =
         schedule.is_some_and(|schedule| schedule.at_leader && schedule.kinds.iter().all(|kind| kind.target.is_none()));
+
     let mut plan = Plan {
         format: FORMAT,
         campaign: campaign.name.clone(),
@@ -52,6 +54,7 @@ pub fn make_plan(campaign: &Campaign, seed: u64) -> Plan {
         faults,
         operations: operations.collect(),
     };
+
     if plan.checks_logs() {
         plan.expect.entry(crate::FORBIDDEN_LOGS.to_owned()).or_insert(hearsay_workloads::Expectation::Holds);
     }
@@ -59,6 +62,7 @@ pub fn make_plan(campaign: &Campaign, seed: u64) -> Plan {
         crate::loaded_targets::aim_at_loaded_nodes(&mut plan);
     }
     redirect_operations_to_members(&mut plan);
+
     let problems = plan.validate();
     assert!(problems.is_empty(), "campaign {} with seed {seed} gives a bad plan: {problems:#?}", campaign.name);
     plan

@@ -77,17 +77,20 @@ fn text(configuration: &Configuration, (workload, keys): (&str, &str), clocks_of
     let conflict = format!("{:?}", configuration.conflict).to_lowercase();
     let hints = format!("{:?}", configuration.hints).to_lowercase();
     let interval = if configuration.compares { "1s" } else { "0s" };
+
     // To test outages longer than the tombstone grace period, scale both down to seconds,
     // regardless of the configured values.
     let tombstones_expire = configuration.outage_ms >= configuration.tombstone_grace_ms;
     let (grace, outage, faults) =
         if tombstones_expire { ("1s", "[4s, 5s]", "20s") } else { ("10d", "[500ms, 2s]", "14s") };
+
     let primaries =
         [("read_primaries", configuration.read_primaries), ("write_primaries", configuration.write_primaries)];
     let primaries = primaries.into_iter().filter(|_| *sloppy && workload == "register");
     let primaries: String =
         primaries.filter_map(|(key, level)| level.map(|level| format!(", {key}: {level}"))).collect();
     let sticky = if configuration.sticky { 10 } else { 0 };
+
     let shapes = PartitionShape::ALL
         .into_iter()
         .filter(|shape| *nodes >= shape.nodes_min() && *shape != PartitionShape::Clients);
@@ -98,6 +101,7 @@ fn text(configuration: &Configuration, (workload, keys): (&str, &str), clocks_of
         kind(format!("partition: {{shapes: [{}], for: {outage}, at_least: 2, weight: 4}}", shapes.join(", ")));
         kind("links: {between: nodes, latency: 1ms, jitter: [10ms, 40ms], for: [2s, 4s]}".to_owned());
     }
+
     kind("crash: {nodes: [one, all], for: [300ms, 1s]}".to_owned());
     kind("power-cut: {nodes: all, for: [300ms, 1s]}".to_owned());
     kind("pause: {nodes: one, for: [500ms, 1s]}".to_owned());
@@ -107,6 +111,7 @@ fn text(configuration: &Configuration, (workload, keys): (&str, &str), clocks_of
     if clocks_off {
         kind("clock: {nodes: one, offset: [-2s, 2s], for: [1s, 2s], at_least: 2}".to_owned());
     }
+
     format!(
         "campaign: promises
 about: checks the guarantees of {replication} replicas with reads at {read} and writes at {write}

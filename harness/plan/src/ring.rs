@@ -116,6 +116,7 @@ pub(super) fn assign_members(faults: &mut Vec<PlannedFault>, founders: u16, spar
     for (index, mut planned) in (0..).zip(std::mem::take(faults)) {
         let mut rng = stream(seed, "fault-member", index);
         members.forget_finished_changes(planned.at_ms);
+
         let at_ms = planned.at_ms;
         // The nodes that another fault affects now, or did within the last `margin_ms`.
         let busy_nodes = |margin_ms: u64| -> BTreeSet<NodeId> {
@@ -133,6 +134,7 @@ pub(super) fn assign_members(faults: &mut Vec<PlannedFault>, founders: u16, spar
         // Prefer founders without a recent fault, because a node that has just restarted cannot be
         // asked to leave yet.
         let free = Some(free(UPTIME_BEFORE_LEAVE_MS)).filter(|free| !free.is_empty()).unwrap_or_else(|| free(0));
+
         if let Some(change) = planned.fault.ring_change() {
             // Drop the change if other faults occupy all nodes that could leave.
             if change.leaving_node().is_some() && free.is_empty() {
@@ -151,6 +153,7 @@ pub(super) fn assign_members(faults: &mut Vec<PlannedFault>, founders: u16, spar
             assigned.push(planned);
             continue;
         }
+
         match &mut planned.fault {
             Fault::Partition { shape, blocked } => {
                 let mut available: Vec<NodeId> = members.present.iter().copied().collect();
@@ -164,6 +167,7 @@ pub(super) fn assign_members(faults: &mut Vec<PlannedFault>, founders: u16, spar
                 if count < shape.nodes_min() {
                     continue;
                 }
+
                 let node = |end: Endpoint| match end {
                     Endpoint::Node(position) => Endpoint::Node(available[usize::from(position.0) - 1]),
                     Endpoint::Clients => Endpoint::Clients,
@@ -180,6 +184,7 @@ pub(super) fn assign_members(faults: &mut Vec<PlannedFault>, founders: u16, spar
                     let currently_busy = busy_nodes(0);
                     available = members.present.iter().filter(|node| !currently_busy.contains(node)).copied().collect();
                 }
+
                 let changing_node = members
                     .changing
                     .iter()
@@ -200,6 +205,7 @@ pub(super) fn assign_members(faults: &mut Vec<PlannedFault>, founders: u16, spar
                         targets
                     }
                 };
+
                 // Drop the fault if other faults occupy all remaining members.
                 if targets.is_empty() && !wanted.is_empty() {
                     continue;
@@ -207,8 +213,10 @@ pub(super) fn assign_members(faults: &mut Vec<PlannedFault>, founders: u16, spar
                 fault.set_processes(&targets);
             }
         }
+
         assigned.push(planned);
     }
+
     *faults = assigned;
 }
 
@@ -237,6 +245,7 @@ pub(super) fn redirect_operations_to_members(plan: &mut Plan) {
     if plan.spares == 0 && !plan.faults.iter().any(|planned| planned.fault.changes_ring()) {
         return;
     }
+
     // Each event is (time in milliseconds, node, whether the node starts or stops taking requests).
     let mut events: Vec<(u64, NodeId, bool)> = Vec::new();
     for planned in &plan.faults {
@@ -255,6 +264,7 @@ pub(super) fn redirect_operations_to_members(plan: &mut Plan) {
         }
     }
     events.sort_unstable();
+
     let founders: Vec<NodeId> = plan.cluster.members.clone();
     for operation in &mut plan.operations {
         let mut available: BTreeSet<NodeId> = founders.iter().copied().collect();
@@ -265,6 +275,7 @@ pub(super) fn redirect_operations_to_members(plan: &mut Plan) {
                 available.remove(&node)
             };
         }
+
         // Redirect an operation whose node is unavailable. While the only node is being replaced,
         // there is no member, so the operation keeps its node and fails.
         if !available.is_empty() && !available.contains(&operation.node) {
@@ -315,6 +326,7 @@ pub(super) fn problems(plan: &Plan) -> Vec<String> {
         problems.push(format!("{founders} nodes and {} spares exceed the maximum of {NODES_MAX}", plan.spares));
         return problems;
     }
+
     let mut members = Members::at_start(founders, plan.spares);
     for (position, planned) in plan.faults.iter().enumerate() {
         let (id, at_ms) = (&planned.id, planned.at_ms);
@@ -330,6 +342,7 @@ pub(super) fn problems(plan: &Plan) -> Vec<String> {
                     other.fault.name()
                 ));
             }
+
             if members.change(planned).is_none() {
                 problems.push(format!(
                     "{id} ({}): a joining node must be a spare, and a leaving node must be a member",
@@ -345,10 +358,12 @@ pub(super) fn problems(plan: &Plan) -> Vec<String> {
             }
             continue;
         }
+
         for node in planned.fault.processes().into_iter().filter(|node| !members.can_target(*node, at_ms)) {
             problems.push(format!("{id} ({}): {node} is not a member of the ring at that time", planned.fault.name()));
         }
     }
+
     problems
 }
 
@@ -400,9 +415,11 @@ mod tests {
             plan.faults = faults.iter().enumerate().map(planned).collect();
             plan.validate()
         };
+
         let crash = |node| Fault::Crash { nodes: vec![n(node)] };
         assert_eq!(problems_with(&[(0, 900, Fault::Join { node: n(6) }), (100, 100, crash(6))]), [""; 0]);
         assert_eq!(problems_with(&[(0, 900, Fault::Retire { node: n(2) }), (100, 100, crash(2))]), [""; 0]);
+
         for (faults, expected) in [
             (vec![(0, 900, crash(6))], "n6 is not a member of the ring at that time"),
             (vec![(0, 900, Fault::Retire { node: n(2) }), (900, 100, crash(2))], "n2 is not a member"),

@@ -49,6 +49,7 @@ pub(super) fn generate_faults(
     background::move_out_of_outages(&mut all, &timeline);
     all.append(&mut timeline.placed);
     all.sort_by_key(|placed| placed.from_ms);
+
     let id = |position: usize| format!("f{}", position + 1);
     let at_leader = all.iter().enumerate().filter(|(_, placed)| placed.at_leader).map(|(position, _)| id(position));
     let at_leader = at_leader.collect();
@@ -60,6 +61,7 @@ pub(super) fn generate_faults(
         fault: placed.fault,
     });
     let mut planned: Vec<PlannedFault> = planned.collect();
+
     if schedule.spares > 0 || planned.iter().any(|planned| planned.fault.changes_ring()) {
         assign_members(&mut planned, nodes, schedule.spares, seed);
     }

@@ -56,6 +56,7 @@ fn sample_campaign(campaign: &Campaign, seed: u64) -> Campaign {
     let mut sampled = campaign.clone();
     let swarm = &campaign.swarm;
     let number = |purpose: &str, (lower, upper): (u64, u64)| stream(seed, purpose, 0).random_range(lower..=upper);
+
     let configured = u64::from(campaign.nodes());
     let nodes = swarm.nodes.map_or(configured, |(lower, upper)| number("swarm-nodes", (lower.into(), upper.into())));
     let cluster = &mut sampled.cluster;
@@ -68,6 +69,7 @@ fn sample_campaign(campaign: &Campaign, seed: u64) -> Campaign {
     if let Some((lower, upper)) = swarm.vnodes {
         cluster.vnodes = u16::try_from(number("swarm-vnodes", (lower.into(), upper.into()))).expect("few tokens");
     }
+
     cluster.read_repair = choose(&swarm.read_repair, seed, "swarm-repair").unwrap_or(cluster.read_repair);
     let length = |purpose: &str, span: Span| number(purpose, (span.min_ms, span.max_ms));
     if let Some(span) = swarm.merkle_interval {
@@ -79,10 +81,12 @@ fn sample_campaign(campaign: &Campaign, seed: u64) -> Campaign {
     if let Some(span) = swarm.tombstone_grace {
         cluster.tombstone_grace_ms = length("swarm-grace", span);
     }
+
     let size = |purpose: &str, range: Option<(u64, u64)>, configured: u64| {
         range.map_or(configured, |range| number(purpose, range))
     };
     cluster.hints_bytes_max = size("swarm-hint-bytes", swarm.hints_bytes, cluster.hints_bytes_max);
+
     let kind = sampled.workload.kind();
     let register = sampled.workload.load_mut();
     register.value_bytes = size("swarm-value", swarm.value_bytes, register.value_bytes);
@@ -91,6 +95,7 @@ fn sample_campaign(campaign: &Campaign, seed: u64) -> Campaign {
     };
     register.read_level = choose(&fitting(&swarm.read_levels), seed, "swarm-read").unwrap_or(register.read_level);
     register.write_level = choose(&fitting(&swarm.write_levels), seed, "swarm-write").unwrap_or(register.write_level);
+
     let count = |purpose: &str, (lower, upper): (u32, u32)| {
         u32::try_from(number(purpose, (lower.into(), upper.into()))).expect("both ends are as small")
     };
@@ -99,6 +104,7 @@ fn sample_campaign(campaign: &Campaign, seed: u64) -> Campaign {
     register.rate_per_s = swarm.rate_per_s.map_or(register.rate_per_s, |range| count("swarm-rate", range));
     register.key_life_ms = swarm.key_life.map_or(register.key_life_ms, |span| length("swarm-key-life", span));
     register.sticky_clients = register.sticky_clients.min(register.clients);
+
     if let Some(range) = swarm.requests_max {
         cluster.requests_max = count("swarm-requests", range);
     }
@@ -106,6 +112,7 @@ fn sample_campaign(campaign: &Campaign, seed: u64) -> Campaign {
         cluster.merkle_depth =
             u8::try_from(number("swarm-depth", (lower.into(), upper.into()))).expect("a shallow tree");
     }
+
     let mix = &mut register.mix;
     if !swarm.keeps_mix {
         sample_mix(mix, kind, seed);
@@ -113,6 +120,7 @@ fn sample_campaign(campaign: &Campaign, seed: u64) -> Campaign {
     if !swarm.keeps_faults {
         sampled.faults = campaign.faults.as_ref().map(|schedule| sample_fault_kinds(schedule, seed));
     }
+
     if sampled.faults != campaign.faults {
         sampled.limits.values_mut().for_each(|(lower, _)| *lower = 0);
     }

@@ -150,6 +150,7 @@ impl Plan {
             problems.add(format!("the plan has {} faults, but the maximum is {FAULTS_MAX}", self.faults.len()));
             return;
         }
+
         let mut ids = BTreeSet::new();
         for fault in &self.faults {
             if !ids.insert(&fault.id) {
@@ -157,6 +158,7 @@ impl Plan {
             }
             self.validate_fault(fault, problems);
         }
+
         for pair in self.faults.windows(2).filter(|pair| pair[0].at_ms > pair[1].at_ms) {
             problems.add(format!(
                 "{} starts before {}, but is listed after it; sort faults by at_ms",
@@ -166,6 +168,7 @@ impl Plan {
         for problem in super::ring::problems(self) {
             problems.add(problem);
         }
+
         // The faults are sorted by start time, so it suffices to compare each fault with the faults
         // that are active when it starts.
         let mut active: Vec<&PlannedFault> = Vec::new();
@@ -187,6 +190,7 @@ impl Plan {
         if id.is_empty() || id.len() > 32 || !id.chars().all(is_allowed) {
             problems.add(format!("invalid fault id `{id}`; use 1 to 32 letters, digits and hyphens, such as f1"));
         }
+
         if fault.duration_ms == 0 {
             problems.add(format!("{id} has duration_ms 0; use at least 1"));
         }
@@ -199,6 +203,7 @@ impl Plan {
                 self.phases.faults_until_ms()
             ));
         }
+
         match fault.fault.pairs() {
             Some(pairs) => self.validate_pairs(id, &pairs, problems),
             None if !fault.fault.changes_ring() => validate_nodes(id, &fault.fault.processes(), problems),
@@ -207,6 +212,7 @@ impl Plan {
         for problem in fault.fault.problems(fault.duration_ms) {
             problems.add(format!("{id} {problem}"));
         }
+
         let (targets, subject) = (fault.fault.processes(), self.subject.as_ref());
         if let Some((message, help)) = crate::subject_faults::problem(&fault.fault, &targets, subject) {
             problems.add(format!("{id}: {message}; {help}"));

@@ -31,6 +31,7 @@ fn assert_invariants(campaign: &Campaign, plan: &Plan) {
         assert!(plan.faults.is_empty(), "{context}");
         return;
     };
+
     let gap_ms = schedule.between.min_ms;
     let (from_ms, until_ms) = (plan.phases.faults_from_ms(), plan.phases.faults_until_ms());
     for (position, fault) in plan.faults.iter().enumerate() {
@@ -47,6 +48,7 @@ fn assert_invariants(campaign: &Campaign, plan: &Plan) {
             assert_isolated(plan, fault, wipe_quiet_ms(schedule), &context);
         }
     }
+
     let drawn_from = |fault: &PlannedFault, kind: &FaultKind| {
         kind.variants.iter().any(|variant| matches_variant(fault, *variant, campaign.nodes()))
     };
@@ -59,6 +61,7 @@ fn assert_invariants(campaign: &Campaign, plan: &Plan) {
             assert!(found, "{context}: no {variant:?}");
         }
     }
+
     for fault in &plan.faults {
         let lengths = schedule.kinds.iter().filter(|kind| drawn_from(fault, kind)).map(|kind| kind.duration);
         let fits = lengths.clone().any(|Span { min_ms, max_ms }| (min_ms..=max_ms).contains(&fault.duration_ms));
@@ -322,6 +325,7 @@ fn invalid_plans_are_rejected_with_a_reason() {
         let faults = faults.to_vec();
         move |plan: &mut Plan| plan.faults = faults.clone()
     };
+
     assert_problem(set(&[fault("f1", 2_000, crash(&[6]))]), "f1 names n6, but the nodes are n1 to n5");
     assert_problem(set(&[fault("f1", 2_000, crash(&[]))]), "f1 names no nodes");
     assert_problem(set(&[fault("f1", 2_000, crash(&[2, 2]))]), "f1 names a node twice");
@@ -337,6 +341,7 @@ fn invalid_plans_are_rejected_with_a_reason() {
         set(&[fault("f1", 2_000, Fault::Wipe { node: NodeId(1) }), fault("f2", 3_000, crash(&[2]))]),
         "f1 (wipe n1) and f2 (crash n2) overlap, but no other fault may be active",
     );
+
     assert_problem(
         set(&[
             fault("f1", 2_000, halves(&[(node(1), node(2))])),
@@ -347,6 +352,7 @@ fn invalid_plans_are_rejected_with_a_reason() {
     assert_problem(set(&[fault("f1", 2_000, halves(&[]))]), "f1 blocks no pair");
     assert_problem(set(&[fault("f1", 2_000, halves(&[(node(1), node(1))]))]), "f1 blocks n1 from itself");
     assert_problem(set(&[fault("f1", 2_000, halves(&[(node(1), node(9))]))]), "f1 names n9");
+
     let leave = |nodes: &[u16], join| Fault::Leave { nodes: nodes.iter().copied().map(NodeId).collect(), join };
     assert_problem(set(&[fault("f1", 2_000, leave(&[], Disk::Kept))]), "f1 names no nodes");
     assert_problem(set(&[fault("f1", 2_000, leave(&[1, 2], Disk::Empty))]), "f1 empties several disks");
@@ -354,6 +360,7 @@ fn invalid_plans_are_rejected_with_a_reason() {
         set(&[fault("f1", 2_000, leave(&[1], Disk::Empty)), fault("f2", 3_000, crash(&[2]))]),
         "f1 (leave n1) and f2 (crash n2) overlap, but no other fault may be active",
     );
+
     let clock = |clocks: &[(u16, i64, i64)]| Fault::Clock {
         clocks: clocks
             .iter()
@@ -370,6 +377,7 @@ fn invalid_plans_are_rejected_with_a_reason() {
     );
     assert_problem(set(&[fault("f1", 2_000, clock(&[(1, 9_000_000, -4_000)]))]), "by less than 10 ms");
     assert!(problems(set(&[fault("f1", 2_000, clock(&[(1, 0, 5_000_000)]))])).is_empty(), "2 s drift 10 ms away");
+
     assert_problem(set(&[fault("f1", 500, crash(&[1]))]), "outside the fault phase from 1000 to 31000 ms");
     assert_problem(set(&[fault("f1", 30_000, crash(&[1]))]), "outside the fault phase");
     assert_problem(set(&[fault("f1", u64::MAX, crash(&[1]))]), "outside the fault phase");
@@ -379,6 +387,7 @@ fn invalid_plans_are_rejected_with_a_reason() {
         "two faults have the id f1",
     );
     assert_problem(set(&[fault("../f", 2_000, crash(&[1]))]), "invalid fault id `../f`");
+
     let cut = |nodes: &[u16], hold_ms| Fault::PowerCut {
         nodes: nodes.iter().copied().map(NodeId).collect(),
         hold_ms,
@@ -398,6 +407,7 @@ fn invalid_plans_are_rejected_with_a_reason() {
         set(&[fault("f1", 2_000, Fault::FailingDisk { nodes: vec![NodeId(1), NodeId(1)] })]),
         "f1 names a node twice",
     );
+
     assert_problem(|plan| plan.campaign = "../../etc".into(), "invalid campaign name `../../etc`");
     assert_problem(|plan| plan.cluster.members = vec![NodeId(2)], "cluster.members must be 1, 2, 3");
     assert_problem(|plan| plan.cluster.replication = 9, "invalid cluster settings: ");
@@ -409,6 +419,7 @@ fn invalid_plans_are_rejected_with_a_reason() {
         },
         "has no model `bank`; allowed: monotonic-reads",
     );
+
     assert_problem(|plan| plan.operations.clear(), "0 operations");
     assert_problem(|plan| plan.operations.swap(0, 20), "sort operations by client, then time");
     assert_problem(|plan| plan.operations[0].node = NodeId(6), "the nodes are n1 to n5");
@@ -422,6 +433,7 @@ fn invalid_plans_are_rejected_with_a_reason() {
         },
         "write the same value",
     );
+
     let many = problems(|plan| plan.operations.iter_mut().for_each(|operation| operation.client = 77));
     assert!(many.len() == 21 && many[20].starts_with("and "), "{many:#?}");
     assert!(problems(set(&[])).is_empty(), "a plan without faults is one");

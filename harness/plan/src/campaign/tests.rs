@@ -280,6 +280,7 @@ fn every_cluster_setting_can_be_set() {
 ";
     let text = BASE.replace("  replication: 3\n", &format!("  replication: 3\n{settings}"));
     let campaign = parse("my.yaml", &text).expect("it is right");
+
     let expected = hearsay_core::ClusterConfig {
         members: campaign.cluster.members.clone(),
         replication: 3,

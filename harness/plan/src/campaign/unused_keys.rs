@@ -133,6 +133,7 @@ impl Audit<'_> {
             let help = format!("use one of {}, or write a client program", workloads.join(", "));
             return self.refuse(&["workload", "*"], &message, &help);
         }
+
         let load = workload.load();
         let lease_ms = load.settings.lease_ms();
         let has_fraction = features.contains(&Feature::Lease) && lease_ms.is_some_and(|lease_ms| lease_ms % 1_000 != 0);
@@ -143,6 +144,7 @@ impl Audit<'_> {
             (Feature::SubsecondLease, has_fraction, &["workload", "*", "lease"]),
             (Feature::FencingTokens, self.campaign.expect.contains_key("fenced-lock"), &["expect", "fenced-lock"]),
         ];
+
         for (feature, _, path) in
             uses.into_iter().filter(|(feature, is_used, _)| *is_used && !features.contains(feature))
         {

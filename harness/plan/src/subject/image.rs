@@ -33,6 +33,7 @@ impl Subject {
                  oci-archive:redis.tar; it may contain parameters, but no other placeholders"
             )
         }));
+
         if let Some(path) = &self.data_mount {
             let names = Path::new(path).components().skip(1);
             let is_plain =
@@ -42,6 +43,7 @@ impl Subject {
                     .push(format!("invalid `data_mount` {path:?}\nhelp: give an absolute path, such as /var/lib/db"));
             }
         }
+
         for (key, command) in self.clone().texts().commands {
             let may_use_image = HELPER_KEYS.contains(&key) && command.len() > 1;
             let is_first_word = |(position, word): (usize, &String)| position == 0 && word == IN_IMAGE;
@@ -56,6 +58,7 @@ impl Subject {
                 _ => {}
             }
         }
+
         problems
     }
 

@@ -152,6 +152,7 @@ impl Subject {
                     .to_owned(),
             );
         }
+
         let workloads = || WorkloadSpec::ALL.iter().map(|(name, _)| *name);
         for (name, promises) in self.levels.all() {
             let is_allowed = |letter: char| letter.is_ascii_alphanumeric() || "-_.".contains(letter);
@@ -168,6 +169,7 @@ impl Subject {
                 ));
             }
         }
+
         for direction in Direction::BOTH {
             let names = self.levels.names(direction);
             if let Some(name) = self.levels.selected(direction).filter(|name| !names.contains(name)) {
@@ -178,6 +180,7 @@ impl Subject {
                 problems.push(format!("`levels.{}` names the unknown level `{name}`\nhelp: {help}", direction.key()));
             }
         }
+
         problems
     }
 }

@@ -166,6 +166,7 @@ mod tests {
             let subject = read(good).unwrap_or_else(|error| panic!("{good}: {error}"));
             assert_eq!(parse("again.yaml", &serde_yaml::to_string(&subject).unwrap()), Ok(subject));
         }
+
         for (bad, expected) in [
             ("client: {programm: [client]}", "mine.yaml:3:10: unknown key `programm` in `client`"),
             ("client: {programm: [client]}", "\nhelp: did you mean `program`?"),

@@ -127,22 +127,26 @@ impl Subject {
     fn with_role(&self, name: &str, role: &Role) -> Subject {
         let mut subject = Subject { roles: OrderedMap::default(), ..self.clone() };
         let role = role.clone();
+
         // The top-level upgrade must not replace the role's own program.
         subject.upgrade.take_if(|upgrade| {
             (upgrade.start.is_some() && role.start.is_some()) || (upgrade.image.is_some() && role.image.is_some())
         });
         subject.upgrade = role.upgrade.or(subject.upgrade);
+
         subject.image = role.image.or(subject.image);
         subject.data_mount = role.data_mount.or(subject.data_mount);
         subject.faults.extend(role.faults);
         subject.forbidden_logs.extend(role.forbidden_logs);
         subject.allowed_logs.extend(role.allowed_logs);
+
         if let Some(start) = role.start {
             (subject.start, subject.first_start, subject.rejoin) = (start, None, None);
         }
         if let Some(ready) = role.ready {
             (subject.ready, subject.listening) = (ready, None);
         }
+
         subject.first_start = role.first_start.or(subject.first_start);
         subject.beside = role.sidecars.unwrap_or(subject.beside);
         subject.prepare = role.prepare.unwrap_or(subject.prepare);
@@ -151,6 +155,7 @@ impl Subject {
         subject.listening = role.listening.or(subject.listening);
         subject.files.extend(role.files);
         subject.environment.extend(role.environment);
+
         subject.replace_placeholders(|_, placeholder| (placeholder == "role").then(|| name.to_owned()));
         subject
     }

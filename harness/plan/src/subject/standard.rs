@@ -21,6 +21,7 @@ pub(crate) fn standard_campaign(subject: &Subject, path: &str) -> String {
     // A subject without guarantees can still be tried out. It is checked for linearizability, the
     // most commonly intended model.
     let expect = if promised.is_empty() { "expect: {linearizable: holds}\n" } else { "" };
+
     // A failure detector needs several seconds to notice a failure.
     let (fault_phase, [partition, pause, crash]) = match workload {
         "membership" => ("70s", ["[10s, 12s]"; 3]),
@@ -34,6 +35,7 @@ pub(crate) fn standard_campaign(subject: &Subject, path: &str) -> String {
     } else {
         String::new()
     };
+
     // A gossip layer may write nothing to its disk, and a power cut would then have no effect.
     let (parameters, last_faults, last_fault) = match workload {
         "membership" => ("{}", "graceful restarts", "leave: {nodes: one"),
@@ -41,6 +43,7 @@ pub(crate) fn standard_campaign(subject: &Subject, path: &str) -> String {
         "unique-ids" => ("{clients: 6, rate: 100}", "power cuts", "power-cut: {nodes: [one, all]"),
         _ => ("{keys: 5, clients: 6, rate: 100}", "power cuts", "power-cut: {nodes: [one, all]"),
     };
+
     let path = format!("{path:?}");
     format!(
         "campaign: {name}\n\

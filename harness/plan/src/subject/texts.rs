@@ -78,6 +78,7 @@ impl Subject {
         texts.add_commands("setup", &mut self.setup);
         texts.add_commands("leave", &mut self.leave);
         texts.add_commands("requires", &mut self.requires);
+
         texts.add_rejoin(&mut self.rejoin);
         texts.add_settings("image", &mut self.image);
         texts.add_settings("data_mount", &mut self.data_mount);
@@ -87,12 +88,14 @@ impl Subject {
         texts.add_settings("member", [&mut self.member]);
         texts.add_checks("listening", self.listening.as_mut());
         texts.add_checks("ready", Some(&mut self.ready));
+
         if let Some(LeaderQuery::Command(command)) = &mut self.leader {
             texts.add_commands("leader", [command]);
         }
         if let Client::Program { command, .. } = &mut self.client {
             texts.add_commands("client", [command]);
         }
+
         for (_, role) in self.roles.iter_mut() {
             texts.add_commands("start", &mut role.start);
             texts.add_commands("first_start", &mut role.first_start);
@@ -108,6 +111,7 @@ impl Subject {
             texts.add_checks("listening", role.listening.as_mut());
             texts.add_checks("ready", role.ready.as_mut());
         }
+
         texts
     }
 

@@ -18,6 +18,7 @@ impl Subject {
                 "the key `start` is missing or empty\nhelp: give a list of the program and its arguments".to_owned(),
             );
         }
+
         if self.leader == Some(LeaderQuery::Client) && self.client.program().is_none() {
             problems
                 .push("`leader: client` needs a client program\nhelp: remove `leader`, or give a command".to_owned());
@@ -29,10 +30,12 @@ impl Subject {
             let (error, help) = crate::disk::MAELSTROM_HAS_NO_DISK;
             problems.push(format!("{error}\nhelp: {help}"));
         }
+
         problems.extend(maelstrom::node_names_problem(self));
         problems.extend(self.role_problems());
         problems.extend(self.level_problems());
         problems.extend(self.placeholder_problems());
+
         let mut filled = self.with_parameters_filled_in();
         for (key, _) in
             filled.texts().commands.iter().filter(|(_, command)| command.first().is_none_or(String::is_empty))
@@ -44,6 +47,7 @@ impl Subject {
             problems
                 .push("`allowed_logs` has no effect without `forbidden_logs`\nhelp: add `forbidden_logs`".to_owned());
         }
+
         let nodes = filled.for_each_role();
         for problem in nodes.iter().enumerate().flat_map(|(index, node)| node.node_problems(index == 0)) {
             // Roles share the top-level settings, and therefore also their problems.

@@ -195,6 +195,7 @@ pub(super) fn assign(node: &mut Node, path: &[Step], value: &Value, place: Place
         *node = located(value.clone(), place);
         return;
     };
+
     let is_removal = *value == Value::Null;
     let has_key = |node: &Node| entries(node).iter().any(|(key, _)| step.matches(&key.name));
     match &mut node.value {

@@ -100,6 +100,7 @@ fn errors_point_at_the_option() {
         let error = load_text(SMALL, settings, is_swarm).unwrap_err();
         assert!(error.contains(expected), "{settings:?}: {error}");
     }
+
     let error = load_text(&SMALL.replace("keys: 5", "keys: 0"), &["rate=1"], false).unwrap_err();
     assert!(error.contains("c.yaml:3:") && !error.contains("--set"), "{error}");
 }

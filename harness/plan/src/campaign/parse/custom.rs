@@ -102,12 +102,14 @@ fn read_named_generator(node: &Node, entries: &[(Key, Node)], reader: &mut Reade
         reader.note_nearest(error, name, &GENERATORS);
         return None;
     };
+
     let belongs = |key: &Key| key.name == kind || (kind == "list" && key.name == "length");
     if let Some((key, _)) = entries.iter().find(|(key, _)| !belongs(key)) {
         let message = format!("the generator `{kind}` has no key `{}`", key.name);
         reader.note(Mistake::new(key.place, message).allowed(GENERATORS_ALLOWED));
         return None;
     }
+
     match kind {
         "range" => read_range(parameter, reader),
         "choice" => {

@@ -32,6 +32,7 @@ pub(super) fn read_faults(
         Some(node) => reader.number(node, "max_concurrent", 1..=CONCURRENT_MAX),
         None => Some(1),
     };
+
     let items = fields.need("kinds", reader).and_then(|node| reader.list(node, "kinds", KINDS_EXAMPLE));
     let kinds: Vec<FaultKind> =
         items.unwrap_or_default().iter().filter_map(|item| read_kind(item, nodes, subject, reader)).collect();
@@ -39,6 +40,7 @@ pub(super) fn read_faults(
         Some(node) => reader.number(node, "spares", 0..=SPARES_MAX),
         None => Some(0),
     };
+
     let at_leader = match fields.get("target") {
         Some(node) => reader.word(node, "target", "any, leader", |word| match word {
             "any" => Some(false),
@@ -47,9 +49,11 @@ pub(super) fn read_faults(
         }),
         None => Some(false),
     };
+
     let (between, at_once, spares, at_leader) = (between?, at_once?, spares?, at_leader?);
     let schedule = FaultSchedule { between, at_once, spares, at_leader, kinds };
     check_spares(&schedule, node, reader);
+
     let changes_ring = |variant: &Variant| {
         matches!(variant, Variant::Join | Variant::Retire | Variant::Replace | Variant::ReplaceAndReturn)
     };
@@ -62,12 +66,14 @@ pub(super) fn read_faults(
     if reader.mistakes.len() > errors_before {
         return None;
     }
+
     let required: u64 = schedule.kinds.iter().map(|kind| u64::from(kind.at_least)).sum();
     if required > FAULTS_MAX as u64 {
         let error = Mistake::new(node.place, format!("every run would have {required} faults, which is too many"));
         reader.note(error.allowed(format!("up to {FAULTS_MAX} faults per run")).help("lower `at_least`"));
         return None;
     }
+
     let (phase_ms, place) = phase?;
     if schedule.required_ms() > phase_ms {
         let required_ms = schedule.required_ms().next_multiple_of(100);

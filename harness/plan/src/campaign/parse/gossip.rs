@@ -23,6 +23,7 @@ pub(super) fn read_dissemination(node: &Node, reader: &mut Reader) -> Option<Dis
     let fields = reader.section(node, "dissemination", DISSEMINATION_KEYS)?;
     let mut config = DisseminationConfig::default();
     let mut is_valid = true;
+
     if let Some(node) = fields.get("protocol") {
         let protocol = reader.word(node, "protocol", "direct, periodic, rumor, tree, plumtree", |word| match word {
             "direct" => Some(BroadcastKind::Direct),
@@ -34,6 +35,7 @@ pub(super) fn read_dissemination(node: &Node, reader: &mut Reader) -> Option<Dis
         });
         is_valid &= protocol.map(|protocol| config.protocol = protocol).is_some();
     }
+
     if let Some(node) = fields.get("membership") {
         let membership = reader.word(node, "membership", "full, hyparview", |word| match word {
             "full" => Some(MembershipKind::Full),
@@ -42,6 +44,7 @@ pub(super) fn read_dissemination(node: &Node, reader: &mut Reader) -> Option<Dis
         });
         is_valid &= membership.map(|membership| config.membership = membership).is_some();
     }
+
     for (key, min_ms, target) in [
         ("exchange_interval", 0, &mut config.exchange.interval_ms),
         ("probe_interval", 1, &mut config.hyparview.probe_interval_ms),
@@ -52,11 +55,13 @@ pub(super) fn read_dissemination(node: &Node, reader: &mut Reader) -> Option<Dis
             is_valid &= duration.map(|duration| *target = duration).is_some();
         }
     }
+
     if let Some(node) = fields.get("active_view") {
         let size = reader.number(node, "active_view", 1..=64);
         is_valid &= size.map(|size: usize| config.hyparview.active_max = size).is_some();
         config.hyparview.passive_max = config.hyparview.passive_max.max(config.hyparview.active_max);
     }
+
     if let Err(error) = config.validate() {
         reader.note(with_help(node.place, &format!("invalid cluster settings: {error}")));
         return None;
@@ -79,6 +84,7 @@ pub(super) fn read_publish_workload(
         let rate_per_s = reader.number(node, "rate", 1..=1_000_000)?;
         Some((rate_per_s, node.place))
     });
+
     let sticky_clients = match fields.get("sticky") {
         Some(node) => reader.number(node, "sticky", 0..=clients.map_or(10_000, u64::from)),
         None => Some(0),
@@ -87,6 +93,7 @@ pub(super) fn read_publish_workload(
         Some(node) => reader.number(node, "shared", 0..=99),
         None => Some(0),
     };
+
     let at_most = match fields.get("at_most") {
         Some(node) if is_subject => {
             let message = "`at_most` cannot be checked, because the nodes of a subject report no counters";
@@ -97,11 +104,13 @@ pub(super) fn read_publish_workload(
         None => Some(GossipBounds::default()),
     };
     let client_timeout_ms = read_client_timeout(&fields, cluster, reader);
+
     if !is_subject && cluster.is_some_and(|cluster| cluster.dissemination.is_none()) {
         let error = Mistake::new(node.place, format!("the `{name}` workload needs `cluster.dissemination`"));
         reader.note(error.help("add `dissemination: {protocol: plumtree}` to `cluster`"));
         return None;
     }
+
     let (rate_per_s, rate_place) = rate?;
     let load = single_key_load(Mix { read: 0, write: 1, delete: 0 }, clients?, rate_per_s, client_timeout_ms?);
     let load = RegisterSpec { sticky_clients: sticky_clients?, ..load };
@@ -122,6 +131,7 @@ pub(super) fn read_membership_workload(
     let rate_place = fields.get("rate").map_or(node.place, |node| node.place);
     let rate_per_s =
         fields.get("rate").map_or(Some(MEMBERSHIP_RATE_DEFAULT), |node| reader.number(node, "rate", 1..=1_000_000));
+
     let interval_ms = match fields.get("interval") {
         Some(node) => reader.duration_ms(node, "interval", 10..=60_000),
         None => Some(POLL_INTERVAL_DEFAULT_MS),
@@ -131,6 +141,7 @@ pub(super) fn read_membership_workload(
         None => Some(None),
     };
     let client_timeout_ms = read_client_timeout(&fields, cluster, reader);
+
     if let Some(cluster) = cluster {
         let nodes = cluster.members.len();
         if !(2..=MEMBERSHIP_NODES_MAX).contains(&nodes) {
@@ -142,6 +153,7 @@ pub(super) fn read_membership_workload(
             reader.note(Mistake::new(node.place, message).help(help));
         }
     }
+
     let load = single_key_load(Mix { read: 1, write: 0, delete: 0 }, clients?, rate_per_s?, client_timeout_ms?);
     let spec = WorkloadSpec::Membership(MembershipSpec::new(load, interval_ms?, detect_within_ms?));
     Some(ParsedWorkload { spec, rate_place })

@@ -83,6 +83,7 @@ fn read_campaign(root: &Node, text: &str, directory: &Path, reader: &mut Reader)
         Some(node) => reader.text(node, "about", "a string").map(str::to_owned),
         None => Some(String::new()),
     };
+
     if fields.get("subject").is_some() {
         let errors_before = reader.mistakes.len();
         refuse_node_keys(root, reader);
@@ -90,6 +91,7 @@ fn read_campaign(root: &Node, text: &str, directory: &Path, reader: &mut Reader)
             return None;
         }
     }
+
     let mut subject = fields.get("subject").map(|node| read_subject(node, directory, reader));
     match (fields.get("parameters"), &mut subject) {
         (None, _) | (_, Some(None)) => {}
@@ -99,6 +101,7 @@ fn read_campaign(root: &Node, text: &str, directory: &Path, reader: &mut Reader)
         Some(subject) => read_subject_cluster(&fields, subject.as_mut(), reader),
         None => fields.need("cluster", reader).and_then(|node| read_cluster(node, reader)),
     };
+
     let config = cluster.as_ref();
     let workload = fields.need("workload", reader).and_then(|node| {
         let node = take_named_levels(node, subject.as_mut().and_then(Option::as_mut), reader);
@@ -107,10 +110,12 @@ fn read_campaign(root: &Node, text: &str, directory: &Path, reader: &mut Reader)
         Some(workload)
     });
     let loaded_subject = subject.as_ref().and_then(Option::as_ref);
+
     let phases = fields.need("phases", reader).and_then(|node| read_phases(node, fields.get("faults"), reader));
     if let (Some(workload), Some((phases, place))) = (&workload, &phases) {
         check_operation_count(&workload.spec, workload.rate_place, phases, *place, reader);
     }
+
     let faults = match fields.get("faults") {
         Some(node) => {
             let nodes = config.and_then(|config| u16::try_from(config.members.len()).ok());
@@ -123,6 +128,7 @@ fn read_campaign(root: &Node, text: &str, directory: &Path, reader: &mut Reader)
         }
         None => Some(None),
     };
+
     let workload_spec = workload.as_ref().map(|workload| &workload.spec);
     let by_promise =
         subject.is_none() && fields.get("expect").is_none() && workload_spec.is_some_and(has_derived_expectations);
@@ -142,12 +148,14 @@ fn read_campaign(root: &Node, text: &str, directory: &Path, reader: &mut Reader)
             .need("expect", reader)
             .and_then(|node| read_expectations(node, workload_spec, (subject.is_some(), loaded_subject), reader)),
     };
+
     let expect = expect.map(|mut expect| {
         if let Some(checker) = main_checker {
             expect.entry(checker.to_owned()).or_insert(Expectation::Holds);
         }
         expect
     });
+
     if let (None, Some(WorkloadSpec::Data(data)), Some(node)) = (&subject, workload_spec, fields.get("workload")) {
         let message = format!("Hearsay's own node does not support the `{}` workload", data.data.name());
         reader.note(Mistake::new(node.place, message).help("add a `subject`, or use another workload"));
@@ -158,11 +166,13 @@ fn read_campaign(root: &Node, text: &str, directory: &Path, reader: &mut Reader)
         let diagnostic = Mistake::new(node.place, "Hearsay's own cluster has no leader");
         reader.note(diagnostic.help("remove `faults.target`"));
     }
+
     if subject.is_some() {
         let faults = faults.as_ref().and_then(Option::as_ref).zip(fields.get("faults"));
         check_subject(workload_spec.zip(fields.get("workload")), faults, reader);
         check_maelstrom(loaded_subject, workload_spec.zip(fields.get("workload")), faults, reader);
     }
+
     let swarm = match (fields.get("swarm"), &cluster, &workload, &phases, &expect) {
         (None, ..) => Some(Swarm::default()),
         (Some(node), Some(cluster), Some(workload), Some((phases, place)), Some(expect)) => {
@@ -179,6 +189,7 @@ fn read_campaign(root: &Node, text: &str, directory: &Path, reader: &mut Reader)
         }
         _ => None,
     };
+
     let limits =
         fields.get("limits").map_or(Some(BTreeMap::new()), |node| read_limits(node, subject.is_some(), reader));
     let disk_defaults = loaded_subject.map(|subject| subject.disk).unwrap_or_default();
@@ -186,6 +197,7 @@ fn read_campaign(root: &Node, text: &str, directory: &Path, reader: &mut Reader)
     let disk = crate::disk::read_settings(fields.get("disk"), disk_defaults, is_maelstrom, reader);
     let disk_failure = crate::disk::read_failure_mode(fields.get("faults"), reader);
     let log_patterns = LogPatterns::read(&fields, reader);
+
     Some(Campaign {
         name: name?,
         about: about?,
@@ -242,6 +254,7 @@ fn read_cluster(node: &Node, reader: &mut Reader) -> Option<ClusterConfig> {
     let fields = reader.section(node, "cluster", CLUSTER_KEYS)?;
     let errors_before = reader.mistakes.len();
     let default = ClusterConfig::default();
+
     let nodes: Option<u16> =
         fields.need("nodes", reader).and_then(|node| reader.number(node, "nodes", 1..=NODES_MAX.into()));
     let replication: Option<u8> = match fields.get("replication") {
@@ -257,10 +270,12 @@ fn read_cluster(node: &Node, reader: &mut Reader) -> Option<ClusterConfig> {
         let diagnostic = Mistake::new(node.place, message).allowed(format!("an integer from 1 to {nodes}"));
         reader.note(diagnostic.help(format!("raise `cluster.nodes` to {replication}, or lower `replication`")));
     }
+
     let dissemination = match fields.get("dissemination") {
         Some(node) => read_dissemination(node, reader).map(Some),
         None => Some(None),
     };
+
     let mut duration = |key: &'static str, default_ms: u64, min_ms: u64, max_ms: u64| match fields.get(key) {
         Some(node) => reader.duration_ms(node, key, min_ms..=max_ms),
         None => Some(default_ms),
@@ -276,6 +291,7 @@ fn read_cluster(node: &Node, reader: &mut Reader) -> Option<ClusterConfig> {
     let merkle_interval_ms = duration("merkle_interval", default.merkle_interval_ms, 0, DURATION_MAX_MS);
     let exchange_interval_ms = duration("exchange_interval", default.exchange_interval_ms, 0, DURATION_MAX_MS);
     let tombstone_grace_ms = duration("tombstone_grace", default.tombstone_grace_ms, 1, YEAR_MS);
+
     if let (Some(interval_ms), Some(timeout_ms)) = (heartbeat_interval_ms, heartbeat_timeout_ms)
         && timeout_ms < 2 * interval_ms
     {
@@ -290,6 +306,7 @@ fn read_cluster(node: &Node, reader: &mut Reader) -> Option<ClusterConfig> {
         let help = format!("set `heartbeat_timeout` to at least {}", show_ms(2 * interval_ms));
         reader.note(Mistake::new(place, message).help(help));
     }
+
     if let (Some(grace_ms), Some(request_ms)) = (tombstone_grace_ms, request_timeout_ms)
         && grace_ms < request_ms
     {
@@ -301,6 +318,7 @@ fn read_cluster(node: &Node, reader: &mut Reader) -> Option<ClusterConfig> {
         );
         reader.note(Mistake::new(place, message).help("raise `tombstone_grace`; its default is 10d"));
     }
+
     let vnodes = match fields.get("vnodes") {
         Some(node) => reader.number(node, "vnodes", 1..=ClusterConfig::VNODES_MAX.into()),
         None if nodes.is_some_and(|nodes| CROWDED_NODES.contains(&nodes)) => Some(default.vnodes / 2),
@@ -310,6 +328,7 @@ fn read_cluster(node: &Node, reader: &mut Reader) -> Option<ClusterConfig> {
         Some(node) => reader.number(node, "requests_max", 1..=1_000_000),
         None => Some(default.requests_max),
     };
+
     let merkle_depth = match fields.get("merkle_depth") {
         Some(node) => reader.number(node, "merkle_depth", 0..=ClusterConfig::MERKLE_DEPTH_MAX.into()),
         None => Some(default.merkle_depth),
@@ -328,6 +347,7 @@ fn read_cluster(node: &Node, reader: &mut Reader) -> Option<ClusterConfig> {
         Some(node) => read_reconciliation(node, reader),
         None => Some(default.reconciliation),
     };
+
     let read_repair = match fields.get("read_repair") {
         Some(node) => reader.word(node, "read_repair", "blocking, async, none", |word| match word {
             "blocking" => Some(ReadRepair::Blocking),
@@ -349,6 +369,7 @@ fn read_cluster(node: &Node, reader: &mut Reader) -> Option<ClusterConfig> {
         Some(node) => reader.number(node, "dot_log_max", 1..=100_000_000),
         None => Some(default.dot_log_max),
     };
+
     let hint_window_ms = match fields.get("hint_window") {
         Some(node) => reader.duration_ms(node, "hint_window", 1..=YEAR_MS),
         None => Some(default.hint_window_ms),
@@ -361,6 +382,7 @@ fn read_cluster(node: &Node, reader: &mut Reader) -> Option<ClusterConfig> {
         Some(node) => reader.number(node, "hint_replay", 1..=1_000_000),
         None => Some(default.hint_replay_per_s),
     };
+
     let speculative_delay_ms = match fields.get("speculative_delay") {
         Some(node) => reader.duration_ms(node, "speculative_delay", 1..=DURATION_MAX_MS).map(Some),
         None => Some(None),
@@ -369,10 +391,12 @@ fn read_cluster(node: &Node, reader: &mut Reader) -> Option<ClusterConfig> {
         Some(node) => reader.number(node, "speculative_percentile", 50..=99).map(Some),
         None => Some(None),
     };
+
     let phi_threshold = match fields.get("phi_threshold") {
         Some(node) => reader.number(node, "phi_threshold", 1..=ClusterConfig::PHI_THRESHOLD_MAX.into()),
         None => Some(default.phi_threshold),
     };
+
     let hints = match fields.get("hints") {
         Some(node) => reader.word(node, "hints", "none, coordinator", |word| match word {
             "none" => Some(Hints::None),
@@ -385,6 +409,7 @@ fn read_cluster(node: &Node, reader: &mut Reader) -> Option<ClusterConfig> {
         Some(node) => reader.flag(node, "sloppy"),
         None => Some(default.sloppy),
     };
+
     let digest_reads = match fields.get("digest_reads") {
         Some(node) => reader.flag(node, "digest_reads"),
         None => Some(default.digest_reads),
@@ -397,6 +422,7 @@ fn read_cluster(node: &Node, reader: &mut Reader) -> Option<ClusterConfig> {
         }),
         None => Some(default.detection),
     };
+
     let config = ClusterConfig {
         members: (1..=nodes?).map(NodeId).collect(),
         replication: replication?,
@@ -428,6 +454,7 @@ fn read_cluster(node: &Node, reader: &mut Reader) -> Option<ClusterConfig> {
         reconciliation: reconciliation?,
         dissemination: dissemination?,
     };
+
     // The checks above give precise positions, but the node's own validation is authoritative.
     // Errors in other sections of the file do not suppress it.
     if let Err(error) = config.validate()
@@ -537,10 +564,12 @@ fn read_expectations(
         on_demand.push(RESTARTS);
     }
     on_demand.push(FORBIDDEN_LOGS);
+
     let mut expect: BTreeMap<String, Expectation> =
         checkers.iter().map(|checker| ((*checker).to_owned(), Expectation::Any)).collect();
     // The main checker must hold unless the campaign names it.
     expect.retain(|checker, _| workload.and_then(WorkloadSpec::main_checker) != Some(checker));
+
     for (checker, value) in entries {
         let expectation = reader.word(value, &checker.name, &allowed(), |word| word.parse().ok());
         if let Some(workload) = workload
@@ -566,6 +595,7 @@ fn read_expectations(
             let diagnostic = Mistake::new(checker.place, message).allowed(join(available.iter().copied()));
             reader.note_nearest(diagnostic, &checker.name, &available);
         }
+
         if let Some(expectation) = expectation {
             expect.insert(checker.name.clone(), expectation);
         }

@@ -40,12 +40,14 @@ pub(super) fn read_subject_cluster(
         None => None,
     };
     let given = |key| cluster.as_ref().and_then(|cluster| cluster.get(key));
+
     if let (Some(node), Some(subject)) = (given("arguments"), &mut subject) {
         add_arguments(node, subject, reader);
     }
     if let (Some(node), Some(subject)) = (given("roles"), &mut subject) {
         read_role_sizes(node, subject, reader);
     }
+
     let nodes: u16 = match given("nodes") {
         Some(node) => {
             let nodes = reader.number(node, "nodes", 1..=PROCESSES_MAX.into())?;
@@ -55,6 +57,7 @@ pub(super) fn read_subject_cluster(
                 let message = format!("`nodes` is {nodes}, but the subject's roles have {} nodes", subject.nodes);
                 reader.note(Mistake::new(node.place, message).help("remove `nodes`, and set `cluster.roles` instead"));
             }
+
             let names = subject.map_or(0, |subject| subject.node_names.len());
             if (1..usize::from(nodes)).contains(&names) {
                 let message = format!("the cluster has {nodes} nodes, but the subject's `node_names` lists {names}");
@@ -64,6 +67,7 @@ pub(super) fn read_subject_cluster(
         }
         None => subject?.nodes,
     };
+
     let default = ClusterConfig::default();
     let replication = u8::try_from(nodes).unwrap_or(u8::MAX).min(default.replication);
     Some(ClusterConfig { members: (1..=nodes).map(NodeId).collect(), replication, ..default })
@@ -94,6 +98,7 @@ pub(super) fn subject_expectations(
     let (system, data) = (&subject.name, workload.name());
     let error_with_choices =
         |message: String| Mistake::new(node.place, message).allowed(join(available.iter().copied()));
+
     let mut promised = subject.promised_checkers(data);
     if data == "set" && workload.load().mix.delete > 0 {
         // These models describe grow-only sets. Like them, `eventual` allows stale reads.
@@ -101,6 +106,7 @@ pub(super) fn subject_expectations(
             *promised.entry("eventual").or_default() |= must_hold;
         }
     }
+
     if promised.is_empty() && workload.main_checker().is_none() {
         let message =
             format!("the subject {system} promises nothing for the `{data}` workload, so nothing would be checked");
@@ -113,6 +119,7 @@ pub(super) fn subject_expectations(
         reader.note_nearest(error_with_choices(message), model, &available);
         return None;
     }
+
     let expectation = |must_hold| if must_hold { Expectation::Holds } else { Expectation::Any };
     Some(promised.into_iter().map(|(model, must_hold)| (model.to_owned(), expectation(must_hold))).collect())
 }

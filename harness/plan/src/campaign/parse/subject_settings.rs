@@ -14,6 +14,7 @@ pub(super) fn read_parameters(node: &Node, text: &str, subject: Option<&mut Subj
         let error = Mistake::new(node.place, "`parameters` needs a `subject` that declares them");
         return reader.note(error.help("remove `parameters`; the settings of Hearsay's own node are under `cluster`"));
     };
+
     let entries = reader.map(node, "parameters", "a map from the subject's parameters to values");
     for (key, value) in entries.unwrap_or_default() {
         if !subject.parameters.contains_key(&key.name) {
@@ -26,6 +27,7 @@ pub(super) fn read_parameters(node: &Node, text: &str, subject: Option<&mut Subj
             }
             continue;
         }
+
         let spelled = match &value.value {
             Value::Text(text) => text.clone(),
             Value::Bool(flag) => spelling(value, text).unwrap_or_else(|| flag.to_string()),
@@ -38,6 +40,7 @@ pub(super) fn read_parameters(node: &Node, text: &str, subject: Option<&mut Subj
         };
         subject.parameters.insert(key.name.clone(), spelled);
     }
+
     subject.conceal_password();
     subject.problems().into_iter().for_each(|problem| reader.note(with_help(node.place, &problem)));
 }

@@ -80,6 +80,7 @@ pub(super) fn read_swarm(
         hints_bytes: read_range(&fields, "hints_bytes", ClusterConfig::HINTS_BYTES_MAX, reader),
         reconciliation: read_list(&fields, "reconciliation", RECONCILIATIONS, reader, read_reconciliation),
     };
+
     for node in KEYS_AFFECTING_GUARANTEES.iter().filter_map(|key| fields.get(key)).filter(|_| !context.by_promise) {
         let mistake =
             Mistake::new(node.place, "varying this setting changes the cluster's guarantees, but `expect` is fixed");
@@ -91,11 +92,13 @@ pub(super) fn read_swarm(
     if reader.mistakes.len() > errors_before {
         return None;
     }
+
     check_sizes(&fields, &swarm, context, reader);
     check_rate(&fields, &swarm, context, reader);
     if reader.mistakes.len() > errors_before {
         return None;
     }
+
     if let (Some((lower, upper)), Some(faults)) = (swarm.nodes, faults) {
         // Every fault of the campaign must be possible in both the smallest and the largest
         // cluster.
@@ -197,6 +200,7 @@ fn check_sizes(fields: &Fields<'_>, swarm: &Swarm, context: &SwarmContext<'_>, r
         );
         return;
     }
+
     let Some(node) = fields.get("replication") else { return };
     // Only levels that fit the replication factor are sampled, so the lowest level must always fit.
     let lowest = |levels: &[Level], configured: Level| {
@@ -204,6 +208,7 @@ fn check_sizes(fields: &Fields<'_>, swarm: &Swarm, context: &SwarmContext<'_>, r
     };
     let read = lowest(&swarm.read_levels, context.workload.read_level());
     let write = lowest(&swarm.write_levels, context.workload.write_level());
+
     let needed = |replication: u8| (read.needed(replication), write.needed(replication));
     let overlap = |replication: u8| {
         let (read, write) = needed(replication);
@@ -219,6 +224,7 @@ fn check_sizes(fields: &Fields<'_>, swarm: &Swarm, context: &SwarmContext<'_>, r
             );
             return;
         }
+
         if !context.by_promise && overlap(configured) && !overlap(replication) {
             let message = format!(
                 "reads at {read} can miss writes at {write} with {replication} replicas, \
