@@ -52,6 +52,7 @@ pub fn trial(trial: &Trial) -> Outcome {
         rumor: RumorConfig { round_ms: 1, ..trial.rumor.clone() },
         ..DisseminationConfig::default()
     };
+
     let members: Arc<[NodeId]> = (1..=trial.nodes).map(NodeId).collect();
     let mut nodes: Vec<Dissemination> = members
         .iter()
@@ -62,6 +63,7 @@ pub fn trial(trial: &Trial) -> Outcome {
             Dissemination::new(&config, Planted::NONE, *node, 1, Arc::clone(&members), &seed, Time(0)).0
         })
         .collect();
+
     let payload = Payload(Arc::from(vec![0; 8]));
     nodes[0].handle(Time(0), DisseminationInput::Publish(payload));
     let mut curve = vec![1];
@@ -70,6 +72,7 @@ pub fn trial(trial: &Trial) -> Outcome {
         if nodes.iter().all(|node| node.state_size() == 0) {
             break;
         }
+
         quiet = cycle;
         let now = Time(0).plus_ms(cycle);
         let mut wave: Vec<(NodeId, Effects)> = Vec::new();
@@ -78,6 +81,7 @@ pub fn trial(trial: &Trial) -> Outcome {
                 wave.push((members[index], node.handle(now, DisseminationInput::Deadline)));
             }
         }
+
         while !wave.is_empty() {
             let mut next = Vec::new();
             for (from, effects) in wave {
@@ -95,6 +99,7 @@ pub fn trial(trial: &Trial) -> Outcome {
         }
         curve.push(reached as u32);
     }
+
     let sent: u64 = nodes.iter().map(|node| node.counters().payloads_sent).sum();
     let count = f64::from(trial.nodes);
     Outcome {

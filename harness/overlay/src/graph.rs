@@ -87,10 +87,12 @@ pub fn shape(world: &World) -> Shape {
     let numbers = components(world);
     let mut components = vec![0; numbers.iter().flatten().max().map_or(0, |last| last + 1)];
     numbers.iter().flatten().for_each(|number| components[*number] += 1);
+
     let running: Vec<usize> = (0..views.len()).filter(|node| views[*node].is_some()).collect();
     let view = |node: usize| views[node].unwrap_or(&[]);
     let degrees: Vec<usize> = running.iter().map(|node| view(*node).len()).collect();
     let count = running.len().max(1) as f64;
+
     let mut one_sided = 0;
     let mut clustering = 0.0;
     for &node in &running {
@@ -105,6 +107,7 @@ pub fn shape(world: &World) -> Shape {
             clustering += linked as f64 / pairs as f64;
         }
     }
+
     let (mut length, mut paths) = (0_u64, 0_u64);
     for source in running.iter().step_by((running.len() / 32).max(1)) {
         let mut distance = vec![u32::MAX; views.len()];
@@ -122,6 +125,7 @@ pub fn shape(world: &World) -> Shape {
             }
         }
     }
+
     Shape {
         nodes: running.len(),
         components,

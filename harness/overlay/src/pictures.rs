@@ -95,6 +95,7 @@ fn render_plot(plot: &Plot, log_y: bool) -> Markup {
     let all = || plot.lines.iter().flat_map(|line| line.points.iter());
     let min_x = all().map(|(x, _)| scale(*x)).fold(f64::INFINITY, f64::min);
     let max_x = all().map(|(x, _)| scale(*x)).fold(f64::NEG_INFINITY, f64::max);
+
     let scale_y = |y: f64| if log_y { y.max(1.0).log10() } else { y };
     let max_y = all().map(|(_, y)| scale_y(*y)).fold(0.0, f64::max).max(1e-9);
     // A logarithmic axis has one more step, which leaves space for the legend.
@@ -102,6 +103,7 @@ fn render_plot(plot: &Plot, log_y: bool) -> Markup {
     let y_label = |tick: f64| if log_y { format!("1e{tick}") } else { ((tick * 1e6).round() / 1e6).to_string() };
     let y_steps = (max_y / y_step - 1e-9).ceil() as u32;
     let max_y = f64::from(y_steps) * y_step;
+
     let to_x = |x: f64| px(left + (scale(x) - min_x) / (max_x - min_x).max(1e-9) * width);
     let to_y = |y: f64| px(top + height - y / max_y * height);
     let ticks: Vec<f64> = if plot.log_x {
@@ -111,6 +113,7 @@ fn render_plot(plot: &Plot, log_y: bool) -> Markup {
         let x_step = tick_interval(max_x - min_x);
         (0..=20).map(|number| f64::from(number) * x_step).filter(|x| *x >= min_x && *x <= max_x).collect()
     };
+
     let path = |line: &Line| {
         let points: Vec<String> =
             line.points.iter().map(|(x, y)| format!("{} {}", to_x(*x), to_y(scale_y(*y)))).collect();
@@ -122,6 +125,7 @@ fn render_plot(plot: &Plot, log_y: bool) -> Markup {
         true => (left + 14.0, top + 14.0 + 17.0 * number as f64),
         false => (left + width - 110.0, top + height - 14.0 - 17.0 * (plot.lines.len() - 1 - number) as f64),
     };
+
     html! {
         (render_label(left + width / 2.0, 24.0, "middle", &plot.title))
         (render_label(left + width / 2.0, top + height + 40.0, "middle", &plot.x))
@@ -236,6 +240,7 @@ pub fn places_of(parents: &BTreeMap<NodeId, Option<Option<NodeId>>>, origin: Nod
     if parents.len() <= LABELED_NODES_MAX {
         return place_on_circle(parents, origin);
     }
+
     let mut children: BTreeMap<NodeId, Vec<NodeId>> = BTreeMap::new();
     let mut outside = Vec::new();
     for (node, source) in parents {
@@ -245,6 +250,7 @@ pub fn places_of(parents: &BTreeMap<NodeId, Option<Option<NodeId>>>, origin: Nod
             None => outside.push(*node),
         }
     }
+
     // Count the leaves below each node, visiting the tree in reverse breadth-first order.
     let mut leaf_counts: BTreeMap<NodeId, usize> = BTreeMap::new();
     let mut order = vec![origin];
@@ -257,6 +263,7 @@ pub fn places_of(parents: &BTreeMap<NodeId, Option<Option<NodeId>>>, origin: Nod
         let leaf_count = children.get(node).map_or(1, |below| below.iter().map(|child| leaf_counts[child]).sum());
         leaf_counts.insert(*node, leaf_count);
     }
+
     // Give each node a sector, as (ring number, start angle, angular width). Children divide their
     // parent's sector in proportion to their leaf counts.
     let mut sectors = BTreeMap::from([(origin, (0.0, 0.0, TAU))]);
@@ -268,6 +275,7 @@ pub fn places_of(parents: &BTreeMap<NodeId, Option<Option<NodeId>>>, origin: Nod
             angle += share;
         }
     }
+
     // A node whose path to the origin is no longer known also goes on the outside.
     outside.extend(parents.keys().filter(|node| !sectors.contains_key(node) && parents[node].is_some()));
     let rings = sectors.values().map(|(ring, ..)| *ring).fold(1.0, f64::max);
@@ -329,9 +337,11 @@ fn render_snapshot(moment: &Moment, places: &BTreeMap<NodeId, (f64, f64)>, radiu
         let (x, y) = places.get(node).copied().unwrap_or((1.0, 1.0));
         (px(x * radius), px(y * radius))
     };
+
     // Draw the tree links last, so that they are on top.
     let mut links = moment.links.clone();
     links.sort_by_key(|link| (link.alive && link.eager, !link.alive, link.low, link.high));
+
     // The color and stroke width of a link.
     let style = |eager, alive| match (alive, eager) {
         (false, _) => ("#d00000", "1"),
@@ -339,6 +349,7 @@ fn render_snapshot(moment: &Moment, places: &BTreeMap<NodeId, (f64, f64)>, radiu
         (true, false) if is_labeled => ("#999", "1"),
         (true, false) => ("#ccc", "0.6"),
     };
+
     html! {
         @for Link { low, high, eager, alive } in &links {
             @let ((x1, y1), (x2, y2), (color, width)) = (position_of(low), position_of(high), style(*eager, *alive));

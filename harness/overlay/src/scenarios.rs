@@ -74,6 +74,7 @@ pub fn missed(world: &World, id: MessageId) -> usize {
 pub fn series(nodes: u16, seed: u64, many_senders: bool) -> Series {
     let mut world = grown(nodes, seed, 600_000);
     let mut result = Series { nodes, shape: shape(&world), ..Series::default() };
+
     let (warm, counted) = (10, 30);
     let mut begun = DisseminationCounters::default();
     let receivers = f64::from(nodes) - 1.0;
@@ -81,10 +82,12 @@ pub fn series(nodes: u16, seed: u64, many_senders: bool) -> Series {
         if number == warm {
             begun = world.counters();
         }
+
         let before = world.counters().payloads_received;
         let sender = if many_senders { NodeId(world.rng().random_range(1..=nodes)) } else { NodeId(1) };
         let id = world.publish(sender, PAYLOAD);
         world.run_ms(1_000);
+
         let redundancy = (world.counters().payloads_received - before) as f64 / receivers - 1.0;
         result.missed += missed(&world, id);
         if number == 0 {
@@ -96,6 +99,7 @@ pub fn series(nodes: u16, seed: u64, many_senders: bool) -> Series {
             result.duration_ms += world.spread(id).duration_ns() as f64 / 1e6 / f64::from(counted);
         }
     }
+
     let ended = world.counters();
     let divisor = f64::from(nodes) * f64::from(counted);
     result.control = (ended.control_sent - begun.control_sent) as f64 / divisor;
@@ -134,10 +138,12 @@ pub fn massive_failure(nodes: u16, seed: u64, share: f64) -> Aftermath {
         world.publish(NodeId(1), PAYLOAD);
         world.run_ms(1_000);
     }
+
     kill_share(&mut world, share);
     let survivors = world.running().count();
     let mut result = Aftermath { survivors, ..Aftermath::default() };
     let share_reached = |missed: usize| (survivors - missed) as f64 / survivors as f64;
+
     let mut ids = Vec::new();
     let mut recovery = RecoveryMonitor::default();
     for _ in 0..20 {
@@ -146,9 +152,11 @@ pub fn massive_failure(nodes: u16, seed: u64, share: f64) -> Aftermath {
         result.reached.push(share_reached(missed(&world, id)));
         ids.push(id);
     }
+
     recovery.watch(&mut world, 10_000);
     result.recovered_ms = recovery.ended_ms();
     result.reached_finally = ids.iter().map(|id| share_reached(missed(&world, *id))).collect();
+
     let component = components(&world);
     let node_index = |node: NodeId| usize::from(node.0) - 1;
     let inside: Vec<NodeId> = world.running().filter(|node| component[node_index(*node)] == component[0]).collect();

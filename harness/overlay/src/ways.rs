@@ -117,12 +117,14 @@ pub fn spread(way: Way, nodes: u16, seed: u64, trouble: Trouble, exchange: bool)
         world.break_link(parent, child);
         behind_link = below;
     }
+
     let before = (world.counters().payloads_sent, sent_by(&world, origin));
     let id = world.publish(origin, PAYLOAD);
     let begun_ns = world.now_ns();
     if let Trouble::NodesDie(share) = trouble {
         kill_share(&mut world, share);
     }
+
     let mut origin_sent = sent_by(&world, origin) - before.1;
     let mut sent = world.counters().payloads_sent;
     let mut quiet_ns = begun_ns;
@@ -137,6 +139,7 @@ pub fn spread(way: Way, nodes: u16, seed: u64, trouble: Trouble, exchange: bool)
             origin_sent = sent_by(&world, origin) - before.1;
             world.kill(origin);
         }
+
         world.run_until_ns(next_ns);
         if world.layer(origin).is_some() {
             origin_sent = sent_by(&world, origin) - before.1;
@@ -145,6 +148,7 @@ pub fn spread(way: Way, nodes: u16, seed: u64, trouble: Trouble, exchange: bool)
         if now_sent != sent {
             (sent, quiet_ns) = (now_sent, next_ns);
         }
+
         let idle_ns = next_ns - quiet_ns;
         if missed(&world, id) == 0 {
             all_ns = all_ns.or(Some(next_ns));
@@ -154,6 +158,7 @@ pub fn spread(way: Way, nodes: u16, seed: u64, trouble: Trouble, exchange: bool)
             break;
         }
     }
+
     let mut after_ms: Vec<f64> =
         world.spread(id).delivered.iter().map(|(at, _)| (at - begun_ns) as f64 / 1e6).collect();
     after_ms.sort_by(f64::total_cmp);

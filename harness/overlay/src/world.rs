@@ -422,6 +422,7 @@ impl World {
                 spread.hops += u64::from(delivery.round);
             }
         }
+
         let waiting = self.schedule.waiting();
         assert!(waiting <= PENDING_EVENTS_MAX, "broadcast storm: {waiting} messages are in flight at once");
         for (to, message) in effects.send {
@@ -437,6 +438,7 @@ impl World {
                 self.schedule.push(at, Event::DialFailed { node, peer: to });
             }
         }
+
         let state = &mut self.nodes[node_index(node)];
         let next = state.layer.as_ref().and_then(Dissemination::next_deadline);
         if let Some(next) = next
