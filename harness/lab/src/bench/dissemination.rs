@@ -52,6 +52,7 @@ pub(super) fn figures() -> Result<Vec<Figure>> {
         .stderr(Stdio::inherit())
         .output()?;
     ensure!(output.status.success(), "the dissemination benchmark failed: {}", output.status);
+
     let rounds: Measurements =
         serde_json::from_slice(&output.stdout).context("could not parse the output of the dissemination benchmark")?;
     ensure!(
@@ -60,6 +61,7 @@ pub(super) fn figures() -> Result<Vec<Figure>> {
         rounds.delivered,
         10 * usize::from(NODES)
     );
+
     let mib = rounds.resident_max_bytes as f64 / f64::from(1 << 20);
     Ok(vec![Figure {
         what: format!("ten broadcasts among {NODES} simulated nodes"),

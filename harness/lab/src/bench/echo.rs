@@ -59,12 +59,14 @@ pub(super) async fn serve(authority_pem: &str, identity: &Identity, streams: u32
         .with_client_cert_verifier(verifier)
         .with_single_cert(certificates, key)?;
     tls.alpn_protocols = vec![PROTOCOL.to_vec()];
+
     let mut config = quinn::ServerConfig::with_crypto(Arc::new(QuicServerConfig::try_from(tls)?));
     let mut transport = quinn::TransportConfig::default();
     transport.max_concurrent_bidi_streams(streams.into());
     config.transport_config(Arc::new(transport));
     let endpoint = quinn::Endpoint::server(config, SocketAddr::from(([127, 0, 0, 1], 0)))?;
     println!("{}", endpoint.local_addr()?.port());
+
     while let Some(incoming) = endpoint.accept().await {
         tokio::spawn(async move {
             let Ok(connection) = incoming.await else { return };

@@ -181,6 +181,7 @@ impl Gossiped {
             goal: goal.map(|(goal, _)| goal.to_owned()),
             met: goal.map(|(_, met)| met),
         };
+
         let hundred = nodes == 100;
         let mut figures = vec![
             line(
@@ -208,6 +209,7 @@ impl Gossiped {
                 None,
             ),
         ];
+
         if self.parts > 0 {
             let merged = self.merged_s.map_or("did not merge in time".to_owned(), |s| format!("merged after {s:.1} s"));
             figures.push(line(
@@ -422,6 +424,7 @@ async fn measure_broadcasts(gossip: &mut GossipCluster, warm: usize, result: &mu
     }
     // Let warm-up traffic finish, so that it is not counted. Anti-entropy runs every 2 s.
     tokio::time::sleep(Duration::from_secs(5)).await;
+
     let all = gossip.members.clone();
     let before = (
         gossip.counter(&all, "dissemination_payloads_sent").await?,
@@ -438,6 +441,7 @@ async fn measure_broadcasts(gossip: &mut GossipCluster, warm: usize, result: &mu
         gossip.counter(&all, "dissemination_payloads_sent").await?,
         gossip.counter(&all[..1], "dissemination_payloads_sent").await?,
     );
+
     let mut latencies_ms = Vec::new();
     for (id, begun) in &published {
         for node in all.iter().filter(|node| **node != origin) {
@@ -452,6 +456,7 @@ async fn measure_broadcasts(gossip: &mut GossipCluster, warm: usize, result: &mu
         }
     }
     ensure!(!latencies_ms.is_empty(), "no broadcast reached any node");
+
     latencies_ms.sort_by(f64::total_cmp);
     let at = |share: f64| latencies_ms[((latencies_ms.len() as f64 * share).ceil() as usize).max(1) - 1];
     let count = published.len() as f64;

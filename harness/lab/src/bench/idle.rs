@@ -135,6 +135,7 @@ pub(super) fn figures() -> Result<Vec<Figure>> {
         let sent = gossiped(nodes, "plumtree", Scope::Idle).map_err(|error| anyhow!(error))?.idle;
         measured.push((true, MembershipKind::HyParView, nodes, sent));
     }
+
     // Each measurement is (whether the nodes are real, membership, cluster size, traffic).
     let line = |(real, membership, nodes, sent): &(bool, MembershipKind, u16, Sent)| {
         let same = |other: &&(bool, MembershipKind, u16, Sent)| other.0 == *real && other.1 == *membership;

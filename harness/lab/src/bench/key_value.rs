@@ -65,6 +65,7 @@ pub(super) async fn against_echo(options: &Options) -> Result<Vec<Figure>> {
     for number in 0..KEYS {
         put(&connection, number, Level::One).await.context("could not fill the store")?;
     }
+
     let message = [7_u8; MESSAGE_LENGTH];
     let node = cluster.process(1);
     let mut figures = Vec::new();
@@ -72,6 +73,7 @@ pub(super) async fn against_echo(options: &Options) -> Result<Vec<Figure>> {
         let (port, server_name) = cluster.start_echo(streams_for(in_flight)).await?;
         let echo = EchoClient::connect(port, &server_name, cluster.authority_pem(), cluster.client_identity()).await?;
         let echo_server = cluster.process(1 + echoes);
+
         let mut rounds: Vec<[Load; 3]> = Vec::new();
         for _ in 0..options.rounds {
             rounds.push([
@@ -86,9 +88,11 @@ pub(super) async fn against_echo(options: &Options) -> Result<Vec<Figure>> {
                     .context("could not measure writes")?,
             ]);
         }
+
         let duration = options.duration;
         // Run off the runtime's thread. Blocking it this long would time out the connections.
         let syncs = tokio::task::spawn_blocking(move || syncs_per_s(duration)).await??;
+
         for (which, name, goal) in [(1, "reads at ONE", 0.5), (2, "durable writes at ONE", 0.5)] {
             let ratio = median(rounds.iter().map(|round| round[which].rate() / round[0].rate()).collect());
             let rate = median(rounds.iter().map(|round| round[which].rate()).collect());

@@ -85,6 +85,7 @@ impl LocalCluster {
         let members: BTreeMap<Member, SocketAddr> =
             free_ports(nodes)?.into_iter().zip(1..).map(|(address, id)| (Member(NodeId(id)), address)).collect();
         std::fs::write(directory.path().join("ca.pem"), authority.certificate_pem())?;
+
         let mut processes = Vec::new();
         for &member in members.keys() {
             let name = member.0.to_string();
@@ -108,6 +109,7 @@ impl LocalCluster {
             std::fs::write(config_path(&directory, member.0), serde_yaml::to_string(&config)?)?;
             processes.push(spawn(&directory, member.0)?);
         }
+
         let socket = UdpSocket::bind(("127.0.0.1", 0))?;
         let endpoint = ClientEndpoint::new(socket, &client, authority.certificate_pem(), CLUSTER)?;
         let cluster = LocalCluster { processes, members, authority, client, endpoint, directory };

@@ -67,6 +67,7 @@ where
     let cpu_time = || anyhow::Ok([cpu_time(server)?, cpu_time(std::process::id())?]);
     let cpu_before = cpu_time()?;
     let begin = Instant::now();
+
     let workers = (0..in_flight as u64).map(|worker| {
         let request = &request;
         async move {
@@ -81,10 +82,12 @@ where
             anyhow::Ok(latency_us)
         }
     });
+
     let parts = try_join_all(workers).await?;
     let elapsed = begin.elapsed();
     let cpu_after = cpu_time()?;
     let cpu = [cpu_after[0] - cpu_before[0], cpu_after[1] - cpu_before[1]];
+
     let mut latency_us = Histogram::<u64>::new(3)?;
     for part in &parts {
         latency_us.add(part)?;

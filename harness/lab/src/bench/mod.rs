@@ -132,6 +132,7 @@ pub fn run(args: &BenchArgs) -> Result<ExitCode> {
         !args.time.is_zero() && args.rounds > 0 && !args.in_flight.contains(&0),
         "--time, --rounds and --in-flight must be greater than 0"
     );
+
     let options = Options { duration: args.time, rounds: args.rounds, in_flight: args.in_flight.clone() };
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
     let begun = Instant::now();
@@ -139,6 +140,7 @@ pub fn run(args: &BenchArgs) -> Result<ExitCode> {
     if !args.json {
         print!("{}", row(&["benchmark", "measured", "reference", "ratio", "target", ""]));
     }
+
     for benchmark in benchmarks(&options, &runtime) {
         let is_named = args.what.contains(&benchmark.group);
         if !is_named && !args.what.is_empty() {
@@ -148,6 +150,7 @@ pub fn run(args: &BenchArgs) -> Result<ExitCode> {
             skipped.push(benchmark.group);
             continue;
         }
+
         eprintln!("measuring {} ({:.0} s elapsed)", benchmark.name, begun.elapsed().as_secs_f64());
         for figure in (benchmark.measure)().with_context(|| benchmark.name.clone())? {
             match args.json {
@@ -156,6 +159,7 @@ pub fn run(args: &BenchArgs) -> Result<ExitCode> {
             }
         }
     }
+
     skipped.dedup();
     if !skipped.is_empty() {
         let names: Vec<String> = skipped.into_iter().map(name_of).collect();
@@ -183,16 +187,19 @@ fn benchmarks<'a>(options: &'a Options, runtime: &'a Runtime) -> Vec<Benchmark<'
     let mut add = |group: What, name: &str, takes_minutes, measure: Box<dyn Fn() -> Result<Vec<Figure>> + 'a>| {
         all.push(Benchmark { group, name: name.to_owned(), takes_minutes, measure });
     };
+
     add(What::KeyValue, "one node", false, Box::new(|| runtime.block_on(key_value::against_echo(options))));
     add(What::KeyValue, "rateless writes", false, Box::new(|| runtime.block_on(key_value::rateless_writes(options))));
     add(What::Quorum, "a quorum of three nodes", false, Box::new(|| runtime.block_on(key_value::quorum(options))));
     add(What::Hints, "hints", false, Box::new(|| runtime.block_on(hints::replay(options))));
+
     for (what, sizes) in [(What::Partition, &[5_u16, 200][..]), (What::Cluster, &[5, 10, 50, 100, 200])] {
         for &nodes in sizes {
             let name = format!("{} with {nodes} nodes", name_of(what));
             add(what, &name, false, Box::new(move || run_in_new_sandbox(what, nodes, options)));
         }
     }
+
     add(What::Cluster, "1,000 simulated nodes", true, Box::new(|| simulator::idle_cluster(1_000)));
     for (nodes, is_simulated) in [(10, false), (100, false), (200, false), (1_000, true)] {
         add(
@@ -202,6 +209,7 @@ fn benchmarks<'a>(options: &'a Options, runtime: &'a Runtime) -> Vec<Benchmark<'
             Box::new(move || convergence::measure(nodes, is_simulated)),
         );
     }
+
     add(What::Recorder, "the recorder", false, Box::new(|| recorder::recorder(options)));
     add(What::Simulator, "the simulator", false, Box::new(|| simulator::quickstart(options)));
     add(What::Gossip, "broadcasts among simulated nodes", false, Box::new(dissemination::figures));

@@ -62,6 +62,7 @@ pub(super) fn partition(sandbox: &Sandbox, nodes: u16, options: &Options) -> Res
     let begin = Instant::now();
     let network = Network::create(sandbox, &ids)?;
     let network_ms = begin.elapsed().as_secs_f64() * 1e3;
+
     let mut firewall = FirewallKind::Auto.open(pairs_max(ids.len()))?;
     let rings = [majorities_ring_pairs(&network, nodes, 0), majorities_ring_pairs(&network, nodes, 1)];
     let single_pair: BTreeSet<AddressPair> = rings[0].iter().take(1).copied().collect();
@@ -72,6 +73,7 @@ pub(super) fn partition(sandbox: &Sandbox, nodes: u16, options: &Options) -> Res
         heal_times.push(time_firewall_update(firewall.as_mut(), &BTreeSet::new())?);
         single_pair_times.push(time_firewall_update(firewall.as_mut(), &single_pair)?);
     }
+
     let slowest_ms = ring_change_times.iter().copied().fold(0.0, f64::max);
     let (ring_change_ms, single_pair_ms, heal_ms) =
         (median(ring_change_times), median(single_pair_times), median(heal_times));

@@ -94,6 +94,7 @@ pub(super) fn quickstart(options: &Options) -> Result<Vec<Figure>> {
         let simulated_s = cpu_s()? - planned;
         let report = simulated.report(&plan, String::new(), String::new());
         let total_s = cpu_s()? - begun;
+
         ensure!(
             report.outcome == Outcome::AsExpected,
             "seed {seed} had an unexpected result: {}",
@@ -103,6 +104,7 @@ pub(super) fn quickstart(options: &Options) -> Result<Vec<Figure>> {
         rates.push(simulation.events as f64 / simulated_s);
         speedups.push(simulation.virtual_ns as f64 / 1e9 / total_s);
     }
+
     let (rate, bare, speedup) = (median(rates), median(bare_rates), median(speedups));
     Ok(vec![
         Figure {
@@ -139,6 +141,7 @@ pub(super) fn sizes() -> Result<Vec<Figure>> {
             "the simulation of {nodes} nodes had an unexpected result: {}",
             outcome.words()
         );
+
         let event_ns = cpu_s * 1e9 / events as f64;
         let first_ns = *first_ns.get_or_insert(event_ns);
         let largest = nodes == SIZES[SIZES.len() - 1];
@@ -153,6 +156,7 @@ pub(super) fn sizes() -> Result<Vec<Figure>> {
             goal: largest.then(|| format!("at most {GROWTH_GOAL:.0} times the cost in the smallest cluster")),
             met: largest.then_some(event_ns <= GROWTH_GOAL * first_ns),
         });
+
         if largest {
             let gib = resident_max_bytes as f64 / f64::from(1 << 30);
             figures.push(Figure {

@@ -27,11 +27,13 @@ pub fn watch(config: &Path, count: u64, interval_s: f64) -> anyhow::Result<(Vec<
         SocketAddr::V4(_) => (Ipv4Addr::UNSPECIFIED, 0).into(),
         SocketAddr::V6(_) => (Ipv6Addr::UNSPECIFIED, 0).into(),
     };
+
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
     runtime.block_on(async {
         let endpoint = ClientEndpoint::new(UdpSocket::bind(bind_address)?, &identity, &authority, &config.cluster)?;
         let addresses = config.members.iter().map(|(member, address)| (member.0, *address)).collect();
         let observer = Observer::new(Arc::new(endpoint), &addresses);
+
         let begun = Instant::now();
         let mut rounds = Vec::new();
         let mut last_error = None;
@@ -40,6 +42,7 @@ pub fn watch(config: &Path, count: u64, interval_s: f64) -> anyhow::Result<(Vec<
             // snapshots.
             let due = Duration::from_secs_f64(interval_s * number as f64);
             tokio::time::sleep(due.saturating_sub(begun.elapsed())).await;
+
             let requests = addresses.keys().map(|&node| {
                 let observer = &observer;
                 async move { (node, observer.overlay(node).await) }
@@ -53,6 +56,7 @@ pub fn watch(config: &Path, count: u64, interval_s: f64) -> anyhow::Result<(Vec<
             }
             rounds.push(round);
         }
+
         let has_no_reports = rounds.iter().all(|round| round.reports.is_empty());
         ensure!(!has_no_reports, "no node reported an overlay; {}", last_error.unwrap_or_default());
         Ok((rounds, addresses.keys().copied().collect()))

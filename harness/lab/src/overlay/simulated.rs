@@ -17,11 +17,13 @@ pub fn mass_failure(nodes: u16, kill: f64, seed: u64) -> Drawn {
         id = world.publish(origin, 64);
     }
     world.run_ms(1_000);
+
     // `places` lays out the nodes, `moment` takes a snapshot, and `strip` renders snapshots in a
     // row.
     let positions = places(&world, id);
     let mut snapshots = vec![moment(&world, "before")];
     let mut summary_text = String::new();
+
     scenarios::kill_share(&mut world, kill);
     let begun_ns = world.now_ns();
     for (after_ms, title) in [(0, "at failure"), (1_000, "after 1 s"), (10_000, "after 10 s")] {
@@ -32,6 +34,7 @@ pub fn mass_failure(nodes: u16, kill: f64, seed: u64) -> Drawn {
         }
         snapshots.push(moment(&world, title));
     }
+
     for moment in &snapshots {
         summary_text.push_str(&format!("  {:<12} {}\n", moment.title, moment.note));
     }

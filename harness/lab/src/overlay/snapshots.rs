@@ -42,10 +42,12 @@ pub fn stored(path: &Path) -> Result<Vec<Round>, String> {
         time: u64,
         overlay: Option<OverlayReport>,
     }
+
     let file = if path.is_dir() { path.join("metrics.jsonl") } else { path.to_owned() };
     let open = open_lines(&file).map_err(|error| {
         format!("could not read {}: {error}\nhelp: pass the directory of a stored run", file.display())
     })?;
+
     let mut rounds: BTreeMap<u64, Round> = BTreeMap::new();
     let mut lines = (1u64..).zip(open.split(b'\n')).peekable();
     while let Some((number, line)) = lines.next() {
@@ -61,10 +63,12 @@ pub fn stored(path: &Path) -> Result<Vec<Round>, String> {
                 ));
             }
         };
+
         let round = rounds.entry(time).or_default();
         round.time_ns = time;
         round.reports.extend(overlay.map(|report| (report.node, report)));
     }
+
     if rounds.values().all(|round| round.reports.is_empty()) {
         return Err(format!(
             "{} contains no overlay data\nhelp: run a campaign whose cluster sets `dissemination` with `membership: hyparview`",
@@ -95,6 +99,7 @@ pub fn draw(rounds: &[&Round], members: &[NodeId]) -> Drawn {
     let named = reports().flat_map(|(_, report)| report.active.iter().map(|neighbor| neighbor.peer));
     let all_nodes: BTreeSet<NodeId> =
         reports().map(|(node, _)| *node).chain(named).chain(members.iter().copied()).collect();
+
     let mut summary = String::new();
     let begin_ns = rounds[0].time_ns;
     let mut snapshots: Vec<Moment> = Vec::new();
@@ -111,6 +116,7 @@ pub fn draw(rounds: &[&Round], members: &[NodeId]) -> Drawn {
                 paths.len()
             )
         });
+
         let eager = views.values().flatten().filter(|(_, eager)| *eager).count();
         let degree = views.values().map(Vec::len).sum::<usize>() as f64 / views.len().max(1) as f64;
         summary.push_str(&format!(
@@ -120,6 +126,7 @@ pub fn draw(rounds: &[&Round], members: &[NodeId]) -> Drawn {
         ));
         snapshots.push(moment);
     }
+
     let first_tree = rounds.iter().find_map(|round| tree(round));
     let origin =
         first_tree.as_ref().map_or_else(|| all_nodes.first().copied().unwrap_or(NodeId(1)), |(id, _)| id.origin);

@@ -84,6 +84,7 @@ pub fn run(
     if let Some(out) = out {
         std::fs::create_dir_all(out).map_err(|error| SurveyError::CreateDirectory(out.to_owned(), error))?;
     }
+
     let done = hearsay_checkers::parallel::map(cases, jobs as u64, |case| {
         (!interrupted.load(Ordering::Relaxed)).then(|| {
             on_start(case.bug.name());
@@ -93,6 +94,7 @@ pub fn run(
         })
     });
     let bugs: Vec<BugResult> = done.into_iter().flatten().collect::<Result<_, _>>()?;
+
     // After an interruption, the remaining bugs are unknown.
     let outcome = match interrupted.load(Ordering::Relaxed) {
         _ if !bugs.iter().all(|line| line.good) => Outcome::Violation,
@@ -119,15 +121,18 @@ fn shrink_one(case: &'static Case, budget: Duration, out: Option<&Path>) -> Resu
         needs_bug: false,
         good: false,
     };
+
     let Some(seed) = line.seed else { return Ok(line) };
     let began = processor_time();
     let budget = Budget { until: None, processor: Some(budget), trials_max: u64::MAX };
     let shrunk = shrink_planted(case, seed, 1, budget)?;
     line.seconds = processor_time().saturating_sub(began).as_secs_f64();
+
     let ShrunkBug { anomaly, before, after, tried, plan, replays, needs_bug, ended: _ } = shrunk;
     line.good = replays && needs_bug && after.faults <= FAULTS_GOAL && after.operations <= OPERATIONS_GOAL;
     (line.anomaly, line.before, line.after) = (Some(anomaly), Some(before), Some(after));
     (line.tried, line.replays, line.needs_bug) = (tried, replays, needs_bug);
+
     if let Some(out) = out {
         let file = out.join(format!("{}.yaml", case.bug.name()));
         plan.save(&file)?;
@@ -151,6 +156,7 @@ pub fn text(summary: &Summary) -> String {
         "CPU s",
         "replays",
     ]);
+
     let replay_label = |line: &BugResult| match (line.replays, line.needs_bug) {
         (true, true) => "yes",
         (true, false) => "FAILS WITHOUT THE BUG",
@@ -175,6 +181,7 @@ pub fn text(summary: &Summary) -> String {
             replay_label(line).to_owned(),
         ]);
     }
+
     let text: String = table.lines().map(|line| format!("{}\n", line.trim())).collect();
     let good = summary.bugs.iter().filter(|line| line.good).count();
     let (all, asked, seconds, exit_code) = (summary.bugs.len(), summary.asked, summary.seconds, summary.exit_code);

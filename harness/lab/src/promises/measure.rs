@@ -149,17 +149,20 @@ pub fn measure(
     if let Some(problem) = configuration.problem() {
         return Err(problem);
     }
+
     let mut trials = trials(configuration);
     trials.retain(|trial| workload.is_none_or(|name| trial.campaign.workload.name() == name));
     let seeds = first..first.saturating_add(count);
     let runs: Vec<(&PromiseTrial, u64)> =
         trials.iter().flat_map(|trial| seeds.clone().map(move |seed| (trial, seed))).collect();
+
     let reports = on_all_cores(&runs, |&(trial, seed)| {
         let plan = make_plan(&trial.campaign, seed);
         let report = simulate(&plan, Settings::default()).report(&plan, String::new(), String::new());
         on_run();
         (plan, report)
     });
+
     let measured =
         |promise| Measured { promise, clocks_agree: Tally::default(), clocks_off: Tally::default(), example: None };
     let mut models: Vec<Measured> = promises(configuration).into_iter().map(measured).collect();

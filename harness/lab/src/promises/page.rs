@@ -86,6 +86,7 @@ fn write_tables(out: &mut String) -> std::fmt::Result {
          complete list of guarantees:\n\n\
          | Cell | Guaranteed models |\n|---|---|"
     )?;
+
     let all: Vec<Configuration> =
         REPLICATIONS.into_iter().flat_map(|count| cells(count, ReadRepair::Blocking)).collect();
     for cell in STRONGEST.into_iter().chain([EVENTUAL]) {
@@ -104,6 +105,7 @@ fn write_tables(out: &mut String) -> std::fmt::Result {
         out,
         "\n\\* Guaranteed only if the wall clocks of the nodes agree. Last-write-wins orders writes by the\nclock of the node that coordinates each write."
     )?;
+
     for replication in REPLICATIONS {
         for (title, repair) in
             [("blocking read repair", ReadRepair::Blocking), ("asynchronous or no read repair", ReadRepair::Async)]
@@ -132,6 +134,7 @@ fn write_measured(out: &mut String, measured: &[(Configuration, Measurement)], s
          | Replicas | Read repair | Level pairs | Guaranteed | Violated | Not guaranteed | With a counterexample |\n\
          |---|---|---|---|---|---|---|"
     )?;
+
     let mut without_counterexample: BTreeMap<&str, Vec<String>> = BTreeMap::new();
     for (replication, (repair, repair_name)) in
         REPLICATIONS.into_iter().flat_map(|count| REPAIRS.map(|repair| (count, repair)))
@@ -155,11 +158,13 @@ fn write_measured(out: &mut String, measured: &[(Configuration, Measurement)], s
                 }
             }
         }
+
         writeln!(
             out,
             "| {replication} | {repair_name} | {pairs} | {promised} | {violated} | {not_guaranteed} | {with_counterexample} |"
         )?;
     }
+
     for (model, pairs) in without_counterexample {
         writeln!(out, "\nNo counterexample to {model} was found in {seeds} seeds for: {}.", pairs.join("; "))?;
     }

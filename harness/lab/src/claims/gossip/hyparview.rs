@@ -89,6 +89,7 @@ fn hyparview(nodes: u16) -> Vec<Figure> {
             _ => delivered_soon_after_recovery(&after) && after.in_component == after.survivors,
         };
         lines.push(Figure::new(18, &what, reached, quoted_results, Some(agrees)));
+
         let component = format!(
             "{} of {} survivors connected, {} missed; views recovered after {} s, last delivery after {:.1} s",
             after.in_component,
@@ -106,6 +107,7 @@ fn hyparview(nodes: u16) -> Vec<Figure> {
             met,
         ));
     }
+
     let merge = partition_and_merge(nodes.min(1_000), 1);
     let merged = merge.merged_ms.map_or("not merged".to_owned(), |ms| format!("merged after {} s", ms / 1_000));
     let measured = format!("{} components, {merged}, {} evictions", merge.parted, merge.evictions);

@@ -26,9 +26,11 @@ fn real(nodes: u16) -> Result<Section, String> {
     let ClusterConfig { heartbeat_interval_ms, heartbeat_timeout_ms, .. } = ClusterConfig::default();
     let dissemination = Some(dissemination(nodes));
     let settings = ClusterConfig { heartbeat_interval_ms, heartbeat_timeout_ms, dissemination, ..campaign.cluster };
+
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build();
     let runtime = runtime.map_err(|error| format!("could not start the async runtime: {error}"))?;
     let during_repair = runtime.block_on(lanes_real::measure(nodes, settings)).map_err(|error| format!("{error:#}"))?;
+
     let row = |name: &str, list: &[f64]| {
         let at = |share| format!("{:.1} ms", Latencies::at(list, share));
         vec![name.to_owned(), at(0.5), at(0.99), at(1.0)]
@@ -37,6 +39,7 @@ fn real(nodes: u16) -> Result<Section, String> {
         row("metadata during repair", &during_repair.metadata_ms),
         row("data during repair", &during_repair.data_ms),
     ];
+
     // Compare medians. With few samples on busy CPUs, the tail is noise.
     let mut figures =
         compare_latencies(nodes, 0.5, &during_repair.metadata_ms, &during_repair.data_ms, during_repair.half_back_ms);
@@ -47,6 +50,7 @@ fn real(nodes: u16) -> Result<Section, String> {
         "more than 0, so the repair ran throughout",
         Some(during_repair.lacking > 0),
     ));
+
     let columns = ["traffic", "p50", "p99", "maximum"].map(str::to_owned).into();
     let title = format!(
         "Claim 1, {nodes} real nodes on loopback: latency of 60 broadcasts and 60 writes of 100 bytes to a node that is \
@@ -88,6 +92,7 @@ fn simulated(nodes: u16) -> Result<Section, String> {
     let during_repair = latencies(nodes, true, 1)?;
     // The baseline without repair is measured only in a small cluster.
     let idle = if nodes > FEW { None } else { Some(latencies(nodes, false, 1)?) };
+
     let row = |name: &str, list: &[f64]| {
         let at = |share| format!("{:.2} ms", Latencies::at(list, share));
         vec![name.to_owned(), at(0.5), at(0.99), at(1.0)]
@@ -96,6 +101,7 @@ fn simulated(nodes: u16) -> Result<Section, String> {
         row("metadata during repair", &during_repair.metadata_ms),
         row("data during repair", &during_repair.data_ms),
     ];
+
     let mut figures =
         compare_latencies(nodes, 0.99, &during_repair.metadata_ms, &during_repair.data_ms, during_repair.half_back_ms);
     if let Some(idle) = idle {
@@ -109,6 +115,7 @@ fn simulated(nodes: u16) -> Result<Section, String> {
             Some(delayed <= DELAYED_MAX_MS),
         ));
     }
+
     figures.push(Figure::new(
         1,
         "keys still to repair at the end; fraction of two links used by repair",
@@ -116,6 +123,7 @@ fn simulated(nodes: u16) -> Result<Section, String> {
         "more than 0, so the repair ran throughout",
         Some(during_repair.lacking > 0),
     ));
+
     let columns = ["traffic", "p50", "p99", "maximum"].map(str::to_owned).into();
     let title = format!(
         "Claim 1, {nodes} simulated nodes, 1 MB/s in each direction: latency of 100 broadcasts and 100 writes of 100 \

@@ -103,6 +103,7 @@ async fn measure_pairs(first: &ClientConnection, away: &ClientConnection, to_wri
             begun.elapsed() < PHASE_TIMEOUT,
             "{broadcast_count} broadcasts and {values} writes did not arrive within {PHASE_TIMEOUT:?}"
         );
+
         if Instant::now() >= next
             && let Some(key) = to_write.next()
         {
@@ -118,6 +119,7 @@ async fn measure_pairs(first: &ClientConnection, away: &ClientConnection, to_wri
             written.push((key.clone(), at));
             next = at + PAIR_INTERVAL;
         }
+
         let scan = ClientRequest::LocalScan { after: Some(Key(b"l".to_vec())), limit: PAIRS };
         let (overlay, entries) =
             tokio::join!(away.request(&ClientRequest::Overlay, TIMEOUT), away.request(&scan, TIMEOUT));
@@ -137,6 +139,7 @@ async fn measure_pairs(first: &ClientConnection, away: &ClientConnection, to_wri
             });
         }
     }
+
     result.lacking = u64::from(KEYS + PAIRS).saturating_sub(keys(away).await?);
     while keys(away).await? < u64::from(KEYS / 2) {
         ensure!(
@@ -146,6 +149,7 @@ async fn measure_pairs(first: &ClientConnection, away: &ClientConnection, to_wri
         tokio::time::sleep(Duration::from_millis(50)).await;
     }
     result.half_back_ms = begun.elapsed().as_secs_f64() * 1e3;
+
     result.metadata_ms.sort_by(f64::total_cmp);
     result.data_ms.sort_by(f64::total_cmp);
     Ok(result)

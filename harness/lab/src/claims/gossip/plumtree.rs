@@ -61,6 +61,7 @@ fn plumtree(max_nodes: u16) -> (Measured, Vec<Figure>) {
         let mean = |figure: fn(&Series) -> f64| runs.iter().map(figure).sum::<f64>() / runs.len() as f64;
         let missed: usize = runs.iter().map(|run| run.missed).sum();
         let (redundancy, hop, ms) = (mean(|run| run.redundancy), mean(|run| run.last_hop), mean(|run| run.duration_ms));
+
         let scenario = format!("{nodes} nodes, {}", if has_many_senders { "many senders" } else { "one sender" });
         let control = format!("{:.1} messages, {:.0} bytes", mean(|run| run.control), mean(|run| run.control_bytes));
         rows.push(vec![
@@ -71,6 +72,7 @@ fn plumtree(max_nodes: u16) -> (Measured, Vec<Figure>) {
             missed.to_string(),
             control,
         ]);
+
         lines.push(Figure::new(
             17,
             &format!("{scenario}: missed deliveries"),
@@ -85,6 +87,7 @@ fn plumtree(max_nodes: u16) -> (Measured, Vec<Figure>) {
             lines.push(Figure::new(17, what, format!("{hop:.1}"), "at most 13", Some(hop <= 13.0)));
         }
     }
+
     let columns = [
         "Hearsay (iroh-gossip 0.101, quoted)",
         "redundancy",

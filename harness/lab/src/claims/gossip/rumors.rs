@@ -24,6 +24,7 @@ fn real(options: &Options) -> Result<Vec<Section>, String> {
     let nodes = f64::from(rumor.nodes);
     let (rounds, rounds_max) = (rumor.half_ms / config.round_ms as f64, nodes.log2() + nodes.ln());
     let payloads_per_node = rumor.sent / nodes;
+
     let figures = vec![
         Figure::new(
             14,
@@ -47,6 +48,7 @@ fn real(options: &Options) -> Result<Vec<Section>, String> {
             Some(rumor.missed == 0),
         ),
     ];
+
     let title = format!("Claim 14, {} real nodes, means of {} broadcasts", rumor.nodes, rumor.broadcasts);
     Ok(vec![Section { title, measured: real_table(options)?, figures }])
 }
@@ -96,6 +98,7 @@ fn compare_with_paper(paper: &PaperTable, count: u64) -> Vec<Figure> {
                 }
                 _ => String::new(),
             };
+
             lines.push(Figure {
                 claim: 14,
                 what: format!("k = {}: {what}", row.k),

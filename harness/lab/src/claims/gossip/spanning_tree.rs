@@ -27,11 +27,13 @@ fn run(options: &Options) -> Result<Vec<Section>, String> {
         let title = format!("Claim 16, {} real nodes, means of {} broadcasts", tree.nodes, tree.broadcasts);
         return Ok(vec![Section { title, measured: real_table(options)?, figures: vec![figure] }]);
     }
+
     let nodes = options.nodes;
     let intact = spread(way("tree"), nodes, 1, Trouble::None, false);
     let cut = spread(way("tree"), nodes, 1, Trouble::LinkBreaks, false);
     let cut_with_anti_entropy = spread(way("tree"), nodes, 1, Trouble::LinkBreaks, true);
     let plumtree = spread(way("plumtree"), nodes, 1, Trouble::LinkBreaks, false);
+
     let fewest = u64::from(nodes) - 1;
     let figures = vec![
         Figure::new(
@@ -63,6 +65,7 @@ fn run(options: &Options) -> Result<Vec<Section>, String> {
             Some(plumtree.missed == 0 && plumtree.behind_link > 0),
         ),
     ];
+
     let rows = [
         ("tree".to_owned(), intact),
         ("tree, one link cut".to_owned(), cut),

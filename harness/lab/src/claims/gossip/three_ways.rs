@@ -24,6 +24,7 @@ fn run(options: &Options) -> Result<Vec<Section>, String> {
         let title = format!("Claim 3, {} real nodes, means of {} broadcasts", plumtree.nodes, plumtree.broadcasts);
         return Ok(vec![Section { title, measured: real_table(options)?, figures }]);
     }
+
     let nodes = options.nodes;
     let faults = [
         (Trouble::None, "no faults"),
@@ -35,6 +36,7 @@ fn run(options: &Options) -> Result<Vec<Section>, String> {
         let result_of = |name: &str| -> &Spreading {
             &all.iter().find(|(way, _)| way == name).expect("every protocol is measured").1
         };
+
         let mut figures = Vec::new();
         let (direct, periodic, plumtree) = (result_of("direct"), result_of("periodic"), result_of("plumtree"));
         if fault != Trouble::OriginDies {
@@ -55,6 +57,7 @@ fn run(options: &Options) -> Result<Vec<Section>, String> {
             "0",
             Some(plumtree.missed == 0),
         ));
+
         let title = format!("Claim 3, {nodes} nodes, {scenario}; only `periodic` uses anti-entropy, every 2 s");
         Section { title, measured: table(&all), figures }
     });

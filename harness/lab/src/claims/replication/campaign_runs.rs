@@ -112,15 +112,18 @@ pub(super) fn run_variants<T: Send>(
         plan.expect.values_mut().for_each(|expectation| *expectation = Expectation::Any);
         plan
     };
+
     let seeds = options.seed..options.seed.saturating_add(options.seeds);
     let plans: Vec<Plan> =
         variants.iter().flat_map(|variant| seeds.clone().map(|seed| plan(variant, seed)).collect::<Vec<_>>()).collect();
+
     let measured = |run: Run| (measure(&run), run.report.directory.clone(), run.problems());
     let results: Vec<_> = if options.real {
         plans.iter().map(|plan| run_real(plan, &options.store).map(measured)).collect::<Result<_, _>>()?
     } else {
         on_all_cores(&plans, |plan| run_simulated(plan).map(measured)).into_iter().collect::<Result<_, _>>()?
     };
+
     let mut results = results.into_iter();
     Ok(variants
         .iter()

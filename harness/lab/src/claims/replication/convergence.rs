@@ -69,6 +69,7 @@ fn section(options: &Options, variants: &[Variant]) -> Result<Section, String> {
     let measured = run_variants(options, CAMPAIGN, variants, measure_convergence)?;
     let rows = variants.iter().zip(&measured).map(|(variant, runs)| format_row(variant, runs)).collect();
     let columns = ["variant", "converged", "median (s)", "maximum (s)", "stale replicas", "keys"].map(str::to_owned);
+
     let [none, read_repair, hints, merkle, all] = &measured[..] else { unreachable!("five variants") };
     let converged_count =
         |runs: &Measurements<Convergence>| runs.runs.iter().filter(|run| run.after_ms.is_some()).count();
@@ -76,6 +77,7 @@ fn section(options: &Options, variants: &[Variant]) -> Result<Section, String> {
         |runs: &Measurements<Convergence>| format!("{} of {} runs", converged_count(runs), runs.runs.len());
     let stale = |runs: &Measurements<Convergence>| runs.sum(|run| run.stale);
     let all_converged = |runs: &Measurements<Convergence>| converged_count(runs) == runs.runs.len();
+
     let never = "no run before the deadline";
     let always = "every run";
     let figures = vec![
@@ -99,6 +101,7 @@ fn section(options: &Options, variants: &[Variant]) -> Result<Section, String> {
         Figure::new(4, "stale replicas with all three", stale(all).to_string(), "0", Some(stale(all) == 0)),
         no_problems_figure(4, &measured),
     ];
+
     let title = format!("Claim 4, {}: one of five nodes is partitioned for 8 s, {}", CAMPAIGN, options.describe_runs());
     Ok(Section { title, measured: Measured { columns: columns.into(), rows }, figures })
 }
@@ -169,6 +172,7 @@ fn coordinator_dies(options: &Options, merkle_ms: u64) -> Result<Section, String
             ..cluster_of(CAMPAIGN)?
         };
         let mut scenario = ScenarioCluster::start(&config, options)?;
+
         let missed = keys("missed", MISSED);
         scenario.kill(N3)?;
         scenario.put(&[N1], &missed, &value(20, 1), Level::Quorum)?;
@@ -179,6 +183,7 @@ fn coordinator_dies(options: &Options, merkle_ms: u64) -> Result<Section, String
         if merkle_interval_ms > 0 {
             scenario.wait_until("n3 to catch up with n2", |scenario| Ok(scenario.scan(N2)? == scenario.scan(N3)?))?;
         }
+
         let left = scenario.counters()?.of("hints_pending");
         let (source, target) = (scenario.scan(N2)?, scenario.scan(N3)?);
         let has = |key: &&_| source.contains_key(*key) && source.get(*key) == target.get(*key);
@@ -190,6 +195,7 @@ fn coordinator_dies(options: &Options, merkle_ms: u64) -> Result<Section, String
         ];
         rows.push([name.to_owned()].into_iter().chain(numbers.iter().map(u64::to_string)).collect());
     }
+
     let out_of_missed = |recovered_counts: usize| format!("{recovered_counts} of {MISSED}");
     let figures = vec![
         Figure::new(
@@ -207,6 +213,7 @@ fn coordinator_dies(options: &Options, merkle_ms: u64) -> Result<Section, String
             Some(recovered_counts[1] == MISSED),
         ),
     ];
+
     let columns = ["repair", "hints stored on n1", "hints lost with n1", "writes recovered by n3"];
     let title = format!(
         "Claim 4, {}: n3 misses {MISSED} writes that n1 coordinates; then n1 fails permanently and n3 restarts",

@@ -51,6 +51,7 @@ fn section(options: &Options, digests: [bool; 2]) -> Result<Section, String> {
             rows.push([name, state].map(str::to_owned).into_iter().chain(numbers.map(|n| n.to_string())).collect());
         }
     }
+
     let (equal, stale) = (per_read(&with.equal), per_read(&with.stale));
     let count = KEYS as u64;
     let replies = |counted: &Counters| {
@@ -60,6 +61,7 @@ fn section(options: &Options, digests: [bool; 2]) -> Result<Section, String> {
             counted.of("digest_mismatches"),
         )
     };
+
     let figures = vec![
         Figure::new(
             8,
@@ -94,6 +96,7 @@ fn section(options: &Options, digests: [bool; 2]) -> Result<Section, String> {
             Some(stale > per_read(&without.stale)),
         ),
     ];
+
     let title = format!(
         "Claim 8, {CAMPAIGN}, {}: {KEYS} values of {VALUE_BYTES} bytes are read at level all through n1, which is a replica",
         options.describe_environment()

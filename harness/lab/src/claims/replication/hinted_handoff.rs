@@ -29,6 +29,7 @@ fn section(options: &Options, hints: Hints) -> Result<Section, String> {
     let config = ClusterConfig { hints, ..cluster_of(CAMPAIGN)? };
     let mut scenario = ScenarioCluster::start(&config, options)?;
     let missed = keys("missed", MISSED);
+
     let mut rows: Vec<Vec<String>> = Vec::new();
     let mut record_step = |scenario: &mut ScenarioCluster, when: &str, n3_is_up: bool| {
         let pending = scenario.counters()?.of("hints_pending");
@@ -36,16 +37,19 @@ fn section(options: &Options, hints: Hints) -> Result<Section, String> {
         rows.push(vec![when.to_owned(), pending.to_string(), keys_on_n3]);
         Ok::<u64, String>(pending)
     };
+
     record_step(&mut scenario, "before the failure", true)?;
     scenario.kill(N3)?;
     scenario.put(&[N1, N2], &missed, &value(100, 1), Level::Quorum)?;
     let stored_hints = record_step(&mut scenario, "n3 is down and the writes are acknowledged", false)?;
+
     let before = scenario.counters()?;
     scenario.restart(N3)?;
     let drained = scenario
         .wait_until("all hints to be replayed", |scenario| Ok(scenario.counters()?.of("hints_pending") == 0))
         .is_ok();
     let hints_left = record_step(&mut scenario, "n3 has restarted and the hints are replayed", true)?;
+
     // The counters of n3 started at zero when it restarted.
     let counted = scenario.counters()?.since(&before);
     let (source, target) = (scenario.scan(N1)?, scenario.scan(N3)?);
@@ -54,6 +58,7 @@ fn section(options: &Options, hints: Hints) -> Result<Section, String> {
     let other_repairs =
         counted.sum(&["reads_coordinated", "read_repairs_sent", "sync_sessions_started", "sync_keys_sent"]);
     let replayed = counted.of("hints_replayed");
+
     let all = MISSED.to_string();
     let figures = vec![
         Figure::new(
@@ -86,6 +91,7 @@ fn section(options: &Options, hints: Hints) -> Result<Section, String> {
             Some(other_repairs == 0),
         ),
     ];
+
     let title = format!("Claim 9, {CAMPAIGN}, {}: n3 misses {MISSED} writes", options.describe_environment());
     let columns = ["step", "pending hints", "keys on n3"];
     Ok(Section { title, measured: Measured { columns: columns.map(str::to_owned).into(), rows }, figures })

@@ -38,6 +38,7 @@ fn section(options: &Options, read_all: bool) -> Result<Section, String> {
     let [n1, n2, n3] = NODES;
     let all = keys("equal", 100);
     scenario.put(&NODES, &all, &value(50, 1), Level::All)?;
+
     // Each replica misses values of a different size, both updates and new keys.
     let mut read = all.clone();
     for (down_node, coordinator, prefix, fresh, size) in
@@ -50,6 +51,7 @@ fn section(options: &Options, read_all: bool) -> Result<Section, String> {
         scenario.restart(down_node)?;
         read.extend(fresh);
     }
+
     let stores = NODES.iter().map(|&node| Ok((node, scenario.scan(node)?))).collect::<Result<Stores, String>>()?;
     let lacking = lacking(&stores);
     let before = scenario.counters()?;
@@ -59,6 +61,7 @@ fn section(options: &Options, read_all: bool) -> Result<Section, String> {
         scenario.read(*node, part, Level::All)?;
     }
     let counted = scenario.counters()?.since(&before);
+
     let sent = |node: NodeId| Amount {
         records: counted.of(&format!("read_repairs_to_{node}")),
         bytes: counted.of(&format!("read_repair_bytes_to_{node}")),
@@ -76,6 +79,7 @@ fn section(options: &Options, read_all: bool) -> Result<Section, String> {
             Some(lacked == sent && lacked.records > 0),
         ));
     }
+
     let applied = counted.sum(&["writes_applied"]);
     let records: u64 = lacking.values().map(|amount| amount.records).sum();
     let already_present = counted.of("writes_stale");
@@ -86,6 +90,7 @@ fn section(options: &Options, read_all: bool) -> Result<Section, String> {
         &format!("{records} and 0"),
         Some(applied == records && already_present == 0),
     ));
+
     let columns = ["replica", "records missing", "records sent", "bytes missing", "bytes sent"];
     let title =
         format!("Claim 7, {CAMPAIGN}, {}: {} keys are read at level all", options.describe_environment(), read.len());

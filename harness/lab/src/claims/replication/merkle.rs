@@ -64,6 +64,7 @@ fn section(
     for &tree in trees {
         exchanges.extend(measure_exchanges(options, count, differing, tree, repairs)?);
     }
+
     let rows = exchanges.iter().map(|exchange| {
         let Exchange { depth, fan_out, differing, rounds, leaves, keys_moved, hash_bytes, leaf_bytes, .. } = exchange;
         let second_exchange = format!("{} ranges, {} keys", exchange.second_exchange.0, exchange.second_exchange.1);
@@ -82,6 +83,7 @@ fn section(
         ];
         numbers.iter().map(u64::to_string).chain([second_exchange]).collect()
     });
+
     let columns = [
         "depth",
         "keys per leaf",
@@ -97,6 +99,7 @@ fn section(
         "second exchange",
     ];
     let measured = Measured { columns: columns.map(str::to_owned).into(), rows: rows.collect() };
+
     let title = format!(
         "Claim 12, {CAMPAIGN}, {}: two replicas hold {count} keys in two ranges, with values of {SIZE} bytes",
         options.describe_environment()
@@ -112,10 +115,12 @@ fn figures(exchanges: &[Exchange], differing: &[usize], trees: &[(u8, u8)]) -> V
         let measured = format!("{} of {}", count_matching(predicate), exchanges.len());
         Figure::new(12, name, measured, reference, Some(count_matching(predicate) == exchanges.len()))
     };
+
     let equal: Vec<&Exchange> = exchanges.iter().filter(|exchange| exchange.differing == 0).collect();
     let only_roots_compared =
         equal.iter().all(|exchange| exchange.rounds == 1 && exchange.keys_moved == 0 && exchange.leaf_bytes == 0);
     let bytes_max = equal.iter().map(|exchange| exchange.bytes()).max().unwrap_or(0);
+
     let find = |(depth, fan_out): (u8, u8), differing: usize| {
         let is_wanted = |exchange: &&Exchange| {
             (exchange.depth, exchange.fan_out, exchange.differing) == (depth, fan_out, differing)
@@ -129,9 +134,11 @@ fn figures(exchanges: &[Exchange], differing: &[usize], trees: &[(u8, u8)]) -> V
     let grows = trees
         .iter()
         .all(|&tree| differing.windows(2).all(|pair| find(tree, pair[0]).bytes() < find(tree, pair[1]).bytes()));
+
     let (shallow, deep) = (trees[0], trees[2]);
     let (shallow_few, deep_few) = (find(shallow, few), find(deep, few));
     let (wide, narrow) = (find(trees[2], many), find(trees[3], many));
+
     vec![
         Figure::new(
             12,
@@ -188,6 +195,7 @@ fn measure_exchanges(
     let mut scenario = ScenarioCluster::start(&config, options)?;
     let keys = keys("key", count);
     scenario.put(&[N1, N2], &keys, &value(SIZE, 0), Level::All)?;
+
     let mut exchanges = Vec::new();
     for (round, &differing) in (1_u8..).zip(differing) {
         if let Some(spread) = count.checked_div(differing) {
@@ -196,6 +204,7 @@ fn measure_exchanges(
             scenario.put(&[N1], &missed, &value(SIZE, round), Level::One)?;
             scenario.restart(N2)?;
         }
+
         let before = scenario.counters()?;
         let (mut rounds, mut leaves) = (0, 0);
         for &node in repairs {
@@ -206,9 +215,11 @@ fn measure_exchanges(
         }
         let first = scenario.counters()?.since(&before);
         let moved = |counted: &Counters| counted.of("sync_keys_received");
+
         let second_exchange = scenario.counters()?;
         let ranges = scenario.repair(N1)?.iter().map(|report| report.ranges_differing).sum();
         let second_exchange = (ranges, moved(&scenario.counters()?.since(&second_exchange)));
+
         exchanges.push(Exchange {
             depth: merkle_depth,
             fan_out: merkle_fan_out,

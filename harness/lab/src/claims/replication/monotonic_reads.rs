@@ -60,6 +60,7 @@ fn section(options: &Options, variants: &[Variant]) -> Result<Section, String> {
     let mean = |runs: &Measurements<Reads>, figure: fn(&Reads) -> f64| {
         runs.runs.iter().map(figure).sum::<f64>() / runs.runs.len().max(1) as f64
     };
+
     let rows = variants.iter().zip(&measured).map(|(variant, runs)| {
         vec![
             variant.name.to_owned(),
@@ -82,6 +83,7 @@ fn section(options: &Options, variants: &[Variant]) -> Result<Section, String> {
         "p50 (ms)",
         "p99 (ms)",
     ];
+
     let [blocking, asynchronous, none] = &measured[..] else { unreachable!("three variants") };
     let non_monotonic_figure = |name: &str, runs: &Measurements<Reads>| {
         let measured = format!("{:.1} per 100k reads", per_100k(runs));
@@ -93,6 +95,7 @@ fn section(options: &Options, variants: &[Variant]) -> Result<Section, String> {
             Some(non_monotonic(runs) > 0),
         )
     };
+
     let [waited, others] = [repair_timeouts(blocking), repair_timeouts(asynchronous) + repair_timeouts(none)];
     let timeout_figure = Figure::new(
         6,
@@ -101,6 +104,7 @@ fn section(options: &Options, variants: &[Variant]) -> Result<Section, String> {
         "more than 0 vs. 0",
         Some(waited > 0 && others == 0),
     );
+
     let is_less_available = success(blocking) < success(none);
     let success = Figure::new(
         6,
@@ -110,6 +114,7 @@ fn section(options: &Options, variants: &[Variant]) -> Result<Section, String> {
         // On real processes, the variation between runs exceeds this difference.
         (!options.real).then_some(is_less_available),
     );
+
     let figures = vec![
         Figure::new(
             6,
@@ -124,6 +129,7 @@ fn section(options: &Options, variants: &[Variant]) -> Result<Section, String> {
         success,
         no_problems_figure(6, &measured),
     ];
+
     let title =
         format!("Claim 6, {CAMPAIGN}: quorum reads and writes under the same faults, {}", options.describe_runs());
     let measured = Measured { columns: columns.map(str::to_owned).into(), rows: rows.collect() };

@@ -53,6 +53,7 @@ fn section(options: &Options, repairs: [ReadRepair; 2]) -> Result<Section, Strin
             ]
             .into(),
         );
+
         let diverged = before.read == READ && before.others == MISSED - READ;
         figures.push(Figure::new(
             5,
@@ -76,6 +77,7 @@ fn section(options: &Options, repairs: [ReadRepair; 2]) -> Result<Section, Strin
             Some(sent == READ as u64),
         ));
     }
+
     let title = format!(
         "Claim 5, {CAMPAIGN}, {}: n3 misses {MISSED} writes; then {READ} of those keys and {EQUAL} up-to-date keys are read at level all",
         options.describe_environment()

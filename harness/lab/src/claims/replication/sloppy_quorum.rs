@@ -44,6 +44,7 @@ fn section(options: &Options, variants: &[Variant]) -> Result<Section, String> {
     };
     let stale = |runs: &Measurements<RunCounts>| runs.sum(|run| run.stale);
     let converged = |runs: &Measurements<RunCounts>| runs.runs.iter().filter(|run| run.converged).count();
+
     let rows = variants.iter().zip(&measured).map(|(variant, runs)| {
         vec![
             variant.name.to_owned(),
@@ -57,6 +58,7 @@ fn section(options: &Options, variants: &[Variant]) -> Result<Section, String> {
     });
     let columns =
         ["quorum", "operations during faults", "success rate", "reads", "stale reads", "lost writes", "converged"];
+
     let [strict, sloppy] = &measured[..] else { unreachable!("two variants") };
     let figures = vec![
         Figure::new(
@@ -77,6 +79,7 @@ fn section(options: &Options, variants: &[Variant]) -> Result<Section, String> {
         ),
         no_problems_figure(11, &measured),
     ];
+
     let title = format!("Claim 11, {CAMPAIGN}: six nodes are partitioned into halves, {}", options.describe_runs());
     let measured = Measured { columns: columns.map(str::to_owned).into(), rows: rows.collect() };
     Ok(Section { title, measured, figures })

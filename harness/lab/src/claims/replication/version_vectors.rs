@@ -71,6 +71,7 @@ fn bytes(options: &Options, count: usize, differing: &[usize]) -> Result<Section
             ]
             .into(),
         );
+
         figures.push(Figure::new(
             13,
             &format!("{differing} differing keys: bytes sent, version vectors vs. Merkle trees"),
@@ -92,6 +93,7 @@ fn bytes(options: &Options, count: usize, differing: &[usize]) -> Result<Section
             Some(vectors.updates == differing as u64),
         ));
     }
+
     let columns = ["differing keys", "minimum (bytes)", "version vectors (bytes)", "ratio", "Merkle (bytes)", "ratio"];
     let title = format!(
         "Claim 13, {CAMPAIGN}, {}: two replicas hold {count} keys; one replica misses new keys with values of {SIZE} bytes",
@@ -142,6 +144,7 @@ fn conflicts(options: &Options, policy: Conflict) -> Result<Section, String> {
         rows.push([format!("{conflict:?}").to_lowercase()].into_iter().chain(numbers).collect());
         outcomes.push(outcome);
     }
+
     let (dcc, lww) = (&outcomes[0], &outcomes[1]);
     let both = 2 * CONFLICTS;
     let figures = vec![
@@ -174,6 +177,7 @@ fn conflicts(options: &Options, policy: Conflict) -> Result<Section, String> {
             Some(dcc.leftover_entries == 0 && lww.leftover_entries == 2 * CONFLICTS),
         ),
     ];
+
     let columns = [
         "policy",
         "concurrent writes",
@@ -209,6 +213,7 @@ fn run_conflict_scenario(options: &Options, conflict: Conflict) -> Result<Confli
     let mut scenario = ScenarioCluster::start(&config, options)?;
     let (both, deleted) = (keys("both", CONFLICTS), keys("deleted", CONFLICTS));
     scenario.put(&[N1], &deleted, &value(SIZE, 9), Level::All)?;
+
     // Each node writes while the other is down, so the writes are concurrent. n2 misses the
     // deletes.
     scenario.kill(N1)?;
@@ -218,10 +223,12 @@ fn run_conflict_scenario(options: &Options, conflict: Conflict) -> Result<Confli
     scenario.put(&[N1], &both, &value(SIZE, 1), Level::One)?;
     let deletes = deleted.iter().map(|key| (N1, ClientRequest::Delete { key: key.clone(), level: Level::One }));
     scenario.execute_all(deletes.collect())?;
+
     scenario.restart(N2)?;
     scenario.wait_until("the replicas to converge", |scenario| Ok(scenario.scan(N1)? == scenario.scan(N2)?))?;
     let values = count_values(&mut scenario, &both)?;
     let resurrected = count_values(&mut scenario, &deleted)?;
+
     let count_leftovers = |scenario: &mut ScenarioCluster| {
         let mut leftover_entries =
             usize::try_from(scenario.counters()?.of("causal_bare_containers")).unwrap_or(usize::MAX);
@@ -231,6 +238,7 @@ fn run_conflict_scenario(options: &Options, conflict: Conflict) -> Result<Confli
         }
         Ok::<usize, String>(leftover_entries)
     };
+
     // A container is removed once both clocks cover the delete. A tombstone stays for its grace
     // period.
     let expected_leftovers = if conflict == Conflict::Dcc { 0 } else { 2 * CONFLICTS };

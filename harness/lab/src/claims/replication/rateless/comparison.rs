@@ -47,6 +47,7 @@ impl Comparison {
         let default = ClusterConfig::default();
         let differing = differing.iter().copied().filter(|&differing| differing <= keys);
         let mut rows: Vec<Row> = differing.map(|differing| Row { differing, ..Row::default() }).collect();
+
         let mut write_us = [0.0; 2];
         for &depth in depths {
             let mut pair = TablePair::new(keys, depth);
@@ -61,6 +62,7 @@ impl Comparison {
                     }
                 }
             }
+
             if depth == default.merkle_depth {
                 write_us[0] = pair.measure_write(keys.min(WRITES_MAX));
                 pair.enable_symbols();
@@ -70,6 +72,7 @@ impl Comparison {
                 }
             }
         }
+
         let mut pair = VectorPair::new(keys);
         for row in &mut rows {
             row.vectors = pair.measure_repair(row.differing)?;

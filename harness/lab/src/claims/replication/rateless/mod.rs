@@ -90,6 +90,7 @@ fn compare_in_process(comparisons: &[Comparison; 2]) -> Section {
             }
         }
     }
+
     let [small, large] = comparisons;
     for (few, many) in small.rows.iter().zip(&large.rows).filter(|(row, _)| CHECKED.contains(&row.differing)) {
         figures.push(Figure::new(
@@ -100,10 +101,12 @@ fn compare_in_process(comparisons: &[Comparison; 2]) -> Section {
             Some(many.rateless.bytes <= GROWTH_MAX * few.rateless.bytes),
         ));
     }
+
     for Comparison { keys, write_us: [without, with], .. } in comparisons {
         let name = format!("{keys} keys: CPU time of a write to the table, with vs. without coded symbols");
         figures.push(Figure::new(19, &name, format!("{with:.2} vs. {without:.2} us"), "", None));
     }
+
     let columns = ["keys", "differing keys", "method", "bytes", "bytes per differing key", "rounds", "CPU time (ms)"];
     let title = format!(
         "Claim 19, two replicas in one thread: each replica has the newer version of half of the differing keys\n\
