@@ -119,6 +119,7 @@ pub fn draw_blocked(shape: PartitionShape, nodes: u16, random: &mut impl Rng) ->
     if shape != PartitionShape::Halves {
         all.shuffle(random);
     }
+
     let half = usize::from(nodes / 2);
     let mut blocked = BTreeSet::new();
     match shape {
@@ -144,6 +145,7 @@ pub fn draw_blocked(shape: PartitionShape, nodes: u16, random: &mut impl Rng) ->
             }
         }
     }
+
     assert!(!blocked.is_empty(), "the partition {shape} of {nodes} nodes blocks nothing");
     blocked.into_iter().collect()
 }

@@ -91,10 +91,12 @@ impl Kind for BitRot {
         if context.others.down.contains(&self.node) {
             return context.start_again(evidence, &[self.node]).await;
         }
+
         let (primitives, node) = (context.primitives, self.node);
         // A node rejects its store by exiting, so allow the process to exit.
         primitives.may_end(node, true)?;
         context.start_again(evidence, &[node]).await?;
+
         let deadline = primitives.now().saturating_add(STARTUP_TIMEOUT.as_nanos() as u64);
         while primitives.runs(node) && primitives.now() < deadline {
             // `nodes_tell` is true for Hearsay's own node, which answers status requests.
@@ -107,6 +109,7 @@ impl Kind for BitRot {
             }
             primitives.sleep(POLL_INTERVAL).await;
         }
+
         let store_rejected = !primitives.runs(node);
         evidence.number("stores_refused", u64::from(store_rejected));
         if store_rejected {

@@ -172,11 +172,13 @@ fn read_ranges(fields: &Fields<'_>, reader: &mut Reader) -> Option<LinkRanges> {
         }
         None => Some(Distribution::default()),
     };
+
     let share = |key: &'static str, reader: &mut Reader| match fields.get(key) {
         Some(node) => read_number(node, key, SHARES_ALLOWED, parse_share, reader),
         None => Some(0),
     };
     let (loss, duplicate, reorder) = (share("loss", reader), share("duplicate", reader), share("reorder", reader));
+
     let bandwidth = match fields.get("bandwidth") {
         Some(node) => read_number(node, "bandwidth", BANDWIDTHS_ALLOWED, parse_bandwidth, reader),
         None => Some(0),
@@ -185,6 +187,7 @@ fn read_ranges(fields: &Fields<'_>, reader: &mut Reader) -> Option<LinkRanges> {
         Some(node) => reader.duration_ms(node, "queue", 1..=LINK_QUEUE_MS),
         None => Some(0),
     };
+
     let stall_ms = match fields.get("stalls") {
         Some(node) => reader.duration_ms(node, "stalls", 1..=LINK_STALL_MAX_MS),
         None => Some(0),
@@ -193,6 +196,7 @@ fn read_ranges(fields: &Fields<'_>, reader: &mut Reader) -> Option<LinkRanges> {
         Some(node) => reader.duration_ms(node, "after_pause", 1..=LINK_STALL_MAX_MS),
         None => Some(0),
     };
+
     let ranges = LinkRanges {
         latency: latency?,
         jitter: jitter?,
@@ -209,6 +213,7 @@ fn read_ranges(fields: &Fields<'_>, reader: &mut Reader) -> Option<LinkRanges> {
             after_pause_ms: after_pause_ms?,
         },
     };
+
     let min_delay_ms = ranges.latency.min_ms + ranges.jitter.min_ms;
     if min_delay_ms == 0 && !ranges.conditions.is_bad() {
         let message = "this `links` fault does not affect any packet";
@@ -228,6 +233,7 @@ fn read_ranges(fields: &Fields<'_>, reader: &mut Reader) -> Option<LinkRanges> {
         reader.note(Mistake::new(fields.place, message).help("add `bandwidth`, or remove `queue`"));
         return None;
     }
+
     Some(ranges)
 }
 

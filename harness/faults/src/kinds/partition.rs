@@ -142,6 +142,7 @@ impl Kind for Partition {
     async fn heal(&self, before: Before, context: &FaultContext<'_>, evidence: &mut Evidence) -> Done<()> {
         let probes = self.probe_if_idle(&before, context).await?;
         let is_healed = context.primitives.block(evidence, &context.others.blocked).await?;
+
         let dropped = context.primitives.dropped().await?;
         let count = |counts: &BTreeMap<Pair, u64>, pair: &Pair| counts.get(pair).copied().unwrap_or(0);
         let dropped_during_fault = |pair: &Pair| count(&dropped, pair).saturating_sub(count(&before.dropped, pair));
@@ -151,6 +152,7 @@ impl Kind for Partition {
         let sources: BTreeSet<_> = self.blocked.iter().map(|pair| pair.0).collect();
         let sources_with_drops: BTreeSet<_> =
             self.blocked.iter().filter(|pair| dropped_during_fault(pair) > 0).map(|pair| pair.0).collect();
+
         evidence.number("packets_dropped", total);
         if probes > 0 {
             evidence.number("probes", probes);
@@ -158,6 +160,7 @@ impl Kind for Partition {
         }
         evidence.number("pairs_without_drops", pairs_without_drops.len() as u64);
         evidence.number("sources_without_drops", sources.difference(&sources_with_drops).count() as u64);
+
         let pairs_with_drops = self.blocked.len() - pairs_without_drops.len();
         evidence
             .say(format!("{total} packets dropped, on {pairs_with_drops} of {} blocked pairs.", self.blocked.len()));
@@ -168,6 +171,7 @@ impl Kind for Partition {
             0 => "No pair should remain blocked.".to_owned(),
             remaining => format!("Only the {remaining} pairs of other partitions should remain blocked."),
         });
+
         evidence.bit = Some(before.is_blocked && total >= probes.max(1));
         evidence.healed = Some(is_healed);
         Ok(())

@@ -98,6 +98,7 @@ impl Upgrade {
                 return Ok(Err(format!("The upgrade did not begin, because {node} {problem}.")));
             }
         }
+
         for &node in &self.nodes {
             if *restarted > 0 {
                 self.wait_for_gap(primitives).await;
@@ -105,6 +106,7 @@ impl Upgrade {
             if primitives.is_ending() || !primitives.runs(node) {
                 return Ok(Err(format!("The run ended before {node} could be upgraded.")));
             }
+
             let stopped = primitives.now();
             if !primitives.terminate(evidence, &[node]).await? {
                 evidence.number(format!("{node}_killed"), 1);
@@ -112,11 +114,13 @@ impl Upgrade {
             primitives.use_upgrade(node)?;
             primitives.start(evidence, node).await?;
             *restarted += 1;
+
             if let Err(problem) = self.wait_until_serving(primitives, node).await {
                 return Ok(Err(format!("The upgrade stopped, because {node} {problem} with the new version.")));
             }
             evidence.number(format!("{node}_down_us"), primitives.now().saturating_sub(stopped) / 1_000);
         }
+
         Ok(Ok(()))
     }
 }

@@ -213,11 +213,13 @@ impl LinkConditions {
         if !self.is_bad() {
             problems.push("does not affect any packet".to_owned());
         }
+
         for (field, value_ms) in [("latency_ms", self.latency_ms), ("jitter_ms", self.jitter_ms)] {
             if value_ms > LINK_DELAY_MAX_MS {
                 problems.push(format!("has {field} {value_ms}, but the maximum is {LINK_DELAY_MAX_MS}"));
             }
         }
+
         for (field, share) in [
             ("loss_per_million", self.loss_per_million),
             ("duplicate_per_million", self.duplicate_per_million),
@@ -227,11 +229,13 @@ impl LinkConditions {
                 problems.push(format!("has {field} {share}, but the maximum is {LINK_SHARE_MAX_PER_MILLION}"));
             }
         }
+
         for (field, value_ms) in [("stall_ms", self.stall_ms), ("after_pause_ms", self.after_pause_ms)] {
             if value_ms > LINK_STALL_MAX_MS {
                 problems.push(format!("has {field} {value_ms}, but the maximum is {LINK_STALL_MAX_MS}"));
             }
         }
+
         if self.queue_ms > LINK_QUEUE_MS {
             problems.push(format!("has queue_ms {}, but the maximum is {LINK_QUEUE_MS}", self.queue_ms));
         }
@@ -240,6 +244,7 @@ impl LinkConditions {
             let (min, max) = (LINK_BANDWIDTH_BYTES_PER_S.start(), LINK_BANDWIDTH_BYTES_PER_S.end());
             problems.push(format!("has bandwidth_bytes_per_s {bandwidth}, but it must be from {min} to {max}"));
         }
+
         problems
     }
 

@@ -203,6 +203,7 @@ fn read<K: Kind>(
     let fields = reader.section(parameters, K::NAME, K::PARAMETERS)?;
     let variants = K::read(&fields, nodes, reader);
     let duration = fields.need("for", reader).and_then(|node| reader.span(node, "for", FAULT_MIN_MS..=DURATION_MAX_MS));
+
     let given = |key: &str| if fields.knows(key) { fields.get(key) } else { None };
     let quiet_ms = match given("quiet") {
         Some(node) => reader.duration_ms(node, "quiet", 0..=DURATION_MAX_MS),
@@ -217,6 +218,7 @@ fn read<K: Kind>(
         Some(node) => reader.number(node, "weight", 0..=WEIGHT_MAX),
         None => Some(u32::from(fields.knows("weight"))),
     };
+
     Some(FaultKind {
         variants: variants?.into_iter().map(variant).collect(),
         duration: duration?,
