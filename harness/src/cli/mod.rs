@@ -199,6 +199,7 @@ fn dispatch() -> ExitCode {
         Ok(inside) => inside,
         Err(error) => return failed(&error),
     };
+
     // Detect `--json` before parsing, so that usage errors are also reported as JSON.
     output::set_json(std::env::args_os().any(|argument| argument == "--json"));
     let cli = match parse() {
@@ -210,6 +211,7 @@ fn dispatch() -> ExitCode {
         (false, false) => Verbosity::Normal,
         (false, true) => Verbosity::Verbose,
     });
+
     match cli.command {
         Command::Init(args) => init::run(&args),
         Command::Run(args) => run::run(&args, inside),
@@ -311,6 +313,7 @@ mod tests {
         ] {
             assert!(parse(good).is_ok(), "{good}");
         }
+
         for bad in [
             "hearsay run",
             "hearsay run quickstart --plan p.yaml",

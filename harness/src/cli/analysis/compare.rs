@@ -49,6 +49,7 @@ pub(crate) fn run(first: &Path, second: &Path) -> ExitCode {
     };
     let names = [first.name.clone(), second.name.clone()];
     let names = [names[0].as_str(), names[1].as_str()];
+
     let recorded = match (&mut first.events, &mut second.events) {
         (Some(one), Some(other)) => match both_files(one, other) {
             Ok(recorded) => Some(recorded),
@@ -68,6 +69,7 @@ pub(crate) fn run(first: &Path, second: &Path) -> ExitCode {
         }
         None => {}
     }
+
     // Equal plans must give equal runs. In that case, only the recordings can differ.
     let settings = Settings::default();
     let (_, replayed) = run_both((&first.plan, settings), (&second.plan, settings));

@@ -156,6 +156,7 @@ fn shrink_simulated(args: &ShrinkArgs, target: &ShrinkTarget, simulator: &Simula
     if let Err(error) = watch_signals(Arc::clone(&stop)) {
         return failed(&error);
     }
+
     let progress = Progress::new(&target.plan);
     let on_accepted = |plan: &Plan, tried: u64| progress.kept(plan, tried);
     let until = began.checked_add(args.budget.unwrap_or(SIMULATED_BUDGET));
@@ -166,9 +167,11 @@ fn shrink_simulated(args: &ShrinkArgs, target: &ShrinkTarget, simulator: &Simula
         progress.clear();
         return report_not_reproduced(args, target);
     };
+
     search.end_on(stop);
     search.run();
     progress.clear();
+
     let (tried, kept) = (search.tried(), search.kept());
     let (plan, ended) = search.into_plan(anomaly);
     let real_s = began.elapsed().as_secs_f64();
@@ -176,6 +179,7 @@ fn shrink_simulated(args: &ShrinkArgs, target: &ShrinkTarget, simulator: &Simula
         Ok(kept) => kept,
         Err(error) => return failed(&error),
     };
+
     let mut notes = Vec::new();
     if target.real {
         notes
@@ -212,12 +216,14 @@ pub(crate) fn report_result(
         explanation: explanation(&target.anomaly, report),
         notes,
     };
+
     if let Err(error) = write_result(directory, &shrunk, &plan) {
         return failed(&error);
     }
     // The pages of both runs show the shrunk plan.
     refresh(directory.path());
     refresh(&target.plan_dir);
+
     if args.json {
         print_json(&shrunk);
     } else {
@@ -261,11 +267,13 @@ fn load_target(args: &ShrinkArgs, simulator: &Simulator) -> Result<ShrinkTarget,
         (parent.unwrap_or(Path::new(".")).to_owned(), args.run.clone())
     };
     let plan = Plan::load(&file).map_err(|error| error.to_string())?;
+
     let choice = Choice { checker: args.checker.clone(), kind: args.kind.clone() };
     if let Some(checker) = args.checker.as_ref().filter(|checker| !plan.expect.contains_key(*checker)) {
         let known: Vec<&str> = plan.expect.keys().map(String::as_str).collect();
         return Err(format!("the plan of {name} has no model `{checker}`\nhelp: choose one of {}", known.join(", ")));
     }
+
     let report: Option<RunReport> = if args.run.is_dir() {
         load_json(&RunDirectory::open(&plan_dir).verdict()).map_err(|error| error.to_string())?
     } else {
@@ -283,6 +291,7 @@ fn load_target(args: &ShrinkArgs, simulator: &Simulator) -> Result<ShrinkTarget,
         // The plan has no verdict yet.
         None => simulate(&plan, simulator.settings).report(&plan, String::new(), String::new()),
     };
+
     let anomaly = choose(&name, &report, &choice).map_err(|error| error.to_string())?;
     // The saved name must keep referring to the same run.
     let name = if args.run.is_dir() { plan_dir.display().to_string() } else { name };

@@ -37,6 +37,7 @@ pub(crate) fn run(args: &ShrinkArgs, target: &ShrinkTarget, simulator: &Simulato
              help: set --repeats to at least {needed}"
         ));
     }
+
     let budget = args.budget.unwrap_or(REAL_BUDGET);
     let progress = Progress::new(&target.plan);
     let on_accepted = |plan: &Plan, tried: u64| progress.kept(plan, tried);
@@ -47,6 +48,7 @@ pub(crate) fn run(args: &ShrinkArgs, target: &ShrinkTarget, simulator: &Simulato
         began.checked_add(budget / SIMULATOR_BUDGET_DIVISOR),
         &on_accepted,
     );
+
     let until = began.checked_add(budget);
     let tried = shrink_on_processes(args, target, &simulated, until, &on_accepted);
     progress.clear();
@@ -54,6 +56,7 @@ pub(crate) fn run(args: &ShrinkArgs, target: &ShrinkTarget, simulator: &Simulato
         Ok(tried) => tried,
         Err(code) => return code,
     };
+
     found.real_s = began.elapsed().as_secs_f64();
     let (repeats, in_simulator) = (args.repeats(), simulated.len());
     found.notes.push(match in_simulator {
@@ -68,6 +71,7 @@ pub(crate) fn run(args: &ShrinkArgs, target: &ShrinkTarget, simulator: &Simulato
         "The shrunk plan reproduced the failure in {} of {repeats} runs on real processes.",
         final_runs.count
     ));
+
     report_result(args, target, &final_runs.directory, &final_runs.report, found)
 }
 
@@ -189,10 +193,12 @@ fn store_final_runs(
     std::fs::create_dir_all(&runs).map_err(|error| {
         format!("cannot create {}: {error}\nhelp: choose a writable directory with --out", runs.display())
     })?;
+
     // Remove the diagram of an earlier simulated shrink in this directory.
     let _ = std::fs::remove_file(RunDirectory::open(&output_dir).drawing());
     let file = output_dir.join("plan.yaml");
     plan.save(&file).map_err(|error| error.to_string())?;
+
     let (mut count, mut last) = (0, None);
     // Each worker needs its own store, because it finds its run through the `latest` link.
     let work = |&worker: &u32| {
@@ -210,6 +216,7 @@ fn store_final_runs(
             last = Some((directory, report));
         }
     }
+
     let (_, mut report) = last.ok_or_else(|| {
         let reason = real.broken().unwrap_or_else(|| "the reason is unknown".to_owned());
         format!("cannot replay the shrunk plan: {reason}")

@@ -76,6 +76,7 @@ pub(crate) fn run(args: &CheckArgs) -> ExitCode {
             Err(error) => report_usage_error(&error),
         };
     };
+
     if args.paths.len() > 1 {
         return report_usage_error(&format!("{} is a complete run\nhelp: check each run separately", path.display()));
     }
@@ -94,6 +95,7 @@ pub(crate) fn run(args: &CheckArgs) -> ExitCode {
             path.display()
         ));
     }
+
     let progress = Progress::start();
     if args.models.strongest {
         return match load_case(path) {
@@ -108,12 +110,14 @@ pub(crate) fn run(args: &CheckArgs) -> ExitCode {
             }
         };
     }
+
     let checked = check_run(path, args);
     drop(progress);
     let result = match checked {
         Ok(result) => result,
         Err(error) => return report_usage_error(&error),
     };
+
     if args.json {
         print_json(&result);
     } else {

@@ -111,12 +111,14 @@ impl CheckResult {
         notes.extend(final_reads_note(args, &verdicts));
         let found = worst_of(&verdicts);
         let outcome = outcome_of(found);
+
         let expectation = hearsay_workloads::Expectation::Holds;
         let expected = |verdict: Verdict| {
             let outcome = required_outcome(expectation, &verdict);
             let judged = JudgedVerdict { expectation, outcome, verdict };
             ExpectedWithOrder { judged, linearizations: Vec::new() }
         };
+
         CheckResult {
             path: args.paths.iter().map(|path| path.display().to_string()).collect::<Vec<_>>().join(" "),
             format: Some(format.map_or("json", Format::name)),

@@ -84,6 +84,7 @@ fn resolve_history_file(path: &Path) -> Result<PathBuf, String> {
         let names = std::iter::once("history.jsonl").chain(HISTORY_NAMES);
         names.map(|name| directory.join(name)).find(|file| plain_or_compressed(file).is_file())
     };
+
     let is_binary = |path: &Path| path.extension().is_some_and(|ending| ending == "jepsen" || ending == "fressian");
     let binary_error = |binary: &Path| {
         let help = match binary.parent().and_then(find) {
@@ -94,6 +95,7 @@ fn resolve_history_file(path: &Path) -> Result<PathBuf, String> {
         };
         format!("{}: Hearsay does not read Jepsen's binary format\nhelp: {help}", binary.display())
     };
+
     if let Some(history) = path.parent().filter(|_| path.ends_with("results.edn")).and_then(find) {
         return Err(format!(
             "{}: this file has Jepsen's verdict, not a history\nhelp: check {} instead",
@@ -104,6 +106,7 @@ fn resolve_history_file(path: &Path) -> Result<PathBuf, String> {
     if !path.is_dir() {
         return if is_binary(path) && path.exists() { Err(binary_error(path)) } else { Ok(path.to_owned()) };
     }
+
     find(path).ok_or_else(|| {
         let binary =
             ["test.jepsen", "test.fressian"].map(|name| path.join(name)).into_iter().find(|file| file.exists());

@@ -163,6 +163,7 @@ impl Inspection {
             "operations" => "one record per operation",
             _ => "one record per invocation or completion",
         };
+
         let mut text = format!("format:  {}, {records}\n", self.format);
         let mut line = |line: String| writeln!(text, "{line}").expect("writing to a string cannot fail");
         if !self.mapping.is_empty() || !self.ignored_fields.is_empty() {
@@ -174,6 +175,7 @@ impl Inspection {
         if !is_complete {
             return text;
         }
+
         let counts =
             self.counts.iter().take(FUNCTIONS_MAX).map(|(f, Counts { ok, fail, info })| {
                 vec![shorten(f), ok.to_string(), fail.to_string(), info.to_string()]
@@ -182,10 +184,12 @@ impl Inspection {
         if self.counts.len() > FUNCTIONS_MAX {
             line(format!("and {} more functions", self.counts.len() - FUNCTIONS_MAX));
         }
+
         if !self.operations.is_empty() {
             let header = ["line", "process", "function", "key", "argument", "outcome", "result", "start", "end"];
             line(format!("\n{}", table(&header, self.operations.iter().map(Operation::cells))));
         }
+
         line(format!("\nmodels:  {}", or_none(self.models.join(", "))));
         self.notes.iter().cloned().for_each(line);
         text

@@ -55,12 +55,14 @@ pub(super) fn run(args: &InitArgs) -> ExitCode {
             existing.join(", ")
         ));
     }
+
     if let Err(error) = fs::create_dir_all(directory) {
         return report_usage_error(&format!(
             "cannot create the directory {}: {error}\nhelp: choose a writable location",
             directory.display()
         ));
     }
+
     let mut created = Vec::new();
     if let Err(error) = write_templates(directory, &mut created) {
         for path in created {
@@ -69,6 +71,7 @@ pub(super) fn run(args: &InitArgs) -> ExitCode {
         }
         return failed(&format!("cannot write to {}: {error}\nhelp: choose a writable directory", describe(directory)));
     }
+
     print(&format!("Created {} files in {}\n", TEMPLATES.len(), describe(directory)));
     announce(&next_steps(directory));
     ExitCode::SUCCESS

@@ -56,6 +56,7 @@ pub(crate) fn run(args: &OverlayArgs) -> ExitCode {
             Err(error) => report_usage_error(&error),
         };
     }
+
     if let Some(config) = &args.config {
         if let Err(error) = platform::require_sandbox("watching a running cluster") {
             return failed(&error);
@@ -63,6 +64,7 @@ pub(crate) fn run(args: &OverlayArgs) -> ExitCode {
         if !(0.0..=3_600.0).contains(&args.every) {
             return report_usage_error(&"--every is out of range\nhelp: use a value from 0 to 3600 seconds");
         }
+
         return match platform::watch_overlay(config, args.moments, args.every) {
             Ok((rounds, members)) => render_snapshots(
                 &format!("hearsay overlay: the cluster of {}", config.display()),
@@ -73,6 +75,7 @@ pub(crate) fn run(args: &OverlayArgs) -> ExitCode {
             Err(error) => report_usage_error(&format!("{error:#}")),
         };
     }
+
     run_simulation(args)
 }
 

@@ -155,6 +155,7 @@ fn text(all: bool) -> String {
     let starters = STARTER_CAMPAIGNS.iter().filter_map(|name| campaigns.iter().find(|entry| entry.name == *name));
     let mut sections =
         vec![section("Starter campaigns, for Hearsay's own node (hearsay run NAME)", starters.map(described))];
+
     let mut by_system: BTreeMap<String, Vec<&Entry>> = BTreeMap::new();
     let mut others = Vec::new();
     for campaign in campaigns.iter().filter(|campaign| !STARTER_CAMPAIGNS.contains(&campaign.name)) {
@@ -163,12 +164,14 @@ fn text(all: bool) -> String {
             None => others.push(campaign),
         }
     }
+
     for (system, campaigns) in by_system {
         sections.push(section(&format!("Campaigns for {system}"), campaigns.into_iter().map(described)));
     }
     if all {
         sections.push(section("More campaigns for Hearsay's own node", others.iter().copied().map(described)));
     }
+
     let topics = [
         ("Subjects: built-in descriptions of other systems (hearsay subject check NAME)", subjects),
         ("Models (hearsay check PATH --model NAME)", checkers),
@@ -183,6 +186,7 @@ fn text(all: bool) -> String {
             section(title, [wrap_text("  ", 2, &names.join(", "))])
         });
     }
+
     if !all {
         sections.push(format!(
             "`hearsay list --all` adds {} more campaigns and all descriptions.\n\

@@ -71,6 +71,7 @@ pub(super) fn run(args: &RunArgs) -> ExitCode {
             &"--require-coverage cannot be combined with single runs in parallel\nhelp: add --seeds, or remove --jobs",
         );
     }
+
     let mut paths = args.batch.outputs.paths();
     let page = (!args.matrix.is_empty())
         .then(|| paths.html.get_or_insert_with(|| pooled::default_page(args)).display().to_string());
@@ -82,6 +83,7 @@ pub(super) fn run(args: &RunArgs) -> ExitCode {
         Ok(prepared) => prepared,
         Err(error) => return report_usage_error(&error),
     };
+
     let finished = match is_pooled(args) {
         true => pooled::run(args, &chosen, &mut outputs),
         false => runner::run(&chosen, &args.store, args.time, &mut outputs, &CommandLine { args, several }),
@@ -90,6 +92,7 @@ pub(super) fn run(args: &RunArgs) -> ExitCode {
         Ok(finished) => finished,
         Err(error) => return failed(&error),
     };
+
     let outcome = batch.outcome();
     match (args.json, several) {
         (true, true) => {
@@ -103,6 +106,7 @@ pub(super) fn run(args: &RunArgs) -> ExitCode {
         (false, true) => print_summary(&campaigns_text(&batch)),
         (false, false) => {}
     }
+
     match outputs.end(&batch, &matrix, show) {
         Ok(()) if bad_usage && outcome != Outcome::Violation => ExitCode::from(EXIT_USAGE),
         written => exit_after(written, outcome),

@@ -19,11 +19,13 @@ impl RunArgs {
     pub(super) fn child_args(&self, campaign: Option<&str>, time: Option<Duration>) -> Vec<OsString> {
         let mut arguments: Vec<OsString> = vec!["run".into()];
         arguments.extend(campaign.map(OsString::from));
+
         let mut option = |name: &str, value: Option<OsString>| {
             if let Some(value) = value {
                 arguments.extend([name.into(), value]);
             }
         };
+
         let number = |number: Option<u64>| number.map(|number| number.to_string().into());
         option("--plan", self.plan.as_ref().map(Into::into));
         option("--seed", number(self.seed));
@@ -41,10 +43,12 @@ impl RunArgs {
         option("--plant", self.planted().map(Into::into));
         option("--events", self.events.as_ref().map(Into::into));
         option("--store", Some(self.store.as_os_str().to_owned()));
+
         // Pass these only if they differ from the default, because `--sim` rejects both.
         let firewall = self.firewall.to_possible_value().filter(|_| self.firewall != FirewallKind::default());
         option("--firewall", firewall.map(|value| value.get_name().into()));
         option("--disks", (self.disks != DiskKind::default()).then(|| self.disks.to_string().into()));
+
         for (name, is_set) in [
             ("--swarm", self.swarm),
             ("--json", self.json),

@@ -51,10 +51,12 @@ fn run_with(
         Entry::new(chosen, &command, seed_loop, args.batch.at_least, args.runs_max().is_some())
     };
     let entries = chosen.iter().zip(each).map(entry).collect();
+
     let total = args.seed_range(first).count() * chosen.len() as u64;
     let mut pool = Pool::new(args.parallel_runs(total));
     pool.retries = args.retry.unwrap_or(0);
     pool.completes_rounds = !args.matrix.is_empty();
+
     announce_wrapped(&format!(
         "hearsay run{}, {}, {}, {} in parallel, commit {}\n\n",
         if args.sim { ", simulated" } else { "" },
@@ -63,6 +65,7 @@ fn run_with(
         pool.jobs,
         hearsay_engine::COMMIT
     ));
+
     let names = chosen.iter().map(|chosen| chosen.name.clone()).collect();
     let total = (args.seeds.is_some() || args.time.is_none()).then_some(total);
     let mut display = Display::new("the batch", total, names, !args.sim || args.runs_max().is_none());

@@ -73,6 +73,7 @@ pub(super) fn run(args: &RunArgs, plan: &Plan, inside: Option<Sandbox>) -> ExitC
 fn run_inside(args: &RunArgs, plan: &Plan, sandbox: &Sandbox) -> ExitCode {
     let about = args.with_settings(about(plan));
     announce_wrapped(&format!("{}\n{about}\n", header(&plan.campaign, plan.seed, hearsay_engine::COMMIT)));
+
     let directory = match make_directory(&args.store, plan) {
         Ok(directory) => directory,
         Err(error) => return failed(&error),
@@ -87,6 +88,7 @@ fn run_inside(args: &RunArgs, plan: &Plan, sandbox: &Sandbox) -> ExitCode {
     if let Err(error) = plan.save(&directory.plan()) {
         return failed(&error);
     }
+
     let runtime = match tokio::runtime::Builder::new_multi_thread().enable_all().build() {
         Ok(runtime) => runtime,
         Err(error) => return failed(&format!("cannot start the async runtime: {error}")),
@@ -102,11 +104,13 @@ fn run_inside(args: &RunArgs, plan: &Plan, sandbox: &Sandbox) -> ExitCode {
     if let Some(version) = plan.subject.as_ref().and_then(hearsay_subjects::version) {
         outcome.notes.push(format!("subject version: {version}"));
     }
+
     progress.phase("checking", None);
     let model = model_program::check_run(&plan.workload, &directory, &CheckOptions::default());
     let mut report = report_with(plan, &directory, &args.replay_options(), outcome, Vec::from_iter(model));
     report.about = about;
     progress.clear();
+
     let stored = store_results((args, plan), &directory, &mut report);
     if let Err(error) = stored {
         print_error(&error);
@@ -139,6 +143,7 @@ fn run_seeds(args: &RunArgs, first: u64) -> ExitCode {
         Ok(processes) => processes,
         Err(error) => return failed(&error),
     };
+
     announce_wrapped(&format!(
         "hearsay run {campaign}{}, {}{}, commit {}\n\n",
         args.set_options(),
@@ -146,6 +151,7 @@ fn run_seeds(args: &RunArgs, first: u64) -> ExitCode {
         if is_parallel { format!(", {} in parallel", pool.jobs) } else { String::new() },
         hearsay_engine::COMMIT
     ));
+
     let mut series = Series::new(args.seed_loop(campaign, first), args.recorder());
     let mut display = Display::new(campaign, args.seeds.map(|_| count), Vec::new(), true);
     if !is_parallel {
@@ -156,6 +162,7 @@ fn run_seeds(args: &RunArgs, first: u64) -> ExitCode {
     if let Err(error) = ran {
         return failed(&error);
     }
+
     if args.json {
         print_json(series.summary());
     } else {

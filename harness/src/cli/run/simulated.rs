@@ -83,10 +83,12 @@ fn exit_on_signal(args: &RunArgs, plan: &Plan) -> Result<(), BatchError> {
         exit_code: u8,
         interrupted: bool,
     }
+
     let signals = block_signals()?;
     let outcome = Outcome::Unknown;
     let exit_code = outcome.exit_code();
     let (campaign, seed, json) = (plan.campaign.clone(), plan.seed, args.json);
+
     thread::spawn(move || {
         if signals.wait().is_err() {
             return;

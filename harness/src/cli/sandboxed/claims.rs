@@ -74,6 +74,7 @@ pub(crate) fn run(args: &ClaimsArgs) -> ExitCode {
              help: --trials must be at least 2, and --nodes from 100 to 10000",
         );
     }
+
     #[cfg(feature = "planted-bugs")]
     let plant = args.plant.clone();
     #[cfg(not(feature = "planted-bugs"))]
@@ -88,6 +89,7 @@ pub(crate) fn run(args: &ClaimsArgs) -> ExitCode {
         store: args.store.clone(),
         plant,
     };
+
     let mut all_agree = true;
     let is_selected = |number: u8| args.claims.is_empty() || args.claims.contains(&number);
     let mut diagrams = Vec::new();
@@ -99,6 +101,7 @@ pub(crate) fn run(args: &ClaimsArgs) -> ExitCode {
             }
             diagrams.push(path.clone());
         }
+
         if !args.json {
             print(&format!("{}. {}\n\n", claim.number, claim.sentence));
         }
@@ -106,6 +109,7 @@ pub(crate) fn run(args: &ClaimsArgs) -> ExitCode {
             Ok(sections) => sections,
             Err(error) => return failed(&format!("claim {}: {error}", claim.number)),
         };
+
         for section in sections {
             all_agree &= section.agrees();
             if !args.json {
@@ -122,6 +126,7 @@ pub(crate) fn run(args: &ClaimsArgs) -> ExitCode {
             section.figures.iter().for_each(print_json);
         }
     }
+
     for path in diagrams.iter().filter(|_| !args.json) {
         print(&format!("diagram: {}\n", path.display()));
     }

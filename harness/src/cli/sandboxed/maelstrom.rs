@@ -232,6 +232,7 @@ impl TestArgs {
         let in_workload = &*format!("in the {} workload", self.workload);
         let has_final_reads = !matches!(workload, W::Echo | W::UniqueIds);
         let has_keys = has_transactions || is_kafka || workload == W::LinKv;
+
         // Each row has the flag, whether it was given, whether it applies, and the reason if not.
         let flags = [
             ("--topology", self.topology.is_some(), workload == W::Broadcast, in_workload),
@@ -245,6 +246,7 @@ impl TestArgs {
         let unused = flags.into_iter().filter(|&(_, is_given, applies, _)| is_given && !applies);
         let mut warnings: Vec<String> =
             unused.map(|(flag, .., reason)| format!("{flag} has no effect {reason}")).collect();
+
         let interval_ms = self.nemesis_interval_ms();
         if !self.nemesis.is_empty() && self.nemesis_interval.is_some_and(|seconds| seconds * 1_000 > interval_ms) {
             warnings.push(format!(
@@ -283,12 +285,14 @@ impl TestArgs {
         if self.nemesis.contains(&Nemesis::Partition) && self.node_count() < 2 {
             return Err("a partition needs at least two nodes\nhelp: raise --node-count".to_owned());
         }
+
         let nodes = self.subject()?;
         let name = format!("maelstrom-{}", self.workload);
         let mut hasher = DefaultHasher::new();
         let campaign = |file: &str| self.campaign(&name, workload, file);
         (&nodes, campaign("")).hash(&mut hasher);
         let hash = hasher.finish() as u32;
+
         let directory = self.store.join(&name);
         let nodes_file = format!("nodes-{hash:08x}.yaml");
         let path = directory.join(format!("campaign-{hash:08x}.yaml"));
@@ -343,6 +347,7 @@ impl TestArgs {
             _ => 1,
         };
         let timeout_ms = if workload == W::LinKv { (10 * self.latency).max(1_000) } else { 5_000 };
+
         let mut extra = String::new();
         if is_transactional(workload) {
             extra.push_str(&format!(
@@ -361,6 +366,7 @@ impl TestArgs {
         if let Some(percent) = self.availability {
             extra.push_str(&format!(", success_in_faults: {percent}%"));
         }
+
         let mut expect: Vec<&str> = self.consistency_models.iter().map(String::as_str).collect();
         if expect.is_empty() {
             expect.extend(workload.checkers().first());
@@ -371,6 +377,7 @@ impl TestArgs {
             // The report shows this model only for the latencies that it measures.
             expected.push_str("  set-full: any\n");
         }
+
         let default_convergence_s =
             if workload == W::Kafka { DEFAULT_KAFKA_CONVERGE_WITHIN_S } else { DEFAULT_CONVERGE_WITHIN_S };
         let load = if self.nemesis.is_empty() { "warmup" } else { "faults" };

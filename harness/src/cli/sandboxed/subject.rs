@@ -53,6 +53,7 @@ pub(crate) fn run(args: &SubjectArgs, inside: Option<Sandbox>) -> ExitCode {
         }
         Err(error) => return report_usage_error(&error),
     };
+
     let subject = plan.subject.as_ref().expect("the plan has a subject");
     if let Some(missing) = hearsay_subjects::missing(subject) {
         return report_usage_error(&missing);
@@ -62,6 +63,7 @@ pub(crate) fn run(args: &SubjectArgs, inside: Option<Sandbox>) -> ExitCode {
     {
         return report_usage_error(&error);
     }
+
     match inside {
         Some(sandbox) => check(name, &plan, &sandbox, *wait),
         None => match hearsay_sandbox::supervise() {
@@ -82,6 +84,7 @@ fn check(name: &Path, plan: &Plan, sandbox: &Sandbox, wait: Duration) -> ExitCod
         Ok(runtime) => runtime,
         Err(error) => return failed(&format!("cannot start the async runtime: {error}")),
     };
+
     match runtime.block_on(hearsay_subjects::check(plan, &directory, sandbox, wait)) {
         Ok(startup_time) => {
             let version =

@@ -73,18 +73,21 @@ fn argument_row(argument: &Arg) -> [String; 3] {
         (Some(short), Some(_)) => format!("`-{short}`, `{argument}`"),
         _ => format!("`{argument}`"),
     };
+
     let help = argument.get_long_help().or(argument.get_help()).map(ToString::to_string).unwrap_or_default();
     // A default that the program computes is stated at the end of the help text.
     let (help, stated_default) = match help.strip_suffix(']').and_then(|help| help.rsplit_once("[default: ")) {
         Some((help, default)) => (help, default),
         None => (help.as_str(), ""),
     };
+
     let is_flag = matches!(argument.get_action(), ArgAction::SetTrue | ArgAction::SetFalse | ArgAction::Count);
     let default = match argument.get_default_values() {
         _ if argument.is_required_set() => "required".to_owned(),
         values if values.is_empty() || is_flag => stated_default.to_owned(),
         values => code_list(values.iter().map(|value| value.to_string_lossy())),
     };
+
     let mut description = sentence(help);
     let values: Vec<String> = (argument.get_possible_values().iter())
         .filter(|value| !value.is_hide_set() && !is_flag)
@@ -99,5 +102,6 @@ fn argument_row(argument: &Arg) -> [String; 3] {
     if let Some(aliases) = argument.get_all_aliases().filter(|aliases| !aliases.is_empty()) {
         description += &format!(" Alias: {}.", code_list(aliases.iter().map(|alias| format!("--{alias}"))));
     }
+
     [name, default, description]
 }

@@ -306,6 +306,7 @@ fn the_campaign_and_fault_tables_match_the_parser() {
     // Unlike a built-in client, a client program supports every workload.
     let program = directory.path().join("program.yaml");
     std::fs::write(&program, "subject: any\nstart: [node]\nclient: {program: [client]}\nleader: client\nupgrade: {start: [new]}\nfaults: {other: {inject: [a]}, redis: {inject: [b]}}\n").unwrap();
+
     // The maximums of `keys` and `clients` let `hot.keys` and `sticky` reach theirs.
     let load = |mix: Value| {
         let hot = json!({"keys": 1, "share": 9});
@@ -322,6 +323,7 @@ fn the_campaign_and_fault_tables_match_the_parser() {
         json!({"phases": {"faults": "30m"}, "faults": faults})
     };
     let sized = json!({"nodes": ["one", "all"], "for": "1s"});
+
     let mut documents = vec![
         base.clone(),
         changed(&base, json!({"cluster": {"nodes": 7, "request_timeout": "1ms"}, "swarm": {}})),
@@ -345,6 +347,7 @@ fn the_campaign_and_fault_tables_match_the_parser() {
             ),
         ),
     ];
+
     for (name, mix) in [("set", "add"), ("counter", "add"), ("scan", "write")] {
         documents.push(changed(&base, json!({"workload": {name: load(json!({"read": 1, mix: 1}))}})));
     }
@@ -358,6 +361,7 @@ fn the_campaign_and_fault_tables_match_the_parser() {
             }),
         ));
     }
+
     // `target` accepts only faults that have a single node or that affect processes.
     let aimed = |fault: &Value| changed(fault, json!({"target": "n2"}));
     let one = aimed(&json!({"nodes": "one", "for": "1s"}));
@@ -375,6 +379,7 @@ fn the_campaign_and_fault_tables_match_the_parser() {
             0,
         ),
     ));
+
     let on_subject =
         changed(&base, json!({"subject": program, "cluster": {"arguments": ["-v"]}, "expect": {"restarts": "holds"}}));
     documents.push(changed(&on_subject, with_faults(json!([{"crash": sized}]), 0)));
@@ -384,6 +389,7 @@ fn the_campaign_and_fault_tables_match_the_parser() {
     let without_target = json!([{"custom": {"name": "other", "for": "1s"}}, {"upgrade": {"for": "1s"}}]);
     documents.push(changed(&on_subject, with_faults(without_target, 0)));
     documents.push(changed(&base, json!({"forbidden_logs": ["panic"]})));
+
     for definition in hearsay_workloads::DEFINITIONS.iter().filter(|definition| definition.section.name != "maelstrom")
     {
         let mix = definition.mix_names.into_iter().filter(|name| !name.is_empty()).map(|name| (name, 1)).collect();
@@ -392,17 +398,20 @@ fn the_campaign_and_fault_tables_match_the_parser() {
         documents.push(changed(&on_subject, json!({"workload": {definition.section.name: keys}})));
     }
     documents.push(changed(&on_subject, json!({"workload": {"set": {}}})));
+
     let mut custom = changed(&load(json!({})), json!({"model": ["model"], "operations": {"get": {}}}));
     custom.as_object_mut().unwrap().remove("mix");
     documents.push(changed(&on_subject, json!({"workload": {"custom": custom}})));
     let one_key = changed(&custom, json!({"keys": 1}));
     documents.push(changed(&on_subject, json!({"workload": {"custom": one_key}})));
+
     documents.push(changed(&base, json!({"workload": {"membership": {}}})));
     let lin_kv = changed(&load(json!({"read": 1, "write": 1})), json!({"workload": "lin-kv"}));
     documents.push(changed(
         &on_subject,
         json!({"subject": maelstrom, "workload": {"maelstrom": lin_kv}, "expect": {"availability": "holds"}}),
     ));
+
     // Warnings depend on which keys are spelled out, so they must not count as an effect.
     let without_warnings = |parsed| campaign::Campaign { warnings: Vec::new(), ..parsed };
     let parse = |text: &str| debug(campaign::parse("test.yaml", text).map(without_warnings));
@@ -440,6 +449,7 @@ fn the_subject_table_matches_the_parser() {
         std::fs::write(directory.path().join("test.yaml"), text).unwrap();
         debug(subject::load("test.yaml", directory.path()))
     };
+
     let base = json!({
         "subject": "test",
         "start": ["server"],
@@ -453,6 +463,7 @@ fn the_subject_table_matches_the_parser() {
     let with_setup = changed(&base, json!({"setup": [["form"]], "listening": {"http": "http://{address}"}}));
     let with_levels =
         changed(&base, json!({"levels": {"read": {"a": {}, "other": {}}, "write": {"a": {}, "other": {}}}}));
+
     let documents = [
         with_setup,
         changed(&base, json!({"image": "db", "forbidden_logs": ["panic"]})),
@@ -465,6 +476,7 @@ fn the_subject_table_matches_the_parser() {
         base.clone(),
         with_names,
     ];
+
     check_format(SUBJECT_KEYS, &Format { parse: &parse, listed_keys: subject_fields, lists_aliases: true }, &documents);
 }
 

@@ -38,6 +38,7 @@ workload: {register: {keys: 5, clients: 4, rate: 100}}
 phases: {faults: 10s}
 faults: {between: 1s, kinds: [{crash: {nodes: one, for: 2s}}]}
 ";
+
     let validate = validator(FileKind::Campaign);
     for (from, to, is_valid) in [
         ("nodes: 3", "nodes: \"3\"", true),
