@@ -157,6 +157,7 @@ impl Reader {
             self.note(Mistake::new(node.place, message).allowed(allowed));
             return None;
         };
+
         let mut known = None;
         for (key, value) in entries {
             if !choices.iter().any(|(choice, _)| *choice == key.name) {
@@ -173,6 +174,7 @@ impl Reader {
                 known = Some((key, value));
             }
         }
+
         if entries.is_empty() {
             self.note(Mistake::new(node.place, format!("no {name} is given")).allowed(allowed()));
         }

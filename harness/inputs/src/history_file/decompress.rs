@@ -86,6 +86,7 @@ pub(super) fn decompress_into<R: Read>(
         copy(&mut source, text)?;
         return Ok(None);
     };
+
     let name = match compression {
         CompressionFormat::Gzip => "gzip",
         CompressionFormat::Zstd => "zstd",
@@ -108,6 +109,7 @@ pub(super) fn decompress_into<R: Read>(
                 return Ok(Some(format!("warning: skipped the bytes after the end of the {name} data.")));
             }
         }
+
         // Skip zeros, which pad the last block of a tape or disk.
         loop {
             let rest = source.fill_buf().map_err(read_error)?;
@@ -202,6 +204,7 @@ fn decompress_zstd_frame<R: Read>(source: &mut CompressedInput<R>, text: &mut Wr
         }
         Err(error) => return Err(corruption_error("zstd", text, &error)),
     }
+
     let mut is_truncated = false;
     while !frame.is_finished() {
         match frame.decode_blocks(&mut *source, BlockDecodingStrategy::UptoBytes(CHUNK_BYTES)) {
@@ -215,6 +218,7 @@ fn decompress_zstd_frame<R: Read>(source: &mut CompressedInput<R>, text: &mut Wr
             }
             Err(error) => return Err(corruption_error("zstd", text, &error)),
         }
+
         let mut problem = None;
         let collected = frame.collect_to_writer(Sink { text, problem: &mut problem });
         if let Some(problem) = problem {
@@ -223,6 +227,7 @@ fn decompress_zstd_frame<R: Read>(source: &mut CompressedInput<R>, text: &mut Wr
         collected.map_err(read_error)?;
         check_ratio(source, text)?;
     }
+
     if is_truncated {
         return Ok(MemberEnd::Truncated);
     }

@@ -75,6 +75,7 @@ impl HistoryFile {
         if file_metadata.is_dir() {
             return Err("this is a directory\nhelp: name a file in it".to_owned());
         }
+
         // Kernel pseudo-files report a size of zero although they have content.
         let is_regular_file = file_metadata.is_file() && file_metadata.len() > from;
         let mut beginning = Vec::new();
@@ -84,6 +85,7 @@ impl HistoryFile {
         } else {
             (&file).take(BEGINNING_BYTES).read_to_end(&mut beginning).map_err(read_error)?;
         }
+
         let compression = CompressionFormat::of(&beginning);
         let encoding = Encoding::of(&beginning);
         if is_regular_file && compression.is_none() && encoding.is_utf8() {
@@ -100,6 +102,7 @@ impl HistoryFile {
                 progress: ReadProgress::new(to - from),
             });
         }
+
         let (mut text, mut notes) = (Writer::new(memory_max), Vec::new());
         if is_regular_file {
             let all = HistoryReader::raw(&file, from, file_metadata.len());
@@ -109,6 +112,7 @@ impl HistoryFile {
             notes.extend(decompress::decompress_into(compression, BufReader::new(Counted::new(all)), &mut text)?);
         }
         let (storage, to) = text.finish()?;
+
         let mut opened = HistoryFile {
             storage,
             from: 0,
@@ -118,6 +122,7 @@ impl HistoryFile {
             has_cr_line_endings: false,
             progress: ReadProgress::new(to),
         };
+
         let mut beginning = Vec::new();
         opened.reader().take(BEGINNING_BYTES).read_to_end(&mut beginning).map_err(read_error)?;
         opened.beginning = beginning;

@@ -87,6 +87,7 @@ impl ProgramModel {
         };
         let mut model =
             ProgramModel { command: command.to_owned(), budget, timeout, initial: 0, cache: Mutex::new(cache) };
+
         let initial = {
             let mut cache = model.cache();
             cache.record_overlaps(case);
@@ -165,6 +166,7 @@ impl ProgramModel {
     fn request_steps(&self, cache: &mut Cache, state: u32, calls: &[u32]) -> Result<Vec<Box<[u32]>>, String> {
         let request = cache.request(state, calls);
         let response = self.ask(cache, &request)?;
+
         let states_after = |value: Value| match value {
             Value::Null => Some(Vec::new()),
             Value::String(word) if word == "impossible" => Some(Vec::new()),
@@ -186,6 +188,7 @@ impl ProgramModel {
             let expected = format!("{lists}: for each operation, the states that are possible after it");
             return Err(self.invalid_response(cache, &request, &response, &expected));
         };
+
         let numbers = lists.into_iter().map(|states| {
             let mut numbers: Vec<u32> = states.iter().map(|state| cache.number(state)).collect();
             numbers.sort_unstable();
@@ -249,6 +252,7 @@ impl NondeterministicModel for ProgramModel {
         if cache.failure.is_some() {
             return Vec::new();
         }
+
         let overlapping = cache.overlapping[number as usize].iter().copied();
         let unknown =
             overlapping.filter(|other| *other != number && !cache.next_states.contains_key(&(*state, *other)));

@@ -103,6 +103,7 @@ impl ModelProcess {
         let mut end_of_line: &[u8] = b"\n";
         let began = Instant::now();
         let mut scanned = 0;
+
         loop {
             if unsent.is_empty() {
                 unsent = std::mem::take(&mut end_of_line);
@@ -116,6 +117,7 @@ impl ModelProcess {
                 return Ok(String::from_utf8_lossy(&line).into_owned());
             }
             scanned = if unsent.is_empty() { self.received.len() } else { 0 };
+
             if self.received.len() > RESPONSE_BYTES_MAX {
                 return Err(RequestError::Endless);
             }
@@ -125,6 +127,7 @@ impl ModelProcess {
             if began.elapsed() > timeout {
                 return Err(RequestError::Hangs(timeout));
             }
+
             let mut pipes = vec![
                 PollFd::new(self.output.as_fd(), PollFlags::POLLIN),
                 PollFd::new(self.errors.as_fd(), PollFlags::POLLIN),
@@ -136,6 +139,7 @@ impl ModelProcess {
                 Ok(_) | Err(Errno::EINTR) => {}
                 Err(error) => return Err(std::io::Error::from(error).into()),
             }
+
             self.read_stderr();
             let is_closed = read_all(&mut self.output, &mut self.received)?;
             if !unsent.is_empty() {
@@ -147,6 +151,7 @@ impl ModelProcess {
                     Err(error) => return Err(error.into()),
                 }
             }
+
             if is_closed && !(unsent.is_empty() && self.received.contains(&b'\n')) {
                 return Err(self.end());
             }
