@@ -66,6 +66,7 @@ pub(super) fn operations(run: &RunDirectory) -> Result<Vec<PageOperation>, Store
             EventType::Fail => Outcome::Fail,
             EventType::Info => Outcome::Info,
         };
+
         // A completion without an invocation has no start to draw.
         let Some(operation) = open.remove(&event.process.0).map(|position| &mut operations[position]) else { return };
         operation.ended = Some(event.time);
@@ -100,6 +101,7 @@ pub(super) fn faults(run: &RunDirectory) -> Result<Vec<FaultReport>, StoreError>
         step: String,
         evidence: Option<Evidence>,
     }
+
     #[derive(Deserialize)]
     struct Evidence {
         /// Whether the fault took effect.
@@ -108,6 +110,7 @@ pub(super) fn faults(run: &RunDirectory) -> Result<Vec<FaultReport>, StoreError>
         #[serde(default)]
         sentences: Vec<String>,
     }
+
     let mut faults: Vec<FaultReport> = Vec::new();
     each_line(&run.faults(), |line: Line| {
         let position = faults.iter().position(|fault| fault.id == line.fault).unwrap_or_else(|| {
@@ -125,6 +128,7 @@ pub(super) fn faults(run: &RunDirectory) -> Result<Vec<FaultReport>, StoreError>
             });
             faults.len() - 1
         });
+
         let fault = &mut faults[position];
         let Some(evidence) = line.evidence else { return };
         fault.bit |= evidence.bit == Some(true);

@@ -20,6 +20,7 @@ pub(super) fn operations(recording: &Recording) -> Result<(Vec<PageOperation>, b
     let recorded = recording.operations().map_err(|error| RunsError::History(error.into()))?;
     let has_times = recording.has_times() && recording.client_records().is_sorted_by_key(|record| record.time);
     let start = recording.client_records().find_map(|record| record.time).unwrap_or(0);
+
     let mut clients = ClientNumbers::default();
     let mut operations = Vec::with_capacity(recorded.all.len());
     for operation in &recorded.all {
@@ -43,6 +44,7 @@ pub(super) fn operations(recording: &Recording) -> Result<(Vec<PageOperation>, b
             error: operation.completion.and_then(|record| record.error.as_deref()).map(format_datum),
         });
     }
+
     operations.sort_by_key(|operation| operation.invoked);
     Ok((operations, has_times))
 }

@@ -170,6 +170,7 @@ pub fn write_history_page(
             "the file has no usable timestamps, so events are shown 1 ms apart"
         }
     );
+
     let judged = |verdict: &Verdict| JudgedVerdict {
         expectation: Expectation::Any,
         outcome: Outcome::AsExpected,
@@ -177,6 +178,7 @@ pub fn write_history_page(
     };
     let verdicts = verdicts.iter().map(judged).collect();
     let report = RunReport { replay, verdicts, ..empty_report(file.display().to_string(), about, outcome) };
+
     let html = render_page(&Page {
         report: &report,
         operations: &operations,

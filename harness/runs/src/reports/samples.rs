@@ -132,6 +132,7 @@ fn samples_from_rounds(rounds: &[BTreeMap<String, NodeStatus>], replication: usi
         .zip(rounds)
         .flat_map(|(at, round)| round.values().filter(has_responded).map(move |line| (line.node.as_str(), at)))
         .collect();
+
     let mut latest: BTreeMap<&str, &NodeStatus> = BTreeMap::new();
     let mut samples = Vec::new();
     for (at, round) in rounds.iter().enumerate() {
@@ -149,6 +150,7 @@ fn samples_from_rounds(rounds: &[BTreeMap<String, NodeStatus>], replication: usi
                 sample.sent.extend(line.sent().into_iter().map(rate));
             }
         }
+
         let digests: BTreeSet<&String> = round.values().filter_map(|line| line.state_digest.as_ref()).collect();
         // State digests are comparable only if all nodes hold all keys.
         sample.states = Some(digests.len() as u64).filter(|states| replication >= nodes && *states > 0);

@@ -74,6 +74,7 @@ pub(super) fn list(store: &Path, query: &str) -> io::Result<String> {
     let mut campaigns: Vec<&str> = all.iter().map(|run| run.campaign.as_str()).collect();
     campaigns.sort_unstable();
     campaigns.dedup();
+
     let is_selected = |run: &&Stored| {
         (query.campaign.is_empty() || query.campaign == run.campaign) && (!query.failures || run.is_failure())
     };
@@ -86,6 +87,7 @@ pub(super) fn list(store: &Path, query: &str) -> io::Result<String> {
         "size" => runs.sort_by_key(|run| std::cmp::Reverse(run.bytes)),
         _ => {}
     }
+
     // For each column: whether it is numeric, its heading, and its sort key.
     let columns = [
         (false, "started", "time"),
@@ -95,6 +97,7 @@ pub(super) fn list(store: &Path, query: &str) -> io::Result<String> {
         (true, "seconds", "duration"),
         (true, "MB", "size"),
     ];
+
     Ok(page(
         "Stored runs",
         &html! {
