@@ -75,6 +75,7 @@ impl SimulatedCluster {
         let nodes: BTreeSet<NodeId> = requests.iter().map(|(node, _)| *node).collect();
         let unreachable: BTreeMap<NodeId, String> =
             nodes.into_iter().filter_map(|node| Some((node, self.connect(node).err()?))).collect();
+
         let mut answers = Vec::with_capacity(requests.len());
         let mut in_flight: BTreeMap<u64, (usize, NodeId)> = BTreeMap::new();
         let mut waiting = requests.into_iter().enumerate();
@@ -96,6 +97,7 @@ impl SimulatedCluster {
                     }
                 }
             }
+
             if in_flight.is_empty() {
                 return answers;
             }
@@ -104,6 +106,7 @@ impl SimulatedCluster {
                 answers.extend(rest);
                 return answers;
             }
+
             for event in self.step() {
                 self.forget_lost(&event);
                 match event {

@@ -161,10 +161,12 @@ pub fn latencies(nodes: u16, beside_repair: bool, seed: u64) -> Result<Latencies
     let config = ClusterConfig { members, replication: 3, vnodes: 1, dissemination, ..ClusterConfig::default() };
     let pair = Pair::of(&config);
     let away = pair.away;
+
     let mut settings = Settings::default();
     settings.link.bandwidth = BANDWIDTH;
     settings.link.loss_per_million = 0;
     let mut world = World::new(&config, seed, settings, Watch::default()).map_err(|error| error.to_string())?;
+
     // Only the first node's ring neighbors run during the initial writes. Simulating thousands of
     // idle nodes would cost more than the rest of the experiment.
     let ring_neighbors = if beside_repair { pair.ring.neighbours(FIRST) } else { Vec::new() };
@@ -178,16 +180,19 @@ pub fn latencies(nodes: u16, beside_repair: bool, seed: u64) -> Result<Latencies
             advance(&mut world, 3 * MILLISECOND)?;
         }
     }
+
     for node in
         config.members.iter().filter(|node| !beside_repair || (**node != FIRST && !ring_neighbors.contains(node)))
     {
         world.start(*node);
     }
     advance(&mut world, 5 * SECOND)?;
+
     if beside_repair {
         world.start(away);
         wait_for(&mut world, "the repair begins", |world| Ok(keys(world, away).is_ok_and(|keys| keys > 100)))?;
     }
+
     let begun = (world.now(), keys(&mut world, away)?);
     let mut result = Latencies::default();
     let (mut waiting_ids, mut waiting_keys) = (Vec::new(), Vec::new());
@@ -202,6 +207,7 @@ pub fn latencies(nodes: u16, beside_repair: bool, seed: u64) -> Result<Latencies
                 waiting_keys.len()
             ));
         }
+
         if now >= next
             && let Some(key) = to_write.next()
         {
@@ -213,6 +219,7 @@ pub fn latencies(nodes: u16, beside_repair: bool, seed: u64) -> Result<Latencies
             waiting_keys.push((key, now));
             next = now + SEND_INTERVAL;
         }
+
         advance(&mut world, POLL_INTERVAL)?;
         let now = world.now();
         let since = |sent_at: u64| (now - sent_at) as f64 / MILLISECOND as f64;
@@ -225,6 +232,7 @@ pub fn latencies(nodes: u16, beside_repair: bool, seed: u64) -> Result<Latencies
                 !arrived
             });
         }
+
         if !waiting_keys.is_empty() {
             // The repaired keys start with `k`, so this scan returns only the measured keys (`m`).
             let scan = ClientRequest::LocalScan { after: Some(Key(b"l".to_vec())), limit: PAIRS };
@@ -237,16 +245,19 @@ pub fn latencies(nodes: u16, beside_repair: bool, seed: u64) -> Result<Latencies
             }
         }
     }
+
     let (seconds, held) = ((world.now() - begun.0) as f64 / SECOND as f64, keys(&mut world, away)?);
     let repaired_bytes = held.saturating_sub(begun.1 + u64::from(PAIRS)) as f64 * VALUE_BYTES as f64;
     result.filled = repaired_bytes / (2.0 * BANDWIDTH as f64 * seconds);
     result.lacking = if beside_repair { (KEYS + PAIRS).saturating_sub(held as u32) } else { 0 };
+
     if beside_repair {
         wait_for(&mut world, "half of the missed keys are repaired", |world| {
             Ok(keys(world, away)? >= u64::from(KEYS / 2))
         })?;
         result.half_back_ms = (world.now() - begun.0) as f64 / MILLISECOND as f64;
     }
+
     result.metadata_ms.sort_by(f64::total_cmp);
     result.data_ms.sort_by(f64::total_cmp);
     Ok(result)

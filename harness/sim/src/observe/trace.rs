@@ -288,6 +288,7 @@ impl Trace {
     pub(crate) fn input(&mut self, time: u64, node: NodeId, input: &Input, message: u64) {
         let number = self.step.number + 1;
         self.step = Step { time, node, number, silent_deadline: matches!(input, Input::Deadline) };
+
         match input {
             Input::Peer { .. } => {
                 if self.followed.contains(&MessageRef::Message(message)) {

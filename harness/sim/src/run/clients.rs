@@ -125,6 +125,7 @@ impl Clients {
         if client.done || client.call.is_some() {
             return;
         }
+
         loop {
             let next = if self.stopping { Next::Done } else { client.process.next(recording.time(world.now())) };
             match next {
@@ -144,11 +145,13 @@ impl Clients {
                         client.process.withdraw();
                         continue;
                     }
+
                     recording.record(world, call.invocation);
                     self.calls += 1;
                     let number = self.calls;
                     let began = world.now();
                     world.hash.trace(|trace| trace.call(began, number, slot, call.node));
+
                     let existing = client.connections.get(&call.node).copied();
                     let (connection, unsent) = match existing {
                         Some(connection) => {
@@ -162,6 +165,7 @@ impl Clients {
                             (connection, Some(call.request))
                         }
                     };
+
                     world.queue.push(began + self.timeout, Event::Wake(Wake::CallTimeout(slot, number)));
                     client.call = Some(Call { number, node: call.node, connection, unsent, began });
                     return;

@@ -113,11 +113,13 @@ pub fn simulate_with(plan: &Plan, settings: Settings, watch: Watch) -> Simulated
             };
         }
     };
+
     world.joining = join_configurations(plan);
     for &node in &plan.cluster.members {
         let started = world.start(node);
         assert!(started, "nothing runs in a new world");
     }
+
     let simulation = Simulation::new(plan, world);
     let ran = simulation.drive(hearsay_engine::run(plan, &simulation));
     let mut simulated = collect_results(simulation.state.into_inner(), ran);
@@ -142,6 +144,7 @@ fn collect_results(state: State, mut ran: RunOutcome) -> Simulated {
     if let Some((node, message)) = world.died() {
         ran.problem(ProblemKind::NodeDied, format!("{node} exited unexpectedly: {message}"));
     }
+
     let observed = ran.observed(recording.time(world.now()));
     let (events, virtual_ns) = (world.events(), world.now());
     let logs = format_logs(&world.log, world.log_lines_omitted);
@@ -150,6 +153,7 @@ fn collect_results(state: State, mut ran: RunOutcome) -> Simulated {
     let tape = world.hash.take_trace();
     let run_hash = world.hash.finish();
     ran.simulation = Some(Summary { run_hash, events, virtual_ns });
+
     // If the workload never started, there is nothing to check.
     let has_load = !ran.phases.is_empty();
     let case = has_load.then(|| match recording.history.map(HistoryBuilder::finish) {
@@ -166,6 +170,7 @@ fn collect_results(state: State, mut ran: RunOutcome) -> Simulated {
         }
         Err(error) => Err(error.to_string()),
     });
+
     Simulated { ran, case, tape, history: recording.lines, faults: fault_lines, metrics, observations, logs, observed }
 }
 

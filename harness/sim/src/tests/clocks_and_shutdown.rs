@@ -74,10 +74,12 @@ fn a_stopping_node_answers_accepted_requests_and_rejects_new_ones() {
     let connection = world.dial(Party::Client(0), n(1));
     pass(&mut world, 50 * MILLISECOND);
     assert!(matches!(world.next_client_event(), Some(ClientEvent::Connected { .. })));
+
     // Pause the other nodes so that a quorum write has to wait.
     assert!(world.pause(n(2)) && world.pause(n(3)));
     begin_write(&mut world, connection, 1, Level::Quorum);
     pass(&mut world, 10 * MILLISECOND);
+
     assert!(world.leave(n(1)) && !world.leave(n(1)));
     begin_write(&mut world, connection, 2, Level::One);
     pass(&mut world, 100 * MILLISECOND);
@@ -87,6 +89,7 @@ fn a_stopping_node_answers_accepted_requests_and_rejects_new_ones() {
         panic!("{refused:?}")
     };
     assert_eq!(error.kind, ClientErrorKind::Unavailable);
+
     assert!(world.resume(n(2)) && world.resume(n(3)));
     pass(&mut world, 200 * MILLISECOND);
     let answered = world.next_client_event();
@@ -95,6 +98,7 @@ fn a_stopping_node_answers_accepted_requests_and_rejects_new_ones() {
     };
     assert!(written(&answered), "{answered:?}");
     assert!(matches!(world.next_client_event(), Some(ClientEvent::Lost { reason: "closed by peer", .. })));
+
     let node = &world.nodes[node_index(n(1))];
     assert_eq!(node.process, Process::Down);
     assert!(matches!(node.last_shutdown, Some(ShutdownResult { unanswered: 0, .. })), "{:?}", node.last_shutdown);

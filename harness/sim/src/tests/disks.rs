@@ -31,10 +31,12 @@ fn a_power_cut_loses_unsynced_batches_that_survive_a_crash() {
         write(&mut world, 1, 0..1);
         pass(&mut world, 100 * MILLISECOND);
         assert!(world.nodes[node_index(n(1))].disk.has_unsynced(), "its sync is held");
+
         // These batches stay pending behind the held sync, so both a crash and a power cut lose
         // them.
         write(&mut world, 1, 1..4);
         pass(&mut world, 100 * MILLISECOND);
+
         let mut faults = Faults::new();
         let planned = fault(
             "f1",
@@ -45,6 +47,7 @@ fn a_power_cut_loses_unsynced_batches_that_survive_a_crash() {
         );
         let evidence = faults.inject(&mut world, &planned);
         assert_eq!(evidence.bit, Some(true), "{evidence:?}");
+
         world.nodes[node_index(n(1))].disk_mode = DiskMode::Well;
         assert_eq!(faults.heal(&mut world, &planned).healed, Some(true));
         pass(&mut world, SECOND);
@@ -59,6 +62,7 @@ fn a_power_cut_loses_unsynced_batches_that_survive_a_crash() {
             },
         }
     }
+
     assert!(survived > 0 && lost > 0, "{survived} and {lost} of 20 torn ones");
 }
 

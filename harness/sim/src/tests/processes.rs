@@ -82,6 +82,7 @@ fn a_power_cut_loses_what_was_not_synced_and_nothing_else() {
     let mut settings = Settings::default();
     settings.disk.sync_ns = 500 * MILLISECOND;
     let mut world = settled(1, settings);
+
     let put = |world: &mut World, key: &str| {
         let connection = world.dial(Party::Client(0), n(1));
         while !matches!(world.next_client_event(), Some(ClientEvent::Connected { .. })) {
@@ -95,14 +96,17 @@ fn a_power_cut_loses_what_was_not_synced_and_nothing_else() {
             .filter(|event| matches!(event, ClientEvent::Response { .. }))
             .count()
     };
+
     put(&mut world, "kept");
     pass(&mut world, 2 * SECOND);
     assert_eq!(answers(&mut world), 1);
+
     put(&mut world, "in flight");
     pass(&mut world, 100 * MILLISECOND);
     put(&mut world, "gathering");
     pass(&mut world, 100 * MILLISECOND);
     assert_eq!(answers(&mut world), 0, "nothing is acknowledged before it is synced");
+
     let loss = world.cut_power(n(1), None).unwrap();
     assert_eq!((loss.kept, loss.lost), (0, 2));
     assert!(world.start(n(1)));
@@ -185,11 +189,13 @@ fn outcome_of_a_write(disturb: impl Fn(&mut World, u64)) -> (EventType, String) 
         write_primaries: None,
         overdue_skip_ms: 10_000,
     };
+
     let action = |value| Action::Write { key: "k".to_owned(), value };
     let operation = |at_ms, value| PlannedOperation { at_ms, client: 0, node: n(1), action: action(value) };
     // The first write establishes the connection that the second write uses.
     let operations: VecDeque<_> = [operation(0, 1), operation(100, 2)].into();
     clients.add(&mut world, (0, 1), settings, operations, None);
+
     let began = world.now();
     while !clients.are_done() {
         let passed = world.now() - began;
@@ -208,6 +214,7 @@ fn outcome_of_a_write(disturb: impl Fn(&mut World, u64)) -> (EventType, String) 
             clients.handle_event(&mut world, &mut recording, event);
         }
     }
+
     let line = recording.lines.trim_ascii_end().rsplit(|byte| *byte == b'\n').next().unwrap();
     let last: hearsay_checkers::Event = serde_json::from_slice(line).unwrap();
     assert_eq!(last.value, Some(2));

@@ -149,6 +149,7 @@ impl World {
             Party::Node(node) => self.nodes[node_index(node)].starts,
             Party::Client(_) => 0,
         };
+
         let number = |party| match party {
             Party::Node(node) => u64::from(node.0),
             Party::Client(slot) => (1 << 32) + u64::from(slot),
@@ -165,6 +166,7 @@ impl World {
         // packets.
         let directions = [("link there", "loose there"), ("link back", "loose back")]
             .map(|(on_streams, off_streams)| Direction::new(noise(on_streams), noise(off_streams)));
+
         let id = self.connections.add(|id| Connection {
             id,
             parties,
@@ -176,6 +178,7 @@ impl World {
             pings: 0,
             early: Vec::new(),
         });
+
         self.try_dial(id, 0);
         if matches!(dialler, Party::Node(_)) {
             let until = now + HANDSHAKE_TIMEOUT_MS * MILLISECOND;
@@ -243,6 +246,7 @@ impl World {
         if connection.ends[Side::Acceptor as usize].up {
             return;
         }
+
         let incarnation = connection.incarnations[Side::Dialler as usize];
         let from = address(dialler);
         let offer = Offer { dialler, acceptor: own, connection: id, incarnation, from, known_at: from, silent: None };
@@ -259,6 +263,7 @@ impl World {
             }
             Verdict::Contested { .. } => unreachable!("{dialler} is where it always was"),
         };
+
         connection.end(Side::Acceptor).up = true;
         node.counters.links_up += 1;
         let queues = node.unlinked.remove(&dialler).unwrap_or_default();
@@ -266,6 +271,7 @@ impl World {
             node.counters.links_down += 1;
             self.close(former, side, false);
         }
+
         self.send_frame(id, Side::Acceptor, Lane::Control, Frame::Hello, HELLO_BYTES);
         self.send_queued(id, Side::Acceptor, queues);
         if former.is_some() {
@@ -358,6 +364,7 @@ impl World {
         let (own, other) = (connection.party(side), connection.party(side.other()));
         let dialling = side == Side::Dialler && std::mem::take(&mut connection.dialling);
         self.end(id, side);
+
         let (own, other) = match (own, other) {
             (Party::Client(slot), _) => return self.notify_client(ClientEvent::Lost { slot, connection: id, reason }),
             (Party::Node(own), Party::Node(other)) => (own, other),
@@ -386,6 +393,7 @@ impl World {
             }
             down
         };
+
         if down {
             self.input(own, Input::Link { peer: other, state: Link::Down }, 0);
         }

@@ -132,6 +132,7 @@ impl World {
                     .to_owned(),
             ));
         }
+
         let node = |&id: &NodeId| Node::new(settings.clock, Noise::new(seed, "disk", &[u64::from(id.0)]));
         Ok(World {
             seed,
@@ -241,6 +242,7 @@ impl World {
                 return;
             }
         }
+
         match event {
             ConnectionEvent::Packet { connection, to, packet } => self.arrive(connection, to, packet),
             ConnectionEvent::Dial { connection, attempt } => self.try_dial(connection, attempt),
@@ -385,6 +387,7 @@ impl World {
         let Output { durable, send, reply, hang_up, addresses, events } = &mut *output;
         // Simulated links need no addresses.
         addresses.clear();
+
         for event in events.drain(..) {
             self.hash.event(&event);
             if self.log.len() < LOG_LINES_MAX {
@@ -393,18 +396,21 @@ impl World {
                 self.log_lines_omitted += 1;
             }
         }
+
         // The replica closes only links that have long been idle. No output that waits for the disk
         // needs them, so they can be closed immediately.
         for peer in hang_up.drain(..) {
             self.hash.hang_up(peer);
             self.hang_up(id, peer);
         }
+
         let node = &mut self.nodes[node_index(id)];
         if !durable.is_empty() {
             self.hash.durable(durable, node.disk.last() + 1);
             node.disk.append(std::mem::take(durable));
             self.begin_sync(id);
         }
+
         if !send.is_empty() || !reply.is_empty() {
             let mut effects = std::mem::take(&mut self.spare);
             for Send { to, lane, message } in send.drain(..) {
@@ -417,6 +423,7 @@ impl World {
                 let bytes = self.hash.reply(request_id.0, &response);
                 effects.reply.push((request_id, Box::new(response), bytes));
             }
+
             let releases_early = self.releases_early() || planted!(self.planted, AcknowledgeBeforeDurable);
             let node = &mut self.nodes[node_index(id)];
             let ticket = node.disk.last();
@@ -428,6 +435,7 @@ impl World {
                 node.counters.backpressure += u64::from(node.unreleased.len() == UNRELEASED_MAX);
             }
         }
+
         self.output = Some(output);
         self.schedule_deadline(id);
     }

@@ -191,6 +191,7 @@ impl World {
         if let Party::Node(node) = sender {
             self.nodes[node_index(node)].counters.datagrams_sent += 1;
         }
+
         let frame = Frame::Message(message.0, message.1);
         if route != Route::Open {
             let reason = if route == Route::Silent { DropReason::NobodyThere } else { DropReason::Blocked };
@@ -200,23 +201,27 @@ impl World {
             }
             return;
         }
+
         let direction = connection.direction(from);
         // Streams are split into packets, so a datagram waits for at most one of them.
         let wait_time = direction.busy_until.saturating_sub(now).min(self.wire.transmission_time(STREAM_PACKET_BYTES));
         let duration = self.wire.transmission_time(bytes);
         direction.busy_until = direction.busy_until.max(now) + duration;
         let departed = now + wait_time + duration;
+
         let (latency, lost) = self.wire.sample_latency(direction.packet_noise.at(now));
         let held = self.wire.degraded.packet(&pair, departed, bytes);
         let delays = held.map_or([Some(0), None], |held| [held.delay, held.duplicate_delay]);
         if let Some(held) = held {
             direction.busy_until = direction.busy_until.max(held.busy_until);
         }
+
         // If the datagram was duplicated, only the earlier copy is delivered.
         let delay = delays.into_iter().flatten().min().filter(|_| !lost);
         let Some(delay) = delay else {
             return self.hash.trace(|trace| trace.dropped(now, &frame, DropReason::Lost));
         };
+
         let Frame::Message(number, message) = frame else { unreachable!("made above") };
         let packet = Packet::Datagram(number, message);
         let at = departed + latency + delay;
@@ -288,6 +293,7 @@ impl World {
         let route = self.wire.route(&self.nodes, connection, from);
         let pair = directed_pair(connection, from);
         let direction = connection.direction(from);
+
         if route == Route::Open {
             let lane = queued.lane;
             let part = queued.remaining.min(PART_BYTES);
@@ -298,6 +304,7 @@ impl World {
                 direction.busy_until = direction.busy_until.max(held.busy_until);
                 arrives += held.delay.expect("a stream sends again what was lost");
             }
+
             // Frames of one lane arrive in order.
             let last = &mut direction.last_arrival[lane_index(lane)];
             let at = arrives.max(*last + 1);
@@ -306,12 +313,14 @@ impl World {
                 direction.queues.put_back(Queued { remaining: queued.remaining - part, ..queued });
                 return true;
             }
+
             let Queued { frame, bytes, .. } = queued;
             direction.in_flight += 1;
             let packet = Packet::Frame(lane, frame, bytes);
             self.queue.push(at, Event::At(ConnectionEvent::Packet { connection: id, to: from.other(), packet }));
             return true;
         }
+
         let reason = if route == Route::Silent { DropReason::NobodyThere } else { DropReason::Blocked };
         self.hash.trace(|trace| trace.dropped(now, &queued.frame, reason));
         direction.queues.put_back(queued);
@@ -406,6 +415,7 @@ impl World {
         if !direction.stalled || direction.retry != retry {
             return;
         }
+
         direction.early_retry_scheduled = false;
         if route == Route::Open && direction.in_flight > 0 && direction.queues.any_requeued() {
             // Wait until the frames still in flight are requeued too, so that order is preserved.
@@ -414,11 +424,13 @@ impl World {
             self.queue.push(now + PROBE_TIMEOUT, Event::At(ConnectionEvent::Retry { connection: id, from, retry }));
             return;
         }
+
         if route == Route::Open {
             direction.stalled = false;
             self.drain(id, from);
             return;
         }
+
         direction.retries += 1;
         direction.retry += 1;
         let retry = direction.retry;
