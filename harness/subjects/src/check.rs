@@ -65,6 +65,7 @@ async fn start_and_probe(
     let began = Instant::now();
     let started = Cluster::start(plan, directory, sandbox, DiskKind::Auto);
     let (cluster, mut died) = started.map_err(|error| trouble("start", format!("{error:#}")))?;
+
     let mut result = tokio::select! {
         setup = cluster.run_setup(within) => setup.map_err(|message| trouble("setup", message)),
         Some(node) = died.recv() => Err(exited(&cluster, node)),
@@ -73,9 +74,11 @@ async fn start_and_probe(
         result = wait_until_ready(&cluster, &mut died, within).await;
     }
     let took = began.elapsed();
+
     if result.is_ok() {
         result = write_and_read(&cluster).await;
     }
+
     // A failed sidecar may be the reason why the node did not become ready.
     if let Some(failure) = cluster.nodes().sidecar_failures().first() {
         result = match result {
@@ -83,6 +86,7 @@ async fn start_and_probe(
             Err(other) => Err(Trouble { message: format!("{}\n  {failure}", other.message), ..other }),
         };
     }
+
     let stopped = cluster.nodes().end(cluster.operator.places.subject.stop_timeout()).await;
     result.map_err(|mut trouble| {
         let client_log = log_tail(&cluster.operator.log);
@@ -131,6 +135,7 @@ async fn write_and_read(cluster: &Cluster) -> Result<(), Trouble> {
     let mut session = (cluster.operator.clients)();
     let nodes: Vec<NodeId> = cluster.operator.places.servers().collect();
     let request = |number| Request::probe(&cluster.operator.workload, "hearsay-check", number);
+
     let mut ask = async |node: NodeId, request: Request| {
         let client_error = |problem: String| {
             let message = format!("the `{}` request to {node} {problem}", request.f);
@@ -144,6 +149,7 @@ async fn write_and_read(cluster: &Cluster) -> Result<(), Trouble> {
             Err(_) => Err(client_error(format!("got no response within {} s", RESPONSE_TIMEOUT.as_secs()))),
         }
     };
+
     match *cluster.operator.workload {
         // Only the model program knows what a custom operation must return.
         WorkloadSpec::Custom(_) => return Ok(()),
@@ -157,11 +163,13 @@ async fn write_and_read(cluster: &Cluster) -> Result<(), Trouble> {
         }
         _ => {}
     }
+
     for (index, &node) in nodes.iter().enumerate() {
         // Reading from a queue removes the value, so it must be written again for each node.
         if index == 0 || request(None).data == "queue" {
             ask(nodes[0], request(Some(TEST_VALUE))).await?;
         }
+
         // Retry the read, because an eventually consistent system must pass too.
         let written = Instant::now();
         let mut read = ask(node, request(None)).await?;
@@ -169,6 +177,7 @@ async fn write_and_read(cluster: &Cluster) -> Result<(), Trouble> {
             tokio::time::sleep(POLL_INTERVAL).await;
             read = ask(node, request(None)).await?;
         }
+
         if !contains_test_value(&read) {
             let message =
                 format!("{TEST_VALUE} was written through {}, but a read through {node} returned {read}", nodes[0]);

@@ -123,11 +123,13 @@ impl Cluster {
     ) -> anyhow::Result<(Cluster, mpsc::Receiver<NodeDied>)> {
         let subject = plan.subject.as_ref().context("the plan does not specify a subject")?;
         let subject = subject.filled_in()?;
+
         let members = &Vec::from_iter(all_nodes(plan));
         let network = Arc::new(Network::create(sandbox, members).context("could not create the network")?);
         let endpoints = Endpoints::new(Arc::clone(&network), members)
             .with_settings(&plan.workload.load().settings)
             .with_initial_members(plan.cluster.members.len());
+
         let (mut disks, plain_disks) = make_disks_with(members, sandbox, disks, DiskOptions::for_plan(plan))?;
         let absolute =
             |path: &Path| std::path::absolute(path).with_context(|| format!("could not resolve the path {path:?}"));
@@ -141,6 +143,7 @@ impl Cluster {
             folders.insert(node, (disk.path().display().to_string(), files.display().to_string()));
             node_places.insert(node, NodePlaces { log: logs.join(format!("{name}.log")), disk });
         }
+
         let members =
             MemberLists::new(plan, endpoints.all().map(|(node, address)| (node, address.to_string())).collect());
         let scripts = sandbox.scratch().join("scripts");
@@ -153,9 +156,11 @@ impl Cluster {
         for &(node, _) in &places.members.all {
             places.write_files(node, &places.subject_of(node).files)?;
         }
+
         let (first, log) = (places.of(places.members.initial()[0].0), logs.join("clients.log"));
         let clients = clients::of(places.subject_of(first.node), &first, endpoints.clone(), log.clone())
             .map_err(anyhow::Error::msg)?;
+
         let (nodes, died) = Nodes::new(
             Arc::new(NodeNamespaces(Arc::clone(&network), places.subject.stop_signal)),
             start_command_factory(&places, &node_places, sandbox),
@@ -168,6 +173,7 @@ impl Cluster {
                 nodes.start(node)?;
             }
         }
+
         let workload = Arc::new(plan.workload.clone());
         let operator = Arc::new(SubjectOperator {
             places,
@@ -179,6 +185,7 @@ impl Cluster {
             nodes: nodes.clone(),
             known_versions: Default::default(),
         });
+
         let within = Duration::from_millis(plan.phases.converge_within_ms);
         let convergence = plan.expect.contains_key("eventual").then(|| (keys_of(plan), within));
         let (inspector, factory) = (Inspector::default(), ClientFactory::new(plan));

@@ -43,9 +43,11 @@ impl Inspector {
             Topic::Deliveries => ("broadcast", "read", &[NEWS][..]),
             _ => ("register", "read-local", keys),
         };
+
         // A session with a request in flight is not idle, so canceling the poll discards it.
         let open = || padded((operator.clients)(), operator.workload.load().value_bytes);
         let mut session = self.idle().remove(&node).unwrap_or_else(open);
+
         let (mut items, mut failure) = (Vec::new(), None);
         for key in keys {
             let request = Request { f, data, key: (*key).to_owned(), value: Value::Null, level: Level::One };
@@ -68,6 +70,7 @@ impl Inspector {
                 }
             }
         }
+
         self.idle().insert(node, session);
         failure.unwrap_or(Reply::Items(items))
     }
@@ -97,6 +100,7 @@ pub(crate) fn parse(
             (items, r#"the written integer, a list of such integers, null or "not-a-replica""#)
         }
     };
+
     items.ok_or_else(|| {
         let values = result.as_array().map_or(std::slice::from_ref(result), Vec::as_slice);
         let is_corrupt = |value: &&Value| !(value.is_u64() || value.is_null() || is_quoted_integer(value));

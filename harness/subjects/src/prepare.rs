@@ -44,6 +44,7 @@ fn check_programs(subject: &Subject, image: Option<(&str, &Image)>, faults: &BTr
             "the image `{reference}` has no default command that starts a server\nhelp: name the program in `start`"
         ));
     }
+
     // Each command comes with the image in which it runs.
     let mut commands: Vec<(&[String], _)> = Vec::new();
     // An earlier command may create the program.
@@ -57,6 +58,7 @@ fn check_programs(subject: &Subject, image: Option<(&str, &Image)>, faults: &BTr
             commands.push((&command[locate(command)..], image.filter(|_| is_in_image)));
         }
     }
+
     let search_path = subject.environment.get("PATH").map(String::as_str);
     for (command, image) in commands {
         // A placeholder stands for a directory that does not exist yet.

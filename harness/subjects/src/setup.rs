@@ -33,6 +33,7 @@ impl SubjectOperator {
         let first = self.places.members.initial()[0].0;
         let subject = self.places.subject_of(first);
         self.wait_until_listening(listen_within).await?;
+
         let within = subject.setup_within.duration();
         let deadline = Instant::now() + within;
         for (number, command) in (1..).zip(&subject.setup) {
@@ -45,6 +46,7 @@ impl SubjectOperator {
                 else {
                     break;
                 };
+
                 let now = Instant::now();
                 if now + RETRY_DELAY >= deadline {
                     // If the deadline cut this attempt short, the previous attempt explains more.
@@ -59,6 +61,7 @@ impl SubjectOperator {
                         output: output.unwrap_or_default(),
                     });
                 }
+
                 earlier_reason = Some(reason);
                 tokio::time::sleep(RETRY_DELAY).await;
             }

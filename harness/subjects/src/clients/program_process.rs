@@ -73,6 +73,7 @@ async fn exchange(
 ) -> Result<(), String> {
     let mut output = BufReader::new(output).take(LINE_BYTES_MAX as u64);
     let (mut unsent, mut line, mut latest) = (Vec::new(), Vec::new(), 0);
+
     while unsent.len() <= UNSENT_BYTES_MAX {
         tokio::select! {
             // Read existing output first, so that it is not mistaken for the response to the next

@@ -109,6 +109,7 @@ impl Connection for Redis {
             ("txn", _) => return self.transaction(request).await,
             _ => return Ok(unsupported(request, "Redis")),
         };
+
         // Every error closes the connection, because the server may no longer be the master.
         match (reply.map_err(classify)?, request.f) {
             (Reply::Int(0), "cas" | "release") | (Reply::Nil, "acquire") => Ok(mismatch()),
@@ -336,6 +337,7 @@ mod tests {
         let transfer = mock::request("transfer", "bank", json!(["a", "b", 1]));
         let transaction = mock::request("txn", "list", json!([["append", "k1", 5], ["append", "k2", 6]]));
         let (ok, queued) = ("+OK\r\n", "+QUEUED\r\n");
+
         let cases: [(&Request, &[&str], bool); 10] = [
             (&write, &["-READONLY You can't write against a read only replica.\r\n"], true),
             (&write, &["-NOREPLICAS Not enough good replicas to write.\r\n"], true),
@@ -353,6 +355,7 @@ mod tests {
             (&transaction, &[ok, queued, queued, ""], false),
             (&transaction, &[ok, queued, queued, "*2\r\n:1\r\n-OOM command not allowed\r\n"], false),
         ];
+
         for (request, responses, fails) in cases {
             let stream = mock::server(responses.iter().map(|response| response.as_bytes().to_vec()).collect());
             let mut redis = Redis::handshake(stream, RedisConnectionInfo::default()).await.unwrap();

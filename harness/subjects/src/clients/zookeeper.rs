@@ -117,6 +117,7 @@ impl Connection for ZooKeeper {
             ("release", _) => return Ok(failed("the session that held the lock has ended")),
             _ => return Ok(unsupported(request, "ZooKeeper")),
         };
+
         match result {
             Ok(()) => Ok(Answer::Ok(Value::Null)),
             Err(error) if is_rejection(&error) => Ok(failed(error)),

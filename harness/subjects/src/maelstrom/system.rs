@@ -94,11 +94,13 @@ impl Cluster {
         let subject = plan.subject.as_ref().context("the plan does not specify a subject")?.filled_in()?;
         let members = &plan.cluster.members;
         let network = Arc::new(Network::create(sandbox, members).context("could not create the network")?);
+
         let (data, logs) = (std::path::absolute(directory.data())?, std::path::absolute(directory.logs())?);
         let place = |node: &NodeId| {
             let log = logs.join(format!("{node}.log"));
             (*node, NodePlaces { log, disk: DiskPlace::Plain(data.join(node.to_string())) })
         };
+
         let pipes = Arc::new(Pipes { network: Arc::clone(&network), router: router.clone() });
         let disks = data.clone();
         let factory = Arc::new(move |node: NodeId| {
@@ -106,11 +108,13 @@ impl Cluster {
             let place = subject::Place { node, data: &disk, files: &disk, members: &[], member: "" };
             command(&subject, &place.command(&subject.start))
         });
+
         let (nodes, died) = Nodes::new(pipes, factory, members.iter().map(place).collect::<BTreeMap<_, _>>());
         nodes.isolate(sandbox);
         for &node in members {
             nodes.start(node)?;
         }
+
         let settle_within = Duration::from_millis(plan.phases.converge_within_ms);
         let workload = Arc::new(plan.workload.clone());
         let factory = ClientFactory::new(plan);
