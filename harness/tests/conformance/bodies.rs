@@ -154,6 +154,7 @@ fn request_timeouts(environment: &dyn Environment) {
             read(4_000, 0, 1, "a"),
         ],
     );
+
     let observed = observe(environment, &plan);
     let load_ms = plan.phases.load_ms();
     let (by_coordinator, by_client) = (observed.on("a", load_ms), observed.on("b", load_ms));
@@ -161,6 +162,7 @@ fn request_timeouts(environment: &dyn Environment) {
         assert_eq!(operation.kind(), EventType::Info, "{operation:?}");
         assert!((wanted_ms..wanted_ms + LATE_MS).contains(&operation.took_ms()), "{wanted_ms} ms: {operation:?}");
     }
+
     // The simulator keeps the second wording, because run hashes cover it.
     let timeouts = ["n2 did not respond within", "n2 did not answer within"];
     assert!(timeouts.iter().any(|message| by_client[0].error().contains(message)), "{}", by_client[0].error());

@@ -42,12 +42,14 @@ fn outside() -> ExitCode {
     if arguments.first().is_some_and(|word| word == "mode:real") {
         return enter(inside);
     }
+
     println!();
     let is_selected = |name: &str| arguments.is_empty() || arguments.iter().any(|word| name.contains(word.as_str()));
     let selected = bodies::BODIES.iter().filter(|(name, _)| is_selected(name));
     // The cases are mostly idle, so they run in parallel.
     let (alone, others): (Vec<&_>, Vec<_>) = selected.partition(|(name, _)| bodies::ALONE.contains(name));
     let (long, together): (Vec<&_>, Vec<_>) = others.into_iter().partition(|(name, _)| bodies::LONG.contains(name));
+
     let next = AtomicUsize::new(0);
     let run_in_both = |body| RUNNERS.map(|environment| run_case(body, environment));
     let worker = || {
@@ -65,6 +67,7 @@ fn outside() -> ExitCode {
         outcomes.extend(long.into_iter().map(|thread| thread.join().expect(CAUGHT)));
         outcomes
     });
+
     let count = |wanted| outcomes.iter().filter(|outcome| **outcome == wanted).count();
     let (passed, failed, skipped) = (count(Outcome::Passed), count(Outcome::Failed), count(Outcome::Skipped));
     let word = if failed == 0 { "ok" } else { "FAILED" };

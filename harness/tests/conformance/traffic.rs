@@ -133,12 +133,14 @@ pub(crate) fn datagrams(environment: &dyn Environment) {
         after_pause_ms: 0,
     };
     const ALL: [(u16, u16); 6] = [(1, 2), (1, 3), (2, 1), (2, 3), (3, 1), (3, 2)];
+
     let options = PlanOptions { heartbeat_interval_ms: 20, faults_ms: 7_000, ..PlanOptions::default() };
     let writes = (0..50).map(|step| write(1_200 + 60 * step, 1, 1, &format!("k{step}"), step + 1));
     let warm = [read(100, 0, 1, "warm"), read(100, 1, 2, "warm")];
     let operations = warm.into_iter().chain(writes).collect();
     let plan = plan(&options, vec![fault(1_000, 5_500, links(&ALL, LOST))], operations);
     let observed = observe(environment, &plan);
+
     let (mut sent, mut received) = (0, 0);
     for node in ["n1", "n2", "n3"] {
         let inside = |sample: &&Sample| sample.node == node && (1_100_000_000..5_500_000_000).contains(&sample.time);
@@ -148,6 +150,7 @@ pub(crate) fn datagrams(environment: &dyn Environment) {
         sent += grown("transport_datagrams_sent");
         received += grown("transport_datagrams_received");
     }
+
     assert!(sent >= 300, "{sent} datagrams");
     let share = 100 - 100 * received.min(sent) / sent;
     assert!((15..45).contains(&share), "{share} % of {sent} datagrams were lost, and 30 % of the packets");

@@ -55,6 +55,7 @@ fn pair(from: u16, to: u16) -> AddressPair {
 fn blocks_exactly(context: &Context, firewall: &mut dyn Firewall) {
     let ends = [node(1), node(2), node(3), node(200), Endpoint::Clients];
     let sockets = ends.map(|end| socket(context, end));
+
     let all: BTreeSet<AddressPair> =
         (0..5).flat_map(|a| (0..5).filter(move |b| a != *b).map(move |b| (a, b))).map(ends_of(&ends)).collect();
     let isolated: BTreeSet<AddressPair> =
@@ -62,9 +63,11 @@ fn blocks_exactly(context: &Context, firewall: &mut dyn Firewall) {
     let bidirectional = BTreeSet::from([pair(1, 2), pair(2, 1), (addresses::CLIENTS, pair(1, 2).0)]);
     let sets =
         [BTreeSet::from([pair(1, 2)]), bidirectional, isolated, all, BTreeSet::from([pair(2, 1)]), BTreeSet::new()];
+
     for (round, blocked) in sets.into_iter().enumerate() {
         firewall.apply(&blocked).expect("applying");
         assert_eq!(firewall.blocked().expect("reading it back"), blocked, "round {round}");
+
         let before = firewall.drops().expect("counters");
         let mut passing = Vec::new();
         for (a, from) in sockets.iter().enumerate() {
@@ -75,6 +78,7 @@ fn blocks_exactly(context: &Context, firewall: &mut dyn Firewall) {
                 }
             }
         }
+
         for (b, to) in sockets.iter().enumerate() {
             let mut wanted: BTreeSet<usize> =
                 passing.iter().filter(|(_, to)| *to == b).map(|(from, _)| *from).collect();
@@ -86,6 +90,7 @@ fn blocks_exactly(context: &Context, firewall: &mut dyn Firewall) {
                 assert!(wanted.remove(&usize::from(buffer[1])), "round {round}: {} got a blocked packet", ends[b]);
             }
         }
+
         // Once the kernel has counted a packet as dropped, it can't arrive any more.
         until("the drop counters", || {
             let drops = firewall.drops().map_err(|error| error.to_string())?;

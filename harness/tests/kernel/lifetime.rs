@@ -50,12 +50,14 @@ pub(crate) fn victim(sandbox: &Sandbox, arguments: &[String]) -> ExitCode {
             let pair = (network.node_address(nodes[0]), network.node_address(nodes[1]));
             firewall.apply(&BTreeSet::from([pair])).expect("blocking");
             fs::write(sandbox.scratch().join("file"), "content").expect("writing to the scratch directory");
+
             // Where /dev/fuse can't be opened there is no mount to leave behind.
             let disks: Vec<Disk> =
                 nodes.iter().filter_map(|node| Disk::serve(sandbox, &node.to_string()).ok()).collect();
             for disk in &disks {
                 disk.set_mode(DiskMode::Holding).expect("a disk that holds");
             }
+
             let mut children = Vec::new();
             for &node in &nodes {
                 let mut command = Command::new("sh");
@@ -66,6 +68,7 @@ pub(crate) fn victim(sandbox: &Sandbox, arguments: &[String]) -> ExitCode {
                 command.args(["-c", script, &node.to_string()]);
                 children.push(network.spawn_in_node(node, command).expect("a process in a node"));
             }
+
             print_line("up");
             wait_for_signal(&[]);
             drop((children, disks));
@@ -268,6 +271,7 @@ fn signals() -> Outcome {
     {
         let mut victim = Victim::start("count-signals", sent as u64);
         assert_eq!(victim.line(), "ready");
+
         let began = std::time::Instant::now();
         // `timeout` signals both the process and its group, which must count as one request.
         victim.signal(sent);
@@ -279,6 +283,7 @@ fn signals() -> Outcome {
             victim.supervisor.try_wait().expect("its status").is_none(),
             "the first signal is for the harness to decide on"
         );
+
         // A user who wants to force the exit repeats the signal some time later.
         until("the end by force", || {
             victim.signal(sent);

@@ -144,6 +144,7 @@ fn loses_doubles_reorders(context: &Context, mut injector: Faults) {
     };
     let fault = links_fault("f1", &[(node(1), node(2))], conditions);
     injector.inject(&fault).expect("injecting");
+
     let mut received = Vec::new();
     // Receive in batches, because the socket's buffer is small.
     for number in 0..COUNT {
@@ -152,6 +153,7 @@ fn loses_doubles_reorders(context: &Context, mut injector: Faults) {
             received.extend(link.received(Duration::from_millis(200)));
         }
     }
+
     let healed = injector.heal(&fault).expect("healing");
     assert_eq!((healed.bit, healed.healed), (Some(true), Some(true)), "{healed:?}");
     let distinct: BTreeSet<u16> = received.iter().copied().collect();
@@ -161,6 +163,7 @@ fn loses_doubles_reorders(context: &Context, mut injector: Faults) {
     assert!((140..=260).contains(&lost), "{lost} lost");
     assert!((50..=120).contains(&duplicated), "{duplicated} doubled");
     assert!(overtaken > 50, "{overtaken} overtaken");
+
     assert_eq!(healed.numbers["packets"], u64::from(COUNT));
     assert_eq!((healed.numbers["packets_lost"], healed.numbers["packets_overflowed"]), (lost as u64, 0));
     assert_eq!(healed.numbers["packets_duplicated"], duplicated as u64);

@@ -21,11 +21,13 @@ pub(crate) fn measure(sandbox: &Sandbox, arguments: &[String]) -> ExitCode {
     if arguments.first().is_some_and(|word| word == "disks") {
         return measure_disks(sandbox);
     }
+
     let count: u16 = arguments.first().and_then(|word| word.parse().ok()).unwrap_or(5);
     let nodes: Vec<NodeId> = (1..=count).map(NodeId).collect();
     let began = Instant::now();
     let _network = Network::create(sandbox, &nodes).expect("the network");
     println!("network of {count} nodes: {:.1} ms", began.elapsed().as_secs_f64() * 1e3);
+
     let mut kinds = vec![FirewallKind::Nftables];
     if Iptables::installed() {
         kinds.push(FirewallKind::Iptables);
@@ -41,11 +43,13 @@ pub(crate) fn measure(sandbox: &Sandbox, arguments: &[String]) -> ExitCode {
                 ("heal", BTreeSet::new()),
             ]);
         }
+
         for (step, set) in steps {
             let began = Instant::now();
             firewall.apply(&set).expect("applying");
             times.push((step, began.elapsed()));
         }
+
         for step in ["block", "change", "heal"] {
             let mut step_times: Vec<_> =
                 times.iter().filter(|(name, _)| *name == step).map(|(_, time)| *time).collect();
