@@ -263,6 +263,7 @@ fn version_vectors(keys: usize) {
     // Both stores are empty, so this exchange counts as a full comparison.
     exchange(&mut a, &mut b);
     a.exchanges.on_compared(B);
+
     let before = resident();
     let write = |node: &mut Node, number: usize, stamp: u8| {
         let seen: VersionVector = node.store.get(&key(number)).vector().clone();
@@ -275,6 +276,7 @@ fn version_vectors(keys: usize) {
     let write_us = average_us(&stopwatch, keys);
     let logged = b.store.log().len();
     let with_log = resident().saturating_sub(before) / keys.max(1);
+
     exchange(&mut a, &mut b);
     let settle = |a: &mut Node, b: &mut Node| {
         // A's next request reports that it has every dot. B then prunes its log in steps.
@@ -288,6 +290,7 @@ fn version_vectors(keys: usize) {
     println!(
         "memory            dcc {with_log} bytes a key, its log entry included ({logged} logged); {write_us:.2} us a write"
     );
+
     for index in 0..DIFFERING.min(keys) {
         write(&mut b, spread(index, keys), 2);
     }
@@ -295,6 +298,7 @@ fn version_vectors(keys: usize) {
     let (pages, bytes) = exchange(&mut a, &mut b);
     let seconds = stopwatch.seconds();
     assert_eq!(a.store.table().state_digest(), b.store.table().state_digest(), "the exchange repaired all of it");
+
     let payload = DIFFERING * (10 + VALUE_BYTES);
     println!(
         "version vectors   {seconds:.3} s, {pages} pages, {bytes} bytes: {:.2} times what differs",

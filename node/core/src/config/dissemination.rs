@@ -308,6 +308,7 @@ impl DisseminationConfig {
                 "an interval or timeout of hyparview is 0\nhelp: choose at least 1",
             ),
         ];
+
         match checks.iter().find(|(failed, _)| *failed) {
             Some((_, message)) => Err(ConfigError(format!("dissemination: {message}"))),
             None => Ok(()),

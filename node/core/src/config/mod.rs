@@ -272,9 +272,11 @@ impl ClusterConfig {
         let check = |valid: bool, message: &dyn Fn() -> alloc::string::String| {
             if valid { Ok(()) } else { Err(ConfigError(message())) }
         };
+
         if let Some(dissemination) = &self.dissemination {
             dissemination.validate()?;
         }
+
         let members = self.members.len();
         check(members > 0, &|| "members is empty\nhelp: list at least one node".into())?;
         check(members <= Self::MEMBERS_MAX, &|| {
@@ -288,6 +290,7 @@ impl ClusterConfig {
             check(member.0 > 0, &|| "members lists n0, but nodes are numbered from 1\nhelp: renumber the node".into())?;
             check(seen.insert(*member), &|| format!("members lists {member} twice\nhelp: remove the duplicate"))?;
         }
+
         let replication = self.replication;
         let within = |name: &str, number: u16, min: u16, max: u16| {
             let message =
@@ -302,10 +305,12 @@ impl ClusterConfig {
             )
         })?;
         within("vnodes", self.vnodes, 1, Self::VNODES_MAX)?;
+
         within("merkle_depth", self.merkle_depth.into(), 0, Self::MERKLE_DEPTH_MAX.into())?;
         check(matches!(self.merkle_fan_out, 2 | 4 | 8 | 16), &|| {
             format!("merkle_fan_out is {}, which is not supported\nhelp: choose 2, 4, 8 or 16", self.merkle_fan_out)
         })?;
+
         check(self.requests_max > 0, &|| {
             "requests_max is 0, so no client would ever be served\nhelp: choose at least 1".into()
         })?;
@@ -319,6 +324,7 @@ impl ClusterConfig {
         ] {
             check(milliseconds > 0, &|| format!("{name} is 0\nhelp: choose at least 1"))?;
         }
+
         check(self.heartbeat_timeout_ms >= self.heartbeat_interval_ms.saturating_mul(2), &|| {
             format!(
                 "heartbeat_timeout_ms is {}, less than twice heartbeat_interval_ms ({}), so one late heartbeat \
@@ -329,6 +335,7 @@ impl ClusterConfig {
                 self.heartbeat_interval_ms.saturating_mul(2)
             )
         })?;
+
         check(self.hints_bytes_max > 0 && self.hints_bytes_max <= Self::HINTS_BYTES_MAX, &|| {
             format!(
                 "hints_bytes_max is {}, which is out of range\n\
@@ -340,6 +347,7 @@ impl ClusterConfig {
         check(self.hint_replay_per_s > 0, &|| {
             "hint_replay_per_s is 0, so hints would never be delivered\nhelp: choose at least 1".into()
         })?;
+
         check(self.speculative_delay_ms != Some(0), &|| {
             "speculative_delay_ms is 0, so every read would query every replica\nhelp: choose at least 1".into()
         })?;
@@ -350,6 +358,7 @@ impl ClusterConfig {
                  help: choose a number from 50 to 99, or omit the setting"
             )
         })?;
+
         within("phi_threshold", self.phi_threshold.into(), 1, Self::PHI_THRESHOLD_MAX.into())?;
         // If a tombstone expired while its delete was in flight, the last replicas would discard
         // it.
@@ -443,6 +452,7 @@ mod tests {
             (|c| c.phi_threshold = 0, "from 1 to 32"),
             (|c| c.members.retain(|id| id.0 != 1), "n1 is not in the list of members"),
         ];
+
         for (corrupt, expected) in table {
             let mut config = valid();
             corrupt(&mut config);

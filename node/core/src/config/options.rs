@@ -41,6 +41,7 @@ impl ClusterConfig {
                 names.join(", ")
             )));
         };
+
         let invalid_value =
             || ConfigError(format!("invalid value `{value}` for {name}\nhelp: allowed values: {allowed}"));
         let number =
@@ -64,6 +65,7 @@ impl ClusterConfig {
             "speculative_delay_ms" => config.speculative_delay_ms = Some(number()?),
             _ => unreachable!("the list names it"),
         }
+
         config.validate()?;
         Ok(config)
     }
@@ -104,13 +106,16 @@ mod tests {
                 assert!(message.contains(name) && message.contains("allowed"), "{message}");
             }
         }
+
         let none = config().with_option("read_repair", "none").expect("it can be switched off");
         assert_eq!(
             none.with_option("read_repair", "blocking").map(|changed_config| changed_config.read_repair),
             Ok(ReadRepair::Blocking)
         );
+
         let set_and_unset = [("speculative_delay_ms", "5"), ("speculative_delay_ms", "")];
         assert_eq!(config().with_options(set_and_unset.into_iter()), (config(), vec![]));
+
         assert!(config().with_option("request_timeout_ms", "0").is_err());
         assert!(
             config()

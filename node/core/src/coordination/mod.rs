@@ -242,6 +242,7 @@ impl Coordinator {
         let id = P::requests_mut(self).next_operation();
         let deadline = cx.node.now.time.plus_ms(cx.node.config.request_timeout_ms);
         cx.node.timers.set(deadline, Timer::RequestTimeout(id));
+
         let retry_at = match work {
             Work::Read(_) => Some(cx.node.now.time.plus_ms(self.speculative_delay_ms(cx))),
             Work::Scan(_) => Some(cx.node.now.time.plus_ms(cx.node.config.repair_patience_ms)),
@@ -250,6 +251,7 @@ impl Coordinator {
         if let Some(at) = retry_at {
             cx.node.timers.set(at, Timer::Retry(id));
         }
+
         let operation = Operation { requester, key, deadline, retry_at, work };
         P::requests_mut(self).operations.insert(id, operation);
         id
@@ -288,6 +290,7 @@ impl Coordinator {
         let operations = P::requests(self).operations.iter();
         let ids: Vec<OperationId> =
             operations.filter(|(_, operation)| is_coordinated_here(operation)).map(|(id, _)| *id).collect();
+
         for id in ids {
             let Some(Operation { requester, key, work, .. }) = self.remove_operation::<P>(cx, id) else { continue };
             cx.node.counters.ring_requests_again += 1;
@@ -314,6 +317,7 @@ impl Coordinator {
         if self.hint_timed_out::<P>(cx, id) {
             return;
         }
+
         let Some(work) = P::requests(self).work(id) else { return };
         let (probe, message) = match work {
             Work::Write(write) => (CoverageProbe::WriteTimedOut, write.timeout_message()),
@@ -327,6 +331,7 @@ impl Coordinator {
         };
         let is_failure = planted!(cx.node.planted, TimeoutReportedAsFailed) && matches!(work, Work::Write(_));
         let kind = if is_failure { ClientErrorKind::Unavailable } else { ClientErrorKind::Timeout };
+
         cx.node.counters.hit(probe);
         cx.node.counters.requests_timed_out += 1;
         let message = format!("{message} within {} ms", cx.node.config.request_timeout_ms);

@@ -52,6 +52,7 @@ pub(super) fn serve_write<P: Policy>(
         if reject_if_not_owned(cx, &key, is_owned) {
             return;
         }
+
         let is_dropped = planted!(cx.node.planted, DroppedButAcknowledged) && in_flight >= 4;
         if !is_dropped && !P::apply(cx, key.clone(), update) {
             return cx.node.counters.note_invalid();
@@ -60,6 +61,7 @@ pub(super) fn serve_write<P: Policy>(
         // released.
         may_acknowledge(cx, &key)
     };
+
     if should_ack {
         send_data::<P>(cx, from, id, DataMessage::WriteAck);
     }
@@ -78,6 +80,7 @@ pub(super) fn serve_read<P: Policy>(
         if !can_be_fallback_for(cx, owner, key) {
             return cx.node.counters.note_invalid();
         }
+
         cx.node.counters.stand_in_reads += 1;
         let hinted = P::hinted(cx, key);
         if digest_only { ReadAnswer::Digest(hinted.digest(key, cx.node.planted)) } else { ReadAnswer::Full(hinted) }
@@ -87,6 +90,7 @@ pub(super) fn serve_read<P: Policy>(
         if reject_if_not_owned(cx, key, is_served) {
             return;
         }
+
         if !cx.membership.can_serve_reads(key) {
             cx.node.counters.replica_reads_refused += 1;
             cx.node.counters.hit(CoverageProbe::ReadRefused);
@@ -99,6 +103,7 @@ pub(super) fn serve_read<P: Policy>(
             ReadAnswer::Full(P::stored(cx, token, key))
         }
     };
+
     send_data::<P>(cx, from, id, DataMessage::ReadReply(answer));
 }
 
@@ -123,6 +128,7 @@ pub(super) fn serve_merge<P: Policy>(
         }
         rejected.push(u32::try_from(index).expect("a frame holds fewer entries"));
     }
+
     if should_ack {
         send_data::<P>(cx, from, id, DataMessage::MergeAck(rejected));
     }

@@ -106,10 +106,12 @@ impl BroadcastService {
                     continue;
                 }
             };
+
             self.count += 1;
             self.bytes += payload.0.len();
             self.inbox.push_back(Delivered { number: self.count, id: delivery.message.id, payload });
         }
+
         while self.inbox.len() > INBOX_MAX || self.bytes > INBOX_BYTES_MAX {
             let oldest = self.inbox.pop_front().expect("it is too full");
             self.bytes -= oldest.payload.0.len();

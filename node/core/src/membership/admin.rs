@@ -32,11 +32,13 @@ impl Membership {
                 share: u32::try_from((width * 10_000) >> 64).expect("at most the whole ring"),
             }
         };
+
         let pending = |range: &TokenRange| !self.topology.pending(Token(range.until)).is_empty();
         let change = &self.change;
         let comparing_with: Vec<NodeId> = change.comparing_with().into_iter().collect();
         let comparisons_total = change.comparisons as u64;
         let synced_members = change.awaited.len() - self.awaited_members().count();
+
         RingReport {
             node: self.identity,
             view: self.topology.view().0,

@@ -87,6 +87,7 @@ impl Membership {
         // owners. `natural`, below, is the ring of the owners that serve requests.
         let neighbors = topology.held().neighbours(identity);
         let (interval_ms, timeout_ms) = config.heartbeats_ms();
+
         // In a full mesh, which small clusters use, every node keeps a link to every other node.
         let is_full_mesh = config.is_full_mesh(topology.members().len());
         let mut detector = if is_full_mesh {
@@ -95,6 +96,7 @@ impl Membership {
         } else {
             FailureDetector::watching_neighbors(&neighbors, interval_ms, timeout_ms, now)
         };
+
         if config.detection == Detection::Phi {
             detector = detector.with_phi(config.phi_threshold);
         }
@@ -103,6 +105,7 @@ impl Membership {
         }
         // Planted bugs are deliberate defects that test builds can enable.
         detector.planted = cx.planted;
+
         Membership {
             identity,
             detector,

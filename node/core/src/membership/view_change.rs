@@ -178,6 +178,7 @@ impl Membership {
         let former = core::mem::replace(&mut self.topology, topology);
         let identity = self.identity;
         let was_ready = self.is_ready();
+
         let mut unsynced_ranges = BTreeMap::new();
         for range in self.topology.natural_ranges(identity) {
             let was_synced = |old: &TokenRange| {
@@ -190,6 +191,7 @@ impl Membership {
         }
         self.change.unsynced_ranges = unsynced_ranges;
         self.change.begin_view(&self.topology, identity);
+
         self.ring = self.topology.natural().clone();
         self.ring_fingerprint = view_fingerprint(&self.initial_fingerprint, self.topology.view());
         cx.counters.ring_changes += 1;
@@ -208,11 +210,13 @@ impl Membership {
             self.catching_up_from = neighbours.iter().copied().filter(|node| present.contains(node)).collect();
         }
         self.detector.on_members(&present, &neighbours);
+
         let new_members: Vec<NodeId> = self.change.non_members.intersection(&present).copied().collect();
         for node in new_members {
             self.change.non_members.remove(&node);
             self.detector.on_link(node, Link::Up, cx.now.time, &mut cx.counters, &mut cx.output.events);
         }
+
         cx.output.durable.puts.push(disk_format::ring_entry(self.topology.members()));
         if self.is_ready() {
             self.persist_caught_up(cx);
@@ -220,6 +224,7 @@ impl Membership {
                 cx.output.events.push(Event::CaughtUp);
             }
         }
+
         self.report_addresses(cx);
         cx.output.events.push(Event::Ring(self.describe_change(&former)));
     }
@@ -283,6 +288,7 @@ impl Membership {
         // Hints would be lost with this process, so a node that holds any stays in `Leaving`. That
         // phase does not block other nodes from joining or leaving.
         let is_drained = !has_hints || planted!(cx.planted, LeavesWithKept);
+
         match self.own_phase() {
             Phase::Joining
                 if change.fill_sources.is_empty()

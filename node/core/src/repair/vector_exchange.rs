@@ -48,9 +48,11 @@ impl Repair {
         let now = cx.node.now.time;
         let mut neighbors = cx.membership.topology().held().neighbours(cx.node.identity);
         neighbors.retain(|node| cx.membership.liveness(*node, now) == Liveness::Alive);
+
         let vector = self.vector.as_mut().expect("only called under the policy dcc");
         let VectorExchange { exchanges, last_peer } = &mut **vector;
         exchanges.expire(now);
+
         // Round robin: first the neighbors after the last peer, then the others.
         let is_free = |node: &&NodeId| !exchanges.is_running(**node) && !exchanges.awaits_comparison(**node);
         let mut free = neighbors.iter().filter(is_free);
@@ -62,6 +64,7 @@ impl Repair {
             *last_peer = peer;
             vector.start(cx, peer);
         }
+
         // Garbage collection: drop redundant causal metadata, and log entries that all replicas
         // have.
         let (store, durable) = (cx.storage.causal_mut(), &mut cx.node.output.durable);

@@ -223,10 +223,12 @@ fn boot_topology(
     if stored.is_none() && founders.is_member(identity) {
         return Ok(founders.clone());
     }
+
     let mut members = founders.members().clone();
     if let Some(stored) = stored {
         merge_members(&mut members, stored);
     }
+
     match (members.get(&identity).map(|member| member.phase), joining) {
         // A node that has left restarts only to inform members that missed its departure.
         (Some(_), _) => {}
@@ -245,6 +247,7 @@ fn boot_topology(
             members.insert(identity, RingMember { phase: Phase::Joining, replaces, address });
         }
     }
+
     if members == *founders.members() {
         return Ok(founders.clone());
     }

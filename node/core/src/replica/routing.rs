@@ -50,6 +50,7 @@ impl Replica {
             let error = ClientError { kind: ClientErrorKind::Unavailable, message };
             return self.node.output.reply.push((request_id, ClientResponse::Failed(error)));
         }
+
         let mut write = |key, value, options, context| {
             let write = ClientWrite { key, value, options, context };
             self.with_coordinator(|coordinator, cx| coordinator.on_client_write(cx, request_id, write));
@@ -108,6 +109,7 @@ impl Replica {
                 self.with_coordinator(|_, cx| local_scan(cx, after.as_ref(), limit as usize))
             }
         };
+
         self.node.reply(request_id, response);
     }
 
@@ -122,6 +124,7 @@ impl Replica {
             PeerMessage::InView { view, message } => (view, *message),
             message => (View::INITIAL, message),
         };
+
         // Accept ring messages from joining nodes, which are still unknown. Also accept messages
         // from nodes that left, which may not know it yet and may have requests in flight.
         let is_allowed = self.membership.topology().phase(from).is_some() || matches!(message, PeerMessage::Ring(_));
@@ -132,6 +135,7 @@ impl Replica {
             return self.node.counters.note_invalid();
         }
         self.membership.on_heard(&mut self.node, from, &message);
+
         let of_other_policy = match &message {
             PeerMessage::Heartbeat
             | PeerMessage::Dissemination(_)
@@ -144,12 +148,14 @@ impl Replica {
         if of_other_policy {
             return self.node.counters.note_invalid();
         }
+
         if message.is_about_owners() && view != self.membership.topology().view() {
             let served = planted!(self.node.planted, OtherViewServed) && !matches!(message, PeerMessage::Sync(_));
             if !served {
                 return self.membership.on_other_view(&mut self.node, from);
             }
         }
+
         if self.storage.is_dcc() && message.is_about_owners() {
             self.storage.causal_mut().note_contact();
         }
@@ -197,9 +203,11 @@ impl Replica {
             }
             return self.membership.on_non_member_link(peer, state);
         }
+
         self.membership.on_link(&mut self.node, peer, state);
         self.drive_repair(|repair, cx| repair.on_link(cx, peer, state));
         self.with_gossip(|gossip, cx| gossip.on_dissemination(cx, DisseminationInput::Link { peer, state }));
+
         if state == Link::Up {
             self.membership.on_ring_link(&mut self.node, peer);
             self.handoff.on_linked(&mut self.node, peer);

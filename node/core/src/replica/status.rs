@@ -40,6 +40,7 @@ impl Replica {
                 Some(_) => 1,
             }
         };
+
         let mut counters = Vec::new();
         let bytes = match self.causal_store() {
             None => self.storage.lww().table.weighted_digests(weight),
@@ -50,6 +51,7 @@ impl Replica {
                 table.weighted_digests(weight)
             }
         };
+
         let (groups, _) = bytes.as_chunks::<8>();
         let balance = |(number, bytes): (usize, &[u8; 8])| (format!("balance_{number:02}"), u64::from_be_bytes(*bytes));
         counters.extend(groups.iter().enumerate().map(balance));
@@ -76,6 +78,7 @@ impl Replica {
             counters.extend(self.repair.rateless_counters().named().map(|(name, count)| (name.into(), count)));
         }
         counters.insert("requests_in_work".into(), self.coordinator.in_flight() as u64);
+
         let (keys, state_digest) = match self.causal_store() {
             None => (self.storage.lww().table.len(), self.storage.lww().table.state_digest()),
             Some(store) => {
@@ -87,6 +90,7 @@ impl Replica {
                 (store.table_ref().len(), store.table_ref().state_digest())
             }
         };
+
         if let Some(layer) = self.gossip.dissemination() {
             counters.extend(layer.counters().named().map(|(name, count)| (format!("dissemination_{name}"), count)));
             counters.insert("dissemination_neighbours".into(), layer.peers().len() as u64);
@@ -94,12 +98,14 @@ impl Replica {
             counters.insert("dissemination_entries".into(), layer.state_size() as u64);
             counters.insert("dissemination_flaws".into(), u64::from(layer.flaw().is_some()));
         }
+
         if let Some(plane) = self.gossip.metadata_plane() {
             counters.extend(plane.counters().by_name().map(|(name, count)| (format!("metadata_{name}"), count)));
             counters.insert("metadata_members".into(), plane.map().members().count() as u64);
             counters.insert("metadata_options".into(), plane.map().options_len() as u64);
             counters.insert("metadata_root".into(), plane.map().root());
         }
+
         let (mut records, mut bytes) = (0, 0);
         for (owner, queued, queued_bytes) in self.handoff.queues().pending() {
             counters.insert(format!("hints_pending_{owner}"), queued);
@@ -112,6 +118,7 @@ impl Replica {
             counters.insert(format!("read_repair_bytes_to_{replica}"), *bytes);
         }
         counters.extend([("hints_pending".into(), records), ("hints_pending_bytes".into(), bytes)]);
+
         let overlay = self.gossip.overlay_report(&self.node, 1).filter(|report| !report.is_full).map(Box::new);
         StatusReport { keys: keys as u64, state_digest, counters, overlay, ..self.brief_status() }
     }

@@ -70,11 +70,13 @@ impl LwwStore {
         let token = Token::of_key(&key);
         let stored = self.table.get_at(token, &key);
         assert!(stored.is_some() || self.table.range_of(token).is_some(), "a version for a key of a foreign range");
+
         if stored.is_none() && version.is_expired(wall, self.grace_ns) {
             counters.tombstones_refused += 1;
             counters.hit(CoverageProbe::TombstoneRefused);
             return false;
         }
+
         if let Some(stored) = stored
             && stored.stamp == version.stamp
             && *stored != version
@@ -86,6 +88,7 @@ impl LwwStore {
             counters.hit(if *stored == version { CoverageProbe::VersionAgain } else { CoverageProbe::VersionOlder });
             return false;
         }
+
         if !(planted!(self.table.planted(), UpdateNotLogged) && stored.is_some()) {
             durable.put(disk_format::data_key(&key), disk_format::data_value(&version));
         }
@@ -107,10 +110,12 @@ impl LwwStore {
                 expired.push(key.clone());
             }
         }
+
         self.sweep_after = if examined == SWEEP_KEYS { last.cloned() } else { None };
         if self.sweep_after.is_some() {
             counters.hit(CoverageProbe::SweepInPieces);
         }
+
         for key in expired {
             let store_key = disk_format::data_key(&key);
             // Deletes are applied after puts, so this also overrides a put in the same output.

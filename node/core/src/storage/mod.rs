@@ -68,6 +68,7 @@ impl Storage {
         if !versions.is_empty() {
             counters.hit(CoverageProbe::BootWithData);
         }
+
         let mut unowned = VecDeque::new();
         for (key, version) in versions {
             if topology.held().is_replica(identity, &key) {
@@ -162,6 +163,7 @@ impl Storage {
         }
         #[cfg(feature = "planted-bugs")]
         self.drop_too_early(topology, identity, durable);
+
         let Some(store) = &mut self.causal else { return };
         let members = causal_members(topology, identity);
         if let Some(missed) = topology.missed_since(former, identity) {

@@ -64,6 +64,7 @@ pub(crate) fn decode(recovered: RecoveredState, conflict: Conflict) -> Result<St
                  catches up from the other replicas"
             ))
         };
+
         match store_key.split_first() {
             Some((&DATA, _)) if conflict == Conflict::Dcc && store_value.first() == Some(&FORMAT) => {
                 return Err(policy_mismatch("lww"));

@@ -73,6 +73,7 @@ impl Policy for Siblings {
             Ok(context) => Some(context.vector),
             Err(error) => return Err(cx.node.counters.refuse(CoverageProbe::ContextRefused, format!("{error}"))),
         };
+
         if write.reach.usable.is_empty() {
             coordinator.write_by_proxy(cx, write, value, seen)
         } else if cx.can_create_dots(&write.key) {

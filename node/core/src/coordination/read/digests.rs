@@ -101,6 +101,7 @@ pub(in crate::coordination) fn difference<'a, V: Joinable + 'a>(
     if planted!(planted, OldestWins) {
         joined = answered.clone().map(|(_, answer)| answer).find(|a| a.differs(&joined)).cloned().unwrap_or(joined);
     }
+
     let mut difference = Difference { joined, ..Difference::default() };
     for (node, answer) in answered {
         if !answer.differs(&difference.joined) {
@@ -152,6 +153,7 @@ impl<V: Joinable> ReadState<V> {
         let double_counted =
             usize::from(planted!(self.planted, SpeculativeCountsTwice) && self.retried && full_answers > 0);
         let is_full = |answer: &Answer<V>| matches!(answer, Answer::Given(ReadAnswer::Full(_)));
+
         if !self.merging {
             let has_answered = |answer: &Answer<V>| is_full(answer) || is_digest(answer);
             if full_answers + digests + double_counted < self.needed
@@ -159,6 +161,7 @@ impl<V: Joinable> ReadState<V> {
             {
                 return Step::Wait;
             }
+
             let Some(first) = self.first_full() else {
                 // The replica asked for the value is silent or has not caught up.
                 let asked = self.answers.values().any(|answer| *answer == Answer::FullAsked);
@@ -169,6 +172,7 @@ impl<V: Joinable> ReadState<V> {
             }
             self.merging = true;
         }
+
         if full_answers + double_counted < self.needed || self.count_primaries_where(is_full) < self.primaries {
             return if digests == 0 { Step::Wait } else { self.ask_full(self.nodes_where(is_digest).collect()) };
         }

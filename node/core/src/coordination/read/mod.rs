@@ -93,6 +93,7 @@ impl Coordinator {
         if planted!(cx.node.planted, ReadPrimariesIgnored) {
             primaries = 0;
         }
+
         let own = replicas.contains(&cx.node.identity) && cx.membership.can_serve_reads(&key);
         if !own && replicas.contains(&cx.node.identity) {
             cx.node.counters.hit(CoverageProbe::OwnCopyLeftOut);
@@ -102,6 +103,7 @@ impl Coordinator {
         let mut uncontacted: Vec<NodeId> = replicas.into_iter().filter(|node| *node != cx.node.identity).collect();
         // Shuffle for each read to spread load and staleness over the replicas.
         uncontacted.shuffle(&mut self.read_order);
+
         let usable = usize::from(own) + uncontacted.iter().filter(|node| cx.is_usable(**node)).count();
         if usable < primaries {
             cx.node.counters.hit(CoverageProbe::ReadUnavailable);
@@ -112,6 +114,7 @@ impl Coordinator {
             return Err(unavailable(cx, options.level, "", needed, usable + fallbacks.len()));
         }
         uncontacted.extend(fallbacks.iter().map(|fallback| fallback.node));
+
         let mut work = ReadState::<P> {
             needed,
             primaries,
@@ -127,6 +130,7 @@ impl Coordinator {
             cx.node.counters.replica_reads += 1;
             work.answers.insert(cx.node.identity, Answer::Given(ReadAnswer::Full(P::stored(cx, token, &key))));
         }
+
         let mut asks = Vec::new();
         while work.answers.len() < needed {
             let node = next_replica(cx, &work).expect("enough usable replicas were counted above");
@@ -135,6 +139,7 @@ impl Coordinator {
             work.answers.insert(node, if digest_only { Answer::DigestAsked } else { Answer::FullAsked });
             asks.push((node, digest_only));
         }
+
         let id = self.start_operation(cx, requester, key, Work::Read(work));
         for (node, digest_only) in asks {
             self.ask_replica::<P>(cx, id, node, digest_only);
@@ -178,6 +183,7 @@ impl Coordinator {
         if matches!(&answer, ReadAnswer::Full(value) if !value.is_valid_state(cx, key)) {
             return cx.node.counters.note_invalid();
         }
+
         let (_, read) = self.read_in_flight::<P>(id).expect("looked up above");
         if read.repair.is_some() {
             cx.node.counters.note_late(CoverageProbe::ReplyDuringRepair);

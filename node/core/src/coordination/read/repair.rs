@@ -40,6 +40,7 @@ impl Coordinator {
             cx.node.counters.hit(CoverageProbe::MismatchGone);
             return self.answer_read(cx, id, joined);
         }
+
         let read_repair = match cx.node.config.read_repair {
             ReadRepair::Blocking if planted!(cx.node.planted, RepairAfterAnswer) => ReadRepair::Async,
             configured => configured,
@@ -65,6 +66,7 @@ impl Coordinator {
                     cx.node.counters.hit(CoverageProbe::RepairNeedsNoWait);
                     return self.answer_read(cx, id, repair.joined);
                 }
+
                 read.repair = Some(repair);
                 cx.node.counters.read_repairs_blocking += 1;
                 cx.node.counters.hit(CoverageProbe::RepairWaits);

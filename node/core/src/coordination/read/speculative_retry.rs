@@ -77,17 +77,20 @@ impl Coordinator {
         let next = next_replica(cx, read);
         let silent = || read.silent().into_iter().filter(|node| cx.is_usable(*node)).collect();
         let asks: Vec<NodeId> = next.map_or_else(silent, |node| alloc::vec![node]);
+
         let (_, read) = self.read_in_flight::<P>(id).expect("looked up above");
         read.uncontacted.retain(|node| Some(*node) != next);
         read.answers.extend(asks.iter().map(|node| (*node, Answer::FullAsked)));
         read.retried = true;
         let (needed, hopeful) = (read.needed, read.possible_answers());
+
         cx.node.counters.speculative_reads += asks.len() as u64;
         if !asks.is_empty() {
             let is_further = next.is_some();
             cx.node.counters.hit(if is_further { CoverageProbe::ReadWidened } else { CoverageProbe::ReadAskedAgain });
         }
         asks.into_iter().for_each(|node| self.ask_replica::<P>(cx, id, node, false));
+
         if hopeful < needed {
             cx.node.counters.hit(CoverageProbe::ReadGivenUp);
             let message = format!(
@@ -96,6 +99,7 @@ impl Coordinator {
             let error = cx.node.counters.error(ClientErrorKind::Unavailable, message);
             return self.finish::<P>(cx, id, ClientResponse::Failed(error));
         }
+
         self.advance_read::<P>(cx, id);
     }
 }

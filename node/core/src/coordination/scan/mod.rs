@@ -129,6 +129,7 @@ impl Coordinator {
             return Err(unavailable(cx, level, "of all ", needed, needed.saturating_sub(1)));
         };
         let requests: Vec<(NodeId, KeyRange)> = chosen.into_iter().map(|node| (node, pages.contact(node))).collect();
+
         let work = ScanState {
             pages,
             level,
@@ -142,6 +143,7 @@ impl Coordinator {
             is_starting: false,
             repair: None,
         };
+
         // A scan has no single key.
         let id = self.start_operation(cx, requester, Key(Vec::new()), Work::Scan(work));
         self.ask_for_pages::<P>(cx, id, requests);
@@ -169,6 +171,7 @@ impl Coordinator {
         if let Some(message) = refusal {
             return Err(cx.node.counters.error(ClientErrorKind::Refused, message));
         }
+
         let needed = check_level(cx, level, false, "")?;
         self.check_capacity(cx)?;
         Ok(needed)
@@ -251,6 +254,7 @@ impl Coordinator {
         if !scan.reading.is_empty() || !scan.unread.is_empty() {
             return;
         }
+
         let (limit, mut rows, mut bytes) = (scan.limit, scan.rows.len(), scan.bytes);
         let decided = scan.pages.decide(
             |key| cx.membership.ring().replicas(key).to_vec(),
@@ -261,6 +265,7 @@ impl Coordinator {
             },
         );
         scan.bytes = bytes;
+
         for (key, mut difference) in decided {
             let nodes = difference.take_stale_replicas(
                 difference.joined.is_expired_tombstone(cx.node.now.wall, cx.storage.lww().grace_ns),
@@ -269,6 +274,7 @@ impl Coordinator {
                 scan.unread.push(key);
                 continue;
             }
+
             let (joined, holders) = (difference.joined, difference.holders.len());
             if !joined.is_absent() {
                 scan.rows.insert(key.clone(), joined.clone().response(&key));
@@ -279,6 +285,7 @@ impl Coordinator {
                 scan.stale_keys.insert(key, StaleKey { joined, holders, nodes });
             }
         }
+
         if scan.unread.is_empty() { self.finish_or_request_more::<P>(cx, id) } else { self.read_undecided::<P>(cx, id) }
     }
 
@@ -309,10 +316,12 @@ impl Coordinator {
                 return;
             }
             let Some(key) = scan.unread.pop() else { break };
+
             scan.reading.insert(key.clone());
             scan.is_starting = true;
             let (level, needed) = (scan.level, scan.pages.needed());
             cx.node.counters.scan_reads += 1;
+
             let token = cx.membership.ring().token(&key);
             let admitted =
                 Admitted { token, replicas: cx.membership.ring().replicas_at(token).to_vec(), needed, primaries: 0 };
@@ -324,6 +333,7 @@ impl Coordinator {
                 scan.is_starting = false;
             }
         }
+
         // All reads may have completed immediately.
         if self.scan_in_flight::<P>(id).is_some_and(|scan| scan.reading.is_empty()) {
             self.resume_after_reads::<P>(cx, id);
@@ -346,6 +356,7 @@ impl Coordinator {
             ClientResponse::Siblings { values, .. } if values.is_empty() => {}
             row => drop(scan.rows.insert(key, row)),
         }
+
         if scan.is_starting {
             return;
         }

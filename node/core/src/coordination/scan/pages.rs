@@ -119,6 +119,7 @@ impl<V: Joinable> ScanPages<V> {
         let Some(pages) = self.nodes.get_mut(&node).filter(|pages| pages.asked.as_ref() == Some(from)) else {
             return false;
         };
+
         match answer {
             ScanAnswer::CatchingUp => pages.catching_up = true,
             ScanAnswer::Page { entries, more } => {
@@ -134,6 +135,7 @@ impl<V: Joinable> ScanPages<V> {
                 pages.entries.extend(entries.into_iter().filter(|(key, _)| !self.decided.covers(key)));
             }
         }
+
         pages.asked = None;
         true
     }
@@ -162,6 +164,7 @@ impl<V: Joinable> ScanPages<V> {
         let mut frontier = self.frontier();
         let keys = self.nodes.values().flat_map(|pages| pages.entries.keys());
         let keys: BTreeSet<Key> = keys.filter(|key| frontier.covers(key)).cloned().collect();
+
         let mut all = Vec::new();
         for key in keys {
             let answers: Vec<(NodeId, &V)> = replicas(&key)
@@ -170,6 +173,7 @@ impl<V: Joinable> ScanPages<V> {
                 .filter(|(_, pages)| !pages.catching_up && pages.covered.covers(&key))
                 .map(|(node, pages)| (node, pages.entries.get(&key).unwrap_or(&absent)))
                 .collect();
+
             let difference = difference(answers.into_iter(), self.planted);
             let stop = is_page_full(&key, &difference);
             let behind = KeyBound::behind(&key);
@@ -179,6 +183,7 @@ impl<V: Joinable> ScanPages<V> {
                 break;
             }
         }
+
         for (_, pages) in &mut self.nodes {
             pages.entries.retain(|key, _| !frontier.covers(key));
         }

@@ -55,6 +55,7 @@ impl Coordinator {
         if stale_keys.is_empty() || cx.node.config.read_repair == ReadRepair::None {
             return self.answer_scan::<P>(cx, id);
         }
+
         let mut repair = ScanRepair::<P> { needed, sent: NodeMap::new(), missing: BTreeMap::new() };
         for (key, StaleKey { joined, mut holders, nodes }) in stale_keys {
             let bytes = entry_bytes(&key, &joined) as u64;
@@ -73,9 +74,11 @@ impl Coordinator {
                 repair.missing.insert(key, needed - holders);
             }
         }
+
         for (node, entries) in &repair.sent {
             send_data::<P>(cx, *node, id, DataMessage::Merge(entries.clone()));
         }
+
         if repair.missing.is_empty() || cx.node.config.read_repair == ReadRepair::Async {
             return self.answer_scan::<P>(cx, id);
         }
@@ -104,6 +107,7 @@ impl Coordinator {
         if cx.handoff.on_acknowledged(cx.node, from, id, rejected) {
             return self.proxy_actors.retire_for(from);
         }
+
         let Some(scan) = self.scan_in_flight::<P>(id) else {
             return cx.node.counters.note_late(CoverageProbe::AckLate);
         };
@@ -111,6 +115,7 @@ impl Coordinator {
         let Some((entries, repair)) = repaired else {
             return cx.node.counters.note_unexpected(CoverageProbe::AckUnexpected);
         };
+
         for (key, _) in entries {
             if let Some(missing) = repair.missing.get_mut(&key) {
                 *missing -= 1;
@@ -119,6 +124,7 @@ impl Coordinator {
                 }
             }
         }
+
         if repair.missing.is_empty() {
             self.answer_scan::<P>(cx, id);
         }

@@ -95,6 +95,7 @@ impl Coordinator {
         if !serves_token(cx, Token::of_key(&key)) {
             return cx.node.counters.note_not_owned();
         }
+
         let write = AdmittedWrite {
             requester: Requester::Peer(from, operation),
             reach: reachable_replicas(cx, &key),

@@ -151,11 +151,13 @@ impl Coordinator {
             let message = format!("the value has {length} bytes: choose one of at most {} bytes", Value::LENGTH_MAX);
             return Err(cx.node.counters.refuse(CoverageProbe::SizeRefused, message));
         }
+
         let WriteOptions { level, primaries, durable } = write.options;
         let admitted = self.admit(cx, &write.key, RequestedLevels { level, primaries, durable, is_write: true })?;
         let any = level == Level::Any && primaries.is_none() && durable.is_none();
         let mut needed = RequiredAcks { all: admitted.needed, primaries: admitted.primaries, any };
         let reach = classify_replicas(cx, &write.key, &admitted.replicas);
+
         if planted!(cx.node.planted, StandInCountsAsPrimary) {
             needed.primaries = 0;
         }
@@ -163,6 +165,7 @@ impl Coordinator {
         if are_hints_counted || planted!(cx.node.planted, DeadReplicaCounts) {
             needed.all = needed.all.saturating_sub(reach.dead_without_fallback().len()).max(1);
         }
+
         check_reachable(cx, &reach, write.options, needed)?;
         P::write(self, cx, AdmittedWrite { requester, key: write.key, needed, reach }, write.value, &write.context)
     }
@@ -189,6 +192,7 @@ impl Coordinator {
             let level = if needed.any { Level::Any } else { Level::of(needed.all) };
             return Err(unavailable(cx, level, "", needed.all, 0));
         }
+
         // From here on nothing but `Written` or `Timeout` may be answered.
         if !reach.dead.is_empty() {
             cx.node.counters.hit(CoverageProbe::WriteSkipsDead);
@@ -197,6 +201,7 @@ impl Coordinator {
         if !is_replica {
             cx.node.counters.hit(CoverageProbe::WriteFromOutside);
         }
+
         let (asked, acknowledged) = (reach.asked(), BTreeSet::new());
         let mut pending = cx.membership.pending_owners(&key);
         if planted!(cx.node.planted, PendingNotWritten) {
@@ -204,6 +209,7 @@ impl Coordinator {
         }
         cx.node.counters.ring_pending_writes += pending.len() as u64;
         let (to, pending_owners) = (asked.clone(), pending.clone());
+
         let mut work = WriteState::<P> { needed, asked, acknowledged, pending, update: update.clone() };
         if planted!(cx.node.planted, PendingCounts) {
             work.asked.extend(work.pending.drain(..).map(|node| (node, node)));
@@ -211,6 +217,7 @@ impl Coordinator {
         if planted!(cx.node.planted, ReplicaCountedTwice) && is_replica {
             work.acknowledged.insert(NodeId(0));
         }
+
         let id = self.start_operation(cx, requester, key.clone(), Work::Write(work));
         let mut own_copy_counts = is_replica && cx.membership.has_synced(&key);
         for (node, owner) in to {
@@ -221,6 +228,7 @@ impl Coordinator {
                     cx.store_hint(owner, &key, update.clone().into(), HintKind::Fallback) == HintOutcome::Kept;
             }
         }
+
         for node in pending_owners {
             if node != cx.node.identity {
                 send_update::<P>(cx, id, node, node, key.clone(), update.clone());
@@ -231,6 +239,7 @@ impl Coordinator {
         if is_replica && !is_stored {
             P::apply(cx, key, update);
         }
+
         if own_copy_counts {
             self.on_write_ack::<P>(cx, cx.node.identity, id);
         }

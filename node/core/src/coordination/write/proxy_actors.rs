@@ -102,6 +102,7 @@ impl Coordinator {
         let mut update = cx.handoff.queues().joined(&write.key).unwrap_or_default();
         // A delete without a context removes every value that its coordinator has.
         let seen = seen.unwrap_or_else(|| update.container.vector().clone());
+
         let unseen = || update.container.values().iter().filter(|(dot, _)| !seen.contains(*dot));
         let bytes: usize = unseen().map(|(_, value)| value.0.len()).sum();
         let bytes = bytes + value.as_ref().map_or(0, |value| value.0.len());
@@ -112,11 +113,13 @@ impl Coordinator {
                 &format!("and for later it keeps {SIBLINGS_MAX} values of {bytes_max} bytes"),
             ));
         }
+
         let (identity, incarnation, view) = (cx.node.identity, cx.node.incarnation, cx.membership.topology().view());
         let dot = self.proxy_actors.next(&preference_list, identity, incarnation, view);
         let former: Vec<Dot> = update.container.dots().chain([dot]).collect();
         update.container.write(&seen, dot, value);
         update.add_valueless_dots(former);
+
         // Fallback copies are not subject to the hint window.
         let kind = if hint_suffices { HintKind::Hint } else { HintKind::Fallback };
         let mut stored = 0;
@@ -130,6 +133,7 @@ impl Coordinator {
             return Err(proxy_write_error(cx, "and there is no room for a hint"));
         }
         self.proxy_actors.commit(&preference_list, dot);
+
         if !hint_suffices {
             return self.replicate::<Siblings>(cx, write, update, true);
         }

@@ -252,6 +252,7 @@ impl Dissemination {
             planted: self.planted,
         };
         let result = work(&mut self.membership, &mut context);
+
         let (protocol, _, mut context) = self.context(now, effects);
         for (peer, change) in changes {
             match change {
@@ -283,6 +284,7 @@ impl Dissemination {
             self.counters.messages_invalid += 1;
             return;
         }
+
         match message {
             DisseminationMessage::HyParView(message) => {
                 let is_valid = self

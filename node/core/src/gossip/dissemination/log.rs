@@ -98,6 +98,7 @@ impl MessageLog {
             self.windows.remove(&oldest.expect("the table is full"));
             self.given_up += 1;
         }
+
         self.uses += 1;
         let window = self.windows.entry(origin).or_default();
         window.used = self.uses;
@@ -106,6 +107,7 @@ impl MessageLog {
         }
         let Err(position) = window.above.binary_search(&id.sequence) else { return false };
         window.above.insert(position, id.sequence);
+
         // Slide the window so that it spans at most `SPAN` numbers, and abandon older gaps.
         let lowest = id.sequence.saturating_sub(SPAN - 1);
         if lowest > window.base {
@@ -114,6 +116,7 @@ impl MessageLog {
             window.above.drain(..passed);
             window.base = lowest;
         }
+
         // Advance `base` past the numbers that were received without a gap.
         let mut next = window.base;
         let contiguous = window

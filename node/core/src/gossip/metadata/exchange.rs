@@ -81,6 +81,7 @@ impl MetadataMap {
             let bucket = u8::try_from(bucket).expect("there are 256 buckets");
             let mut page = Page { bucket, after: None, until: None, names: Vec::new() };
             bytes += 8;
+
             for (name, hash) in names {
                 let cost = name.bytes() + 10;
                 // If the message is full, end the page here and continue the bucket in a new one.
@@ -95,12 +96,14 @@ impl MetadataMap {
                 bytes += cost;
                 page.names.push((name.clone(), hash));
             }
+
             pages.push(page);
             if bytes > BYTES_MAX {
                 messages.push(core::mem::take(&mut pages));
                 bytes = 0;
             }
         }
+
         if !pages.is_empty() {
             messages.push(pages);
         }
@@ -115,6 +118,7 @@ impl MetadataMap {
             asked[usize::from(page.bucket)] = true;
         }
         let own_buckets = self.in_buckets(&asked);
+
         let (mut records, mut wanted) = (Vec::new(), Vec::new());
         for page in pages {
             for (name, hash) in &page.names {
@@ -122,6 +126,7 @@ impl MetadataMap {
                     wanted.push(name.clone());
                 }
             }
+
             let covered = |name: &Name| {
                 page.after.as_ref().is_none_or(|after| name > after)
                     && page.until.as_ref().is_none_or(|until| name <= until)
@@ -134,6 +139,7 @@ impl MetadataMap {
                 records.push(((*name).clone(), self.get(name).expect("it is held").clone()));
             }
         }
+
         answer.replies = self.split_into_messages(records, wanted);
     }
 

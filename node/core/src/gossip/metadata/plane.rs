@@ -129,6 +129,7 @@ impl Plane {
         for (name, record) in recovered {
             counters.records_refused += u64::from(map.merge(name, record) == Merged::Refused);
         }
+
         let phase_ms = 1 + rng.next_u64() % interval_ms.max(1);
         let next_exchange = now.plus_ms(phase_ms);
         let to_collect = BTreeSet::new();
@@ -136,6 +137,7 @@ impl Plane {
         let left: Vec<NodeId> =
             plane.map.members().filter(|(member, _)| has_left(member)).map(|(member, _)| member.node).collect();
         plane.to_collect.extend(left.into_iter().map(|node| (now.plus_ms(LEFT_KEPT_MS), node)));
+
         let mut effects = PlaneEffects::default();
         match plane.map.member(identity).cloned() {
             _ if plane.is_out() => {}
@@ -150,6 +152,7 @@ impl Plane {
             Some(configured) if configured == plane.own => effects.changed.push(Name::Member(identity)),
             _ => plane.announce_own(&mut effects),
         }
+
         plane.account(&effects);
         (plane, effects)
     }
@@ -185,12 +188,14 @@ impl Plane {
         if self.is_out() {
             return effects;
         }
+
         let before = self.own.clone();
         change(&mut self.own);
         (self.own.node, self.own.incarnation) = (self.identity, before.incarnation);
         if self.own == before {
             return effects;
         }
+
         let forward = self.own.state > before.state;
         // Overwriting the state allows a comparison of all other fields.
         let rest = |member: &Member| Member { state: MemberState::Joining, ..member.clone() };
@@ -199,6 +204,7 @@ impl Plane {
         } else {
             self.raise_incarnation(&mut effects);
         }
+
         self.refute(&mut effects);
         self.account(&effects);
         effects
@@ -313,6 +319,7 @@ impl Plane {
                 effects.changed.push(Name::Member(node));
             }
         }
+
         let mut peer = None;
         if self.next_exchange <= now {
             self.next_exchange = now.plus_ms(self.interval_ms);
@@ -322,6 +329,7 @@ impl Plane {
                 effects.send.push(self.map.begin_exchange());
             }
         }
+
         self.account(&effects);
         (effects, peer)
     }

@@ -163,11 +163,13 @@ impl Gossip {
             }
             cx.node.output.durable.puts.push(disk_format::metadata_entry(name, record));
         }
+
         if let Some(peer) = peer {
             for message in effects.send {
                 cx.membership.send(cx.node, peer, Lane::Control, PeerMessage::Metadata(message));
             }
         }
+
         if effects.changed.iter().any(|name| matches!(name, Name::Option(name) if ClusterConfig::is_option(name))) {
             self.apply_options(cx);
         }
@@ -247,6 +249,7 @@ impl Gossip {
                 Event::CatchingUp | Event::CaughtUp | Event::Ring(_) | Event::Warning(_) => {}
             }
         }
+
         // Each failure mark and its refutation cost every node a write. Under load, that makes more
         // links fail, which causes more marks. A large cluster therefore waits for a suspicion
         // timeout before it marks a peer, as SWIM does. With a replication factor of 1, the peer is
@@ -262,6 +265,7 @@ impl Gossip {
                 service.suspects.insert(peer, cx.node.now.time);
             }
         }
+
         if !down.is_empty() {
             self.with_plane(cx, |plane, _| plane.mark_down(&down));
         }

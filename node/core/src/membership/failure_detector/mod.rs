@@ -267,6 +267,7 @@ impl FailureDetector {
         if traffic == Traffic::Use {
             state.last_used_at = now;
         }
+
         if planted!(self.planted, DeadForEver) && state.reported_up == Some(false) {
             return;
         }
@@ -316,6 +317,7 @@ impl FailureDetector {
     ) {
         let (forgets_idle_peers, planted, phi) = (self.forgets_idle_peers, self.planted, self.phi_threshold.is_some());
         let Some(state) = self.watch_peer(peer) else { return };
+
         // The other end closes idle links, which is not a failure. Using half of the idle timeout
         // allows for messages in flight.
         let unused = state.linked && now.since_ms(state.last_used_at) > IDLE_LINK_TIMEOUT_MS / 2;
@@ -323,6 +325,7 @@ impl FailureDetector {
             self.peers.remove(&peer);
             return;
         }
+
         state.dialing_since = None;
         match link {
             Link::Up if planted!(planted, DeadForEver) && state.reported_up == Some(false) => {
@@ -345,6 +348,7 @@ impl FailureDetector {
                 state.failed_at = Some(now);
             }
         }
+
         report_change(peer, state, link == Link::Up, counters, events);
     }
 
@@ -367,6 +371,7 @@ impl FailureDetector {
             counters.hit(CoverageProbe::OwnPause);
         }
         self.last_tick = now;
+
         let mut round = HeartbeatActions::default();
         for (id, peer) in &mut self.peers {
             if own_pause && peer.alive {
@@ -378,6 +383,7 @@ impl FailureDetector {
             if own_pause && peer.dialing_since.is_some() {
                 peer.dialing_since = Some(now);
             }
+
             if peer.linked {
                 if self.forgets_idle_peers
                     && !peer.is_monitored()
@@ -389,6 +395,7 @@ impl FailureDetector {
                     }
                     peer.last_used_at = now;
                 }
+
                 let tolerated_silence_ms = match self.phi_threshold {
                     Some(threshold) => {
                         peer.arrivals.get_or_insert_default().tolerated_silence_ms(threshold, self.interval_ms, now)
@@ -400,6 +407,7 @@ impl FailureDetector {
                     counters.hit(CoverageProbe::SilentPeer);
                     report_change(*id, peer, false, counters, events);
                 }
+
                 // This node recently answered the peer's heartbeat.
                 if self.forgets_idle_peers
                     && peer.heartbeat_sent.is_some_and(|at| now.since_ms(at) < self.interval_ms * 3 / 4)
@@ -410,6 +418,7 @@ impl FailureDetector {
                 round.heartbeats.push(*id);
                 continue;
             }
+
             if peer.dialing_since.is_some_and(|dialing_since| now.since_ms(dialing_since) > self.timeout_ms) {
                 peer.dialing_since = None;
                 peer.failed_at = Some(now);
@@ -423,6 +432,7 @@ impl FailureDetector {
                 round.heartbeats.push(*id);
             }
         }
+
         for id in &round.hang_up {
             self.peers.remove(id);
         }
@@ -598,6 +608,7 @@ mod tests {
         for end in &mut ends {
             end.on_link(NEIGHBOR, Link::Up, Time(0), &mut counters, &mut events);
         }
+
         for ms in (0..20_000).step_by(100) {
             let now = Time::default().plus_ms(ms);
             for (sender, phase_ms) in [(0, 0), (1, 600)] {
@@ -607,6 +618,7 @@ mod tests {
                 {
                     continue;
                 }
+
                 sent += 1;
                 to.on_heard(NEIGHBOR, Traffic::Heartbeat, now, &mut counters, &mut events);
                 if to.answers_heartbeat(NEIGHBOR, now) {
@@ -616,8 +628,10 @@ mod tests {
                 }
             }
         }
+
         assert_eq!((sent, answered), (20, 20), "as many as without, in pairs");
         assert_eq!(events, [Event::PeerUp(NEIGHBOR), Event::PeerUp(NEIGHBOR)], "no peer was marked down");
+
         let mut small = all();
         small.on_link(NEIGHBOR, Link::Up, Time(0), &mut counters, &mut events);
         assert!(!small.answers_heartbeat(NEIGHBOR, Time::default().plus_ms(5_000)), "not in a small cluster");
@@ -640,6 +654,7 @@ mod tests {
     fn a_large_cluster_gives_up_a_link_that_carries_only_heartbeats_but_never_a_neighbours() {
         let mut detector = watching_neighbors();
         run_on(&mut detector, &[(0, Up(NEIGHBOR), NEIGHBOR, Alive), (0, Up(NON_NEIGHBOR), NON_NEIGHBOR, Alive)]);
+
         let mut given_up = Vec::new();
         for second in 1..=40 {
             let now_ms = second * 1_000;
@@ -654,6 +669,7 @@ mod tests {
                 detector.tick(Time::default().plus_ms(now_ms), |_| false, &mut Counters::default(), &mut Vec::new());
             given_up.extend(round.hang_up.into_iter().map(|id| (second, id)));
         }
+
         assert_eq!(given_up, vec![(16, NON_NEIGHBOR)], "ten seconds after its last use");
         let watched: Vec<NodeId> = detector.statuses().iter().map(|status| status.peer).collect();
         assert_eq!(watched, vec![NEIGHBOR]);

@@ -300,6 +300,7 @@ impl<C: Copy + Eq> Links<C> {
                 former = Some((link, side));
             }
         }
+
         *entry = Peer { failures: 0, state: State::Up { connection, side: Side::Acceptor, incarnation, from } };
         Verdict::Link { former }
     }

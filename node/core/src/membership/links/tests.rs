@@ -60,6 +60,7 @@ fn step(own: NodeId, state: State<u8>, on: On) -> (State<u8>, String) {
     links.waiting.extend((state == State::Waiting).then_some(PEER));
     // Another dial may be in flight in addition to the dial of this state.
     links.dials = 2;
+
     let outcome = match on {
         On::Wanted => format!("{:?}", links.wanted(NOW, PEER)),
         On::Offered(incarnation, port, silent) => {
@@ -80,9 +81,11 @@ fn step(own: NodeId, state: State<u8>, on: On) -> (State<u8>, String) {
         On::Lost(connection) => format!("down: {}", links.lost(PEER, connection)),
         On::Unneeded => format!("close: {:?}", links.unneeded(PEER)),
     };
+
     let ends_a_dial = matches!(on, On::Answered(_) | On::Refused(_) | On::Failed(_));
     assert_eq!(links.dials, if ends_a_dial { 1 } else { 2 }, "{state:?}, {on:?}");
     assert_eq!((links.len(), links.is_empty()), (links.values().count(), links.values().next().is_none()));
+
     let after = links.get(&PEER).map_or(idle(Time(0)), |peer| peer.state);
     let waits = links.waiting.iter().filter(|waiting| **waiting == PEER).count();
     assert_eq!(waits, usize::from(after == State::Waiting), "{state:?}, {on:?}: who waits is in the list once");
@@ -99,6 +102,7 @@ fn every_event_in_every_state() {
     let taken = |incarnation, port| State::Up { connection: 9, side: Side::Acceptor, incarnation, from: address(port) };
     let offered = Offered(70, HOME, false);
     let linked = "Link { former: None }";
+
     let table = [
         // A message for the peer.
         (SMALL, fresh, Wanted, State::Waiting, "Keep"),
@@ -148,6 +152,7 @@ fn every_event_in_every_state() {
         (SMALL, dialling, Unneeded, dialling, "close: None"),
         (SMALL, State::Waiting, Unneeded, State::Waiting, "close: None"),
     ];
+
     for (own, state, on, after, outcome) in table {
         assert_eq!(step(own, state, on), (after, String::from(outcome)), "{own}, {state:?}, {on:?}");
     }
@@ -312,6 +317,7 @@ impl Pair {
         let (packet, connection) = self.network[node].remove(at);
         let (own, peer) = (Pair::id(node), Pair::id(1 - node));
         let open = self.connections[connection].open[node];
+
         match packet {
             Packet::Hello => {
                 let from = address(peer.0);

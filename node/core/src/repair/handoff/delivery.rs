@@ -155,6 +155,7 @@ impl HintedHandoff {
         state.next_attempt_at = None;
         state.failed_transfers = if has_transfer_failed { state.failed_transfers + 1 } else { 0 };
         let failed_transfers = state.failed_transfers;
+
         if state.in_flight.take().is_some() {
             state.failures += 1;
             cx.counters.hints_replay_timeouts += 1;
@@ -162,11 +163,13 @@ impl HintedHandoff {
             self.schedule_attempt(cx, owner, wait_ms);
             return DeliveryAction::Wait;
         }
+
         if self.queues.is_empty(owner) {
             self.owners.remove(&owner);
             self.queues.mark_reachable(owner);
             return DeliveryAction::Done;
         }
+
         let entries = self.queues.batch(owner, BATCH_RECORDS, BATCH_BYTES, cx.now.wall);
         if entries.is_empty() || is_dead {
             // The sweep removes expired hints.
@@ -212,6 +215,7 @@ impl HintedHandoff {
         let Some(batch) = state.in_flight.take_if(|batch| batch.operation == operation) else { return false };
         state.failures = 0;
         self.queues.mark_reachable(owner);
+
         for (index, (key, content)) in batch.entries.iter().enumerate() {
             // A hint for a key that its owner does not replicate is dropped. Nodes with different
             // rings refuse each other, so no other node could receive it.
@@ -220,6 +224,7 @@ impl HintedHandoff {
                 cx.counters.hints_replayed += 1;
             }
         }
+
         // The rate limit allots time to this batch, measured from when it was sent.
         let pace_ms = (batch.entries.len() as u64 * 1_000).div_ceil(u64::from(cx.config.hint_replay_per_s));
         let passed_ms = cx.now.time.since_ms(batch.sent_at);

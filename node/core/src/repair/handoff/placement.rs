@@ -38,6 +38,7 @@ impl HintedHandoff {
         if membership.topology().phase(cx.identity) == Some(Phase::Left) {
             return HintOutcome::Full;
         }
+
         let heirs =
             if membership.topology().will_take(owner, key) { [owner].into() } else { membership.topology().heirs(key) };
         // A leaving node is waiting for its hints to be delivered, so it skips the initial delay.
@@ -90,10 +91,12 @@ impl HintedHandoff {
                 topology.heirs(key)
             }
         };
+
         let queues = &mut self.queues;
         let (own, moved) = queues.reassign(cx.identity, heirs, &mut cx.output.durable);
         queues.begin_view(topology.held());
         cx.counters.hints_rerouted += moved;
+
         // Hints that are now meant for this node itself go directly into its store.
         for (key, content) in own {
             let (durable, counters) = (&mut cx.output.durable, &mut cx.counters);
@@ -106,6 +109,7 @@ impl HintedHandoff {
                 }
             }
         }
+
         self.restart_delivery(cx);
     }
 

@@ -282,6 +282,7 @@ impl AntiEntropy {
         if let Some(answer) = rateless::responder::answer_opening(&message, ranges, host.table_ref(), rateless) {
             return host.send(from, answer);
         }
+
         match message {
             SyncMessage::Nodes { .. } | SyncMessage::Leaves { .. } | SyncMessage::Values { .. } => {
                 match responder::answer(message, ranges, host, &mut self.counters) {
@@ -332,12 +333,14 @@ impl AntiEntropy {
             self.counters.marks.hit(probe);
             self.abandon_session(now, peer);
         }
+
         if self.paced_until <= now {
             let is_throttled = self.sessions.iter().find(|(_, session)| session.is_throttled).map(|(&peer, _)| peer);
             if let Some(peer) = is_throttled {
                 self.advance_session(now, peer, host);
             }
         }
+
         self.start_requested(now, host);
         if self.scheduled_at.is_some_and(|time| time <= now) {
             self.scheduled_at = Some(self.sample_next_start(now));
@@ -492,6 +495,7 @@ impl AntiEntropy {
             session.deadline = self.paced_until.plus_ms(ANSWER_TIMEOUT_MS);
             return;
         }
+
         let question = self.question_next;
         let unconfirmed = self.rateless.unconfirmed.get(&peer).copied().unwrap_or(0);
         let must_confirm = self.requested.contains_key(&peer) || unconfirmed >= UNCONFIRMED_SESSIONS_MAX;
@@ -500,6 +504,7 @@ impl AntiEntropy {
             Some(message) => Next::Ask(message),
             None => session.next_question(question, levels, host, &mut self.counters),
         };
+
         match next {
             Next::Ask(message) => {
                 self.question_next += 1;
@@ -518,6 +523,7 @@ impl AntiEntropy {
                 if session.requested {
                     self.requested.remove(&peer);
                 }
+
                 self.finished.push(SessionReport { requested: session.requested, ..session.report });
                 self.start_requested(now, host);
                 self.start_changed(now, host);

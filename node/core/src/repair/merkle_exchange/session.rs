@@ -151,6 +151,7 @@ impl Session {
         counters: &mut SyncCounters,
     ) -> Next<H::Stored> {
         assert!(self.asked.is_none(), "a second question while one is in flight");
+
         let entries = take_wanted_values(&mut self.wanted, host, &mut counters.marks);
         let table = host.table();
         let (asked, message) = if !entries.is_empty() {
@@ -180,6 +181,7 @@ impl Session {
             let message = SyncMessage::Nodes { question, nodes: nodes.iter().copied().map(with_hash).collect() };
             (PendingQuestion::Nodes(nodes), message)
         };
+
         self.asked = Some((question, asked));
         self.report.rounds += 1;
         Next::Ask(message)
@@ -235,6 +237,7 @@ impl Session {
                     counters.keys_received += push.len() as u64;
                     self.bytes_moved +=
                         push.iter().map(|(key, version)| version_size(key, version) as u64).sum::<u64>();
+
                     for (key, version) in push {
                         let theirs = H::JOINS.then(|| (key.clone(), digest_if_stored(&key, &version)));
                         counters.keys_applied += u64::from(host.merge(key, version));
@@ -242,6 +245,7 @@ impl Session {
                         let more = theirs.filter(|(key, digest)| host.table_ref().digest(key) != *digest);
                         self.wanted.extend(more.map(|(key, _)| key));
                     }
+
                     self.wanted.extend(want);
                     let stops = planted!(host.table_ref().planted(), MerklePageEndSkipped);
                     self.requeue_unfinished_leaves(spans, resume, stops, counters);
@@ -252,6 +256,7 @@ impl Session {
             }
             _ => None,
         };
+
         if taken.is_some() {
             self.asked = None;
         }
@@ -295,6 +300,7 @@ impl Session {
         let (mut entries_left, mut bytes) = (LEAF_ENTRIES_MAX, 0);
         while pages.len() < LEAF_PAGES_MAX && entries_left > 0 && bytes < PAYLOAD_MAX {
             let Some(rest) = self.leaves.pop_front() else { break };
+
             let mut entries = Vec::new();
             let mut items = table.leaf(rest.range, rest.leaf, rest.after.as_ref()).peekable();
             while entries_left > 0 && bytes < PAYLOAD_MAX {
@@ -303,6 +309,7 @@ impl Session {
                 bytes += key_size(item.key);
                 entries.push(LeafEntry { key: item.key.clone(), stamp: item.version.stamp(), digest: item.digest });
             }
+
             // A truncated page ends with its last key. The outer loop's condition ensures that it
             // has at least one.
             let until = items.peek().and(entries.last()).map(|entry| entry.key.clone());
@@ -385,11 +392,13 @@ fn is_valid_reply<V: Record>(
         let span = table.leaf_of(key).and_then(|leaf| by_leaf.get(&leaf));
         span.is_some_and(|span| span.contains(table, key))
     };
+
     let advances = resume.is_none_or(|resume| match (spans.get(resume.page as usize), &resume.after) {
         (None, _) => false,
         (Some(span), Some(after)) => span.contains(table, after),
         (Some(_), None) => resume.page > 0,
     });
+
     push.len() <= VERSIONS_MAX
         && want.len() <= LEAF_ENTRIES_MAX
         && push.iter().all(|(key, version)| is_storable(key, version) && was_asked(key))

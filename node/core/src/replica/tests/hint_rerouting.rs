@@ -120,12 +120,14 @@ pub(super) fn deleted_values_do_not_reach_a_joining_node(planted: Planted) -> bo
     let last = &keys[0];
     let (owner, away) = (list[0], list[2]);
     let fallback = ring.walk(last).nth(3).expect("six nodes");
+
     cluster.crash(away);
     cluster.run_ms(8_000);
     keys.iter().for_each(|key| write(&mut cluster, owner, key, Level::Quorum));
     cluster.cut_both(fallback, away);
     cluster.start(away);
     cluster.run_until("it has caught up", 60_000, |cluster| is_there(cluster, away, last));
+
     let Some(ClientResponse::Siblings { context, .. }) = cluster.get(owner, last, Level::All) else { return false };
     cluster.call(owner, ClientRequest::Write { key: last.clone(), value: None, level: Level::All, context });
     cluster.run_until("the delete is forgotten", 60_000, |cluster| {
@@ -135,10 +137,12 @@ pub(super) fn deleted_values_do_not_reach_a_joining_node(planted: Planted) -> bo
         list.iter().all(forgotten)
     });
     assert!(cluster.pending() > KEYS as u64 / 2, "the fallback replica has no hints left");
+
     join(&mut cluster, NodeId(7));
     cluster.heal();
     cluster.run_until("all is handed over", 2_000_000, |cluster| cluster.pending() == 0);
     cluster.run_ms(10_000);
+
     let ring = cluster.topology(owner).natural().clone();
     ring.replicas(last).iter().all(|node| !is_there(&cluster, *node, last))
 }

@@ -185,6 +185,7 @@ fn every_protocol_spreads_options_and_failures() {
         (BroadcastKind::Tree, MembershipKind::Full),
         (BroadcastKind::Plumtree, MembershipKind::Full),
     ];
+
     for (protocol, membership) in kinds {
         // Metadata has its own exchange even if the exchange of broadcasts is disabled.
         let interval_ms = if protocol == BroadcastKind::Periodic { 500 } else { 0 };
@@ -193,6 +194,7 @@ fn every_protocol_spreads_options_and_failures() {
             Some(DisseminationConfig { protocol, membership, exchange, ..DisseminationConfig::default() });
         let mut cluster = TestCluster::ready(ClusterConfig { dissemination, ..gossiping(5) }, 3);
         cluster.run_ms(2_000);
+
         cluster.crash(C);
         cluster.run_ms(5_000);
         set(&mut cluster, B, "schema.t1", "x");
@@ -201,6 +203,7 @@ fn every_protocol_spreads_options_and_failures() {
             assert!(known(&mut cluster, node, C).down.is_some(), "{node} by {protocol:?}");
             assert_eq!(option(&mut cluster, node, "schema.t1").as_deref(), Some("x"), "{node} by {protocol:?}");
         }
+
         cluster.start(C);
         cluster.run_ms(20_000);
         assert!(maps_are_equal(&mut cluster), "by {protocol:?}");

@@ -54,11 +54,13 @@ fn a_crash_during_a_merkle_repair_loses_nothing_and_later_repairs_converge() {
             cluster.run_until("the repair or the node ends", 20_000, |cluster| {
                 cluster.replies.contains_key(&id) || !cluster.is_up(victim)
             });
+
             cluster.crash_after = None;
             let over = cluster.is_up(victim);
             if !over {
                 cluster.start(victim);
             }
+
             // Repair twice, because A may have synchronized with C before it received B's keys.
             repair(&mut cluster);
             repair(&mut cluster);
@@ -70,6 +72,7 @@ fn a_crash_during_a_merkle_repair_loses_nothing_and_later_repairs_converge() {
                 );
             }
             assert_eq!(repair(&mut cluster), 0, "{victim}, {output}: one more repair found something");
+
             if over {
                 assert!(output > 4, "{victim}: only {output} steps");
                 break;
@@ -91,6 +94,7 @@ fn reads_stay_monotonic_after_a_crash_during_blocking_read_repair() {
             cluster.put(A, &key("k"), "new", Level::One);
             cluster.run_ms(20);
             cluster.lost_writes.clear();
+
             cluster.crash_after = Some((victim, cluster.outputs(victim) + output));
             let id = cluster.request(A, ClientRequest::Get { key: key("k"), level: Level::Quorum });
             cluster.run_until("the read or its coordinator ends", 5_000, |cluster| {
@@ -98,6 +102,7 @@ fn reads_stay_monotonic_after_a_crash_during_blocking_read_repair() {
             });
             cluster.crash_after = None;
             let over = cluster.is_up(victim);
+
             let is_new = |response: Option<&ClientResponse>| matches!(response, Some(ClientResponse::Read { value: Some(value), .. }) if value.0 == b"new");
             if is_new(cluster.replies.get(&id)) {
                 answered += 1;
@@ -109,11 +114,13 @@ fn reads_stay_monotonic_after_a_crash_during_blocking_read_repair() {
                 let again = cluster.get(B, &key("k"), Level::Quorum);
                 assert!(is_new(again.as_ref()), "{victim} behind output {output}: {again:?}");
             }
+
             if over {
                 break;
             }
         }
     }
+
     assert!(answered > 3, "only {answered} reads were answered");
 }
 

@@ -268,6 +268,7 @@ impl Topology {
             .filter(|member| matches!(member.phase, Phase::Joining | Phase::Entering))
             .filter_map(|member| member.replaces)
             .collect();
+
         // Builds the ring of the members that `is_in` accepts, or `None` if there are none.
         let ring = |is_in: &dyn Fn(NodeId, Phase) -> bool| {
             let on_ring = members.iter().filter(|(node, member)| is_in(**node, member.phase));
@@ -279,8 +280,10 @@ impl Topology {
                 .collect();
             (!places.is_empty()).then(|| Ring::from_places(places, replication))
         };
+
         let natural = ring(&|_, phase| matches!(phase, Phase::Entering | Phase::Normal | Phase::Leaving));
         let natural = Arc::new(natural.expect("a usable map has somebody who serves"));
+
         let changing = members.values().any(|member| member.phase.is_changing());
         let change = changing.then(|| {
             let target = ring(&|node, phase| {
@@ -289,6 +292,7 @@ impl Topology {
             let former = ring(&|_, phase| matches!(phase, Phase::Normal | Phase::Leaving | Phase::Exiting));
             let (target, former) =
                 (target.unwrap_or_else(|| (*natural).clone()), former.unwrap_or_else(|| (*natural).clone()));
+
             let rings = [&*natural, &target, &former];
             let ends: BTreeSet<u64> = rings.iter().flat_map(|ring| ring.ends.iter().copied()).collect();
             // Lists the holders of the range that ends at `end`, without duplicates.
@@ -306,6 +310,7 @@ impl Topology {
             let held = Ring::from_lists(ends.iter().map(|&end| (end, list(end))).collect(), natural.copies());
             Arc::new(Change { target, former, held: Arc::new(held) })
         });
+
         let view = View::of(&members, founders);
         Topology {
             phases: phases_of(&members),

@@ -228,6 +228,7 @@ impl Exchanges {
                 if actor.node != from || !store.record_peer_clock(actor, &clock) {
                     return None;
                 }
+
                 let answer = if compared.is_some_and(|(entry_actor, _)| entry_actor == actor) {
                     ExchangeMessage::Vouch {
                         question,
@@ -266,9 +267,11 @@ impl Exchanges {
                 if !store.record_peer_clock(actor, &clock) {
                     return None;
                 }
+
                 if let Some(mark) = self.confirm_comparison(actor, &running, store, durable) {
                     store.record_comparison(actor, mark, durable);
                 }
+
                 let own = |entry_actor: &ActorId| {
                     *entry_actor == actor || (entry_actor.node == from && entry_actor.is_proxy())
                 };
@@ -279,6 +282,7 @@ impl Exchanges {
                 if planted!(store.planted, ExchangeMergesAllEntries) {
                     store.claim_all(&clock, durable);
                 }
+
                 if let Some(after) = resume
                     && !planted!(store.planted, ExchangeClaimsFirstPage)
                 {
@@ -286,6 +290,7 @@ impl Exchanges {
                     let send = Some(self.build_request(now, from, running, store));
                     return Some(Reaction { send, outcome: None });
                 }
+
                 claim.iter().for_each(|(entry_actor, base)| store.claim(entry_actor, base, durable));
                 store.claim_non_replica_dots(&clock.bases(), durable);
                 store.strip_step(durable);
@@ -366,6 +371,7 @@ impl CausalStore {
         if !self.log.can_serve(theirs, compared) && !planted!(self.planted, LogGoneUnnoticed) {
             return ExchangeMessage::CompareFirst { question, actor, mark: self.log.mark() };
         }
+
         let stripped = self.speaks_for_all();
         let mut page: BTreeMap<Key, (Container, Vec<Dot>)> = BTreeMap::new();
         let (mut dots, mut bytes, mut resume, mut last) = (0, 0, None, after);
@@ -378,6 +384,7 @@ impl CausalStore {
             if !self.ring.is_replica(peer, key) {
                 continue;
             }
+
             dots += 1;
             let (container, others) = page.entry(key.clone()).or_insert_with(|| {
                 let mut container = self.get(key);
@@ -391,6 +398,7 @@ impl CausalStore {
                 others.push(dot);
             }
         }
+
         self.counters.updates_sent += page.len() as u64;
         let updates = page.into_iter().map(|(key, (container, dots))| Update { key, container, dots }).collect();
         let clock = self.clock.with_words_max(CLOCK_WORDS_MAX);

@@ -163,6 +163,7 @@ impl CausalStore {
         if content.life.is_none() {
             durable.put(codec::LIFE.into(), actor.life.to_be_bytes().into());
         }
+
         let mut store = CausalStore {
             actor,
             planted,
@@ -184,6 +185,7 @@ impl CausalStore {
             changed: None,
             ring,
         };
+
         for (dot, key) in content.log {
             store.log.insert(dot, key);
         }
@@ -278,6 +280,7 @@ impl CausalStore {
         assert!(self.owns(key) && self.speaks_for(key), "a dot for a key of a foreign range");
         let mut container = self.get(key);
         let dot = Dot { actor: self.actor, counter: self.clock.base(self.actor) + 1 };
+
         let mut seen = if planted!(self.planted, ContextIgnored) {
             VersionVector::default()
         } else {
@@ -286,11 +289,13 @@ impl CausalStore {
         if planted!(self.planted, SiblingsDropped) {
             seen.join(container.vector());
         }
+
         let has_value = value.is_some();
         container.write(&seen, dot, value);
         self.record_dot(dot, key, durable);
         assert_eq!(self.clock.base(self.actor), dot.counter, "own dots are made in order");
         self.counters.dots_made += 1;
+
         let update = Update {
             key: key.clone(),
             container: container.clone(),
@@ -309,10 +314,12 @@ impl CausalStore {
             self.counters.updates_invalid += 1;
             return None;
         }
+
         let new_dots: BTreeSet<Dot> = container.dots().chain(dots).filter(|dot| !self.clock.contains(*dot)).collect();
         if planted!(self.planted, ClockBeforeFill) {
             new_dots.iter().for_each(|dot| self.record_dot(*dot, &key, durable));
         }
+
         let before = self.get(&key);
         let mut joined = before.clone();
         joined.join(&container);
@@ -320,6 +327,7 @@ impl CausalStore {
         for dot in new_dots {
             self.record_dot(dot, &key, durable);
         }
+
         if changed {
             self.counters.updates_applied += 1;
             self.put(&key, joined, durable);
@@ -456,11 +464,13 @@ impl CausalStore {
         if planted!(self.planted, EmptyContainerRemovedEarly) && container.values().is_empty() {
             container = Container::default();
         }
+
         match self.stored(key) {
             Some(stored) if *stored == container => return,
             None if container.is_empty() => return,
             _ => {}
         }
+
         if container.is_empty() {
             self.counters.containers_removed += 1;
             durable.deletes.push(disk_format::data_key(key));

@@ -158,6 +158,7 @@ impl HintQueues {
                 stays
             });
         }
+
         let count = moved.len() as u64;
         self.place_records(moved, durable);
         self.queues.retain(|_, queue| !queue.held.is_empty());
@@ -177,11 +178,13 @@ impl HintQueues {
             };
         let bytes =
             |queues: &HintQueues, new_owner: &NodeId| queues.queues.get(new_owner).map_or(0, |queue| queue.bytes);
+
         for reassignment in moves.iter().filter(|reassignment| reassignment.is_only_copy) {
             if let Some(new_owner) = reassignment.new_owners.iter().min_by_key(|new_owner| bytes(self, new_owner)) {
                 store_for(self, *new_owner, reassignment);
             }
         }
+
         for reassignment in &moves {
             for new_owner in &reassignment.new_owners {
                 if bytes(self, new_owner) + reassignment.held.bytes(&reassignment.key) <= self.bytes_max {
@@ -189,6 +192,7 @@ impl HintQueues {
                 }
             }
         }
+
         // Deletes are applied after puts and would undo them.
         durable.deletes.retain(|deleted| !puts.contains_key(deleted));
         durable.puts.extend(puts);
@@ -243,6 +247,7 @@ impl HintQueues {
             counters.hints_expired += 1;
             return HintOutcome::Expired;
         }
+
         let (window_ms, bytes_max) = (self.window_ms, self.bytes_max);
         let queue = self.queues.entry(owner).or_default();
         let since = *queue.since.get_or_insert(wall);
@@ -250,6 +255,7 @@ impl HintQueues {
             counters.hints_outside_window += 1;
             return HintOutcome::OutsideWindow;
         }
+
         let former = queue.held.get(key);
         if let Some(former) = former {
             let adds_data = held.content.merge(&former.content);
@@ -262,6 +268,7 @@ impl HintQueues {
             }
             held.kind = kind.max(former.kind);
         }
+
         let bytes = queue.bytes - former.map_or(0, |former| former.bytes(key)) + held.bytes(key);
         if bytes > bytes_max {
             match kind {
@@ -270,6 +277,7 @@ impl HintQueues {
             }
             return HintOutcome::Full;
         }
+
         queue.bytes = bytes;
         durable.put(hint_key(owner, key), hint_value(&held));
         queue.held.insert(key.clone(), held);
@@ -358,6 +366,7 @@ impl HintQueues {
             Some((owner, key)) => (*owner, Some(key.clone())),
             None => (NodeId(0), None),
         };
+
         'step: for (owner, queue) in self.queues.iter().filter(|(owner, _)| **owner >= first) {
             let after = after.as_ref().filter(|_| *owner == first);
             let bound = after.map_or(core::ops::Bound::Unbounded, core::ops::Bound::Excluded);
@@ -373,6 +382,7 @@ impl HintQueues {
             }
         }
         self.sweep_after = last.filter(|_| examined == SWEEP_RECORDS);
+
         let mut fallback_copies = 0;
         for (owner, key, content) in expired {
             let held = self.remove(owner, &key, &content, durable).expect("seen just now");

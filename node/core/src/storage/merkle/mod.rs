@@ -146,6 +146,7 @@ impl MerkleTree {
         if self.dirty.is_empty() {
             return;
         }
+
         let mut changed = core::mem::take(&mut self.dirty);
         changed.sort_unstable();
         for &leaf in &changed {
@@ -155,6 +156,7 @@ impl MerkleTree {
                 self.leaves.remove(&(leaf >> PAGE_BITS));
             }
         }
+
         // Recompute the parents level by level, and continue only above hashes that changed.
         for level in (0..self.depth).rev() {
             changed.iter_mut().for_each(|position| *position >>= 1);

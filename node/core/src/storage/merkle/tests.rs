@@ -98,6 +98,7 @@ proptest! {
     ) {
         let mut tree = MerkleTree::new(depth);
         let mut leaves: Vec<Vec<Digest>> = vec![Vec::new(); 1 << depth];
+
         for (choice, number, refresh) in writes {
             let leaf = choice % (1 << depth);
             let held = &mut leaves[leaf as usize];
@@ -120,6 +121,7 @@ proptest! {
                 tree.refresh();
             }
         }
+
         tree.refresh();
         for (level, hashes) in (0..).zip(build(leaves.iter().map(|leaf| leaf_hash(leaf)).collect())) {
             for (position, hash) in (0..).zip(hashes) {

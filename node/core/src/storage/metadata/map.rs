@@ -193,6 +193,7 @@ impl MetadataMap {
         {
             return Merged::Known;
         }
+
         let joined = match (existing.map(|entry| entry.record.clone()), record) {
             (None, record) => record,
             (Some(Record::Member(existing)), Record::Member(record)) => {
@@ -203,6 +204,7 @@ impl MetadataMap {
             }
             _ => unreachable!("both belong to one name"),
         };
+
         if existing.is_some_and(|entry| entry.record == joined) {
             return Merged::Known;
         }

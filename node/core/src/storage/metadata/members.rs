@@ -156,10 +156,12 @@ impl MemberRecord {
                 (member, down, other, other_down)
             }
         };
+
         let same_incarnation = member.incarnation == other.incarnation && member.has_left() == other.has_left();
         if same_incarnation && planted!(planted, StateMovesBackward) {
             return MemberRecord::Known { member: other, down: down.max(other_down) };
         }
+
         let (greater, greater_down) =
             if member.order(&other) == Ordering::Less { (other, other_down) } else { (member, down) };
         let down = if same_incarnation || planted!(planted, FailureMarkOutlives) {

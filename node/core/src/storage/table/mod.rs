@@ -515,6 +515,7 @@ impl Table {
         let planted = self.planted;
         let is_delete = version.value.is_none();
         let range = owned_range_at(&mut self.ranges, token);
+
         let (before, after) = match self.data.entry(SortKey { token: token.0, key }) {
             Entry::Occupied(entry) if keeps(planted, &entry.get().version, &version) => return false,
             Entry::Occupied(mut entry) => {
@@ -532,6 +533,7 @@ impl Table {
                 (None, digest)
             }
         };
+
         if planted!(planted, MerkleMissesDeletes) && is_delete {
             range.tree.change_unseen(leaf_at(range.tokens, self.depth, token), before.as_ref(), Some(&after));
         } else {

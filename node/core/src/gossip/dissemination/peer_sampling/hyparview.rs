@@ -119,10 +119,12 @@ impl HyParView {
         let phase_ms = 1 + rng.random_range(0..config.shuffle_interval_ms);
         let is_contact = contacts.contains(&identity);
         contacts.retain(|contact| *contact != identity);
+
         let probe_ms = config.probe_interval_ms;
         let next_probe = is_contact.then(|| now.plus_ms(probe_ms + rng.random_range(0..probe_ms)));
         let swap_ms = config.swap_interval_ms;
         let next_swap = (swap_ms > 0).then(|| now.plus_ms(swap_ms / 2 + rng.random_range(0..swap_ms)));
+
         HyParView {
             next_swap,
             swap_ms,
@@ -219,11 +221,13 @@ impl HyParView {
         if context.now < self.wait_until && !self.views.active().is_empty() {
             return;
         }
+
         loop {
             let free_slots = self.config.active_max.saturating_sub(self.views.active().len() + self.asked.len());
             if free_slots == 0 {
                 break;
             }
+
             let candidates = self.candidates();
             let alone = self.views.active().is_empty();
             if let Some(peer) = random::pick(&mut self.rng, &candidates) {
@@ -236,6 +240,7 @@ impl HyParView {
                 self.ask(context, peer, Asked::Neighbor(priority));
                 continue;
             }
+
             // No passive candidates remain.
             if alone && self.asked.is_empty() {
                 let lost = self.lost.iter().copied();
@@ -251,6 +256,7 @@ impl HyParView {
             }
             break;
         }
+
         let needs_neighbors = !self.views.is_full();
         if !needs_neighbors {
             self.replenish_ms = self.config.replenish_interval_ms;
@@ -384,6 +390,7 @@ impl HyParView {
                 self.views.add_passive(&mut self.rng, &nodes, &sent);
             }
         }
+
         self.replenish(context);
     }
 
@@ -412,6 +419,7 @@ impl HyParView {
         if node == self.identity || node.0 == 0 {
             return;
         }
+
         // A node that is joining is no longer lost.
         self.lost.retain(|lost| *lost != node);
         let ttl = ttl.min(self.config.arwl);
@@ -469,13 +477,16 @@ impl HyParView {
         if !self.views.remove_active(from) {
             return;
         }
+
         let spare = context.spare.contains(&from) && self.spares_owed < self.config.active_max;
         self.spares_owed += usize::from(spare);
         context.changes.push((from, Change::Down));
+
         let suggested = &alternatives[..alternatives.len().min(ALTERNATIVES)];
         let mut candidates = alloc::vec![from];
         candidates.extend(suggested);
         self.views.add_passive(&mut self.rng, &candidates, &[]);
+
         // Try the suggested replacement first, and skip the peer that just disconnected.
         if !suggested.is_empty() || self.views.active().is_empty() {
             self.reset_backoff();
@@ -485,6 +496,7 @@ impl HyParView {
             self.next_replenish = Some(self.wait_until);
         }
         self.tried.insert(from);
+
         let new = suggested.first().copied().filter(|new| *new != self.identity && new.0 != 0);
         if let Some(new) = new
             && self.is_wanted(new)
@@ -514,6 +526,7 @@ impl HyParView {
         if origin == self.identity || origin.0 == 0 {
             return;
         }
+
         nodes.truncate(SAMPLE_MAX);
         let ttl = ttl.min(self.config.shuffle_ttl).saturating_sub(1);
         if ttl > 0
@@ -522,6 +535,7 @@ impl HyParView {
             Self::send(context, next, HyParViewMessage::Shuffle { origin, ttl, nodes });
             return;
         }
+
         let answer = random::sample(&mut self.rng, self.views.passive(), nodes.len());
         self.views.add_passive(&mut self.rng, &nodes, &answer);
         Self::send(context, origin, HyParViewMessage::ShuffleReply { nodes: answer });
@@ -557,6 +571,7 @@ impl HyParView {
         }
         self.lost.retain(stays);
         self.preferred.retain(stays);
+
         // Remove passive peers first, so that only a remaining member can replace a lost neighbor.
         let gone: Vec<NodeId> =
             self.views.passive().iter().chain(self.views.active()).copied().filter(|n| !stays(n)).collect();
@@ -564,6 +579,7 @@ impl HyParView {
             self.on_link_down(context, peer);
             self.lost.retain(|lost| *lost != peer);
         }
+
         let asked: Vec<NodeId> = self.asked.keys().copied().filter(|node| !stays(node)).collect();
         for peer in asked {
             self.on_link_down(context, peer);
@@ -623,6 +639,7 @@ impl HyParView {
             self.asked.remove(peer);
             self.views.remove_passive(*peer);
         }
+
         if self.next_shuffle <= now {
             self.next_shuffle = now.plus_ms(self.config.shuffle_interval_ms);
             self.shuffle(context);
@@ -633,6 +650,7 @@ impl HyParView {
         if self.next_swap.is_some_and(|at| at <= now) {
             self.swap(context);
         }
+
         let due = self.next_replenish.is_some_and(|at| at <= now);
         if due {
             self.next_replenish = None;

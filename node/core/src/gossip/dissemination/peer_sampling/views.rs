@@ -69,6 +69,7 @@ impl Views {
             if peer == self.identity || peer.0 == 0 || self.is_active(peer) || self.passive.contains(&peer) {
                 continue;
             }
+
             if self.passive.len() >= self.passive_max {
                 let index = loop {
                     match sent.pop() {

@@ -248,22 +248,26 @@ impl Plumtree {
             self.prune(context, from);
             return;
         }
+
         if planted!(context.planted, SenderStaysLazy) {
             // The planted bug leaves the delivering link lazy.
         } else {
             self.make_eager(from);
         }
         self.cut.remove(&id.origin);
+
         let missing = self.found(id);
         let Some(missing) = missing else {
             self.update_timeout(0);
             self.spread(context, id, &[from]);
             return;
         };
+
         // The answer to a GRAFT does not measure the delay of the tree.
         if missing.asked.last() != Some(&from) {
             self.update_timeout(context.now.0.saturating_sub(missing.since.0) / 1_000_000);
         }
+
         // Skip the announcers, which have the broadcast. Otherwise a returning node would resend
         // everything that it missed.
         let announcers = missing.announcers.iter().map(|(announcer, _)| *announcer);
@@ -284,6 +288,7 @@ impl Plumtree {
             }
             return;
         }
+
         if let Some(missing) = self.missing.get_mut(&id) {
             if missing.announcers.len() < ANNOUNCERS_MAX && missing.announcers.iter().all(|(peer, _)| *peer != from) {
                 missing.announcers.push((from, round));
@@ -300,10 +305,12 @@ impl Plumtree {
             }
             return;
         }
+
         if self.missing.len() >= MISSING_MAX {
             context.counters.announcements_dropped += 1;
             return;
         }
+
         let expires = context.now.plus_ms(self.config.missing_ms);
         let is_cut = self.cut.contains(&id.origin);
         let min_ms = self.config.graft_timeout_min_ms.min(self.timeout_ms);
@@ -323,6 +330,7 @@ impl Plumtree {
             context.counters.missing_expired += 1;
             return;
         }
+
         let announcer = (!missing.announcers.is_empty()).then(|| missing.announcers.remove(0));
         let at = if missing.announcers.is_empty() {
             // No announcers remain. Wait for the expiry or a new announcement.
@@ -332,6 +340,7 @@ impl Plumtree {
         };
         missing.timer = at;
         self.timers.insert((at, id));
+
         if let Some((peer, _)) = announcer {
             missing.asked.retain(|asked| *asked != peer);
             missing.asked.push(peer);

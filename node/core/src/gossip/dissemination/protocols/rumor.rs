@@ -148,6 +148,7 @@ impl Rumor {
         for id in gone {
             self.remove(context, id);
         }
+
         let partners = context.peers.sample(&mut self.rng, self.config.fan_out);
         for peer in partners {
             if self.config.direction.pushes() {
@@ -221,6 +222,7 @@ impl Broadcast for Rumor {
                         }
                     }
                 }
+
                 if pushes && !self.is_blind() {
                     for id in known.into_iter().take(IDS_MAX) {
                         self.reduce_interest(context, id);

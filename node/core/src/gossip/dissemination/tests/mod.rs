@@ -205,6 +205,7 @@ fn graft_timeout_adapts(planted: Planted) -> Result<(), String> {
         node.gossip(2, sequence, 1);
     }
     node.take_sent();
+
     let asked_after = |node: &mut TestNode, sequence: u64| {
         node.tree(3, PlumtreeMessage::IHave { announced: vec![(id(sequence), 1)] });
         (1..=300_u64).find(|_| {
@@ -212,25 +213,30 @@ fn graft_timeout_adapts(planted: Planted) -> Result<(), String> {
             node.sent_tree().iter().any(|(_, message)| matches!(message, PlumtreeMessage::Graft { .. }))
         })
     };
+
     ensure(asked_after(&mut node, 31) == Some(300), "little is known before 32 broadcasts")?;
     node.gossip(3, 31, 1);
     ensure(asked_after(&mut node, 32) == Some(300), "what was asked for says nothing of the tree")?;
     node.gossip(3, 32, 1);
     node.gossip(2, 33, 1);
     ensure(asked_after(&mut node, 34) == Some(40), "a fast tree is awaited for the minimum")?;
+
     node.wait_ms(50);
     node.gossip(2, 34, 1);
     ensure(asked_after(&mut node, 35) == Some(180), "a tree that took 90 ms is awaited for twice as long")?;
     node.gossip(3, 35, 1);
+
     for sequence in 36..67 {
         node.gossip(2, sequence, 1);
     }
     ensure(asked_after(&mut node, 67) == Some(180), "as long as it is one of the last 32")?;
     node.gossip(3, 67, 1);
+
     for sequence in 68..100 {
         node.gossip(2, sequence, 1);
     }
     ensure(asked_after(&mut node, 100) == Some(40), "and no longer")?;
+
     node.wait_ms(5_000);
     node.gossip(2, 100, 1);
     ensure(asked_after(&mut node, 101) == Some(300), "never longer than the maximum")
@@ -468,6 +474,7 @@ fn rumors_end(planted: Planted) -> Result<(), String> {
         let (yes, no) = if needed { (vec![id(0)], vec![]) } else { (vec![], vec![id(0)]) };
         DisseminationMessage::Rumor(RumorMessage::Feedback { needed: yes, known: no })
     };
+
     node.receive(9, rumor(1));
     node.receive(8, rumor(1));
     let sent = node.take_sent();
@@ -475,16 +482,19 @@ fn rumors_end(planted: Planted) -> Result<(), String> {
         sent == [(NodeId(9), answer(true)), (NodeId(8), answer(true))],
         "within a round the broadcast is new to both nodes",
     )?;
+
     node.wait_ms(100);
     ensure(node.take_sent().len() == 1, "it is pushed to one peer in a round")?;
     node.receive(8, rumor(1));
     ensure(node.take_sent() == [(NodeId(8), answer(false))], "later it is known")?;
+
     for useful in [false, true, false] {
         node.receive(7, answer(useful));
         ensure(node.layer.state_size() == 1, "a useful contact resets the counter")?;
     }
     node.receive(7, answer(false));
     ensure(node.layer.state_size() == 0, "two useless contacts end it")?;
+
     node.receive(6, rumor(5));
     ensure(node.layer.state_size() == 0, "removed is removed")?;
     node.take_sent();

@@ -41,6 +41,7 @@ impl Decoder {
                 self.symbols[index] = self.symbols[index].minus(single);
             }
         }
+
         let mut candidates: Vec<usize> = (begin..end).collect();
         while let Some(candidate) = candidates.pop() {
             let single = self.symbols[candidate];
@@ -52,6 +53,7 @@ impl Decoder {
             if self.recovered.len() >= end || self.recovered.insert(bucket, single).is_some() {
                 return Err("the coded symbols contradict each other");
             }
+
             for index in indexes(bucket, end) {
                 self.symbols[index] = self.symbols[index].minus(single);
                 candidates.push(index);

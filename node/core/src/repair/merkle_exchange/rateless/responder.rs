@@ -47,6 +47,7 @@ pub(crate) fn answer<H: SyncHost>(
 ) -> Option<SyncMessage<H::Stored>> {
     let capacity = host.table_ref().symbol_capacity();
     let ranges = ranges_of(shared, group).filter(|_| capacity > 0)?;
+
     let reply = match request {
         RatelessRequest::Sketch => sketch(ranges, host.table_ref(), counters),
         RatelessRequest::Symbols { begin, end } => {
@@ -64,6 +65,7 @@ pub(crate) fn answer<H: SyncHost>(
             RatelessReply::Repaired { answered, push, deleted }
         }
     };
+
     let fingerprint = host.table_ref().summary(ranges).fingerprint.to_be_bytes();
     Some(SyncMessage::RatelessReply { question, fingerprint, reply })
 }
@@ -122,6 +124,7 @@ fn answer_buckets<H: SyncHost>(
         if matches!(&items[..], [only] if age_code(newest, only.version.stamp()) > their_age) {
             continue;
         }
+
         let complete = push.len();
         for item in items {
             let Some(record) = host.outgoing(item.key) else { continue };

@@ -114,6 +114,7 @@ impl RatelessSession {
             };
             break SyncMessage::RatelessRequest { question, group, request };
         };
+
         self.asked = Some(question);
         statistics.report.rounds += 1;
         Some(message)
@@ -146,6 +147,7 @@ impl RatelessSession {
             }
             _ => return Ok(false),
         };
+
         self.asked = None;
         let result = next.as_ref().map(|_| true).map_err(|defect| *defect);
         self.step = next.unwrap_or_else(|_| self.fall_back(&mut statistics.rateless.malformed));
@@ -184,6 +186,7 @@ impl RatelessSession {
     ) -> Result<Step, Malformed> {
         let ranges = own_ranges(&self.shared, self.group);
         let offset = |host: &H| host.table_ref().summary(ranges).fingerprint.wrapping_sub(their_fingerprint);
+
         match (core::mem::replace(&mut self.step, Step::Done), reply) {
             (Step::Transfer(mut transfer), RatelessReply::Repaired { answered, push, deleted }) => {
                 let advances = transfer.apply_reply(answered as usize, [push, deleted], ranges, host, statistics)?;
@@ -259,6 +262,7 @@ impl RatelessSession {
         let has_changed = core::mem::replace(&mut fetch.offset, offset) != offset;
         fetch.is_changing |= has_changed;
         fetch.replies += 1;
+
         if !has_changed || fetch.decoder.len() == 0 {
             fetch.decoder.extend(difference.into_iter())?;
             if let Some(buckets) = fetch.decoder.buckets() {
@@ -270,6 +274,7 @@ impl RatelessSession {
             // The first estimate is rarely far off, so the first increase is the smallest.
             fetch.end = capacity.min(fetch.end + SKETCH_SYMBOLS + fetch.end * fetch.replies as usize / 6);
         }
+
         if fetch.replies == SYMBOL_REQUESTS_MAX {
             return Ok(self.fall_back(&mut statistics.rateless.fallbacks_over_limit));
         }

@@ -220,6 +220,7 @@ fn forged_questions_are_ignored() {
 fn forged_answers_leave_the_session_as_it_was() {
     let mut cluster = cluster_with_differences();
     cluster.request(N1, N2);
+
     let (mut forged_nodes, mut forged_leaves, mut forged_values) = (0, 0, 0);
     while let Some((from, to, message)) = cluster.in_flight.pop_front() {
         let forged = match &message {
@@ -257,6 +258,7 @@ fn forged_answers_leave_the_session_as_it_was() {
             }
             _ => vec![],
         };
+
         for forged in forged {
             let ignored = cluster.counters(N1).messages_ignored;
             cluster.deliver(N2, N1, forged.clone());
@@ -264,6 +266,7 @@ fn forged_answers_leave_the_session_as_it_was() {
         }
         cluster.deliver(from, to, message);
     }
+
     assert!(forged_nodes > 1 && forged_leaves > 0 && forged_values > 0);
     assert_eq!(cluster.finished(N1).len(), 1);
     cluster.assert_agree(N1, N2);

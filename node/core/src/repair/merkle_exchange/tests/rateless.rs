@@ -345,6 +345,7 @@ fn malformed_replies_are_reported_and_the_merkle_exchange_takes_over() {
             }
         },
     ];
+
     for damage in damages {
         let mut cluster = run_with_damaged_replies(damage);
         assert_eq!(cluster.rateless_counters().malformed, 1);

@@ -144,6 +144,7 @@ fn rate_limited_session_still_finishes() {
             let node = if number % 2 == 0 { N1 } else { N2 };
             cluster.table(node).merge(key, version(1, Some(&[7; 10_000])));
         }
+
         cluster.act(N1, |now, sync, host| sync.request_session(now, N2, host));
         let mut steps = 0;
         while cluster.finished(N1).is_empty() {
@@ -160,9 +161,11 @@ fn rate_limited_session_still_finishes() {
                 cluster.act(N1, |now, sync, host| sync.on_deadline(now, host));
             }
         }
+
         cluster.assert_agree(N1, N2);
         cluster.now
     };
+
     assert_eq!(run(0), Time(0));
     let paced = run(100_000);
     assert!((16_000..24_000).contains(&paced.since_ms(Time(0))), "{paced:?}");

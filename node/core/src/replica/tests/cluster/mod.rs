@@ -158,6 +158,7 @@ impl TestCluster {
             trace: None,
             config,
         };
+
         for node in cluster.members() {
             let (disk, pending) = (Disk::default(), VecDeque::new());
             let node_state = SimNode {
@@ -172,6 +173,7 @@ impl TestCluster {
             };
             cluster.nodes.insert(node, node_state);
         }
+
         for node in cluster.members() {
             cluster.start(node);
         }
@@ -476,6 +478,7 @@ impl TestCluster {
     fn step(&mut self) {
         let Some(((at, _), event)) = self.queue.pop_first() else { panic!("nothing left to happen") };
         self.now = at;
+
         let happens_to = match event {
             ClusterEvent::Deadline { node, .. } | ClusterEvent::Release { node, .. } => Some(node),
             ClusterEvent::Arrive { to: node, .. } | ClusterEvent::LossNoticed { node, .. } => Some(node),
@@ -486,6 +489,7 @@ impl TestCluster {
             held.push(event);
             return;
         }
+
         match event {
             ClusterEvent::Deadline { node, start } => {
                 let state = self.nodes.get_mut(&node).expect("member");
@@ -508,6 +512,7 @@ impl TestCluster {
                     if lost && is_write {
                         return;
                     }
+
                     if let PeerMessage::Write { operation, key, version } = bare {
                         self.writes_sent.insert((from, to, *operation), (key.clone(), version.clone()));
                     }
@@ -533,6 +538,7 @@ impl TestCluster {
                     if let PeerMessage::Merge { operation, entries } = bare {
                         self.merges_sent.insert((from, to, *operation), entries.clone());
                     }
+
                     // Encode and decode the frame, as the real transport does.
                     let frame = codec::encode(&message);
                     let message = codec::decode(&frame).expect("own frame");
@@ -680,6 +686,7 @@ impl TestCluster {
             let expired = version.stamp.0 + self.config.tombstone_grace_ms * MS < EPOCH_NS + self.now;
             version.value.is_none() && expired
         };
+
         match send.message.bare() {
             PeerMessage::WriteAck { operation } => {
                 let asked = (send.to, node, *operation);
@@ -688,6 +695,7 @@ impl TestCluster {
                     assert!(hinted, "seed {}: {node} stood in before durable", self.seed);
                     return;
                 }
+
                 let (key, version) = &self.writes_sent[&asked];
                 assert!(gone(version) || holds(key, version), "seed {}: {node} acknowledged before durable", self.seed);
             }
@@ -711,6 +719,7 @@ impl TestCluster {
                     assert!(durable, "seed {}: {node} stood in before durable", self.seed);
                     return;
                 }
+
                 let clock = self.clock_on_disk(node);
                 let updates = &self.updates_sent[&(send.to, node, *operation)];
                 let mut dots = updates.iter().flat_map(|update| update.container.dots().chain(update.dots.clone()));

@@ -149,6 +149,7 @@ fn any_is_answered_by_a_hint_when_no_replica_is_in_reach_and_loses_nothing() {
     let (replicas, outside) = replicas_and_others(&cluster);
     assert!(is_written(write(&mut cluster, outside, "k", Some("before"), &[], Level::All)));
     let (_, context) = read(&mut cluster, outside, "k");
+
     let mut expected = Vec::new();
     for round in 0..3 {
         replicas.iter().for_each(|node| cluster.crash(*node));
@@ -156,6 +157,7 @@ fn any_is_answered_by_a_hint_when_no_replica_is_in_reach_and_loses_nothing() {
         for level in [Level::One, Level::Quorum] {
             assert!(is_unavailable(write(&mut cluster, outside, "k", Some("no"), &[], level)));
         }
+
         for i in 0..3 {
             let value = format!("{round}{i}");
             let context = if (round, i) == (0, 1) { &context[..] } else { &[] };
@@ -163,6 +165,7 @@ fn any_is_answered_by_a_hint_when_no_replica_is_in_reach_and_loses_nothing() {
             expected.push(value);
         }
         assert_eq!(cluster.pending(), 3, "a container for each replica");
+
         if round == 1 {
             cluster.crash(outside);
             cluster.start(outside);
@@ -170,6 +173,7 @@ fn any_is_answered_by_a_hint_when_no_replica_is_in_reach_and_loses_nothing() {
             assert!(is_written(write(&mut cluster, outside, "k", Some("again"), &[], Level::Any)));
             expected.push("again".into());
         }
+
         replicas.iter().for_each(|node| cluster.start(*node));
         cluster.run_until("every replica has its hint", 20_000, |cluster| cluster.pending() == 0);
         let expected: Vec<&str> = expected.iter().map(alloc::string::String::as_str).collect();

@@ -272,6 +272,7 @@ impl Run {
             self.violations.push("the change is never over".into());
             return self;
         }
+
         self.steps(100);
         for _ in 0..600 {
             self.cluster.run_ms(100);
@@ -281,6 +282,7 @@ impl Run {
         }
         self.check_replies();
         self.violations.extend(self.unfinished());
+
         let up = self.up();
         let topology = self.cluster.topology(up[0]).clone();
         for (key_index, key) in self.keys.clone().iter().enumerate() {
@@ -321,6 +323,7 @@ fn run_with_faults(changes: &[Change], hint_mode: HintMode, seed: u64, planted: 
     let mut run = Run::new(5, hint_mode, seed, planted);
     run.steps(60);
     let mut waiting: Vec<Change> = changes.iter().rev().copied().collect();
+
     let heal_all = |run: &mut Run| {
         run.cluster.heal();
         for node in run.cluster.all() {
@@ -330,6 +333,7 @@ fn run_with_faults(changes: &[Change], hint_mode: HintMode, seed: u64, planted: 
             }
         }
     };
+
     for step in 0..700 {
         if step % 90 == 0
             && let Some(change) = waiting.pop()
@@ -338,6 +342,7 @@ fn run_with_faults(changes: &[Change], hint_mode: HintMode, seed: u64, planted: 
             run.steps(8);
             run.begin(change);
         }
+
         let all: Vec<NodeId> = run.cluster.all().into_iter().filter(|node| !run.gone.contains(node)).collect();
         let node = *all.choose(&mut run.rng).expect("nodes");
         match run.rng.random_range(0..100) {
@@ -365,6 +370,7 @@ fn run_with_faults(changes: &[Change], hint_mode: HintMode, seed: u64, planted: 
         }
         run.step();
     }
+
     run.cluster.lost_writes.clear();
     heal_all(&mut run);
     run.finish()
@@ -442,6 +448,7 @@ fn crash_after(changes: &[Change], hint_mode: HintMode, victim: NodeId, output: 
     let before = if run.cluster.all().contains(&victim) { run.cluster.outputs(victim) } else { 0 };
     run.cluster.crash_after = Some((victim, before.saturating_add(output)));
     changes.iter().for_each(|change| run.begin(*change));
+
     let mut away_since = None;
     for number in 0..3_000 {
         let is_away = !run.cluster.is_up(victim) && !run.gone.contains(&victim);
@@ -453,6 +460,7 @@ fn crash_after(changes: &[Change], hint_mode: HintMode, victim: NodeId, output: 
             }
             _ => {}
         }
+
         if !is_away && run.is_over() {
             break;
         }
@@ -463,6 +471,7 @@ fn crash_after(changes: &[Change], hint_mode: HintMode, victim: NodeId, output: 
             run.stop_departed_nodes();
         }
     }
+
     let made = run.cluster.outputs(victim) - before;
     run.cluster.crash_after = None;
     (run.finish(), made)

@@ -62,6 +62,7 @@ fn writes_and_reads_go_on_when_every_replica_is_away_and_nothing_is_lost() {
     let (replicas, others) = replicas_and_others(&cluster);
     assert!(is_written(write(&mut cluster, others[0], Some("old"), &[], Level::All)));
     let (_, context) = read(&mut cluster, others[0]);
+
     replicas.iter().for_each(|node| cluster.crash(*node));
     cluster.run_ms(4_000);
     assert!(is_written(write(&mut cluster, others[1], Some("new"), &context, Level::Quorum)));
@@ -69,6 +70,7 @@ fn writes_and_reads_go_on_when_every_replica_is_away_and_nothing_is_lost() {
     for reader in &others {
         assert_eq!(read(&mut cluster, *reader).0, values(&["beside", "new"]), "{reader}");
     }
+
     // Values read from fallbacks can also be overwritten there.
     let (_, seen) = read(&mut cluster, others[0]);
     assert!(is_written(write(&mut cluster, others[0], Some("both"), &seen, Level::Quorum)));
@@ -77,9 +79,11 @@ fn writes_and_reads_go_on_when_every_replica_is_away_and_nothing_is_lost() {
         let store = cluster.causal_store(*fallback).expect("it runs");
         assert!(store.table_ref().get(&key("k")).is_none(), "separate from the fallback replica's own data");
     }
+
     replicas.iter().for_each(|node| cluster.start(*node));
     cluster.run_until("all is handed over", 30_000, |cluster| cluster.pending() == 0);
     assert_eq!(read(&mut cluster, replicas[0]).0, values(&["both"]));
+
     let (_, seen) = read(&mut cluster, others[0]);
     assert!(is_written(write(&mut cluster, others[0], None, &seen, Level::All)));
     cluster.run_until("a delete leaves nothing", 20_000, |cluster| {

@@ -117,10 +117,12 @@ fn a_scan_repairs_only_stale_entries() {
         for i in 0..20 {
             cluster.put(NodeId(1), &name(i), "old", Level::All);
         }
+
         scan(&mut cluster, NodeId(1), KeyRange::default(), 100);
         let merges = |cluster: &TestCluster| cluster.sent.get("merge").copied().unwrap_or(0);
         assert_eq!(merges(&cluster), 0, "the replicas agree");
         assert_eq!(cluster.counter(NodeId(1), "scan_pages_again"), 0, "a page takes 20 small rows");
+
         cluster.partition(&[NodeId(3)]);
         cluster.run_ms(4_000);
         for i in 5..8 {
@@ -129,10 +131,12 @@ fn a_scan_repairs_only_stale_entries() {
         cluster.call(NodeId(1), ClientRequest::Delete { key: name(9), level: Level::Quorum });
         cluster.heal();
         cluster.run_ms(4_000);
+
         let all = ClientRequest::Scan { range: KeyRange::default(), limit: 100, level: Level::All };
         let Some(ClientResponse::Rows { rows, next: None }) = cluster.call(NodeId(2), all) else { panic!("no rows") };
         assert_eq!(rows.len(), 19);
         assert_eq!(rows.iter().filter(|row| row.value.0 == b"new").count(), 3);
+
         let lacked = [5, 6, 7, 9];
         let held = |cluster: &TestCluster| {
             let equal = |i: &u32| cluster.on_disk(NodeId(3), &name(*i)) == cluster.on_disk(NodeId(1), &name(*i));
@@ -141,6 +145,7 @@ fn a_scan_repairs_only_stale_entries() {
         if read_repair == ReadRepair::Blocking {
             assert_eq!(held(&cluster), 4, "repaired before the answer");
         }
+
         cluster.run_ms(100);
         assert_eq!(held(&cluster), if repaired { 4 } else { 0 }, "{read_repair:?}");
         assert_eq!(cluster.counter(NodeId(2), "scan_repairs_sent"), if repaired { 4 } else { 0 });

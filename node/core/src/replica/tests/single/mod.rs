@@ -247,6 +247,7 @@ fn a_request_that_can_not_be_met_fails_before_anything_happens() {
     let long_key = Key(vec![0; Key::LENGTH_MAX + 1]);
     let put = |key: Key, length: usize, level| ClientRequest::Put { key, value: Value(vec![0; length]), level };
     let get = |key: Key, level| ClientRequest::Get { key, level };
+
     use ClientErrorKind::*;
     let table = [
         (nothing, put(Key(vec![]), 1, Level::One), Refused, "0 bytes"),
@@ -260,6 +261,7 @@ fn a_request_that_can_not_be_met_fails_before_anything_happens() {
         (one_down, put(key("k"), 1, Level::All), Unavailable, "can reach 2"),
         (one_down, get(key("k"), Level::All), Unavailable, "can reach 2"),
     ];
+
     for (prepare, request, kind, expected) in table {
         let mut node = Single::new(config(), &[]);
         prepare(&mut node);
@@ -554,6 +556,7 @@ fn any_message_of_the_data_plane() -> impl Strategy<Value = PeerMessage> {
         (entries(), any::<bool>()).prop_map(|(entries, more)| ScanAnswer::Page { entries, more }),
         Just(ScanAnswer::CatchingUp),
     ];
+
     prop_oneof![
         (id(), 0u16..5, key(), any_version()).prop_map(|(operation, owner, key, version)| PeerMessage::StandInWrite {
             operation,
@@ -632,6 +635,7 @@ fn each_request_and_message_is_counted_as_what_it_is() {
     let client = |request| Input::Client { request_id: RequestId(1), request };
     let write = |stamp| peer(PeerMessage::Write { operation, key: key.clone(), version: version(stamp) });
     let read = |digest_only| peer(PeerMessage::Read { operation, key: key.clone(), digest_only });
+
     let cases: [(Input, &[&str]); 9] = [
         (write(6), &["writes_applied"]),
         (write(4), &["writes_stale"]),
@@ -652,6 +656,7 @@ fn each_request_and_message_is_counted_as_what_it_is() {
             &["writes_applied", "writes_coordinated"],
         ),
     ];
+
     for (input, names) in cases {
         let mut node = Single::new(config(), &[(key.clone(), version(5))]);
         let mut expected = BTreeMap::from(node.replica.node.counters.named());

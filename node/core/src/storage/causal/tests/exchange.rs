@@ -163,6 +163,7 @@ fn update_with_impossible_dots_changes_nothing() {
     let (mine, theirs) = (a.store.actor(), b.store.actor());
     let non_member = ActorId { node: NodeId(9), life: 1 };
     let dot = |actor, counter| Dot { actor, counter };
+
     let mut empty_key = update(dot(theirs, 1), none(), vec![]);
     empty_key.key = Key(vec![]);
     let bad = [
@@ -173,6 +174,7 @@ fn update_with_impossible_dots_changes_nothing() {
         update(dot(theirs, 1), none(), vec![dot(mine, 1)]),
         empty_key,
     ];
+
     let count = bad.len() as u64;
     for update in bad {
         let mut durable = WriteBatch::default();
@@ -180,6 +182,7 @@ fn update_with_impossible_dots_changes_nothing() {
         assert!(durable.is_empty());
     }
     assert_eq!(a.store.counters().updates_invalid, count);
+
     let good = update(dot(theirs, 1), none(), vec![]);
     assert_eq!(a.store.apply(good.clone(), &mut WriteBatch::default()), Some(true));
     assert_eq!(a.store.apply(good, &mut WriteBatch::default()), Some(false), "a second time");

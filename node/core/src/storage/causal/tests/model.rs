@@ -294,6 +294,7 @@ impl Model {
     fn step(&mut self, faults: bool) -> Result<(), String> {
         let (node, other) = (self.random_node(), self.random_node());
         let key = key(self.rng.random_range(0..KEYS));
+
         match self.rng.random_range(0..100) {
             0..10 => self.read(node, &key),
             10..16 => self.write(node, &key, false, false),
@@ -320,6 +321,7 @@ impl Model {
             }
             _ => {}
         }
+
         self.check_clock(node)
     }
 
@@ -387,6 +389,7 @@ impl Model {
                 let all: Vec<String> = replicas.iter().map(|node| format!("{node} {:?}", stored(node))).collect();
                 return Err(format!("{key:?} differs:\n{}", all.join("\n")));
             }
+
             let live: BTreeSet<usize> =
                 stored(&replicas[0]).values().iter().map(|(_, value)| write_of(value)).collect();
             for (index, write) in self.writes.iter().enumerate().filter(|(_, write)| write.key == key && !write.void) {
@@ -403,6 +406,7 @@ impl Model {
                 }
             }
         }
+
         for (node, state) in &self.nodes {
             let (store, _) = state.running.as_ref().unwrap();
             if !store.log().is_empty() {

@@ -206,6 +206,7 @@ impl Pair {
                     let dot = dot(node, *counter);
                     let value = (!delete).then(|| Value(vec![node as u8, *counter as u8]));
                     pair.container.entry(node).or_default().write(&vector, dot, value);
+
                     let naive = pair.naive.entry(node).or_default();
                     naive.live.retain(|dot| !seen.contains(dot));
                     naive.seen.extend(seen);

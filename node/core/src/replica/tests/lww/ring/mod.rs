@@ -258,15 +258,18 @@ impl Run {
             self.violations.push(format!("seed {}: the change is never over{text}", self.seed));
             return;
         }
+
         self.steps(100);
         self.settle();
         self.check_replies();
         let up = self.up();
         let Some(topology) = up.first().map(|node| self.cluster.topology(*node).clone()) else { return };
+
         let ring_messages = self.cluster.sent.get("ring").copied().unwrap_or(0);
         if ring_messages > 20_000 {
             self.violations.push(format!("seed {}: {ring_messages} messages about the ring", self.seed));
         }
+
         for (key_index, key) in self.keys.clone().iter().enumerate() {
             let owners = topology.natural().replicas(key).to_vec();
             let stamps: Vec<u64> = owners
@@ -311,6 +314,7 @@ pub(in crate::replica::tests) fn run(changes: &[Change], seed: u64, planted: Pla
 pub(in crate::replica::tests) fn run_with_faults(changes: &[Change], seed: u64, planted: Planted) -> Run {
     let mut run = Run::new(settings(5), seed, planted);
     run.steps(60);
+
     let mut waiting: Vec<Change> = changes.iter().rev().copied().collect();
     for step in 0..700 {
         if step % 90 == 0
@@ -326,6 +330,7 @@ pub(in crate::replica::tests) fn run_with_faults(changes: &[Change], seed: u64, 
             run.steps(8);
             run.begin(change);
         }
+
         let all: Vec<NodeId> = run.cluster.all().into_iter().filter(|node| !run.gone.contains(node)).collect();
         let node = *all.choose(&mut run.rng).expect("nodes");
         let other = *all.choose(&mut run.rng).expect("nodes");
@@ -355,6 +360,7 @@ pub(in crate::replica::tests) fn run_with_faults(changes: &[Change], seed: u64, 
         }
         run.step();
     }
+
     run.cluster.heal();
     run.cluster.lost_writes.clear();
     for node in run.cluster.all() {
@@ -373,6 +379,7 @@ pub(in crate::replica::tests) fn run_with_faults(changes: &[Change], seed: u64, 
 pub(in crate::replica::tests) fn run_with_unreplicated_writes(change: Change, seed: u64, planted: Planted) -> Run {
     let mut run = Run::new(ClusterConfig { merkle_interval_ms: 0, ..settings(5) }, seed, planted);
     run.steps(40);
+
     run.cluster.lost_writes.insert(NodeId(0));
     let mut asked: Vec<(RequestId, Key)> = Vec::new();
     for step in 0..500 {
@@ -389,16 +396,19 @@ pub(in crate::replica::tests) fn run_with_unreplicated_writes(change: Change, se
         run.cluster.run_ms(1);
         run.stop_departed_nodes();
     }
+
     run.cluster.lost_writes.clear();
     if !run.until_over_without_load(30_000) {
         let text = run.describe();
         run.violations.push(format!("seed {seed}: the change is never over{text}"));
         return run;
     }
+
     for node in run.up() {
         run.call(node, ClientRequest::Repair);
     }
     run.finish();
+
     let Some(topology) = run.up().first().map(|node| run.cluster.topology(*node).clone()) else { return run };
     let mut written = 0;
     for (id, key) in asked {
@@ -546,6 +556,7 @@ fn writes_survive_a_full_restart() -> bool {
     let newcomer = NodeId(6);
     let topology = run.cluster.topology(newcomer).clone();
     let founders = Topology::of_founders(&settings(5).members, Ring::new(&settings(5).members, 4, 3).into());
+
     let mut good = true;
     for number in 0..60 {
         let key = key(&format!("later{number}"));
@@ -558,6 +569,7 @@ fn writes_survive_a_full_restart() -> bool {
         let put = run.cluster.put(founder, &key, "new", Level::Quorum);
         assert!(matches!(put, Some(ClientResponse::Written { .. })), "{put:?}");
     }
+
     run.cluster.lost_writes.clear();
     for node in run.cluster.all() {
         run.cluster.crash(node);
@@ -566,6 +578,7 @@ fn writes_survive_a_full_restart() -> bool {
         run.cluster.start(node);
     }
     run.cluster.run_ms(40);
+
     for number in 0..60 {
         let key = key(&format!("later{number}"));
         let owners = topology.natural().replicas(&key);
