@@ -365,6 +365,7 @@ fn check_lengths(request: &ClientRequest) -> Result<(), RequestError> {
         | ClientRequest::Overlay => (None, None),
         ClientRequest::Publish { payload } => (None, Some(payload)),
     };
+
     let too_long = |part, length, limit| {
         Err(RequestError::NotSent(format!("the {part} has {length} bytes, but the limit is {limit}")))
     };

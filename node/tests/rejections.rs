@@ -217,6 +217,7 @@ async fn roles_are_kept_apart() {
 #[tokio::test]
 async fn a_lying_or_broken_hello_is_refused() {
     let fixture = Fixture::new().await;
+
     let cases = [
         ("certificate was issued to n3", 3, codec::encode(&fixture.hello(2))),
         ("belongs to cluster \"demo2\"", 2, codec::encode(&Hello { cluster: "demo2".into(), ..fixture.hello(2) })),
@@ -231,17 +232,21 @@ async fn a_lying_or_broken_hello_is_refused() {
         assert!(close_reason.contains(reason), "{close_reason:?} instead of {reason:?}");
         fixture.counted("transport_refused_hello", at as u64 + 1).await;
     }
+
     let connection = fixture.raw_peer(2).await;
     let _stream = control(&connection, &(FRAME_LENGTH_MAX as u32 + 1).to_be_bytes()).await;
     assert!(closed(&connection).await.contains("the limit is"));
+
     let connection = fixture.raw_peer(2).await;
     let mut stream = control(&connection, &[0, 0, 0, 9, codec::FRAME_VERSION]).await;
     stream.finish().unwrap();
     assert!(closed(&connection).await.contains("ended in the middle of a frame"));
+
     let connection = fixture.raw_peer(2).await;
     let mut stream = connection.open_uni().await.unwrap();
     stream.write_all(&[7]).await.unwrap();
     assert!(closed(&connection).await.contains("not a message"));
+
     let report = fixture.counted("transport_refused_hello", 8).await;
     let count = |name: &str| report.counters[name];
     assert_eq!(count("transport_frames_oversized"), 1);

@@ -15,6 +15,7 @@ use nix::sys::signal::Signal;
 async fn requests_in_flight_are_answered_before_the_exit() {
     let mut cluster = Cluster::new(3, "{ request_timeout_ms: 20000, heartbeat_timeout_ms: 20000 }");
     let (endpoint, connections) = cluster.serve().await;
+
     // Pause the other nodes so that quorum writes have to wait.
     cluster.signal(2, Signal::SIGSTOP);
     cluster.signal(3, Signal::SIGSTOP);
@@ -26,6 +27,7 @@ async fn requests_in_flight_are_answered_before_the_exit() {
         })
         .collect();
     cluster.until(&connections[0], "20 writes in work", |report| report.counters["requests_in_work"] == 20).await;
+
     cluster.signal(1, Signal::SIGTERM);
     // Later requests are rejected with a definite error.
     let refused = loop {
@@ -37,6 +39,7 @@ async fn requests_in_flight_are_answered_before_the_exit() {
     let Ok(ClientResponse::Failed(error)) = refused else { panic!("{refused:?}") };
     assert_eq!(error.kind, ClientErrorKind::Unavailable);
     assert!(error.message.contains("n1 is shutting down"), "{error:?}");
+
     cluster.signal(2, Signal::SIGCONT);
     cluster.signal(3, Signal::SIGCONT);
     for write in writes {
@@ -44,6 +47,7 @@ async fn requests_in_flight_are_answered_before_the_exit() {
         assert!(matches!(answer, Ok(ClientResponse::Written { .. })), "{answer:?}");
     }
     assert_eq!(cluster.wait_async(1).await.code(), Some(0), "{}", cluster.log(1));
+
     // Peers and clients were notified, so they do not wait for the idle timeout of 3 s.
     let rejection = connections[0].request(&put("later", "v", Level::One), TIMEOUT).await.unwrap_err();
     assert!(
@@ -52,6 +56,7 @@ async fn requests_in_flight_are_answered_before_the_exit() {
     );
     let gone = |report: &hearsay_core::StatusReport| !report.peers[0].linked;
     cluster.until(&connections[1], "n1 is not linked", gone).await;
+
     // The node rejoins with its data.
     cluster.start(1);
     let again = cluster.connect(&endpoint, 1).await;
@@ -105,15 +110,18 @@ async fn a_graceful_shutdown_leaves_no_request_indeterminate() {
                 }));
             }
         }
+
         let watched = cluster.connect(&endpoint, 1).await;
         cluster.until(&watched, "some writes", |report| report.counters["transport_requests"] > 500).await;
         cluster.signal(1, Signal::SIGTERM);
         for writer in writers {
             assert!(writer.await.unwrap() > 0, "round {round}: nothing was written");
         }
+
         let ended = std::time::Instant::now();
         assert_eq!(cluster.wait_async(1).await.code(), Some(0), "{}", cluster.log(1));
         assert!(ended.elapsed() < TIMEOUT, "nobody was left to wait for, and it took {:?}", ended.elapsed());
+
         // An idle client was notified too.
         let rejection = watched.request(&put("later", "v", Level::One), TIMEOUT).await.unwrap_err();
         assert!(matches!(rejection, RequestError::NotSent(_)), "{rejection}");
@@ -155,6 +163,7 @@ async fn the_wall_clock_follows_its_correction_and_timestamps_still_increase() {
             other => panic!("{other:?}"),
         }
     };
+
     until_ahead(&cluster, connection, 0).await;
     let mut last = stamp().await;
     for offset_ms in [2_000, -3_000, 500] {
@@ -164,8 +173,10 @@ async fn the_wall_clock_follows_its_correction_and_timestamps_still_increase() {
         assert!(next > last, "{next:?} after {last:?}");
         last = next;
     }
+
     std::fs::remove_file(&file).unwrap();
     until_ahead(&cluster, connection, 0).await;
+
     // A node with an invalid correction file fails at startup.
     cluster.signal(1, Signal::SIGTERM);
     assert_eq!(cluster.wait_async(1).await.code(), Some(0));

@@ -211,6 +211,7 @@ impl NodeConfig {
                 ));
             }
         };
+
         if let Some(Member(replaced)) = self.join.as_ref().and_then(|join| join.replaces)
             && replaced == self.node.0
         {
@@ -222,6 +223,7 @@ impl NodeConfig {
                 self.node.0
             ));
         }
+
         let members: Vec<NodeId> = self.members.keys().map(|member| member.0).collect();
         if self.settings.members.is_empty() {
             self.settings.members = members;
@@ -234,6 +236,7 @@ impl NodeConfig {
                 "members: the initial member {node} has no address\nhelp: add it, even if it has left"
             ));
         }
+
         self.settings.validate().map_err(|error| format!("settings: {error}"))
     }
 

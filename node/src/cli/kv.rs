@@ -214,12 +214,14 @@ impl KvArgs {
     async fn connect_and_execute(&self) -> Result<ExitCode, Failure> {
         let usage = |error: &dyn std::fmt::Display| Failure(EXIT_USAGE, error.to_string());
         let failed = |error: &dyn std::fmt::Display| Failure(2, error.to_string());
+
         if self.asked.config.is_some() && (self.asked.node.is_some() || self.asked.cluster.is_some()) {
             return Err(usage(
                 &"--config cannot be combined with --node or --cluster\n\
                  help: remove --node and --cluster; the file specifies both",
             ));
         }
+
         let (directory, cluster, node, address) = match &self.asked.config {
             Some(file) => {
                 let config = NodeConfig::read(file).map_err(|error| usage(&error))?;
@@ -238,11 +240,13 @@ impl KvArgs {
                 }
             },
         };
+
         let identity = Identity::read(&directory.join("client.pem"), &directory.join("client.key"))
             .map_err(|error| usage(&error))?;
         let authority = directory.join("ca.pem");
         let authority_pem = std::fs::read_to_string(&authority)
             .map_err(|error| usage(&format_args!("{}: {error}", authority.display())))?;
+
         let any: SocketAddr = match address {
             SocketAddr::V4(_) => (Ipv4Addr::UNSPECIFIED, 0).into(),
             SocketAddr::V6(_) => (Ipv6Addr::UNSPECIFIED, 0).into(),
@@ -250,12 +254,14 @@ impl KvArgs {
         let socket = UdpSocket::bind(any).map_err(|error| failed(&error))?;
         let endpoint =
             ClientEndpoint::new(socket, &identity, &authority_pem, &cluster).map_err(|error| usage(&error))?;
+
         let timeout = Duration::from_millis(self.asked.timeout_ms);
         let connection = match node {
             Some(node) => endpoint.connect(node, address, timeout).await,
             None => endpoint.connect_any(address, timeout).await,
         }
         .map_err(|error| failed(&error))?;
+
         let code = self.command.execute(&connection, timeout).await;
         endpoint.close().await;
         code
@@ -268,10 +274,12 @@ impl KvCommand {
         let mut out = Vec::new();
         let mut after: Option<Cursor> = None;
         let mut rows_left = self.limit();
+
         loop {
             let request = self.request(after.take(), rows_left);
             let response =
                 connection.request(&request, timeout).await.map_err(|error| Failure(2, error.to_string()))?;
+
             let mut code = ExitCode::SUCCESS;
             match response {
                 ClientResponse::Failed(error) => {
@@ -376,6 +384,7 @@ impl KvCommand {
                     ));
                 }
             }
+
             // It is not an error if the reader closes the pipe early, as `head` does.
             if std::io::stdout().write_all(&out).is_err() || after.is_none() {
                 return Ok(code);

@@ -60,10 +60,12 @@ impl NodeArgs {
         if let Some(data) = self.data {
             config.data = data;
         }
+
         if let Err(error) = logs::start(&config.log) {
             return fail(EXIT_USAGE, &error);
         }
         logs::exit_on_panic();
+
         #[cfg(feature = "planted-bugs")]
         let planted = self.plant.as_deref().and_then(hearsay_core::Planted::named).unwrap_or_default();
         #[cfg(not(feature = "planted-bugs"))]
@@ -71,6 +73,7 @@ impl NodeArgs {
         if planted != hearsay_core::Planted::NONE {
             tracing::warn!("this node runs with a planted bug: {planted:?}");
         }
+
         let name = config.node.0;
         let runtime = match tokio::runtime::Builder::new_current_thread().enable_all().build() {
             Ok(runtime) => runtime,
@@ -82,6 +85,7 @@ impl NodeArgs {
                 node::run_planted(planted, config, wait_for_signal(name, terminate, interrupt)).await,
             )
         });
+
         match result {
             Ok(Ok(())) => {
                 tracing::info!("{name} has stopped");

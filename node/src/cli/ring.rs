@@ -62,10 +62,12 @@ pub(super) fn text(report: &RingReport) -> String {
             member.share % 100
         );
     }
+
     text += &format!(
         "view {:016x} as seen by {}; {} ranges are changing owners\n",
         report.view, report.node, report.ranges_pending
     );
+
     let (done, all) = report.compared;
     if !report.comparing_with.is_empty() {
         let peers: Vec<String> = report.comparing_with.iter().map(ToString::to_string).collect();
@@ -77,6 +79,7 @@ pub(super) fn text(report: &RingReport) -> String {
             report.ranges_unsure
         );
     }
+
     let (done, all) = report.taken_over;
     if all > 0 {
         text += &format!(
@@ -85,6 +88,7 @@ pub(super) fn text(report: &RingReport) -> String {
             percent(done, all)
         );
     }
+
     if !report.kept_for.is_empty() {
         let peers: Vec<String> = report.kept_for.iter().map(ToString::to_string).collect();
         text += &format!(
@@ -145,6 +149,7 @@ mod tests {
             taken_over: (0, 0),
             kept_for: vec![NodeId(3), NodeId(5)],
         };
+
         let lines: Vec<String> = text(&report).lines().map(str::to_owned).collect();
         assert_eq!(lines[1], "n1        normal        12   75.03 %  as configured");
         assert_eq!(lines[2], "n4        entering      12   75.03 %  127.0.0.1:7104, replaces n2");

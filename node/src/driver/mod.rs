@@ -146,10 +146,12 @@ impl Driver {
         let mut timer_at = None;
         let mut turn = Vec::with_capacity(TURN_MAX);
         let mut full_turn = false;
+
         self.apply_output(boot_output);
         loop {
             self.committer.submit();
             self.release();
+
             if !stopping && self.replica.has_left() {
                 stopping = true;
                 self.context.stopping.store(true, Ordering::Relaxed);
@@ -164,10 +166,12 @@ impl Driver {
             if stopping && self.pending.is_empty() && self.unreleased.len() == 0 {
                 break;
             }
+
             let has_capacity = self.unreleased.len() < UNRELEASED_MAX;
             if !has_capacity {
                 self.counters.store_backpressure.one();
             }
+
             let deadline = self.replica.next_deadline();
             if deadline != timer_at {
                 timer_at = deadline;
@@ -175,6 +179,7 @@ impl Driver {
                     timer.as_mut().reset(instant.into());
                 }
             }
+
             if std::mem::take(&mut full_turn) {
                 tokio::task::yield_now().await;
             }
@@ -205,6 +210,7 @@ impl Driver {
                 () = &mut timer, if has_capacity && deadline.is_some() => self.handle_due_deadline(deadline),
             }
         }
+
         // Closing the inbox tells blocked senders that their requests were not accepted.
         inbox.close();
         while let Ok(arrival) = inbox.try_recv() {
@@ -212,6 +218,7 @@ impl Driver {
                 self.refuse(responder);
             }
         }
+
         self.committer.finish()?;
         self.release();
         Ok(self.pending.len())

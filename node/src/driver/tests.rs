@@ -36,6 +36,7 @@ impl Rig {
         let identity = authority.node(node).unwrap();
         let crypto = tls::dialling(&identity, authority.certificate_pem(), tls::ALPN_PEER, None).unwrap();
         let endpoint = quinn::Endpoint::client(SocketAddr::from((Ipv4Addr::LOCALHOST, 0))).unwrap();
+
         let counters = Arc::new(Counters::default());
         let (inbox, arrivals) = mpsc::channel(INBOX_MAX);
         let context = Arc::new(Context {
@@ -51,6 +52,7 @@ impl Rig {
             stopping: false.into(),
             go_away: watch::Sender::new(false),
         });
+
         let (disk, allowed) = std_mpsc::channel();
         let (began, groups) = std_mpsc::channel();
         let committer = Committer::start_with(
@@ -63,10 +65,12 @@ impl Rig {
                 }
             }),
         );
+
         let now = Now::default();
         let (replica, booted) = Replica::boot(config, node, 1, RecoveredState::default(), [7; 32], now).unwrap();
         let links = Links::new(node, &BTreeMap::new(), Arc::clone(&counters));
         let driver = Driver::new(replica, Clock::start(), context, links, committer.unwrap());
+
         let (stop, stopped) = oneshot::channel::<()>();
         let driver = tokio::spawn(driver.run(booted, arrivals, async {
             let _ = stopped.await;

@@ -185,6 +185,7 @@ impl Store {
             create_files(directory, (0..JOURNALS).map(journal_path).chain([path.clone()]))
                 .map_err(|error| StoreError::Directory(directory.to_owned(), error))?;
         }
+
         let table = match Table::open(&path) {
             Ok(table) => table,
             Err(DatabaseError::DatabaseAlreadyOpen) => return Err(StoreError::InUse(path)),
@@ -193,6 +194,7 @@ impl Store {
         let contents = table.read().map_err(|error| store_error(path.clone(), "read", error))?;
         let has_table = contents.is_some();
         let mut contents = contents.unwrap_or_default();
+
         // The table's file lock is held by now, so another process's journals are never touched.
         let open = |pair: u64, slot: u64| {
             // Each pair holds the table's segment or the next one, whichever has its parity.
@@ -202,6 +204,7 @@ impl Store {
         };
         let journals = [open(0, 0)?, open(0, 1)?, open(1, 0)?, open(1, 1)?];
         let files = Files { path, table, journals };
+
         let recovered = if has_table {
             files.recover(&mut contents.entries, contents.next)
         } else {
@@ -209,6 +212,7 @@ impl Store {
         };
         let Recovered { latest, next, has_groups } =
             recovered.map_err(|error| store_error(files.path.clone(), "read", error))?;
+
         let (mut segment, next) = (contents.segment, if has_table { next } else { 0 });
         if has_groups {
             // Skip both segments, so that a group after a gap is never mistaken for a later group
@@ -219,6 +223,7 @@ impl Store {
                 files.table.commit(changes, next, segment).and_then(|()| files.begin_segments([segment, segment + 1]));
             begun.map_err(|error| store_error(files.path.clone(), "written", error))?;
         }
+
         let segments = Segments {
             has_table,
             current: segment,
@@ -447,6 +452,7 @@ impl Files {
                 Ok(())
             })?;
         }
+
         let mut recovered = Recovered { has_groups: !groups.is_empty(), ..Recovered::default() };
         for (number, (durable_end, group)) in &groups {
             if *number != next {
@@ -461,6 +467,7 @@ impl Files {
                 }
                 return Err(damaged(format_args!("commit group {number} is out of place; expected group {next}")));
             }
+
             next += 1;
             replay(*number, group, |(key, value)| {
                 match value {
@@ -470,6 +477,7 @@ impl Files {
                 recovered.latest.insert(key.to_vec(), value.map(<[u8]>::to_vec));
             })?;
         }
+
         recovered.next = next;
         Ok(recovered)
     }

@@ -431,6 +431,7 @@ fn writers_wait_for_the_checkpoint_of_the_previous_segment() {
     let counters = Counters::default();
     let mut written = 1;
     apply(&store, &[put("key 0", &value(0))]);
+
     let files = Arc::clone(&store.files);
     // Block the checkpoint of the first segment.
     let held = files.table.hold();
@@ -439,6 +440,7 @@ fn writers_wait_for_the_checkpoint_of_the_previous_segment() {
         written += 1;
     }
     assert!(lock(&store.segments).checkpoint.is_some());
+
     std::thread::scope(|scope| {
         let (placed, is_placed) = std::sync::mpsc::channel();
         let (store, counters) = (&store, &counters);
@@ -448,17 +450,20 @@ fn writers_wait_for_the_checkpoint_of_the_previous_segment() {
             let _ = placed.send(());
             store.write(written, written, place, &next).unwrap();
         });
+
         let begun = std::time::Instant::now();
         while counters.store_fold_waits.count() == 0 {
             assert!(begun.elapsed().as_secs() < 60, "it does not wait");
             std::thread::yield_now();
         }
+
         let waits = is_placed.recv_timeout(std::time::Duration::from_millis(100)).is_err();
         let entries = Stored::read_from(directory.path()).open().unwrap().entries;
         drop(held);
         assert!(waits, "it was placed over groups that the table does not have");
         assert_eq!(entries.len() as u64, written, "all are in the journals");
     });
+
     store.note_durable(written + 1);
     store.wait_until_idle();
     assert_eq!(Stored::read_from(directory.path()).open().unwrap().entries.len() as u64, written + 1);
@@ -474,6 +479,7 @@ fn a_journal_with_a_group_missing_or_without_its_table_is_refused() {
     }
     assert_eq!(store.ends(), [0, 0, 3, 3].map(|records| LOG_OFFSET + 64 * records), "the first makes the table");
     let files = Stored::read_from(directory.path());
+
     for index in [2, 3] {
         let journal = &files.journals[index];
         for record in [0, 1] {
@@ -482,9 +488,11 @@ fn a_journal_with_a_group_missing_or_without_its_table_is_refused() {
             assert!(reason.contains("is out of place"), "{reason}");
         }
     }
+
     let [a, b, c, d] = files.journals.clone();
     let swapped = Stored { journals: [a, b, d, c], ..files.clone() }.refused();
     assert!(swapped.contains("is out of place"), "{swapped}");
+
     let new = tempfile::tempdir().unwrap();
     drop(Store::open(new.path()).unwrap());
     let empty = Stored::read_from(new.path());
@@ -493,6 +501,7 @@ fn a_journal_with_a_group_missing_or_without_its_table_is_refused() {
         let begun = empty.with_journal(2, &files.journals[2][..bytes]);
         assert!(begun.open().unwrap().entries.is_empty());
     }
+
     let path = new.path().join("a group alone");
     let mut journal = Journal::open(&path, 1, 1_000).unwrap();
     journal.begin().unwrap();

@@ -47,6 +47,7 @@ async fn handshake(context: &Context, incoming: Incoming) -> Option<(Connection,
         context.counters.transport_handshakes_failed.one();
         context.log_limiter.warn(format_args!("the handshake with {from} failed: {reason}"));
     };
+
     let connecting = match incoming.accept() {
         Ok(connecting) => connecting,
         Err(error) => {
@@ -65,6 +66,7 @@ async fn handshake(context: &Context, incoming: Incoming) -> Option<(Connection,
             return None;
         }
     };
+
     // The handshake requires a certificate and a protocol, so their absence would be a bug in the
     // library.
     let Some((certificate, alpn)) = tls::remote_identity(&connection) else {
@@ -72,6 +74,7 @@ async fn handshake(context: &Context, incoming: Incoming) -> Option<(Connection,
         failed(&"the peer presented no certificate or negotiated no protocol");
         return None;
     };
+
     match names::subject(&certificate, &context.hello.cluster) {
         Ok(subject) => Some((connection, subject, alpn)),
         Err(reason) => {

@@ -134,6 +134,7 @@ async fn connect(context: &Context, order: DialOrder) -> Result<(Connection, Fra
     let connection = await_handshake(connecting)
         .await
         .map_err(|_| Refusal::Broken(format!("{} does not respond", order.address)))??;
+
     let hellos = async {
         let mut writer = connection.open_uni().await?;
         write_hello(&mut writer, &context.hello)
@@ -150,6 +151,7 @@ async fn connect(context: &Context, order: DialOrder) -> Result<(Connection, Fra
         })?;
         Ok((writer, reader, hello))
     };
+
     let greeted = match timeout(STREAM_TIMEOUT, hellos).await {
         Ok(greeted) => greeted,
         Err(_) => Err(Refusal::Broken("the peer sent no hello message".into())),
@@ -161,6 +163,7 @@ async fn connect(context: &Context, order: DialOrder) -> Result<(Connection, Fra
             Err(Refusal::Refused(reason))
         }
     });
+
     match checked {
         Ok((writer, reader, hello)) => Ok((connection, reader, writer, hello)),
         Err(refusal) => {
@@ -180,6 +183,7 @@ pub(crate) async fn accepted(context: Arc<Context>, connection: Connection, subj
         connection.close(code, reason.as_bytes());
     };
     let refuse = |reason: &str| refuse_with(code::REFUSED, reason);
+
     let peer = match subject {
         // The certificate proves that the node belongs to the cluster. The replica decides whether
         // it is a member of the ring.
@@ -193,6 +197,7 @@ pub(crate) async fn accepted(context: Arc<Context>, connection: Connection, subj
             return refuse(&format!("the client {name:?} may not use the peer protocol"));
         }
     };
+
     connection.set_max_concurrent_uni_streams(VarInt::from_u32(PEER_STREAMS_MAX));
     let greeting = async { read_hello(connection.accept_uni().await.map_err(quinn::ReadError::from)?).await };
     let (reader, hello) = match timeout(STREAM_TIMEOUT, greeting).await {
@@ -209,10 +214,12 @@ pub(crate) async fn accepted(context: Arc<Context>, connection: Connection, subj
             return refuse(&format!("{peer} sent no hello message in time"));
         }
     };
+
     if let Err(reason) = context.hello.check(&hello, peer) {
         context.counters.transport_refused_hello.one();
         return refuse(&reason);
     }
+
     let incarnation = hello.incarnation;
     let offer = Offer { peer, incarnation, from, silent: None, dial: None, connection: connection.clone() };
     let (link, queues) = match offer_to_driver(&context, offer).await {
@@ -227,6 +234,7 @@ pub(crate) async fn accepted(context: Arc<Context>, connection: Connection, subj
             return refuse_with(code::CONTESTED, &reason);
         }
     };
+
     let answer = async {
         let mut writer = connection.open_uni().await?;
         write_hello(&mut writer, &context.hello).await?;
@@ -344,6 +352,7 @@ impl Established {
     async fn run(self, context: &Context) {
         let Established { peer, link, connection, reader, mut writer, queues } = self;
         tracing::debug!("link to {peer} ({}) is {:?}", connection.remote_address(), Link::Up);
+
         let forward = |reader| forward(context, peer, link, reader);
         let end: LinkEnd = tokio::select! {
             error = connection.closed() => error.into(),
@@ -354,6 +363,7 @@ impl Established {
             end = write_lane(&connection, &queues, 1) => end,
             end = write_lane(&connection, &queues, 2) => end,
         };
+
         match &end {
             LinkEnd::Frame(error) if error.is_violation() => {
                 error.count(&context.counters);
@@ -375,6 +385,7 @@ impl Established {
                 connection.close(code::STOPPING, b"the link ended");
             }
         }
+
         let _ = context.inbox.send(Arrival::Lost { peer, link }).await;
     }
 }

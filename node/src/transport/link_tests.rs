@@ -19,6 +19,7 @@ fn a_probe_distinguishes_a_live_process_from_a_dead_one() {
     let crypto = tls::accepting(&remote, authority.certificate_pem()).unwrap();
     let mut accepting = quinn::ServerConfig::with_crypto(crypto);
     accepting.transport_config(settings::transport(PEER_STREAMS_MAX, settings::IDLE_TIMEOUT, None));
+
     let (address, listens) = std::sync::mpsc::channel();
     let (silence, silenced) = oneshot::channel::<()>();
     let process = std::thread::spawn(move || {
@@ -34,6 +35,7 @@ fn a_probe_distinguishes_a_live_process_from_a_dead_one() {
         (runtime, held)
     });
     let from = listens.recv().unwrap();
+
     // The peer's runtime is returned because a runtime cannot be dropped inside another.
     let _held = runtime().block_on(async {
         let endpoint = quinn::Endpoint::client((Ipv4Addr::LOCALHOST, 0).into()).unwrap();
@@ -41,13 +43,16 @@ fn a_probe_distinguishes_a_live_process_from_a_dead_one() {
         let config = quinn::ClientConfig::new(crypto);
         let connecting = endpoint.connect_with(config, from, &names::node_name("demo", NodeId(2))).unwrap();
         let connection = connecting.await.unwrap();
+
         let queues = Arc::new(LANES.map(LaneQueue::new));
         let mut writer = connection.open_uni().await.unwrap();
         let incumbent = Incumbent { link: LinkId::for_test(1), from, connection, queues: Arc::clone(&queues) };
         tokio::spawn(async move { write_queue(&mut writer, &queues[0]).await });
+
         for _ in 0..3 {
             assert!(responds_to_probe(&incumbent).await);
         }
+
         silence.send(()).unwrap();
         let held = process.join().unwrap();
         // Acknowledgments of earlier probes may still arrive.
@@ -56,6 +61,7 @@ fn a_probe_distinguishes_a_live_process_from_a_dead_one() {
             silent |= !responds_to_probe(&incumbent).await;
         }
         assert!(silent);
+
         incumbent.connection.close(code::STOPPING, b"");
         assert!(!responds_to_probe(&incumbent).await, "a closed one is not asked");
         held

@@ -252,6 +252,7 @@ impl<C: Clone + LinkConnection> Links<C> {
         let link = dial.unwrap_or_else(|| self.new_id());
         // A joining node has no configured address, so use the address that it connects from.
         let peer = self.peers.entry(id).or_insert_with(|| Peer::new(from));
+
         let verdict = if dial.is_some() {
             match self.states.answered(id, link, incarnation, from) {
                 true => links::Verdict::Link { former: None },
@@ -269,6 +270,7 @@ impl<C: Clone + LinkConnection> Links<C> {
                 silent,
             })
         };
+
         let mut changes = Vec::new();
         match verdict {
             links::Verdict::Contested { connection: link, from } => {
@@ -292,6 +294,7 @@ impl<C: Clone + LinkConnection> Links<C> {
                 }
             }
         }
+
         peer.connection = Some(connection);
         self.counters.transport_links_up.one();
         changes.push((id, Link::Up));

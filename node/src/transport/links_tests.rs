@@ -254,6 +254,7 @@ impl World {
         let (peer, now) = (World::peer(side), self.now);
         let message = self.wire[side].remove(at);
         let node = &mut self.nodes[side];
+
         match message {
             Wire::Hello(number, dial) => {
                 let connection = self.connections[number].ends[side].clone();
@@ -282,6 +283,7 @@ impl World {
                 }
             }
         }
+
         // Each closed side notifies the other side once.
         for (number, pair) in self.connections.iter_mut().enumerate() {
             for side in [0, 1] {
@@ -312,6 +314,7 @@ fn whatever_the_order_of_hellos_both_sides_end_with_one_connection() {
             random ^= random << 17;
             (random % n as u64) as usize
         };
+
         let mut world = World::new();
         for _ in 0..60 {
             world.now += Duration::from_millis(50);
@@ -323,6 +326,7 @@ fn whatever_the_order_of_hellos_both_sides_end_with_one_connection() {
                 world.receive(side, at);
             }
         }
+
         // Deliver everything in order while both sides keep sending, as they would with heartbeats.
         for _ in 0..40 {
             world.now += Duration::from_millis(600);
@@ -333,6 +337,7 @@ fn whatever_the_order_of_hellos_both_sides_end_with_one_connection() {
                 }
             }
         }
+
         assert!(world.has_common_link(), "seed {seed}: {:?} and {:?}", world.nodes[0].peers, world.nodes[1].peers);
     }
 }

@@ -41,6 +41,7 @@ pub(crate) async fn serve(context: Arc<Context>, connection: Connection, subject
             return;
         }
     };
+
     let Ok(_permit) = Arc::clone(&context.clients).try_acquire_owned() else {
         context.counters.transport_refused_limit.one();
         context.log_limiter.warn(format_args!("rejected client {name:?} from {from}: too many client connections"));
@@ -48,8 +49,10 @@ pub(crate) async fn serve(context: Arc<Context>, connection: Connection, subject
         return;
     };
     context.counters.transport_clients_accepted.one();
+
     // Allowing streams only here guarantees that a rejected client never sent a request.
     connection.set_max_concurrent_bi_streams(VarInt::from_u32(CLIENT_STREAMS_MAX));
+
     let mut announced = context.go_away.subscribe();
     let mut go_away = pin!(announced.wait_for(|go_away| *go_away));
     // Whether the shutdown has been announced to this client.
@@ -65,6 +68,7 @@ pub(crate) async fn serve(context: Arc<Context>, connection: Connection, subject
                 continue;
             }
         };
+
         let Ok((send, receive)) = accepted else { return };
         accept(&context, send, receive).await;
         requests += 1;
