@@ -100,6 +100,7 @@ impl FromStr for Action {
     fn from_str(text: &str) -> Result<Action, String> {
         let invalid_action = || format!("invalid action `{text}`; allowed: {ACTIONS_ALLOWED}");
         let (verb, rest) = text.split_once(' ').ok_or_else(invalid_action)?;
+
         match verb {
             "read" => Ok(Action::Read { key: parse_key(rest)? }),
             "delete" => Ok(Action::Delete { key: parse_key(rest)? }),
@@ -122,6 +123,7 @@ impl FromStr for Action {
                 if leading_zero || !value.bytes().all(|byte| byte.is_ascii_digit()) {
                     return Err(invalid_number());
                 }
+
                 let (key, value) = (parse_key(key)?, value.parse().map_err(|_| invalid_number())?);
                 Ok(match verb {
                     "add" => Action::Add { key, value },

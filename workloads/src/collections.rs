@@ -147,6 +147,7 @@ mod tests {
         let load = load(Mix { read: 40, write: 50, delete: 10 });
         let operations = SetSpec { load, updates_percent: 50 }.generate(5, 20_000, 7);
         assert!(operations.is_sorted_by_key(|operation| (operation.client, operation.at_ms)));
+
         let mut elements = BTreeSet::new();
         let (mut blind, mut updates, mut removals) = (0, 0, 0);
         for pair in operations.windows(2) {
@@ -168,6 +169,7 @@ mod tests {
                 Action::Read { .. } => false,
                 other => panic!("{other} is of no set"),
             };
+
             if needs_read {
                 let read = GeneratedOperation {
                     action: Action::Read { key: pair[1].action.key().to_owned() },
@@ -176,6 +178,7 @@ mod tests {
                 assert_eq!(pair[0], read);
             }
         }
+
         assert!((800..1_200).contains(&blind) && (800..1_200).contains(&updates), "{blind} {updates}");
         assert!(removals > 250, "{removals}");
     }

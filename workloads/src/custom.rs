@@ -257,10 +257,12 @@ mod tests {
             overdue_skip_ms: 1_000,
             settings: Default::default(),
         };
+
         let operation = |(name, weight, value): &(&str, u32, Generator)| {
             CustomOperation::new((*name).to_owned(), *weight, false, value.clone())
         };
         let spec = CustomSpec::new(load, Vec::new(), PathBuf::new(), operations.iter().map(operation).collect());
+
         let generated = spec.generate(3, 10_000, 7);
         assert_eq!(generated, spec.generate(3, 10_000, 7));
         let call = |operation: GeneratedOperation| {

@@ -174,10 +174,12 @@ impl RegisterSpec {
         let mut kind_rng = stream(seed, "register-what", index);
         let mut node_rng = stream(seed, "register-where", index);
         let mut key_rng = stream(seed, "register-which", index);
+
         let Mix { read, write, delete } = self.mix;
         let mix = Weighted::new(
             [(Kind::Read, read), (Kind::Write, write), (Kind::Delete, delete)].map(|(kind, w)| (kind, u64::from(w))),
         );
+
         let gap_in = |ticks_per_ms: u64| u64::from(self.clients) * 1_000 * ticks_per_ms / u64::from(self.rate_per_s);
         // Rounding a short gap to microseconds would distort the rate, so such gaps use nanoseconds.
         let ticks_per_ms = if gap_in(1_000) < PRECISE_GAP_MIN_US { 1_000_000 } else { 1_000 };
@@ -187,6 +189,7 @@ impl RegisterSpec {
         if operations.is_empty() && client + 1 == self.clients {
             at %= end.max(1);
         }
+
         while at < end {
             let at_ms = at / ticks_per_ms;
             let drawn_node = node_rng.random_range(0..nodes);

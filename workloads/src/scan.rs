@@ -108,10 +108,12 @@ mod tests {
             overdue_skip_ms: 1_000,
             settings: Default::default(),
         };
+
         let registers = load.generate(5, 20_000, 7);
         let spec = ScanSpec { load, scans_percent: 50, groups: 4, limit_max: 12 };
         let operations = spec.generate(5, 20_000, 7);
         assert_eq!(operations.len(), registers.len());
+
         let (mut scans, mut limits, mut prefixes) = (0, BTreeSet::new(), BTreeSet::new());
         for (operation, register) in operations.iter().zip(&registers) {
             match &operation.action {
@@ -124,6 +126,7 @@ mod tests {
                 action => assert!(action.key().ends_with(&format!("/{}", register.action.key())), "{action}"),
             }
         }
+
         assert!((1_600..2_000).contains(&scans), "{scans}");
         assert_eq!(limits, (1..=12).collect());
         assert_eq!(prefixes.into_iter().collect::<Vec<_>>(), ["g", "g0/", "g1/", "g2/", "g3/"]);
