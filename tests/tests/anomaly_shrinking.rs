@@ -114,6 +114,7 @@ fn shrinking_on_real_processes_removes_irrelevant_faults_and_operations() {
     let directory = tempfile::tempdir().unwrap();
     let (code, ..) = hearsay(directory.path(), &["run", "stale-reads", "--sim", "--seed", "4"]);
     assert_eq!(code, 0);
+
     let mut plan = Plan::load(&directory.path().join("store/latest/plan.yaml")).unwrap();
     let n = |number| Endpoint::Node(NodeId(number));
     let blocked = vec![(n(1), n(3)), (n(2), n(3)), (n(3), n(1)), (n(3), n(2))];
@@ -123,6 +124,7 @@ fn shrinking_on_real_processes_removes_irrelevant_faults_and_operations() {
         PlannedFault { id: "f1".to_owned(), at_ms: 300, duration_ms: 1_900, fault: partition },
         PlannedFault { id: "f2".to_owned(), at_ms: 400, duration_ms: 1_700, fault: slow },
     ];
+
     let operations = [
         "700 c0 n1 write k1=1",
         "1200 c1 n1 read k1",
@@ -132,19 +134,23 @@ fn shrinking_on_real_processes_removes_irrelevant_faults_and_operations() {
     ];
     plan.operations = operations.map(|text| text.parse().unwrap()).to_vec();
     plan.phases = Phases { warmup_ms: 300, faults_ms: 2_000, healed_ms: 300, ..plan.phases };
+
     assert_eq!(plan.validate(), [""; 0]);
     let file = directory.path().join("plan.yaml");
     plan.save(&file).unwrap();
+
     let arguments = ["shrink", "plan.yaml", "--real", "--checker", "monotonic-reads", "--budget", "2m", "--json"];
     let repeats = ["--repeats", if soak::is_quick() { "2" } else { "3" }];
     let (code, stdout, stderr) = hearsay(directory.path(), &[&arguments[..], &repeats].concat());
     assert_eq!(code, 0, "{stdout}{stderr}");
+
     let shrunk: Value = serde_json::from_str(&stdout).unwrap();
     assert_eq!(shrunk["world"], "real", "{shrunk}");
     let small = Plan::load(&directory.path().join("shrunk/plan.yaml")).unwrap();
     assert_eq!((small.faults.len(), small.operations.len()), (1, 3), "{}", small.to_yaml());
     let script = fs::read_to_string(directory.path().join("shrunk/replay.sh")).unwrap();
     assert!(script.contains("run --plan") && !script.contains("--sim"), "{script}");
+
     let arguments =
         ["shrink", "plan.yaml", "--real", "--repeats", "2", "--needed", "3", "--checker", "monotonic-reads"];
     let (code, _, stderr) = hearsay(directory.path(), &arguments);

@@ -264,6 +264,7 @@ fn sentinel_authenticates_on_another_port_and_finds_the_master() {
 #[test]
 fn postgres_authenticates_on_another_port_and_reads_from_a_standby() {
     let Some(programs) = postgres_programs() else { return };
+
     // The standby is n1, so it is asked for a read before the primary has created the tables.
     let subject = r#"
 subject: postgres-pair
@@ -286,9 +287,11 @@ stop_signal: SIGINT
 files: {password: "{password}"}
 client: {name: postgres, port: 7003, user: tester, password_env: HEARSAY_TEST_PASSWORD, database: template1}
 "#;
+
     let place = TestDirectory::new();
     let subject = subject.replace("BIN", programs.to_str().expect("the path is UTF-8"));
     assert_all_are(&run_and_pause_leader(&place, &subject, "list-append", "snapshot-isolation"), "n2");
+
     let history = stored(&place, "history.jsonl");
     let on_standby: Vec<&str> = history.lines().filter(|line| line.contains(r#""n1""#)).collect();
     let count = |kind: &str, is_write| {

@@ -148,6 +148,7 @@ fn the_overlay_of_a_running_cluster_is_drawn_over_time() {
     const NODES: usize = 7;
     let workdir = TestDirectory::new();
     workdir.run(&["certificates", "--cluster", "demo", "--nodes", "7", "--out", "demo"]).expect_code(0);
+
     let sockets: Vec<std::net::UdpSocket> =
         (0..NODES).map(|_| std::net::UdpSocket::bind("127.0.0.1:0").expect("a free port")).collect();
     let members: Vec<String> = (1..)
@@ -156,6 +157,7 @@ fn the_overlay_of_a_running_cluster_is_drawn_over_time() {
         .collect();
     let members = members.join(", ");
     drop(sockets);
+
     let mut nodes = Nodes(Vec::new());
     for node in 1..=NODES {
         let text = format!(
@@ -167,6 +169,7 @@ fn the_overlay_of_a_running_cluster_is_drawn_over_time() {
         let mut command = workdir.hearsay(&["node", "--config", file.to_str().expect("a plain path")]);
         nodes.0.push(command.stdout(Stdio::null()).stderr(Stdio::null()).spawn().expect("it starts"));
     }
+
     let render = |moments: &str| {
         let (config, svg) = ("demo/n1.yaml", "overlay.svg");
         workdir.run(&["overlay", "--config", config, "--moments", moments, "--every", "0.5", "--svg", svg])
@@ -177,6 +180,7 @@ fn the_overlay_of_a_running_cluster_is_drawn_over_time() {
         let is_connected = output.stdout.contains("7 nodes") && output.stdout.contains(" 0 dead, 1 component");
         (is_connected && hearsay_tests::unwrapped(&output.stdout).contains(" reached 7 nodes,")).then_some(())
     });
+
     nodes.0.pop().expect("the last one").kill().expect("it can be killed");
     let output = render("2");
     output.expect_code(0).expect_output("after 0.0 s").expect_output("6 nodes");
@@ -196,23 +200,28 @@ fn imported_histories_are_checked_and_converted() {
         .expect_output("Format: log (detected)")
         .expect_output("set-full")
         .expect_output("verdict: holds");
+
     let edn = workdir.run(&["convert", "good.log", "--to", "edn"]);
     edn.expect_code(0);
     assert!(edn.stdout.starts_with("{:index 0, :type :invoke, :process 0, :f :add, :value 1}\n"), "{}", edn.stdout);
+
     workdir.file("bad.edn", &edn.stdout.replace("#{1}", "#{2}"));
     let broken = workdir.run(&["check", "bad.edn", "--model", "set", "--json"]);
     broken.expect_code(1);
     let result = json_object(&broken);
     assert_eq!((&result["format"], &result["found"]), (&"edn".into(), &"violated".into()));
     assert_eq!(result["verdicts"][0]["checker"], "set");
+
     // Converting back gives the original text.
     workdir.file("again.edn", &edn.stdout);
     let text = workdir.run(&["convert", "again.edn", "--to", "text"]);
     assert_eq!(text.stdout, lines);
+
     workdir.run(&["check", "good.log", "--format", "edn"]).expect_code(64).expect_output("line 1, column 1");
     workdir.file("other.edn", "{:type :ok :f :juggle :process 1}\n");
     workdir.run(&["check", "other.edn"]).expect_code(64).expect_output("no model fits");
     workdir.run(&["check", "good.log", "--memory", "lots"]).expect_code(64).expect_output("`lots` is not a size");
+
     workdir
         .file("register.log", "0\t:invoke\t:write\t1\n0\t:ok\t:write\t1\n1\t:invoke\t:read\tnil\n1\t:ok\t:read\tnil\n");
     workdir
@@ -273,10 +282,12 @@ fn imported_histories_are_streamed_under_a_memory_limit() {
         lists += &format!("{{:process 0, :type :invoke, :f :txn, :value [[:append 1 {operation}]]}}\n");
         lists += &format!("{{:process 0, :type :ok, :f :txn, :value [[:append 1 {operation}]]}}\n");
     }
+
     workdir.file("good.edn", &lines);
     workdir.file("vector.edn", &format!("[{lines}]"));
     workdir.file("bad.edn", &lines.replace(":read, :value 399", ":read, :value 5"));
     workdir.file("lists.edn", &lists);
+
     let check = |name: &str, models: &str| workdir.run(&["check", name, "--model", models, "--memory", "100kB"]);
     for name in ["good.edn", "vector.edn"] {
         check(name, "linearizable").expect_code(0).expect_output("Checked 400 operations while reading, in 2 passes");
@@ -287,6 +298,7 @@ fn imported_histories_are_streamed_under_a_memory_limit() {
     check("lists.edn", "serializable").expect_output("but the limit is 100 kB. Raise --memory.");
     workdir.run(&["check", "lists.edn", "--memory", "100kB"]).expect_code(2).expect_output("strict-serializable");
     workdir.run(&["check", "good.edn", "--memory", "100kB", "--strongest"]).expect_code(64).expect_output("--memory");
+
     // Without `--memory`, the entire history is loaded.
     workdir
         .run(&["check", "lists.edn", "--model", "serializable"])

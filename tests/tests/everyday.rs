@@ -113,24 +113,29 @@ fn stored_runs_are_listed_named_and_pruned() {
     for (campaign, code) in [("small.yaml", 0), ("strict.yaml", 1), ("small.yaml", 0), ("small.yaml", 0)] {
         workdir.run(&["run", campaign, "--sim", "--seed", "1"]).expect_code(code);
     }
+
     for arguments in
         [&["check", "latest"][..], &["check", "store/latest/plan.yaml"], &["run", "--sim", "--plan", "latest"]]
     {
         workdir.run(arguments).expect_code(0);
     }
+
     let runs = |flags: &[&str]| -> Value {
         let output = workdir.run(&[&["runs", "--json"], flags].concat());
         serde_json::from_str(&output.expect_code(0).stdout).expect("one JSON object")
     };
     let count = |result: &Value, field: &str| result[field].as_array().map_or(0, Vec::len);
     assert_eq!((count(&runs(&[]), "runs"), count(&runs(&["--failures"]), "runs")), (5, 1));
+
     std::fs::create_dir_all(workdir.path().join("store/small/notes-1")).expect("a folder can be made");
     let pruned = runs(&["--keep", "1", "--keep-failures"]);
     assert_eq!((count(&pruned, "runs"), count(&pruned, "removed")), (2, 3), "{pruned}");
     assert!(workdir.path().join("store/small/notes-1").exists(), "what is no run stays");
+
     workdir.run(&["runs", "--store", "elsewhere"]).expect_code(64).expect_output("cannot read the store elsewhere");
     workdir.run(&["runs", "--store", "store"]).expect_code(0).expect_output("2 runs");
     workdir.run(&["runs"]).expect_code(0).expect_output("2 runs").expect_output("VIOLATION");
+
     runs(&["--keep", "0"]);
     assert!(!workdir.path().join("store/latest").is_symlink(), "it would point nowhere");
 }

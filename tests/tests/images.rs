@@ -38,6 +38,7 @@ fn workspace() -> Option<TestDirectory> {
     if !tools.iter().all(|(tool, package)| require_tool(tool, package)) {
         return None;
     }
+
     let place = TestDirectory::new();
     let (directory, root) = (place.path(), place.path().join("root"));
     let copy = |from: &str, to: &str| {
@@ -50,11 +51,14 @@ fn workspace() -> Option<TestDirectory> {
         let libraries = succeed(directory, &format!("ldd {path}"));
         libraries.split_whitespace().filter(|word| word.starts_with('/')).for_each(|library| copy(library, library));
     }
+
     // If Hearsay followed this link on the host, the mount of the disk would be missing in the image.
     std::os::unix::fs::symlink("/opt/state", root.join("var")).expect("a link");
+
     succeed(directory, "umoci init --layout layout");
     succeed(directory, "umoci new --image layout:db");
     succeed(directory, "umoci insert --rootless --image layout:db root /");
+
     for (release, user) in [(1, "0:0"), (2, "999:999")] {
         let file = place.file("release", &format!("boxed {release}.0\n"));
         succeed(directory, &format!("umoci insert --rootless --image layout:db {} /etc/release", file.display()));
@@ -67,6 +71,7 @@ fn workspace() -> Option<TestDirectory> {
         succeed(directory, &config);
         succeed(directory, &format!("skopeo copy --quiet oci:layout:db oci-archive:{release}.tar"));
     }
+
     place.file("subject.yaml", SUBJECT);
     Some(place)
 }
@@ -124,6 +129,7 @@ fn unprivileged_runs_share_the_cache_and_errors_have_hints() {
     let arguments = ["subject", "check", "subject.yaml", "--wait", "100s"];
     let without_tools = run(hearsay(&place, "empty", &arguments).env("PATH", ""));
     without_tools.expect_code(64).expect_output("apt-get install skopeo umoci");
+
     // An interrupted fetch leaves this directory behind.
     fs::create_dir_all(place.path().join("cache/hearsay/images/partial/bundle")).expect("a directory");
     let is_root = nix::unistd::Uid::effective().is_root();
@@ -132,6 +138,7 @@ fn unprivileged_runs_share_the_cache_and_errors_have_hints() {
         succeed(place.path(), "chown -R 65534:65534 .");
         fs::hard_link(program(), &copy).or_else(|_| fs::copy(program(), &copy).map(drop)).expect("a copy");
     }
+
     let check = || {
         let mut command = hearsay(&place, "cache", &arguments);
         if is_root {
@@ -143,10 +150,12 @@ fn unprivileged_runs_share_the_cache_and_errors_have_hints() {
         command.stdout(Stdio::piped()).stderr(Stdio::piped()).spawn().expect("the program starts")
     };
     let finish = |child: std::process::Child| ProcessOutput::from(child.wait_with_output().expect("it exits"));
+
     let outputs = [check(), check()].map(finish);
     let fetched = outputs.iter().filter(|output| output.expect_code(0).stdout.contains("fetching the image"));
     assert_eq!(fetched.count(), 1);
     assert_eq!(cached_images(&place.path().join("cache")).len(), 1);
+
     for (old, new, error) in [
         ("prepare:", "start: [redis-server]\n#", "has no program `redis-server`"),
         ("1.tar", "3.tar", "3.tar: No such file"),

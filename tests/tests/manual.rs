@@ -43,6 +43,7 @@ impl Page {
             }
             None
         };
+
         let (mut text, mut annotation, mut language) = (String::new(), String::new(), String::new());
         for event in Parser::new_with_broken_link_callback(markdown, Options::ENABLE_TABLES, Some(on_broken_link)) {
             match event {
@@ -72,6 +73,7 @@ impl Page {
                 _ => {}
             }
         }
+
         Page { undefined_labels, ..page }
     }
 

@@ -91,11 +91,13 @@ fn thousands_of_operations_take_seconds() {
     if !require_tool("python3", "python3") {
         return;
     }
+
     let mut rng_state = 1_u64;
     let mut random_below = |below: u64| {
         rng_state = rng_state.wrapping_mul(6_364_136_223_846_793_005).wrapping_add(1_442_695_040_888_963_407);
         (rng_state >> 33) % below
     };
+
     let mut stack = Vec::new();
     let mut records = Vec::new();
     // Each client's pending operation: whether it is a push, its value, and its result once it has
@@ -126,8 +128,10 @@ fn thousands_of_operations_take_seconds() {
             }
         }
     }
+
     (0..).zip(&mut records).for_each(|(index, record)| record.index = index);
     let case = Case { recording: Some(Recording { records, ..Recording::default() }), ..Case::default() };
+
     let command = format!("python3 '{}'", models().join("stack.py").display());
     let began = Instant::now();
     let verdict = judge_by_program(&command, &case, &CheckOptions::default(), ProgramLimits::default());

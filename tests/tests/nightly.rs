@@ -187,11 +187,13 @@ fn the_pods_of_the_kubernetes_job_print_mergeable_results() {
     assert!(run.contains(original), "the case is out of date:\n{run}");
     let run = run.replace(original, "../calm.yaml --sim --seed $((0x${JOB%%-*})) --seeds 3");
     let print = between(&manifest, "args: [\"", "\"]");
+
     let workdir = TestDirectory::new();
     write_passing_campaign(&workdir, "calm");
     std::os::unix::fs::symlink(hearsay_tests::program(), workdir.path().join("hearsay")).expect("it is linked");
     fs::create_dir(workdir.path().join("results")).expect("a folder can be made");
     let path = format!("{}:{}", workdir.path().display(), std::env::var("PATH").expect("there is a path"));
+
     for index in ["0", "1", "2"] {
         let directory = workdir.path().join(format!("pod-{index}"));
         fs::create_dir(&directory).expect("a folder can be made");
@@ -205,10 +207,12 @@ fn the_pods_of_the_kubernetes_job_print_mergeable_results() {
                 .env("JOB", "9f0c3a52-7d1e-4a4e-8f3b-0d9b8e6c1a77");
             hearsay_tests::ProcessOutput::from(shell.output().expect("there is a shell"))
         };
+
         shell(&run).expect_code(0);
         let printed = shell(print);
         workdir.file(&format!("results/hearsay-{index}-x7k2p.json"), &printed.expect_code(0).stdout);
     }
+
     workdir.run(&["merge", "results", "--shards", "3"]).expect_code(0).expect_output("3 runs  as expected");
 }
 

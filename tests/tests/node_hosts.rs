@@ -93,6 +93,7 @@ fn nodes_have_their_own_names_and_temporary_files() {
         fs::write(library.path().join("names.py"), NAMES).expect("the script is written");
         fs::write(library.path().join("traces.py"), TRACES).expect("the script is written");
         let (library, trace) = (library.path().display(), unique_name(&place));
+
         // The client always connects to n1, because the check expects the same data from both nodes.
         place.file("client.py", &read(&place.path().join("client.py")).replace("request[\"address\"]", "\"n1\""));
         let start = format!(
@@ -101,6 +102,7 @@ fn nodes_have_their_own_names_and_temporary_files() {
         );
         let ready = format!("{{tcp: '{{address}}:7000', run: [python3, {library}/names.py, clients]}}");
         write_subject(&place, &start, &format!("nodes: 2\nnot_root: {is_unprivileged}\nready: {ready}"));
+
         let mut command = place.hearsay(&["subject", "check", "subject.yaml", "--wait", "100s"]);
         if is_unprivileged {
             let copy = place.path().join("hearsay");
@@ -111,10 +113,12 @@ fn nodes_have_their_own_names_and_temporary_files() {
             command.args(["--reuid=65534", "--regid=65534", "--clear-groups", "./hearsay"]).args(arguments);
             command.current_dir(place.path()).env("PATH", "/usr/bin:/bin").env_remove("TMPDIR");
         }
+
         let resolver_files =
             || ["/etc/hosts", "/etc/resolv.conf"].map(|path| fs::metadata(path).map(|it| it.ino()).ok());
         let before = resolver_files();
         run(&mut command).expect_code(0);
+
         for node in ["n1", "n2"] {
             assert_eq!(read(&place.path().join(format!("{node}.found"))), "found False False False\n");
             let disks = read(&place.path().join(format!("{node}.disks")));

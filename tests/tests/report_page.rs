@@ -176,6 +176,7 @@ fn a_batch_report_links_to_the_run_that_found_a_planted_bug() {
     let workdir = TestDirectory::new();
     let faults = "  between: [300ms, 500ms]\n  kinds:\n    - crash: {nodes: all, for: 500ms}";
     workdir.file("small.yaml", &small_campaign(faults, "{warmup: 1s, faults: 4s, healed: 1s, converge_within: 30s}"));
+
     let run = |line: &str| workdir.run(&line.split(' ').collect::<Vec<_>>());
     for shard in ["1/3", "3/3"] {
         run(&format!(
@@ -183,6 +184,7 @@ fn a_batch_report_links_to_the_run_that_found_a_planted_bug() {
         ))
         .expect_code(1);
     }
+
     run("merge parts --junit out/junit.xml --summary out/summary.md --html out/night.html").expect_code(1);
     for file in ["junit.xml", "summary.md", "night.html"] {
         let text = fs::read_to_string(workdir.path().join("out").join(file)).expect("it was written");
@@ -190,15 +192,18 @@ fn a_batch_report_links_to_the_run_that_found_a_planted_bug() {
             assert!(text.contains(expected), "{expected} is not in {file}:\n{text}");
         }
     }
+
     let profile = tempfile::tempdir().expect("a temporary folder can be made");
     let Some(browser) = Browser::start(profile.path()) else { return };
     browser.open(&workdir.path().join("out/night.html"));
     let headline = browser.script("return document.querySelector('h1').innerText");
     assert_eq!(headline, "VIOLATION 1 campaign (1 not as expected), 4 runs");
+
     browser.script("navigator.clipboard.writeText = async (text) => { window.copied = text; }");
     let copied = browser.script("document.querySelector('[data-copy]').click(); return window.copied");
     let copied = copied.as_str().and_then(|line| line.strip_prefix("hearsay ")).expect("a command was copied");
     run(copied).expect_code(1);
+
     browser.post("/url", &json!({"url": browser.script("return document.querySelector('.violation a').href")}));
     assert_eq!(browser.script("return document.title"), "VIOLATION: small");
     assert_eq!(browser.console_messages(), json!([]), "the console is not empty");

@@ -240,6 +240,7 @@ for line in sys.stdin:
     print(json.dumps({"id": request["id"], "ok": answer}), flush=True)
 "#;
     workdir.file("client.py", client);
+
     let run = |lag_s: u32, within: &str| {
         let system = format!(
             "subject: lagging\nabout: n1 is behind\nnodes: 2\nstart: [sleep, '600']\nready: {{run: ['true']}}\npromises: {{set: eventual}}\n\
@@ -253,6 +254,7 @@ for line in sys.stdin:
         workdir.file("campaign.yaml", &campaign);
         workdir.run(&["run", "campaign.yaml", "--seed", "3"])
     };
+
     run(3, "60s").expect_code(0).expect_output("The final reads at 2 nodes contain every expected element");
     run(1000, "1s").expect_code(3).expect_output("but missing at n1");
 }
