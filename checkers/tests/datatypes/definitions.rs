@@ -125,6 +125,7 @@ fn naive_set_full(recording: &Recording, linearizable: bool) -> Judgement {
     let operations = all(recording);
     let reads: Vec<_> = with_function(&operations, "read").filter(|read| read.is_ok()).collect();
     let holds = |read: &RecordedOperation<'_>, element: &Datum| read.value().items().unwrap().contains(element);
+
     let elements: BTreeSet<&Datum> = with_function(&operations, "add").map(|add| add.argument()).collect();
     let (mut broken, mut stable) = (false, 0);
     for element in &elements {
@@ -141,18 +142,21 @@ fn naive_set_full(recording: &Recording, linearizable: bool) -> Judgement {
             broken |= lacked_though_known;
         }
     }
+
     for read in &reads {
         let items = read.value().items().unwrap();
         let added: Vec<&Datum> = items.iter().filter(|item| may_be_added(&operations, item)).collect();
         broken |= added.len() < items.len();
         broken |= added.iter().collect::<BTreeSet<_>>().len() < added.len();
     }
+
     // An acknowledged element that was never read may be lost if all reads after the last add failed.
     let acknowledged = || with_function(&operations, "add").filter(|add| add.is_ok());
     let last_add = acknowledged().filter_map(|add| add.ended).max();
     let final_reads: Vec<_> = with_function(&operations, "read").filter(|read| Some(read.began) > last_add).collect();
     let final_reads_failed = !final_reads.is_empty() && final_reads.iter().all(|read| !read.is_ok());
     let has_unread = acknowledged().any(|add| !reads.iter().any(|read| holds(read, add.argument())));
+
     judgement(broken, stable == 0 || (final_reads_failed && has_unread))
 }
 
@@ -364,6 +368,7 @@ fn naive_broadcast(recording: &Recording) -> Judgement {
         .filter(|record| publishes(record) || record.f.as_ref() == "deliver")
         .filter_map(|record| record.node.as_deref())
         .collect();
+
     let first = |message: &Datum| records.iter().find(|record| publishes(record) && record.value == *message);
     let delivered = |message: &Datum, node: &str| {
         deliveries.iter().filter(|record| record.value == *message && record.node.as_deref() == Some(node)).count()
@@ -371,6 +376,7 @@ fn naive_broadcast(recording: &Recording) -> Judgement {
     let created =
         deliveries.iter().any(|record| first(&record.value).is_none_or(|publish| publish.index > record.index));
     let duplicated = deliveries.iter().any(|record| delivered(&record.value, record.node.as_deref().unwrap()) > 1);
+
     let mut missing = false;
     for publish in records.iter().filter(publishes) {
         let publish = first(&publish.value).unwrap();
@@ -386,6 +392,7 @@ fn naive_broadcast(recording: &Recording) -> Judgement {
             missing |= delivered(&publish.value, node) == 0 && (own || anywhere);
         }
     }
+
     judgement(created || duplicated || missing, deliveries.is_empty() || nodes.len() < 2)
 }
 

@@ -98,9 +98,11 @@ fn other_workloads_are_refused_with_the_closest_model_and_the_line() {
         assert_eq!(default_result(&case), None, "{operations}: {:?}", models_of(&case));
         let misfit = closest_model(case.recording.as_ref().unwrap()).unwrap();
         assert_eq!((misfit.model, misfit.line), (model, line), "{operations}: {misfit}");
+
         let named = verdict(&case, model);
         assert_eq!(named.judgement, Unknown, "{operations}: {named:#?}");
         assert!(named.explanation[0].starts_with(&format!("Line {line} does not fit")), "{named:#?}");
+
         let lattice = strongest(&case, &CheckOptions::default());
         assert!(
             lattice.standings.iter().all(|standing| standing.judgement == Unknown),

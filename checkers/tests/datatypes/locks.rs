@@ -347,6 +347,7 @@ fn each_history_selects_the_right_model() {
         ),
         ("a queue", ok(0, "enqueue", "1", "1") + &ok(0, "dequeue", "nil", "1"), "queue", Judgement::Holds),
     ];
+
     for (name, lines, model, judgement) in cases {
         assert_eq!((by_default(&lines).0[0], by_default(&lines).1), (model, judgement), "{name}\n{lines}");
     }

@@ -47,6 +47,7 @@ fn comments(dice: &[u32]) -> (Recording, Vec<Comment>) {
     let mut dice = Dice(dice.iter());
     let (mut records, mut all, mut there, mut next) = (Vec::new(), Vec::new(), Vec::new(), 0);
     let mut open: [Option<(u32, Option<i64>)>; 3] = [None; 3];
+
     for _ in 0..30 {
         let process = dice.below(3) as usize;
         let Some((began, wrote)) = open[process].take() else {
@@ -57,6 +58,7 @@ fn comments(dice: &[u32]) -> (Recording, Vec<Comment>) {
             open[process] = Some((add(&mut records, EventType::Invoke, process, f, argument), wrote));
             continue;
         };
+
         let kind =
             [EventType::Ok, EventType::Ok, EventType::Ok, EventType::Info, EventType::Fail][dice.below(5) as usize];
         let mut read: Vec<i64> = Vec::new();
@@ -72,6 +74,7 @@ fn comments(dice: &[u32]) -> (Recording, Vec<Comment>) {
         }
         all.push(Comment { wrote, read, kind, began, ended: records.len() as u32 - 1 });
     }
+
     for (began, wrote) in open.into_iter().flatten() {
         all.push(Comment { wrote, read: Vec::new(), kind: EventType::Info, began, ended: u32::MAX });
     }
@@ -142,6 +145,7 @@ fn log(dice: &[u32], fault_rarity: u32) -> (Recording, Vec<Operation>) {
     let mut logs: [Vec<(i64, i64)>; 2] = [Vec::new(), Vec::new()];
     let mut cursors = [[0_usize; 2]; 3];
     let mut open: [Option<Operation>; 3] = [None, None, None];
+
     for _ in 0..36 {
         let process = dice.below(3) as usize;
         let Some(mut operation) = open[process].take() else {
@@ -171,6 +175,7 @@ fn log(dice: &[u32], fault_rarity: u32) -> (Recording, Vec<Operation>) {
             open[process] = Some(operation);
             continue;
         };
+
         operation.kind = [EventType::Ok, EventType::Ok, EventType::Ok, EventType::Ok, EventType::Info, EventType::Fail]
             [dice.below(6) as usize];
         if let Some(keys) = &operation.assigns {
@@ -203,6 +208,7 @@ fn log(dice: &[u32], fault_rarity: u32) -> (Recording, Vec<Operation>) {
                     }
                 }
             }
+
             if operation.kind != EventType::Ok {
                 cursors[process] = before;
             }
@@ -210,11 +216,13 @@ fn log(dice: &[u32], fault_rarity: u32) -> (Recording, Vec<Operation>) {
             let value = micro_operations(&operation.occurrences, true);
             operation.ended = add(&mut records, operation.kind, process, "txn", value);
         }
+
         if operation.kind == EventType::Info {
             operation.ended = u32::MAX;
         }
         all.push(operation);
     }
+
     for mut operation in open.into_iter().flatten() {
         operation.occurrences.retain(|occurrence| occurrence.is_send);
         all.push(operation);
@@ -309,6 +317,7 @@ impl<'a> Rules<'a> {
                 let delta = |previous: &Occurrence, next: &Occurrence| Some(self.place(next)? - self.place(previous)?);
                 let own = occurrences_in(operation);
                 within.extend(own.windows(2).filter_map(|pair| delta(&pair[0], &pair[1])));
+
                 let Some(first) = own.first().filter(|_| !is_send || operation.kind != EventType::Fail) else {
                     continue;
                 };
@@ -376,12 +385,14 @@ impl<'a> Rules<'a> {
             let last = self.offsets((key, value)).last().copied();
             committed && !self.is_polled((key, value)) && last.is_some() && last <= farthest
         };
+
         let is_unexpected = |message: (i64, i64)| {
             let sent = self.messages().into_iter().filter(|other| other.0 == message.0 && is_sent(*other));
             let begin = sent.filter_map(|message| self.offsets(message).first().copied()).min();
             let last = self.offsets(message).last().copied();
             self.is_polled(message) && !is_sent(message) && begin.is_some() && last >= begin
         };
+
         let own = |operation: &&Operation| {
             let is_own = |occurrence: &Occurrence| {
                 let message = (occurrence.key, occurrence.value);
@@ -392,6 +403,7 @@ impl<'a> Rules<'a> {
             };
             operation.occurrences.iter().any(is_own)
         };
+
         let ((polls_within, polls), (sends_within, sends)) = (self.deltas(false), self.deltas(true));
         let back = |deltas: &[i64]| deltas.iter().filter(|delta| **delta < 1).count() as u64;
         let skip = |deltas: &[i64]| deltas.iter().filter(|delta| **delta > 1).count() as u64;

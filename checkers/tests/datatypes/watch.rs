@@ -39,6 +39,7 @@ fn generated(steps: &[(u8, u8)]) -> Generated {
     let mut open: BTreeMap<u8, (usize, usize)> = BTreeMap::new();
     let mut truth: Vec<usize> = Vec::new();
     let mut places: BTreeMap<u8, usize> = BTreeMap::new();
+
     for (process, choice) in steps {
         let now = generated.lines.len();
         let is_writer = *process < 2;
@@ -72,6 +73,7 @@ fn generated(steps: &[(u8, u8)]) -> Generated {
                     7 => log.reverse(),
                     _ => {}
                 }
+
                 let is_final = generated.lines[began].contains("final");
                 let f = if is_final { "final-watch" } else { "watch" };
                 generated.lines.push(format!("{process} :ok :{f} {log:?}").replace(',', ""));

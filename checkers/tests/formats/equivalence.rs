@@ -28,6 +28,7 @@ fn events(steps: &[Step], deletes: bool) -> Vec<Event> {
     let mut processes = [0, 1, 2];
     let mut versions: [Vec<Option<u64>>; 2] = [vec![None], vec![None]];
     let (mut written, mut events) = (0, Vec::new());
+
     for (client, key, function_choice, back, end) in steps.iter().copied() {
         let (kind, (f, key, value)) = match open[client].take() {
             None => {
@@ -63,6 +64,7 @@ fn events(steps: &[Step], deletes: bool) -> Vec<Event> {
                 (kind, (f, key, value))
             }
         };
+
         let index = events.len() as u64;
         events.push(Event {
             index,
@@ -94,6 +96,7 @@ fn verdicts_do_not_depend_on_the_form() {
     let step = (0..3_usize, 0..2_usize, 0..10_u8, 0..8_usize, 0..24_u8);
     let strategy = (proptest::collection::vec(step, 4..80), any::<bool>(), 0..60_000_u64);
     let counts = std::cell::RefCell::new(vec![[0_u32; 3]; models.len()]);
+
     let mut runner =
         TestRunner::new(Config { cases: soak::cases(500), failure_persistence: None, ..Config::default() });
     let outcome = runner.run(&strategy, |(steps, deletes, small_limit)| {
@@ -105,6 +108,7 @@ fn verdicts_do_not_depend_on_the_form() {
         for (verdict, counts) in expected.iter().zip(&mut *counts.borrow_mut()) {
             counts[verdict.judgement as usize] += 1;
         }
+
         let json = ImportOptions { format: Some(Format::Json), keyed: None };
         let own = read_recording(lines.as_slice(), &json).unwrap();
         for form in ExportFormat::ALL {
@@ -120,6 +124,7 @@ fn verdicts_do_not_depend_on_the_form() {
             let read = read_recording(text.as_slice(), &ImportOptions { format: Some(format), keyed }).unwrap();
             let imported = Case { recording: Some(read), ..Case::default() };
             let in_memory = judge(&imported, &models, &CheckOptions::default()).unwrap();
+
             // Stream the file with ample memory and with almost none.
             for memory_bytes_max in [2 << 30, small_limit] {
                 let budget = Budget { memory_bytes_max, ..Budget::default() };
@@ -144,6 +149,7 @@ fn verdicts_do_not_depend_on_the_form() {
                     }
                 }
             }
+
             for (found, expected) in in_memory.iter().zip(&expected) {
                 // The evidence may differ if values are ordered differently.
                 let both = [found.judgement, expected.judgement];
@@ -156,6 +162,7 @@ fn verdicts_do_not_depend_on_the_form() {
         }
         Ok(())
     });
+
     if let Err(error) = outcome {
         panic!("{error}");
     }
@@ -192,6 +199,7 @@ fn a_converted_history_gets_the_same_verdicts() {
             let verdicts = judge(&case, &models, &CheckOptions::default()).unwrap();
             (recording, verdicts.into_iter().map(|verdict| (verdict.checker, verdict.judgement)).collect::<Vec<_>>())
         };
+
         let (recording, expected) = verdicts(text.as_bytes());
         assert!(!expected.is_empty(), "{text}");
         for format in ExportFormat::ALL {

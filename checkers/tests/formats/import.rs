@@ -239,6 +239,7 @@ fn errors_have_line_and_column() {
     let mut mismatches = Vec::new();
     let mut check =
         |text: &str, format: Option<Format>, expected: &str| mismatches.extend(error_mismatch(text, format, expected));
+
     let edn = Some(Format::Edn);
     check(&MAPS.replace(":ok", ":okay"), None, "line 2, column 21: :okay is not an event type\nhelp: write invoke, ok");
     check(&MAPS.replace(":type :ok", ""), None, "line 2, column 1: this record has no event type");
@@ -264,6 +265,7 @@ fn errors_have_line_and_column() {
         edn,
         "line 1, column 147: this value is nested more than 128",
     );
+
     check("{\"type\":\"ok\",}\n", None, "line 1, column 14: expected a name in quotes, but found `}`");
     check("{\"type\":\"ok\" \"f\":1}\n", None, "line 1, column 14: expected `,` or `}`, but found `\"`");
     check("{\"type\":\"ok\",\"value\":[1 2]}\n", None, "line 1, column 25: expected `,` or `]`, but found `2`");
@@ -276,6 +278,7 @@ fn errors_have_line_and_column() {
         "line 1, column 1: the records are not operations, but their field `log` contains JSON",
     );
     check("started\n2024-05-06 F {\"type\":\"ok\"}\n", None, "line 2, column 14: other text precedes this operation");
+
     check("0\t:begin\t:read\tnil\n", Some(Format::Log), "line 1, column 3: :begin is not an event type");
     check("0\t:ok\t:read\t[1\n", None, "line 1, column 15: the value is incomplete");
     check("0\t:ok\n", None, "line 1, column 6: expected a function");
@@ -283,6 +286,7 @@ fn errors_have_line_and_column() {
     check("w(1,2,3,4)\nx(1,2,3,4)\n", None, "line 2, column 1: expected w(");
     check("w 1 2\nr 1\n", None, "line 2, column 1: expected `w key value`");
     check("a story\nabout something else\n", None, "the format of the file was not recognized");
+
     assert!(mismatches.is_empty(), "{}", mismatches.join("\n"));
 }
 
@@ -416,6 +420,7 @@ fn datum(names: bool) -> impl Strategy<Value = Datum> {
         text,
         word().prop_map(|word| Datum::text(&word)),
     ];
+
     let leaf = if names {
         prop_oneof![
             common,
@@ -430,6 +435,7 @@ fn datum(names: bool) -> impl Strategy<Value = Datum> {
     } else {
         common.boxed()
     };
+
     leaf.prop_recursive(3, 24, 5, move |inner| {
         let list = proptest::collection::vec(inner.clone(), 0..5);
         let key = word().prop_map(|word| Datum::text(&word));
@@ -586,6 +592,7 @@ fn tables_are_read_as_edn_and_json_are() {
          {:process 1 :type :invoke :f \"read\" :key \"x\" :time 9 :value nil}\n\
          {:process 1 :type :ok :f \"read\" :key \"x\" :time 10 :value \"a b\"}\n",
     );
+
     let rows = [
         r#"process,type,f,key,value,time,node,error"#,
         r#"0,invoke,txn,,"[[""r"",1,null]]",5,,"#,
@@ -596,6 +603,7 @@ fn tables_are_read_as_edn_and_json_are() {
         r#"1,ok,read,x,a b,10,,"#,
     ];
     let table = rows.join("\n") + "\n";
+
     // A comma within quotes is not a delimiter.
     let separated = |by: &str| {
         let mut in_quotes = false;
@@ -605,6 +613,7 @@ fn tables_are_read_as_edn_and_json_are() {
         };
         table.chars().map(letter).collect::<String>()
     };
+
     for (form, text) in [
         ("plain", table.clone()),
         ("Windows", format!("\u{feff}{}", table.replace('\n', "\r\n"))),

@@ -135,6 +135,7 @@ fn impossible_sequences_name_the_event() {
             "line 1: event 0: a write is invoked without a value: expected a number",
         ),
     ];
+
     for (good, bad, problem) in cases {
         assert!(GOOD.contains(good), "{good}");
         assert_refused(&GOOD.replacen(good, bad, 1), problem);

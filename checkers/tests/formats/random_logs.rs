@@ -95,6 +95,7 @@ impl Style {
             let names = if random.one_in(6) { unknown } else { known };
             fields.push((role, random.pick(names)));
         };
+
         add(random, "process", &["process", "client", "clientId", "thread"], &["who", "actor"]);
         add(random, "function", &["f", "op", "operation", "method"], &["verb", "action"]);
         add(random, "key", &["key", "k", "Register"], &["object", "bucket", "id"]);
@@ -102,6 +103,7 @@ impl Style {
         if random.one_in(2) {
             add(random, "result", &["result", "output", "response"], &["body", "got"]);
         }
+
         let (role, known, outcomes): (_, &[&str], _) = match random.below(if has_events { 1 } else { 4 }) {
             0 => ("outcome", &["status", "outcome"], ["ok", random.pick(&["timeout", "error", "info"])]),
             1 => ("outcome", &["success", "ok"], random.pick(&[["true", "false"], ["1", "0"]])),
@@ -109,16 +111,19 @@ impl Style {
             _ => ("error", &["error", "err"], ["", random.pick(&["timeout", "connection reset by peer", "boom"])]),
         };
         add(random, role, known, &["state", "how", "problem"]);
+
         if has_events {
             add(random, "time", &["time", "ts", "timestamp"], &["when", "clock"]);
         } else {
             add(random, "start", &["start", "call", "startTime", "started_at"], &["t0", "sent"]);
             add(random, "end", &["end", "endTime", "finished_at"], &["t1", "received"]);
         }
+
         fields.extend(
             ["region", "request_id", "cost", "note"].map(|name| ("", name)).into_iter().filter(|_| random.one_in(3)),
         );
         random.shuffle(&mut fields);
+
         Style {
             format: random.pick(&[",", ";", "\t", "lines", "array"]),
             has_events,
@@ -244,6 +249,7 @@ fn a_valid_log_is_never_violated_and_a_broken_log_never_holds() {
         let mut broken = valid.clone();
         broken[valid.len() - 1].value = valid[valid.len() - 3].value;
         let style = Style::new(&mut random);
+
         for (operations, expected) in [(valid, Judgement::Holds), (broken, Judgement::Violated)] {
             let log = style.write(&operations);
             let context = format!("seed {seed}, {style:?}\n{log}");
@@ -258,6 +264,7 @@ fn a_valid_log_is_never_violated_and_a_broken_log_never_holds() {
                     refused += 1;
                 }
             }
+
             let recording =
                 read(log.as_bytes(), &style.settings(&log)).unwrap_or_else(|error| panic!("{error}: {context}"));
             let mut converted = Vec::new();
@@ -267,5 +274,6 @@ fn a_valid_log_is_never_violated_and_a_broken_log_never_holds() {
             assert_eq!(check(again), expected, "{}\nconverted from {context}", String::from_utf8_lossy(&converted));
         }
     }
+
     assert!(decided * 5 > refused && refused * 5 > decided, "{decided} logs were decided, {refused} refused");
 }

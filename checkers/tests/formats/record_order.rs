@@ -297,10 +297,12 @@ fn known_outcomes_decide_the_verdict() {
         recording.know(&Known::parse(known).unwrap()).map(|()| recording)
     };
     let judgement = |text: &str| check_with(&known(text).unwrap(), "linearizable", &CheckOptions::default()).judgement;
+
     assert_eq!(judgement(""), Judgement::Holds);
     assert_eq!(judgement("op 2 took effect"), Judgement::Holds, "it may have done so after the reads");
     assert_eq!(judgement("op 2 did not take effect\nop 10 took effect"), Judgement::Holds);
     assert_eq!(judgement("# from the log\nop 6 took effect"), Judgement::Violated);
+
     for (line, problem) in [
         ("op 77 took effect", "the history has no op 77"),
         ("op 1 took effect", "1 is the completion of op 0"),
@@ -315,6 +317,7 @@ fn known_outcomes_decide_the_verdict() {
             .to_string()
             .starts_with("line 2: line 1 says")
     );
+
     let read_of_two = text.replace("1 ok read 1", "").replacen(":ok, :f :read, :value 1", ":ok, :f :read, :value 2", 1);
     let mut recording = recording(&read_of_two);
     recording.know(&Known::parse("op 2 did not take effect").unwrap()).unwrap();
@@ -401,12 +404,14 @@ proptest! {
             }
         }
         let complete = Recording { records, ..Recording::default() };
+
         let mut parts = complete.clone();
         let place = |record: &Record| {
             let client = record.process.to_string().chars().last().and_then(|last| last.to_digit(10));
             order.iter().position(|process| Some(*process as u32) == client)
         };
         parts.records.sort_by_key(place);
+
         for format in ExportFormat::ALL {
             let mut bytes = Vec::new();
             write_recording(&parts, format, &mut bytes).unwrap();

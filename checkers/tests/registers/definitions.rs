@@ -81,6 +81,7 @@ fn is_linearizable(history: &History) -> bool {
         if dead_ends.contains(&(done, held)) {
             return false;
         }
+
         for at in &remaining {
             let next = operations[*at];
             let earlier = |other: &Operation| {
@@ -97,9 +98,11 @@ fn is_linearizable(history: &History) -> bool {
                 return true;
             }
         }
+
         dead_ends.insert((done, held));
         false
     }
+
     let operations = history.operations.iter().filter(|op| match op.f {
         Function::Read => op.outcome == Outcome::Ok,
         _ => op.outcome != Outcome::Fail,
@@ -120,6 +123,7 @@ fn model_holds(model: &str, history: &History, real_time: bool) -> bool {
     let changes = changes(history);
     let mut visits: Vec<&Operation> = history.operations.iter().filter(|op| op.outcome == Outcome::Ok).collect();
     visits.sort_by_key(|op| (op.invoked, op.index));
+
     some_order(&changes, real_time, &mut |places| {
         let mut seen: Vec<(&Operation, usize)> = Vec::new();
         for visit in &visits {
@@ -128,6 +132,7 @@ fn model_holds(model: &str, history: &History, real_time: bool) -> bool {
                 seen.push((visit, places[at]));
                 continue;
             }
+
             let constrains_read = |other: &Operation| {
                 let before = other.process == visit.process && other.index < visit.index;
                 match model {
@@ -139,6 +144,7 @@ fn model_holds(model: &str, history: &History, real_time: bool) -> bool {
             };
             let floor = seen.iter().filter(|(other, _)| constrains_read(other)).map(|(_, place)| *place).max();
             let floor = floor.unwrap_or(0);
+
             let possible = |change: &Operation, place: usize| {
                 let begun = had_begun(change, visit);
                 let in_time = changes
@@ -147,6 +153,7 @@ fn model_holds(model: &str, history: &History, real_time: bool) -> bool {
                     .all(|(other, other_place)| !real_time || !completed_before(visit, other) || place < *other_place);
                 begun && in_time && place >= floor
             };
+
             let place = match visit.value {
                 Some(value) => {
                     let written = changes.iter().zip(places).find(|(change, _)| change.value == Some(value));
@@ -327,6 +334,7 @@ fn is_sound_with_deletes(model: &str) {
         }
         Ok(())
     });
+
     println!("{model}: {found} violations found, {missed} not known, and {unsure} that hold not known");
     assert!(
         soak::is_quick() || found > 1_000 && (missed + unsure) * 20 < found,
@@ -406,11 +414,13 @@ fn atomic_register_holds_and_corrupted_reads_are_detected() {
     let swapped_and_found = std::cell::Cell::new(0_u32);
     let strategy = (steps(20), any::<bool>(), any::<prop::sample::Index>(), 0..=CHANGES_MAX as u64);
     let models = ["monotonic-reads", "monotonic-quorum-reads", "read-your-writes", "linearizable"];
+
     let ended = runner.run(&strategy, |(steps, deletes, victim, value)| {
         let mut history = atomic(&steps, deletes);
         for model in models {
             prop_assert!(violation_operations(model, &history, true).is_none(), "{}: \n{}", model, text(&history));
         }
+
         let mut reads: Vec<&mut Operation> = history.operations.iter_mut().collect();
         reads.retain(|op| op.f == Function::Read && op.outcome == Outcome::Ok);
         if reads.is_empty() {
@@ -418,6 +428,7 @@ fn atomic_register_holds_and_corrupted_reads_are_detected() {
         }
         let read = victim.index(reads.len());
         reads[read].value = Some(value).filter(|value| *value > 0);
+
         for model in models {
             let holds = model_holds(model, &history, true);
             let found = violation_operations(model, &history, true).is_some();
@@ -429,6 +440,7 @@ fn atomic_register_holds_and_corrupted_reads_are_detected() {
         }
         Ok(())
     });
+
     if let Err(error) = ended {
         panic!("{error}");
     }
@@ -450,6 +462,7 @@ fn acknowledged_writes_matches_reference() {
                 if held.is_some() && !written {
                     continue;
                 }
+
                 let entries = ["n1", "n2", "n3"].map(|node| FinalEntry {
                     node: node.to_owned(),
                     key: "k".to_owned(),
@@ -465,6 +478,7 @@ fn acknowledged_writes_matches_reference() {
                     unreachable: Vec::new(),
                     nodes: Vec::new(),
                 };
+
                 let case = Case { history: history.clone(), final_state: Some(final_state), ..Case::default() };
                 let options = CheckOptions { real_time_writes: real_time, ..CheckOptions::default() };
                 let verdict = judge(&case, &["acknowledged-writes"], &options).unwrap().remove(0);
@@ -476,6 +490,7 @@ fn acknowledged_writes_matches_reference() {
         }
         Ok(())
     });
+
     assert!(soak::is_quick() || seen.iter().all(|count| *count > 1_000), "both answers must be common: {seen:?}");
 }
 

@@ -44,6 +44,7 @@ fn some_order(ops: &[Op], versions: usize, initial: u64) -> bool {
         if !dead_ends.insert((done, last.to_vec())) {
             return false;
         }
+
         (0..ops.len()).filter(is_remaining).any(|at| {
             let op = &ops[at];
             let must_be_first = |other: usize| {
@@ -53,6 +54,7 @@ fn some_order(ops: &[Op], versions: usize, initial: u64) -> bool {
             if (0..ops.len()).filter(is_remaining).any(must_be_first) {
                 return false;
             }
+
             let mut last = last.to_vec();
             match op.call {
                 Call::Read(value) if !last.contains(&value) => return false,
@@ -68,6 +70,7 @@ fn some_order(ops: &[Op], versions: usize, initial: u64) -> bool {
             next(ops, versions, done | (1 << at), &last, dead_ends)
         })
     }
+
     next(ops, versions, 0, &[initial], &mut BTreeSet::new())
 }
 
@@ -203,6 +206,7 @@ fn imported(steps: &[Step], format: u8, zero: bool) -> ImportedFile {
     let mut open: Vec<Option<(usize, Step)>> = vec![None; 4];
     let mut processes = [0_u64, 1, 2, 3];
     let (mut lines, mut ops): (Vec<String>, Vec<Option<Op>>) = (Vec::new(), Vec::new());
+
     let datum = |value: u64| match value {
         0 if !zero => "nil".to_owned(),
         value => value.to_string(),
@@ -213,6 +217,7 @@ fn imported(steps: &[Step], format: u8, zero: bool) -> ImportedFile {
             _ => format!("{{:f :{f} :value {value}, :type :{kind} :process {process}}}"),
         });
     };
+
     for step in steps {
         let client = (step.0 % SINGLE) as usize;
         let began = lines.len() as u64;
@@ -263,6 +268,7 @@ fn imported(steps: &[Step], format: u8, zero: bool) -> ImportedFile {
             }
         }
     }
+
     // Recover the invocation positions, which were not stored for reads.
     let mut begun = BTreeSet::new();
     for (at, text) in lines.iter().enumerate() {
@@ -272,6 +278,7 @@ fn imported(steps: &[Step], format: u8, zero: bool) -> ImportedFile {
     }
     let all: Vec<Op> =
         ops.iter().zip(&begun).filter_map(|(op, began)| op.map(|op| Op { began: *began, ..op })).collect();
+
     let text = match format {
         1 => format!("[{}]\n", lines.join("\n ; a comment\n")),
         _ => lines.join("\n") + "\n",
@@ -287,12 +294,14 @@ fn linearizability_of_imported_histories_matches_reference() {
         // If nil never appears, the register may have started as nil or as 0.
         let expected = some_order(&imported.ops, 1, if zero { u64::MAX } else { imported.initial_value })
             || (zero && some_order(&imported.ops, 1, 0));
+
         let recording =
             read_recording(imported.text.as_bytes(), &ImportOptions { keyed: Some(false), ..ImportOptions::default() });
         let Ok(recording) = recording else {
             prop_assert!(imported.text.lines().count() < 2, "{:?}\n{}", recording.err(), imported.text);
             return Ok(());
         };
+
         let case = Case { recording: Some(recording), ..Case::default() };
         // The reference treats a nil read as a read of an absent value.
         let options = CheckOptions { nil_reads: Some(NilReads::Absent), ..CheckOptions::default() };
@@ -303,6 +312,7 @@ fn linearizability_of_imported_histories_matches_reference() {
             Judgement::Violated => prop_assert!(!expected, "there is an order, but {message}"),
             Judgement::Unknown => prop_assert!(expected, "a violation is unknown: {message}"),
         }
+
         seen[match verdict.judgement {
             Judgement::Violated => 0,
             Judgement::Holds => 1,
@@ -310,6 +320,7 @@ fn linearizability_of_imported_histories_matches_reference() {
         }] += 1;
         Ok(())
     });
+
     println!("violated, held, unknown: {seen:?}");
     assert!(soak::is_quick() || seen[0] > 600 && seen[1] > 300, "{seen:?}");
 }

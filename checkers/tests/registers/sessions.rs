@@ -102,6 +102,7 @@ impl<'h> Reference<'h> {
             if remaining.is_empty() {
                 return true;
             }
+
             for place in 0..remaining.len() {
                 let at = remaining[place];
                 if remaining.iter().any(|other| *other != at && before(*other, at)) {
@@ -112,6 +113,7 @@ impl<'h> Reference<'h> {
                 if reference.is_read(at) && checked(at) && held != reference.from[at] {
                     continue;
                 }
+
                 remaining.remove(place);
                 if !reference.is_read(at) {
                     latest.push((key.clone(), at));
@@ -127,6 +129,7 @@ impl<'h> Reference<'h> {
             }
             false
         }
+
         next(self, &mut chosen.to_vec(), &mut Vec::new(), before, checked)
     }
 
@@ -172,6 +175,7 @@ impl<'h> Reference<'h> {
         let causal = self.closure(|a, b| self.in_session(a, b) || returned(a, b));
         let acyclic = (0..count).all(|at| !causal[at][at]);
         let last_of_sessions = || all.iter().filter(|at| !all.iter().any(|other| self.in_session(**at, *other)));
+
         match model {
             "causal" => {
                 acyclic
@@ -332,6 +336,7 @@ fn delivered_in_order(steps: &[Step]) -> History {
         .collect();
     let mut history = history(&steps);
     history.operations.retain(|op| op.f == Function::Read || op.outcome == Outcome::Ok);
+
     let processes: Vec<u64> = history.operations.iter().map(|op| op.process.0).collect();
     let mut copies = std::collections::BTreeMap::<(u64, String), u64>::new();
     let mut delivered = std::collections::BTreeMap::<(u64, u64), usize>::new();
@@ -349,6 +354,7 @@ fn delivered_in_order(steps: &[Step]) -> History {
                 *delivered += 1;
             }
         }
+
         let operation = &mut history.operations[at];
         // Operations do not overlap, so no read returns a later write.
         operation.invoked = operation.index.0 * 10;
@@ -390,12 +396,14 @@ fn compact_and_full_histories_get_the_same_verdicts() {
         let mut history = History::from_events(events).unwrap();
         let mut registers = registers_from_jsonl(lines.as_slice()).unwrap();
         prop_assert_eq!(&registers.ops, &Registers::from_history(&history).ops);
+
         if is_atomic {
             history = atomic(&steps);
             registers = Registers::from_history(&history);
         }
         let named = Case { history, ..Case::default() };
         let compact = Case { registers: Some(registers), ..Case::default() };
+
         let models = ["monotonic-reads", "monotonic-quorum-reads", "read-your-writes", "linearizable"];
         for model in MODELS.into_iter().chain(models) {
             let verdicts =
@@ -413,6 +421,7 @@ fn compact_and_full_histories_get_the_same_verdicts() {
         }
         Ok(())
     });
+
     assert!(soak::is_quick() || fast > 1_600, "many must hold: {fast}");
 }
 fn verdict_of(model: &str, history: &History) -> hearsay_checkers::Verdict {
@@ -500,6 +509,7 @@ fn mutate(history: &mut History, kind: u8, at: prop::sample::Index, other: prop:
         all.filter(|(_, op)| op.f == f && op.outcome == Outcome::Ok).map(|(at, _)| at).collect()
     };
     let (reads, writes) = (indices_of(Function::Read), indices_of(Function::Write));
+
     match kind {
         // Swap the values of two reads of one key.
         0 if !reads.is_empty() => {

@@ -37,6 +37,7 @@ fn history(steps: &[(usize, u8)], stale: &[usize], at_once: u64) -> Vec<Event> {
     let mut versions: [Vec<Option<u64>>; 3] = Default::default();
     let mut processes = [0, 1, 2];
     let (mut next, mut reads, mut events) = (0, 0, Vec::new());
+
     for (client, choice) in steps {
         let (kind, (f, key, value)) = match open[*client].take() {
             None => {
@@ -59,6 +60,7 @@ fn history(steps: &[(usize, u8)], stale: &[usize], at_once: u64) -> Vec<Event> {
                 (EventType::Ok, (f, key, value))
             }
         };
+
         let (time, process) = (10 * (events.len() as u64 / at_once), ProcessId(processes[*client]));
         let (key, node, error) = (KEYS[key].to_owned(), None, None);
         events.push(Event { index: 0, time, kind, process, f, key, value, items: None, node, error });

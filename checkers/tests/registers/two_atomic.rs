@@ -63,6 +63,7 @@ fn history(shape: Shape, steps: &[Step]) -> History {
         spans.push((begin + place % (end - begin + 1), begin, end, at));
     }
     spans.sort_unstable();
+
     let mut versions: Vec<Option<u64>> = vec![None];
     let mut events = Vec::new();
     for (_, begin, end, at) in spans {
@@ -84,6 +85,7 @@ fn history(shape: Shape, steps: &[Step]) -> History {
             let back = if back % shape.old_one_in == 0 { [1, 1, 2, 2, 2, 3, 3, 0][back % 8] } else { 0 };
             (Function::Read, EventType::Ok, versions[versions.len().saturating_sub(1 + back)])
         };
+
         let event = |time, kind, value| Event {
             index: 0,
             time,
@@ -99,6 +101,7 @@ fn history(shape: Shape, steps: &[Step]) -> History {
         events.push((begin, false, at, event(begin, EventType::Invoke, value.filter(|_| is_write))));
         events.push((end, true, at, event(end, kind, value)));
     }
+
     events.sort_by_key(|(time, is_end, at, _)| (*time, *is_end, *at));
     let events = events.into_iter().zip(0..).map(|((.., event), index)| Event { index, ..event });
     History::from_events(events.collect::<Vec<_>>()).unwrap()

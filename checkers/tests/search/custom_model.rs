@@ -47,6 +47,7 @@ impl Model for Anything {
             }
             other => panic!("no function {other}"),
         };
+
         let returned = returned.unwrap_or(Datum::Nil);
         call.result.as_ref().is_none_or(|result| *result == returned).then_some(after)
     }
@@ -71,6 +72,7 @@ fn recording(steps: &[Step]) -> Recording {
         let value = if step.kind == EventType::Ok { step.result.clone() } else { step.argument.clone() };
         records.push(Record::new(step.kind, Process::Client(step.process), step.f, value));
     };
+
     let mut next_process = 100;
     for step in steps {
         let mut step = step.clone();
@@ -82,6 +84,7 @@ fn recording(steps: &[Step]) -> Recording {
         for process in ending {
             end(&open.remove(&process).expect("it is open").0, &mut records);
         }
+
         if step.kind == EventType::Info {
             // An indeterminate operation gets a fresh process.
             step.process = next_process;
@@ -91,6 +94,7 @@ fn recording(steps: &[Step]) -> Recording {
         records.push(Record::new(EventType::Invoke, Process::Client(step.process), step.f, step.argument.clone()));
         open.insert(step.process, (step.clone(), step.overlap));
     }
+
     open.values().for_each(|(step, _)| end(step, &mut records));
     (0..).zip(&mut records).for_each(|(index, record)| record.index = index);
     Recording { records, ..Recording::default() }
@@ -221,6 +225,7 @@ fn busy(clients: u64, operations: u64, mut next: impl FnMut(u64, u64) -> (&'stat
         rng_state = rng_state.wrapping_mul(6_364_136_223_846_793_005).wrapping_add(1_442_695_040_888_963_407);
         (rng_state >> 33) % below
     };
+
     let mut records = Vec::new();
     let mut in_flight: Vec<Option<(Call, bool)>> = vec![None; clients as usize];
     let mut begun = 0;
@@ -258,6 +263,7 @@ fn busy(clients: u64, operations: u64, mut next: impl FnMut(u64, u64) -> (&'stat
             }
         }
     }
+
     (0..).zip(&mut records).for_each(|(index, record)| record.index = index);
     Recording { records, ..Recording::default() }
 }

@@ -38,6 +38,7 @@ where
         if dead_ends.contains(&(done, state.clone())) {
             return false;
         }
+
         for at in &remaining {
             let late = |other: &usize| {
                 !calls[*other].optional && calls[*other].ended.is_some_and(|ended| ended < calls[*at].began)
@@ -56,9 +57,11 @@ where
                 return true;
             }
         }
+
         dead_ends.insert((done, state));
         false
     }
+
     next(model, calls, 0, initial, &mut BTreeSet::new())
 }
 
@@ -254,11 +257,13 @@ fn delta_is_the_smallest_shift_that_makes_a_register_linearizable() {
             }
         }
         calls.retain(|call| call.ended.is_some() || call.call != RegisterCall::Read(0));
+
         let case = hearsay_checkers::dsl::case(&text(&calls)).unwrap();
         let verdict = judge(&case, &["staleness"], &CheckOptions::default()).unwrap().remove(0);
         if verdict.judgement != Judgement::Holds {
             return Ok(());
         }
+
         let brute_force_delta = (0..100_u64).find(|shift| {
             let mut shifted = calls.clone();
             // Shifted invocation times stop at 0.
@@ -277,6 +282,7 @@ fn delta_is_the_smallest_shift_that_makes_a_register_linearizable() {
         shifted += u32::from(brute_force_delta != Some(0));
         Ok(())
     });
+
     assert!(soak::is_quick() || shifted > 300, "shifts must be common: {shifted}");
 }
 

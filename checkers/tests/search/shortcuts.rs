@@ -107,6 +107,7 @@ fn run(steps: &[Step], first: impl Fn(usize, &Step) -> Action, gap: impl Fn(&Ste
         let op = Op { process: step.0, action, version: None, began, ended: Some(end).filter(|_| !is_open) };
         ops.push((began + (end - began) * step.6 / 100, op));
     }
+
     let mut order: Vec<usize> = (0..ops.len()).collect();
     order.sort_by_key(|at| (ops[*at].0, *at));
     let mut state = State::default();
@@ -146,6 +147,7 @@ fn file(ops: &[Op], shape: Shape) -> String {
         Shape::List => format!("[{}]", value.iter().map(u8::to_string).collect::<Vec<_>>().join(" ")),
         _ => value.first().map_or("nil".to_owned(), u8::to_string),
     };
+
     let mut lines: Vec<(u64, String)> = Vec::new();
     for (at, op) in ops.iter().enumerate() {
         let (f, asked, returned) = match &op.action {
@@ -155,6 +157,7 @@ fn file(ops: &[Op], shape: Shape) -> String {
             Action::Append(part) => ("append", datum(part), datum(part)),
             Action::CompareAndSet(from, to) => ("cas", format!("[{from} {to}]"), format!("[{from} {to}]")),
         };
+
         // An operation that stays open gets its own process.
         let process = if op.ended.is_some_and(|end| end < u64::MAX / 2) { op.process } else { 10 + at };
         let version = op.version.map_or("nil".to_owned(), |version| version.to_string());
@@ -163,11 +166,13 @@ fn file(ops: &[Op], shape: Shape) -> String {
             Shape::Register => (asked, returned, format!(", :version {version}")),
             _ => (asked, returned, String::new()),
         };
+
         lines.push((op.began, format!("{{:process {process}, :type :invoke, :f :{f}, :value {asked}}}")));
         if let Some(end) = op.ended {
             lines.push((end, format!("{{:process {process}, :type :ok, :f :{f}, :value {returned}{version}}}")));
         }
     }
+
     lines.sort();
     lines.into_iter().map(|(_, line)| line + "\n").collect()
 }
@@ -214,6 +219,7 @@ fn append_verdicts_match_brute_force() {
             },
             |_| 1,
         );
+
         let at = victim.index(ops.len());
         match (&mut ops[at].action, mutation) {
             (Action::Read(value), 1) if !value.is_empty() => drop(value.pop()),
@@ -226,6 +232,7 @@ fn append_verdicts_match_brute_force() {
             // Without appends, the history is a register.
             return Ok(());
         }
+
         let file = file(&ops, shape);
         let expected = some_order(&ops, false);
         let verdict = verdict(&file, &CheckOptions::default());
@@ -238,10 +245,12 @@ fn append_verdicts_match_brute_force() {
             }
         }
         prop_assert!(verdict.operations.len() <= 9, "{message}");
+
         without_search += u32::from(verdict.kinds.iter().any(|kind| kind.kind != "not-linearizable"));
         seen[verdict.judgement as usize] += 1;
         Ok(())
     });
+
     println!("held, violated, unknown: {seen:?}; {without_search} told without a search");
     assert!(soak::is_quick() || seen[0] > 300 && seen[1] > 300 && without_search > 200, "{seen:?}, {without_search}");
 }
@@ -261,6 +270,7 @@ fn versioned_register_verdicts_match_brute_force() {
             },
             |step| if gaps { 1 + u64::from(step.2) } else { 1 },
         );
+
         let at = victim.index(ops.len());
         match mutation {
             1 if ops[at].version > Some(1) => ops[at].version = ops[at].version.map(|version| version - 1),
@@ -270,6 +280,7 @@ fn versioned_register_verdicts_match_brute_force() {
             3 => ops[at].version = None,
             _ => {}
         }
+
         let file = file(&ops, shape);
         let (with_versions, by_value) = (some_order(&ops, true), some_order(&ops, false));
         let verdict = verdict(&file, &CheckOptions::default());
@@ -282,10 +293,12 @@ fn versioned_register_verdicts_match_brute_force() {
             }
         }
         prop_assert!(mutation != 0 || verdict.judgement != Judgement::Violated, "{message}");
+
         by_version += u32::from(verdict.evidence.get("keys_by_version") == Some(&1.0));
         seen[verdict.judgement as usize] += 1;
         Ok(())
     });
+
     println!("held, violated, unknown: {seen:?}; {by_version} by version");
     assert!(soak::is_quick() || seen[0] > 1_000 && seen[1] > 300 && by_version > 3_000, "{seen:?}, {by_version}");
 }
@@ -331,6 +344,7 @@ fn violation_stands_when_minimization_times_out() {
         .to_owned()
         + &file
         + "{:process 0, :type :invoke, :f :read, :value nil}\n{:process 0, :type :ok, :f :read, :value 3}\n";
+
     let check = |deadline_checks: u64| {
         let asked = AtomicU64::new(0);
         let stop = StopFn::new(move || asked.fetch_add(1, Ordering::Relaxed) >= deadline_checks);
@@ -339,6 +353,7 @@ fn violation_stands_when_minimization_times_out() {
             &CheckOptions { budget: Budget { stop: Some(stop), ..Budget::default() }, ..CheckOptions::default() },
         )
     };
+
     let (mut was_violated, mut cut_short_count) = (false, 0);
     for deadline_checks in 0..200 {
         let verdict = check(deadline_checks);
@@ -440,6 +455,7 @@ fn large_versioned_histories_need_no_search() {
         random = random.wrapping_mul(6_364_136_223_846_793_005).wrapping_add(1_442_695_040_888_963_407);
         (random >> 33) % below
     };
+
     let (mut file, mut value, mut version, mut process) = (String::new(), 0_u64, 0_u64, 20_u64);
     let mut clients: Vec<u64> = (0..20).collect();
     for _ in 0..10_000 {
@@ -457,6 +473,7 @@ fn large_versioned_histories_need_no_search() {
                 (*client, process) = (process, process + 1);
                 continue;
             }
+
             if !is_read {
                 (value, version) = (new, version + 1 + next(3));
             }
@@ -470,9 +487,11 @@ fn large_versioned_histories_need_no_search() {
         }
         ended.into_iter().for_each(|line| file.push_str(&line));
     }
+
     let good = verdict(&file, &CheckOptions::default());
     assert_eq!(good.judgement, Judgement::Holds, "{good:#?}");
     assert_eq!(good.evidence["keys_by_version"], 1.0);
+
     // Add a final read that reports an old version.
     file += "{:process 1000000, :type :invoke, :f :read, :value nil}\n";
     file += &format!("{{:process 1000000, :type :ok, :f :read, :value {value}, :mod_revision {}}}\n", version - 9);
@@ -512,18 +531,22 @@ fn jepsen_etcd_register_workload_is_recognized() {
         };
         lines.into_iter().map(line).collect::<String>()
     };
+
     let check = |last: &str| {
         let recording = read_recording(file(last).as_bytes(), &ImportOptions::default()).unwrap();
         let case = Case { recording: Some(recording), ..Case::default() };
         judge(&case, &["linearizable"], &CheckOptions::default()).unwrap().remove(0)
     };
+
     let good = check("[7 [3 3]]");
     assert_eq!(good.judgement, Judgement::Holds, "{good:#?}");
+
     // The value matches the newest version, but the version number shows that the read is stale.
     let stale = check("[7 [1 3]]");
     assert_eq!((stale.judgement, stale.kinds[0].kind.as_str()), (Judgement::Violated, "stale-read"), "{stale:#?}");
     assert_eq!(stale.operations.len(), 2);
     assert!(stale.explanation[0].starts_with("Key 7: process 1 changed 3 to 4 as version 2"), "{stale:#?}");
+
     let wrong = check("[7 [2 3]]");
     assert_eq!(wrong.kinds[0].kind, "version-of-two-values", "{wrong:#?}");
 }

@@ -107,6 +107,7 @@ fn the_summary_never_contradicts_a_single_model() {
                 format!(":f :{}, :value [{key} {operand}]", if writes { "write" } else { "read" })
             })
         };
+
         for standing in strongest(&case, &options).standings {
             let alone = judge(&case, &[standing.model], &options).unwrap()[0].judgement;
             violations += u64::from(alone == Judgement::Violated);
@@ -114,6 +115,7 @@ fn the_summary_never_contradicts_a_single_model() {
             assert!(agrees, "seed {seed}: {} is {} but {alone} alone\n{text}", standing.model, standing.judgement);
         }
     }
+
     assert!(violations > 500, "{violations}");
 }
 

@@ -131,6 +131,7 @@ fn models_are_selected_by_workload() {
                 selected.starts_with(&named)
             };
             assert!(fits, "{operations}: {selected:?}, not {models}");
+
             let verdicts = verdicts(&recording, &selected, &CheckOptions::default());
             assert_eq!(all(&verdicts), expected, "{operations}: {verdicts:#?}");
         }
@@ -182,6 +183,7 @@ fn key_value_pairs_are_detected() {
         let note = recording.notes.iter().any(|note| note.contains("`--keyed no`"));
         assert_eq!(note, keyed, "{operations}: {:?}", recording.notes);
     }
+
     let doubtful = read("write [1 2]; read -> [1 2]", true, None);
     assert!(doubtful.notes.iter().any(|note| note.contains("`--keyed yes`")), "{:?}", doubtful.notes);
     assert!(read("write [1 2]; read -> [1 2]", true, Some(false)).notes.is_empty());
@@ -212,6 +214,7 @@ fn the_format_determines_the_meaning_of_nil_reads() {
         assert_eq!(verdict.judgement, expected, "{operations}, {timed}, {nil_reads:?}: {verdict:#?}");
         let has_assumption = verdict.assumptions.iter().any(|assumption| assumption.contains("--nil-reads"));
         assert_eq!(has_assumption, expects_assumption, "{operations}, {timed}, {nil_reads:?}: {verdict:#?}");
+
         if !operations.contains("cas") {
             let stream = streamed(operations, timed, &["linearizable"], &options).remove(0);
             let has_assumption = stream.assumptions.iter().any(|assumption| assumption.contains("--nil-reads"));

@@ -60,6 +60,7 @@ fn transaction_histories_use_the_isolation_lattice() {
                 {:process 1, :type :ok, :f :txn, :value [[:append y 1] [:r x []]]}\n\
                 {:process 2, :type :invoke, :f :txn, :value [[:r x nil] [:r y nil]]}\n\
                 {:process 2, :type :ok, :f :txn, :value [[:r x [1]] [:r y [1]]]}\n";
+
     let lattice_of = |text: &str| {
         let recording = read_recording(text.as_bytes(), &ImportOptions::default()).unwrap();
         let transactions = TransactionHistory::from_recording(&recording).unwrap();
@@ -69,15 +70,18 @@ fn transaction_histories_use_the_isolation_lattice() {
         assert_eq!(strongest(&recorded, &CheckOptions::default()), converted);
         converted
     };
+
     let lattice = lattice_of(skew);
     assert_eq!(lattice.strongest(), ["strong-snapshot-isolation"], "{}", lattice.to_text());
     assert_eq!(lattice.weakest_broken(), ["serializable"]);
+
     let (text, svg) = (lattice.to_text(), lattice.to_svg());
     for level in Level::ALL {
         assert!(text.contains(level.name()) && svg.contains(level.name()), "{}", level.name());
     }
     // Save the diagram for inspection.
     std::fs::write(concat!(env!("CARGO_TARGET_TMPDIR"), "/levels.svg"), svg).unwrap();
+
     // If one transaction saw the other, the history is serializable in that order.
     let lattice = lattice_of(&skew.replacen("[:r x []]", "[:r x [1]]", 1));
     assert_eq!((lattice.strongest(), lattice.weakest_broken()), (vec!["strict-serializable"], vec![]));

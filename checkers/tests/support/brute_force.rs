@@ -65,6 +65,7 @@ pub fn run(mut system: impl System, clients: u64, choices: &[u8], renumbers: boo
     let mut process: Vec<u64> = (0..clients).collect();
     let mut late: Vec<(u64, &'static str, Datum)> = Vec::new();
     let mut records = Vec::new();
+
     for choice in choices {
         let client = u64::from(*choice) % clients;
         let choice = *choice / clients as u8;
@@ -73,12 +74,14 @@ pub fn run(mut system: impl System, clients: u64, choices: &[u8], renumbers: boo
             system.act(client, f, &argument);
             continue;
         }
+
         let at = client as usize;
         let mut emit = |kind, f: &str, value: Datum| {
             let mut record = Record::new(kind, Process::Client(process[at]), f, value);
             record.index = records.len() as u64;
             records.push(record);
         };
+
         let mut is_open = false;
         states[at] = match std::mem::replace(&mut states[at], ClientState::Idle) {
             ClientState::Idle => {
@@ -109,6 +112,7 @@ pub fn run(mut system: impl System, clients: u64, choices: &[u8], renumbers: boo
                 ClientState::Idle
             }
         };
+
         if is_open && renumbers {
             process[at] += clients;
         }
@@ -123,6 +127,7 @@ pub fn corrupt(recording: &mut Recording, changes: &[(usize, u8)], fresh: &dyn F
         if count < 2 {
             return;
         }
+
         let at = at % count;
         let record = &recording.records[at];
         let is_end = record.kind != EventType::Invoke;
@@ -152,6 +157,7 @@ pub fn corrupt(recording: &mut Recording, changes: &[(usize, u8)], fresh: &dyn F
             _ => {}
         }
     }
+
     for (at, record) in recording.records.iter_mut().enumerate() {
         record.index = at as u64;
     }

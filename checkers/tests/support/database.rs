@@ -88,6 +88,7 @@ pub(crate) fn simulate(shape: Shape) -> Vec<Txn> {
     let mut open: Vec<Option<Open>> = (0..shape.processes).map(|_| None).collect();
     let mut done = Vec::with_capacity(shape.transactions);
     let mut begun = 0;
+
     while done.len() < shape.transactions {
         now += 1;
         let process = draw(&mut seed, shape.processes);
@@ -98,6 +99,7 @@ pub(crate) fn simulate(shape: Shape) -> Vec<Txn> {
         if begun == shape.transactions {
             continue;
         }
+
         begun += 1;
         let mut ops = Vec::with_capacity(shape.operations);
         let mut lengths = Vec::with_capacity(shape.operations);
@@ -118,6 +120,7 @@ pub(crate) fn simulate(shape: Shape) -> Vec<Txn> {
                 *places.iter_mut().find(|(of, _)| *of == key).unwrap() = (newest + 1, 0);
             }
         }
+
         let txn = Txn { process, invoked: now, completed: 0, outcome: Outcome::Ok, ops };
         open[process] = Some(Open { txn, lengths });
     }
@@ -132,6 +135,7 @@ fn commit(shape: Shape, store: &mut Store, ready: Open, now: u64) -> Txn {
         txn.outcome = Outcome::Fail;
         return txn;
     }
+
     let mut own: Vec<(usize, i64)> = Vec::new();
     for (at, op) in txn.ops.iter_mut().enumerate() {
         match op {
@@ -153,6 +157,7 @@ fn commit(shape: Shape, store: &mut Store, ready: Open, now: u64) -> Txn {
             }
         }
     }
+
     for (key, value) in own {
         store.versions[key].push(value);
         store.committed[key] = now;
@@ -188,6 +193,7 @@ pub(crate) fn edn(txns: &[Txn]) -> String {
         events.push((txn.completed, at, true));
     }
     events.sort_unstable();
+
     let mut out = String::new();
     for (index, (time, at, completes)) in events.into_iter().enumerate() {
         let txn = &txns[at];

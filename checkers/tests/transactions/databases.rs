@@ -129,6 +129,7 @@ fn planted_anomalies_are_found() {
         ],
         Level::StrictSerializable,
     );
+
     assert_planted_anomaly_found(
         "a read has two elements in the wrong order",
         |txns, seed| {
@@ -146,6 +147,7 @@ fn planted_anomalies_are_found() {
         ],
         Level::StrictSerializable,
     );
+
     assert_planted_anomaly_found(
         "an element is read twice",
         |txns, seed| {
@@ -156,6 +158,7 @@ fn planted_anomalies_are_found() {
         &[Anomaly::DuplicateElements],
         Level::ReadUncommitted,
     );
+
     assert_planted_anomaly_found(
         "a read returns what nobody wrote",
         |txns, seed| {
@@ -166,6 +169,7 @@ fn planted_anomalies_are_found() {
         &[Anomaly::GarbageRead],
         Level::ReadUncommitted,
     );
+
     assert_planted_anomaly_found(
         "whoever wrote what was read is said to be aborted",
         |txns, seed| {
@@ -179,6 +183,7 @@ fn planted_anomalies_are_found() {
         &[Anomaly::G1a],
         Level::ReadCommitted,
     );
+
     assert_planted_anomaly_found(
         "a write is left out of its transaction",
         |txns, seed| {

@@ -69,6 +69,7 @@ fn build_history(lists: [bool; KEYS], raws: &[Raw], honest: u8, has_tied_times: 
     let mut value = 0;
     let mut txns: Vec<Txn> = Vec::new();
     let (mut ends, mut now) = ([0; 3], 0);
+
     // Generate the writes first, so that reads can return future values.
     let mut written: [Vec<i64>; KEYS] = Default::default();
     for (at, raw) in (0_u64..).zip(raws) {
@@ -81,6 +82,7 @@ fn build_history(lists: [bool; KEYS], raws: &[Raw], honest: u8, has_tied_times: 
             1 => Outcome::Info,
             _ => Outcome::Ok,
         };
+
         let mut ops = Vec::new();
         for (key, is_write, _) in &raw.ops {
             if *is_write {
@@ -91,6 +93,7 @@ fn build_history(lists: [bool; KEYS], raws: &[Raw], honest: u8, has_tied_times: 
                 ops.push(Op::Read(*key, Vec::new()));
             }
         }
+
         txns.push(Txn {
             process: raw.process,
             invoked: if has_tied_times { invoked } else { invoked * 64 + at },
@@ -100,6 +103,7 @@ fn build_history(lists: [bool; KEYS], raws: &[Raw], honest: u8, has_tied_times: 
             version: None,
         });
     }
+
     let mut state: [Vec<i64>; KEYS] = Default::default();
     for (txn, raw) in txns.iter_mut().zip(raws) {
         let before = state.clone();
@@ -275,6 +279,7 @@ impl SmallHistory {
         if ended.len() == self.txns.len() {
             return true;
         }
+
         (0..self.txns.len()).any(|at| {
             if !begun.contains(&at) {
                 let may = (0..self.txns.len()).all(|other| !self.before(order, other, at) || ended.contains(&other));
@@ -289,11 +294,13 @@ impl SmallHistory {
                 begun.pop();
                 return found;
             }
+
             if ended.contains(&at)
                 || (0..self.txns.len()).any(|other| self.commits_before(other, at) && !ended.contains(&other))
             {
                 return false;
             }
+
             let mut state = state.clone();
             for op in &self.txns[at].ops {
                 match op {
@@ -302,6 +309,7 @@ impl SmallHistory {
                     Op::Read(..) => {}
                 }
             }
+
             ended.push(at);
             let found = self.snapshots(order, exclusive, begun, ended, &state);
             ended.pop();
@@ -317,6 +325,7 @@ impl SmallHistory {
         if txn.outcome != Outcome::Ok {
             return Some(sources);
         }
+
         for (position, op) in txn.ops.iter().enumerate() {
             let Op::Read(key, read) = op else { continue };
             let own: Vec<i64> = own_writes(&txn.ops[..position], *key);
@@ -337,6 +346,7 @@ impl SmallHistory {
                     continue;
                 }
             }
+
             let Some(last) = external.last() else {
                 sources.push((position, *key, None));
                 continue;
@@ -381,6 +391,7 @@ impl SmallHistory {
         else {
             return false;
         };
+
         let order = if sessions { Order::Sessions } else { Order::Free };
         let is_direct = |other: usize, reader: usize| {
             self.before(order, other, reader) || sources[reader].iter().any(|(_, _, from)| *from == Some(other))
@@ -392,6 +403,7 @@ impl SmallHistory {
         if (0..count).any(|at| closed[at][at]) {
             return false;
         }
+
         let seen = |earlier: usize, reader: usize, position: usize| match level {
             Level::ReadCommitted => false,
             Level::SessionReadCommitted => {
@@ -400,6 +412,7 @@ impl SmallHistory {
             Level::Causal => closed[earlier][reader],
             _ => direct[earlier][reader],
         };
+
         permutations(count).iter().any(|order| {
             let place = |at: usize| order.iter().position(|other| *other == at).unwrap();
             let is_before = |a: usize, b: usize| direct[a][b] || self.commits_before(a, b);
@@ -452,6 +465,7 @@ impl SmallHistory {
         if versions.iter().any(|writers| is_wrong(writers)) {
             return false;
         }
+
         let mut deps = vec![vec![false; count]; count];
         let mut overwritten = Vec::new();
         for (a, row) in deps.iter_mut().enumerate() {
@@ -463,6 +477,7 @@ impl SmallHistory {
                     });
             }
         }
+
         for (reader, sources) in sources.iter().enumerate() {
             for (_, key, from) in sources {
                 let writers = versions[*key];
@@ -473,6 +488,7 @@ impl SmallHistory {
                 }
             }
         }
+
         for key in (0..KEYS).filter(|key| self.lists[*key]) {
             let for_key = |all: &Vec<(usize, usize, Option<usize>)>| {
                 all.iter().copied().filter(|(_, written_key, _)| *written_key == key).collect::<Vec<_>>()
@@ -482,6 +498,7 @@ impl SmallHistory {
                 return false;
             }
         }
+
         close(&mut deps);
         (0..count).all(|at| !deps[at][at]) && overwritten.iter().all(|(reader, to)| !deps[*to][*reader])
     }
@@ -550,6 +567,7 @@ fn compare(small: &SmallHistory) -> Result<[u64; 3], TestCaseError> {
         options.transactions.allow = Allowed::parse(["internal"]).unwrap();
     }
     let analysis = analyse(&history, &options);
+
     let possible_commits = small.possible_commits();
     let mut counts = [0; 3];
     for verdict in &analysis.levels {

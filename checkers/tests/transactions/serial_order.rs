@@ -68,12 +68,14 @@ fn serial_order_explains_every_read() {
             // Make some transactions indeterminate.
             txns.iter_mut().step_by(9).for_each(|txn| txn.outcome = Outcome::Info);
             let case = Case { transactions: Some(database::history(&txns, lists)), ..Case::default() };
+
             for level in LEVELS {
                 println!("seed {seed}, lists {lists}, {level}");
                 let found = order(&case, level);
                 assert_eq!((&found.key, found.left_out.as_slice()), (&None, &[][..]));
                 execute(&txns, &found.order, lists);
                 assert_eq!(order(&case, level), found, "the same each time");
+
                 if level == "strict-serializable" {
                     let spans: BTreeMap<OpIndex, &Txn> = txns.iter().map(|txn| (OpIndex(txn.invoked), txn)).collect();
                     for (at, later) in found.order.iter().enumerate() {

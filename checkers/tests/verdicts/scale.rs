@@ -26,6 +26,7 @@ fn events(operations: u64, keys: u64, clients: u64, deletes: bool) -> (Vec<Event
     let mut open: Vec<Option<(u64, Function, Option<u64>)>> = vec![None; clients as usize];
     let mut events: Vec<Event> = Vec::new();
     let (mut begun, mut time) = (0, 0);
+
     while begun < operations || open.iter().any(Option::is_some) {
         time += 1 + random.below(20_000);
         let client = random.below(clients);
@@ -41,6 +42,7 @@ fn events(operations: u64, keys: u64, clients: u64, deletes: bool) -> (Vec<Event
             node: Some(format!("n{}", client % 5 + 1)),
             error: None,
         };
+
         let next = match open[client as usize].take() {
             None if begun == operations => continue,
             None => {
@@ -73,6 +75,7 @@ fn stays_near_linear(operations: u64, keys: u64, clients: u64, deletes: bool) {
     events.iter().for_each(|event| event.write_json_line(&mut text));
     let history = read_jsonl(text.as_slice()).unwrap();
     assert_eq!(history, History::from_events(events).unwrap());
+
     let entries = registers.iter().zip(0..).flat_map(|(value, key)| {
         let entry = move |node: &str| FinalEntry {
             node: node.into(),
@@ -92,6 +95,7 @@ fn stays_near_linear(operations: u64, keys: u64, clients: u64, deletes: bool) {
         nodes: Vec::new(),
     };
     let mut case = Case { history, final_state: Some(final_state), ..Case::default() };
+
     for checker in checkers() {
         let verdict = (checker.check)(&case, &CheckOptions::default());
         // Models for which this history has no evidence are unknown.
@@ -99,6 +103,7 @@ fn stays_near_linear(operations: u64, keys: u64, clients: u64, deletes: bool) {
             if HOLD.contains(&checker.name) { &[Judgement::Holds] } else { &[Judgement::Holds, Judgement::Unknown] };
         assert!(known.contains(&verdict.judgement), "{verdict:#?}");
     }
+
     // Make every hundredth read very stale. All must be found, and the explanation must stay short.
     let mut older: std::collections::BTreeMap<String, u64> = std::collections::BTreeMap::new();
     let mut reads = 0;
@@ -113,11 +118,13 @@ fn stays_near_linear(operations: u64, keys: u64, clients: u64, deletes: bool) {
             }
         }
     }
+
     for name in ["monotonic-reads", "monotonic-quorum-reads", "linearizable"] {
         let verdict = (hearsay_checkers::find(name).unwrap().check)(&case, &CheckOptions::default());
         assert_eq!(verdict.judgement, Judgement::Violated);
         assert!(verdict.violations > reads / 200 && verdict.operations.len() <= 4, "{verdict:#?}");
     }
+
     // Without real-time order between writes, only session reads order them, so cycles are longer.
     let options = CheckOptions { real_time_writes: false, ..CheckOptions::default() };
     let verdict = (hearsay_checkers::find("monotonic-reads").unwrap().check)(&case, &options);
@@ -166,6 +173,7 @@ fn under_faults(operations: u64, stale: Option<u64>) -> Case {
     let mut open: Vec<Option<(Function, usize, Option<u64>)>> = vec![None; clients as usize];
     let mut events: Vec<Event> = Vec::new();
     let (mut begun, mut reads) = (0, 0);
+
     while begun < operations || open.iter().any(Option::is_some) {
         let client = random.below(clients) as usize;
         let (kind, (f, key, value)) = match open[client].take() {
@@ -200,6 +208,7 @@ fn under_faults(operations: u64, stale: Option<u64>) -> Case {
                 (EventType::Ok, (f, key, value))
             }
         };
+
         let (index, time) = (events.len() as u64, 1_000 * events.len() as u64);
         let (process, key) = (ProcessId(processes[client]), format!("k{key}"));
         events.push(Event { index, time, kind, process, f, key, value, node: None, error: None, items: None });
