@@ -16,9 +16,9 @@ pub struct TestDirectory {
 
 impl TestDirectory {
     /// Creates an empty directory.
-    #[expect(clippy::new_without_default, reason = "making a folder is no default")]
+    #[expect(clippy::new_without_default, reason = "`new` creates a directory")]
     pub fn new() -> TestDirectory {
-        TestDirectory { directory: tempfile::tempdir().expect("a temporary folder can be made") }
+        TestDirectory { directory: tempfile::tempdir().expect("a temporary directory can be created") }
     }
 
     /// Returns the path of the directory.
@@ -29,7 +29,7 @@ impl TestDirectory {
     /// Writes a file in the directory and returns its path.
     pub fn file(&self, name: &str, text: &str) -> PathBuf {
         let path = self.path().join(name);
-        std::fs::write(&path, text).expect("a file can be written in the test's folder");
+        std::fs::write(&path, text).expect("the test directory is writable");
         path
     }
 
@@ -62,8 +62,8 @@ impl TestDirectory {
 /// Returns the path of the `hearsay` binary that is built with the tests. It is in the parent of
 /// the directory that contains the test binaries.
 pub fn program() -> PathBuf {
-    let test_binary = std::env::current_exe().expect("a test knows where it is");
-    let directory = test_binary.parent().and_then(Path::parent).expect("tests stand in a folder of the build's");
+    let test_binary = std::env::current_exe().expect("the test executable has a path");
+    let directory = test_binary.parent().and_then(Path::parent).expect("the test executable is in the build directory");
     let program = directory.join("hearsay-under-test");
     assert!(program.exists(), "{} is missing: run the tests with `cargo test`", program.display());
     program
@@ -149,10 +149,10 @@ pub fn wait_for<T>(description: &str, mut probe: impl FnMut() -> Option<T>) -> T
 
 /// Returns the PID and command line of every other process whose command line contains `needle` or
 /// whose working directory is below it.
-pub fn processes_naming(needle: &Path) -> Vec<(i32, String)> {
+pub fn processes_using_path(needle: &Path) -> Vec<(i32, String)> {
     let needle = needle.display().to_string();
     let own_pid = std::process::id() as i32;
-    let entries = std::fs::read_dir("/proc").expect("/proc is there").flatten();
+    let entries = std::fs::read_dir("/proc").expect("/proc is mounted").flatten();
     entries
         .filter_map(|entry| entry.file_name().to_string_lossy().parse::<i32>().ok())
         .filter(|&pid| pid != own_pid)

@@ -75,7 +75,7 @@ fn a_stored_run_becomes_a_small_plan_that_replays() {
     assert_eq!((&shrunk["kept"], &shrunk["ended"]), (&0.into(), &"minimal".into()), "{shrunk}");
     assert_eq!(shrunk["before"], shrunk["after"]);
     let (first, second) = (fs::read(&plan).unwrap(), fs::read(directory.path().join("again/plan.yaml")).unwrap());
-    assert!(first == second, "a minimal plan stays as it is");
+    assert!(first == second, "shrinking does not change a minimal plan");
 }
 
 #[test]
@@ -171,7 +171,7 @@ fn a_server_that_forgets_to_sync_is_found_by_power_cuts_and_shrunk() {
     run.expect_output("linearizable violated violated").expect_output("unsynced on 1 node");
     // Commands that read stored runs also work on the run of a subject.
     workdir.run(&["check", "latest"]).expect_code(0);
-    let page = fs::read_to_string(workdir.latest().join("report.html")).expect("there is a page");
+    let page = fs::read_to_string(workdir.latest().join("report.html")).expect("the HTML report exists");
     assert!(page.contains("linearizable"));
     // A subject cannot be simulated, so the plan is shrunk on real processes.
     let shrunk = workdir.run(&["shrink", "latest", "--checker", "linearizable", "--budget", "10s", "--jobs", "3"]);

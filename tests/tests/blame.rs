@@ -4,7 +4,7 @@ use std::fs;
 use std::process::Stdio;
 use std::time::Duration;
 
-use hearsay_tests::{ProcessOutput, TestDirectory, processes_naming, wait_for};
+use hearsay_tests::{ProcessOutput, TestDirectory, processes_using_path, wait_for};
 
 use crate::matrix::signal;
 
@@ -103,7 +103,7 @@ fn a_stall_across_the_deadline_extends_it() {
             runs.find(|run| run.path().join("phases.json").exists())
         });
 
-        let pids: Vec<i32> = processes_naming(place.path()).into_iter().map(|(pid, _)| pid).collect();
+        let pids: Vec<i32> = processes_using_path(place.path()).into_iter().map(|(pid, _)| pid).collect();
         signal("STOP", &pids);
         std::thread::sleep(Duration::from_millis(2_200)); // the case itself
         signal("CONT", &pids);

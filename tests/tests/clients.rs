@@ -104,7 +104,8 @@ fn run_and_pause_leader(place: &TestDirectory, subject: &str, workload: &str, ch
     let missed: Vec<&str> = notes.split([' ', ',']).collect();
     let faults = verdict["faults"].as_array().expect("the verdict lists the faults").iter();
     let aimed = faults.filter(|fault| fault["bit"] == true && !missed.iter().any(|word| fault["id"] == *word));
-    let nodes: Vec<String> = aimed.map(|fault| fault["nodes"].as_str().expect("a node").to_owned()).collect();
+    let nodes: Vec<String> =
+        aimed.map(|fault| fault["nodes"].as_str().expect("the node name is a string").to_owned()).collect();
     assert!(!nodes.is_empty(), "{verdict}");
     nodes
 }

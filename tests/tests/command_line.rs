@@ -32,10 +32,10 @@ fn usage_errors_are_json_objects_with_the_json_flag() {
         let result = json_object(&output);
         assert_eq!((&result["outcome"], &result["exit_code"]), (&"bad-usage".into(), &64.into()), "{arguments:?}");
         assert!(result["error"].as_str().is_some_and(|error| !error.is_empty()), "{result}");
-        assert!(!output.stderr.is_empty(), "people are told as well");
+        assert!(!output.stderr.is_empty(), "the error is also printed to stderr");
     }
     let output = workdir.run(&["run", "no-such-campaign"]);
-    assert_eq!(output.stdout, "", "nothing for programs unless asked");
+    assert_eq!(output.stdout, "", "stdout is empty without --json");
 }
 
 #[test]
@@ -44,14 +44,15 @@ fn doctor_prints_one_json_object() {
     output.expect_code(0);
     let result = json_object(&output);
     assert_eq!((&result["fit"], &result["nodes"]), (&true.into(), &5.into()));
-    let checks = result["checks"].as_array().expect("a list of checks");
+    let checks = result["checks"].as_array().expect("the checks are an array");
     assert!(!checks.is_empty() && checks.iter().all(|check| check["name"].is_string()), "{result}");
 }
 
 #[test]
 fn devices_and_pipes_are_rejected_as_campaigns_and_plans() {
     let workdir = TestDirectory::new();
-    nix::unistd::mkfifo(&workdir.path().join("pipe.yaml"), nix::sys::stat::Mode::S_IRWXU).expect("a pipe can be made");
+    nix::unistd::mkfifo(&workdir.path().join("pipe.yaml"), nix::sys::stat::Mode::S_IRWXU)
+        .expect("a pipe can be created");
     for path in ["/dev/zero", "pipe.yaml"] {
         for arguments in [&["run", path, "--sim"][..], &["run", "--sim", "--plan", path]] {
             workdir.run(arguments).expect_code(64).expect_output("not a regular file");
@@ -65,7 +66,8 @@ fn long_source_lines_are_truncated_in_errors() {
     let long = "x".repeat(100_000);
     let campaign =
         small_campaign("", NO_FAULT_PHASES).replace("about: a short run for tests", &format!("about: {{{long}: 1}}"));
-    let output = workdir.run(&["run", workdir.file("long.yaml", &campaign).to_str().expect("a plain path"), "--sim"]);
+    let output =
+        workdir.run(&["run", workdir.file("long.yaml", &campaign).to_str().expect("the path is UTF-8"), "--sim"]);
     output.expect_code(64);
     assert!(output.stderr.len() < 3_000, "{} bytes", output.stderr.len());
 }
@@ -73,7 +75,7 @@ fn long_source_lines_are_truncated_in_errors() {
 #[test]
 fn an_explicitly_requested_model_must_hold() {
     let workdir = TestDirectory::new();
-    let text = hearsay_workloads::campaign("stale-reads").expect("it ships");
+    let text = hearsay_workloads::campaign("stale-reads").expect("the campaign is built in");
     let text = text.replace("campaign: stale-reads", "campaign: lenient").replace(": violated", ": any");
     workdir.file("lenient.yaml", &text);
     workdir.run(&["run", "lenient.yaml", "--sim", "--seed", "1"]).expect_code(0);
@@ -89,8 +91,12 @@ fn the_replay_line_finds_the_same_store() {
     workdir.file("small.yaml", &small_campaign("", NO_FAULT_PHASES));
     let output = workdir.run(&["run", "small.yaml", "--sim", "--seed", "7", "--store", "my store"]);
     output.expect_code(0).expect_output(" --store 'my store'");
-    let replay = output.stdout.lines().find_map(|line| line.strip_prefix("replay: hearsay ")).expect("the replay line");
-    let runs = || std::fs::read_dir(workdir.path().join("my store/small")).expect("the store").count();
+    let replay = output
+        .stdout
+        .lines()
+        .find_map(|line| line.strip_prefix("replay: hearsay "))
+        .expect("the output has a replay line");
+    let runs = || std::fs::read_dir(workdir.path().join("my store/small")).expect("the store is readable").count();
     assert_eq!(runs(), 1);
     let shell = format!("\"$0\" {replay}");
     let status = std::process::Command::new("sh")
@@ -99,7 +105,7 @@ fn the_replay_line_finds_the_same_store() {
         .current_dir(workdir.path())
         .stdout(Stdio::null())
         .status()
-        .expect("a shell");
+        .expect("the shell starts");
     assert!(status.success(), "{replay}");
     assert_eq!(runs(), 2, "{replay}");
     assert!(!workdir.path().join("store").exists());
@@ -113,8 +119,12 @@ fn an_interrupted_simulation_is_reported() {
     for json in [false, true] {
         let mut arguments = vec!["run", "long.yaml", "--sim", "--seed", "7"];
         arguments.extend(json.then_some("--json"));
-        let child =
-            workdir.hearsay(&arguments).stdout(Stdio::piped()).stderr(Stdio::piped()).spawn().expect("it starts");
+        let child = workdir
+            .hearsay(&arguments)
+            .stdout(Stdio::piped())
+            .stderr(Stdio::piped())
+            .spawn()
+            .expect("the process starts");
         let status = format!("/proc/{}/status", child.id());
         // A second thread indicates that the signal handler is running.
         wait_for("the simulation", || {
@@ -122,8 +132,8 @@ fn an_interrupted_simulation_is_reported() {
             let threads = text.lines().find_map(|line| line.strip_prefix("Threads:"))?.trim().parse::<u32>().ok()?;
             (threads >= 2).then_some(())
         });
-        kill(Pid::from_raw(child.id() as i32), Signal::SIGINT).expect("it takes signals");
-        let output = ProcessOutput::from(child.wait_with_output().expect("it ends"));
+        kill(Pid::from_raw(child.id() as i32), Signal::SIGINT).expect("the signal can be sent");
+        let output = ProcessOutput::from(child.wait_with_output().expect("the process exits"));
         output.expect_code(2).expect_output("interrupted");
         if json {
             assert_eq!(json_object(&output)["interrupted"], Value::Bool(true));
@@ -150,10 +160,10 @@ fn the_overlay_of_a_running_cluster_is_drawn_over_time() {
     workdir.run(&["certificates", "--cluster", "demo", "--nodes", "7", "--out", "demo"]).expect_code(0);
 
     let sockets: Vec<std::net::UdpSocket> =
-        (0..NODES).map(|_| std::net::UdpSocket::bind("127.0.0.1:0").expect("a free port")).collect();
+        (0..NODES).map(|_| std::net::UdpSocket::bind("127.0.0.1:0").expect("a port is free")).collect();
     let members: Vec<String> = (1..)
         .zip(&sockets)
-        .map(|(node, socket)| format!("n{node}: \"{}\"", socket.local_addr().expect("it has an address")))
+        .map(|(node, socket)| format!("n{node}: \"{}\"", socket.local_addr().expect("the socket is bound")))
         .collect();
     let members = members.join(", ");
     drop(sockets);
@@ -166,8 +176,8 @@ fn the_overlay_of_a_running_cluster_is_drawn_over_time() {
              settings: {{dissemination: {{protocol: plumtree, membership: hyparview, hyparview: {{active_max: 3}}}}}}\n"
         );
         let file = workdir.file(&format!("demo/n{node}.yaml"), &text);
-        let mut command = workdir.hearsay(&["node", "--config", file.to_str().expect("a plain path")]);
-        nodes.0.push(command.stdout(Stdio::null()).stderr(Stdio::null()).spawn().expect("it starts"));
+        let mut command = workdir.hearsay(&["node", "--config", file.to_str().expect("the path is UTF-8")]);
+        nodes.0.push(command.stdout(Stdio::null()).stderr(Stdio::null()).spawn().expect("the process starts"));
     }
 
     let render = |moments: &str| {
@@ -181,10 +191,10 @@ fn the_overlay_of_a_running_cluster_is_drawn_over_time() {
         (is_connected && hearsay_tests::unwrapped(&output.stdout).contains(" reached 7 nodes,")).then_some(())
     });
 
-    nodes.0.pop().expect("the last one").kill().expect("it can be killed");
+    nodes.0.pop().expect("a node is running").kill().expect("the process can be killed");
     let output = render("2");
     output.expect_code(0).expect_output("after 0.0 s").expect_output("6 nodes");
-    let svg = std::fs::read_to_string(workdir.path().join("overlay.svg")).expect("the picture is there");
+    let svg = std::fs::read_to_string(workdir.path().join("overlay.svg")).expect("the diagram exists");
     // The unresponsive node is still drawn, as dead, in both snapshots.
     assert_eq!((svg.matches("<circle").count(), svg.matches("n7, dead</title>").count()), (12, 2), "{svg}");
 }
@@ -230,7 +240,7 @@ fn imported_histories_are_checked_and_converted() {
         .expect_output("linearizable");
     workdir.run(&["check", "register.log", "--model", "linearizable", "--svg", "line.svg"]).expect_code(1);
     for name in ["models.svg", "line.svg"] {
-        let svg = std::fs::read_to_string(workdir.path().join(name)).expect("the picture is there");
+        let svg = std::fs::read_to_string(workdir.path().join(name)).expect("the diagram exists");
         assert!(svg.starts_with("<svg"), "{name}");
     }
 }
@@ -323,7 +333,7 @@ fn a_file_that_is_not_a_history_is_rejected_with_the_reason() {
             workdir.run(command).expect_code(64).expect_output(name).expect_output(expected);
         }
     }
-    std::fs::write(workdir.path().join("cut.jsonl.gz"), b"\x1f\x8b\x08\x00\x00").expect("it is written");
+    std::fs::write(workdir.path().join("cut.jsonl.gz"), b"\x1f\x8b\x08\x00\x00").expect("the file can be written");
     workdir.run(&["check", "cut.jsonl.gz"]).expect_code(64).expect_output("is empty");
     workdir
         .run(&["check", "."])
@@ -341,6 +351,6 @@ fn an_isolation_anomaly_is_rendered_as_svg() {
     );
     let render = workdir.run(&["check", "skew.txt", "--model", "serializable", "--svg", "skew.svg"]);
     render.expect_code(1).expect_output("Format: plume (detected), 4 events.");
-    let svg = std::fs::read_to_string(workdir.path().join("skew.svg")).expect("the picture is there");
+    let svg = std::fs::read_to_string(workdir.path().join("skew.svg")).expect("the diagram exists");
     assert!(svg.contains("rw: ") && svg.matches("<polygon").count() >= 2, "{svg}");
 }

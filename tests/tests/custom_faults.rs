@@ -46,7 +46,7 @@ fn custom_faults_run_on_the_leader_or_the_clients_and_report_their_output() {
     let place = workspace(subject, "5s", &kinds.join(", "));
     place.run(&["run", "campaign.yaml", "--seed", "1"]).expect_code(2).expect_output("(broken) did not take effect");
     let report = report(&place);
-    let faults = report["faults"].as_array().expect("a list");
+    let faults = report["faults"].as_array().expect("the value is an array");
     for (name, took_effect, evidence) in [
         ("reload", true, r#"n2: `inject` succeeded and printed "/tmp/started\nn2""#),
         ("ask", true, r#"n1: `inject` succeeded and printed "clients asks n1""#),
@@ -76,10 +76,10 @@ fn an_upgrade_restarts_the_nodes_in_turn_and_lasts() {
             log.lines().filter(|line| line.starts_with("running") || *line == "migrating").collect();
         assert_eq!(starts, ["running old", "migrating", "running new", "running new"]);
     }
-    let spans = report["versions"].as_array().expect("a list");
+    let spans = report["versions"].as_array().expect("the value is an array");
     let labels: Vec<String> = spans.iter().map(|span| format!("{} {}", span["node"], span["version"])).collect();
     assert_eq!(labels.join(", ").replace('"', ""), "n1 db 1.0, n1 db <2.0>, n2 db 1.0, n2 db <2.0>");
-    let time = |value: &Value| value.as_u64().expect("a time");
+    let time = |value: &Value| value.as_u64().expect("the time is an integer");
     let (window, first, second) = (&report["faults"][0], time(&spans[1]["from"]), time(&spans[3]["from"]));
     assert!(time(&window["from"]) < first && first + 300_000_000 < second && second < time(&window["to"]));
     assert!(stored(&place, "report.html").contains("db &lt;2.0&gt;"));
@@ -100,7 +100,7 @@ faults:
     let run = place.run(&["run", "campaign.yaml", "--seed", "1", "--junit", "junit.xml"]);
     run.expect_code(1).expect_output(finding).expect_output(r"panic: <b>\u{1b}[2J");
     assert!(stored(&place, "report.html").contains("panic: &lt;b&gt;"));
-    assert!(fs::read_to_string(place.path().join("junit.xml")).expect("it was written").contains("panic: &lt;b"));
+    assert!(fs::read_to_string(place.path().join("junit.xml")).expect("the file was written").contains("panic: &lt;b"));
     let verdicts = report(&place)["verdicts"].clone();
     assert!(verdicts[1]["verdict"]["violations"] == 1 && verdicts[1]["verdict"]["evidence"]["lines_allowed"] == 1.0);
     place.run(&["check", "store/latest"]).expect_code(1).expect_output(finding);

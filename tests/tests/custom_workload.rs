@@ -25,7 +25,7 @@ for line in sys.stdin:
 "#;
 
 /// Writes a campaign to a subdirectory, so that its paths are not relative to the current directory.
-fn workplace(popped: i32, model: &str) -> TestDirectory {
+fn prepare_directory(popped: i32, model: &str) -> TestDirectory {
     let place = TestDirectory::new();
     fs::create_dir(place.path().join("stack")).unwrap();
     let stack = read(&top().join("harness/models/stack.py"));
@@ -49,8 +49,8 @@ const RUN: [&str; 4] = ["run", "stack/campaign.yaml", "--seed", "1"];
 
 #[test]
 fn the_model_program_checks_the_run_and_its_replay() {
-    workplace(-1, "python3, model.py").run(&RUN).expect_code(0).expect_output("model-program");
-    let broken = workplace(0, "python3, model.py");
+    prepare_directory(-1, "python3, model.py").run(&RUN).expect_code(0).expect_output("model-program");
+    let broken = prepare_directory(0, "python3, model.py");
     broken.run(&RUN).expect_code(1).expect_output("model-program: violated");
     assert!(read(&broken.latest().join("plan.yaml")).contains("call push k1=["));
     broken.run(&["check", "store/latest"]).expect_code(1).expect_output("model-program: violated");
@@ -65,7 +65,7 @@ fn a_missing_or_broken_model_program_is_found_before_the_cluster_starts() {
         ("python3, incomplete.py", "does not support the operation size"),
         ("sed, -u, 's/.*/no/'", "invalid response"),
     ] {
-        let place = workplace(-1, model);
+        let place = prepare_directory(-1, model);
         let output = place.run(&RUN);
         assert!(hearsay_tests::unwrapped(&output.expect_code(64).stderr).contains(expected), "{}", output.stderr);
         assert!(!place.path().join("store").exists());

@@ -10,7 +10,7 @@ use std::path::Path;
 use std::process::{Child, Stdio};
 
 use hearsay::store::open_lines;
-use hearsay_tests::{ProcessOutput, TestDirectory, processes_naming, small_campaign, unwrapped, wait_for};
+use hearsay_tests::{ProcessOutput, TestDirectory, processes_using_path, small_campaign, unwrapped, wait_for};
 use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;
 
@@ -40,11 +40,11 @@ fn wait_for_load(workdir: &TestDirectory) {
 /// Returns the host PIDs of the nodes of the run in this directory.
 fn node_pids(workdir: &TestDirectory) -> Vec<i32> {
     let nodes = |line: &str| line.contains(" node --config ");
-    processes_naming(workdir.path()).into_iter().filter(|(_, line)| nodes(line)).map(|(pid, _)| pid).collect()
+    processes_using_path(workdir.path()).into_iter().filter(|(_, line)| nodes(line)).map(|(pid, _)| pid).collect()
 }
 
 fn expect_nothing_left(workdir: &TestDirectory) {
-    wait_for("the end of every process of the run", || processes_naming(workdir.path()).is_empty().then_some(()));
+    wait_for("the end of every process of the run", || processes_using_path(workdir.path()).is_empty().then_some(()));
     let mounts = fs::read_to_string("/proc/self/mountinfo").expect("mounts can be read");
     assert!(!mounts.contains(&workdir.path().display().to_string()), "a mount is left:\n{mounts}");
 }
@@ -64,7 +64,7 @@ fn a_short_run_with_faults_passes_and_can_be_checked_and_replayed() {
     let links = ["packets delayed, p50 ", "/dev/net/tun"];
     assert!(
         links.iter().any(|expected| unwrapped(&ended.stdout).contains(expected)),
-        "nothing is said of bad links:\n{}",
+        "the output does not mention degraded links:\n{}",
         ended.stdout
     );
     let store = workdir.latest();
@@ -81,7 +81,11 @@ fn a_short_run_with_faults_passes_and_can_be_checked_and_replayed() {
     }
     // Live progress is shown only on terminals. A pipe gets a few lines, and results go only to
     // standard output.
-    assert!(ended.stderr.lines().count() < 30 && !ended.stderr.contains('\r'), "noisy when piped:\n{}", ended.stderr);
+    assert!(
+        ended.stderr.lines().count() < 30 && !ended.stderr.contains('\r'),
+        "piped output is too verbose:\n{}",
+        ended.stderr
+    );
     assert!(!lines(&store.join("history.jsonl")).is_empty());
     expect_nothing_left(&workdir);
 
@@ -99,7 +103,7 @@ fn a_short_run_with_faults_passes_and_can_be_checked_and_replayed() {
 }
 
 #[test]
-fn results_for_machines_are_one_json_object() {
+fn machine_readable_results_are_one_json_object() {
     let workdir = TestDirectory::new();
     workdir.file("small.yaml", &small_campaign("", NO_FAULT_PHASES));
     let ended = workdir.run(&["run", "small.yaml", "--seed", "7", "--json"]);
@@ -115,7 +119,7 @@ fn several_seeds_give_one_summary() {
     workdir.file("small.yaml", &small_campaign(faults, "{warmup: 1s, faults: 4s, healed: 1s, converge_within: 30s}"));
     let ended = workdir.run(&["run", "small.yaml", "--seed", "3", "--seeds", "2"]);
     ended.expect_code(0);
-    let stored = fs::read_dir(workdir.path().join("store/small")).expect("stored runs").count();
+    let stored = fs::read_dir(workdir.path().join("store/small")).expect("the store is readable").count();
     assert_eq!(stored, 2, "{}", ended.stdout);
 }
 
@@ -134,7 +138,7 @@ fn an_interrupted_run_writes_a_verdict_and_cleans_up() {
         workdir.file("small.yaml", &small_campaign(FAULTS, LONG_PHASES));
         let child = start(&workdir, &["run", "small.yaml", "--seed", "7"]);
         wait_for_load(&workdir);
-        kill(Pid::from_raw(child.id() as i32), signal).expect("the harness takes signals");
+        kill(Pid::from_raw(child.id() as i32), signal).expect("the signal can be sent");
         let ended = wait_for_exit(child);
         ended.expect_output("interrupted").expect_code(2);
         assert!(workdir.latest().join("verdict.json").exists(), "{ended:?}");
@@ -149,7 +153,7 @@ fn a_killed_harness_leaves_nothing_but_a_readable_history() {
     let mut child = start(&workdir, &["run", "small.yaml", "--seed", "7"]);
     wait_for_load(&workdir);
     assert_eq!(node_pids(&workdir).len(), 3);
-    kill(Pid::from_raw(child.id() as i32), Signal::SIGKILL).expect("the harness is there");
+    kill(Pid::from_raw(child.id() as i32), Signal::SIGKILL).expect("the harness is running");
     child.wait().expect("the harness ends");
     expect_nothing_left(&workdir);
     let history = workdir.latest().join("history.jsonl");
@@ -166,7 +170,7 @@ fn an_unexpected_node_exit_fails_the_run_and_shows_its_log() {
     let child = start(&workdir, &["run", "small.yaml", "--seed", "7"]);
     wait_for_load(&workdir);
     let victim = *node_pids(&workdir).first().expect("nodes are running");
-    kill(Pid::from_raw(victim), Signal::SIGABRT).expect("the node is there");
+    kill(Pid::from_raw(victim), Signal::SIGABRT).expect("the node is running");
     let ended = wait_for_exit(child);
     assert!(ended.code.is_some_and(|code| code != 0), "{ended:?}");
     ended.expect_output("serving n");
@@ -243,7 +247,7 @@ fn a_store_that_cannot_be_created_is_reported() {
 fn a_full_disk_ends_the_run_and_the_history_stays_readable() {
     let workdir = TestDirectory::new();
     workdir.file("small.yaml", &small_campaign("", "{warmup: 120s}"));
-    fs::create_dir(workdir.path().join("store")).expect("a folder can be made");
+    fs::create_dir(workdir.path().join("store")).expect("the directory can be created");
     // The store is a private file system that disappears with the shell. Another process fills it
     // once the history has begun.
     let script = "mount -t tmpfs -o size=16m none store || exit; \"$0\" run small.yaml --seed 7 & \
@@ -255,7 +259,7 @@ fn a_full_disk_ends_the_run_and_the_history_stays_readable() {
         .arg(hearsay_tests::program())
         .current_dir(workdir.path())
         .output()
-        .expect("unshare is part of every Linux");
+        .expect("unshare is installed");
     let ended = ProcessOutput::from(output);
     assert!(matches!(ended.code, Some(1 | 70)), "{ended:?}");
     let combined_output = format!("{}{}", ended.stdout, ended.stderr).to_lowercase();
@@ -281,7 +285,7 @@ fn waiting_for_convergence(workdir: &TestDirectory) -> Child {
 fn the_wait_for_convergence_can_be_interrupted() {
     let workdir = TestDirectory::new();
     let child = waiting_for_convergence(&workdir);
-    kill(Pid::from_raw(child.id() as i32), Signal::SIGINT).expect("it takes signals");
+    kill(Pid::from_raw(child.id() as i32), Signal::SIGINT).expect("the signal can be sent");
     wait_for_exit(child).expect_code(2).expect_output("the run was interrupted");
     expect_nothing_left(&workdir);
 }
@@ -291,7 +295,7 @@ fn a_node_that_dies_after_the_load_is_named() {
     let workdir = TestDirectory::new();
     let child = waiting_for_convergence(&workdir);
     let victim = *node_pids(&workdir).first().expect("nodes are running");
-    kill(Pid::from_raw(victim), Signal::SIGABRT).expect("the node is there");
+    kill(Pid::from_raw(victim), Signal::SIGABRT).expect("the node is running");
     wait_for_exit(child).expect_output("exited unexpectedly");
     expect_nothing_left(&workdir);
 }

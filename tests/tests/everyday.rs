@@ -23,14 +23,17 @@ fn a_store_below_run_is_kept() {
     let workdir = TestDirectory::new();
     let mut command = workdir.hearsay(&["run", "small.yaml", "--seed", "1"]);
     let status = command.current_dir(directory.path()).status().expect("the program starts");
-    assert!(status.success(), "as the working directory");
+    assert!(status.success(), "the run failed with a working directory below /run");
     let path = |name: &str| directory.path().join(name).display().to_string();
     workdir.run(&["run", &path("small.yaml"), "--seed", "2", "--store", &path("other")]).expect_code(0);
     for store in ["store", "other"] {
         assert!(directory.path().join(store).join("latest/verdict.json").exists(), "{store} is gone");
     }
     let mut temporary = workdir.hearsay(&["run", &path("small.yaml"), "--seed", "3"]);
-    assert!(temporary.env("TMPDIR", directory.path()).status().expect("the program starts").success(), "as TMPDIR");
+    assert!(
+        temporary.env("TMPDIR", directory.path()).status().expect("the program starts").success(),
+        "the run failed with TMPDIR below /run"
+    );
     let lost = "/run/made-inside-the-sandbox";
     workdir
         .run(&["run", &path("small.yaml"), "--store", lost])
@@ -52,10 +55,10 @@ fn a_store_created_with_sudo_belongs_to_the_invoking_user() {
     let latest = workdir.latest();
     for path in [workdir.path().join("store"), workdir.path().join("store/small"), latest.clone(), latest.join("logs")]
     {
-        let metadata = path.metadata().expect("it was made");
+        let metadata = path.metadata().expect("the path was created");
         assert_eq!((metadata.uid(), metadata.gid()), (65_534, 65_534), "{}", path.display());
     }
-    assert_eq!(workdir.path().metadata().expect("it is there").uid(), 0, "what was there before stays whose it was");
+    assert_eq!(workdir.path().metadata().expect("the path exists").uid(), 0, "an existing directory keeps its owner");
 }
 
 #[test]
@@ -90,14 +93,14 @@ fn verbosity_flags_control_the_output() {
 fn json_lists_shell_completions_and_man_pages_are_generated() {
     let workdir = TestDirectory::new();
     let listed = workdir.run(&["list", "--json"]);
-    let listed: Value = serde_json::from_str(&listed.expect_code(0).stdout).expect("one JSON object");
+    let listed: Value = serde_json::from_str(&listed.expect_code(0).stdout).expect("the output is one JSON object");
     assert!(listed["faults"].as_array().is_some_and(|faults| faults.iter().any(|fault| fault["name"] == "bit-rot")));
     for shell in ["bash", "zsh", "fish"] {
         workdir.run(&["completions", shell]).expect_code(0).expect_output("shrink");
     }
-    std::fs::create_dir(workdir.path().join("man")).expect("a folder can be made");
+    std::fs::create_dir(workdir.path().join("man")).expect("the directory can be created");
     workdir.run(&["manual", "man"]).expect_code(0);
-    let page = std::fs::read_to_string(workdir.path().join("man/hearsay-run.1")).expect("a page for each command");
+    let page = std::fs::read_to_string(workdir.path().join("man/hearsay-run.1")).expect("each command has a man page");
     assert!(page.contains("seeds"), "{page}");
     workdir.run(&["manual", "no-such-folder"]).expect_code(70).expect_output("no-such-folder");
 }
@@ -122,22 +125,22 @@ fn stored_runs_are_listed_named_and_pruned() {
 
     let runs = |flags: &[&str]| -> Value {
         let output = workdir.run(&[&["runs", "--json"], flags].concat());
-        serde_json::from_str(&output.expect_code(0).stdout).expect("one JSON object")
+        serde_json::from_str(&output.expect_code(0).stdout).expect("the output is one JSON object")
     };
     let count = |result: &Value, field: &str| result[field].as_array().map_or(0, Vec::len);
     assert_eq!((count(&runs(&[]), "runs"), count(&runs(&["--failures"]), "runs")), (5, 1));
 
-    std::fs::create_dir_all(workdir.path().join("store/small/notes-1")).expect("a folder can be made");
+    std::fs::create_dir_all(workdir.path().join("store/small/notes-1")).expect("the directory can be created");
     let pruned = runs(&["--keep", "1", "--keep-failures"]);
     assert_eq!((count(&pruned, "runs"), count(&pruned, "removed")), (2, 3), "{pruned}");
-    assert!(workdir.path().join("store/small/notes-1").exists(), "what is no run stays");
+    assert!(workdir.path().join("store/small/notes-1").exists(), "pruning removes only runs");
 
     workdir.run(&["runs", "--store", "elsewhere"]).expect_code(64).expect_output("cannot read the store elsewhere");
     workdir.run(&["runs", "--store", "store"]).expect_code(0).expect_output("2 runs");
     workdir.run(&["runs"]).expect_code(0).expect_output("2 runs").expect_output("VIOLATION");
 
     runs(&["--keep", "0"]);
-    assert!(!workdir.path().join("store/latest").is_symlink(), "it would point nowhere");
+    assert!(!workdir.path().join("store/latest").is_symlink(), "the dangling link is removed");
 }
 
 #[test]
@@ -148,7 +151,7 @@ fn an_unexpected_result_is_retried_with_the_same_plan() {
         &small_campaign("", NO_FAULT_PHASES).replace("convergence: holds", "convergence: violated"),
     );
     let output = workdir.run(&["run", "strict.yaml", "--seeds", "1", "--retry", "2", "--json"]);
-    let result: Value = serde_json::from_str(&output.expect_code(1).stdout).expect("one JSON object");
+    let result: Value = serde_json::from_str(&output.expect_code(1).stdout).expect("the output is one JSON object");
     assert_eq!(result["runs"][0]["again"], serde_json::json!({"times": 2, "found": 2}), "{result}");
 }
 
@@ -162,13 +165,13 @@ fn real_and_simulated_seed_summaries_have_the_same_json_shape() {
     let result = |environment: &[&str]| -> Value {
         let output =
             workdir.run(&[&["run", "strict.yaml", "--seed", "5", "--seeds", "2", "--json"], environment].concat());
-        serde_json::from_str(&output.expect_code(1).stdout).expect("one JSON object")
+        serde_json::from_str(&output.expect_code(1).stdout).expect("the output is one JSON object")
     };
     let (real, simulated) = (result(&[]), result(&["--sim"]));
     for field in ["outcome", "exit_code", "finished", "by_outcome"] {
         assert!(!real[field].is_null() && real[field] == simulated[field], "{field}: {real} and {simulated}");
     }
-    let keys = |object: &Value| object.as_object().expect("an object").keys().cloned().collect::<Vec<_>>();
+    let keys = |object: &Value| object.as_object().expect("the value is an object").keys().cloned().collect::<Vec<_>>();
     assert_eq!(keys(&real["findings"]), keys(&simulated["findings"]));
     assert_eq!(keys(&real["failing"][0]), keys(&simulated["failing"][0]));
 }
@@ -177,7 +180,7 @@ fn real_and_simulated_seed_summaries_have_the_same_json_shape() {
 fn a_benchmark_prints_its_figures_and_progress() {
     let output = TestDirectory::new().run(&["bench", "recorder", "--time", "100ms", "--rounds", "1", "--json"]);
     let figures = output.expect_code(0).expect_output("measuring the recorder").stdout.lines();
-    let figures: Vec<Value> = figures.map(|line| serde_json::from_str(line).expect("JSON lines")).collect();
+    let figures: Vec<Value> = figures.map(|line| serde_json::from_str(line).expect("each line is JSON")).collect();
     assert!(!figures.is_empty() && figures.iter().all(|figure| figure["reference"].is_string()), "{figures:?}");
 }
 
@@ -185,7 +188,7 @@ fn a_benchmark_prints_its_figures_and_progress() {
 fn reads_and_writes_are_compared_with_an_echo_at_each_concurrency() {
     let flags = ["bench", "key-value", "--in-flight", "1,128", "--time", "50ms", "--rounds", "1", "--json"];
     let output = TestDirectory::new().run(&flags);
-    let figures = output.stdout.lines().map(|line| serde_json::from_str::<Value>(line).expect("JSON lines"));
+    let figures = output.stdout.lines().map(|line| serde_json::from_str::<Value>(line).expect("each line is JSON"));
     let measured = figures.filter(|figure| figure["ratio"].as_f64().is_some_and(|ratio| ratio > 0.0));
     // The fifth figure compares writes with and without rateless reconciliation.
     assert_eq!(measured.count(), 5, "{output:?}");

@@ -36,7 +36,7 @@ fn the_files_of_init_pass_as_written() {
     init.expect_code(0).expect_output("cd 'new/my test'\n").expect_output("hearsay run campaign.yaml\n");
     workdir.run(&["subject", "check", "new/my test/subject.yaml"]).expect_code(0);
     let report = json(workdir.run(&["run", "new/my test/campaign.yaml", "--seed", "1", "--json"]).expect_code(0));
-    let faults = report["faults"].as_array().expect("a list of faults");
+    let faults = report["faults"].as_array().expect("the faults are an array");
     assert!(faults.iter().any(|fault| fault["name"] == "power-cut" && fault["bit"] == true), "{report}");
 }
 
@@ -68,7 +68,7 @@ fn init_writes_nothing_if_one_of_its_files_exists() {
         workdir.file(name, "mine");
         workdir.run(&["init"]).expect_code(64).expect_output(name).expect_output("\nhelp: ");
         assert_eq!(read(&workdir, name), "mine");
-        assert_eq!(fs::read_dir(workdir.path()).expect("a directory").count(), 1);
+        assert_eq!(fs::read_dir(workdir.path()).expect("the directory is accessible").count(), 1);
     }
     let workdir = TestDirectory::new();
     symlink("missing", workdir.path().join("client.py")).expect("a link can be created");
@@ -88,7 +88,10 @@ fn list_is_short_by_default_and_complete_on_request() {
     let listed = json(&workdir.run(&["list", "--json"]));
     for (name, _) in hearsay_workloads::campaigns() {
         assert!(has_row(&all, name), "{name}");
-        assert!(listed["campaigns"].as_array().expect("a list").iter().any(|entry| entry["name"] == *name), "{name}");
+        assert!(
+            listed["campaigns"].as_array().expect("the value is an array").iter().any(|entry| entry["name"] == *name),
+            "{name}"
+        );
     }
     assert_eq!(overview.stdout.lines().chain(all.stdout.lines()).find(|line| line.chars().count() > 100), None);
 }

@@ -25,7 +25,7 @@ fn expected() -> Vec<(String, Vec<String>, i32, String)> {
         let mut next = || cells.next().unwrap_or_else(|| panic!("a cell is missing in `{line}`")).to_owned();
         let (file, arguments, code, text) = (next(), next(), next(), next());
         let arguments = arguments.split_whitespace().map(str::to_owned).collect();
-        (file, arguments, code.parse().expect("an exit code"), text)
+        (file, arguments, code.parse().expect("the exit code is a number"), text)
     };
     table.lines().map(row).collect()
 }
@@ -56,8 +56,9 @@ fn piped(workdir: &TestDirectory, arguments: &[&str], input: &[u8]) -> ProcessOu
         .stderr(Stdio::piped())
         .spawn()
         .expect("the program starts");
-    std::io::Write::write_all(&mut child.stdin.take().expect("it is piped"), input).expect("it reads");
-    ProcessOutput::from(child.wait_with_output().expect("it ends"))
+    std::io::Write::write_all(&mut child.stdin.take().expect("the stream is piped"), input)
+        .expect("the process reads its input");
+    ProcessOutput::from(child.wait_with_output().expect("the process exits"))
 }
 
 #[test]
@@ -74,7 +75,7 @@ fn encoding_and_line_endings_do_not_change_the_verdict() {
     ];
     let model = ["--model", "linearizable"];
     for (name, bytes) in files {
-        std::fs::write(workdir.path().join(name), &bytes).expect("it is written");
+        std::fs::write(workdir.path().join(name), &bytes).expect("the file can be written");
         workdir.run(&["check", name, model[0], model[1]]).expect_code(1).expect_output("violated");
         piped(&workdir, &["check", "-", model[0], model[1]], &bytes).expect_code(1).expect_output("violated");
     }
@@ -101,9 +102,9 @@ fn a_valid_history_is_checked_and_rendered() {
     let path = histories_directory().join("by-client-good.edn").display().to_string();
     let output = workdir.run(&["check", &path, "--model", "linearizable", "--svg", "good.svg"]);
     output.expect_code(0).expect_output("verdict: holds");
-    let svg = std::fs::read_to_string(workdir.path().join("good.svg")).expect("the picture is there");
+    let svg = std::fs::read_to_string(workdir.path().join("good.svg")).expect("the diagram exists");
     assert!(svg.starts_with("<svg") && svg.contains("linearizable: holds"), "{svg}");
-    assert_eq!(svg.matches("rx=\"3\"").count(), 4, "four operations: {svg}");
+    assert_eq!(svg.matches("rx=\"3\"").count(), 4, "expected four operations: {svg}");
 }
 
 #[test]
@@ -145,7 +146,7 @@ fn json_verdicts_keep_their_fields() {
     let imported = histories_directory().join("by-client-good.edn").display().to_string();
     let check_as_json = |path: &str| -> Value {
         let output = workdir.run(&["check", path, "--json", "--model", "linearizable"]);
-        serde_json::from_str(&output.expect_code(0).stdout).expect("one JSON object")
+        serde_json::from_str(&output.expect_code(0).stdout).expect("the output is one JSON object")
     };
     let (native, imported) = (check_as_json(&native), check_as_json(&imported));
     assert_eq!(native["verdicts"][0]["verdict"]["checker"], "linearizable");

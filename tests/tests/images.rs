@@ -43,7 +43,9 @@ fn workspace() -> Option<TestDirectory> {
     let (directory, root) = (place.path(), place.path().join("root"));
     let copy = |from: &str, to: &str| {
         let target = root.join(to.trim_start_matches('/'));
-        fs::create_dir_all(target.parent().expect("a parent")).and_then(|()| fs::copy(from, target)).expect("a copy");
+        fs::create_dir_all(target.parent().expect("the path has a parent"))
+            .and_then(|()| fs::copy(from, target))
+            .expect("the file can be copied");
     };
     for name in ["redis-server", "redis-cli", "cp", "cat", "printenv"] {
         let path = format!("/usr/bin/{name}");
@@ -53,7 +55,7 @@ fn workspace() -> Option<TestDirectory> {
     }
 
     // If Hearsay followed this link on the host, the mount of the disk would be missing in the image.
-    std::os::unix::fs::symlink("/opt/state", root.join("var")).expect("a link");
+    std::os::unix::fs::symlink("/opt/state", root.join("var")).expect("the link can be created");
 
     succeed(directory, "umoci init --layout layout");
     succeed(directory, "umoci new --image layout:db");
@@ -112,13 +114,16 @@ fn faults_and_upgrades_apply_to_nodes_in_images() {
     let read = |file: &str| fs::read_to_string(place.latest().join(file)).expect("the file exists");
     let report: Value = serde_json::from_str(&read("verdict.json")).expect("the report is JSON");
     assert_eq!([&report["versions"][0]["version"], &report["versions"][1]["version"]], ["boxed 1.0", "boxed 2.0"]);
-    assert!(report["faults"].as_array().expect("a list").iter().all(|fault| fault["bit"] == true), "{report}");
+    assert!(
+        report["faults"].as_array().expect("the value is an array").iter().all(|fault| fault["bit"] == true),
+        "{report}"
+    );
     let log = read("logs/n1.log");
     assert!(["10.66.0.1 n1", "from the subject", "boxed 2.0"].iter().all(|text| log.contains(text)), "{log}");
     let images = cached_images(&place.path().join("cache"));
     assert_eq!(images.len(), 2);
     for root in images.iter().map(|image| image.join("rootfs")) {
-        assert!(fs::read_to_string(root.join("etc/release")).expect("it exists").starts_with("boxed"));
+        assert!(fs::read_to_string(root.join("etc/release")).expect("the file exists").starts_with("boxed"));
         assert!(!root.join("etc/hosts").exists() && !root.join("opt/state").exists());
     }
 }
@@ -131,12 +136,14 @@ fn unprivileged_runs_share_the_cache_and_errors_have_hints() {
     without_tools.expect_code(64).expect_output("apt-get install skopeo umoci");
 
     // An interrupted fetch leaves this directory behind.
-    fs::create_dir_all(place.path().join("cache/hearsay/images/partial/bundle")).expect("a directory");
+    fs::create_dir_all(place.path().join("cache/hearsay/images/partial/bundle")).expect("the directory can be created");
     let is_root = nix::unistd::Uid::effective().is_root();
     if is_root {
         let copy = place.path().join("hearsay");
         succeed(place.path(), "chown -R 65534:65534 .");
-        fs::hard_link(program(), &copy).or_else(|_| fs::copy(program(), &copy).map(drop)).expect("a copy");
+        fs::hard_link(program(), &copy)
+            .or_else(|_| fs::copy(program(), &copy).map(drop))
+            .expect("the file can be copied");
     }
 
     let check = || {
@@ -149,7 +156,7 @@ fn unprivileged_runs_share_the_cache_and_errors_have_hints() {
         }
         command.stdout(Stdio::piped()).stderr(Stdio::piped()).spawn().expect("the program starts")
     };
-    let finish = |child: std::process::Child| ProcessOutput::from(child.wait_with_output().expect("it exits"));
+    let finish = |child: std::process::Child| ProcessOutput::from(child.wait_with_output().expect("the process exits"));
 
     let outputs = [check(), check()].map(finish);
     let fetched = outputs.iter().filter(|output| output.expect_code(0).stdout.contains("fetching the image"));

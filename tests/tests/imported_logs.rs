@@ -39,11 +39,11 @@ fn inspect_prints_json() {
     let workdir = TestDirectory::new();
     workdir.file("log.csv", STALE);
     let output = workdir.run(&["inspect", "log.csv", "--json", "--time-unit", "ms", "--first", "1"]);
-    let found: Value = serde_json::from_str(&output.expect_code(0).stdout).expect("one JSON object");
+    let found: Value = serde_json::from_str(&output.expect_code(0).stdout).expect("the output is one JSON object");
     assert_eq!(found["counts"]["write"]["ok"], 2);
     assert_eq!(found["operations"].as_array().map(Vec::len), Some(1));
     assert_eq!(found["operations"][0]["end"], 10_000_000);
-    assert!(found["models"].as_array().expect("a list").contains(&"linearizable".into()));
+    assert!(found["models"].as_array().expect("the value is an array").contains(&"linearizable".into()));
 }
 
 #[test]

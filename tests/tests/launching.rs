@@ -118,7 +118,7 @@ fn signals_do_not_interrupt_syncfs() {
     let place = workspace(prelude, "");
 
     check(&place).expect_code(0);
-    assert_eq!(fs::read_to_string(place.path().join("results")).expect("the server wrote it"), "{0} -1 9 True\n");
+    assert_eq!(fs::read_to_string(place.path().join("results")).expect("the server wrote the file"), "{0} -1 9 True\n");
 }
 
 #[test]

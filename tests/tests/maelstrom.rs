@@ -6,10 +6,10 @@ use hearsay_tests::{ProcessOutput, TestDirectory};
 /// Runs `hearsay maelstrom test` on a program, given relative to this crate.
 fn run_node(workload: &str, program: &str, flags: &str) -> ProcessOutput {
     let bin = format!("{}/{program}", env!("CARGO_MANIFEST_DIR"));
-    let workplace = TestDirectory::new();
+    let workdir = TestDirectory::new();
     let mut arguments = vec!["maelstrom", "test", "-w", workload, "--bin", &bin, "--seed", "7"];
     arguments.extend(flags.split_whitespace());
-    workplace.run(&arguments)
+    workdir.run(&arguments)
 }
 
 fn run_example(workload: &str, example: &str, flags: &str) -> ProcessOutput {
@@ -70,12 +70,12 @@ fn a_single_primary_passes_and_independent_nodes_fail() {
 
 #[test]
 fn invalid_output_and_an_unexpected_exit_are_reported() {
-    let workplace = TestDirectory::new();
+    let workdir = TestDirectory::new();
     let script = "#!/usr/bin/env python3\nprint('hello')\ninput()\nraise SystemExit('no more')\n";
-    let bin = workplace.file("broken.py", script);
+    let bin = workdir.file("broken.py", script);
     let executable = std::os::unix::fs::PermissionsExt::from_mode(0o755);
     std::fs::set_permissions(&bin, executable).expect("the script can be made executable");
-    let ended = workplace.run(&["maelstrom", "test", "-w", "echo", "--bin", "./broken.py", "--time-limit", "1"]);
+    let ended = workdir.run(&["maelstrom", "test", "-w", "echo", "--bin", "./broken.py", "--time-limit", "1"]);
     ended.expect_code(1).expect_output("no more").expect_output("hello");
 }
 

@@ -4,7 +4,7 @@ use std::fs;
 use std::process::{Command, Stdio};
 use std::time::Duration;
 
-use hearsay_tests::{ProcessOutput, TestDirectory, processes_naming, require_tool, small_campaign, wait_for};
+use hearsay_tests::{ProcessOutput, TestDirectory, processes_using_path, require_tool, small_campaign, wait_for};
 use serde_json::Value;
 
 /// A campaign without `expect`, in which reads at level `one` are stale.
@@ -62,7 +62,7 @@ fn read(workdir: &TestDirectory, name: &str) -> String {
 
 pub(crate) fn signal(name: &str, pids: &[i32]) {
     let pids: Vec<String> = pids.iter().map(ToString::to_string).collect();
-    Command::new("sh").args(["-c", &format!("kill -{name} {}", pids.join(" "))]).output().expect("there is a shell");
+    Command::new("sh").args(["-c", &format!("kill -{name} {}", pids.join(" "))]).output().expect("the shell starts");
 }
 
 /// Waits until this many runs of the campaigns have recorded operations.
@@ -87,7 +87,7 @@ fn a_simulated_matrix_is_the_same_when_merged_from_shards_and_its_cells_replay()
     assert_eq!(strong["models"]["linearizable"]["promised"], 2);
     assert!(weak["operations"]["availability"].as_f64() > strong["operations"]["availability"].as_f64());
     assert!(read(&workdir, "junit.xml").contains(r#"<testsuite name="levels [read_level=all]""#));
-    let page = read(&workdir, whole["page"].as_str().expect("there is a page"));
+    let page = read(&workdir, whole["page"].as_str().expect("the HTML report exists"));
     assert!(page.contains("href=\"#counterexample-0-") && page.contains("-1/report.html\""), "{page}");
 
     let replay = cell["counterexample"]["replay"].as_str().expect("a violation has a replay command");
@@ -164,9 +164,9 @@ fn ctrl_c_reports_the_parallel_runs_and_leaves_no_process() {
         let output = ProcessOutput::from(batch.wait_with_output().expect("the program ends"));
         let result = json(output.expect_code(2));
         let runs = |campaign: &Value| campaign["finished"].as_u64().unwrap_or(0);
-        let runs: u64 = result["campaigns"].as_array().expect("a list").iter().map(runs).sum();
+        let runs: u64 = result["campaigns"].as_array().expect("the value is an array").iter().map(runs).sum();
         assert_eq!((runs, &result["interrupted"]), (jobs as u64, &true.into()), "{result}");
-        assert_eq!(processes_naming(workdir.path()), []);
+        assert_eq!(processes_using_path(workdir.path()), []);
     }
 }
 
@@ -181,7 +181,7 @@ fn a_stall_makes_a_missed_limit_unknown_but_not_a_stale_read() {
     let [limit, stale] = [(&lines[0], "own/small"), (&lines[1], "cache")].map(|(line, campaign)| {
         let child = command(&workdir, line).spawn().expect("the program starts");
         wait_for_operations(&workdir, &[campaign], 1);
-        let pids: Vec<i32> = processes_naming(workdir.path()).into_iter().map(|(pid, _)| pid).collect();
+        let pids: Vec<i32> = processes_using_path(workdir.path()).into_iter().map(|(pid, _)| pid).collect();
         signal("STOP", &pids);
         std::thread::sleep(Duration::from_secs(1)); // the case itself
         signal("CONT", &pids);

@@ -21,23 +21,23 @@ fn case(edn: &str) -> Case {
 }
 
 /// Returns a valid stack history with two operations.
-fn small() -> Case {
+fn small_case() -> Case {
     case("0 :invoke :push 1\n0 :ok :push 1\n0 :invoke :pop nil\n0 :ok :pop 1\n")
 }
 
 /// Checks a small history with a shell script as the model, and asserts that its processes end. The
 /// script writes its PID to a file in its directory.
 fn check_with_script(script: &str, options: &CheckOptions) -> Verdict {
-    let directory = tempfile::tempdir().expect("a folder can be made");
+    let directory = tempfile::tempdir().expect("the directory can be created");
     let (file, pid_file) = (directory.path().join("model.sh"), directory.path().join("number"));
     std::fs::write(&file, format!("echo $$ > {}\n{script}", pid_file.display())).expect("the script can be written");
     let began = Instant::now();
     let limits = ProgramLimits { answer_ms_max: 1_500 };
-    let verdict = judge_by_program(&format!("sh '{}'", file.display()), &small(), options, limits);
-    assert!(began.elapsed() < Duration::from_secs(60), "it took {:?}", began.elapsed());
-    let group = std::fs::read_to_string(&pid_file).expect("the script has begun");
+    let verdict = judge_by_program(&format!("sh '{}'", file.display()), &small_case(), options, limits);
+    assert!(began.elapsed() < Duration::from_secs(60), "the check took {:?}", began.elapsed());
+    let group = std::fs::read_to_string(&pid_file).expect("the script has started");
     assert_ended(group.trim());
-    verdict.expect("it can be started")
+    verdict.expect("the program starts")
 }
 
 /// Waits until the process group has no live process.
@@ -54,7 +54,7 @@ fn assert_ended(group: &str) {
         if !left {
             return;
         }
-        assert!(Instant::now() < deadline, "a process of group {group} stayed behind");
+        assert!(Instant::now() < deadline, "a process of group {group} is still running");
         std::thread::sleep(Duration::from_millis(10)); // poll
     }
 }
@@ -73,10 +73,10 @@ fn the_python_example_checks_its_history() {
         return;
     }
     let command = format!("python3 '{}'", models().join("stack.py").display());
-    let history = std::fs::read_to_string(models().join("stack.edn")).expect("the history is there");
+    let history = std::fs::read_to_string(models().join("stack.edn")).expect("the history exists");
     let check = |history: &str| {
         judge_by_program(&command, &case(history), &CheckOptions::default(), ProgramLimits::default())
-            .expect("it can be started")
+            .expect("the program starts")
     };
     let verdict = check(&history);
     assert_eq!(verdict.judgement, Judgement::Holds, "{:?}", verdict.explanation);
@@ -135,10 +135,10 @@ fn thousands_of_operations_take_seconds() {
     let command = format!("python3 '{}'", models().join("stack.py").display());
     let began = Instant::now();
     let verdict = judge_by_program(&command, &case, &CheckOptions::default(), ProgramLimits::default());
-    let verdict = verdict.expect("it can be started");
+    let verdict = verdict.expect("the program starts");
     println!("{:?}", began.elapsed());
     assert_eq!(verdict.judgement, Judgement::Holds, "{:?}", verdict.explanation);
-    assert!(began.elapsed() < Duration::from_secs(120), "it took {:?}", began.elapsed());
+    assert!(began.elapsed() < Duration::from_secs(120), "the check took {:?}", began.elapsed());
 }
 
 #[test]
@@ -186,7 +186,8 @@ fn a_nondeterministic_program_gives_an_unknown_verdict() {
 #[test]
 fn an_invalid_command_is_rejected() {
     let refuse = |command: &str| {
-        judge_by_program(command, &small(), &CheckOptions::default(), ProgramLimits::default()).expect_err("no command")
+        judge_by_program(command, &small_case(), &CheckOptions::default(), ProgramLimits::default())
+            .expect_err("the command is invalid")
     };
     assert!(refuse("python3 'stack.py").contains("unclosed quote"));
     assert!(refuse("  ").contains("command is empty"));

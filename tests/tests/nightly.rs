@@ -5,7 +5,7 @@ use std::fs;
 use std::path::Path;
 use std::process::Stdio;
 
-use hearsay_tests::{TestDirectory, processes_naming, small_campaign, wait_for};
+use hearsay_tests::{TestDirectory, processes_using_path, small_campaign, wait_for};
 use serde_json::Value;
 
 const NO_FAULT_PHASES: &str = "{warmup: 1s, converge_within: 30s}";
@@ -21,11 +21,11 @@ fn write_passing_campaign(workdir: &TestDirectory, name: &str) {
 
 /// Writes `red.yaml`, a campaign whose faults violate its expectations with every seed.
 fn write_failing_campaign(workdir: &TestDirectory) {
-    let text = hearsay_workloads::campaign("stale-reads").expect("it ships");
-    let (text, _) = text.split_once("\nexpect:").expect("it expects something");
+    let text = hearsay_workloads::campaign("stale-reads").expect("the campaign is built in");
+    let (text, _) = text.split_once("\nexpect:").expect("the campaign has expectations");
     let text = text.replace("campaign: stale-reads", "campaign: red");
-    let (before, after) = text.split_once("\nphases:").expect("it has phases");
-    let (_, after) = after.split_once("\nfaults:").expect("it has faults");
+    let (before, after) = text.split_once("\nphases:").expect("the campaign has phases");
+    let (_, after) = after.split_once("\nfaults:").expect("the campaign has faults");
     let text = format!(
         "{before}\nphases: {STALE_READ_PHASES}\nfaults:{after}\nexpect:\n  monotonic-reads: holds\n  convergence: holds\n"
     );
@@ -67,7 +67,7 @@ fn merging_reports_violations_and_a_missing_shard() {
     assert!(summary.starts_with("## Hearsay: VIOLATION\n\n2 campaigns (1 not as expected), 8 runs\n"), "{summary}");
     assert!(
         position_of("red: monotonic-reads: stale-read") < position_of("shard 3/3 is missing"),
-        "the worst comes first"
+        "the most severe finding comes first"
     );
 
     // All findings of the first recorded batch are new. The next batch lists known findings after
@@ -85,8 +85,10 @@ fn merging_reports_violations_and_a_missing_shard() {
 
     // Even without the violation, the missing shard keeps the batch from passing.
     for shard in ["1", "2"] {
-        for entry in fs::read_dir(workdir.path().join("results").join(shard)).expect("a folder").flatten() {
-            fs::remove_file(entry.path()).expect("it is removed");
+        for entry in
+            fs::read_dir(workdir.path().join("results").join(shard)).expect("the directory is accessible").flatten()
+        {
+            fs::remove_file(entry.path()).expect("the file can be removed");
         }
         let number = format!("{shard}/3");
         let directory = format!("results/{shard}");
@@ -113,7 +115,7 @@ fn one_campaign_prints_the_same_with_reports_and_without() {
     let object = |arguments: &[&str]| {
         let output = workdir.run(arguments);
         output.expect_code(0);
-        let mut value: Value = serde_json::from_str(&output.stdout).expect("one object");
+        let mut value: Value = serde_json::from_str(&output.stdout).expect("the output is one JSON object");
         value["real_s"].take();
         value
     };
@@ -152,16 +154,20 @@ fn github_gets_a_summary_and_annotations_unless_a_program_reads_the_output() {
     assert_eq!(summary.matches("## Hearsay: VIOLATION").count(), 2, "each run appends");
     assert!(
         summary.contains("later read") && !summary.contains("So "),
-        "it says what was seen, not its conclusion\n{summary}"
+        "the summary quotes the observation, not the conclusion\n{summary}"
     );
-    assert_eq!(summary.matches("| known finding | since |").count(), 1, "the second night knows it\n{summary}");
+    assert_eq!(
+        summary.matches("| known finding | since |").count(),
+        1,
+        "the second batch marks the finding as known\n{summary}"
+    );
 }
 
 #[test]
 fn batch_reports_show_how_often_a_failure_was_reproduced() {
     let workdir = TestDirectory::new();
     let calm = small_campaign("", NO_FAULT_PHASES);
-    let (calm, _) = calm.split_once("\nexpect:").expect("it expects something");
+    let (calm, _) = calm.split_once("\nexpect:").expect("the campaign has expectations");
     workdir.file("wrong.yaml", &format!("{calm}\nexpect: {{convergence: violated}}\n"));
     let reports = ["--junit", "junit.xml", "--summary", "summary.md", "--html", "night.html"];
     workdir.run(&[&["run", "wrong.yaml", "--seeds", "1", "--retry", "2"], &reports[..]].concat()).expect_code(1);
@@ -190,13 +196,14 @@ fn the_pods_of_the_kubernetes_job_print_mergeable_results() {
 
     let workdir = TestDirectory::new();
     write_passing_campaign(&workdir, "calm");
-    std::os::unix::fs::symlink(hearsay_tests::program(), workdir.path().join("hearsay")).expect("it is linked");
-    fs::create_dir(workdir.path().join("results")).expect("a folder can be made");
-    let path = format!("{}:{}", workdir.path().display(), std::env::var("PATH").expect("there is a path"));
+    std::os::unix::fs::symlink(hearsay_tests::program(), workdir.path().join("hearsay"))
+        .expect("the link can be created");
+    fs::create_dir(workdir.path().join("results")).expect("the directory can be created");
+    let path = format!("{}:{}", workdir.path().display(), std::env::var("PATH").expect("PATH is set"));
 
     for index in ["0", "1", "2"] {
         let directory = workdir.path().join(format!("pod-{index}"));
-        fs::create_dir(&directory).expect("a folder can be made");
+        fs::create_dir(&directory).expect("the directory can be created");
         let shell = |script: &str| {
             let mut shell = std::process::Command::new("sh");
             shell.args(["-c", script]).current_dir(&directory).env("PATH", &path);
@@ -205,7 +212,7 @@ fn the_pods_of_the_kubernetes_job_print_mergeable_results() {
                 .env("JOB_COMPLETION_INDEX", index)
                 .env("SHARDS", "3")
                 .env("JOB", "9f0c3a52-7d1e-4a4e-8f3b-0d9b8e6c1a77");
-            hearsay_tests::ProcessOutput::from(shell.output().expect("there is a shell"))
+            hearsay_tests::ProcessOutput::from(shell.output().expect("the shell starts"))
         };
 
         shell(&run).expect_code(0);
@@ -250,10 +257,10 @@ fn a_killed_batch_fails_and_leaves_no_processes() {
     write_passing_campaign(&workdir, "calm");
     let arguments = ["run", "calm.yaml", "--sim", "--seeds", "90000", "--junit", "junit.xml", "--results", "results"];
     let mut batch = workdir.hearsay(&arguments);
-    let mut batch = batch.stdout(Stdio::null()).stderr(Stdio::null()).spawn().expect("it starts");
-    wait_for("the process with the runs", || (processes_naming(workdir.path()).len() > 1).then_some(()));
-    batch.kill().and_then(|()| batch.wait()).expect("it can be killed");
-    wait_for("the end of the runs", || processes_naming(workdir.path()).is_empty().then_some(()));
+    let mut batch = batch.stdout(Stdio::null()).stderr(Stdio::null()).spawn().expect("the process starts");
+    wait_for("the process with the runs", || (processes_using_path(workdir.path()).len() > 1).then_some(()));
+    batch.kill().and_then(|()| batch.wait()).expect("the process can be killed");
+    wait_for("the end of the runs", || processes_using_path(workdir.path()).is_empty().then_some(()));
     assert!(read(&workdir, "junit.xml").contains("type=\"did not end\""));
     workdir.run(&["merge", "results"]).expect_code(2).expect_output("calm: runs: did not finish");
 }

@@ -79,7 +79,7 @@ fn report_with(place: &TestDirectory, text: &str) -> Value {
 
 /// Returns a file name that no other test uses.
 fn unique_name(place: &TestDirectory) -> String {
-    format!("trace{}", place.path().file_name().expect("a name").display())
+    format!("trace{}", place.path().file_name().expect("the path has a file name").display())
 }
 
 #[test]
@@ -88,7 +88,7 @@ fn nodes_have_their_own_names_and_temporary_files() {
     for is_unprivileged in [false, true].into_iter().filter(|&is_unprivileged| is_root || !is_unprivileged) {
         let place = examples();
         // The scripts are below the host's /tmp, but outside the working directory.
-        let library = tempfile::tempdir_in("/tmp").expect("a directory in /tmp");
+        let library = tempfile::tempdir_in("/tmp").expect("/tmp is writable");
         fs::set_permissions(library.path(), fs::Permissions::from_mode(0o755)).expect("the mode changes");
         fs::write(library.path().join("names.py"), NAMES).expect("the script is written");
         fs::write(library.path().join("traces.py"), TRACES).expect("the script is written");
@@ -106,7 +106,9 @@ fn nodes_have_their_own_names_and_temporary_files() {
         let mut command = place.hearsay(&["subject", "check", "subject.yaml", "--wait", "100s"]);
         if is_unprivileged {
             let copy = place.path().join("hearsay");
-            fs::hard_link(program(), &copy).or_else(|_| fs::copy(program(), &copy).map(drop)).expect("a copy");
+            fs::hard_link(program(), &copy)
+                .or_else(|_| fs::copy(program(), &copy).map(drop))
+                .expect("the file can be copied");
             std::os::unix::fs::chown(place.path(), Some(65534), Some(65534)).expect("root can change the owner");
             let arguments: Vec<_> = command.get_args().map(ToOwned::to_owned).collect();
             command = Command::new("setpriv");
@@ -156,7 +158,7 @@ fn a_failed_sidecar_makes_the_run_unknown() {
     let failure = "of n1 failed (exit status: 3)";
     run(&mut campaign(&place, "crash")).expect_code(2).expect_output(failure).expect_output("FATAL: no quorum");
     let report = report_with(&place, failure);
-    let problems = report["problems"].as_array().expect("a list");
+    let problems = report["problems"].as_array().expect("the value is an array");
     assert!(problems.len() == 1 && problems[0]["kind"] == "sidecar-failed", "{problems:?}");
     place.run(&["subject", "check", "subject.yaml"]).expect_code(1).expect_output(failure);
 }
@@ -241,7 +243,8 @@ fn run_without_seccomp(mut command: Command) -> ProcessOutput {
         let refuse = FilterAction::Errno { errno: nix::libc::ENOSYS as u16 };
         filter.add_syscall_group(&[nix::libc::SYS_seccomp as u32], refuse);
         seccompy::set_no_new_privileges().expect("any thread can give up privileges");
-        seccompy::set_filter(FilterFlags::default(), &filter.compile().expect("a valid filter")).expect("a filter");
+        seccompy::set_filter(FilterFlags::default(), &filter.compile().expect("the filter compiles"))
+            .expect("the filter can be installed");
         run(&mut command)
     });
     thread.join().expect("the thread does not panic")

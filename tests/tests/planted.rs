@@ -26,14 +26,14 @@ fn passes_without_bug(campaign: &'static str, seed: u64) -> bool {
     if let Some(&passes) = cache().get(&(campaign, seed)) {
         return passes;
     }
-    let passes = is_as_expected(campaign, seed).expect("a campaign that ships");
+    let passes = is_as_expected(campaign, seed).expect("the campaign is built in");
     cache().insert((campaign, seed), passes);
     passes
 }
 
 fn assert_found_only_with_bug(bug: Bug) {
-    let case = case(bug).expect("it is tested here because a campaign finds it");
-    let found = hunt(case).expect("a campaign that ships");
+    let case = case(bug).expect("the bug has a campaign");
+    let found = hunt(case).expect("the campaign is built in");
     let (campaign, within, checker) = (case.campaign, case.within, case.checker);
     assert!(found.is_some(), "{}: {checker} did not find it in {within} seeds of {campaign}", bug.name());
     for seed in seeds(case) {
@@ -165,23 +165,24 @@ fn a_replaced_node_hands_over_its_siblings() {
 
 #[test]
 fn shrinking_is_refused_if_the_campaign_fails_without_the_bug() {
-    let found = case(Bug::StaleDigest).expect("a campaign finds it");
+    let found = case(Bug::StaleDigest).expect("the bug has a campaign");
     let elsewhere = Case { campaign: "stale-reads", checker: "monotonic-reads", ..*found };
     let budget = Budget { until: None, processor: None, trials_max: 10 };
-    let refused = shrink_planted(&elsewhere, 4, 1, budget).expect_err("reads go backward there anyway").to_string();
+    let refused =
+        shrink_planted(&elsewhere, 4, 1, budget).expect_err("reads are non-monotonic without the bug").to_string();
     assert!(refused.starts_with("stale-reads with seed 4 fails in the same way without the planted bug"), "{refused}");
 }
 
 /// Asserts that the shrunk plan is small, reproduces the failure, and passes without the bug.
 fn assert_shrinks_to_small_plan(bug: Bug) {
     let budget = Budget { until: None, processor: None, trials_max: 1_500 };
-    let shrunk = shrink_planted(case(bug).expect("a campaign finds it"), FIRST_SEED, 1, budget)
-        .expect("the first seed finds it");
+    let shrunk = shrink_planted(case(bug).expect("the bug has a campaign"), FIRST_SEED, 1, budget)
+        .expect("the first seed finds the bug");
     let ShrunkBug { before, after, plan, replays, needs_bug, anomaly, .. } = shrunk;
     assert!(before.faults >= 10 && before.operations > 10_000, "{before:?}");
     assert!(after.faults <= 5 && after.operations <= 20, "{}: {anomaly} needs {after:?}", bug.name());
-    assert!(replays, "{}: {anomaly} does not come again:\n{}", bug.name(), plan.to_yaml());
-    assert!(needs_bug, "{anomaly} comes without {}, too:\n{}", bug.name(), plan.to_yaml());
+    assert!(replays, "{}: {anomaly} was not reproduced:\n{}", bug.name(), plan.to_yaml());
+    assert!(needs_bug, "{anomaly} also occurs without {}:\n{}", bug.name(), plan.to_yaml());
 }
 
 macro_rules! shrinking_tests {
@@ -222,9 +223,9 @@ fn a_plan_that_fails_in_the_simulator_fails_on_real_processes_and_only_with_the_
     let run = |plan: &std::path::Path| workdir.run(&["run", "--json", "--plan", &plan.display().to_string()]);
     let output = run(&with);
     output.expect_code(1);
-    let report: serde_json::Value = serde_json::from_str(&output.stdout).expect("a report");
+    let report: serde_json::Value = serde_json::from_str(&output.stdout).expect("the report is valid");
     assert_eq!(report["planted"], "update-not-logged");
-    let verdicts = report["verdicts"].as_array().expect("verdicts");
+    let verdicts = report["verdicts"].as_array().expect("the verdicts are an array");
     let violated = verdicts.iter().filter(|result| result["outcome"] == "violation");
     let violated: Vec<&str> = violated.filter_map(|result| result["verdict"]["checker"].as_str()).collect();
     assert!(violated.contains(&"monotonic-quorum-reads"), "{violated:?}");

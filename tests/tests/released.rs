@@ -51,17 +51,19 @@ fn nodes_start_from_released_data_directories() {
     let workdir = TestDirectory::new();
     workdir.run(&["certificates", "--cluster", "kept", "--nodes", "3", "--out", "."]).expect_code(0);
     let sockets = [(); 3].map(|()| UdpSocket::bind("127.0.0.1:0").expect("loopback has free ports"));
-    let address = |socket: &UdpSocket| socket.local_addr().expect("it is bound").to_string();
+    let address = |socket: &UdpSocket| socket.local_addr().expect("the socket is bound").to_string();
     let members: Vec<String> =
         (1..).zip(&sockets).map(|(n, socket)| format!("n{n}: \"{}\"", address(socket))).collect();
     drop(sockets);
     let start = |n: usize| {
         let data = workdir.path().join(format!("n{n}-data"));
-        fs::create_dir(&data).expect("the folder is new");
-        for file in
-            fs::read_dir(released_directory().join(format!("store/n{n}-data"))).expect("a node's data").flatten()
+        fs::create_dir(&data).expect("the directory is new");
+        for file in fs::read_dir(released_directory().join(format!("store/n{n}-data")))
+            .expect("the node's data is readable")
+            .flatten()
         {
-            fs::write(data.join(file.file_name()), fs::read(file.path()).expect("it is read")).expect("it is written");
+            fs::write(data.join(file.file_name()), fs::read(file.path()).expect("the file can be read"))
+                .expect("the file can be written");
         }
         let config = format!(
             "cluster: kept\nnode: n{n}\ndata: n{n}-data\nmembers: {{{}}}\n\
@@ -69,7 +71,7 @@ fn nodes_start_from_released_data_directories() {
             members.join(", ")
         );
         workdir.file(&format!("n{n}.yaml"), &config);
-        let log = fs::File::create(workdir.path().join(format!("n{n}.log"))).expect("a log can be made");
+        let log = fs::File::create(workdir.path().join(format!("n{n}.log"))).expect("the log can be created");
         let mut node = workdir.hearsay(&["node", "--config", &format!("n{n}.yaml")]);
         node.stdout(Stdio::null()).stderr(log).spawn().expect("the node starts")
     };
@@ -97,7 +99,7 @@ fn nodes_start_from_released_data_directories() {
 }
 
 /// Programs written for earlier releases use these names, so they must keep compiling.
-#[expect(deprecated, reason = "they are the old names")]
+#[expect(deprecated, reason = "tests the deprecated names")]
 #[test]
 fn released_names_still_compile() {
     use hearsay::faults::{FaultError, Firewall, FirewallKind};
@@ -121,7 +123,7 @@ fn released_names_still_compile() {
     let _ =
         (run::stop::ended_early, run::clocks::show_the_skew, run::clocks::FOLLOWED_WITHIN, hearsay::disk::Disk::heal);
     let _: faults::Pair = (std::net::Ipv4Addr::LOCALHOST, std::net::Ipv4Addr::LOCALHOST);
-    let campaign = hearsay::campaign::load("quickstart").expect("it ships with the program");
+    let campaign = hearsay::campaign::load("quickstart").expect("the campaign is built in");
     let plan = hearsay::plan::make_plan(&campaign, 5);
     assert!(plan.faults.iter().any(|planned| planned.fault.is_beside()));
     let watch = Watch { tape: Some(Tape::of(["k0".to_owned()])), events: None };
@@ -130,7 +132,7 @@ fn released_names_still_compile() {
     assert!(simulated.tape.is_some());
 }
 
-#[expect(deprecated, reason = "they are the old names")]
+#[expect(deprecated, reason = "tests the deprecated names")]
 #[test]
 fn released_ring_change_functions_still_work() {
     use hearsay::plan::Fault;
@@ -149,7 +151,7 @@ fn faults_are_built_and_matched_by_their_fields() {
     use hearsay::plan::{ClockSkew, Disk, Fault, LinkScope, PartitionShape, Plan};
     use hearsay_core::NodeId;
 
-    let plan = Plan::load(&released_directory().join("run/plan.yaml")).expect("a plan of then");
+    let plan = Plan::load(&released_directory().join("run/plan.yaml")).expect("the released plan loads");
     let fault = |number: usize| &plan.faults[number - 1].fault;
     let nodes = |numbers: &[u16]| numbers.iter().copied().map(NodeId).collect::<Vec<_>>();
     let clocks = vec![ClockSkew { node: NodeId(2), offset_ns: 10_479_953, drift_ppb: 68_363 }];
@@ -186,9 +188,9 @@ fn fault_variants_keep_their_released_shapes() {
     use hearsay::campaign::{Size, Span, Variant, parse};
     use hearsay::plan::{Disk, LinkScope, PartitionShape};
 
-    let campaign =
-        parse("every-fault.yaml", &read(&released_directory().join("every-fault.yaml"))).expect("a campaign of then");
-    let kinds = campaign.faults.expect("it has faults").kinds;
+    let campaign = parse("every-fault.yaml", &read(&released_directory().join("every-fault.yaml")))
+        .expect("the released campaign parses");
+    let kinds = campaign.faults.expect("the campaign has faults").kinds;
     let mut first: Vec<Variant> = kinds.iter().map(|kind| kind.variants[0]).collect();
     assert!(matches!(first.remove(7), Variant::Links(LinkScope::Nodes, ranges) if ranges.jitter.max_ms == 10));
     let one = Size::Count(1);

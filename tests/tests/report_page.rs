@@ -27,12 +27,12 @@ impl Browser {
         }
         let started = Command::new(DRIVER).arg("--port=0").stdout(Stdio::piped()).stderr(Stdio::null()).spawn();
         let mut driver = started.expect("the driver starts");
-        let mut lines = BufReader::new(driver.stdout.take().expect("it is piped")).lines();
+        let mut lines = BufReader::new(driver.stdout.take().expect("the stream is piped")).lines();
         let port = lines.find_map(|line| {
-            let line = line.expect("the driver speaks text");
+            let line = line.expect("the driver prints UTF-8");
             line.split_once("started successfully on port ")?.1.trim_end_matches('.').parse::<u16>().ok()
         });
-        let port = port.expect("the driver says where it listens");
+        let port = port.expect("the driver prints its port");
         // Drain the remaining output, so that the driver never blocks on a full pipe.
         std::thread::spawn(move || lines.for_each(drop));
         let mut browser = Browser { driver, session: format!("http://127.0.0.1:{port}/session") };
@@ -42,7 +42,7 @@ impl Browser {
         arguments.extend(nix::unistd::geteuid().is_root().then_some("--no-sandbox"));
         let capabilities = json!({"goog:chromeOptions": {"args": arguments}, "goog:loggingPrefs": {"browser": "ALL"}});
         let made = browser.post("", &json!({"capabilities": {"alwaysMatch": capabilities}}));
-        browser.session = format!("{}/{}", browser.session, made["sessionId"].as_str().expect("a session has a name"));
+        browser.session = format!("{}/{}", browser.session, made["sessionId"].as_str().expect("the session has an ID"));
         Some(browser)
     }
 
@@ -98,26 +98,27 @@ fn the_run_report_is_interactive() {
     workdir.run(&["run", "stale-reads", "--sim", "--seed", "4"]).expect_code(0);
     let run = workdir.latest();
     let verdict = fs::read(run.join("verdict.json")).expect("a run has a verdict");
-    let verdict: Value = serde_json::from_slice(&verdict).expect("it is JSON");
-    let profile = tempfile::tempdir().expect("a temporary folder can be made");
+    let verdict: Value = serde_json::from_slice(&verdict).expect("the text is JSON");
+    let profile = tempfile::tempdir().expect("a temporary directory can be created");
     let Some(browser) = Browser::start(profile.path()) else { return };
     browser.open(&run.join("report.html"));
 
     let shown = browser.script("return document.body.innerText");
     let shown = shown.as_str().expect("a page has text");
     // Verdicts without an expectation are collapsed, so look for an expected violation.
-    let mut results = verdict["verdicts"].as_array().expect("verdicts").iter();
+    let mut results = verdict["verdicts"].as_array().expect("the verdicts are an array").iter();
     let broken =
         results.find(|results| results["expectation"] == "violated").expect("the campaign provokes a violation");
     let broken = &broken["verdict"];
-    let explanation = broken["explanation"][0].as_str().expect("a sentence");
+    let explanation = broken["explanation"][0].as_str().expect("the explanation is a string");
     assert!(shown.contains("as expected") && shown.contains(explanation), "{shown}");
 
     // The button jumps to the violation and highlights its operation.
     browser.script("document.querySelector('.violation button').click()");
     let index = &broken["operations"][0];
     let at = browser.script(&LOCATE_OPERATION.replace("INDEX", &index.to_string()));
-    let (x, y) = (at["x"].as_f64().expect("it is there"), at["y"].as_f64().expect("it is there"));
+    let (x, y) =
+        (at["x"].as_f64().expect("the coordinate is a number"), at["y"].as_f64().expect("the coordinate is a number"));
     let marked = browser.script(&format!(
         "const lanes = document.getElementById('lanes'), area = lanes.getBoundingClientRect(), scale = lanes.width / area.width;
          const color = getComputedStyle(document.documentElement).getPropertyValue('--mark').trim();
@@ -139,7 +140,8 @@ fn the_run_report_is_interactive() {
         "const plot = document.querySelector('.plot'); plot.scrollIntoView({block: 'center'});
          const area = plot.getBoundingClientRect(); return [area.left + 0.8 * area.width, area.top + 40]",
     );
-    let (x, y) = (at[0].as_f64().expect("it is there"), at[1].as_f64().expect("it is there"));
+    let (x, y) =
+        (at[0].as_f64().expect("the coordinate is a number"), at[1].as_f64().expect("the coordinate is a number"));
     let is_framed = || browser.script(frame).as_f64().is_some_and(|left| (left - x).abs() < 30.0);
     assert!(!is_framed());
     browser.click(x, y);
@@ -162,7 +164,7 @@ fn the_run_report_is_interactive() {
     assert_eq!(browser.script("return document.body.innerText.includes('of the shrunk plan')"), true);
     // The replay command must work repeatedly, although each replay becomes the latest run.
     let smaller = browser.script("return document.getElementById('smaller').innerText");
-    let arguments: Vec<&str> = smaller.as_str().expect("a command").split(' ').skip(1).collect();
+    let arguments: Vec<&str> = smaller.as_str().expect("the command is a string").split(' ').skip(1).collect();
     for _ in 0..2 {
         workdir.run(&arguments).expect_output("violated");
     }
@@ -187,13 +189,13 @@ fn a_batch_report_links_to_the_run_that_found_a_planted_bug() {
 
     run("merge parts --junit out/junit.xml --summary out/summary.md --html out/night.html").expect_code(1);
     for file in ["junit.xml", "summary.md", "night.html"] {
-        let text = fs::read_to_string(workdir.path().join("out").join(file)).expect("it was written");
+        let text = fs::read_to_string(workdir.path().join("out").join(file)).expect("the file was written");
         for expected in ["shard 2/3 is missing", "monotonic-quorum-reads", "--plant update-not-logged --seed "] {
             assert!(text.contains(expected), "{expected} is not in {file}:\n{text}");
         }
     }
 
-    let profile = tempfile::tempdir().expect("a temporary folder can be made");
+    let profile = tempfile::tempdir().expect("a temporary directory can be created");
     let Some(browser) = Browser::start(profile.path()) else { return };
     browser.open(&workdir.path().join("out/night.html"));
     let headline = browser.script("return document.querySelector('h1').innerText");
@@ -214,14 +216,14 @@ fn runs_of_earlier_releases_and_crashed_ones_have_a_page() {
     let workdir = TestDirectory::new();
     let released = Path::new(env!("CARGO_MANIFEST_DIR")).join("released/run");
     workdir.run(&["report", &released.display().to_string(), "--out", "released.html"]).expect_code(0);
-    let page = fs::read_to_string(workdir.path().join("released.html")).expect("it was written");
+    let page = fs::read_to_string(workdir.path().join("released.html")).expect("the file was written");
     assert!(page.contains("every-fault") && page.contains("id=\"lanes\""), "{page}");
 
     let crashed = workdir.path().join("crashed");
-    fs::create_dir(&crashed).expect("a folder can be made");
-    fs::copy(released.join("history.jsonl"), crashed.join("history.jsonl")).expect("it is copied");
+    fs::create_dir(&crashed).expect("the directory can be created");
+    fs::copy(released.join("history.jsonl"), crashed.join("history.jsonl")).expect("the file can be copied");
     workdir.run(&["report", "crashed"]).expect_code(0).expect_output("crashed/report.html");
-    let page = fs::read_to_string(crashed.join("report.html")).expect("it was written");
+    let page = fs::read_to_string(crashed.join("report.html")).expect("the file was written");
     assert!(page.contains("the run did not finish") && page.contains("id=\"lanes\""), "{page}");
 
     workdir.run(&["report", "."]).expect_code(64).expect_output("history");
@@ -235,7 +237,7 @@ fn the_history_of_another_system_has_a_page() {
     workdir.file("history.edn", history);
     let check = ["check", "history.edn", "--model", "linearizable", "--html", "page.html"];
     workdir.run(&check).expect_code(1);
-    let page = fs::read_to_string(workdir.path().join("page.html")).expect("it was written");
+    let page = fs::read_to_string(workdir.path().join("page.html")).expect("the file was written");
     assert!(
         page.contains("linearizable is violated.") && page.contains(&format!("hearsay {}", check.join(" "))),
         "{page}"
@@ -249,11 +251,11 @@ fn an_unwritable_page_does_not_affect_the_verdict() {
     let workdir = TestDirectory::new();
     workdir.run(&["run", "stale-reads", "--sim", "--seed", "4"]).expect_code(0);
     // A directory at the report's path makes the write fail, as a full disk would.
-    fs::create_dir_all(workdir.path().join("small/report.html")).expect("a folder can be made");
+    fs::create_dir_all(workdir.path().join("small/report.html")).expect("the directory can be created");
     let shrink = ["shrink", "store/latest", "--checker", "monotonic-reads", "--budget", "2s", "--out", "small"];
     workdir.run(&shrink).expect_code(0);
     let report = fs::read_to_string(workdir.path().join("small/report.txt")).expect("a run has a report");
     assert!(report.contains("note: report.html is missing: ") && report.contains("verdict: "), "{report}");
-    let page = fs::read_to_string(workdir.latest().join("report.html")).expect("the run has its page");
-    assert!(!page.contains("Shrunk plan that reproduces"), "what was put elsewhere is not beside the run");
+    let page = fs::read_to_string(workdir.latest().join("report.html")).expect("the run has an HTML report");
+    assert!(!page.contains("Shrunk plan that reproduces"), "the report omits a shrunk plan that is stored elsewhere");
 }

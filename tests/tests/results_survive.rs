@@ -4,7 +4,9 @@ use std::fs;
 use std::io::{BufRead, BufReader};
 use std::process::{Command, Stdio};
 
-use hearsay_tests::{ProcessOutput, TestDirectory, processes_naming, program, require_tool, small_campaign, wait_for};
+use hearsay_tests::{
+    ProcessOutput, TestDirectory, processes_using_path, program, require_tool, small_campaign, wait_for,
+};
 
 const PASSWORD: &str = "plum-4471";
 const REPORTS: &str = "--junit out/junit.xml --results out/results";
@@ -47,8 +49,8 @@ fn saved_violations(place: &TestDirectory) -> u64 {
     assert!(junit.contains("<failure") && junit.trim_end().ends_with("</testsuites>"), "{junit}");
 
     let merged = place.run(&["merge", "out/results", "--json"]);
-    let merged: serde_json::Value = serde_json::from_str(&merged.expect_code(1).stdout).expect("JSON");
-    let campaigns = merged["campaigns"].as_array().expect("a list");
+    let merged: serde_json::Value = serde_json::from_str(&merged.expect_code(1).stdout).expect("the output is JSON");
+    let campaigns = merged["campaigns"].as_array().expect("the value is an array");
     campaigns.iter().filter_map(|campaign| campaign["by_outcome"]["violation"].as_u64()).sum()
 }
 
@@ -71,18 +73,18 @@ fn a_killed_batch_has_saved_every_run_that_it_printed_and_no_password() {
         let Some(place) = redis_after("echo BROKEN \"$@\"") else { return };
         write_failing_campaign(&place);
         let line = format!("run {campaign} --seed 1 --seeds 9000 --store out/store {REPORTS}");
-        let mut batch = place.hearsay(&words(&line)).stdout(Stdio::piped()).spawn().expect("it starts");
+        let mut batch = place.hearsay(&words(&line)).stdout(Stdio::piped()).spawn().expect("the process starts");
 
         let mut printed = 0;
-        for line in BufReader::new(batch.stdout.take().expect("it is piped")).lines().map_while(Result::ok) {
+        for line in BufReader::new(batch.stdout.take().expect("the stream is piped")).lines().map_while(Result::ok) {
             assert!(!line.contains(PASSWORD), "{line}");
             printed += u64::from(line.contains(": VIOLATION"));
             if printed == 2 {
                 break;
             }
         }
-        batch.kill().and_then(|()| batch.wait()).expect("it can be killed");
-        wait_for("the end of the runs", || processes_naming(place.path()).is_empty().then_some(()));
+        batch.kill().and_then(|()| batch.wait()).expect("the process can be killed");
+        wait_for("the end of the runs", || processes_using_path(place.path()).is_empty().then_some(()));
 
         assert!(saved_violations(&place) >= 2, "{campaign}");
         let search = Command::new("grep").args(["-r", PASSWORD, "out"]).current_dir(place.path()).output();

@@ -31,7 +31,7 @@ for line in sys.stdin:
 const AT_LEADER: &str =
     "faults: {between: 200ms, target: leader, kinds: [crash: {nodes: one, for: 200ms, at_least: 4}]}";
 
-fn workplace(mode: &str, subject_keys: &str, phases: &str, faults: &str) -> TestDirectory {
+fn prepare_directory(mode: &str, subject_keys: &str, phases: &str, faults: &str) -> TestDirectory {
     let place = TestDirectory::new();
     place.file("client.py", CLIENT);
     let client = format!("client: {{program: [python3, client.py, {mode}]}}");
@@ -52,26 +52,26 @@ fn report(place: &TestDirectory) -> serde_json::Value {
 
 #[test]
 fn final_reads_wait_for_writes_that_are_applied_late() {
-    run(&workplace("late", "", "warmup: 2s, converge_within: 60s", "")).expect_code(0);
+    run(&prepare_directory("late", "", "warmup: 2s, converge_within: 60s", "")).expect_code(0);
 }
 
 #[test]
 fn writes_that_are_missing_at_the_deadline_are_lost() {
-    run(&workplace("loses", "", "warmup: 2s, converge_within: 1s", ""))
+    run(&prepare_directory("loses", "", "warmup: 2s, converge_within: 1s", ""))
         .expect_code(1)
         .expect_output("Permanently lost");
 }
 
 #[test]
 fn an_operation_that_never_succeeds_is_reported() {
-    let ended = run(&workplace("refuses-adds", "", "warmup: 2s", ""));
+    let ended = run(&prepare_directory("refuses-adds", "", "warmup: 2s", ""));
     ended.expect_code(2).expect_output("no `add` operation succeeded").expect_output("read-only");
 }
 
 #[test]
 fn faults_target_the_leader_that_a_command_or_the_client_names() {
     for key in ["leader: [echo, 'n2:7000']", "leader: client"] {
-        let place = workplace("correct", key, "faults: 5s, healed: 1s", AT_LEADER);
+        let place = prepare_directory("correct", key, "faults: 5s, healed: 1s", AT_LEADER);
         run(&place).expect_code(0);
         let report = report(&place);
         let injected = report["faults"].as_array().unwrap().iter().filter(|fault| !fault["from"].is_null());
@@ -82,16 +82,16 @@ fn faults_target_the_leader_that_a_command_or_the_client_names() {
 
 #[test]
 fn target_leader_is_never_ignored() {
-    let refused = run(&workplace("correct", "", "faults: 3s", AT_LEADER));
+    let refused = run(&prepare_directory("correct", "", "faults: 3s", AT_LEADER));
     assert!(refused.expect_code(64).stderr.contains("add a `leader` key"), "{}", refused.stderr);
-    let leaderless = run(&workplace("leaderless", "leader: client", "faults: 3s, healed: 1s", AT_LEADER));
+    let leaderless = run(&prepare_directory("leaderless", "leader: client", "faults: 3s, healed: 1s", AT_LEADER));
     leaderless.expect_code(2).expect_output("never named a leader");
 }
 
 #[test]
 fn a_run_writes_its_reports_after_its_output_is_closed() {
     for (warmup, is_interrupted, code) in [("2s", false, 0), ("100s", true, 2)] {
-        let place = workplace("correct", "", &format!("warmup: {warmup}"), "");
+        let place = prepare_directory("correct", "", &format!("warmup: {warmup}"), "");
         let (reader, writer) = std::io::pipe().unwrap();
         let mut command = place.hearsay(&["run", "campaign.yaml", "--seed", "1"]);
         command.stdout(Stdio::from(writer.try_clone().unwrap())).stderr(Stdio::from(writer));

@@ -15,7 +15,7 @@ pub(crate) fn examples() -> TestDirectory {
         let text = fs::read_to_string(file.path()).expect("an example is text");
         workdir.file(&file.file_name().to_string_lossy(), &text);
     }
-    let unsynced = fs::read_to_string(examples.join("unsynced.yaml")).expect("it is there");
+    let unsynced = fs::read_to_string(examples.join("unsynced.yaml")).expect("the path exists");
     let synced = unsynced
         .replace("unsynced-subject.yaml", "python.yaml")
         .replace("linearizable: violated", "linearizable: holds");
@@ -37,7 +37,7 @@ fn subject_check_reports_errors_in_the_subject_file() {
     let workdir = examples();
     let checked = workdir.run(&["subject", "check", "python.yaml"]);
     assert_eq!(checked.code, Some(0), "{}{}", checked.stdout, checked.stderr);
-    let text = fs::read_to_string(workdir.path().join("python.yaml")).expect("it was written");
+    let text = fs::read_to_string(workdir.path().join("python.yaml")).expect("the file was written");
     let cases = [
         ("node.py", "no-such.py", 1, "`start`: n1 exited unexpectedly"),
         ("{program: [python3, client.py]}", "no-such", 64, "unknown client `no-such`"),
@@ -67,7 +67,7 @@ fn a_crashed_client_is_reported_with_its_error_output() {
 /// Replaces `old` with `new` in the subject file of the server that syncs, and runs a short
 /// campaign with one kind of fault.
 fn run_changed(workdir: &TestDirectory, (old, new): (&str, &str), fault: &str) -> ProcessOutput {
-    let system = fs::read_to_string(workdir.path().join("python.yaml")).expect("it was written");
+    let system = fs::read_to_string(workdir.path().join("python.yaml")).expect("the file was written");
     assert!(system.contains(old), "{old}");
     workdir.file("changed.yaml", &system.replace(old, new));
     let campaign = format!(
@@ -102,7 +102,7 @@ fn a_client_can_be_a_shell_script() {
 #[test]
 fn the_example_server_starts_on_a_log_with_the_zeros_of_a_torn_power_cut() {
     let workdir = examples();
-    let server = fs::read_to_string(workdir.path().join("node.py")).expect("it was written");
+    let server = fs::read_to_string(workdir.path().join("node.py")).expect("the file was written");
     let torn = r#"import sys; open(sys.argv[2] + "/log", "ab").write(b'["k", \0\0\0\0]\n')"#;
     workdir.file("node.py", &format!("{torn}\n{server}"));
     workdir.run(&["subject", "check", "python.yaml"]).expect_code(0);
@@ -111,7 +111,7 @@ fn the_example_server_starts_on_a_log_with_the_zeros_of_a_torn_power_cut() {
 #[test]
 fn a_node_is_stopped_with_its_configured_signal() {
     let workdir = examples();
-    let server = fs::read_to_string(workdir.path().join("node.py")).expect("it was written");
+    let server = fs::read_to_string(workdir.path().join("node.py")).expect("the file was written");
     let ignores_sigterm = "import os, signal\nsignal.signal(signal.SIGTERM, signal.SIG_IGN)\nsignal.signal(signal.SIGINT, lambda *_: os._exit(0))";
     workdir.file("node.py", &format!("{ignores_sigterm}\n{server}"));
     run_changed(&workdir, ("nodes: 1", "nodes: 1\nstop_signal: SIGINT"), "leave: {nodes: one, for: 1s}").expect_code(0);
@@ -135,7 +135,7 @@ fn clock_skew_reaches_every_process_of_a_node() {
 fn simulation_and_ring_changes_without_commands_are_rejected_for_a_subject() {
     let workdir = examples();
     workdir.run(&["run", "python.yaml", "--sim"]).expect_code(64);
-    let text = fs::read_to_string(workdir.path().join("synced.yaml")).expect("it was written");
+    let text = fs::read_to_string(workdir.path().join("synced.yaml")).expect("the file was written");
     let ring = text.replace("- crash: {nodes: one, for: 500ms}", "- retire: {for: 500ms}");
     assert_ne!(ring, text);
     workdir.file("ring.yaml", &ring);
@@ -188,7 +188,7 @@ for line in sys.stdin:
 fn assert_checker_detects_broken_client(workload: &str, mix: &str, checker: &str) {
     let workdir = examples();
     workdir.file("keeper.py", FILE_BACKED_CLIENT);
-    let system = fs::read_to_string(workdir.path().join("python.yaml")).expect("it was written");
+    let system = fs::read_to_string(workdir.path().join("python.yaml")).expect("the file was written");
     for (argument, found) in [("whole", "holds"), ("broken", "violated")] {
         let client = format!("{{program: [python3, keeper.py, {argument}]}}");
         workdir.file("keeper.yaml", &system.replace("{program: [python3, client.py]}", &client));

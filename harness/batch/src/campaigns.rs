@@ -87,7 +87,7 @@ pub fn choose<'a>(
     }
 
     if !variation.axes.is_empty() {
-        check_the_same_models(&mut all, variation.is_swarm);
+        align_checked_models(&mut all, variation.is_swarm);
     }
     Ok(all)
 }
@@ -117,7 +117,7 @@ fn configure(typed: &str, combinations: &[Vec<Override>], variation: Variation<'
 
 /// Makes every configuration check the models that the others check, without requiring more.
 /// The additions are overrides, so that they are part of the replay commands.
-fn check_the_same_models(all: &mut [Chosen], is_swarm: bool) {
+fn align_checked_models(all: &mut [Chosen], is_swarm: bool) {
     let campaigns = all.iter().filter_map(|chosen| chosen.campaign.as_ref());
     let mut models: BTreeSet<String> = campaigns.flat_map(|campaign| campaign.expect.keys().cloned()).collect();
     // Without this checker, an unexpected exit fails the run. The expectation `any` would allow it.

@@ -118,11 +118,16 @@ impl Recorder {
 /// Marks the tally of a campaign that is still running, so that it never looks like a pass.
 pub(crate) fn unfinished(tally: CampaignTally) -> CampaignTally {
     let message = "the campaign did not finish: its process was killed, or the machine went down";
-    cut_short(tally, "did not end", Outcome::Unknown, message)
+    record_incomplete(tally, "did not end", Outcome::Unknown, message)
 }
 
 /// Records why a campaign lacks some or all of its runs.
-pub(crate) fn cut_short(mut tally: CampaignTally, kind: &str, outcome: Outcome, message: &str) -> CampaignTally {
+pub(crate) fn record_incomplete(
+    mut tally: CampaignTally,
+    kind: &str,
+    outcome: Outcome,
+    message: &str,
+) -> CampaignTally {
     if tally.runs() == 0 {
         tally.outcome = outcome;
     }

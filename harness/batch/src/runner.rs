@@ -20,7 +20,7 @@ use crate::BatchError;
 use crate::campaigns::Chosen;
 use crate::channel::Message;
 use crate::children::{Children, Ended};
-use crate::recorder::{cut_short, unfinished};
+use crate::recorder::{record_incomplete, unfinished};
 use crate::reports::{Notice, Outputs, try_to_write};
 
 pub use pooled::{Entry, run_pooled};
@@ -203,7 +203,7 @@ impl Runner<'_> {
     /// Reports a campaign that was never started, and returns its tally.
     fn skip_campaign(&mut self, campaign: &Chosen, kind: &str, outcome: Outcome, message: &str) -> CampaignTally {
         self.report_missing_result(&campaign.name, outcome, message);
-        cut_short(self.empty_tally(campaign), kind, outcome, message)
+        record_incomplete(self.empty_tally(campaign), kind, outcome, message)
     }
 
     /// Returns the tally of a campaign whose process has exited, normally or not.
@@ -211,12 +211,14 @@ impl Runner<'_> {
         let Received { tally, has_ended, error } = received;
         self.usage |= ended.code == Some(EXIT_USAGE);
 
-        let failed = |tally, message: &str| cut_short(tally, HARNESS_FAILED, Outcome::HarnessFailed, message);
+        let failed = |tally, message: &str| record_incomplete(tally, HARNESS_FAILED, Outcome::HarnessFailed, message);
         let tally = match error {
             Some(error) => failed(tally, &error),
             None if has_ended && ended.code == Some(tally.outcome.exit_code()) => tally,
             // A signal can end a process with any status.
-            None if interrupted => cut_short(tally, "interrupted", Outcome::Unknown, "the campaign was interrupted"),
+            None if interrupted => {
+                record_incomplete(tally, "interrupted", Outcome::Unknown, "the campaign was interrupted")
+            }
             None if has_ended => failed(tally, &format!("{ended} after its last run")),
             None => failed(tally, &format!("{ended} without a verdict")),
         };

@@ -113,7 +113,7 @@ mod tests {
     }
 
     #[test]
-    fn a_shard_is_read_as_it_is_written() {
+    fn a_shard_round_trips_through_text() {
         assert_eq!("2/3".parse(), Ok(Shard { of: 3, number: 2 }));
         for bad in ["0/3", "4/3", "1/0", "2", "a/b", "1/1001", "-1/3", "1/3/5", ""] {
             assert!(bad.parse::<Shard>().is_err(), "{bad}");

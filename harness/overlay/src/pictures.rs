@@ -401,8 +401,8 @@ mod tests {
         assert_eq!(places.len(), 7);
         let all: Vec<(f64, f64)> = places.values().copied().collect();
         for (one, (x1, y1)) in all.iter().enumerate() {
-            assert!((x1.hypot(*y1) - 0.92).abs() < 1e-9, "on the circle");
-            assert!(all[..one].iter().all(|(x, y)| (x - x1).hypot(y - y1) > 0.3), "apart");
+            assert!((x1.hypot(*y1) - 0.92).abs() < 1e-9, "the node is on the circle");
+            assert!(all[..one].iter().all(|(x, y)| (x - x1).hypot(y - y1) > 0.3), "the nodes do not overlap");
         }
         let views = parents.keys().map(|node| (*node, Vec::new())).collect();
         let diagram = strip(&[moment_of(&views, "now")], &places);

@@ -237,7 +237,7 @@ mod tests {
         let with = spread(way("direct"), 200, 1, Trouble::OriginDies, true);
         assert_eq!(with.missed, 0, "{with:?}");
         let plumtree = spread(way("plumtree"), 200, 1, Trouble::OriginDies, false);
-        assert_eq!(plumtree.missed, 0, "those informed inform the others: {plumtree:?}");
+        assert_eq!(plumtree.missed, 0, "informed nodes forward the broadcast: {plumtree:?}");
     }
 
     #[test]

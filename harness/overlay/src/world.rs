@@ -297,7 +297,7 @@ impl World {
     fn break_links(&mut self, broken: impl Fn(NodeId, NodeId) -> bool) {
         let mut broken_links = Vec::new();
         for node in self.running() {
-            let layer = self.layer(node).expect("it runs");
+            let layer = self.layer(node).expect("the node is running");
             let Peers::View(view) = layer.peers() else { continue };
             let asked = layer.asked();
             broken_links
@@ -326,7 +326,7 @@ impl World {
 
     /// Publishes a broadcast of `length` bytes at a running node.
     pub fn publish(&mut self, node: NodeId, length: usize) -> MessageId {
-        let id = self.nodes[node_index(node)].layer.as_ref().expect("it runs").next_id();
+        let id = self.nodes[node_index(node)].layer.as_ref().expect("the node is running").next_id();
         let spread = Spread {
             published_ns: self.now_ns(),
             delivered: Vec::new(),
@@ -411,7 +411,7 @@ impl World {
     fn apply_effects(&mut self, node: NodeId, effects: Effects) {
         let now = self.now_ns();
         for delivery in effects.delivered {
-            let spread = self.spreads.get_mut(&delivery.message.id).expect("only what was published is delivered");
+            let spread = self.spreads.get_mut(&delivery.message.id).expect("only published messages are delivered");
             let start = self.nodes[node_index(node)].start;
             if spread.delivered_by_start[node_index(node)] == start {
                 spread.twice += 1;

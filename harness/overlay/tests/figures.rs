@@ -11,7 +11,12 @@ fn the_tables_of_1987_are_reproduced() {
         let paper = table.rows[1];
         let outcomes: Vec<Outcome> = trials(&table, paper.k, 40).iter().map(trial).collect();
         let measured = MeasuredRow::of(&outcomes);
-        assert!(measured.agrees_with(&paper), "{}, k = {}: {measured:?} beside {paper:?}", table.name, paper.k);
+        assert!(
+            measured.agrees_with(&paper),
+            "{}, k = {}: measured {measured:?}, published {paper:?}",
+            table.name,
+            paper.k
+        );
     }
 }
 
@@ -36,9 +41,9 @@ fn the_first_broadcast_after_a_massive_failure_reaches_the_component() {
     for share in [0.1, 0.5, 0.8] {
         let after = massive_failure(300, 2, share);
         assert_eq!(after.first_missed, 0, "{share}: {after:?}");
-        assert_eq!(after.in_component, after.survivors, "{share}: the overlay is one again: {after:?}");
+        assert_eq!(after.in_component, after.survivors, "{share}: the overlay is connected again: {after:?}");
         assert!(after.reached[4] >= 0.99, "{share}: {after:?}");
-        let recovery_ms = after.recovered_ms.expect("it recovers") as f64;
+        let recovery_ms = after.recovered_ms.expect("the overlay recovers") as f64;
         assert!(recovery_ms >= 100.0 && after.first_ms <= recovery_ms + 1_000.0, "{share}: {after:?}");
     }
 }

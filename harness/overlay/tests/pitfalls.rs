@@ -28,7 +28,7 @@ fn overlay(nodes: u16, planted: Planted) -> World {
 }
 
 fn world(nodes: u16, dissemination: DisseminationConfig, planted: Planted) -> World {
-    dissemination.validate().expect("a good configuration");
+    dissemination.validate().expect("the configuration is valid");
     World::new(WorldConfig {
         nodes,
         seed: 7,
@@ -49,7 +49,7 @@ fn grow(world: &mut World, settle_ms: u64) {
 /// Checks that views and tables are bounded and consistent, and that nothing was delivered twice.
 fn check_invariants(world: &World) -> Result<(), String> {
     for node in world.running() {
-        let layer = world.layer(node).expect("it runs");
+        let layer = world.layer(node).expect("the node is running");
         let (active, passive) = (layer.peers(), layer.passive_view());
         ensure(active.len() <= 5 && passive.len() <= 30, || format!("{node}'s views are beyond their bounds"))?;
         ensure(!active.contains(node) && !passive.contains(&node), || format!("{node} is in its own view"))?;
@@ -121,7 +121,7 @@ fn walks_end(planted: Planted) -> Result<(), String> {
 }
 
 /// A node publishes while it has no neighbors. The broadcast spreads once it has new ones.
-fn an_isolated_sender_is_heard_later(planted: Planted) -> Result<(), String> {
+fn isolated_broadcast_spreads_later(planted: Planted) -> Result<(), String> {
     let mut world = overlay(60, planted);
     grow(&mut world, 100_000);
     world.cut(|node| u8::from(node.0 == 9));
@@ -262,7 +262,7 @@ holds! {
     a_tree_forms,
     all_at_once_through_one_contact,
     walks_end,
-    an_isolated_sender_is_heard_later,
+    isolated_broadcast_spreads_later,
     partitioned_overlays_merge,
     the_tree_heals,
     churn,
@@ -279,7 +279,7 @@ mod planted {
             $(#[test]
             fn $name() {
                 let found = super::$check(Planted(Some(Bug::$bug)));
-                let message = found.expect_err("the check is blind for it");
+                let message = found.expect_err("the check detects the planted bug");
                 std::println!("{}: {message}", Bug::$bug.name());
             })+
         };
@@ -291,7 +291,7 @@ mod planted {
         rumor_never_removed: RumorNeverRemoved by rumors_die_out,
         removed_rumor_returns: RemovedRumorReturns by rumors_die_out,
         missing_without_timer: MissingWithoutTimer by churn,
-        new_neighbour_hears_nothing: NewNeighbourHearsNothing by an_isolated_sender_is_heard_later,
+        new_neighbour_hears_nothing: NewNeighbourHearsNothing by isolated_broadcast_spreads_later,
         lost_neighbour_stays_eager: LostNeighbourStaysEager by the_tree_heals,
         rejoin_on_each_loss: RejoinOnEachLoss by the_tree_heals,
         walk_never_ends: WalkNeverEnds by walks_end,

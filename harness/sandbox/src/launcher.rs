@@ -90,7 +90,7 @@ impl Launcher {
         let all = inherited.chain(variables.into_iter().map(|(name, value)| (name.into(), value.into())));
 
         for (index, (name, value)) in all.enumerate() {
-            command.envs(carriers(index).into_iter().zip([name, value]));
+            command.envs(carrier_variables(index).into_iter().zip([name, value]));
         }
         command.env(SETTINGS_VARIABLE, serde_json::to_string(self).expect("the paths were built from strings"));
     }
@@ -109,7 +109,7 @@ impl Launcher {
             |name: &OsStr| name == STATUS_VARIABLE || name.to_string_lossy().starts_with(SETTINGS_VARIABLE);
         let inherited = std::env::vars_os().filter(|(name, _)| self.root.is_none() && !is_internal(name));
         let own = (0..usize::MAX)
-            .map(carriers)
+            .map(carrier_variables)
             .map_while(|[name, value]| std::env::var_os(name).zip(std::env::var_os(value)));
         Err(Command::new(program).args(arguments).env_clear().envs(inherited).envs(own).exec())
     }
@@ -153,7 +153,7 @@ pub(crate) fn resume() {
 }
 
 /// Returns the variables that carry the name and the value of one of the subject's variables.
-fn carriers(index: usize) -> [String; 2] {
+fn carrier_variables(index: usize) -> [String; 2] {
     ["NAME", "VALUE"].map(|part| format!("{SETTINGS_VARIABLE}_{part}_{index}"))
 }
 

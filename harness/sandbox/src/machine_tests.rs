@@ -47,7 +47,7 @@ struct Faults {
 
 impl Faults {
     fn new(machine: Machine) -> Faults {
-        let runtime = tokio::runtime::Runtime::new().expect("a runtime");
+        let runtime = tokio::runtime::Runtime::new().expect("the runtime starts");
         Faults { machine, injector: Injector::default(), runtime }
     }
 
@@ -73,7 +73,7 @@ struct Fixture {
 
 /// Starts two nodes that write a file to their disk and then keep a CPU busy.
 fn fixture(firewall: MemoryFirewall) -> Fixture {
-    let directory = tempfile::tempdir().expect("a directory");
+    let directory = tempfile::tempdir().expect("a temporary directory can be created");
     let disk = |node: NodeId| directory.path().join(format!("disk-{node}"));
     let places = |node: NodeId| {
         (node, NodePlaces { log: directory.path().join(format!("{node}.log")), disk: DiskPlace::Plain(disk(node)) })
@@ -87,7 +87,7 @@ fn fixture(firewall: MemoryFirewall) -> Fixture {
     });
     let (nodes, deaths) = Nodes::new(Arc::new(Here), factory, [NodeId(1), NodeId(2)].map(places).into());
     for node in [NodeId(1), NodeId(2)] {
-        nodes.start(node).expect("starting");
+        nodes.start(node).expect("the node starts");
         let file = disk(node).join("sub/file");
         until(|| fs::read(&file).is_ok_and(|content| content.len() == 8));
     }
@@ -108,7 +108,7 @@ impl Drop for Fixture {
 fn until(reached: impl Fn() -> bool) {
     let began = Instant::now();
     while !reached() {
-        assert!(began.elapsed() < Duration::from_secs(20), "not reached in time");
+        assert!(began.elapsed() < Duration::from_secs(20), "timed out waiting for the condition");
         std::thread::sleep(Duration::from_millis(1)); // poll
     }
 }
@@ -122,16 +122,16 @@ fn a_crash_reports_signal_9_and_healing_starts_a_new_process() {
     let mut f = fixture(MemoryFirewall::default());
     let before = f.nodes.pid(NodeId(1));
     let crash = planned("f1", Fault::Crash { nodes: vec![NodeId(1), NodeId(2)] });
-    let injected = f.injector.inject(&crash).expect("injecting");
+    let injected = f.injector.inject(&crash).expect("the fault can be injected");
     assert_eq!(injected.bit, Some(true), "{injected:?}");
     assert!(injected.sentences.iter().any(|sentence| sentence.contains("signal: 9")), "{injected:?}");
     assert_eq!(f.nodes.running(), []);
-    let healed = f.injector.heal(&crash).expect("healing");
+    let healed = f.injector.heal(&crash).expect("the fault can be healed");
     assert_eq!((healed.bit, healed.healed), (Some(true), Some(true)));
     assert_ne!(f.nodes.pid(NodeId(1)), before);
     assert_eq!(f.nodes.running().len(), 2);
-    let line = serde_json::to_string(&healed).expect("serialising");
-    assert_eq!(serde_json::from_str::<Evidence>(&line).expect("reading back"), healed);
+    let line = serde_json::to_string(&healed).expect("the evidence serializes");
+    assert_eq!(serde_json::from_str::<Evidence>(&line).expect("the evidence deserializes"), healed);
 }
 
 #[test]
@@ -139,11 +139,11 @@ fn a_crash_of_a_node_that_is_down_has_no_effect() {
     let mut f = fixture(MemoryFirewall::default());
     let first = planned("f1", Fault::Crash { nodes: vec![NodeId(1)] });
     let second = planned("f2", Fault::Crash { nodes: vec![NodeId(1)] });
-    f.injector.inject(&first).expect("injecting");
-    assert_eq!(f.injector.inject(&second).expect("injecting").bit, Some(false));
-    f.injector.heal(&first).expect("healing");
-    assert_eq!(f.nodes.pid(NodeId(1)), None, "the second fault still holds it");
-    assert_eq!(f.injector.heal(&second).expect("healing").healed, Some(true));
+    f.injector.inject(&first).expect("the fault can be injected");
+    assert_eq!(f.injector.inject(&second).expect("the fault can be injected").bit, Some(false));
+    f.injector.heal(&first).expect("the fault can be healed");
+    assert_eq!(f.nodes.pid(NodeId(1)), None, "the second fault keeps the node down");
+    assert_eq!(f.injector.heal(&second).expect("the fault can be healed").healed, Some(true));
     assert!(f.nodes.pid(NodeId(1)).is_some());
 }
 
@@ -151,29 +151,29 @@ fn a_crash_of_a_node_that_is_down_has_no_effect() {
 fn a_pause_stops_all_threads_and_takes_no_cpu_time() {
     let mut f = fixture(MemoryFirewall::default());
     let pause = planned("f1", Fault::Pause { nodes: vec![NodeId(1)] });
-    let injected = f.injector.inject(&pause).expect("injecting");
-    assert_eq!(injected.bit, None, "only the end can tell");
+    let injected = f.injector.inject(&pause).expect("the fault can be injected");
+    assert_eq!(injected.bit, None, "the effect is unknown until the fault is healed");
     // The other node is always busy, so its CPU time shows that time has passed.
-    let (_, _, start) = f.nodes.thread_stats(NodeId(2)).expect("looking");
+    let (_, _, start) = f.nodes.thread_stats(NodeId(2)).expect("thread statistics are readable");
     until(|| f.nodes.thread_stats(NodeId(2)).is_ok_and(|(_, _, cpu_ns)| cpu_ns > start + 20_000_000));
-    let healed = f.injector.heal(&pause).expect("healing");
+    let healed = f.injector.heal(&pause).expect("the fault can be healed");
     assert_eq!((healed.bit, healed.healed), (Some(true), Some(true)), "{healed:?}");
-    assert_eq!(f.nodes.thread_stats(NodeId(1)).expect("looking").0, 0);
+    assert_eq!(f.nodes.thread_stats(NodeId(1)).expect("thread statistics are readable").0, 0);
 }
 
 #[test]
 fn a_pause_that_was_resumed_externally_has_no_effect() {
     let mut f = fixture(MemoryFirewall::default());
     let pause = planned("f1", Fault::Pause { nodes: vec![NodeId(1)] });
-    f.injector.inject(&pause).expect("injecting");
-    let pid = Pid::from_raw(f.nodes.pid(NodeId(1)).expect("running") as i32);
-    let (_, _, start) = f.nodes.thread_stats(NodeId(1)).expect("looking");
-    kill(pid, Signal::SIGCONT).expect("continuing behind its back");
+    f.injector.inject(&pause).expect("the fault can be injected");
+    let pid = Pid::from_raw(f.nodes.pid(NodeId(1)).expect("the node is running") as i32);
+    let (_, _, start) = f.nodes.thread_stats(NodeId(1)).expect("thread statistics are readable");
+    kill(pid, Signal::SIGCONT).expect("SIGCONT can be sent");
     until(|| f.nodes.thread_stats(NodeId(1)).is_ok_and(|(_, _, cpu_ns)| cpu_ns > start + 20_000_000));
     // After the second stop, only the CPU time reveals that the process ran.
-    kill(pid, Signal::SIGSTOP).expect("stopping");
+    kill(pid, Signal::SIGSTOP).expect("the node can be stopped");
     until(|| f.nodes.thread_stats(NodeId(1)).is_ok_and(|(stopped, threads, _)| stopped == threads));
-    let healed = f.injector.heal(&pause).expect("healing");
+    let healed = f.injector.heal(&pause).expect("the fault can be healed");
     assert_eq!((healed.bit, healed.healed), (Some(false), Some(true)), "{healed:?}");
 }
 
@@ -184,28 +184,28 @@ fn a_paused_node_can_be_killed_and_two_pauses_end_one_by_one() {
     let second = planned("f2", Fault::Pause { nodes: vec![NodeId(2)] });
     let crash = planned("f3", Fault::Crash { nodes: vec![NodeId(1)] });
     for fault in [&first, &second, &crash] {
-        f.injector.inject(fault).expect("injecting");
+        f.injector.inject(fault).expect("the fault can be injected");
     }
-    assert_eq!(f.injector.heal(&crash).expect("healing").bit, Some(true));
-    let healed = f.injector.heal(&first).expect("healing");
+    assert_eq!(f.injector.heal(&crash).expect("the fault can be healed").bit, Some(true));
+    let healed = f.injector.heal(&first).expect("the fault can be healed");
     assert!(healed.sentences.iter().any(|sentence| sentence.contains("another fault killed it")), "{healed:?}");
-    let (stopped, threads, _) = f.nodes.thread_stats(NodeId(2)).expect("looking");
-    assert_eq!(stopped, threads, "the second pause still holds it");
-    f.injector.heal(&second).expect("healing");
-    assert_eq!(f.nodes.thread_stats(NodeId(2)).expect("looking").0, 0);
+    let (stopped, threads, _) = f.nodes.thread_stats(NodeId(2)).expect("thread statistics are readable");
+    assert_eq!(stopped, threads, "the second pause keeps the node stopped");
+    f.injector.heal(&second).expect("the fault can be healed");
+    assert_eq!(f.nodes.thread_stats(NodeId(2)).expect("thread statistics are readable").0, 0);
 }
 
 #[test]
 fn a_wipe_removes_everything_and_reports_how_much() {
     let mut f = fixture(MemoryFirewall::default());
     let wipe = planned("f1", Fault::Wipe { node: NodeId(1) });
-    let injected = f.injector.inject(&wipe).expect("injecting");
+    let injected = f.injector.inject(&wipe).expect("the fault can be injected");
     assert_eq!(injected.bit, Some(true), "{injected:?}");
     assert_eq!((injected.numbers["files_removed"], injected.numbers["bytes_removed"]), (1, 8));
     let disk = f.directory.path().join("disk-n1");
-    assert_eq!(fs::read_dir(&disk).expect("the disk").count(), 0);
-    assert!(f.directory.path().join("disk-n2/sub/file").exists(), "only its own disk");
-    let healed = f.injector.heal(&wipe).expect("healing");
+    assert_eq!(fs::read_dir(&disk).expect("the disk is readable").count(), 0);
+    assert!(f.directory.path().join("disk-n2/sub/file").exists(), "the other node's disk is untouched");
+    let healed = f.injector.heal(&wipe).expect("the fault can be healed");
     assert_eq!((healed.bit, healed.healed), (Some(true), Some(true)), "{healed:?}");
 }
 
@@ -213,9 +213,9 @@ fn a_wipe_removes_everything_and_reports_how_much() {
 fn a_wiped_disk_that_fills_by_itself_has_no_effect() {
     let mut f = fixture(MemoryFirewall::default());
     let wipe = planned("f1", Fault::Wipe { node: NodeId(1) });
-    f.injector.inject(&wipe).expect("injecting");
-    fs::write(f.directory.path().join("disk-n1/ghost"), "x").expect("writing");
-    assert_eq!(f.injector.heal(&wipe).expect("healing").bit, Some(false));
+    f.injector.inject(&wipe).expect("the fault can be injected");
+    fs::write(f.directory.path().join("disk-n1/ghost"), "x").expect("the file can be written");
+    assert_eq!(f.injector.heal(&wipe).expect("the fault can be healed").bit, Some(false));
 }
 
 #[test]
@@ -223,9 +223,9 @@ fn a_partition_that_the_kernel_does_not_have_has_no_effect() {
     let mut f = fixture(MemoryFirewall { forgets: true, ..MemoryFirewall::default() });
     let blocked = vec![(Endpoint::Node(NodeId(1)), Endpoint::Clients), (Endpoint::Clients, Endpoint::Node(NodeId(1)))];
     let partition = planned("f1", Fault::Partition { shape: PartitionShape::Clients, blocked });
-    let injected = f.injector.inject(&partition).expect("injecting");
+    let injected = f.injector.inject(&partition).expect("the fault can be injected");
     assert_eq!(injected.bit, Some(false), "{injected:?}");
-    assert_eq!(f.injector.heal(&partition).expect("healing").bit, Some(false));
+    assert_eq!(f.injector.heal(&partition).expect("the fault can be healed").bit, Some(false));
 }
 
 #[test]
@@ -233,9 +233,9 @@ fn faults_are_injected_once_and_healed_once() {
     let mut f = fixture(MemoryFirewall::default());
     let crash = planned("f1", Fault::Crash { nodes: vec![NodeId(1)] });
     assert!(f.injector.heal(&crash).is_err());
-    f.injector.inject(&crash).expect("injecting");
+    f.injector.inject(&crash).expect("the fault can be injected");
     assert!(f.injector.inject(&crash).is_err());
     assert_eq!(f.injector.in_force(), ["f1"]);
-    f.injector.heal(&crash).expect("healing");
+    f.injector.heal(&crash).expect("the fault can be healed");
     assert!(f.injector.in_force().is_empty());
 }

@@ -433,11 +433,11 @@ mod tests {
             m.text(1, "abc");
             m.nested(2, |m| m.be32(3, 0x0102_0304));
         });
-        let message = split_messages(&batch.bytes).next().expect("one message");
+        let message = split_messages(&batch.bytes).next().expect("the batch has a message");
         assert_eq!(message.kind, 7);
         assert_eq!(message.flags, REQUEST);
         assert_eq!(attribute(message.body, 1), Some(&b"abc\0"[..]));
-        let nested = attribute(message.body, 2).expect("the nested attribute");
+        let nested = attribute(message.body, 2).expect("the nested attribute exists");
         assert_eq!(attribute(nested, 3), Some(&[1, 2, 3, 4][..]));
         assert_eq!(attribute(message.body, 9), None);
     }

@@ -90,7 +90,7 @@ impl Observer {
                 best = Some(reading);
             }
         }
-        Ok(best.expect("there is at least one look"))
+        Ok(best.expect("there is at least one sample"))
     }
 
     /// Sends a request to a node. A repair gets a longer timeout than other requests.
@@ -113,7 +113,7 @@ impl Observer {
         request: &ClientRequest,
         timeout: Duration,
     ) -> Result<ClientResponse, String> {
-        let observed = self.nodes.get(&node).expect("only members are asked");
+        let observed = self.nodes.get(&node).expect("only members are queried");
         // Hold the lock while connecting, so that concurrent requests share one connection.
         let mut cached = observed.connection.lock().await;
         let permit = self.requests.acquire().await;

@@ -222,7 +222,7 @@ impl Nodes {
         slot.starts = start;
         slot.running = Some(Running { pid, start, shutdown_start: None, may_fail: false, log_start, sidecar_status });
         drop(slots);
-        child_sender.send(child).expect("the thread waits for it");
+        child_sender.send(child).expect("the thread is waiting for the child");
         Ok(pid)
     }
 

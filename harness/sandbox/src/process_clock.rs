@@ -162,7 +162,7 @@ pub(crate) fn offset_ns(pid: u32) -> io::Result<i64> {
     }
     let number = |at: usize| {
         let bytes = &vdso.bytes[vdso.free_space + at..vdso.free_space + at + 8];
-        i64::from_le_bytes(bytes.try_into().expect("eight bytes"))
+        i64::from_le_bytes(bytes.try_into().expect("the slice has eight bytes"))
     };
     Ok(number(0) * SECOND_NS + number(8))
 }
@@ -205,15 +205,18 @@ mod tests {
             .stdin(Stdio::piped())
             .stdout(Stdio::piped())
             .spawn()
-            .expect("python3 is there");
+            .expect("python3 is installed");
 
-        let (mut stdin, stdout) = (child.stdin.take().expect("piped"), child.stdout.take().expect("piped"));
+        let (mut stdin, stdout) =
+            (child.stdin.take().expect("the stream is piped"), child.stdout.take().expect("the stream is piped"));
         let mut lines = BufReader::new(stdout).lines();
         let mut off_by_s = || {
             writeln!(stdin, "now").expect("the child reads its input");
             let line = lines.next().expect("the child responds").expect("the response is text");
-            let reported: f64 = line.split(' ').next().and_then(|word| word.parse().ok()).expect("a time");
-            (reported - SystemTime::now().duration_since(UNIX_EPOCH).expect("after 1970").as_secs_f64()).round()
+            let reported: f64 =
+                line.split(' ').next().and_then(|word| word.parse().ok()).expect("the response starts with a time");
+            (reported - SystemTime::now().duration_since(UNIX_EPOCH).expect("the time is after 1970").as_secs_f64())
+                .round()
         };
         assert_eq!(off_by_s(), 0.0);
 

@@ -98,7 +98,7 @@ mod tests {
 
     #[test]
     fn this_process_runs() {
-        let own = threads(std::process::id()).expect("own threads");
+        let own = threads(std::process::id()).expect("this process's threads are readable");
         assert!(own.count >= 1 && own.stopped == 0, "{own:?}");
     }
 }

@@ -35,7 +35,7 @@ impl Progress {
     pub fn new() -> Progress {
         let bar = std::io::stderr().is_terminal().then(|| {
             let bar = ProgressBar::with_draw_target(None, ProgressDrawTarget::stderr());
-            bar.set_style(ProgressStyle::with_template("{spinner} {wide_msg}").expect("a constant template"));
+            bar.set_style(ProgressStyle::with_template("{spinner} {wide_msg}").expect("the template is valid"));
             bar
         });
         Progress { shared: Arc::default(), bar, is_silent: false }
@@ -97,7 +97,7 @@ impl Progress {
     }
 
     fn lock(&self) -> MutexGuard<'_, State> {
-        self.shared.lock().expect("nobody panics while holding the display")
+        self.shared.lock().expect("the display lock is not poisoned")
     }
 }
 

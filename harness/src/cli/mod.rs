@@ -266,7 +266,7 @@ mod tests {
     }
 
     #[test]
-    fn every_flag_takes_a_time_in_the_same_ways() {
+    fn all_duration_flags_accept_the_same_formats() {
         let mut commands = vec![Cli::command()];
         let mut flags = 0;
         while let Some(command) = commands.pop() {

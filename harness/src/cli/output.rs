@@ -216,7 +216,7 @@ pub(crate) fn exit_after(saved: Result<(), impl std::fmt::Display>, outcome: Out
 /// Returns a progress bar on standard error, which is hidden unless that is a terminal.
 pub(crate) fn progress_bar(count: Option<u64>) -> ProgressBar {
     let template = if count.is_some() { "{spinner} {pos} of {len} runs, {msg}" } else { "{spinner} {pos} runs, {msg}" };
-    let style = ProgressStyle::with_template(template).expect("a constant template");
+    let style = ProgressStyle::with_template(template).expect("the template is valid");
     ProgressBar::with_draw_target(count, progress_target()).with_style(style)
 }
 

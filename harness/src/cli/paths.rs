@@ -95,29 +95,30 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_plan_stands_for_its_run_and_a_run_for_its_plan() {
-        let place = tempfile::tempdir().expect("a directory");
+    fn plan_and_run_paths_resolve_to_each_other() {
+        let place = tempfile::tempdir().expect("a temporary directory can be created");
         let plan = place.path().join("plan.yaml");
-        let (directory, file) = (place.path().to_str().expect("plain"), plan.to_str().expect("plain"));
-        assert_eq!(resolve_run_or_its_plan(file).as_deref(), Ok(&*plan), "a plan by itself");
-        fs::write(place.path().join("history.jsonl"), "").expect("it is written");
+        let (directory, file) =
+            (place.path().to_str().expect("the path is UTF-8"), plan.to_str().expect("the path is UTF-8"));
+        assert_eq!(resolve_run_or_its_plan(file).as_deref(), Ok(&*plan), "a standalone plan resolves to itself");
+        fs::write(place.path().join("history.jsonl"), "").expect("the file can be written");
         assert_eq!(resolve_run_or_its_plan(file).as_deref(), Ok(place.path()));
         assert_eq!((resolve_plan(directory), resolve_plan(file)), (Ok(plan.clone()), Ok(plan.clone())));
     }
 
     #[test]
-    fn a_directory_names_what_to_give() {
-        let place = tempfile::tempdir().expect("a directory");
+    fn the_error_for_a_directory_suggests_valid_arguments() {
+        let place = tempfile::tempdir().expect("a temporary directory can be created");
         let message = || not_a_run_error(place.path());
         assert!(message().contains("no other file in it looks like a history"), "{}", message());
-        fs::write(place.path().join("history.edn"), "").expect("it is written");
+        fs::write(place.path().join("history.edn"), "").expect("the file can be written");
         assert!(message().contains("help: name the file") && message().ends_with("history.edn"), "{}", message());
         for name in ["a.log", "b.txt", "c.json", "d.edn", "e.edn"] {
-            fs::write(place.path().join(name), "").expect("it is written");
+            fs::write(place.path().join(name), "").expect("the file can be written");
         }
         assert!(message().ends_with("history.edn, a.log, b.txt, c.json, d.edn and 1 more"), "{}", message());
-        fs::create_dir(place.path().join("latest")).expect("it is made");
-        fs::write(place.path().join("latest/history.jsonl"), "").expect("it is written");
+        fs::create_dir(place.path().join("latest")).expect("the directory can be created");
+        fs::write(place.path().join("latest/history.jsonl"), "").expect("the file can be written");
         assert!(message().ends_with("/latest"), "{}", message());
     }
 }

@@ -52,7 +52,7 @@ pub async fn check(
     within: Duration,
 ) -> Result<Duration, Trouble> {
     let result = start_and_probe(plan, directory, sandbox, within).await;
-    result.map_err(|trouble| crate::redaction::redacted_trouble(plan, trouble))
+    result.map_err(|trouble| crate::redaction::redacted_check_error(plan, trouble))
 }
 
 async fn start_and_probe(

@@ -30,7 +30,7 @@ pub(crate) async fn redacted_run(plan: &Plan, run: impl Future<Output = RunOutco
 }
 
 /// Redacts the error of `hearsay subject check`.
-pub(crate) fn redacted_trouble(plan: &Plan, trouble: Trouble) -> Trouble {
+pub(crate) fn redacted_check_error(plan: &Plan, trouble: Trouble) -> Trouble {
     let Some(password) = password_of(plan) else { return trouble };
     Trouble { message: password.redact(&trouble.message), log: password.redact(&trouble.log), ..trouble }
 }

@@ -108,30 +108,31 @@ mod tests {
 
     #[test]
     fn findings_are_known_to_the_next_batch() {
-        let scratch = tempfile::tempdir().expect("a folder");
+        let scratch = tempfile::tempdir().expect("a temporary directory can be created");
         let path = scratch.path().join("new/known.json");
-        let mut first = KnownFile::open(&path, false).expect("it is made");
+        let mut first = KnownFile::open(&path, false).expect("the file can be created");
         // Concurrent batches keep each other's findings.
-        let mut other = KnownFile::open(&path, false).expect("it is read");
-        other.add(&batch("b")).expect("it is written");
-        first.add(&batch("a")).expect("it is written");
-        let second = KnownFile::open(&path, false).expect("it is read");
+        let mut other = KnownFile::open(&path, false).expect("the file can be read");
+        other.add(&batch("b")).expect("the file can be written");
+        first.add(&batch("a")).expect("the file can be written");
+        let second = KnownFile::open(&path, false).expect("the file can be read");
         for (campaign, known) in [("a", true), ("b", true), ("c", false)] {
             assert_eq!(since(&second, campaign), known.then(|| first.date.clone()), "{campaign}");
         }
-        let noted = fs::read_to_string(&path).expect("it is there").replacen("\"kind\"", "\"issue\": 17, \"kind\"", 1);
-        fs::write(&path, noted).expect("it is written");
-        first.add(&batch("a")).expect("it is written");
-        let before = fs::read(&path).expect("it is there");
-        assert!(String::from_utf8_lossy(&before).contains("\"issue\": 17"), "what somebody noted stays");
-        let mut shard = KnownFile::open(&path, true).expect("it is read");
-        shard.add(&batch("c")).expect("nothing is to be done");
-        assert_eq!(fs::read(&path).expect("it is there"), before, "a shard only reads it");
+        let noted =
+            fs::read_to_string(&path).expect("the path exists").replacen("\"kind\"", "\"issue\": 17, \"kind\"", 1);
+        fs::write(&path, noted).expect("the file can be written");
+        first.add(&batch("a")).expect("the file can be written");
+        let before = fs::read(&path).expect("the path exists");
+        assert!(String::from_utf8_lossy(&before).contains("\"issue\": 17"), "a user's annotation is preserved");
+        let mut shard = KnownFile::open(&path, true).expect("the file can be read");
+        shard.add(&batch("c")).expect("adding is a no-op for a shard");
+        assert_eq!(fs::read(&path).expect("the path exists"), before, "a shard does not modify the file");
     }
 
     #[test]
     fn an_invalid_file_is_reported_and_not_changed() {
-        let scratch = tempfile::tempdir().expect("a folder");
+        let scratch = tempfile::tempdir().expect("a temporary directory can be created");
         let path = scratch.path().join("known.json");
         for (content, expected) in [
             ("", "the file is damaged"),
@@ -140,20 +141,20 @@ mod tests {
             ("{\"format\":\"hearsay-known-findings\",\"version\":2}", "has format version 2"),
             ("{\"name\":\"some-package\"}", "the file is damaged"),
         ] {
-            fs::write(&path, content).expect("it is written");
-            let error = KnownFile::open(&path, false).err().expect("it is refused").to_string();
+            fs::write(&path, content).expect("the file can be written");
+            let error = KnownFile::open(&path, false).err().expect("the invalid file is rejected").to_string();
             assert!(error.contains(expected) && error.contains("known.json") && error.contains("help: "), "{error}");
-            assert_eq!(fs::read_to_string(&path).expect("it is there"), content);
+            assert_eq!(fs::read_to_string(&path).expect("the path exists"), content);
         }
     }
 
     #[test]
     fn a_file_that_was_damaged_meanwhile_is_left_alone() {
-        let scratch = tempfile::tempdir().expect("a folder");
+        let scratch = tempfile::tempdir().expect("a temporary directory can be created");
         let path = scratch.path().join("known.json");
-        let mut file = KnownFile::open(&path, false).expect("it is made");
-        fs::write(&path, "{").expect("it is written");
+        let mut file = KnownFile::open(&path, false).expect("the file can be created");
+        fs::write(&path, "{").expect("the file can be written");
         assert!(file.add(&batch("a")).is_err());
-        assert_eq!(fs::read_to_string(&path).expect("it is there"), "{");
+        assert_eq!(fs::read_to_string(&path).expect("the path exists"), "{");
     }
 }

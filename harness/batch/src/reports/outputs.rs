@@ -228,48 +228,49 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_file_that_can_not_be_written_is_known_at_once() {
-        let place = tempfile::tempdir().expect("a folder");
+    fn an_unwritable_file_is_reported_immediately() {
+        let place = tempfile::tempdir().expect("a temporary directory can be created");
         let file = place.path().join("file");
-        fs::write(&file, "kept").expect("it is written");
+        fs::write(&file, "kept").expect("the file can be written");
         for (bad, expected) in [(file.join("junit.xml"), "exists"), (place.path().to_owned(), "it is a directory")] {
             let args = OutputPaths { junit: Some(bad), ..OutputPaths::default() };
-            let error = Outputs::open(&args, true, false).err().expect("it can't be written").to_string();
+            let error = Outputs::open(&args, true, false).err().expect("the path is not writable").to_string();
             assert!(error.contains("--junit") && error.contains(expected), "{error}");
         }
         let junit = Some(place.path().join("new/junit.xml"));
         let args = OutputPaths { junit: junit.clone(), summary: Some(file.clone()), ..OutputPaths::default() };
-        Outputs::open(&args, true, false).expect("both can be written");
-        assert_eq!(fs::read_to_string(file).expect("it is there"), "kept");
+        Outputs::open(&args, true, false).expect("both files can be written");
+        assert_eq!(fs::read_to_string(file).expect("the path exists"), "kept");
         let error = Outputs::open(&OutputPaths { known: junit, ..args }, true, false)
             .err()
-            .expect("one would overwrite the other")
+            .expect("two outputs cannot share a path")
             .to_string();
         assert!(error.contains("--junit and --known"), "{error}");
     }
 
     #[test]
     fn a_summary_respects_the_size_limit() {
-        let place = tempfile::tempdir().expect("a folder");
+        let place = tempfile::tempdir().expect("a temporary directory can be created");
         let path = place.path().join("summary.md");
-        fs::write(&path, "x".repeat(SUMMARY_BYTES_MAX - 260)).expect("it is written");
-        append_within_limit(&path, &Night::default(), &Matrix::default(), true).expect("there is room for a headline");
-        assert!(fs::metadata(&path).expect("it is there").len() <= SUMMARY_BYTES_MAX as u64);
+        fs::write(&path, "x".repeat(SUMMARY_BYTES_MAX - 260)).expect("the file can be written");
+        append_within_limit(&path, &Night::default(), &Matrix::default(), true).expect("the headline fits");
+        assert!(fs::metadata(&path).expect("the path exists").len() <= SUMMARY_BYTES_MAX as u64);
         let error = append_within_limit(&path, &Night::default(), &Matrix::default(), true)
-            .expect_err("it is full")
+            .expect_err("the summary is full")
             .to_string();
         assert!(error.contains("is full"), "{error}");
-        append_within_limit(&path, &Night::default(), &Matrix::default(), false).expect("a file of one's own may grow");
+        append_within_limit(&path, &Night::default(), &Matrix::default(), false)
+            .expect("a user's summary file has no size limit");
     }
 
     #[test]
-    fn a_link_stays_a_link() {
-        let place = tempfile::tempdir().expect("a folder");
+    fn writing_preserves_a_symbolic_link() {
+        let place = tempfile::tempdir().expect("a temporary directory can be created");
         let (file, link) = (place.path().join("file"), place.path().join("link"));
-        fs::write(&file, "").expect("it is written");
-        std::os::unix::fs::symlink(&file, &link).expect("it is made");
-        write_file(&link, b"<x/>").expect("it is written");
+        fs::write(&file, "").expect("the file can be written");
+        std::os::unix::fs::symlink(&file, &link).expect("the link can be created");
+        write_file(&link, b"<x/>").expect("the file can be written");
         assert!(link.is_symlink());
-        assert_eq!(fs::read_to_string(file).expect("it is there"), "<x/>");
+        assert_eq!(fs::read_to_string(file).expect("the path exists"), "<x/>");
     }
 }

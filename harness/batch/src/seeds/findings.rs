@@ -184,7 +184,7 @@ mod tests {
     use hearsay_sim::{Settings, simulate};
 
     #[test]
-    fn a_finding_keeps_its_released_name_and_also_answers_to_its_title() {
+    fn a_finding_matches_its_released_name_and_its_title() {
         let name = stable_name(&Anomaly::NotWhole);
         assert_eq!(name, "the cluster was not whole again after the faults");
         assert_eq!(display_title(&name), Anomaly::NotWhole.to_string());
@@ -195,9 +195,12 @@ mod tests {
     fn findings_are_counted_by_kind_with_the_shortest_plan() {
         let plan = make_plan(&campaign::load("stale-reads").unwrap(), 4);
         let mut report = simulate(&plan, Settings::default()).report(&plan, String::new(), String::new());
-        assert_eq!(names(&report), [""; 0], "what is expected is no finding");
+        assert_eq!(names(&report), [""; 0], "an expected violation is not a finding");
         let expected = Shortest { faults: 3, operations: 1, seed: 4, directory: String::new() };
-        assert!(Findings::default().add(&report, &expected, Some("stale-read")), "it can be waited for");
+        assert!(
+            Findings::default().add(&report, &expected, Some("stale-read")),
+            "--stop-on matches an expected violation"
+        );
         for judged in &mut report.verdicts {
             if judged.verdict.checker == "monotonic-reads" {
                 judged.outcome = Outcome::Violation;

@@ -12,14 +12,14 @@ const TEXT: &str =
     "{:process 0, :type :ok, :f :read, :value \"caf\u{e9} \u{1f600}\"}\n{:process 1, :type :ok, :f :read, :value 2}\n";
 
 fn write(content: &[u8]) -> tempfile::NamedTempFile {
-    let mut file = tempfile::NamedTempFile::new().expect("a file");
-    file.write_all(content).expect("it is written");
+    let mut file = tempfile::NamedTempFile::new().expect("a temporary file can be created");
+    file.write_all(content).expect("the file can be written");
     file
 }
 
 fn read(opened: &HistoryFile) -> String {
     let mut text = String::new();
-    opened.reader().read_to_string(&mut text).expect("it is UTF-8");
+    opened.reader().read_to_string(&mut text).expect("the text is UTF-8");
     text
 }
 
@@ -29,8 +29,8 @@ fn open(content: &[u8], memory_max: u64) -> Result<HistoryFile, String> {
 
 fn gzip(text: &[u8]) -> Vec<u8> {
     let mut compressed = GzEncoder::new(Vec::new(), Compression::default());
-    compressed.write_all(text).expect("it is packed");
-    compressed.finish().expect("it is packed")
+    compressed.write_all(text).expect("compression succeeds");
+    compressed.finish().expect("compression succeeds")
 }
 
 fn zstd(text: &[u8]) -> Vec<u8> {
@@ -77,11 +77,11 @@ fn piped_text_can_be_read_repeatedly() {
     let long = TEXT.repeat(4_000);
     for memory_max in [1_000, 1 << 30] {
         for content in [long.as_bytes().to_vec(), gzip(long.as_bytes())] {
-            let (out, mut into) = std::io::pipe().expect("a pipe");
+            let (out, mut into) = std::io::pipe().expect("a pipe can be created");
             let writer = std::thread::spawn(move || into.write_all(&content));
             let path = format!("/dev/fd/{}", std::os::fd::AsRawFd::as_raw_fd(&out));
-            let opened = HistoryFile::open(path.as_ref(), memory_max).expect("it is read");
-            writer.join().expect("it does not panic").expect("all is written");
+            let opened = HistoryFile::open(path.as_ref(), memory_max).expect("the file can be read");
+            writer.join().expect("the thread does not panic").expect("all input is written");
             assert!(read(&opened) == long && read(&opened) == long);
             assert_eq!(opened.bytes(), long.len() as u64);
         }
@@ -106,10 +106,10 @@ fn truncated_compressed_files_yield_their_readable_part() {
         let mut damaged = compressed.clone();
         let middle = compressed.len() / 2;
         damaged[middle..middle + 8].iter_mut().for_each(|byte| *byte ^= 0x55);
-        let problem = open(&damaged, 1 << 20).expect_err("it is damaged");
+        let problem = open(&damaged, 1 << 20).expect_err("the file is damaged");
         assert!(problem.contains(&format!("the {name} data is corrupt after")), "{problem}");
         let more = [compressed.as_slice(), b"something else"].concat();
-        let opened = open(&more, 1 << 20).expect("it is read");
+        let opened = open(&more, 1 << 20).expect("the file can be read");
         assert_eq!(opened.notes(), [format!("warning: skipped the bytes after the end of the {name} data.")]);
     }
 }
@@ -131,7 +131,7 @@ fn other_files_are_refused_with_a_fix() {
         (&gzip(&tar), "archived with tar"),
         (&gzip(&gzip(TEXT.as_bytes())), "archived with gzip twice"),
     ] {
-        let message = open(content, 1 << 20).expect_err("it is refused");
+        let message = open(content, 1 << 20).expect_err("the invalid file is rejected");
         assert!(message.contains(expected) && message.starts_with('/'), "{message}");
     }
     for good in [&b"{:type :ok}\n"[..], b"#{1}", b"; a comment\n0\t:invoke\t:read\tnil\n", "caf\u{e9}".as_bytes()] {
@@ -147,9 +147,10 @@ fn decompression_bombs_are_rejected() {
     let mut compressed = GzEncoder::new(Vec::new(), Compression::best());
     let blanks = vec![b' '; 1 << 20];
     for _ in 0..8 {
-        compressed.write_all(&blanks).expect("it is packed");
+        compressed.write_all(&blanks).expect("compression succeeds");
     }
-    let problem = open(&compressed.finish().expect("it is packed"), 1 << 20).expect_err("it is refused");
+    let problem =
+        open(&compressed.finish().expect("compression succeeds"), 1 << 20).expect_err("the invalid file is rejected");
     assert!(problem.contains("over 300 times its size"), "{problem}");
 }
 

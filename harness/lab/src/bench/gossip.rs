@@ -551,7 +551,7 @@ mod tests {
     #[test]
     fn claim_campaigns_match_the_simulated_protocols() {
         for protocol_name in hearsay_overlay::ways::WAYS {
-            let config = configuration(protocol_name.name).expect("each way has its campaign");
+            let config = configuration(protocol_name.name).expect("every protocol has a campaign");
             assert_eq!(config.protocol, protocol_name.protocol, "{}", protocol_name.name);
             let small = config.membership == MembershipKind::HyParView;
             assert_eq!(small, protocol_name.protocol == BroadcastKind::Plumtree, "{}", protocol_name.name);
@@ -559,7 +559,8 @@ mod tests {
         assert!(configuration("carrier-pigeon").is_err());
         let world = hearsay_overlay::WorldConfig::default();
         for (_, name) in PROTOCOLS {
-            let faults = campaign::load(name).expect("it ships").faults.expect("links are bad there");
+            let faults =
+                campaign::load(name).expect("the campaign is built in").faults.expect("the campaign has link faults");
             let links = faults.kinds.iter().flat_map(|kind| &kind.variants).find_map(|variant| match variant {
                 Variant::Links(_, ranges) => {
                     Some((ranges.latency.min_ms, ranges.latency.max_ms + ranges.jitter.max_ms))

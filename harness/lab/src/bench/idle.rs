@@ -165,11 +165,11 @@ mod tests {
 
     #[test]
     fn idle_traffic_grows_only_with_full_membership() {
-        let messages = |nodes, membership| simulated(nodes, membership).expect("it is measured").messages;
+        let messages = |nodes, membership| simulated(nodes, membership).expect("the measurement succeeds").messages;
         let [few, many] = [10, 80].map(|nodes| messages(nodes, MembershipKind::HyParView));
-        assert!(few > 1.0 && many < GROWTH_MAX * few, "{few:.1} messages of 10 nodes, {many:.1} of 80");
+        assert!(few > 1.0 && many < GROWTH_MAX * few, "{few:.1} messages with 10 nodes, {many:.1} with 80");
         let [few, many] = [10, 40].map(|nodes| messages(nodes, MembershipKind::Full));
-        assert!(many > 3.0 * few, "{few:.1} messages of 10 nodes, {many:.1} of 40");
+        assert!(many > 3.0 * few, "{few:.1} messages with 10 nodes, {many:.1} with 40");
     }
 
     #[test]

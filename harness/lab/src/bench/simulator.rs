@@ -72,7 +72,7 @@ pub(super) fn cpu_s() -> Result<f64> {
 }
 
 /// Returns the CPU nanoseconds of one pop and push on a bare queue that holds `pending` events.
-fn turn_ns(pending: usize) -> Result<f64> {
+fn queue_step_ns(pending: usize) -> Result<f64> {
     let before = cpu_s()?;
     black_box(turn_bare_queue(pending, QUEUE_ITERATIONS));
     Ok((cpu_s()? - before) * 1e9 / QUEUE_ITERATIONS as f64)
@@ -86,7 +86,7 @@ pub(super) fn quickstart(options: &Options) -> Result<Vec<Figure>> {
     let campaign = campaign::load("quickstart")?;
     let (mut rates, mut bare_rates, mut speedups) = (Vec::new(), Vec::new(), Vec::new());
     for seed in 1..=options.rounds.max(3) as u64 {
-        bare_rates.push(1e9 / turn_ns(PENDING_SMALL)?);
+        bare_rates.push(1e9 / queue_step_ns(PENDING_SMALL)?);
         let begun = cpu_s()?;
         let plan = make_plan(&campaign, seed);
         let planned = cpu_s()?;
@@ -216,7 +216,7 @@ pub fn measure_size(args: &BenchSimulatedArgs) -> Result<()> {
     if args.dissemination {
         return super::dissemination::measure();
     }
-    let turn_ns = turn_ns(PENDING_PER_NODE * usize::from(args.nodes))?;
+    let turn_ns = queue_step_ns(PENDING_PER_NODE * usize::from(args.nodes))?;
     let mut campaign = match args.idle {
         Some(seconds) => super::cluster::idle_campaign(args.nodes, seconds)?,
         None => campaign::load(LARGE_CAMPAIGN)?,

@@ -91,7 +91,7 @@ impl Options {
     }
 
     #[cfg(test)]
-    fn of_tests(seeds: u64) -> Options {
+    fn for_tests(seeds: u64) -> Options {
         let store = PathBuf::from("store");
         Options { trials: 2, nodes: 100, svg: None, real: false, seed: 1, seeds, store, plant: None }
     }
@@ -184,7 +184,7 @@ mod tests {
 
     #[test]
     fn claims_are_sorted_and_unique() {
-        assert!(CLAIMS.is_sorted_by(|one, next| one.number < next.number), "by number, each once");
+        assert!(CLAIMS.is_sorted_by(|one, next| one.number < next.number), "claim numbers are sorted and unique");
     }
 
     #[test]

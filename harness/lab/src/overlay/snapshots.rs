@@ -187,7 +187,7 @@ mod tests {
     }
 
     #[test]
-    fn a_node_that_ends_leaves_a_cross_and_a_dead_link() {
+    fn an_exited_node_is_drawn_as_a_cross_with_a_dead_link() {
         let all = [report(1, &[2, 3], None), report(2, &[1], Some(1)), report(3, &[1], Some(1))];
         let (first, last) = (round(0, &all), round(2_000_000_000, &all[..2]));
         let drawn = draw(&[&first, &last], &[]);
@@ -220,18 +220,20 @@ mod tests {
     }
 
     #[test]
-    fn a_run_without_an_overlay_says_so() {
-        let directory = tempfile::tempdir().expect("a folder");
+    fn a_run_without_an_overlay_is_an_error() {
+        let directory = tempfile::tempdir().expect("a temporary directory can be created");
         let path = directory.path().join("metrics.jsonl");
-        std::fs::write(&path, "{\"time\":1,\"node\":\"n1\",\"counters\":{}}\n").expect("written");
-        assert!(stored(directory.path()).expect_err("no overlay").contains("no overlay"));
-        let line =
-            format!("{{\"time\":7,\"overlay\":{}}}\n", serde_json::to_string(&report(1, &[2], None)).expect("json"));
-        std::fs::write(&path, &line).expect("written");
-        assert_eq!(stored(&path).expect("one round")[0].reports.len(), 1);
-        std::fs::write(&path, format!("{line}{}", &line[..20])).expect("written");
-        assert_eq!(stored(&path).expect("a last line that was cut")[0].reports.len(), 1);
-        std::fs::write(&path, format!("{}\n{line}", &line[..20])).expect("written");
-        assert!(stored(&path).expect_err("a line is broken").contains("metrics.jsonl:1: "));
+        std::fs::write(&path, "{\"time\":1,\"node\":\"n1\",\"counters\":{}}\n").expect("the file can be written");
+        assert!(stored(directory.path()).expect_err("the run has no overlay").contains("no overlay"));
+        let line = format!(
+            "{{\"time\":7,\"overlay\":{}}}\n",
+            serde_json::to_string(&report(1, &[2], None)).expect("the report serializes")
+        );
+        std::fs::write(&path, &line).expect("the file can be written");
+        assert_eq!(stored(&path).expect("the round is valid")[0].reports.len(), 1);
+        std::fs::write(&path, format!("{line}{}", &line[..20])).expect("the file can be written");
+        assert_eq!(stored(&path).expect("a truncated last line is ignored")[0].reports.len(), 1);
+        std::fs::write(&path, format!("{}\n{line}", &line[..20])).expect("the file can be written");
+        assert!(stored(&path).expect_err("a line is malformed").contains("metrics.jsonl:1: "));
     }
 }

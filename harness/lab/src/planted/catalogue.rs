@@ -450,11 +450,11 @@ mod tests {
             let cases = CASES.iter().filter(|case| case.bug == bug).count();
             assert_eq!(cases, 1, "{}", bug.name());
             let Some(&Case { campaign, checker, within, .. }) = case(bug) else { continue };
-            let campaign = hearsay_plan::campaign::load(campaign).expect("a campaign that ships");
+            let campaign = hearsay_plan::campaign::load(campaign).expect("the campaign is built in");
             let is_limited = checker == hearsay_workloads::LIMITS && !campaign.limits.is_empty();
             assert!(
                 is_limited || campaign.expect.contains_key(checker),
-                "{}: {checker} does not judge there",
+                "{}: the campaign does not use {checker}",
                 bug.name()
             );
             assert!((1..=10).contains(&within), "{}", bug.name());

@@ -208,9 +208,13 @@ mod tests {
     fn only_violated_guarantees_fail_a_measurement() {
         let cluster = ClusterConfig { members: (1..=4).map(NodeId).collect(), ..ClusterConfig::default() };
         let configuration = Configuration::new(&cluster, Level::One, Level::One);
-        let mut measured = measure(&configuration, Some("register"), (1, 1), &|| {}).expect("it runs");
+        let mut measured = measure(&configuration, Some("register"), (1, 1), &|| {}).expect("the scenario runs");
         assert_eq!(measured.outcome(), Outcome::AsExpected, "{measured:?}");
-        let stale = measured.models.iter_mut().find(|model| model.promise.model == "linearizable").expect("a model");
+        let stale = measured
+            .models
+            .iter_mut()
+            .find(|model| model.promise.model == "linearizable")
+            .expect("the model is listed");
         assert!(stale.example.is_some() && !stale.is_broken());
         stale.promise.standing = Standing::Promised;
         assert!(stale.is_broken());

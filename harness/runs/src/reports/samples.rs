@@ -223,7 +223,7 @@ mod tests {
     }
 
     #[test]
-    fn at_the_end_keys_differ_that_a_replica_lacks_or_holds_otherwise() {
+    fn missing_and_divergent_keys_count_as_differing_at_the_end() {
         let entry = |key: &str, value| FinalEntry {
             node: "n1".to_owned(),
             key: key.to_owned(),

@@ -143,7 +143,11 @@ mod tests {
         let run = hearsay_engine::store::RunDirectory::open(&store.join("a b"));
         std::fs::write(run.history(), "{}\n".repeat(5_000)).unwrap();
         run.pack().unwrap();
-        assert_eq!((run.history().exists(), get("/a%20b/history.jsonl")), (false, 200), "a packed file has its name");
+        assert_eq!(
+            (run.history().exists(), get("/a%20b/history.jsonl")),
+            (false, 200),
+            "a compressed file is served under its original name"
+        );
         assert_eq!((get("/"), get("/a%20b/report.html")), (200, 200));
         for outside in ["/link", "/../secret", "/%2e%2e/secret", "/%2Fetc/passwd", "//etc/passwd", "/a%20b", "/%ff%00"]
         {

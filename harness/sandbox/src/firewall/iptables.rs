@@ -70,7 +70,7 @@ impl Iptables {
             .stderr(Stdio::piped())
             .spawn()
             .map_err(failed)?;
-        let mut input = child.stdin.take().expect("standard input was asked for");
+        let mut input = child.stdin.take().expect("stdin is piped");
         let sent = input.write_all(render_table(blocked).as_bytes());
         drop(input);
         let output = child.wait_with_output().map_err(failed)?;

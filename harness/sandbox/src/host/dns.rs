@@ -73,9 +73,10 @@ mod tests {
         let mut query = Packet::new_query(7);
         query.questions.push(Question::new(Name::new_unchecked(name), kind.into(), CLASS::IN.into(), false));
         let table = [("n1".to_owned(), Ipv4Addr::new(10, 66, 0, 1))];
-        let bytes = reply(&query.build_bytes_vec().expect("a valid query"), &table).expect("a reply");
+        let bytes =
+            reply(&query.build_bytes_vec().expect("the query is valid"), &table).expect("the request gets a reply");
         assert_eq!(reply(&bytes, &table), None, "a reply is not answered");
-        let reply = Packet::parse(&bytes).expect("a valid reply");
+        let reply = Packet::parse(&bytes).expect("the reply is valid");
         assert_eq!(reply.id(), 7);
         (reply.rcode(), reply.answers.into_iter().map(|record| record.rdata.into_owned()).collect())
     }

@@ -185,7 +185,7 @@ impl Emulator {
     /// Returns an error if the kernel rejects the routes or the emulator has stopped.
     pub fn restore(&mut self, fault: &str) -> Result<Tally, LinkError> {
         self.ensure_running()?;
-        let pairs = self.faults.remove(fault).expect("it was impaired before");
+        let pairs = self.faults.remove(fault).expect("the fault is active");
         self.routes.restore(&pairs).map_err(|error| LinkError::Routes(error.to_string()))?;
         let mut state = lock(&self.state);
         state.lines.retain(|_, (owner, _)| &**owner != fault);
@@ -198,7 +198,7 @@ impl Emulator {
             Reverse(held)
         });
         state.held = held.collect();
-        Ok(state.tallies.remove(fault).expect("it was impaired before"))
+        Ok(state.tallies.remove(fault).expect("the fault is active"))
     }
 
     /// Notes that a node is paused, so that links with `after_pause` hold its packets.
@@ -426,7 +426,7 @@ impl Ord for QueuedPacket {
 }
 
 fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
-    mutex.lock().expect("nobody panics while holding it")
+    mutex.lock().expect("the lock is not poisoned")
 }
 
 #[cfg(test)]

@@ -120,7 +120,7 @@ struct Buffer {
 
 impl Shared {
     fn lock(&self) -> MutexGuard<'_, Buffer> {
-        self.buffer.lock().expect("nobody panics while holding the recorder's buffer")
+        self.buffer.lock().expect("the buffer lock is not poisoned")
     }
 
     /// Stops the recorder permanently. Only the first error is kept.
@@ -230,7 +230,7 @@ impl Recorder {
     pub async fn failed(&self) -> RecorderError {
         let mut failed = self.shared.failed.subscribe();
         match failed.wait_for(Option::is_some).await {
-            Ok(error) => error.clone().expect("just waited for it"),
+            Ok(error) => error.clone().expect("`wait_for` ensured that the error is set"),
             Err(_) => unreachable!("the sender lives in `shared`, which this handle holds"),
         }
     }

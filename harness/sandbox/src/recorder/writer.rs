@@ -19,7 +19,7 @@ pub(super) fn write_events(shared: &Shared, mut file: File) -> Result<Summary, R
             // ones.
             if !buffer.finished && buffer.failure.is_none() {
                 let waited = shared.wake.wait_timeout(buffer, FLUSH_INTERVAL);
-                buffer = waited.expect("nobody panics while holding the recorder's buffer").0;
+                buffer = waited.expect("the buffer lock is not poisoned").0;
             }
             std::mem::swap(&mut buffer.events, &mut batch);
             buffer.finished || buffer.failure.is_some()

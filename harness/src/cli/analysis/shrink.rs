@@ -371,7 +371,7 @@ pub(crate) struct Progress {
 impl Progress {
     pub(crate) fn new(plan: &Plan) -> Progress {
         let bar = ProgressBar::with_draw_target(None, progress_target());
-        bar.set_style(ProgressStyle::with_template("{spinner} {wide_msg}").expect("a constant template"));
+        bar.set_style(ProgressStyle::with_template("{spinner} {wide_msg}").expect("the template is valid"));
         bar.enable_steady_tick(Duration::from_millis(200));
         let progress = Progress { bar, began: Instant::now() };
         progress.kept(plan, 0);

@@ -442,7 +442,7 @@ fn check_loaded(
     }
     if let Some(page) = &args.html {
         let read = if case.recording.is_none() { Some(recorded()?) } else { None };
-        let recording = case.recording.as_ref().or(read.as_ref()).expect("it was read if it was not there");
+        let recording = case.recording.as_ref().or(read.as_ref()).expect("a missing recording was read above");
         let arguments = std::env::args_os().skip(1).map(|word| shell_word(Path::new(&word)));
         let replay_command = format!("hearsay {}", arguments.collect::<Vec<_>>().join(" "));
         write_history_page(

@@ -72,7 +72,7 @@ fn redraw(bar: &ProgressBar, files: &[ReadProgress]) {
     let read = files.iter().map(ReadProgress::bytes_read).sum();
     let total = files.iter().map(ReadProgress::bytes).sum();
     let template = if read < total { READING } else { CHECKING };
-    bar.set_style(ProgressStyle::with_template(template).expect("a constant template").progress_chars("=> "));
+    bar.set_style(ProgressStyle::with_template(template).expect("the template is valid").progress_chars("=> "));
     if bar.is_hidden() {
         bar.set_draw_target(progress_target());
     }

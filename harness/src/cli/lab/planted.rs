@@ -62,7 +62,7 @@ fn shrink(args: &PlantedArgs, cases: &[&'static Case], jobs: usize) -> ExitCode 
         Err(error) => return failed(&error),
     };
     let bar = progress_bar(Some(cases.len() as u64));
-    bar.set_style(ProgressStyle::with_template("{spinner} {pos} of {len} bugs, {msg}").expect("a constant template"));
+    bar.set_style(ProgressStyle::with_template("{spinner} {pos} of {len} bugs, {msg}").expect("the template is valid"));
     let (on_start, on_end) = (|bug| bar.set_message(bug), || bar.inc(1));
     let summary = shrink_survey::run(cases, jobs, args.budget, args.out.as_deref(), &interrupted, on_start, on_end);
     bar.finish_and_clear();

@@ -63,13 +63,13 @@ mod tests {
     use super::*;
 
     #[test]
-    fn it_reports_progress_until_it_is_dropped() {
+    fn a_heartbeat_reports_progress_until_it_is_dropped() {
         let (sender, lines) = mpsc::channel();
         let beat = Heartbeat::every(Duration::from_millis(1), "quickstart", move |line| {
             let _ = sender.send(line.to_owned());
         });
         beat.set("3 runs".to_owned());
-        let line = lines.iter().find(|line| line.contains("3 runs")).expect("it goes on");
+        let line = lines.iter().find(|line| line.contains("3 runs")).expect("the heartbeat keeps reporting");
         assert!(line.starts_with("quickstart is still running: 0 s, "), "{line}");
         drop(beat);
         // The iterator ends when the thread exits.

@@ -34,7 +34,7 @@ impl Process {
     /// Takes over a child that leads a process group and has piped input and output. If `shared` is
     /// true, each response must have an `id`.
     pub(super) fn new(mut child: Child, shared: bool) -> io::Result<Process> {
-        let (input, output) = child.stdin.take().zip(child.stdout.take()).expect("both are piped");
+        let (input, output) = child.stdin.take().zip(child.stdout.take()).expect("both streams are piped");
         let group = Group::of(child);
         let pipes = (ChildStdin::from_std(input)?, ChildStdout::from_std(output)?);
         let (sender, mut requests) = mpsc::unbounded_channel();

@@ -172,7 +172,7 @@ mod tests {
 
     fn call(services: &mut Services, random: &mut dyn Rng, (src, dest): (&str, &str), body: Value) -> Value {
         let request = Message::new(src, dest, body);
-        services.handle(&request, random).expect("there is such a service").body
+        services.handle(&request, random).expect("the service exists").body
     }
 
     #[test]

@@ -140,7 +140,8 @@ impl Place for Pipes {
     fn spawn(&self, node: NodeId, mut command: Command) -> io::Result<Child> {
         command.stdin(Stdio::piped()).stdout(Stdio::piped());
         let mut child = self.network.spawn_in_node(node, command)?;
-        let (stdin, stdout) = (child.stdin.take().expect("it is piped"), child.stdout.take().expect("it is piped"));
+        let (stdin, stdout) =
+            (child.stdin.take().expect("the stream is piped"), child.stdout.take().expect("the stream is piped"));
         if let Err(error) = self.router.connect(node, stdin, stdout) {
             // The sandbox does not track this process yet, so it would not clean it up.
             child.kill()?;

@@ -153,11 +153,11 @@ mod tests {
     use super::*;
 
     #[test]
-    fn agrees_and_differs_at_another_level() {
-        let options = Options::of_tests(1);
-        let section = section(&options, Level::Any).expect("it runs");
+    fn claim_holds_only_at_level_any() {
+        let options = Options::for_tests(1);
+        let section = section(&options, Level::Any).expect("the scenario runs");
         assert!(section.agrees(), "{section}");
-        let section = super::section(&options, Level::One).expect("it runs");
+        let section = super::section(&options, Level::One).expect("the scenario runs");
         assert!(!section.agrees(), "{section}");
     }
 }

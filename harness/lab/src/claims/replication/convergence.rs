@@ -70,7 +70,7 @@ fn section(options: &Options, variants: &[Variant]) -> Result<Section, String> {
     let rows = variants.iter().zip(&measured).map(|(variant, runs)| format_row(variant, runs)).collect();
     let columns = ["variant", "converged", "median (s)", "maximum (s)", "stale replicas", "keys"].map(str::to_owned);
 
-    let [none, read_repair, hints, merkle, all] = &measured[..] else { unreachable!("five variants") };
+    let [none, read_repair, hints, merkle, all] = &measured[..] else { unreachable!("there are five variants") };
     let converged_count =
         |runs: &Measurements<Convergence>| runs.runs.iter().filter(|run| run.after_ms.is_some()).count();
     let format_converged =
@@ -229,7 +229,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_replica_is_stale_that_lacks_the_newest() {
+    fn a_replica_without_the_newest_version_is_stale() {
         let entry = |node: &str, key: &str, stamp| FinalEntry {
             node: node.to_owned(),
             key: key.to_owned(),
@@ -243,22 +243,22 @@ mod tests {
     }
 
     #[test]
-    fn agrees_and_differs_without_the_hints() {
-        let options = Options::of_tests(2);
-        let section = section(&options, &VARIANTS).expect("it runs");
+    fn claim_holds_only_with_hints() {
+        let options = Options::for_tests(2);
+        let section = section(&options, &VARIANTS).expect("the scenario runs");
         assert!(section.agrees(), "{section}");
         let mut without = VARIANTS;
         without[2].change = disable_repair;
-        let section = super::section(&options, &without).expect("it runs");
+        let section = super::section(&options, &without).expect("the scenario runs");
         assert!(!section.agrees(), "{section}");
     }
 
     #[test]
     fn recovery_after_a_coordinator_fails_needs_exchanges() {
-        let options = Options::of_tests(1);
-        let section = coordinator_dies(&options, MERKLE_MS).expect("it runs");
+        let options = Options::for_tests(1);
+        let section = coordinator_dies(&options, MERKLE_MS).expect("the scenario runs");
         assert!(section.agrees(), "{section}");
-        let section = coordinator_dies(&options, 0).expect("it runs");
+        let section = coordinator_dies(&options, 0).expect("the scenario runs");
         assert!(!section.agrees(), "{section}");
     }
 }

@@ -131,11 +131,11 @@ mod tests {
     use super::*;
 
     #[test]
-    fn agrees_and_differs_without_digests() {
-        let options = Options::of_tests(1);
-        let section = section(&options, [true, false]).expect("it runs");
+    fn claim_holds_only_with_digests() {
+        let options = Options::for_tests(1);
+        let section = section(&options, [true, false]).expect("the scenario runs");
         assert!(section.agrees(), "{section}");
-        let section = super::section(&options, [false, false]).expect("it runs");
+        let section = super::section(&options, [false, false]).expect("the scenario runs");
         assert!(!section.agrees(), "{section}");
     }
 }

@@ -102,11 +102,11 @@ mod tests {
     use super::*;
 
     #[test]
-    fn agrees_and_differs_without_hints() {
-        let options = Options::of_tests(1);
-        let section = section(&options, Hints::Coordinator).expect("it runs");
+    fn claim_holds_only_with_hints() {
+        let options = Options::for_tests(1);
+        let section = section(&options, Hints::Coordinator).expect("the scenario runs");
         assert!(section.agrees(), "{section}");
-        let section = super::section(&options, Hints::None).expect("it runs");
+        let section = super::section(&options, Hints::None).expect("the scenario runs");
         assert!(!section.agrees(), "{section}");
     }
 }

@@ -122,11 +122,11 @@ mod tests {
     use super::*;
 
     #[test]
-    fn agrees_and_differs_when_less_is_sent_than_lacks() {
-        let options = Options::of_tests(1);
-        let section = section(&options, true).expect("it runs");
+    fn claim_holds_unless_too_little_is_sent() {
+        let options = Options::for_tests(1);
+        let section = section(&options, true).expect("the scenario runs");
         assert!(section.agrees(), "{section}");
-        let section = super::section(&options, false).expect("it runs");
+        let section = super::section(&options, false).expect("the scenario runs");
         assert!(!section.agrees(), "{section}");
     }
 }

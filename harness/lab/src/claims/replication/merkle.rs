@@ -242,11 +242,11 @@ mod tests {
     use super::*;
 
     #[test]
-    fn agrees_and_differs_when_the_first_exchange_is_skipped() {
-        let options = Options::of_tests(1);
-        let section = section(&options, 1_500, &[0, 10, 150], &TREES, &[N1]).expect("it runs");
+    fn claim_holds_unless_the_first_exchange_is_skipped() {
+        let options = Options::for_tests(1);
+        let section = section(&options, 1_500, &[0, 10, 150], &TREES, &[N1]).expect("the scenario runs");
         assert!(section.agrees(), "{section}");
-        let section = super::section(&options, 300, &[0, 10, 30], &TREES, &[]).expect("it runs");
+        let section = super::section(&options, 300, &[0, 10, 30], &TREES, &[]).expect("the scenario runs");
         assert!(!section.agrees(), "{section}");
     }
 }

@@ -84,7 +84,7 @@ fn section(options: &Options, variants: &[Variant]) -> Result<Section, String> {
         "p99 (ms)",
     ];
 
-    let [blocking, asynchronous, none] = &measured[..] else { unreachable!("three variants") };
+    let [blocking, asynchronous, none] = &measured[..] else { unreachable!("there are three variants") };
     let non_monotonic_figure = |name: &str, runs: &Measurements<Reads>| {
         let measured = format!("{:.1} per 100k reads", per_100k(runs));
         Figure::new(
@@ -155,14 +155,14 @@ mod tests {
     use super::*;
 
     #[test]
-    fn agrees_and_differs_when_blocking_does_not_block() {
-        let options = Options::of_tests(3);
-        let section = section(&options, &VARIANTS).expect("it runs");
+    fn claim_holds_only_if_repair_blocks() {
+        let options = Options::for_tests(3);
+        let section = section(&options, &VARIANTS).expect("the scenario runs");
         assert!(section.agrees(), "{section}");
         let mut swapped = VARIANTS;
         swapped[0].change = VARIANTS[2].change;
         // One seed suffices, because its reads are non-monotonic without repair.
-        let section = super::section(&Options::of_tests(1), &swapped).expect("it runs");
+        let section = super::section(&Options::for_tests(1), &swapped).expect("the scenario runs");
         assert_eq!(section.figures[0].met, Some(false), "{section}");
     }
 }

@@ -131,11 +131,11 @@ mod tests {
     use super::*;
 
     #[test]
-    fn agrees_and_differs_without_read_repair() {
-        let options = Options::of_tests(1);
-        let section = section(&options, [ReadRepair::Blocking, ReadRepair::Async]).expect("it runs");
+    fn claim_holds_only_with_read_repair() {
+        let options = Options::for_tests(1);
+        let section = section(&options, [ReadRepair::Blocking, ReadRepair::Async]).expect("the scenario runs");
         assert!(section.agrees(), "{section}");
-        let section = super::section(&options, [ReadRepair::Blocking, ReadRepair::None]).expect("it runs");
+        let section = super::section(&options, [ReadRepair::Blocking, ReadRepair::None]).expect("the scenario runs");
         assert!(!section.agrees(), "{section}");
     }
 }

@@ -59,7 +59,7 @@ fn section(options: &Options, variants: &[Variant]) -> Result<Section, String> {
     let columns =
         ["quorum", "operations during faults", "success rate", "reads", "stale reads", "lost writes", "converged"];
 
-    let [strict, sloppy] = &measured[..] else { unreachable!("two variants") };
+    let [strict, sloppy] = &measured[..] else { unreachable!("there are two variants") };
     let figures = vec![
         Figure::new(
             11,
@@ -102,11 +102,11 @@ mod tests {
     use super::*;
 
     #[test]
-    fn agrees_and_differs_when_sloppy_is_strict() {
-        let options = Options::of_tests(1);
-        let section = section(&options, &VARIANTS).expect("it runs");
+    fn claim_holds_only_with_a_sloppy_quorum() {
+        let options = Options::for_tests(1);
+        let section = section(&options, &VARIANTS).expect("the scenario runs");
         assert!(section.agrees(), "{section}");
-        let section = super::section(&options, &[VARIANTS[0], VARIANTS[0]]).expect("it runs");
+        let section = super::section(&options, &[VARIANTS[0], VARIANTS[0]]).expect("the scenario runs");
         assert!(!section.agrees(), "{section}");
     }
 }

@@ -266,13 +266,13 @@ mod tests {
     use super::*;
 
     #[test]
-    fn agrees_and_differs_under_lww() {
-        let options = Options::of_tests(1);
-        let section = bytes(&options, 500, &[10, 100]).expect("it runs");
+    fn claim_holds_except_under_lww() {
+        let options = Options::for_tests(1);
+        let section = bytes(&options, 500, &[10, 100]).expect("the scenario runs");
         assert!(section.agrees(), "{section}");
-        let section = conflicts(&options, Conflict::Dcc).expect("it runs");
+        let section = conflicts(&options, Conflict::Dcc).expect("the scenario runs");
         assert!(section.agrees(), "{section}");
-        let section = conflicts(&options, Conflict::Lww).expect("it runs");
+        let section = conflicts(&options, Conflict::Lww).expect("the scenario runs");
         assert!(!section.agrees(), "{section}");
     }
 }

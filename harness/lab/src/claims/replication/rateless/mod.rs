@@ -153,7 +153,8 @@ fn compare_on_nodes(options: &Options, count: usize, differing: &[usize]) -> Res
 
     let (mut rows, mut figures) = (Vec::new(), Vec::new());
     for (index, (&differing, &(bytes, rounds))) in differing.iter().zip(&rateless).enumerate() {
-        let (tree_bytes, tree_rounds) = trees.iter().map(|costs| costs[index]).min().expect("there are trees");
+        let (tree_bytes, tree_rounds) =
+            trees.iter().map(|costs| costs[index]).min().expect("at least one tree was measured");
         rows.push([differing as u64, tree_bytes, tree_rounds, bytes, rounds].map(|number| number.to_string()).into());
         figures.push(saving(count, differing, tree_bytes as f64, bytes as f64));
     }
@@ -200,8 +201,8 @@ mod tests {
     use super::*;
 
     #[test]
-    fn agrees_in_one_thread_and_differs_if_the_cost_grows() {
-        let measure = |keys| Comparison::measure(keys, &[7, 13], &[1, 100]).expect("it runs");
+    fn claim_holds_in_process_unless_the_cost_grows() {
+        let measure = |keys| Comparison::measure(keys, &[7, 13], &[1, 100]).expect("the scenario runs");
         let mut comparisons = [measure(5_000), measure(10_000)];
         let section = compare_in_process(&comparisons);
         assert!(section.agrees() && section.measured.rows.len() == 16, "{section}");
@@ -211,8 +212,8 @@ mod tests {
     }
 
     #[test]
-    fn agrees_on_nodes_and_differs_if_most_keys_differ() {
-        let section = compare_on_nodes(&Options::of_tests(1), 5_000, &[100, 4_000]).expect("it runs");
+    fn claim_holds_on_nodes_unless_most_keys_differ() {
+        let section = compare_on_nodes(&Options::for_tests(1), 5_000, &[100, 4_000]).expect("the scenario runs");
         let met: Vec<_> = section.figures.iter().map(|figure| figure.met).collect();
         assert_eq!(met, [Some(true), Some(false)], "{section}");
     }
