@@ -42,6 +42,7 @@ pub(crate) fn write_jsonl(
     let mut open: Vec<Option<(u64, Function, Option<u64>)>> = vec![None; clients as usize];
     let (mut begun, mut time, mut index) = (0, 0, 0);
     let mut line = Vec::with_capacity(200);
+
     while begun < operations || open.iter().any(Option::is_some) {
         time += 1 + random.below(20_000);
         let client = random.below(clients) as usize;
@@ -69,6 +70,7 @@ pub(crate) fn write_jsonl(
                 (if lost { EventType::Info } else { EventType::Ok }, f, key, result)
             }
         };
+
         let event = Event {
             index,
             time,
@@ -85,6 +87,7 @@ pub(crate) fn write_jsonl(
         event.write_json_line(&mut line);
         out.write_all(&line).expect("it is written");
         index += 1;
+
         if kind == EventType::Info {
             processes[client] = next_process;
             next_process += 1;
@@ -103,6 +106,7 @@ pub(crate) fn write_lagging_replicas_jsonl(operations: u64, keys: u64, clients: 
     let mut applied = vec![0_usize; clients as usize];
     let mut newest = vec![vec![None::<usize>; keys as usize]; clients as usize];
     let mut line = Vec::with_capacity(200);
+
     for operation in 0..operations {
         let (client, key) = (random.below(clients), random.below(keys));
         let copy = &mut newest[client as usize];
@@ -115,6 +119,7 @@ pub(crate) fn write_lagging_replicas_jsonl(operations: u64, keys: u64, clients: 
             copy[log[at].0 as usize] = Some(at);
         }
         applied[client as usize] = applied[client as usize].max(upto);
+
         let is_write = random.below(2) == 0;
         let value = if is_write {
             copy[key as usize] = Some(log.len());
@@ -123,6 +128,7 @@ pub(crate) fn write_lagging_replicas_jsonl(operations: u64, keys: u64, clients: 
         } else {
             copy[key as usize].map(|at| log[at].1)
         };
+
         for (kind, value) in [(EventType::Invoke, value.filter(|_| is_write)), (EventType::Ok, value)] {
             let index = operation * 2 + u64::from(kind == EventType::Ok);
             let event = Event {

@@ -56,6 +56,7 @@ fn check(case: &Case, options: &CheckOptions) -> Verdict {
          deleted."
             .to_owned()
     });
+
     let acknowledged = |f| {
         let of_function = case.history.operations.iter().filter(move |operation| operation.f == f);
         of_function.filter(|operation| operation.outcome == Outcome::Ok).count() as u64
@@ -63,6 +64,7 @@ fn check(case: &Case, options: &CheckOptions) -> Verdict {
     let (writes, deletes) = (acknowledged(Function::Write), acknowledged(Function::Delete));
     verdict.count("acknowledged_writes", writes);
     verdict.count("acknowledged_deletes", deletes);
+
     let final_reads_start = case.phases.iter().find(|phase| phase.name == "final-reads").map(|phase| phase.from);
     let final_reads: Vec<&Operation> = case
         .history
@@ -76,6 +78,7 @@ fn check(case: &Case, options: &CheckOptions) -> Verdict {
     for read in &final_reads {
         final_reads_by_key.entry(&read.key).or_default().push(read);
     }
+
     match &case.final_state {
         Some(state) if !state.unreachable.is_empty() => {
             let nodes = listed(&state.unreachable);
@@ -102,6 +105,18 @@ fn check(case: &Case, options: &CheckOptions) -> Verdict {
         return siblings::check(case, state, verdict);
     }
 
+    check_keys(case, options, &final_reads_by_key, writes, deletes, verdict)
+}
+
+/// Looks for lost changes under last-write-wins. `writes` and `deletes` count the acknowledged ones.
+fn check_keys(
+    case: &Case,
+    options: &CheckOptions,
+    final_reads_by_key: &BTreeMap<&str, Vec<&Operation>>,
+    writes: u64,
+    deletes: u64,
+    mut verdict: Verdict,
+) -> Verdict {
     let histories = by_key(&case.history);
     let (mut checked, mut lost_writes, mut superseded, mut ambiguity) = (0_u64, 0, 0, None);
     let mut first_loss: Option<(LostChange, Observation)> = None;
@@ -130,6 +145,7 @@ fn check(case: &Case, options: &CheckOptions) -> Verdict {
         lost_writes += lost_on_key;
         kinds_on_key.into_iter().for_each(|kind| verdict.found(kind, 1));
     }
+
     verdict.count("keys_judged", checked);
     verdict.count("lost", lost_writes);
     verdict.count("superseded_by_concurrent", superseded);
@@ -143,6 +159,7 @@ fn check(case: &Case, options: &CheckOptions) -> Verdict {
         lost.operations.into_iter().chain(observation.operation).for_each(|operation| verdict.involve(operation));
         return verdict;
     }
+
     if let Some(message) = ambiguity {
         return verdict.unknown(Reason::Ambiguous, message);
     }
@@ -150,6 +167,7 @@ fn check(case: &Case, options: &CheckOptions) -> Verdict {
         return verdict
             .unknown(Reason::NotObserved, "No final state or final read covers any key that the clients used.");
     }
+
     let message = format!(
         "No acknowledged write or delete was lost ({} and {} on {}). Writes or deletes replaced by a concurrent \
          one, which last-write-wins allows: {}.",

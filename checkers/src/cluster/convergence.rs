@@ -98,12 +98,24 @@ fn check(case: &Case, options: &CheckOptions) -> Verdict {
         return verdict.unknown(Reason::Malformed, format!("The recorded final state is invalid: {message}"));
     }
 
+    check_agreement(state, &differing, stored, violations, verdict)
+}
+
+/// Checks that the replicas converged in time and still agree. `stored` counts the stored keys.
+fn check_agreement(
+    state: &FinalState,
+    differing: &[&FinalKey<'_>],
+    stored: u64,
+    violations: u64,
+    mut verdict: Verdict,
+) -> Verdict {
     let differ = differing
         .iter()
         .take(LISTED_KEYS_MAX)
         .map(|key| format!("Key {}: {}.", key.key, describe_replicas(key, state)));
     let more = differing.len().saturating_sub(LISTED_KEYS_MAX) as u64;
     let more = (more > 0).then(|| format!("The replicas also differ on {}.", counted(more, "more key")));
+
     match state.converged_after {
         None => {
             verdict.violations = violations.max(1);

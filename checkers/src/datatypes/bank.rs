@@ -169,37 +169,14 @@ pub(crate) fn are_named_balances(value: &Datum) -> bool {
 
 /// Checks every successful read of one bank against the expected accounts and total.
 fn check_key(operations: &[RecordedOperation<'_>], mut verdict: Verdict, options: &DataOptions) -> Verdict {
-    let ok_reads = operations.iter().filter(|operation| is_read(operation.f()) && operation.is_ok());
-    let mut reads: Vec<(&RecordedOperation<'_>, Balances<'_>)> = Vec::new();
-    for read in ok_reads {
-        if read.value().is_nil() {
-            // The accounts may not exist yet. After a read has returned them, they must not vanish.
-            if reads.first().is_some_and(|(first, _)| first.ended < Some(read.began)) {
-                reads.push((read, Cow::Borrowed(&[])));
-            }
-            continue;
-        }
-
-        let Some(balances) = balances(read.value()) else {
-            let reason = format!(
-                "{} read {}, but the model expects balances such as {{0 10, 1 10}}, [10 10] or [[0 10] [1 10]].",
-                capitalized(&per_key::operation_label(read)),
-                read.value()
-            );
-            return verdict.unknown(Reason::Malformed, reason);
-        };
-        if let Some((account, balance)) =
-            balances.iter().find(|(_, balance)| !balance.is_nil() && number(balance).is_none())
-        {
-            let who = capitalized(&per_key::operation_label(read));
-            let reason = format!("{who} read {balance} for account {account}, which is not an integer.");
-            return verdict.unknown(Reason::Malformed, reason);
-        }
-        reads.push((read, balances));
-    }
+    let reads = match parse_reads(operations) {
+        Ok(reads) => reads,
+        Err(reason) => return verdict.unknown(Reason::Malformed, reason),
+    };
     let Some((first, accounts)) = reads.first() else {
         return verdict.unknown(Reason::NothingToJudge, "No read of the accounts succeeded.");
     };
+
     let total_of = |entries: &[(Datum, Datum)]| entries.iter().filter_map(|(_, balance)| number(balance)).sum::<i128>();
     let total: i128 = options.bank_total.map_or_else(|| total_of(accounts), i128::from);
     if options.bank_total.is_none() {
@@ -210,6 +187,7 @@ fn check_key(operations: &[RecordedOperation<'_>], mut verdict: Verdict, options
         );
         verdict.assumptions.push(assumption);
     }
+
     // Hearsay's own workload names the accounts in each read, and starts them at 0.
     let is_own_workload = options.bank_total.is_none()
         && total == 0
@@ -218,14 +196,8 @@ fn check_key(operations: &[RecordedOperation<'_>], mut verdict: Verdict, options
         verdict.assumptions.push("Balances may be negative, because all accounts start at 0.".to_owned());
     }
     let allows_negative = options.bank_negative_balances || is_own_workload;
-    let transfers =
-        || operations.iter().filter(|transfer| transfer.f() == "transfer" && transfer.outcome != Outcome::Fail);
-    // The accounts that transfers name.
-    let named = transfers().flat_map(|transfer| [transfer.argument(), transfer.value()]).filter_map(parties).flatten();
-    let named: BTreeSet<String> = named.collect::<BTreeSet<_>>().into_iter().map(account_name).collect();
-    // If a transfer does not name its accounts, it may have opened any account.
-    let names_all =
-        transfers().all(|transfer| parties(transfer.argument()).or_else(|| parties(transfer.value())).is_some());
+    let (named, names_all) = transfer_accounts(operations);
+
     let mut counts = [0_u64; 4];
     let mut first_violation: Option<(usize, String)> = None;
     for (read, entries) in &reads {
@@ -243,6 +215,7 @@ fn check_key(operations: &[RecordedOperation<'_>], mut verdict: Verdict, options
             entries.iter().filter(|(_, balance)| number(balance).is_some_and(|balance| balance < 0)).collect();
         let sum: i128 = total_of(entries);
         let who = || capitalized(&per_key::operation_label(read));
+
         // As in Jepsen, report only the first problem that applies.
         let found = if !unexpected.is_empty() {
             (
@@ -268,6 +241,7 @@ fn check_key(operations: &[RecordedOperation<'_>], mut verdict: Verdict, options
             first_violation = Some(found);
         }
     }
+
     let count = |f: &str, outcome| {
         operations.iter().filter(|operation| operation.f() == f && operation.outcome == outcome).count() as u64
     };
@@ -276,14 +250,10 @@ fn check_key(operations: &[RecordedOperation<'_>], mut verdict: Verdict, options
     verdict.measure("total", total as f64);
     verdict.count("transfers", count("transfer", Outcome::Ok));
     verdict.count("transfers_indeterminate", count("transfer", Outcome::Info));
+
     verdict.violations = counts.iter().sum();
     if let Some((kind, first_violation)) = first_violation {
-        verdict.found(KINDS[kind], counts[kind]);
-        for (kind, count) in KINDS.iter().zip(counts) {
-            if count > 0 && !verdict.kinds.iter().any(|known| known.kind == *kind) {
-                verdict.found(kind, count);
-            }
-        }
+        record_kinds(kind, counts, &mut verdict);
         if kind == 2 && options.bank_total.is_none() {
             verdict.involve(first.index());
             verdict
@@ -292,6 +262,7 @@ fn check_key(operations: &[RecordedOperation<'_>], mut verdict: Verdict, options
         }
         return verdict.because(Judgement::Violated, first_violation);
     }
+
     if reads.len() < 2 && options.bank_total.is_none() {
         return verdict.unknown(
             Reason::NothingToJudge,
@@ -300,4 +271,61 @@ fn check_key(operations: &[RecordedOperation<'_>], mut verdict: Verdict, options
     }
     let reads = counted(reads.len() as u64, "read");
     verdict.because(Judgement::Holds, format!("Checked {reads}: each has a total of {total}."))
+}
+
+/// Records the count of each kind of violation, starting with the kind at the index `first`.
+fn record_kinds(first: usize, counts: [u64; 4], verdict: &mut Verdict) {
+    verdict.found(KINDS[first], counts[first]);
+    for (kind, count) in KINDS.iter().zip(counts) {
+        if count > 0 && !verdict.kinds.iter().any(|known| known.kind == *kind) {
+            verdict.found(kind, count);
+        }
+    }
+}
+
+/// Returns the successful reads with their balances. The error describes a malformed read.
+fn parse_reads<'o, 'r>(
+    operations: &'o [RecordedOperation<'r>],
+) -> Result<Vec<(&'o RecordedOperation<'r>, Balances<'o>)>, String> {
+    let ok_reads = operations.iter().filter(|operation| is_read(operation.f()) && operation.is_ok());
+    let mut reads: Vec<(&RecordedOperation<'_>, Balances<'_>)> = Vec::new();
+    for read in ok_reads {
+        if read.value().is_nil() {
+            // The accounts may not exist yet. After a read has returned them, they must not vanish.
+            if reads.first().is_some_and(|(first, _)| first.ended < Some(read.began)) {
+                reads.push((read, Cow::Borrowed(&[])));
+            }
+            continue;
+        }
+
+        let Some(balances) = balances(read.value()) else {
+            let reason = format!(
+                "{} read {}, but the model expects balances such as {{0 10, 1 10}}, [10 10] or [[0 10] [1 10]].",
+                capitalized(&per_key::operation_label(read)),
+                read.value()
+            );
+            return Err(reason);
+        };
+        if let Some((account, balance)) =
+            balances.iter().find(|(_, balance)| !balance.is_nil() && number(balance).is_none())
+        {
+            let who = capitalized(&per_key::operation_label(read));
+            let reason = format!("{who} read {balance} for account {account}, which is not an integer.");
+            return Err(reason);
+        }
+        reads.push((read, balances));
+    }
+    Ok(reads)
+}
+
+/// Returns the accounts that transfers name, and whether every transfer names its accounts.
+fn transfer_accounts(operations: &[RecordedOperation<'_>]) -> (BTreeSet<String>, bool) {
+    let transfers =
+        || operations.iter().filter(|transfer| transfer.f() == "transfer" && transfer.outcome != Outcome::Fail);
+    let named = transfers().flat_map(|transfer| [transfer.argument(), transfer.value()]).filter_map(parties).flatten();
+    let named: BTreeSet<String> = named.collect::<BTreeSet<_>>().into_iter().map(account_name).collect();
+    // If a transfer does not name its accounts, it may have opened any account.
+    let names_all =
+        transfers().all(|transfer| parties(transfer.argument()).or_else(|| parties(transfer.value())).is_some());
+    (named, names_all)
 }

@@ -268,14 +268,7 @@ fn object(key: Option<&Datum>, operations: &[&RecordedOperation<'_>], versioned:
     let mut numbers: BTreeMap<Datum, u32> = BTreeMap::from([(Datum::Nil, 0)]);
     for operation in operations.iter().filter(|operation| operation.outcome != Outcome::Fail) {
         let (began, ended) = (u64::from(operation.began), operation.ended.map(u64::from));
-        let problem = |expected: &str| {
-            let line = operation.invocation.line;
-            Err(format!(
-                "line {line}: `{}` has the value {}, but the model expects {expected}",
-                operation.f(),
-                operation.value()
-            ))
-        };
+        let problem = |expected: &str| Err(describe_invalid_value(operation, expected));
         let mut number = |value: &Datum| {
             let next_number = numbers.len() as u32;
             let number = *numbers.entry(value.clone()).or_insert(next_number);
@@ -345,4 +338,10 @@ fn object(key: Option<&Datum>, operations: &[&RecordedOperation<'_>], versioned:
         Calls::Register { calls: register, values, tied_calls: None, versions }
     };
     Ok(Object { key: key.map(ToString::to_string), calls, labels })
+}
+
+/// Describes an operation whose value does not have the `expected` form.
+fn describe_invalid_value(operation: &RecordedOperation<'_>, expected: &str) -> String {
+    let line = operation.invocation.line;
+    format!("line {line}: `{}` has the value {}, but the model expects {expected}", operation.f(), operation.value())
 }

@@ -137,6 +137,7 @@ fn check_views(recording: &Recording, options: &DataOptions, mut verdict: Verdic
             _ => {}
         }
     }
+
     let nodes: Vec<&String> = last.keys().collect();
     let index: BTreeMap<&str, usize> = nodes.iter().enumerate().map(|(at, node)| (node.as_str(), at)).collect();
     let mut in_degree = vec![0_u64; nodes.len()];
@@ -163,6 +164,7 @@ fn check_views(recording: &Recording, options: &DataOptions, mut verdict: Verdic
             }
         }
     }
+
     let components = components(&neighbors);
     let may_link = |peer: &String| !last.contains_key(peer) && !crashed.contains(peer);
     let closed =
@@ -176,22 +178,14 @@ fn check_views(recording: &Recording, options: &DataOptions, mut verdict: Verdic
         );
         violations.found("disconnected", &[], message);
     }
+
     let message = violations.message;
     verdict.count("samples", samples);
     verdict.count("nodes", nodes.len() as u64);
     verdict.count("components", components.len() as u64);
     verdict.count("neighbours_without_a_sample", unsampled.len() as u64);
-    if !nodes.is_empty() {
-        let mean = in_degree.iter().sum::<u64>() as f64 / nodes.len() as f64;
-        verdict.count("in_degree_min", in_degree.iter().copied().min().unwrap_or_default());
-        verdict.measure("in_degree_mean", mean);
-        verdict.count("in_degree_max", in_degree.iter().copied().max().unwrap_or_default());
-        verdict.measure("clustering", clustering(&neighbors));
-    }
-    if let Some((mean, longest)) = path_length(&neighbors) {
-        verdict.measure("path_length_mean", mean);
-        verdict.count("path_length_max", longest);
-    }
+    measure_graph(&in_degree, &neighbors, &mut verdict);
+
     verdict.violations = verdict.kinds.iter().map(|kind| kind.count).sum();
     if let Some(message) = message {
         return verdict.because(Judgement::Violated, message);
@@ -213,14 +207,35 @@ fn check_views(recording: &Recording, options: &DataOptions, mut verdict: Verdic
         );
         return verdict.unknown(Reason::NotObserved, reason);
     }
-    if nodes.len() < 2 {
+    conclude_without_violations(samples, nodes.len(), verdict)
+}
+
+/// Records the in-degrees, clustering and path lengths of the graph of active views.
+fn measure_graph(in_degree: &[u64], neighbors: &[BTreeSet<usize>], verdict: &mut Verdict) {
+    if !in_degree.is_empty() {
+        let mean = in_degree.iter().sum::<u64>() as f64 / in_degree.len() as f64;
+        verdict.count("in_degree_min", in_degree.iter().copied().min().unwrap_or_default());
+        verdict.measure("in_degree_mean", mean);
+        verdict.count("in_degree_max", in_degree.iter().copied().max().unwrap_or_default());
+        verdict.measure("clustering", clustering(neighbors));
+    }
+    if let Some((mean, longest)) = path_length(neighbors) {
+        verdict.measure("path_length_mean", mean);
+        verdict.count("path_length_max", longest);
+    }
+}
+
+/// Returns the verdict for valid views, which holds only if at least two nodes reported.
+fn conclude_without_violations(samples: u64, nodes: usize, verdict: Verdict) -> Verdict {
+    if nodes < 2 {
         return verdict.unknown(
             Reason::NothingToJudge,
             "Fewer than two nodes reported their views, so there is nothing to check.",
         );
     }
+
     let samples = counted(samples, "sample");
-    let nodes = counted(nodes.len() as u64, "node");
+    let nodes = counted(nodes as u64, "node");
     verdict.because(
         Judgement::Holds,
         format!(

@@ -97,18 +97,7 @@ fn check(case: &Case, options: &CheckOptions) -> Verdict {
             .push("A write that was acknowledged before another write began is the older of the two.".to_owned());
     }
 
-    let mut changes_by_key: BTreeMap<&str, Vec<Change<'_, '_>>> = BTreeMap::new();
-    for operation in &operations {
-        let Some(key) = operation.key().and_then(Datum::as_name) else { continue };
-        let value = match operation.f() {
-            _ if operation.outcome == Outcome::Fail => continue,
-            "write" => Some(operation.argument()),
-            "delete" => None,
-            _ => continue,
-        };
-        changes_by_key.entry(key).or_default().push(Change { operation, value });
-    }
-
+    let changes_by_key = group_changes_by_key(&operations);
     let scans = operations.iter().filter(|operation| operation.f() == "scan" && operation.is_ok());
     let (mut checked, mut row_count, mut absent, mut scans_at_limit) = (0_u64, 0_u64, 0_u64, 0_u64);
     let mut violations = Vec::new();
@@ -137,16 +126,8 @@ fn check(case: &Case, options: &CheckOptions) -> Verdict {
             match returned.get(key) {
                 Some(value) => violations.extend(check_row_value(scan, key, value, changes, (ended, options.siblings))),
                 None => {
-                    let live = changes.iter().filter(|change| change.value.is_some());
-                    let mut live = live.filter(|write| {
-                        let survives = |delete: &Change<'_, '_>| {
-                            delete.ended_before(write.operation.began) || delete.operation.began > ended
-                        };
-                        write.is_acknowledged_before(scan.began)
-                            && changes.iter().filter(|change| change.value.is_none()).all(survives)
-                    });
                     absent += u64::from(!changes.is_empty());
-                    violations.extend(live.next().map(|write| Violation {
+                    violations.extend(find_surviving_write(changes, scan.began, ended).map(|write| Violation {
                         kind: "missing",
                         scan,
                         change: Some(write.operation),
@@ -174,17 +155,7 @@ fn check(case: &Case, options: &CheckOptions) -> Verdict {
 
     verdict.violations = violations.len() as u64;
     if !violations.is_empty() {
-        verdict.judgement = Judgement::Violated;
-        let mut kinds: BTreeMap<&str, u64> = BTreeMap::new();
-        violations.iter().for_each(|violation| *kinds.entry(violation.kind).or_default() += 1);
-        kinds.iter().for_each(|(kind, count)| verdict.found(kind, *count));
-        for kind in kinds.keys() {
-            let first = violations
-                .iter()
-                .find(|violation| violation.kind == *kind)
-                .expect("a violation of this kind was found");
-            explain(&mut verdict, first);
-        }
+        report_violations(&violations, &mut verdict);
         return verdict;
     }
 
@@ -202,6 +173,49 @@ fn check(case: &Case, options: &CheckOptions) -> Verdict {
         counted(row_count, "row"),
     );
     verdict.because(Judgement::Holds, message)
+}
+
+/// Groups the writes and deletes that may have taken effect by key.
+fn group_changes_by_key<'o, 'r>(operations: &'o [RecordedOperation<'r>]) -> BTreeMap<&'o str, Vec<Change<'o, 'r>>> {
+    let mut changes_by_key: BTreeMap<&str, Vec<Change<'_, '_>>> = BTreeMap::new();
+    for operation in operations {
+        let Some(key) = operation.key().and_then(Datum::as_name) else { continue };
+        let value = match operation.f() {
+            _ if operation.outcome == Outcome::Fail => continue,
+            "write" => Some(operation.argument()),
+            "delete" => None,
+            _ => continue,
+        };
+        changes_by_key.entry(key).or_default().push(Change { operation, value });
+    }
+
+    changes_by_key
+}
+
+/// Finds a write acknowledged before `began` that no delete can have removed by `ended`.
+fn find_surviving_write<'c, 'o, 'r>(
+    changes: &'c [Change<'o, 'r>],
+    began: u32,
+    ended: u32,
+) -> Option<&'c Change<'o, 'r>> {
+    changes.iter().filter(|change| change.value.is_some()).find(|write| {
+        let survives =
+            |delete: &Change<'_, '_>| delete.ended_before(write.operation.began) || delete.operation.began > ended;
+        write.is_acknowledged_before(began) && changes.iter().filter(|change| change.value.is_none()).all(survives)
+    })
+}
+
+/// Counts the violations by kind and explains the first of each kind.
+fn report_violations(violations: &[Violation<'_, '_>], verdict: &mut Verdict) {
+    verdict.judgement = Judgement::Violated;
+    let mut kinds: BTreeMap<&str, u64> = BTreeMap::new();
+    violations.iter().for_each(|violation| *kinds.entry(violation.kind).or_default() += 1);
+    kinds.iter().for_each(|(kind, count)| verdict.found(kind, *count));
+    for kind in kinds.keys() {
+        let first =
+            violations.iter().find(|violation| violation.kind == *kind).expect("a violation of this kind was found");
+        explain(verdict, first);
+    }
 }
 
 /// Parses a scan's result as keys and values.

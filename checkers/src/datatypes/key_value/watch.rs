@@ -119,33 +119,11 @@ type Violation<'o, 'r> = (&'static str, Vec<String>, Vec<&'o RecordedOperation<'
 
 /// Links the writes of one key in the order in which watches saw them, and checks that order.
 fn check_key(operations: &[RecordedOperation<'_>], mut verdict: Verdict, reports_deletes: bool) -> Verdict {
-    let may_take_effect = |operation: &&RecordedOperation<'_>| operation.outcome != Outcome::Fail;
-    let has_function = |operation: &RecordedOperation<'_>, f| register_function(operation.f()) == Some(f);
-
-    let deletes: Vec<_> = operations
-        .iter()
-        .filter(may_take_effect)
-        .filter(|operation| has_function(operation, Function::Delete))
-        .collect();
-
-    let mut all: Vec<Change<'_, '_>> = Vec::new();
-    let mut numbers: BTreeMap<&Datum, u32> = BTreeMap::new();
-    for write in operations.iter().filter(may_take_effect).filter(|operation| has_function(operation, Function::Write))
-    {
-        if let Some(before) = numbers.insert(write.argument(), all.len() as u32) {
-            let first = all[before as usize].write.expect("only writes have been added so far");
-            let reason = format!(
-                "{} was written twice ({} and {}), so a watch event cannot be matched to its write. This model \
-                 requires unique values.",
-                write.argument(),
-                first.index(),
-                write.index()
-            );
-            return verdict.unknown(Reason::Ambiguous, reason);
-        }
-        let ended = write.ended.filter(|_| write.is_ok()).unwrap_or(NEVER);
-        all.push(Change::new(write.argument(), Some(write), write.began, ended));
-    }
+    let deletes: Vec<_> = possible_operations(operations, Function::Delete).collect();
+    let (all, mut numbers) = match number_writes(operations) {
+        Ok(writes) => writes,
+        Err(reason) => return verdict.unknown(Reason::Ambiguous, reason),
+    };
     if !deletes.is_empty() && numbers.contains_key(&Datum::Nil) {
         return verdict
             .unknown(Reason::Ambiguous, "A client wrote nil, which a watch cannot distinguish from a delete.");
@@ -154,19 +132,12 @@ fn check_key(operations: &[RecordedOperation<'_>], mut verdict: Verdict, reports
     if let Some(delete) = deletes.first().filter(|_| !reports_deletes)
         && let Some(event) = find_unmatched_event(operations)
     {
-        let reason = format!(
-            "{} deleted the key, and a watch saw {event}, which no client wrote. If that event is a delete, record \
-             it as nil.",
-            capitalized(&operation_label(delete))
-        );
-        return verdict.unknown(Reason::NotApplicable, reason);
+        return verdict.unknown(Reason::NotApplicable, describe_unmatched_event(delete, event));
     }
 
     let writes = all.len() as u64;
     // Other functions may write, too.
-    let is_known =
-        |operation: &RecordedOperation<'_>| is_watch(operation.f()) || register_function(operation.f()).is_some();
-    let are_all_known = writes > 0 && operations.iter().all(is_known);
+    let are_all_known = writes > 0 && operations.iter().all(has_known_function);
     let mut changes = Changes { all, seen_by: BTreeSet::new(), forks: Vec::new(), links: 0 };
     let mut violations: Vec<Violation<'_, '_>> = Vec::new();
     let mut last_seen: BTreeMap<ProcessId, u32> = BTreeMap::new();
@@ -206,19 +177,10 @@ fn check_key(operations: &[RecordedOperation<'_>], mut verdict: Verdict, reports
             let change = &mut changes.all[at as usize];
             (change.is_seen, change.ended) = (true, change.ended.min(ended));
             if let Some(write) = change.write.filter(|write| ended < write.began) {
-                let saw = format!("{} saw {seen}.", capitalized(&operation_label(watch)));
-                let wrote = format!(
-                    "The only write of {seen}, by {}, began after that watch had completed.",
-                    operation_label(write)
-                );
-                violations.push(("read-before-write", vec![saw, wrote], vec![watch, write]));
+                violations.push(explain_read_before_write(watch, write, seen));
             }
             if !changes.seen_by.insert((process, at)) {
-                let again = format!(
-                    "{} saw {seen}, which the same process had already seen.",
-                    capitalized(&operation_label(watch))
-                );
-                violations.push(("repeated", vec![again], vec![watch]));
+                violations.push(explain_repeated(watch, seen));
                 last_seen.remove(&process);
                 continue;
             }
@@ -237,10 +199,7 @@ fn check_key(operations: &[RecordedOperation<'_>], mut verdict: Verdict, reports
         if sightings.is_at_delete(process) {
             sightings.stopped_at_delete.push(watch);
         } else if let Some(last) = last_seen.get(&process) {
-            let final_watch = &mut changes.all[*last as usize].final_watch;
-            if final_watch.is_none_or(|other| other.began < watch.began) {
-                *final_watch = Some(watch);
-            }
+            record_final_watch(&mut changes.all[*last as usize], watch);
         }
     }
 
@@ -264,6 +223,25 @@ fn check_key(operations: &[RecordedOperation<'_>], mut verdict: Verdict, reports
         violations = sightings.find_violations(&changes, deletes);
     }
 
+    conclude(&violations, changes.links, seen, processes, verdict)
+}
+
+/// Describes an event that matches no write and may stand for `delete`.
+fn describe_unmatched_event(delete: &RecordedOperation<'_>, event: &Datum) -> String {
+    format!(
+        "{} deleted the key, and a watch saw {event}, which no client wrote. If that event is a delete, record \
+             it as nil.",
+        capitalized(&operation_label(delete))
+    )
+}
+
+/// Whether the operation is a watch or a register operation.
+fn has_known_function(operation: &RecordedOperation<'_>) -> bool {
+    is_watch(operation.f()) || register_function(operation.f()).is_some()
+}
+
+/// Returns the verdict for one key, given its violations and how much the watches saw.
+fn conclude(violations: &[Violation<'_, '_>], links: u64, seen: u64, processes: u64, mut verdict: Verdict) -> Verdict {
     if let Some((kind, explanation, involved)) = violations.first() {
         verdict.violations = violations.len() as u64;
         verdict.found(kind, 0);
@@ -273,13 +251,74 @@ fn check_key(operations: &[RecordedOperation<'_>], mut verdict: Verdict, reports
         verdict.judgement = Judgement::Violated;
         return verdict;
     }
-    if changes.links == 0 {
+    if links == 0 {
         verdict.count(per_key::IDLE_KEYS, 1);
         return verdict.unknown(Reason::NothingToJudge, "No process saw two changes, so there is no order to check.");
     }
     let (seen, processes) = (counted(seen, "change"), counted(processes, "watching client"));
     verdict
         .because(Judgement::Holds, format!("{processes} saw {seen} in a consistent order, with no duplicates or gaps."))
+}
+
+/// Records that the final watch `watch` stopped at `change`, unless a later one did too.
+fn record_final_watch<'o, 'r>(change: &mut Change<'o, 'r>, watch: &'o RecordedOperation<'r>) {
+    if change.final_watch.is_none_or(|other| other.began < watch.began) {
+        change.final_watch = Some(watch);
+    }
+}
+
+/// Returns a change for each write that may have taken effect, and the index of each value.
+/// The error describes a value that was written twice.
+fn number_writes<'o, 'r>(
+    operations: &'o [RecordedOperation<'r>],
+) -> Result<(Vec<Change<'o, 'r>>, BTreeMap<&'r Datum, u32>), String> {
+    let mut all: Vec<Change<'_, '_>> = Vec::new();
+    let mut numbers: BTreeMap<&Datum, u32> = BTreeMap::new();
+    for write in possible_operations(operations, Function::Write) {
+        if let Some(before) = numbers.insert(write.argument(), all.len() as u32) {
+            let first = all[before as usize].write.expect("only writes have been added so far");
+            let reason = format!(
+                "{} was written twice ({} and {}), so a watch event cannot be matched to its write. This model \
+                 requires unique values.",
+                write.argument(),
+                first.index(),
+                write.index()
+            );
+            return Err(reason);
+        }
+        let ended = write.ended.filter(|_| write.is_ok()).unwrap_or(NEVER);
+        all.push(Change::new(write.argument(), Some(write), write.began, ended));
+    }
+    Ok((all, numbers))
+}
+
+/// Returns the operations with the function `f` that may have taken effect.
+fn possible_operations<'o, 'r>(
+    operations: &'o [RecordedOperation<'r>],
+    f: Function,
+) -> impl Iterator<Item = &'o RecordedOperation<'r>> {
+    operations
+        .iter()
+        .filter(move |operation| operation.outcome != Outcome::Fail && register_function(operation.f()) == Some(f))
+}
+
+/// Explains a watch that saw a value before its write began.
+fn explain_read_before_write<'o, 'r>(
+    watch: &'o RecordedOperation<'r>,
+    write: &'o RecordedOperation<'r>,
+    seen: &Datum,
+) -> Violation<'o, 'r> {
+    let saw = format!("{} saw {seen}.", capitalized(&operation_label(watch)));
+    let wrote =
+        format!("The only write of {seen}, by {}, began after that watch had completed.", operation_label(write));
+    ("read-before-write", vec![saw, wrote], vec![watch, write])
+}
+
+/// Explains a watch that saw a value that its process had already seen.
+fn explain_repeated<'o, 'r>(watch: &'o RecordedOperation<'r>, seen: &Datum) -> Violation<'o, 'r> {
+    let again =
+        format!("{} saw {seen}, which the same process had already seen.", capitalized(&operation_label(watch)));
+    ("repeated", vec![again], vec![watch])
 }
 
 /// Returns an event whose value no client tried to write.

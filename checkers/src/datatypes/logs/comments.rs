@@ -139,13 +139,7 @@ fn check_key(operations: &[RecordedOperation<'_>], mut verdict: Verdict) -> Verd
 
     let mut numbers = ValueInterner::default();
     let (elements, writes) = group_writes_by_element(operations, &mut numbers);
-    // The position of each element's first acknowledgment, and the element's number.
-    let mut acknowledged: Vec<(u32, u32)> = elements
-        .iter()
-        .zip(0..)
-        .filter_map(|(element, number)| element.acknowledged.map(|(ended, _)| (ended, number)))
-        .collect();
-    acknowledged.sort_unstable();
+    let acknowledged = sorted_acknowledgments(&elements);
 
     // For each element, the ordinal of the last read that contained it. Storing an ordinal instead
     // of a flag avoids clearing the vector between reads.
@@ -241,6 +235,17 @@ fn check_key(operations: &[RecordedOperation<'_>], mut verdict: Verdict) -> Verd
          write began."
     );
     verdict.because(Judgement::Holds, message)
+}
+
+/// Returns the position of each element's first acknowledgment with the element's number, in order.
+fn sorted_acknowledgments(elements: &[Element<'_, '_>]) -> Vec<(u32, u32)> {
+    let mut acknowledged: Vec<(u32, u32)> = elements
+        .iter()
+        .zip(0..)
+        .filter_map(|(element, number)| element.acknowledged.map(|(ended, _)| (ended, number)))
+        .collect();
+    acknowledged.sort_unstable();
+    acknowledged
 }
 
 /// Two writes that are ordered in real time, and a read that contains only the later write.

@@ -160,14 +160,7 @@ fn check_key(operations: &[RecordedOperation<'_>], mut verdict: Verdict, shows_d
     }
 
     if unexpected > 0 {
-        let mut never_enqueued = elements.iter().filter(|(_, element)| element.attempts == 0);
-        verdict.found("unexpected", unexpected);
-        verdict.violations += unexpected;
-        if let Some((element, Element { first: Some(dequeue), .. })) = never_enqueued.next() {
-            verdict.involve(dequeue.index());
-            let who = capitalized(&per_key::operation_label(dequeue));
-            verdict.explanation.push(format!("{who} dequeued {element}, which no client enqueued."));
-        }
+        report_unexpected(&elements, unexpected, &mut verdict);
     }
 
     if verdict.violations > 0 {
@@ -204,4 +197,16 @@ fn check_key(operations: &[RecordedOperation<'_>], mut verdict: Verdict, shows_d
     };
     let all = counted(acknowledged, "acknowledged element");
     verdict.because(Judgement::Holds, format!("Checked {all}: all were dequeued{also}."))
+}
+
+/// Reports the dequeues of elements that no client enqueued.
+fn report_unexpected(elements: &BTreeMap<&Datum, Element<'_, '_>>, unexpected: u64, verdict: &mut Verdict) {
+    let mut never_enqueued = elements.iter().filter(|(_, element)| element.attempts == 0);
+    verdict.found("unexpected", unexpected);
+    verdict.violations += unexpected;
+    if let Some((element, Element { first: Some(dequeue), .. })) = never_enqueued.next() {
+        verdict.involve(dequeue.index());
+        let who = capitalized(&per_key::operation_label(dequeue));
+        verdict.explanation.push(format!("{who} dequeued {element}, which no client enqueued."));
+    }
 }

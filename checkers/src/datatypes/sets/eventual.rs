@@ -288,41 +288,49 @@ fn check_set<'o, 'r: 'o>(
             per_key::abbreviated_list(unexpected)
         ));
     }
+
     verdict.liveness = verdict.kinds.is_empty();
     report_resurrected(&removals, &contents, &mut verdict);
     if let Some(element) = missing.first() {
         verdict.found("missing", missing.len() as u64);
         explain_add(&mut verdict, element);
-        let (with, without): (Vec<_>, Vec<_>) =
-            contents.iter().partition(|(_, _, contents)| contents.contains(element));
-        for (_, read, _) in [with.first(), without.first()].into_iter().flatten() {
-            verdict.involve(read.index());
-        }
-        let nodes = |these: &[&Contents<'_, '_>]| {
-            text::listed(&these.iter().map(|(node, ..)| (*node).to_owned()).collect::<Vec<_>>())
-        };
-        let (with, without) = (nodes(&with), nodes(&without));
-        verdict
-            .explanation
-            .push(format!("In the final reads, that element is present at {with} but missing at {without}."));
-        for (node, _, contents) in &contents {
-            let lacking: Vec<&Datum> = missing.iter().copied().filter(|element| !contents.contains(element)).collect();
-            if !lacking.is_empty() {
-                verdict.explanation.push(format!("{node} is missing {}.", per_key::abbreviated_list(lacking)));
-            }
-        }
+        explain_missing(element, &missing, &contents, &mut verdict);
     }
+
     verdict.violations = verdict.kinds.iter().map(|kind| kind.count).sum();
     if verdict.violations > 0 {
         verdict.judgement = Judgement::Violated;
         return verdict;
     }
+
     verdict.liveness = false;
     let (elements, nodes) = (counted(required.len() as u64, "element"), counted(contents.len() as u64, "node"));
     verdict.because(
         Judgement::Holds,
         format!("The final reads at {nodes} contain every expected element exactly once ({elements})."),
     )
+}
+
+/// Explains which nodes lack `element`, and lists the `missing` elements of each node.
+fn explain_missing(element: &Datum, missing: &[&Datum], contents: &[Contents<'_, '_>], verdict: &mut Verdict) {
+    let (with, without): (Vec<_>, Vec<_>) = contents.iter().partition(|(_, _, contents)| contents.contains(element));
+    for (_, read, _) in [with.first(), without.first()].into_iter().flatten() {
+        verdict.involve(read.index());
+    }
+    let nodes = |these: &[&Contents<'_, '_>]| {
+        text::listed(&these.iter().map(|(node, ..)| (*node).to_owned()).collect::<Vec<_>>())
+    };
+    let (with, without) = (nodes(&with), nodes(&without));
+    verdict
+        .explanation
+        .push(format!("In the final reads, that element is present at {with} but missing at {without}."));
+
+    for (node, _, contents) in contents {
+        let lacking: Vec<&Datum> = missing.iter().copied().filter(|element| !contents.contains(element)).collect();
+        if !lacking.is_empty() {
+            verdict.explanation.push(format!("{node} is missing {}.", per_key::abbreviated_list(lacking)));
+        }
+    }
 }
 
 /// Reports the elements that a node still has although their removal was acknowledged. If every

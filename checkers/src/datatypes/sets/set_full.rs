@@ -128,51 +128,11 @@ pub(crate) fn check_history(history: &SetHistory, verdict: Verdict, requirements
 /// Follows each element of one set through all reads and classifies it.
 fn follow_elements(history: &SetHistory, mut verdict: Verdict, requirements: Requirements) -> Verdict {
     let Requirements { linearizable, only_added } = requirements;
-    let mut states: Vec<Element<'_>> = (0..history.added).map(|_| Element::default()).collect();
-    for add in &history.adds {
-        let state = &mut states[add.element as usize];
-        state.add.get_or_insert(&add.operation);
-        state.may_exist |= add.operation.outcome != Outcome::Fail;
-        state.writes += u64::from(add.is_write);
-        if add.operation.is_ok() {
-            state.record_known(add.operation.ended, add.ended_at);
-        }
-    }
+    let mut states = initial_states(history);
     let reads: Vec<(&OperationSummary, Option<u64>, &[u32])> =
         history.reads.iter().filter_map(|read| Some((&read.operation, read.ended_at, read.result().ok()?))).collect();
-    let mut unexpected: BTreeMap<&Datum, &OperationSummary> = BTreeMap::new();
-    let mut duplicated: BTreeMap<&Datum, (&OperationSummary, u64)> = BTreeMap::new();
-    // The reads are in invocation order, so the last one visited is the last to begin.
-    for (number, &(read, ended_at, items)) in reads.iter().enumerate() {
-        let previous = number.checked_sub(1).map(|previous| reads[previous].0);
-        let number = number + 1;
-        for element in items {
-            let item = history.element(*element);
-            let Some(state) = states.get_mut(*element as usize) else {
-                unexpected.entry(item).or_insert(read);
-                continue;
-            };
-            let last_read_number = std::mem::replace(&mut state.last_read_number, number);
-            if last_read_number == number {
-                state.times += 1;
-                let maximum = duplicated.get(item).map_or(1, |(_, times)| *times);
-                if state.times > maximum.max(state.writes) {
-                    duplicated.insert(item, (read, state.times));
-                }
-                continue;
-            }
-            state.times = 1;
-            state.last_present = Some(read);
-            state.record_known(read.ended, ended_at);
-            // Recording an absence only when it ends avoids a pass over all elements for each read.
-            if last_read_number + 1 != number {
-                state.last_absent = previous;
-            }
-        }
-    }
-    for state in states.iter_mut().filter(|state| state.last_read_number != reads.len()) {
-        state.last_absent = reads.last().map(|(read, ..)| *read);
-    }
+    let ReadAnomalies { mut unexpected, duplicated } = apply_reads(history, &reads, &mut states);
+
     let began = |read: Option<&OperationSummary>| read.map(|read| read.began);
     let (mut stable, mut lost, mut stale, mut never_read) = (0_u64, Vec::new(), Vec::new(), 0_u64);
     let (mut stable_latencies, mut lost_latencies) = (Vec::new(), Vec::new());
@@ -191,6 +151,7 @@ fn follow_elements(history: &SetHistory, mut verdict: Verdict, requirements: Req
             never_read += 1;
         }
     }
+
     verdict.count("elements", states.len() as u64);
     verdict.count("reads", reads.len() as u64);
     verdict.count("stable", stable);
@@ -199,6 +160,7 @@ fn follow_elements(history: &SetHistory, mut verdict: Verdict, requirements: Req
     verdict.count("stale", stale.len() as u64);
     verdict.count("duplicated", duplicated.len() as u64);
     verdict.count("unexpected", unexpected.len() as u64);
+
     let other_violations = lost.len() + duplicated.len() + if linearizable { stale.len() } else { 0 };
     if !only_added && !unexpected.is_empty() {
         if other_violations == 0 {
@@ -215,34 +177,12 @@ fn follow_elements(history: &SetHistory, mut verdict: Verdict, requirements: Req
     per_key::record_distribution(&mut verdict, "stable_latency", stable_latencies);
     per_key::record_distribution(&mut verdict, "lost_latency", lost_latencies);
 
-    let explain_absence = |verdict: &mut Verdict, at: usize| {
-        let state = &states[at];
-        let Some(absent) = state.last_absent else { return };
-        if let Some(add) = state.add {
-            let acknowledged = if add.is_ok() { ", and the add was acknowledged" } else { "" };
-            verdict.involve(add.index);
-            verdict.explanation.push(format!(
-                "{} added {}{acknowledged}.",
-                capitalized(&add.label()),
-                history.element(at as u32)
-            ));
-        }
-        if let Some(present) = state.last_present {
-            verdict.involve(present.index);
-            verdict.explanation.push(format!("{} read the element.", capitalized(&present.label())));
-        }
-        verdict.involve(absent.index);
-        verdict.explanation.push(format!(
-            "{} did not see the element, although it was known to be in the set.",
-            capitalized(&absent.label())
-        ));
-    };
     let elements_of = |these: &[usize]| per_key::abbreviated_list(these.iter().map(|at| history.element(*at as u32)));
     verdict.violations = (lost.len() + duplicated.len() + unexpected.len()) as u64;
     verdict.violations += if linearizable { stale.len() as u64 } else { 0 };
     if let Some(first) = lost.first() {
         verdict.found("lost", lost.len() as u64);
-        explain_absence(&mut verdict, *first);
+        explain_absence(history, &states, *first, &mut verdict);
         verdict.explanation.push(format!("Permanently lost: {}.", elements_of(&lost)));
     }
     if let Some((element, (read, times))) = duplicated.first_key_value() {
@@ -263,6 +203,112 @@ fn follow_elements(history: &SetHistory, mut verdict: Verdict, requirements: Req
             .explanation
             .push(format!("{reader} read {element}, which no client added. Unexpected elements: {others}."));
     }
+    report_revived(history, &states, &mut verdict);
+    if linearizable && let Some(first) = stale.first() {
+        verdict.found("stale", stale.len() as u64);
+        explain_absence(history, &states, *first, &mut verdict);
+        verdict.explanation.push(format!("Temporarily missing: {}.", elements_of(&stale)));
+    }
+
+    if verdict.violations > 0 {
+        verdict.judgement = Judgement::Violated;
+        return verdict;
+    }
+    conclude_without_violations(history, &states, reads.len(), stable, stale.len(), verdict)
+}
+
+/// Returns the state of each added element before any read is applied.
+fn initial_states(history: &SetHistory) -> Vec<Element<'_>> {
+    let mut states: Vec<Element<'_>> = (0..history.added).map(|_| Element::default()).collect();
+    for add in &history.adds {
+        let state = &mut states[add.element as usize];
+        state.add.get_or_insert(&add.operation);
+        state.may_exist |= add.operation.outcome != Outcome::Fail;
+        state.writes += u64::from(add.is_write);
+        if add.operation.is_ok() {
+            state.record_known(add.operation.ended, add.ended_at);
+        }
+    }
+    states
+}
+
+/// The elements that reads returned without an add, or too many times.
+struct ReadAnomalies<'o> {
+    unexpected: BTreeMap<&'o Datum, &'o OperationSummary>,
+    duplicated: BTreeMap<&'o Datum, (&'o OperationSummary, u64)>,
+}
+
+/// Records in `states` when each element was last present and last absent.
+fn apply_reads<'o>(
+    history: &'o SetHistory,
+    reads: &[(&'o OperationSummary, Option<u64>, &[u32])],
+    states: &mut [Element<'o>],
+) -> ReadAnomalies<'o> {
+    let mut unexpected: BTreeMap<&Datum, &OperationSummary> = BTreeMap::new();
+    let mut duplicated: BTreeMap<&Datum, (&OperationSummary, u64)> = BTreeMap::new();
+    // The reads are in invocation order, so the last one visited is the last to begin.
+    for (number, &(read, ended_at, items)) in reads.iter().enumerate() {
+        let previous = number.checked_sub(1).map(|previous| reads[previous].0);
+        let number = number + 1;
+        for element in items {
+            let item = history.element(*element);
+            let Some(state) = states.get_mut(*element as usize) else {
+                unexpected.entry(item).or_insert(read);
+                continue;
+            };
+
+            let last_read_number = std::mem::replace(&mut state.last_read_number, number);
+            if last_read_number == number {
+                state.times += 1;
+                let maximum = duplicated.get(item).map_or(1, |(_, times)| *times);
+                if state.times > maximum.max(state.writes) {
+                    duplicated.insert(item, (read, state.times));
+                }
+                continue;
+            }
+
+            state.times = 1;
+            state.last_present = Some(read);
+            state.record_known(read.ended, ended_at);
+            // Recording an absence only when it ends avoids a pass over all elements for each read.
+            if last_read_number + 1 != number {
+                state.last_absent = previous;
+            }
+        }
+    }
+
+    for state in states.iter_mut().filter(|state| state.last_read_number != reads.len()) {
+        state.last_absent = reads.last().map(|(read, ..)| *read);
+    }
+    ReadAnomalies { unexpected, duplicated }
+}
+
+/// Explains the last read that missed the element with the index `at`.
+fn explain_absence(history: &SetHistory, states: &[Element<'_>], at: usize, verdict: &mut Verdict) {
+    let state = &states[at];
+    let Some(absent) = state.last_absent else { return };
+    if let Some(add) = state.add {
+        let acknowledged = if add.is_ok() { ", and the add was acknowledged" } else { "" };
+        verdict.involve(add.index);
+        verdict.explanation.push(format!(
+            "{} added {}{acknowledged}.",
+            capitalized(&add.label()),
+            history.element(at as u32)
+        ));
+    }
+    if let Some(present) = state.last_present {
+        verdict.involve(present.index);
+        verdict.explanation.push(format!("{} read the element.", capitalized(&present.label())));
+    }
+    verdict.involve(absent.index);
+    verdict.explanation.push(format!(
+        "{} did not see the element, although it was known to be in the set.",
+        capitalized(&absent.label())
+    ));
+}
+
+/// Reports the elements that were read although all their adds failed.
+fn report_revived(history: &SetHistory, states: &[Element<'_>], verdict: &mut Verdict) {
     let revived = states.iter().zip(0..).filter(|(state, _)| !state.may_exist);
     let revived: Vec<_> =
         revived.filter_map(|(state, element)| Some((state.add?, state.last_present?, element))).collect();
@@ -276,15 +322,17 @@ fn follow_elements(history: &SetHistory, mut verdict: Verdict, requirements: Req
         verdict.explanation.push(format!("{adder} tried to add {element}, and the add failed."));
         verdict.explanation.push(format!("{reader} read {element} anyway."));
     }
-    if linearizable && let Some(first) = stale.first() {
-        verdict.found("stale", stale.len() as u64);
-        explain_absence(&mut verdict, *first);
-        verdict.explanation.push(format!("Temporarily missing: {}.", elements_of(&stale)));
-    }
-    if verdict.violations > 0 {
-        verdict.judgement = Judgement::Violated;
-        return verdict;
-    }
+}
+
+/// Returns the verdict for a set without violations, which holds only if the reads show enough.
+fn conclude_without_violations(
+    history: &SetHistory,
+    states: &[Element<'_>],
+    reads: usize,
+    stable: u64,
+    stale: usize,
+    mut verdict: Verdict,
+) -> Verdict {
     if stable == 0 {
         if !history.adds.iter().any(|add| add.operation.is_ok()) {
             verdict.count(per_key::IDLE_KEYS, 1);
@@ -295,6 +343,7 @@ fn follow_elements(history: &SetHistory, mut verdict: Verdict, requirements: Req
         );
         return verdict.unknown(Reason::NothingToJudge, reason);
     }
+
     let last_add =
         history.adds.iter().map(|add| &add.operation).filter(|add| add.is_ok()).filter_map(|add| add.ended).max();
     let final_reads = || history.reads.iter().map(|read| &read.operation).filter(|read| Some(read.began) > last_add);
@@ -303,17 +352,18 @@ fn follow_elements(history: &SetHistory, mut verdict: Verdict, requirements: Req
         let reason = "No read succeeded after the last add, so it is unknown whether the last elements were lost.";
         return verdict.unknown(Reason::NotObserved, reason);
     }
+
     let latency = |name: &str| verdict.evidence.get(name).copied().unwrap_or_default();
     let latencies = match (latency("stable_latency_p50_ms"), latency("stable_latency_max_ms")) {
         // The history has no times.
         (_, 0.0) => String::new(),
         (median, all) => format!(" (median time until stable {median:.0} ms, maximum {all:.0} ms)"),
     };
-    let staleness = match stale.len() {
+    let staleness = match stale {
         0 => String::new(),
         stale => format!(". Temporarily missing, which the model allows: {stale}{latencies}"),
     };
-    let reads = counted(reads.len() as u64, "read");
+    let reads = counted(reads as u64, "read");
     let elements = counted(states.len() as u64, "element");
     let message = format!("Checked {reads}: {stable} of {elements} stable at the end, and none lost{staleness}.");
     verdict.because(Judgement::Holds, message)

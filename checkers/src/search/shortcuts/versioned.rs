@@ -310,12 +310,7 @@ impl<'c> VersionOrder<'c> {
         }
         value_spans.entry(value).or_default().push((since, self.sorted.len()));
 
-        // For each position, the next position whose call overwrites the value without observing
-        // it.
-        let mut next_overwrite = vec![self.sorted.len(); self.sorted.len() + 1];
-        for (at, Versioned { call, .. }) in self.sorted.iter().enumerate().rev() {
-            next_overwrite[at] = if found(calls[*call].call).is_none() { at } else { next_overwrite[at + 1] };
-        }
+        let next_overwrite = self.next_overwrites();
 
         // Place the remaining unversioned calls that must take effect. Real time allows each of
         // them the positions `from..to`.
@@ -340,6 +335,17 @@ impl<'c> VersionOrder<'c> {
 
         order.sort_unstable();
         Ok(order.into_iter().map(|(.., call)| call).collect())
+    }
+
+    /// Returns, for each position, the next position whose call overwrites the value without
+    /// observing it.
+    fn next_overwrites(&self) -> Vec<usize> {
+        let calls = self.register.calls;
+        let mut next_overwrite = vec![self.sorted.len(); self.sorted.len() + 1];
+        for (at, Versioned { call, .. }) in self.sorted.iter().enumerate().rev() {
+            next_overwrite[at] = if found(calls[*call].call).is_none() { at } else { next_overwrite[at + 1] };
+        }
+        next_overwrite
     }
 }
 

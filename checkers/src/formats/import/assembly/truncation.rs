@@ -46,6 +46,7 @@ impl LastLine {
         let (first, last) = (&all[self.records.start], &all[self.records.end - 1]);
         let others = || before.iter().chain(after);
         let has_result = last.kind == EventType::Ok && returns_value(&last.f);
+
         match self.role {
             Role::Node | Role::Outcome => Finding::Complete,
             // An operation that returned a value had no error.

@@ -177,17 +177,7 @@ impl Audit {
     /// Checks the complete history. An error is a message with its help.
     pub(crate) fn finish(&self, context: Context<'_>) -> Result<(), String> {
         let Context { fields, mapping, map, is_edn, reports_success, has_several_files } = context;
-        let candidates = |fits: &dyn Fn(&Field, &Usage) -> bool| -> Vec<&str> {
-            let all = fields.all.iter().zip(&self.usages).zip(&mapping.uses);
-            all.filter(|((field, usage), used)| {
-                **used == Use::Leftover
-                    && usage.profile.values > 0
-                    && !is_log_level(field, &usage.profile, self.rows)
-                    && fits(field, usage)
-            })
-            .map(|((field, _), _)| &*field.name)
-            .collect()
-        };
+        let candidates = |fits: &dyn Fn(&Field, &Usage) -> bool| self.candidates(context, fits);
         let is_unassigned = |role: Role| !mapping.has(role) && !map.has(role);
         let joined;
         let mut gaps: Vec<(Role, Vec<&str>)> = Vec::new();
@@ -208,38 +198,7 @@ impl Audit {
         // the errors.
         let reports_errors = mapping.has(Role::Outcome) && (self.unsuccessful > 0 || is_edn);
         if !reports_errors && !map.has(Role::Outcome) && !map.has(Role::Error) {
-            let is_status = |profile: &Profile| profile.all(profile.statuses) && profile.failures > 0;
-            let is_flag = |field: &Field, profile: &Profile| {
-                let differs = profile.varies || profile.values < self.completions;
-                profile.all(profile.flags)
-                    && differs
-                    && !is_metadata(field)
-                    && !field.may_be_namespace()
-                    && !reports_success
-            };
-            let names_status = |field: &Field| field.word.split('-').any(|word| STATUS_WORDS.contains(&word));
-            // Reads that returned a value show which value of a flag means success. In a return code,
-            // that value is 0.
-            let means_success = |field: &Field, usage: &Usage| match usage.flags_with_results {
-                [true, true] => None,
-                [false, false] if names_status(field) && usage.profile.booleans == 0 => Some(false),
-                [false, false] => Some(!names_failure(field)),
-                [_, flag] => Some(flag),
-            };
-            let outcomes = candidates(&|field, usage| {
-                (is_status(&usage.profile) && usage.in_successes > 0)
-                    || (is_flag(field, &usage.profile) && means_success(field, usage) == Some(!names_failure(field)))
-            });
-            let errors = candidates(&|field, usage @ Usage { profile, with_results, .. }| {
-                // An operation that returned a value had no error.
-                let is_occasional = profile.all(profile.texts) && profile.values * 2 < self.rows;
-                let is_message = is_occasional && *with_results < profile.values && !is_metadata(field);
-                let is_code = profile.varies && names_status(field);
-                let is_error_flag = is_flag(field, profile) && means_success(field, usage) == Some(false);
-                let is_error =
-                    is_code || is_error_flag || (profile.texts > 0 && (usage.in_successes > 0 || is_message));
-                !outcomes.contains(&&*field.name) && is_error
-            });
+            let (outcomes, errors) = self.outcome_and_error_candidates(context);
             gaps.push((Role::Outcome, outcomes));
             if !mapping.has(Role::Error) && !reports_success {
                 gaps.push((Role::Error, errors));
@@ -299,6 +258,57 @@ impl Audit {
 
         gaps.retain(|(_, candidates)| !candidates.is_empty());
         if gaps.is_empty() { Ok(()) } else { Err(ambiguous_role_error(&gaps, map)) }
+    }
+
+    /// Returns the names of the unmapped fields that have values and satisfy `fits`.
+    fn candidates<'a>(&self, context: Context<'a>, fits: &dyn Fn(&Field, &Usage) -> bool) -> Vec<&'a str> {
+        let Context { fields, mapping, .. } = context;
+        let all = fields.all.iter().zip(&self.usages).zip(&mapping.uses);
+        all.filter(|((field, usage), used)| {
+            **used == Use::Leftover
+                && usage.profile.values > 0
+                && !is_log_level(field, &usage.profile, self.rows)
+                && fits(field, usage)
+        })
+        .map(|((field, _), _)| &*field.name)
+        .collect()
+    }
+
+    /// Returns the unmapped fields that may hold the outcome, and those that may hold an error.
+    fn outcome_and_error_candidates<'a>(&self, context: Context<'a>) -> (Vec<&'a str>, Vec<&'a str>) {
+        let is_status = |profile: &Profile| profile.all(profile.statuses) && profile.failures > 0;
+        let is_flag = |field: &Field, profile: &Profile| {
+            let differs = profile.varies || profile.values < self.completions;
+            profile.all(profile.flags)
+                && differs
+                && !is_metadata(field)
+                && !field.may_be_namespace()
+                && !context.reports_success
+        };
+        let names_status = |field: &Field| field.word.split('-').any(|word| STATUS_WORDS.contains(&word));
+        // Reads that returned a value show which value of a flag means success. In a return code,
+        // that value is 0.
+        let means_success = |field: &Field, usage: &Usage| match usage.flags_with_results {
+            [true, true] => None,
+            [false, false] if names_status(field) && usage.profile.booleans == 0 => Some(false),
+            [false, false] => Some(!names_failure(field)),
+            [_, flag] => Some(flag),
+        };
+
+        let outcomes = self.candidates(context, &|field, usage| {
+            (is_status(&usage.profile) && usage.in_successes > 0)
+                || (is_flag(field, &usage.profile) && means_success(field, usage) == Some(!names_failure(field)))
+        });
+        let errors = self.candidates(context, &|field, usage @ Usage { profile, with_results, .. }| {
+            // An operation that returned a value had no error.
+            let is_occasional = profile.all(profile.texts) && profile.values * 2 < self.rows;
+            let is_message = is_occasional && *with_results < profile.values && !is_metadata(field);
+            let is_code = profile.varies && names_status(field);
+            let is_error_flag = is_flag(field, profile) && means_success(field, usage) == Some(false);
+            let is_error = is_code || is_error_flag || (profile.texts > 0 && (usage.in_successes > 0 || is_message));
+            !outcomes.contains(&&*field.name) && is_error
+        });
+        (outcomes, errors)
     }
 }
 

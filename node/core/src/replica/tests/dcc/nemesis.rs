@@ -130,6 +130,7 @@ fn run(config: ClusterConfig, seed: u64) -> Result<Run, String> {
             }
             _ => {}
         }
+
         cluster.run_ms(rng.random_range(1..25));
         let mut error = None;
         in_flight.retain(|id, request| {
@@ -158,12 +159,24 @@ fn run(config: ClusterConfig, seed: u64) -> Result<Run, String> {
         });
         error.map_or(Ok(()), Err)?;
     }
+
+    heal_and_converge(&mut cluster, &keys);
+    run.hinted_only = members.iter().map(|node| cluster.counter(*node, "writes_hinted_only")).sum();
+    run.fallback_writes = members.iter().map(|node| cluster.counter(*node, "stand_in_writes")).sum();
+    check_final_values(&cluster, &keys, &run)?;
+    Ok(run)
+}
+
+/// Heals all faults, and waits until the replicas agree and their logs are empty.
+fn heal_and_converge(cluster: &mut TestCluster, keys: &[Key]) {
+    let members = cluster.members();
     cluster.heal();
     for node in &members {
         if !cluster.is_up(*node) {
             cluster.start(*node);
         }
     }
+
     cluster.run_until("every node is ready", 30_000, |c| members.iter().all(|node| c.is_ready(*node)));
     cluster.run_until("all is handed over", 200_000, |cluster| cluster.pending() == 0);
     let digest = |cluster: &TestCluster, node, key: &Key| record_digest(key, cluster.container(node, key).as_ref());
@@ -176,8 +189,10 @@ fn run(config: ClusterConfig, seed: u64) -> Result<Run, String> {
     cluster.run_until("all logs are empty", 60_000, |cluster| {
         members.iter().all(|node| cluster.causal_store(*node).is_some_and(|store| store.log().is_empty()))
     });
-    run.hinted_only = members.iter().map(|node| cluster.counter(*node, "writes_hinted_only")).sum();
-    run.fallback_writes = members.iter().map(|node| cluster.counter(*node, "stand_in_writes")).sum();
+}
+
+/// Checks that no required write is lost and that no overwritten write remains.
+fn check_final_values(cluster: &TestCluster, keys: &[Key], run: &Run) -> Result<(), String> {
     for (key_index, key) in keys.iter().enumerate() {
         let container = cluster.container(cluster.replicas(key)[0], key).expect("it runs");
         let found: BTreeSet<usize> = container.values().iter().map(|(_, value)| index_of(value)).collect();
@@ -188,7 +203,7 @@ fn run(config: ClusterConfig, seed: u64) -> Result<Run, String> {
             return Err(format!("write {back} of k{key_index} is there, and was overwritten"));
         }
     }
-    Ok(run)
+    Ok(())
 }
 
 fn dcc(members: u16) -> ClusterConfig {

@@ -102,38 +102,9 @@ fn run(config: ClusterConfig, seed: u64) -> Findings {
                 }
             }
         }
+
         cluster.run_ms(rng.random_range(1..25));
-        in_flight.retain(|id, request| {
-            let stated = match cluster.replies.get(id) {
-                None => return true,
-                Some(ClientResponse::Written { stamp }) => {
-                    findings.writes += 1;
-                    Some(stamp.0)
-                }
-                Some(ClientResponse::Read { stamp, .. }) => {
-                    findings.reads += 1;
-                    let stamp = stamp.map_or(0, |stamp| stamp.0);
-                    if stamp < request.floor {
-                        findings.violations.push(format!(
-                            "seed {seed}: a read of k{} begun at step {} returned {} ms less than was stated before",
-                            request.key,
-                            request.begun_at_step,
-                            (request.floor - stamp) / 1_000_000
-                        ));
-                    }
-                    Some(stamp)
-                }
-                Some(ClientResponse::Failed(error)) => {
-                    findings.indeterminate += u64::from(!error.kind.is_definite());
-                    None
-                }
-                Some(other) => panic!("seed {seed}: {other:?}"),
-            };
-            if let Some(stamp) = stated {
-                floors[request.key] = floors[request.key].max(stamp);
-            }
-            false
-        });
+        collect_replies(&cluster, seed, &mut in_flight, &mut floors, &mut findings);
     }
 
     for node in &members {
@@ -142,20 +113,8 @@ fn run(config: ClusterConfig, seed: u64) -> Findings {
             findings.own_pauses += cluster.counter(*node, "own_pauses");
         }
     }
-    cluster.heal();
-    for node in &members {
-        cluster.resume(*node);
-        if !cluster.is_up(*node) {
-            cluster.start(*node);
-        }
-    }
-    cluster.run_until("every node is ready", 30_000, |c| members.iter().all(|node| c.is_ready(*node)));
-    cluster.run_until("all replicas agree", 60_000, |cluster| {
-        keys.iter().all(|key| {
-            let replicas = cluster.replicas(key);
-            replicas.iter().all(|node| cluster.stored(*node, key) == cluster.stored(replicas[0], key))
-        })
-    });
+
+    heal_and_converge(&mut cluster, &keys);
     for (key_index, key) in keys.iter().enumerate() {
         let replica = cluster.replicas(key)[0];
         let stamp = cluster.stored(replica, key).map_or(0, |version| version.stamp.0);
@@ -164,6 +123,67 @@ fn run(config: ClusterConfig, seed: u64) -> Findings {
         }
     }
     findings
+}
+
+/// Heals all faults and waits until the replicas agree.
+fn heal_and_converge(cluster: &mut TestCluster, keys: &[Key]) {
+    let members = cluster.members();
+    cluster.heal();
+    for node in &members {
+        cluster.resume(*node);
+        if !cluster.is_up(*node) {
+            cluster.start(*node);
+        }
+    }
+
+    cluster.run_until("every node is ready", 30_000, |c| members.iter().all(|node| c.is_ready(*node)));
+    cluster.run_until("all replicas agree", 60_000, |cluster| {
+        keys.iter().all(|key| {
+            let replicas = cluster.replicas(key);
+            replicas.iter().all(|node| cluster.stored(*node, key) == cluster.stored(replicas[0], key))
+        })
+    });
+}
+
+/// Removes the answered requests, checks each read against its floor, and raises the floors.
+fn collect_replies(
+    cluster: &TestCluster,
+    seed: u64,
+    in_flight: &mut BTreeMap<RequestId, InFlight>,
+    floors: &mut [u64; KEYS],
+    findings: &mut Findings,
+) {
+    in_flight.retain(|id, request| {
+        let stated = match cluster.replies.get(id) {
+            None => return true,
+            Some(ClientResponse::Written { stamp }) => {
+                findings.writes += 1;
+                Some(stamp.0)
+            }
+            Some(ClientResponse::Read { stamp, .. }) => {
+                findings.reads += 1;
+                let stamp = stamp.map_or(0, |stamp| stamp.0);
+                if stamp < request.floor {
+                    findings.violations.push(format!(
+                        "seed {seed}: a read of k{} begun at step {} returned {} ms less than was stated before",
+                        request.key,
+                        request.begun_at_step,
+                        (request.floor - stamp) / 1_000_000
+                    ));
+                }
+                Some(stamp)
+            }
+            Some(ClientResponse::Failed(error)) => {
+                findings.indeterminate += u64::from(!error.kind.is_definite());
+                None
+            }
+            Some(other) => panic!("seed {seed}: {other:?}"),
+        };
+        if let Some(stamp) = stated {
+            floors[request.key] = floors[request.key].max(stamp);
+        }
+        false
+    });
 }
 
 fn run_seeds(config: &ClusterConfig, seeds: core::ops::Range<u64>) -> Findings {
