@@ -67,7 +67,7 @@ impl Input {
             Input::Edn(shape) => edn(&simulate(shape)),
             Input::Plume(shape) => plume(&simulate(shape)),
         };
-        out.write_all(text.as_bytes()).expect("it is written");
+        out.write_all(text.as_bytes()).expect("the history is written");
     }
 }
 
@@ -173,13 +173,13 @@ fn main() {
     println!("{:<48} {:>9} {:>9} {:>9} {:>9}", "", "s", "x lines", "", "");
     for row in ROWS.iter().filter(|row| arguments.iter().all(|word| row.name.contains(word.as_str()))) {
         let path = temporary(row);
-        let mut out = BufWriter::new(File::create(&path).expect("a temporary file is made"));
+        let mut out = BufWriter::new(File::create(&path).expect("the temporary file is created"));
         row.input.write(&mut out);
-        out.flush().expect("it is written");
+        out.flush().expect("the history is written");
         let exe = std::env::current_exe().expect("the program has a path");
         let ended = Command::new(exe).args(["one", row.name]).arg(&path).status();
         fs::remove_file(&path).expect("the temporary file is removed");
-        assert!(ended.expect("it runs itself").success(), "{} did not end well", row.name);
+        assert!(ended.expect("the benchmark starts its child process").success(), "{} failed", row.name);
     }
 }
 
@@ -204,14 +204,14 @@ fn measure(row: &Row, path: &Path) {
     let begun = cpu_seconds();
     let spent = if let (Measured::Stream, Some(model)) = (row.measured, row.model) {
         let open = || File::open(path).map(|file| BufReader::with_capacity(1 << 18, file));
-        let checked = judge_jsonl(open, &[model], &CheckOptions::default()).expect("a history");
+        let checked = judge_jsonl(open, &[model], &CheckOptions::default()).expect("the history is valid");
         checked.verdicts.iter().for_each(holds);
         cpu_seconds() - begun
     } else {
         let case = read(row, path);
         let read_s = cpu_seconds() - begun;
         if let Some(model) = row.model {
-            holds(&(find(model).expect("a model").check)(&case, &CheckOptions::default()));
+            holds(&(find(model).expect("the model exists").check)(&case, &CheckOptions::default()));
         }
         let all_s = cpu_seconds() - begun;
         if row.measured == Measured::Read { all_s } else { all_s - read_s }
@@ -226,18 +226,18 @@ fn measure(row: &Row, path: &Path) {
 }
 
 fn read(row: &Row, path: &Path) -> Case {
-    let file = File::open(path).expect("the row's file is there");
+    let file = File::open(path).expect("the input file exists");
     match row.input {
         Input::Jsonl(..) | Input::StaleReads(..) | Input::LaggingReplicas(..) => {
             let reader = BufReader::with_capacity(1 << 18, file);
-            Case { registers: Some(registers_from_jsonl(reader).expect("a history")), ..Case::default() }
+            Case { registers: Some(registers_from_jsonl(reader).expect("the history is valid")), ..Case::default() }
         }
         Input::Plume(_) => {
-            let (_, transactions) = read_transactions(file, None).expect("a good file").expect("transactions");
+            let (_, transactions) = read_transactions(file, None).expect("the file is valid").expect("transactions");
             Case { transactions: Some(transactions), ..Case::default() }
         }
         Input::Edn(_) => {
-            let recording = read_recording(file, &ImportOptions::default()).expect("a good file");
+            let recording = read_recording(file, &ImportOptions::default()).expect("the file is valid");
             let transactions = TransactionHistory::from_recording(&recording).expect("transactions");
             Case { transactions, ..Case::default() }
         }
@@ -245,11 +245,11 @@ fn read(row: &Row, path: &Path) -> Case {
 }
 
 fn count_lines(path: &Path) -> usize {
-    let mut file = File::open(path).expect("the row's file is there");
+    let mut file = File::open(path).expect("the input file exists");
     let mut buffer = vec![0; 1 << 18];
     let mut lines = 0;
     loop {
-        match file.read(&mut buffer).expect("it is read") {
+        match file.read(&mut buffer).expect("the file is readable") {
             0 => return lines,
             read => lines += buffer[..read].iter().filter(|byte| **byte == b'\n').count(),
         }

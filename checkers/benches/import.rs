@@ -44,16 +44,17 @@ fn import(criterion: &mut Criterion) {
     group.sample_size(10).warm_up_time(Duration::from_millis(500)).measurement_time(Duration::from_secs(3));
     for format in ExportFormat::ALL {
         let mut bytes = Vec::new();
-        write_recording(&recording, format, &mut bytes).expect("memory takes all");
+        write_recording(&recording, format, &mut bytes).expect("writing to memory cannot fail");
         group.throughput(Throughput::Bytes(bytes.len() as u64));
         group.bench_function(format!("{} read", format.name()), |bencher| {
-            bencher
-                .iter(|| read_recording(black_box(bytes.as_slice()), &ImportOptions::default()).expect("a good file"));
+            bencher.iter(|| {
+                read_recording(black_box(bytes.as_slice()), &ImportOptions::default()).expect("the file is valid")
+            });
         });
         group.bench_function(format!("{} streamed", format.name()), |bencher| {
             bencher.iter(|| {
                 let mut count = 0_u64;
-                stream_records(black_box(bytes.as_slice()), None, |_| count += 1).expect("a good file");
+                stream_records(black_box(bytes.as_slice()), None, |_| count += 1).expect("the file is valid");
                 count
             });
         });
@@ -61,13 +62,13 @@ fn import(criterion: &mut Criterion) {
             let mut out = Vec::with_capacity(bytes.len());
             bencher.iter(|| {
                 out.clear();
-                write_recording(&recording, format, &mut out).expect("memory takes all");
+                write_recording(&recording, format, &mut out).expect("writing to memory cannot fail");
             });
         });
     }
     group.throughput(Throughput::Elements(OPERATIONS));
     group.bench_function("paired", |bencher| {
-        bencher.iter(|| recording.operations().expect("a good recording").all.len());
+        bencher.iter(|| recording.operations().expect("the recording is valid").all.len());
     });
     group.finish();
 }

@@ -18,13 +18,13 @@ mod histories;
 use histories::{compare_and_set, jsonl};
 
 fn assert_holds(model: &str, case: &Case) {
-    let verdict = (find(model).expect("a model").check)(case, &CheckOptions::default());
+    let verdict = (find(model).expect("the model exists").check)(case, &CheckOptions::default());
     assert_eq!(verdict.judgement, Judgement::Holds, "{:?}", verdict.explanation);
     black_box(verdict);
 }
 
 fn compact(text: &[u8]) -> Case {
-    Case { registers: Some(registers_from_jsonl(text).expect("a history")), ..Case::default() }
+    Case { registers: Some(registers_from_jsonl(text).expect("the history is valid")), ..Case::default() }
 }
 
 fn one_key(c: &mut Criterion) {

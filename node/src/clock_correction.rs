@@ -128,17 +128,25 @@ mod tests {
         let mut file = CorrectionFile::open(&path).unwrap();
         let shared = file.shared();
         let current = || *shared.lock().unwrap();
-        assert_eq!((file.poll().unwrap(), current()), (None, Correction::default()), "a missing file is none");
+        assert_eq!(
+            (file.poll().unwrap(), current()),
+            (None, Correction::default()),
+            "a missing file means no correction"
+        );
         let correction = Correction { offset_ns: -2_000_000_000, drift_ppb: 500_000, reference_ns: 17 };
         correction.write(&path).unwrap();
         assert_eq!(file.poll().unwrap(), Some(correction));
         assert_eq!(current(), correction);
-        assert_eq!(file.poll().unwrap(), None, "it has not changed since");
+        assert_eq!(file.poll().unwrap(), None, "the file has not changed");
         std::fs::write(&path, "offset_ns: soon").unwrap();
         let error = file.poll().unwrap_err().to_string();
         assert!(error.contains("n1.clock") && error.contains("offset_ns"), "{error}");
-        assert_eq!((file.poll().unwrap(), current()), (None, correction), "told once, and nothing changed");
-        assert!(CorrectionFile::open(&path).is_err(), "a node that starts with it is told");
+        assert_eq!(
+            (file.poll().unwrap(), current()),
+            (None, correction),
+            "the error is reported once, and the correction is unchanged"
+        );
+        assert!(CorrectionFile::open(&path).is_err(), "an invalid file is reported at startup");
         std::fs::remove_file(&path).unwrap();
         assert_eq!(file.poll().unwrap(), Some(Correction::default()));
     }

@@ -129,7 +129,7 @@ fn an_invalid_configuration_is_rejected_with_its_location_before_startup() {
     std::fs::write(cluster.path("typo.yaml"), text.replace("cluster:", "clutser:")).unwrap();
     let (code, _, error) = run(&["--config", "typo.yaml"], directory);
     assert!(code == Some(64) && error.contains("typo.yaml") && error.contains("line 1 column 1"), "{error}");
-    assert!(!cluster.path("data-n1").exists(), "nothing was made");
+    assert!(!cluster.path("data-n1").exists(), "no file was created");
     assert_eq!(run(&["--config", "absent.yaml"], directory).0, Some(64));
     assert_eq!(run(&["--confg", "n1.yaml"], directory).0, Some(64));
 }
@@ -150,7 +150,7 @@ async fn a_second_process_on_the_same_data_is_refused() {
     let (code, _, error) = run(&["--config", "n1.yaml", "--listen", "127.0.0.1:0"], cluster.directory.path());
     assert!(code == Some(1) && error.contains("another process has") && error.contains("store.redb"), "{error}");
     let response = connections[0].request(&put("k", "v", Level::One), TIMEOUT).await.unwrap();
-    assert!(matches!(response, ClientResponse::Written { .. }), "the first process goes on: {response:?}");
+    assert!(matches!(response, ClientResponse::Written { .. }), "the first process keeps running: {response:?}");
 }
 
 #[tokio::test]

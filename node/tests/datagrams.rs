@@ -11,7 +11,7 @@ async fn heartbeats_are_datagrams() {
         cluster.until(connection, condition, |report| report.counters["transport_datagrams_received"] >= 100).await;
         let report = status(connection).await;
         let count = |name: &str| report.counters[name];
-        assert_eq!(count("transport_datagrams_on_stream"), 0, "every peer takes them");
+        assert_eq!(count("transport_datagrams_on_stream"), 0, "every peer accepts datagrams");
         assert_eq!(count("transport_datagrams_unexpected"), 0);
         // Heartbeats that were queued before the link was up went on its stream.
         let on_stream = count("heartbeats_received").saturating_sub(count("transport_datagrams_received"));

@@ -244,5 +244,8 @@ async fn a_full_disk_stops_the_node_with_a_message_and_loses_nothing_acknowledge
         assert!(get(&connection, key, Level::One).await.is_some(), "{key} was acknowledged and is lost");
     }
     let response = connection.request(&put("after", "v", Level::One), TIMEOUT).await.unwrap();
-    assert!(matches!(response, ClientResponse::Written { .. }), "with room again it serves again: {response:?}");
+    assert!(
+        matches!(response, ClientResponse::Written { .. }),
+        "the node serves again once space is free: {response:?}"
+    );
 }

@@ -383,7 +383,7 @@ impl Second {
             if let Some(status) = self.process.0.try_wait().unwrap() {
                 break status;
             }
-            assert!(Instant::now() < end, "it serves on:\n{}", self.log());
+            assert!(Instant::now() < end, "the node keeps serving:\n{}", self.log());
             tokio::time::sleep(Duration::from_millis(10)).await; // poll
         };
         assert_eq!(status.code(), Some(1), "{}", self.log());

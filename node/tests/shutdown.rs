@@ -98,7 +98,9 @@ async fn a_graceful_shutdown_leaves_no_request_indeterminate() {
                     while written < 100_000 {
                         match connection.request(&put(&format!("k{client}"), "v", Level::One), 4 * TIMEOUT).await {
                             Ok(ClientResponse::Written { .. }) => written += 1,
-                            Err(error @ RequestError::Unknown(_)) => panic!("in doubt after {written} writes: {error}"),
+                            Err(error @ RequestError::Unknown(_)) => {
+                                panic!("indeterminate after {written} writes: {error}")
+                            }
                             // The node is stopping. Keep sending requests until it exits.
                             Ok(ClientResponse::Failed(_)) => {}
                             Err(RequestError::NotSent(_)) if connection.is_closed() => return written,
@@ -106,7 +108,7 @@ async fn a_graceful_shutdown_leaves_no_request_indeterminate() {
                             other => panic!("{other:?}"),
                         }
                     }
-                    panic!("a node that was told to stop went on");
+                    panic!("the node kept running after the stop signal");
                 }));
             }
         }
@@ -120,7 +122,7 @@ async fn a_graceful_shutdown_leaves_no_request_indeterminate() {
 
         let ended = std::time::Instant::now();
         assert_eq!(cluster.wait_async(1).await.code(), Some(0), "{}", cluster.log(1));
-        assert!(ended.elapsed() < TIMEOUT, "nobody was left to wait for, and it took {:?}", ended.elapsed());
+        assert!(ended.elapsed() < TIMEOUT, "shutdown took {:?} with no client to wait for", ended.elapsed());
 
         // An idle client was notified too.
         let rejection = watched.request(&put("later", "v", Level::One), TIMEOUT).await.unwrap_err();

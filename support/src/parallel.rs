@@ -19,9 +19,9 @@ pub fn map<T: Sync, R: Send>(items: &[T], threads: u64, work: impl Fn(&T) -> R +
     let results: Vec<Mutex<Option<R>>> = items.iter().map(|_| Mutex::new(None)).collect();
     for_each_index(items.len(), threads, &|at| {
         let result = work(&items[at]);
-        *results[at].lock().expect("one thread has each place") = Some(result);
+        *results[at].lock().expect("each slot is filled by one thread") = Some(result);
     });
-    results.into_iter().map(|result| result.into_inner().ok().flatten().expect("all work is done")).collect()
+    results.into_iter().map(|result| result.into_inner().ok().flatten().expect("every item was processed")).collect()
 }
 
 /// Calls `work` for every index. It is not generic, so the threading code is compiled once.

@@ -124,7 +124,7 @@ mod tests {
         assert!(!svg.contains("<script") && !svg.contains(['\0', '\u{1b}']), "{svg}");
         // The attribute must contain no quote that could terminate it.
         let attribute =
-            svg.split("<text title=\"").nth(1).and_then(|rest| rest.split("\">").next()).expect("it is there");
+            svg.split("<text title=\"").nth(1).and_then(|rest| rest.split("\">").next()).expect("the value is present");
         assert!(attribute.ends_with("&amp; \u{fffd}[31m \u{fffd}") && !attribute.contains(['"', '<']), "{attribute}");
     }
 

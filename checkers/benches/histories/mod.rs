@@ -85,7 +85,7 @@ pub(crate) fn write_jsonl(
         };
         line.clear();
         event.write_json_line(&mut line);
-        out.write_all(&line).expect("it is written");
+        out.write_all(&line).expect("the history is written");
         index += 1;
 
         if kind == EventType::Info {
@@ -145,7 +145,7 @@ pub(crate) fn write_lagging_replicas_jsonl(operations: u64, keys: u64, clients: 
             };
             line.clear();
             event.write_json_line(&mut line);
-            out.write_all(&line).expect("it is written");
+            out.write_all(&line).expect("the history is written");
         }
     }
 }

@@ -21,7 +21,7 @@ pub(crate) fn cpu_seconds() -> f64 {
 /// Returns the peak memory of this process in megabytes.
 pub(crate) fn peak_mb() -> f64 {
     let status = fs::read_to_string("/proc/self/status").expect("this is Linux");
-    let line = status.lines().find_map(|line| line.strip_prefix("VmHWM:")).expect("the kernel says");
+    let line = status.lines().find_map(|line| line.strip_prefix("VmHWM:")).expect("the kernel reports peak memory");
     let kb: f64 = line.trim().trim_end_matches("kB").trim().parse().expect("a number");
     kb / 1e3
 }

@@ -198,7 +198,7 @@ impl HistoryBuilder {
             EventType::Ok => (Outcome::Ok, Some(event.time)),
             EventType::Fail => (Outcome::Fail, Some(event.time)),
             EventType::Info => (Outcome::Info, None),
-            EventType::Invoke => unreachable!("completions only"),
+            EventType::Invoke => unreachable!("the event is a completion"),
         };
         if event.node.is_some() {
             operation.node = event.node;

@@ -120,7 +120,7 @@ impl<'h> KeyHistory<'h> {
     /// Returns the source of the value that a successful operation read or wrote. A session is
     /// sequential, so it cannot read its own later write, even if the timestamps are equal.
     pub(crate) fn origin_for(&self, operation: &Operation, value: u64) -> Origin {
-        let done = operation.completed.expect("operations that are ok are complete");
+        let done = operation.completed.expect("successful operations are complete");
         match self.origin(value, done) {
             Origin::Written(at) => {
                 let write = self.operation(self.writes[at as usize]);
@@ -153,7 +153,7 @@ impl<'h> KeyHistory<'h> {
         let mut visibility: Vec<(u64, u32)> = self.writes.iter().map(acknowledged).collect();
         for read in &self.reads {
             let operation = self.operation(*read);
-            let seen = operation.completed.expect("reads that are ok are complete");
+            let seen = operation.completed.expect("successful reads are complete");
             if let Some(value) = operation.value
                 && let Origin::Written(at) = self.origin_for(operation, value)
                 && seen < visibility[at as usize].0

@@ -53,7 +53,7 @@ impl Lattice {
     /// green, and violated models are red.
     pub fn to_svg(&self) -> String {
         let position_of =
-            |model: &str| POSITIONS.iter().find(|(name, ..)| *name == model).expect("every model has a place");
+            |model: &str| POSITIONS.iter().find(|(name, ..)| *name == model).expect("every model has a position");
         let lowest = self.standings.iter().map(|standing| position_of(standing.model).2).fold(0.0, f64::max);
         let is_of_registers = self.standings.iter().any(|standing| standing.model == "linearizable");
         let family = if is_of_registers { "Register consistency models" } else { "Transaction isolation levels" };

@@ -123,7 +123,7 @@ pub(crate) fn confirm_by_search(history: &History, options: &CheckOptions, verdi
         }
         // A lack of observations after a write does not cast doubt on the order.
         Judgement::Unknown if found.reason() != Some(Reason::NothingToJudge) => {
-            let reason = found.reason().expect("what is unknown says why");
+            let reason = found.reason().expect("an unknown result has a reason");
             Verdict { explanation: Vec::new(), ..verdict }.unknown(reason, found.explanation.join(" "))
         }
         Judgement::Unknown | Judgement::Holds => verdict,
@@ -219,7 +219,7 @@ fn check_register_two_atomic(
 
             let failed = chosen.iter().copied().max_by_key(|at| (calls[*at].ended.unwrap_or(0), *at));
             let core = Core { needed: chosen, ..Core::default() };
-            ObjectResult::Violated { failed: failed.expect("what has no order is not nothing"), core }
+            ObjectResult::Violated { failed: failed.expect("a non-linearizable history is nonempty"), core }
         }
         TimingResult::Ambiguous => {
             // A linearizable register is also 2-atomic.
@@ -434,7 +434,9 @@ fn conclude<C>(
 /// A register starts as nil. Many systems start at 0 instead, so 0 is tried next if it is one of
 /// the register's values and no read of any key returned nil (`any_nil`).
 fn check_register(register: &Calls, any_nil: bool, budget: &Budget) -> (ObjectReport, Method) {
-    let Calls::Register { calls, values, tied_calls, versions } = register else { unreachable!("it is a register") };
+    let Calls::Register { calls, values, tied_calls, versions } = register else {
+        unreachable!("the object is a register")
+    };
     let tied_calls = tied_calls.as_ref();
     let evidence = count_observations(&CasRegister, calls) + count_observing_cas(calls);
     let zero = values.iter().position(|value| *value == Datum::Int(0)).filter(|_| !any_nil).map(|zero| zero as u32);
@@ -527,7 +529,7 @@ fn explain_timing_violation(
     budget: &Budget,
 ) -> ObjectResult {
     let completed = found.iter().copied().filter(|at| calls[*at].ended.is_some());
-    let failed = completed.max_by_key(|at| (calls[*at].ended, *at)).expect("what contradicts was over");
+    let failed = completed.max_by_key(|at| (calls[*at].ended, *at)).expect("a conflicting call has completed");
     let minimized = core(&CasRegister, &[initial], all_states, calls, failed, budget);
     if !minimized.is_cut_short || found.len() < 2 {
         return ObjectResult::Violated { failed, core: minimized };

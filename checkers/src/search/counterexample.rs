@@ -98,7 +98,7 @@ pub(crate) fn core<M: SequentialModel>(
     let model = Borrowed::new(model);
     let mut minimizer = Minimizer { model: &model, runs: 0, steps_left, budget, is_cut_short: false };
 
-    let end = calls[failed].ended.expect("what is impossible has ended");
+    let end = calls[failed].ended.expect("an impossible call has completed");
     // Calls that had not completed by then are indeterminate.
     let with_end = |call: &Called<M::Call>| call.ended.filter(|ended| *ended <= end);
     let mut prefix: Vec<IndexedCall<'_, M::Call>> = calls

@@ -198,7 +198,7 @@ pub(crate) fn objects_of_history(history: &History) -> Vec<Object> {
         values.push(None);
         values.sort_unstable();
         values.dedup();
-        let number = |value: Option<u64>| values.binary_search(&value).expect("every value is in") as u32;
+        let number = |value: Option<u64>| values.binary_search(&value).expect("every value was collected") as u32;
 
         let (mut calls, mut labels, mut sessions) = (Vec::new(), Vec::new(), Vec::new());
         let mut read: Vec<Option<u64>> = operations.iter().filter(|op| is_read(op)).map(|op| op.value).collect();
@@ -219,7 +219,7 @@ pub(crate) fn objects_of_history(history: &History) -> Vec<Object> {
                 Function::Read => format!("read {}", text::format_value(operation.value)),
                 Function::Write => format!("wrote {}", text::format_value(operation.value)),
                 Function::Delete => "deleted the key".to_owned(),
-                other => unreachable!("{} is of no register", other.as_str()),
+                other => unreachable!("{} is not a register operation", other.as_str()),
             };
             labels.push(OperationLabel {
                 index: operation.index,

@@ -68,7 +68,7 @@ impl TiedCalls {
             sort_keys.iter().flat_map(|(began, ended)| [Some(*began), *ended]).flatten().collect();
         all.sort_unstable();
         all.dedup();
-        let position_of = |moment: (u64, u64)| all.binary_search(&moment).expect("every moment is in") as u64;
+        let position_of = |moment: (u64, u64)| all.binary_search(&moment).expect("every time was collected") as u64;
         let separated = sort_keys.iter().map(|(began, ended)| (position_of(*began), ended.map(position_of))).collect();
         Some(TiedCalls { before, separated })
     }
@@ -239,7 +239,8 @@ impl<M: SequentialModel> ExhaustiveSearch<'_, M> {
                 chosen[at] = !has_no_order(&chosen);
             }
         }
-        let last = by_end.iter().rev().copied().find(|at| chosen[*at]).expect("what has no order has an end");
+        let last =
+            by_end.iter().rev().copied().find(|at| chosen[*at]).expect("a call that cannot be ordered has completed");
         (last, (0..self.calls.len()).filter(|at| chosen[*at] && self.calls[*at].ended.is_some()).collect())
     }
 }

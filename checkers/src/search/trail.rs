@@ -147,7 +147,7 @@ pub(crate) fn order<M: SequentialModel>(
             });
         }
         order.push(*call);
-        state = model.step(&state, taken).expect("what took effect in the search does so again");
+        state = model.step(&state, taken).expect("a call that the search applied can be replayed");
     }
 
     assert!(waiting.is_empty(), "the search explained a call that has no place in its order");

@@ -211,7 +211,7 @@ impl Lattice {
     /// Returns the result for a model.
     fn judgement_of(&self, model: &str) -> Judgement {
         let standing = self.standings.iter().find(|standing| standing.model == model);
-        standing.expect("every model is judged").judgement
+        standing.expect("every model is checked").judgement
     }
 
     /// Returns one verdict per model, in the order of [`Lattice::standings`]. An inferred verdict

@@ -116,7 +116,7 @@ pub(crate) fn build<E: Events>(
         notes: Vec::new(),
     };
     let case = Case { registers: Some(registers), ..Case::default() };
-    let mut verdict = uncertain_order::check_model(find("linearizable").expect("it is a model"), &case, options);
+    let mut verdict = uncertain_order::check_model(find("linearizable").expect("the model exists"), &case, options);
     if verdict.judgement != Judgement::Violated {
         return Ok(None);
     }

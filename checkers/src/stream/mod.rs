@@ -409,7 +409,7 @@ fn check_events<E: Events, S: AsRef<str>>(
 
             let case = Case { registers: Some(registers), ..Case::default() };
             for at in &wanted {
-                let checker = find(models[*at].as_ref()).expect("looked for above");
+                let checker = find(models[*at].as_ref()).expect("the models were validated above");
                 verdicts_by_part[*at].push(uncertain_order::check_model(checker, &case, options));
             }
         }
@@ -431,7 +431,7 @@ fn check_events<E: Events, S: AsRef<str>>(
         verdicts[at] = Some(explained.unwrap_or_else(|| too_large(model, &summary, memory_max)));
     }
 
-    let verdicts = verdicts.into_iter().map(|verdict| verdict.expect("each was judged")).collect();
+    let verdicts = verdicts.into_iter().map(|verdict| verdict.expect("every model was checked")).collect();
     Ok(JudgedFile { verdicts, notes: summary.notes, operations, passes, versions_max: summary.versions_max })
 }
 

@@ -442,7 +442,7 @@ mod tests {
     }
 
     fn is_linearizable(text: &[u8]) -> bool {
-        let registers = registers_from_jsonl(text).expect("a history");
+        let registers = registers_from_jsonl(text).expect("the history is valid");
         let graph = Graph::new(&registers);
         let zones = || zones_by_key(&registers, &graph.nodes, &graph.impossible);
         // The pass leaves a read that ends exactly when its write begins to the full models.

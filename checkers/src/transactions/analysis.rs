@@ -28,7 +28,7 @@ pub struct Analysis {
 impl Analysis {
     /// Returns the verdict of a level.
     pub fn level(&self, level: Level) -> &LevelVerdict {
-        let at = Level::ALL.iter().position(|other| *other == level).expect("all levels are there");
+        let at = Level::ALL.iter().position(|other| *other == level).expect("every level has a result");
         &self.levels[at]
     }
 
@@ -74,7 +74,8 @@ pub fn analyse(history: &TransactionHistory, options: &CheckOptions) -> Analysis
 /// Resolves unknown verdicts through the implications between levels. If anomalies are allowed,
 /// only violations propagate: a weaker level may report an allowed anomaly under another name.
 fn propagate_implications(levels: &mut [LevelVerdict], is_something_allowed: bool) {
-    let index_of = |level: Level| Level::ALL.iter().position(|other| *other == level).expect("all levels are there");
+    let index_of =
+        |level: Level| Level::ALL.iter().position(|other| *other == level).expect("every level has a result");
     // Weaker levels come first, so one pass in each direction is enough.
     for at in 0..levels.len() {
         let level = levels[at].level;

@@ -231,7 +231,7 @@ impl<'f> Order<'f> {
                 return Edge { from: before.node, to: node, family: membership.family };
             }
         }
-        panic!("a node that could not be removed has nothing before it");
+        panic!("a node that could not be removed has no predecessor");
     }
 
     /// The shortest cycle through `start` of at most `length_max` edges.

@@ -540,7 +540,7 @@ fn idle_key_does_not_change_the_verdict() {
     };
     let set = |of_second| check("set", &[add(1, 7, Ok), add(2, 8, of_second), read(1, &[7]), read(2, &[])]);
     assert_eq!(set(Info), (Judgement::Holds, Some(1.0)));
-    assert_eq!(set(Ok), (Judgement::Violated, None), "an acknowledged one is missed");
+    assert_eq!(set(Ok), (Judgement::Violated, None), "an acknowledged element is missing");
     assert_eq!(check("set", &[add(1, 7, Fail), add(2, 8, Fail), read(1, &[]), read(2, &[])]).0, Judgement::Unknown);
 
     let count = |read: Datum| {
@@ -549,10 +549,14 @@ fn idle_key_does_not_change_the_verdict() {
             &[add(1, 7, Ok), (1, "read", Datum::Nil, Datum::Int(7), Ok), (2, "read", Datum::Nil, read, Ok)],
         )
     };
-    assert_eq!(count(Datum::text("garbage")), (Judgement::Unknown, None), "what can't be read is not nothing");
+    assert_eq!(count(Datum::text("garbage")), (Judgement::Unknown, None), "a malformed key is not idle");
 
     let removed = [add(1, 7, Ok), remove(1, 7), read(1, &[])];
     let check_with_removal = |calls: &[_]| check("removals", &[&removed, calls].concat());
     assert_eq!(check_with_removal(&[add(2, 8, Ok), read(2, &[8])]), (Judgement::Holds, Some(1.0)));
-    assert_eq!(check_with_removal(&[add(2, 8, Ok), remove(2, 8)]), (Judgement::Unknown, None), "nobody looked");
+    assert_eq!(
+        check_with_removal(&[add(2, 8, Ok), remove(2, 8)]),
+        (Judgement::Unknown, None),
+        "the key was never read"
+    );
 }

@@ -169,7 +169,10 @@ fn verdicts_do_not_depend_on_the_form() {
     for (model, counts) in models.iter().zip(counts.take()) {
         println!("{model}: holds, violated, unknown: {counts:?}");
         let [holds, violated, _] = counts;
-        assert!(soak::is_quick() || holds > 25 && violated > 25, "{model} says hardly ever one of both: {counts:?}");
+        assert!(
+            soak::is_quick() || holds > 25 && violated > 25,
+            "{model} almost always gives the same verdict: {counts:?}"
+        );
     }
 }
 

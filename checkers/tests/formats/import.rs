@@ -385,7 +385,7 @@ fn operations_are_paired_as_jepsen_does() {
             "line 3: this record could complete any of 2 write operations in flight",
         ),
     ] {
-        let error = parse(text).operations().expect_err("a mistake").to_string();
+        let error = parse(text).operations().expect_err("the input is invalid").to_string();
         assert!(error.starts_with(problem), "{error}");
     }
 }

@@ -55,7 +55,7 @@ fn a_file_truncated_anywhere_is_readable() {
 
 #[track_caller]
 fn assert_refused(text: &str, problem: &str) {
-    let error = read_jsonl(text.as_bytes()).expect_err("a mistake").to_string();
+    let error = read_jsonl(text.as_bytes()).expect_err("the input is invalid").to_string();
     assert_eq!(error, problem);
 }
 

@@ -299,7 +299,7 @@ fn known_outcomes_decide_the_verdict() {
     let judgement = |text: &str| check_with(&known(text).unwrap(), "linearizable", &CheckOptions::default()).judgement;
 
     assert_eq!(judgement(""), Judgement::Holds);
-    assert_eq!(judgement("op 2 took effect"), Judgement::Holds, "it may have done so after the reads");
+    assert_eq!(judgement("op 2 took effect"), Judgement::Holds, "the write may have taken effect after the reads");
     assert_eq!(judgement("op 2 did not take effect\nop 10 took effect"), Judgement::Holds);
     assert_eq!(judgement("# from the log\nop 6 took effect"), Judgement::Violated);
 

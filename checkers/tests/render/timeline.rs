@@ -7,7 +7,7 @@ use hearsay_checkers::{Case, CheckOptions, FaultWindow, Judgement, Verdict, dsl,
 fn check_and_render(name: &str, case: &Case, models: &[&str]) -> (Verdict, String) {
     let verdicts = judge(case, models, &CheckOptions::default()).expect("the models are known");
     let svg = verdicts_svg(case, &verdicts, &CheckOptions::default()).expect("there are operations");
-    std::fs::write(format!("{}/{name}.svg", env!("CARGO_TARGET_TMPDIR")), &svg).expect("the folder is there");
+    std::fs::write(format!("{}/{name}.svg", env!("CARGO_TARGET_TMPDIR")), &svg).expect("the directory exists");
     for tag in ["svg", "g", "text", "rect", "path", "title"] {
         assert_eq!(svg.matches(&format!("<{tag}")).count(), svg.matches(&format!("</{tag}>")).count(), "{name}: {tag}");
     }
@@ -15,7 +15,7 @@ fn check_and_render(name: &str, case: &Case, models: &[&str]) -> (Verdict, Strin
 }
 
 fn recorded(text: &str) -> Case {
-    let recording = read_recording(text.as_bytes(), &ImportOptions::default()).expect("it is a history");
+    let recording = read_recording(text.as_bytes(), &ImportOptions::default()).expect("the history is valid");
     Case { recording: Some(recording), ..Case::default() }
 }
 
@@ -125,7 +125,7 @@ fn transactions_have_their_cycle_above_their_timeline() {
 fn imported_histories_are_rendered() {
     for name in ["good-etcd_002.log", "bad-etcd_000.log", "bad-set-full.edn", "good-counter.edn", "bad-kv-c01.txt"] {
         let file = format!("{}/tests/foreign/{name}", env!("CARGO_MANIFEST_DIR"));
-        let case = recorded(&std::fs::read_to_string(&file).expect("the file is there"));
+        let case = recorded(&std::fs::read_to_string(&file).expect("the file exists"));
         let models = hearsay_checkers::models_of(&case);
         let (_, svg) = check_and_render(name, &case, &models);
         assert!(svg.matches("rx=\"3\"").count() > 1 && svg.len() < 100_000, "{name}: {svg}");

@@ -82,7 +82,7 @@ fn recording(steps: &[Step]) -> Recording {
             .map(|(at, _)| *at)
             .collect();
         for process in ending {
-            end(&open.remove(&process).expect("it is open").0, &mut records);
+            end(&open.remove(&process).expect("the operation is in flight").0, &mut records);
         }
 
         if step.kind == EventType::Info {
@@ -102,7 +102,7 @@ fn recording(steps: &[Step]) -> Recording {
 
 /// Decides linearizability by trying every order.
 fn has_order(recording: &Recording) -> bool {
-    let operations = recording.operations().expect("it was made well").all;
+    let operations = recording.operations().expect("the generated history is valid").all;
     let mut open = vec![(0_u32, Anything.initial())];
     let mut seen = BTreeSet::new();
     while let Some((done, state)) = open.pop() {
@@ -127,7 +127,7 @@ fn has_order(recording: &Recording) -> bool {
 
 /// Validates a linearization, and returns true if it omits no completed operation.
 fn explains(recording: &Recording, found: &Linearization) -> bool {
-    let operations = recording.operations().expect("it was made well").all;
+    let operations = recording.operations().expect("the generated history is valid").all;
     let by_index: BTreeMap<OpIndex, _> = operations.iter().map(|operation| (operation.index(), operation)).collect();
     let mut state = Anything.initial();
     for (at, index) in found.order.iter().enumerate() {
@@ -135,7 +135,7 @@ fn explains(recording: &Recording, found: &Linearization) -> bool {
         for before in &found.order[..at] {
             assert!(operation.ended.is_none_or(|ended| ended > by_index[before].began), "{found:?} breaks real time");
         }
-        state = Anything.step(&state, &Call::of(operation)).expect("each operation returned what it could");
+        state = Anything.step(&state, &Call::of(operation)).expect("each operation returned a valid result");
     }
     let completed = operations.iter().filter(|operation| operation.ended.is_some());
     let places: Vec<usize> = completed
@@ -180,7 +180,7 @@ fn compare(functions: &'static [&'static str], unique: bool, find: impl Fn(&Case
     let outcome = runner.run(&steps(functions, unique), |steps| {
         let recording = recording(&steps);
         let case = Case { recording: Some(recording), ..Case::default() };
-        let recording = case.recording.as_ref().expect("it was put in");
+        let recording = case.recording.as_ref().expect("the case has a recording");
         let found = find(&case);
         prop_assert_eq!(found.len(), 1);
         let has_order = has_order(recording);
@@ -256,7 +256,7 @@ fn busy(clients: u64, operations: u64, mut next: impl FnMut(u64, u64) -> (&'stat
                 let result = if matches!(&*call.f, "write" | "push" | "enqueue" | "add") {
                     &call.argument
                 } else {
-                    call.result.as_ref().expect("it is done")
+                    call.result.as_ref().expect("the operation has completed")
                 };
                 records.push(Record::new(EventType::Ok, process, &call.f, result.clone()));
                 in_flight[client as usize] = None;

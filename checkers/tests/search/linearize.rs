@@ -253,7 +253,7 @@ fn delta_is_the_smallest_shift_that_makes_a_register_linearizable() {
                     *value = written;
                 }
                 RegisterCall::Read(value) => *value = written.saturating_sub(*value),
-                RegisterCall::CompareAndSet(..) => unreachable!("not made here"),
+                RegisterCall::CompareAndSet(..) => unreachable!("the test does not generate this call"),
             }
         }
         calls.retain(|call| call.ended.is_some() || call.call != RegisterCall::Read(0));
@@ -339,8 +339,8 @@ fn external_histories_get_their_labeled_verdicts() {
         let expected = if name.starts_with("good") { Judgement::Holds } else { Judgement::Violated };
         println!("{name}: {} {:#?}", verdict.judgement, verdict.explanation);
         assert_eq!(verdict.judgement, expected, "{name}: {verdict:#?}");
-        assert!(verdict.operations.len() <= 9, "a handful: {verdict:#?}");
+        assert!(verdict.operations.len() <= 9, "the counterexample is small: {verdict:#?}");
         checked += 1;
     }
-    assert!(checked >= 10, "{checked} histories judged");
+    assert!(checked >= 10, "{checked} histories checked");
 }

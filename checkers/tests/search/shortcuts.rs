@@ -442,7 +442,7 @@ fn larger_states_cause_more_frequent_deadline_checks() {
         let ended = linearize(&Counting(steps), &["".into()], &calls, Limits { budget: &budget });
         assert!(matches!(&ended, Ended::Unknown(why) if why.contains("reached its time limit")), "{ended:?}");
         let longest = longest.load(Ordering::Relaxed);
-        assert!((1..=steps_max).contains(&longest), "{longest} steps without a question, {letters} letters each");
+        assert!((1..=steps_max).contains(&longest), "{longest} steps without a deadline check, {letters} letters each");
     }
 }
 

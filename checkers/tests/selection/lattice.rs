@@ -104,5 +104,5 @@ fn a_timeline_shows_only_the_cited_operations_and_their_neighbors() {
     // Save the diagram for inspection.
     std::fs::write(concat!(env!("CARGO_TARGET_TMPDIR"), "/timeline.svg"), svg).unwrap();
     let nothing = judge(&case, &["availability"], &CheckOptions::default()).unwrap().remove(0);
-    assert!(timeline_svg(&case, &nothing).is_none(), "a verdict that names nothing has no picture");
+    assert!(timeline_svg(&case, &nothing).is_none(), "a verdict that cites no operation has no diagram");
 }

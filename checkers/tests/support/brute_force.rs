@@ -39,7 +39,7 @@ pub fn has_order<S: Clone + Ord>(
     }
     let happened: Vec<&RecordedOperation<'_>> =
         operations.iter().filter(|operation| operation.outcome != Outcome::Fail).collect();
-    assert!(happened.len() < 32, "too many to try");
+    assert!(happened.len() < 32, "too many operations for brute force");
     search(&happened, 0, &initial, step, &mut BTreeSet::new())
 }
 

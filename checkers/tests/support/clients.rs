@@ -75,7 +75,7 @@ pub(crate) fn text(history: &History) -> String {
             Function::Read => "r",
             Function::Write => "w",
             Function::Delete => "d",
-            other => unreachable!("{other:?} is of no register"),
+            other => unreachable!("{other:?} is not a register operation"),
         };
         let value = op.value.map_or("null".to_owned(), |value| value.to_string());
         let end = op.completed.map_or(String::new(), |end| end.to_string());

@@ -115,7 +115,7 @@ fn planted_anomalies_are_found() {
         "a read misses all but the oldest element",
         |txns, seed| {
             let (at, position) = some_read(txns, seed);
-            let Op::Read(_, read) = &mut txns[at].ops[position] else { unreachable!("it is a read") };
+            let Op::Read(_, read) = &mut txns[at].ops[position] else { unreachable!("the operation is a read") };
             read.truncate(1);
         },
         &[
@@ -134,7 +134,7 @@ fn planted_anomalies_are_found() {
         "a read has two elements in the wrong order",
         |txns, seed| {
             let (at, position) = some_read(txns, seed);
-            let Op::Read(_, read) = &mut txns[at].ops[position] else { unreachable!("it is a read") };
+            let Op::Read(_, read) = &mut txns[at].ops[position] else { unreachable!("the operation is a read") };
             let last = read.len() - 1;
             read.swap(last, last - 1);
         },
@@ -152,7 +152,7 @@ fn planted_anomalies_are_found() {
         "an element is read twice",
         |txns, seed| {
             let (at, position) = some_read(txns, seed);
-            let Op::Read(_, read) = &mut txns[at].ops[position] else { unreachable!("it is a read") };
+            let Op::Read(_, read) = &mut txns[at].ops[position] else { unreachable!("the operation is a read") };
             read.push(read[0]);
         },
         &[Anomaly::DuplicateElements],
@@ -163,7 +163,7 @@ fn planted_anomalies_are_found() {
         "a read returns what nobody wrote",
         |txns, seed| {
             let (at, position) = some_read(txns, seed);
-            let Op::Read(_, read) = &mut txns[at].ops[position] else { unreachable!("it is a read") };
+            let Op::Read(_, read) = &mut txns[at].ops[position] else { unreachable!("the operation is a read") };
             read.push(1_000_000);
         },
         &[Anomaly::GarbageRead],
@@ -174,7 +174,7 @@ fn planted_anomalies_are_found() {
         "whoever wrote what was read is said to be aborted",
         |txns, seed| {
             let (at, position) = some_read(txns, seed);
-            let Op::Read(key, read) = &txns[at].ops[position] else { unreachable!("it is a read") };
+            let Op::Read(key, read) = &txns[at].ops[position] else { unreachable!("the operation is a read") };
             let (key, last) = (*key, *read.last().unwrap());
             let wrote = |op: &Op| matches!(op, Op::Write(written_key, value) if (*written_key, *value) == (key, last));
             let writer = txns.iter_mut().find(|txn| txn.ops.iter().any(wrote)).unwrap();
@@ -188,7 +188,7 @@ fn planted_anomalies_are_found() {
         "a write is left out of its transaction",
         |txns, seed| {
             let (at, position) = some_read(txns, seed);
-            let Op::Read(key, read) = &txns[at].ops[position] else { unreachable!("it is a read") };
+            let Op::Read(key, read) = &txns[at].ops[position] else { unreachable!("the operation is a read") };
             let (key, last) = (*key, *read.last().unwrap());
             for txn in txns.iter_mut() {
                 txn.ops

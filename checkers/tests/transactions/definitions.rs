@@ -365,7 +365,7 @@ impl SmallHistory {
     fn lists_fit(&self, order: &[usize], sources: &[Vec<(usize, usize, Option<usize>)>]) -> bool {
         (0..self.txns.len()).all(|at| {
             sources[at].iter().filter(|(_, key, _)| self.lists[*key]).all(|(position, key, from)| {
-                let Op::Read(_, read) = &self.txns[at].ops[*position] else { unreachable!("sources are of reads") };
+                let Op::Read(_, read) = &self.txns[at].ops[*position] else { unreachable!("only reads have sources") };
                 let mut expected = Vec::new();
                 if let Some(from) = from {
                     let until = order.iter().position(|other| other == from).unwrap();
@@ -508,7 +508,7 @@ impl SmallHistory {
         let serial = |order| self.serial(order, &mut Vec::new(), &empty);
         let snapshots = |order, exclusive| self.snapshots(order, exclusive, &mut Vec::new(), &mut Vec::new(), &empty);
         match level {
-            Level::ReadUncommitted => unreachable!("not judged here"),
+            Level::ReadUncommitted => unreachable!("the reference does not check this level"),
             Level::ReadCommitted | Level::ReadAtomic => self.axioms(false, level),
             Level::SessionReadCommitted | Level::SessionReadAtomic | Level::Causal => self.axioms(true, level),
             Level::ConsistentView => self.one_rw(Order::Free),
@@ -618,7 +618,7 @@ fn changed(mut small: SmallHistory, change: Change, raws: &[Raw]) -> SmallHistor
                 for at in 0..txn.ops.len() {
                     let Op::Read(key, _) = txn.ops[at] else { continue };
                     let own = own_writes(&txn.ops[..at], key);
-                    let Op::Read(_, read) = &mut txn.ops[at] else { unreachable!("it was one") };
+                    let Op::Read(_, read) = &mut txn.ops[at] else { unreachable!("the operation is a read") };
                     if raw.ops[at].2 % 2 == 0 && !own.is_empty() && lists[key] && read.ends_with(&own) {
                         read.truncate(read.len() - own.len());
                     }

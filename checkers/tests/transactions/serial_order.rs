@@ -44,9 +44,9 @@ fn execute(txns: &[Txn], order: &[OpIndex], lists: bool) {
         }
     }
     let placed: BTreeSet<&OpIndex> = order.iter().collect();
-    assert_eq!(placed.len(), order.len(), "each transaction stands there once");
+    assert_eq!(placed.len(), order.len(), "each transaction appears once");
     for (index, txn) in by_index {
-        assert!(txn.outcome != Outcome::Ok || placed.contains(&index), "{index:?} completed and has no place");
+        assert!(txn.outcome != Outcome::Ok || placed.contains(&index), "{index:?} completed but is not in the order");
     }
 }
 
@@ -74,7 +74,7 @@ fn serial_order_explains_every_read() {
                 let found = order(&case, level);
                 assert_eq!((&found.key, found.left_out.as_slice()), (&None, &[][..]));
                 execute(&txns, &found.order, lists);
-                assert_eq!(order(&case, level), found, "the same each time");
+                assert_eq!(order(&case, level), found, "the order is deterministic");
 
                 if level == "strict-serializable" {
                     let spans: BTreeMap<OpIndex, &Txn> = txns.iter().map(|txn| (OpIndex(txn.invoked), txn)).collect();
@@ -82,7 +82,10 @@ fn serial_order_explains_every_read() {
                         let began = |earlier: &OpIndex| spans[earlier].invoked;
                         let latest = found.order[..at].iter().map(began).max().unwrap_or_default();
                         let later = spans[later];
-                        assert!(later.outcome != Outcome::Ok || later.completed >= latest, "it keeps real time");
+                        assert!(
+                            later.outcome != Outcome::Ok || later.completed >= latest,
+                            "the order respects real time"
+                        );
                     }
                 }
             }
@@ -101,7 +104,11 @@ fn serial_order_uses_record_indices() {
     for level in LEVELS {
         assert_eq!(order(&case, level).order, [OpIndex(8), OpIndex(7)], "{level}");
     }
-    assert_eq!(linearizations(&case, "snapshot-isolation", &CheckOptions::default()), [], "no one order is asked for");
+    assert_eq!(
+        linearizations(&case, "snapshot-isolation", &CheckOptions::default()),
+        [],
+        "the level requires no total order"
+    );
 }
 
 #[test]

@@ -53,7 +53,7 @@ fn every_required_model_and_golden_file_has_a_checker() {
     for entry in std::fs::read_dir(Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/golden")).unwrap() {
         let path = entry.unwrap().path();
         let name = path.file_stem().unwrap().to_str().unwrap();
-        assert!(known.contains(&name), "{} is of no checker", path.display());
+        assert!(known.contains(&name), "{} belongs to no checker", path.display());
     }
     let mut once = known.clone();
     once.sort_unstable();
@@ -67,8 +67,8 @@ fn every_checker_matches_its_golden_file() {
     for checker in checkers() {
         let is_sentence = |text: &str| text.len() > 20 && text.ends_with('.');
         let is_source = |text: &str| text.contains("Jepsen") || text.contains("19") || text.contains("20");
-        assert!(is_sentence(checker.meaning), "{}: `{}` is no definition", checker.name, checker.meaning);
-        assert!(is_source(checker.source), "{}: `{}` is no source", checker.name, checker.source);
+        assert!(is_sentence(checker.meaning), "{}: `{}` is not a definition", checker.name, checker.meaning);
+        assert!(is_source(checker.source), "{}: `{}` is not a source", checker.name, checker.source);
         let path = directory.join(checker.name).with_extension("txt");
         let expected = std::fs::read_to_string(&path).unwrap_or_else(|error| panic!("{}: {error}", path.display()));
         for judgement in ["=> holds", "=> violated", "=> unknown"] {

@@ -83,7 +83,7 @@ fn the_reason_does_not_depend_on_the_explanation() {
     let verdicts = judge(&case, &models, &CheckOptions::default()).unwrap();
     let with_explanation =
         |verdict: &Verdict, lines: &[String]| Verdict { explanation: lines.to_vec(), ..verdict.clone() };
-    let [nothing, not_observed] = &verdicts[..] else { unreachable!("two were asked for") };
+    let [nothing, not_observed] = &verdicts[..] else { unreachable!("two models were requested") };
     assert!(has_nothing_to_judge(&with_explanation(nothing, &not_observed.explanation)));
     assert!(!has_nothing_to_judge(&with_explanation(not_observed, &nothing.explanation)));
     let stored = serde_json::to_string(nothing).unwrap();

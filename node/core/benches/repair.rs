@@ -160,7 +160,7 @@ fn merkle(keys: usize) {
     let stopwatch = Stopwatch::now();
     for key in &single {
         assert!(table.merge(key.clone(), version(3)));
-        let range = table.owned_range(key).expect("both nodes own all");
+        let range = table.owned_range(key).expect("both nodes own every key");
         table.node_hash(range, 0, 0);
     }
     let root_us = average_us(&stopwatch, single.len());
@@ -193,12 +193,12 @@ fn merkle(keys: usize) {
             let wire = |message: SyncMessage, bytes: &mut usize| {
                 let frame = codec::encode(&PeerMessage::Sync(message));
                 *bytes += frame.len();
-                match codec::decode(&frame).expect("an own frame") {
+                match codec::decode(&frame).expect("a locally encoded frame decodes") {
                     PeerMessage::Sync(message) => message,
-                    _ => unreachable!("a sync message went in"),
+                    _ => unreachable!("the frame holds a sync message"),
                 }
             };
-            let message_to_b = wire(mine.sent.pop().expect("a session asks"), &mut bytes);
+            let message_to_b = wire(mine.sent.pop().expect("the session sends a request"), &mut bytes);
             if let SyncMessage::Leaves { pages, .. } = &message_to_b {
                 compared += pages.iter().map(|page| page.entries.len()).sum::<usize>();
             }
@@ -243,7 +243,7 @@ fn exchange(a: &mut Node, b: &mut Node) -> (usize, usize) {
     let wire = |message: ExchangeMessage, bytes: &mut usize| -> ExchangeMessage {
         let frame = codec::encode(&message);
         *bytes += frame.len();
-        codec::decode(&frame).expect("an own frame")
+        codec::decode(&frame).expect("a locally encoded frame decodes")
     };
     let mut request = a.exchanges.start(Time(0), B, &a.store);
     while let Some(message_to_b) = request {

@@ -179,7 +179,7 @@ mod tests {
             counters: [("ring_awaits_n2".to_owned(), 1)].into(),
             overlay: None,
         };
-        assert_eq!(describe_blocked_handover(&status), "", "n2 is there, and nobody waits for the others");
+        assert_eq!(describe_blocked_handover(&status), "", "n2 is up, and the other nodes are not awaited");
         status.counters.insert("ring_awaits_n3".to_owned(), 1);
         assert_eq!(
             describe_blocked_handover(&status),

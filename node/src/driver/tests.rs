@@ -146,7 +146,10 @@ async fn responses_wait_for_the_disk_and_keep_their_order() {
     let mut second = [rig.ask(put("b")).await, rig.ask(put("c")).await];
     rig.settle().await;
     assert!(first.try_recv().is_err(), "the write is not durable");
-    assert!(later.iter_mut().all(|read| read.try_recv().is_err()), "what it would show is not durable");
+    assert!(
+        later.iter_mut().all(|read| read.try_recv().is_err()),
+        "the response would expose data that is not durable"
+    );
 
     rig.disk.send(true).unwrap();
     assert_eq!(rig.until_group().await, 2, "both later writes go in one commit");
@@ -186,7 +189,10 @@ async fn a_slow_disk_causes_backpressure_but_no_failures() {
         let (answer, answered) = oneshot::channel();
         permit.unwrap().send(Arrival::Request { request: get("a"), responder: Responder::Test(answer) });
         answers.push(answered);
-        assert!(answers.len() <= UNRELEASED_MAX + TURN_MAX + INBOX_MAX + 1, "the intake has a bound");
+        assert!(
+            answers.len() <= UNRELEASED_MAX + TURN_MAX + INBOX_MAX + 1,
+            "the driver accepts a bounded number of requests"
+        );
     }
     assert!(answers.len() >= UNRELEASED_MAX);
     assert!(rig.counters.store_backpressure.count() > 0);

@@ -55,7 +55,7 @@ fn the_next_group_accumulates_during_a_commit() {
     let later = gated.append(4);
     assert!(!gated.committer.is_durable(first));
     gated.allow.send(true).unwrap();
-    assert_eq!(gated.begun.recv(), Ok(4), "all that gathered during the first commit goes into the second");
+    assert_eq!(gated.begun.recv(), Ok(4), "batches queued during the first commit go into the second");
     runtime().block_on(gated.committer.progress());
     assert!(gated.committer.is_durable(first));
     assert!(!gated.committer.is_durable(later[0]));
@@ -131,7 +131,7 @@ impl Paired {
         let state = lock(&self.0.0);
         let within = Duration::from_secs(60);
         let (state, _) = self.0.1.wait_timeout_while(state, within, |state| wanted(state).is_none()).unwrap();
-        wanted(&state).expect("it never came")
+        wanted(&state).expect("timed out waiting for the condition")
     }
 
     /// Waits for the write with this index to start, and returns its entry in `begun`.
@@ -152,10 +152,10 @@ fn two_groups_in_flight_become_durable_in_order() {
     let first = append(&mut committer, 3);
     assert_eq!(disk.begun(0), (5, 5, 3));
     let second = append(&mut committer, 2);
-    assert_eq!(disk.begun(1), (6, 5, 2), "it knows that the one before is not durable yet");
+    assert_eq!(disk.begun(1), (6, 5, 2), "the group records that its predecessor is not durable");
     let third = append(&mut committer, 1);
     disk.finish(6, true);
-    assert_eq!(disk.until(|state| state.durable_end.first().copied()), 5, "nothing is durable with all before it");
+    assert_eq!(disk.until(|state| state.durable_end.first().copied()), 5, "no prefix of the groups is durable");
     assert!(!committer.is_durable(first) && !committer.is_durable(second));
     assert_eq!(lock(&disk.0.0).begun.len(), 2, "the third waits for the first, though the second is done");
     disk.finish(5, true);
@@ -194,7 +194,7 @@ fn groups_after_a_failed_group_never_become_durable() {
     disk.finish(5, false);
     assert!(committer.finish().is_err());
     assert!([first, second, third].iter().all(|ticket| !committer.is_durable(*ticket)));
-    assert_eq!(lock(&disk.0.0).begun.len(), 2, "no group was begun behind the failed one");
+    assert_eq!(lock(&disk.0.0).begun.len(), 2, "no group started after the failed group");
 }
 
 #[test]

@@ -66,8 +66,9 @@ impl Group {
 
 /// Appends the encoding of a change to `to`.
 pub(crate) fn encode((key, value): Change<'_>, to: &mut Vec<u8>) {
-    let length =
-        |bytes: &[u8]| u32::try_from(bytes.len()).ok().filter(|length| *length < DELETION).expect("below 4 GiB");
+    let length = |bytes: &[u8]| {
+        u32::try_from(bytes.len()).ok().filter(|length| *length < DELETION).expect("the length is below 4 GiB")
+    };
     let value_bytes = value.unwrap_or_default();
     to.reserve(8 + key.len() + value_bytes.len());
     to.extend_from_slice(&length(key).to_le_bytes());

@@ -57,7 +57,7 @@ impl Journal {
     /// # Errors
     /// Returns an error if I/O fails or the file is corrupted.
     pub(crate) fn open(path: &Path, segment: u64, record_bytes_max: usize) -> Result<Journal> {
-        let record_bytes_max = u32::try_from(record_bytes_max).expect("far below 4 GiB");
+        let record_bytes_max = u32::try_from(record_bytes_max).expect("the length is far below 4 GiB");
         let config = WalConfig::new().with_max_record_size(record_bytes_max).with_open_policy(OpenPolicy::Strict);
         let file = Arc::new(File::options().read(true).write(true).create(true).truncate(false).open(path)?);
         let mut header = [0; LOG_OFFSET];
@@ -137,7 +137,7 @@ impl Journal {
     /// Returns the size of the current segment in bytes.
     #[cfg(test)]
     pub(crate) fn bytes(&self) -> usize {
-        usize::try_from(self.wal.len()).expect("the store keeps it small")
+        usize::try_from(self.wal.len()).expect("the store limits the journal size")
     }
 }
 

@@ -131,7 +131,7 @@ fn batches_are_recovered_in_order() {
     drop(store);
     let without_journals = closed.journals.clone().map(|journal| journal[..LOG_OFFSET].to_vec());
     let table_alone = Stored { journals: without_journals, ..closed };
-    assert_eq!(table_alone.open().unwrap().entries, expected, "a store that was closed has all in its table");
+    assert_eq!(table_alone.open().unwrap().entries, expected, "a closed store has all its data in the table");
 }
 
 fn batch() -> impl Strategy<Value = WriteBatch> {
@@ -190,7 +190,7 @@ fn a_store_in_use_is_rejected_and_left_untouched() {
     assert!(error.to_string().contains("another process"), "{error}");
     assert!(!store.is_checkpointed());
     let recovered = Stored::read_from(directory.path()).open().unwrap();
-    assert_eq!(recovered.entries, [("key".into(), "2".into())], "the journals of the one that has it are not touched");
+    assert_eq!(recovered.entries, [("key".into(), "2".into())], "the journals of the open store are untouched");
 }
 
 /// A store with 50 keys spread over the table and two segments, after a close and after a kill.
@@ -230,7 +230,7 @@ fn specimen() -> Specimen {
     let but_last = before.open().unwrap();
     assert_ne!(but_last.entries, complete.entries);
     assert!(ends.iter().all(|end| 1_000 < *end) && begin < end);
-    assert!(end + 500 < killed.journals[3].len(), "there is something of an earlier segment behind it");
+    assert!(end + 500 < killed.journals[3].len(), "data of an earlier segment follows");
     let [.., before] = before.journals;
     Specimen { closed, killed, complete, but_last, before, last: begin..end, ends }
 }
@@ -419,7 +419,7 @@ fn checkpointed_groups_are_invisible_to_later_segments() {
         assert_eq!(entries[..expected.len()], expected);
     }
     let [.., second, third] = Stored::read_from(directory.path()).journals;
-    assert!(second != journals[2] && third != journals[3], "it is the same pair");
+    assert!(second != journals[2] && third != journals[3], "the same pair of journals is reused");
 }
 
 /// A segment must not be overwritten before it is durable in the table.
@@ -453,15 +453,15 @@ fn writers_wait_for_the_checkpoint_of_the_previous_segment() {
 
         let begun = std::time::Instant::now();
         while counters.store_fold_waits.count() == 0 {
-            assert!(begun.elapsed().as_secs() < 60, "it does not wait");
+            assert!(begun.elapsed().as_secs() < 60, "the writer did not wait");
             std::thread::yield_now();
         }
 
         let waits = is_placed.recv_timeout(std::time::Duration::from_millis(100)).is_err();
         let entries = Stored::read_from(directory.path()).open().unwrap().entries;
         drop(held);
-        assert!(waits, "it was placed over groups that the table does not have");
-        assert_eq!(entries.len() as u64, written, "all are in the journals");
+        assert!(waits, "a group overwrote groups that were not checkpointed");
+        assert_eq!(entries.len() as u64, written, "all groups are in the journals");
     });
 
     store.note_durable(written + 1);
@@ -477,7 +477,11 @@ fn a_journal_with_a_group_missing_or_without_its_table_is_refused() {
         // Each record is 64 bytes, like the mask, so records stay valid when one is removed.
         apply(&store, &[put("key", &format!("{number:029}"))]);
     }
-    assert_eq!(store.ends(), [0, 0, 3, 3].map(|records| LOG_OFFSET + 64 * records), "the first makes the table");
+    assert_eq!(
+        store.ends(),
+        [0, 0, 3, 3].map(|records| LOG_OFFSET + 64 * records),
+        "the first group creates the table"
+    );
     let files = Stored::read_from(directory.path());
 
     for index in [2, 3] {

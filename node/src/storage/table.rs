@@ -127,7 +127,7 @@ pub(crate) fn yield_cpu() {
 
 fn checksum(encoded: &[u8]) -> Checksum {
     let hash = blake3::hash(encoded);
-    let (first, _) = hash.as_bytes().split_first_chunk().expect("a hash is longer");
+    let (first, _) = hash.as_bytes().split_first_chunk().expect("the hash is longer than the checksum");
     Checksum::from_le_bytes(*first)
 }
 

@@ -63,7 +63,7 @@ fn a_probe_distinguishes_a_live_process_from_a_dead_one() {
         assert!(silent);
 
         incumbent.connection.close(code::STOPPING, b"");
-        assert!(!responds_to_probe(&incumbent).await, "a closed one is not asked");
+        assert!(!responds_to_probe(&incumbent).await, "a closed connection is not probed");
         held
     });
 }
@@ -105,11 +105,7 @@ fn datagrams_are_sent_only_if_the_peer_supports_them_and_they_fit() {
         assert!((8..100).contains(&waiting), "{waiting} wait");
         assert_eq!(LinkConnection::send_datagram(&local, &[0; 1_000]), Datagram::Full);
         local.close(code::STOPPING, b"");
-        assert_eq!(
-            LinkConnection::send_datagram(&local, &heartbeat),
-            Datagram::Unfit,
-            "to be counted with what is lost"
-        );
+        assert_eq!(LinkConnection::send_datagram(&local, &heartbeat), Datagram::Unfit, "the message counts as lost");
 
         let mut without = quinn::TransportConfig::default();
         without.datagram_receive_buffer_size(None);

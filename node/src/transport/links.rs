@@ -275,7 +275,7 @@ impl<C: Clone + LinkConnection> Links<C> {
         match verdict {
             links::Verdict::Contested { connection: link, from } => {
                 let queues = Arc::clone(peer.queues());
-                let connection = peer.connection.clone().expect("what is linked has a connection");
+                let connection = peer.connection.clone().expect("a linked peer has a connection");
                 return (Verdict::Contested(Incumbent { link, from, connection, queues }), changes);
             }
             links::Verdict::Duplicate { probe } => {
@@ -288,7 +288,7 @@ impl<C: Clone + LinkConnection> Links<C> {
             }
             links::Verdict::Link { former } => {
                 if former.is_some() {
-                    let former = peer.unlink(&self.counters).expect("what was linked has a connection");
+                    let former = peer.unlink(&self.counters).expect("a previously linked peer has a connection");
                     former.close(code::REPLACED, b"replaced by a newer connection between these nodes");
                     changes.push((id, Link::Down));
                 }

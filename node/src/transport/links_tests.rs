@@ -84,7 +84,7 @@ fn lossy_frames_use_datagrams_if_possible_and_the_stream_otherwise() {
     let mut links = links(1);
     let now = Instant::now();
     let control = |links: &mut Links<Fake>, frame: &[u8]| links.send_lossy(now, NodeId(2), Lane::Control, frame);
-    let order = control(&mut links, b"first").expect("without a link it dials");
+    let order = control(&mut links, b"first").expect("sending without a link starts a dial");
     assert_eq!(control(&mut links, b"second"), None);
     let (verdict, _) = links.offer(an_offer(2, 7, Some(order.dial)));
     let Verdict::Link(_, queues) = verdict else { panic!("refused") };
@@ -92,7 +92,11 @@ fn lossy_frames_use_datagrams_if_possible_and_the_stream_otherwise() {
     for frame in [b"short".as_slice(), b"full", b"too long for it", b"short"] {
         assert_eq!(control(&mut links, frame), None);
     }
-    assert_eq!(queues.iter().map(LaneQueue::clear).collect::<Vec<_>>(), [1, 0, 0], "only what no datagram holds");
+    assert_eq!(
+        queues.iter().map(LaneQueue::clear).collect::<Vec<_>>(),
+        [1, 0, 0],
+        "only frames too large for a datagram use the stream"
+    );
     let Counters { transport_datagrams_sent: sent, transport_datagrams_dropped: dropped, .. } = &*links.counters;
     assert_eq!((sent.count(), dropped.count(), links.counters.transport_datagrams_on_stream.count()), (2, 1, 1));
 }
@@ -129,10 +133,10 @@ fn an_unneeded_link_closes_silently_and_is_redialed_on_use() {
     let first = dial(&mut links, now, 2);
     links.hang_up(NodeId(2));
     let (link, changes, connection) = offer(&mut links, 2, 7, Some(first));
-    assert_eq!(changes, [UP], "a dial under way is not given up");
+    assert_eq!(changes, [UP], "a dial in progress is not canceled");
     links.hang_up(NodeId(2));
     assert!(connection.0.load(Ordering::Relaxed));
-    let link = link.expect("it was the link");
+    let link = link.expect("the connection was the current link");
     assert!(!links.is_current(NodeId(2), link));
     assert_eq!(links.lost(NodeId(2), link), None);
     dial(&mut links, now, 2);
@@ -149,7 +153,7 @@ fn a_new_incarnation_replaces_a_link_whoever_dialled_it() {
         assert_eq!(changes, [DOWN, UP]);
         assert!(connection.0.load(Ordering::Relaxed), "the old connection is closed");
         assert!(links.is_current(NodeId(2), new.unwrap()));
-        assert_eq!(links.lost(NodeId(2), old.unwrap()), None, "the old link's end says nothing any more");
+        assert_eq!(links.lost(NodeId(2), old.unwrap()), None, "the end of the old link is ignored");
     }
 }
 
@@ -161,7 +165,7 @@ fn the_smaller_id_wins_simultaneous_dials() {
     let from_small = dial(&mut small, now, 2);
     let from_large = dial(&mut large, now, 1);
     assert!(offer(&mut small, 2, 20, None).0.is_none());
-    assert!(large.dial_failed(now, NodeId(1), from_large, true).is_none(), "a duplicate is no failure");
+    assert!(large.dial_failed(now, NodeId(1), from_large, true).is_none(), "a duplicate is not a failure");
     assert_eq!(large.send(now, NodeId(1), Lane::Data, b"y"), None, "waits for the other's connection");
     assert_eq!(offer(&mut large, 1, 10, None).1, [UP]);
     assert_eq!(offer(&mut small, 2, 20, Some(from_small)).1, [UP]);
@@ -371,8 +375,11 @@ fn another_process_of_the_same_identity_is_contested_until_the_first_is_silent()
 #[test]
 fn a_restart_or_a_process_at_the_configured_address_is_not_contested() {
     let mut links = links(1);
-    assert!(matches!(offer_at(&mut links, 9_000, 10, None).0, Verdict::Link(..)), "nobody else is there");
+    assert!(matches!(offer_at(&mut links, 9_000, 10, None).0, Verdict::Link(..)), "no other process is connected");
     assert!(matches!(offer_at(&mut links, 9_000, 11, None).0, Verdict::Link(..)), "a restart");
-    assert!(matches!(offer_at(&mut links, 7_002, 12, None).0, Verdict::Link(..)), "where all others look for it");
+    assert!(
+        matches!(offer_at(&mut links, 7_002, 12, None).0, Verdict::Link(..)),
+        "the process is at the configured address"
+    );
     assert!(matches!(offer_at(&mut links, 9_000, 11, None).0, Verdict::Contested(_)));
 }

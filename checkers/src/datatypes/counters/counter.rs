@@ -224,7 +224,7 @@ fn check_key(operations: &[RecordedOperation<'_>], mut verdict: Verdict) -> Verd
                     return verdict.unknown(Reason::Malformed, reason);
                 };
                 acknowledged += 1;
-                let ended = operation.ended.expect("an operation that is ok has ended");
+                let ended = operation.ended.expect("a successful operation has ended");
                 events.push((operation.began, 1, Event::ReadBegins(reads.len())));
                 events.push((ended, 1, Event::ReadEnds(reads.len())));
                 reads.push((operation, i128::from(value)));
@@ -248,7 +248,7 @@ fn check_key(operations: &[RecordedOperation<'_>], mut verdict: Verdict) -> Verd
         events.push((operation.began, 0, Event::AddBegins(amount, operation.outcome)));
         if operation.is_ok() {
             acknowledged += 1;
-            events.push((operation.ended.expect("an operation that is ok has ended"), 2, Event::AddEnds(amount)));
+            events.push((operation.ended.expect("a successful operation has ended"), 2, Event::AddEnds(amount)));
         }
     }
     events.sort_by_cached_key(|(position, order, _)| (u64::from(*position), u64::from(*order)));

@@ -122,7 +122,7 @@ fn check(case: &Case, options: &CheckOptions) -> Verdict {
         let in_range = in_range.filter(|(key, _)| limit > 0 && last_key.is_none_or(|last_key| **key <= last_key));
         let returned: BTreeMap<&str, &Datum> = rows.iter().copied().collect();
         for (key, changes) in in_range {
-            let ended = scan.ended.expect("a scan that is ok has ended");
+            let ended = scan.ended.expect("a successful scan has ended");
             match returned.get(key) {
                 Some(value) => violations.extend(check_row_value(scan, key, value, changes, (ended, options.siblings))),
                 None => {

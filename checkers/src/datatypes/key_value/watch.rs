@@ -153,7 +153,7 @@ fn check_key(operations: &[RecordedOperation<'_>], mut verdict: Verdict, reports
             return verdict.unknown(Reason::Malformed, reason);
         };
         watches += 1;
-        let (process, ended) = (watch.client(), watch.ended.expect("an operation that is ok has ended"));
+        let (process, ended) = (watch.client(), watch.ended.expect("a successful operation has ended"));
         for seen in log {
             if seen.is_nil() && !deletes.is_empty() {
                 changes.links += u64::from(last_seen.contains_key(&process));
@@ -461,7 +461,7 @@ impl<'o, 'r> Changes<'o, 'r> {
     /// Describes a change that ended before an earlier member of its run began.
     fn explain_late(&self, run: Run, late: u32) -> Violation<'o, 'r> {
         let (change, value) = (&self.all[late as usize], self.value(late));
-        let link = change.previous.expect("the first of a run is not late");
+        let link = change.previous.expect("a late change has a predecessor");
         let (began, by) = self.describe_start(run);
         let kind = if run.is_watch { "missed-change" } else { "other-order" };
         let saw = format!(
@@ -477,7 +477,7 @@ impl<'o, 'r> Changes<'o, 'r> {
     fn describe_start(&self, run: Run) -> (String, Option<&'o RecordedOperation<'r>>) {
         let change = &self.all[run.began.1 as usize];
         if run.is_watch {
-            let watch = change.final_watch.expect("it began last");
+            let watch = change.final_watch.expect("the run ends with a final watch");
             return (
                 format!("{} began a final watch whose last value was {}", operation_label(watch), change.value),
                 Some(watch),

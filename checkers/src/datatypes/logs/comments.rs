@@ -185,11 +185,11 @@ fn check_key(operations: &[RecordedOperation<'_>], mut verdict: Verdict) -> Verd
             let earlier = acknowledged[..required_count]
                 .iter()
                 .find(|(_, number)| last_read_containing[*number as usize] != reads);
-            let (ended, earlier) = *earlier.expect("a read that lacks an element lacks one of those that are due");
+            let (ended, earlier) = *earlier.expect("the read lacks a required element");
             let began = |number: &u32| elements[*number as usize].write.began;
             let later = elements_read.iter().copied().filter(|number| began(number) > ended).min_by_key(began);
-            let later = later.expect("the last one to begin did so after the acknowledgement");
-            let write = elements[earlier as usize].acknowledged.expect("only those are due").1;
+            let later = later.expect("the latest write began after the acknowledgment");
+            let write = elements[earlier as usize].acknowledged.expect("required elements are acknowledged").1;
             counterexample = Some(Counterexample { read, earlier: write, later: elements[later as usize].write });
         }
     }

@@ -297,7 +297,7 @@ impl Log<'_> {
                 self.order.slots_of(message).is_some_and(|(.., count)| count > sends.max(1))
             },
             |message| {
-                let (first, last, count) = self.order.slots_of(message).expect("it has several");
+                let (first, last, count) = self.order.slots_of(message).expect("the message has several slots");
                 let ((first_description, first_step), (second_description, second_step)) =
                     (self.describe_slot(first), self.describe_slot(last));
                 let (value, key) = (self.messages.value(message), self.messages.format_key_suffix(first.key));
@@ -346,7 +346,7 @@ impl Log<'_> {
                 status.committed && !status.polled && later_polled_slot(message).is_some()
             },
             |message| {
-                let (_, last, _) = self.order.slots_of(message).expect("it has a place");
+                let (_, last, _) = self.order.slots_of(message).expect("the message has a slot");
                 let later_slot = later_polled_slot(message).expect("a consumer polled a later message");
                 let sent = |step: &Step, occurrence: &Occurrence| {
                     occurrence.is_send && occurrence.message == message && step.operation.outcome != Outcome::Fail
@@ -355,7 +355,7 @@ impl Log<'_> {
                     !occurrence.is_send && occurrence.message == later_slot.message && step.operation.is_ok()
                 };
                 let sender = self.find_step(sent).expect("a committed message was sent");
-                let reader = self.find_step(polled).expect("it was polled");
+                let reader = self.find_step(polled).expect("the message was polled");
 
                 let explanation = format!(
                     "{} sent {}{}, but no consumer polled it, although {} polled {}.",
@@ -376,7 +376,7 @@ impl Log<'_> {
         let polled = |step: &Step, occurrence: &Occurrence| {
             !occurrence.is_send && occurrence.message == message && step.operation.is_ok()
         };
-        let step = self.find_step(polled).expect("it was polled");
+        let step = self.find_step(polled).expect("the message was polled");
         let key = self.messages.format_key_suffix(self.messages.key_of(message));
         (format!("{} polled {}{key}", capitalized(&self.label(step)), self.messages.value(message)), step)
     }
@@ -391,7 +391,7 @@ impl Log<'_> {
             let (polled, reader) = self.describe_first_poll(message);
             let sender = self
                 .find_step(|_, occurrence| occurrence.is_send && occurrence.message == message)
-                .expect("its send failed");
+                .expect("the message has a failed send");
             let explanation = format!("{polled}, but the send of that message by {} had failed.", self.label(sender));
             Example { explanation, steps: vec![sender, reader] }
         })
@@ -486,7 +486,7 @@ impl Log<'_> {
         let missed = self.find_messages(
             |message| missed_by(message).is_some(),
             |message| {
-                let (sender, reader) = missed_by(message).expect("it was missed");
+                let (sender, reader) = missed_by(message).expect("the message was missed");
                 let explanation = format!(
                     "{} sent {}{}. Later, {} rewound to the beginning and polled to the end of the log, but \
                      never received that message.",

@@ -75,7 +75,7 @@ fn check_key(operations: &[RecordedOperation<'_>], mut verdict: Verdict) -> Verd
         match operation.f() {
             "enqueue" if operation.outcome != Outcome::Fail => events.push((operation.began, false, operation)),
             _ if !dequeued(operation).is_empty() => {
-                events.push((operation.ended.expect("an operation that is ok has ended"), true, operation));
+                events.push((operation.ended.expect("a successful operation has ended"), true, operation));
             }
             _ => {}
         }

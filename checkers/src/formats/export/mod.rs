@@ -59,7 +59,7 @@ impl ExportFormat {
 pub fn json(value: &Datum) -> String {
     let mut text = Vec::new();
     jsonl::datum(value, &mut text);
-    String::from_utf8(text).expect("JSON is text")
+    String::from_utf8(text).expect("JSON is valid UTF-8")
 }
 
 /// Appends a record as a line of `history.jsonl`.

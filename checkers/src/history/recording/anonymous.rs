@@ -118,7 +118,7 @@ impl<'r> Unnamed<'r> {
         };
 
         let group = &mut self.groups[group_index];
-        let (operation, _) = group.in_flight.pop_front().expect("what is kept has an open operation");
+        let (operation, _) = group.in_flight.pop_front().expect("a retained group has an operation in flight");
         let earliest = group.staggered.then_some(group.earliest);
         if group.in_flight.is_empty() {
             self.group_indices.remove(&group.request);

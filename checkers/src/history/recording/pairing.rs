@@ -76,7 +76,7 @@ impl<'r> RecordedOperation<'r> {
             EventType::Ok => (Outcome::Ok, Some(position)),
             EventType::Fail => (Outcome::Fail, Some(position)),
             EventType::Info => (Outcome::Info, None),
-            EventType::Invoke => unreachable!("completions only"),
+            EventType::Invoke => unreachable!("the event is a completion"),
         };
     }
 

@@ -396,7 +396,9 @@ mod tests {
         let history = builder.finish().unwrap();
         assert_eq!(history.transactions().iter().map(|t| t.index.0).collect::<Vec<_>>(), [2, 4]);
         assert_eq!(history.operations(TransactionId(1)), [MicroOp::Append(x, text_value)]);
-        let MicroOp::ReadList(_, list) = history.operations(TransactionId(0))[0] else { panic!("not the list") };
+        let MicroOp::ReadList(_, list) = history.operations(TransactionId(0))[0] else {
+            panic!("expected a list read")
+        };
         assert_eq!(history.list(list), [seven, text_value]);
         assert_eq!(
             (seven, history.value_text(seven), history.value_text(text_value)),

@@ -46,7 +46,7 @@ pub fn transactions(text: &str) -> Result<TransactionHistory, String> {
     }
     events.sort_unstable();
     for (at, from, to, code) in lines {
-        let index = events.binary_search(&(from, at * 2)).expect("it was put there") as u64;
+        let index = events.binary_search(&(from, at * 2)).expect("the event was added above") as u64;
         line(&mut builder, index, (from, to), code).map_err(|problem| format!("line {}: {problem}", at + 1))?;
     }
     builder.finish().map_err(|error| error.to_string())

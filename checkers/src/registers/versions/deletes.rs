@@ -93,7 +93,7 @@ fn visible_or_begun(node: &Node) -> u64 {
 /// Returns true if timing and session order allow a `null` read to have observed this delete.
 fn may_observe(read: &Operation, delete: &Operation) -> bool {
     let is_own_later = delete.process == read.process && delete.index > read.index;
-    delete.invoked <= read.completed.expect("reads that are ok are complete") && !is_own_later
+    delete.invoked <= read.completed.expect("successful reads are complete") && !is_own_later
 }
 
 /// A `null` read for which no delete exists, or none that is early enough for later reads.
@@ -226,7 +226,7 @@ impl<'g> OrderedGraph<'g> {
         if floor == 0 {
             return Some(0);
         }
-        let done = read.completed.expect("reads that are ok are complete");
+        let done = read.completed.expect("successful reads are complete");
         // An observed version is older than every change that started after the observation.
         let later = self.begun.partition_point(|(begun, _)| *begun <= done);
         let limit = self.begun.get(later).map_or(u64::MAX, |(_, position)| *position);

@@ -272,7 +272,7 @@ impl<'k> VersionGraph<'k> {
         real_time_writes: bool,
         deletes: &Deletes,
     ) -> Option<u32> {
-        let done = self.history.operation(read).completed.expect("reads that are ok are complete");
+        let done = self.history.operation(read).completed.expect("successful reads are complete");
         if deletes.first_begun > done {
             return Some(INITIAL);
         }
@@ -554,7 +554,7 @@ impl CompletedOperations {
         if required.binds(true) {
             for read in &history.reads {
                 let operation = history.operation(*read);
-                let end = operation.completed.expect("reads that are ok are complete");
+                let end = operation.completed.expect("successful reads are complete");
                 if let Some(value) = operation.value
                     && let Origin::Written(at) = history.origin_for(operation, value)
                 {

@@ -175,7 +175,7 @@ impl Clocks {
     /// Returns true if `a` is visible to `b`. Node `a` must be in a chain.
     pub(crate) fn is_visible(&self, session_order: &SessionOrder, a: u32, b: u32) -> bool {
         let chain = session_order.chain[a as usize];
-        assert!(chain != NONE, "only nodes of chains are asked for");
+        assert!(chain != NONE, "the node belongs to a chain");
         self.row(b)[chain as usize] > session_order.position[a as usize]
     }
 }
@@ -225,7 +225,7 @@ impl ByKey {
                 last = Some(sort_key);
             }
             by_key.members.push((session_order.position[node as usize], node));
-            by_key.groups.last_mut().expect("just pushed").to = from + 1;
+            by_key.groups.last_mut().expect("an entry was just pushed").to = from + 1;
         }
         by_key.keys.resize(graph.registers.keys.len() + 1, by_key.groups.len() as u32);
         by_key

@@ -311,7 +311,7 @@ impl Appended<'_, '_> {
             .iter()
             .filter(|(_, text)| text.len() >= end)
             .min_by_key(|(_, text)| text.len())
-            .expect("the longest does");
+            .expect("the longest read is long enough");
         let appended = text::counted(appends.len() as u64, "time");
         let sentence = format!("The read contains {} more often than it was appended: {appended}.", (self.show)(text));
         Decided::violated("duplicate", appends.iter().rev().take(3).rev().chain([read]).copied().collect(), sentence)

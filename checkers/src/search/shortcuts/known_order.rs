@@ -29,7 +29,7 @@ impl Decided {
                 distinct.push(call);
             }
         });
-        let failed = *distinct.last().expect("a contradiction is one of something");
+        let failed = *distinct.last().expect("the conflict is nonempty");
         let why = Some(Why { kind, sentence: sentence.into() });
         Decided::Violated { failed, core: Core { needed: distinct, why, ..Core::default() } }
     }

@@ -94,7 +94,7 @@ impl Graph {
     /// Builds the graph from lists of edges. The edges of each node stay in their given order.
     pub(crate) fn new(transactions: u32, nodes: u32, parts: &[&[Edge]]) -> Graph {
         let count: usize = parts.iter().map(|edges| edges.len()).sum();
-        assert!(u32::try_from(count).is_ok(), "{count} edges are more than can be numbered");
+        assert!(u32::try_from(count).is_ok(), "too many edges to index: {count}");
         let mut offsets = vec![0_u32; nodes as usize + 1];
         for edge in parts.iter().copied().flatten() {
             offsets[edge.from as usize + 1] += 1;
@@ -292,7 +292,7 @@ impl<'a> Tarjan<'a> {
         if low != self.discovered[state as usize] {
             return;
         }
-        let from = self.stack.iter().rposition(|member| *member == state).expect("it is on the stack until now");
+        let from = self.stack.iter().rposition(|member| *member == state).expect("the node is still on the stack");
         let members = &mut self.stack[from..];
         for member in &*members {
             self.low[*member as usize] = DONE;

@@ -252,7 +252,7 @@ fn topological_order(graph: &Graph, mask: u8) -> Vec<u32> {
             }
         }
     }
-    assert!(order.len() == nodes as usize, "a graph with a cycle was found out before");
+    assert!(order.len() == nodes as usize, "cycles were ruled out earlier");
     order
 }
 

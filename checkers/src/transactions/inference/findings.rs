@@ -37,7 +37,7 @@ impl Findings {
     pub(crate) fn into_findings(self, history: &TransactionHistory) -> BTreeMap<Anomaly, Finding> {
         let Findings { mut by_anomaly, transactions } = self;
         for (anomaly, ids) in transactions {
-            let finding = by_anomaly.get_mut(&anomaly).expect("both are made together");
+            let finding = by_anomaly.get_mut(&anomaly).expect("every recorded anomaly has a finding");
             finding.operations = ids.iter().map(|id| history.transaction(*id).index).collect();
             finding.transactions.clone_from(&ids);
             let descriptions = std::mem::take(&mut finding.sentences);

@@ -115,7 +115,11 @@ pub(crate) fn order(history: &TransactionHistory, observed: &mut Observed, findi
 fn incompatible(history: &TransactionHistory, longest: ListRead, read: ListRead) -> String {
     let key = key_text(history, Key(read.key));
     let (long, short) = (history.list(longest.list), history.list(read.list));
-    let at = long.iter().zip(short).position(|(first, other)| first != other).expect("none is a prefix of the other");
+    let at = long
+        .iter()
+        .zip(short)
+        .position(|(first, other)| first != other)
+        .expect("neither list is a prefix of the other");
     format!(
         "{} read {key} = {} and {} read {}. The lists differ at element {}.",
         transaction_name(history, TransactionId(longest.reader)),

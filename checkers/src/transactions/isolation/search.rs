@@ -185,7 +185,7 @@ impl Search {
                 } else {
                     let writes = &self.writes[read.from as usize];
                     let at = writes.binary_search_by_key(&read.key, |(key, _)| *key);
-                    writes[at.expect("whoever is read from wrote the key")].1
+                    writes[at.expect("the source of a read wrote the key")].1
                 };
                 if !self.reads[id.0 as usize].contains(&version) {
                     self.reads[id.0 as usize].push(version);

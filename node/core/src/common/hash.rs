@@ -17,7 +17,7 @@ pub(crate) fn first_number(label: &[u8], incarnation: u64) -> u64 {
 
 /// Returns the first `N` bytes of `hash`, which must be long enough.
 pub(crate) fn first_bytes<const N: usize>(hash: &[u8]) -> [u8; N] {
-    *hash.first_chunk().expect("a hash is no shorter than what is taken of it")
+    *hash.first_chunk().expect("the hash is at least as long as the prefix")
 }
 
 /// Digest of a key with its version, or with its absence.

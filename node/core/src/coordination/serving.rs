@@ -126,7 +126,7 @@ pub(super) fn serve_merge<P: Policy>(
             }
             cx.node.counters.note_invalid();
         }
-        rejected.push(u32::try_from(index).expect("a frame holds fewer entries"));
+        rejected.push(u32::try_from(index).expect("the frame size limits the number of entries"));
     }
 
     if should_ack {

@@ -113,7 +113,7 @@ impl BroadcastService {
         }
 
         while self.inbox.len() > INBOX_MAX || self.bytes > INBOX_BYTES_MAX {
-            let oldest = self.inbox.pop_front().expect("it is too full");
+            let oldest = self.inbox.pop_front().expect("an overfull inbox is nonempty");
             self.bytes -= oldest.payload.0.len();
         }
     }
@@ -173,7 +173,7 @@ impl Gossip {
             cx,
             DisseminationInput::Publish(tagged(
                 METADATA,
-                &postcard::to_allocvec(records).expect("what this crate makes always serializes"),
+                &postcard::to_allocvec(records).expect("messages of this crate always serialize"),
             )),
         );
     }

@@ -239,7 +239,7 @@ impl Membership {
 
     /// Sends a message to a peer. All layers send through here, so that the failure detector sees it.
     pub(crate) fn send(&mut self, cx: &mut NodeContext, to: NodeId, lane: Lane, message: PeerMessage) {
-        assert!(to != self.identity, "a message to itself");
+        assert!(to != self.identity, "a node sent a message to itself");
         self.detector.on_sent(to, Traffic::of(&message), cx.now.time);
         cx.output.send.push(Send { to, lane, message });
     }

@@ -52,7 +52,7 @@ impl LwwStore {
 
     /// Drops a key that this node should hold. Only a planted bug calls this.
     #[cfg(feature = "planted-bugs")]
-    pub(crate) fn lose(&mut self, key: &Key, durable: &mut WriteBatch) {
+    pub(crate) fn drop_owned_key(&mut self, key: &Key, durable: &mut WriteBatch) {
         self.table.remove(key);
         durable.deletes.push(disk_format::data_key(key));
     }
@@ -69,7 +69,10 @@ impl LwwStore {
     ) -> bool {
         let token = Token::of_key(&key);
         let stored = self.table.get_at(token, &key);
-        assert!(stored.is_some() || self.table.range_of(token).is_some(), "a version for a key of a foreign range");
+        assert!(
+            stored.is_some() || self.table.range_of(token).is_some(),
+            "a version for a key outside the owned ranges"
+        );
 
         if stored.is_none() && version.is_expired(wall, self.grace_ns) {
             counters.tombstones_refused += 1;
@@ -93,7 +96,7 @@ impl LwwStore {
             durable.put(disk_format::data_key(&key), disk_format::data_value(&version));
         }
         let applied = self.table.merge_at(token, key, version);
-        assert!(applied, "the table takes what is newer than it has");
+        assert!(applied, "the table accepts a newer version");
         counters.writes_applied += 1;
         true
     }

@@ -180,7 +180,7 @@ impl Storage {
             let unowned = |key: &&Key| !topology.natural().is_replica(identity, key) && !pending(key);
             let keys: Vec<Key> = self.lww.table.scan(None).map(|(key, _)| key).filter(unowned).cloned().collect();
             for key in keys {
-                self.lww.lose(&key, durable);
+                self.lww.drop_owned_key(&key, durable);
             }
         }
     }

@@ -377,7 +377,7 @@ fn invocations_first(records: &[Record], same: &mut [(u64, u32)]) -> bool {
     queues.sort_by_cached_key(|queue| queue[0]);
 
     let mut put = same.iter_mut();
-    let mut place = |at: u32| *put.next().expect("there are as many places as records") = (time, at);
+    let mut place = |at: u32| *put.next().expect("every record has a position") = (time, at);
     let begins = |at: u32| records[at as usize].kind == EventType::Invoke;
     let (mut ended, mut tied) = (false, false);
     while !queues.is_empty() {

@@ -533,7 +533,7 @@ fn start_or_end_error(mut gaps: Vec<(Role, Vec<&str>)>, fields: &Fields, map: &F
     let roles = if is_from_logger { [Role::End, Role::Start] } else { [Role::Start, Role::End] };
 
     let [likely, other] = roles.map(|role| {
-        gaps.last_mut().expect("the time is a gap").0 = role;
+        gaps.last_mut().expect("the time role is among the gaps").0 = role;
         format!("help: if the time is the {} of the operation, use `{}`", role.name(), suggestion(&gaps, map))
     });
     format!("{problem}\n{likely}\n{other}")

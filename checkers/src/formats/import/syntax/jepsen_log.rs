@@ -92,7 +92,7 @@ pub(crate) fn line(line: &[u8], names: &mut Names, hints: &mut Option<Datum>) ->
         Ok((value, end)) => (value, value_at + end),
         Err(_) if allows_text => (text(&line[value_at..]), line.len()),
         Err(Stop::Invalid { at, problem }) => return syntax_error(value_at + at, problem),
-        Err(Stop::More) => unreachable!("a line is whole"),
+        Err(Stop::More) => unreachable!("the line is complete"),
     };
 
     let error_at = skip(line, end);

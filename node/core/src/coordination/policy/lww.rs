@@ -93,7 +93,7 @@ impl Policy for Register {
     }
 
     fn into_update(self) -> Version {
-        self.expect("whoever lacks something lacks a version")
+        self.expect("a replica is stale only if a version exists")
     }
 
     fn apply(cx: &mut Context<'_>, key: Key, update: Version) -> bool {

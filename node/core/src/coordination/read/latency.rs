@@ -48,7 +48,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_percentile_is_of_the_last_reads_alone() {
+    fn the_percentile_covers_only_recent_reads() {
         let mut latencies = Latencies::default();
         assert_eq!(latencies.percentile_ms(99), None);
         let mut note = |ms: u64| latencies.note(Time(0), Time(ms * 1_000_000));

@@ -221,7 +221,7 @@ impl Coordinator {
     }
 
     pub(super) fn answer_read<P: Policy>(&mut self, cx: &mut Context<'_>, id: OperationId, value: P) {
-        let operation = P::requests_mut(self).operations.get(&id).expect("only for reads in flight");
+        let operation = P::requests_mut(self).operations.get(&id).expect("the read is in flight");
         let response = value.response(&operation.key);
         let is_timed = cx.node.config.speculative_percentile.is_some();
         if matches!(&operation.work, Work::Read(read) if is_timed && read.repair.is_none() && read.answers.len() > 1) {

@@ -93,7 +93,7 @@ impl Coordinator {
 
     /// Answers a read once enough replicas hold the join.
     fn answer_repaired<P: Policy>(&mut self, cx: &mut Context<'_>, id: OperationId) {
-        let (_, read) = self.read_in_flight::<P>(id).expect("only for reads in flight");
+        let (_, read) = self.read_in_flight::<P>(id).expect("the read is in flight");
         let enough = read.repair.as_ref().filter(|repair| repair.holders.len() >= read.needed);
         if let Some(joined) = enough.map(|repair| repair.joined.clone()) {
             self.answer_read(cx, id, joined);
@@ -103,7 +103,7 @@ impl Coordinator {
     /// Sends the join to a stale replica. Returns `true` if the replica is this node and already
     /// counts as a holder.
     fn send_repair<P: Policy>(&mut self, cx: &mut Context<'_>, id: OperationId, node: NodeId, joined: &P) -> bool {
-        let (key, read) = self.read_in_flight::<P>(id).expect("only for reads in flight");
+        let (key, read) = self.read_in_flight::<P>(id).expect("the read is in flight");
         let (key, owner) = (key.clone(), read.owner(node));
         let bytes = (key.0.len() + joined.size()) as u64;
         cx.node.counters.read_repairs_sent += 1;

@@ -52,7 +52,7 @@ impl Coordinator {
     }
 
     pub(in crate::coordination) fn restart_retry_timer<P: Policy>(&mut self, cx: &mut Context<'_>, id: OperationId) {
-        let operation = P::requests(self).operations.get(&id).expect("only for requests in flight");
+        let operation = P::requests(self).operations.get(&id).expect("the request is in flight");
         // Contact a new replica after the short delay. Repeat a request only after the full
         // timeout, to avoid a flood of retries.
         let ms = match &operation.work {

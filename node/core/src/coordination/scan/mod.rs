@@ -236,7 +236,7 @@ impl Coordinator {
         answer: ScanAnswer<P>,
     ) {
         let catching_up = answer == ScanAnswer::CatchingUp;
-        let scan = self.scan_in_flight::<P>(id).expect("only for scans in flight");
+        let scan = self.scan_in_flight::<P>(id).expect("the scan is in flight");
         if !scan.pages.note(node, from, answer) {
             cx.node.counters.note_unexpected(CoverageProbe::ReplyUnexpected);
         } else if catching_up {
@@ -250,7 +250,7 @@ impl Coordinator {
 
     /// Merges the pages received so far, unless reads of undecided keys are outstanding.
     fn advance_scan<P: Policy>(&mut self, cx: &mut Context<'_>, id: OperationId) {
-        let scan = self.scan_in_flight::<P>(id).expect("only for scans in flight");
+        let scan = self.scan_in_flight::<P>(id).expect("the scan is in flight");
         if !scan.reading.is_empty() || !scan.unread.is_empty() {
             return;
         }
@@ -291,7 +291,7 @@ impl Coordinator {
 
     /// Completes the scan, or requests more pages if it needs more rows.
     fn finish_or_request_more<P: Policy>(&mut self, cx: &mut Context<'_>, id: OperationId) {
-        let scan = self.scan_in_flight::<P>(id).expect("only for scans in flight");
+        let scan = self.scan_in_flight::<P>(id).expect("the scan is in flight");
         let has_too_many_rounds = scan.rounds >= ROUNDS_MAX * scan.pages.contacted();
         if scan.is_full() || has_too_many_rounds || scan.pages.next().is_none() {
             return self.repair_scan::<P>(cx, id);
@@ -303,7 +303,7 @@ impl Coordinator {
 
     /// Sends the collected rows to the client and ends the scan.
     pub(super) fn answer_scan<P: Policy>(&mut self, cx: &mut Context<'_>, id: OperationId) {
-        let scan = self.scan_in_flight::<P>(id).expect("only for scans in flight");
+        let scan = self.scan_in_flight::<P>(id).expect("the scan is in flight");
         let response = P::rows(core::mem::take(&mut scan.rows), scan.pages.next());
         self.finish::<P>(cx, id, response);
     }
@@ -370,20 +370,20 @@ impl Coordinator {
     /// Resumes a scan after its reads. More pages may have arrived, and some keys may have turned
     /// out to be deleted.
     fn resume_after_reads<P: Policy>(&mut self, cx: &mut Context<'_>, id: OperationId) {
-        let scan = self.scan_in_flight::<P>(id).expect("only for scans in flight");
+        let scan = self.scan_in_flight::<P>(id).expect("the scan is in flight");
         if scan.is_full() { self.finish_or_request_more::<P>(cx, id) } else { self.advance_scan::<P>(cx, id) }
     }
 
     /// Handles the retry timer of a scan.
     pub(super) fn on_scan_retry<P: Policy>(&mut self, cx: &mut Context<'_>, id: OperationId) {
-        let scan = self.scan_in_flight::<P>(id).expect("only for scans in flight");
+        let scan = self.scan_in_flight::<P>(id).expect("the scan is in flight");
         if scan.repair.is_some() { self.resend_scan_repairs::<P>(cx, id) } else { self.ask_further_nodes::<P>(cx, id) }
     }
 
     /// Requests a page from every reachable node that has not been contacted.
     fn ask_further_nodes<P: Policy>(&mut self, cx: &mut Context<'_>, id: OperationId) {
         let reachable = reachable_peers(cx);
-        let scan = self.scan_in_flight::<P>(id).expect("only for scans in flight");
+        let scan = self.scan_in_flight::<P>(id).expect("the scan is in flight");
         let further: Vec<NodeId> = reachable.into_iter().filter(|node| !scan.pages.is_contacted(*node)).collect();
         let requests: Vec<(NodeId, KeyRange)> =
             further.into_iter().map(|node| (node, scan.pages.contact(node))).collect();

@@ -271,7 +271,7 @@ mod tests {
     fn decide(pages: &mut ScanPages<Register>) -> Vec<(Key, u64)> {
         let decided = pages.decide(|_| vec![A, B], |_, _| false);
         let newest = |(key, difference): (Key, Difference<Register>)| {
-            (key, difference.joined.expect("somebody stores it").stamp.0)
+            (key, difference.joined.expect("a replica stores the key").stamp.0)
         };
         decided.into_iter().map(newest).collect()
     }
@@ -294,7 +294,7 @@ mod tests {
     }
 
     #[test]
-    fn a_late_answer_brings_nothing_back_that_is_decided() {
+    fn a_late_answer_does_not_reopen_decided_rows() {
         let (c, lists) = (NodeId(3), BTreeSet::from([vec![A, B, NodeId(3)]]));
         let mut pages = ScanPages::new(KeyRange::default(), 2, lists, Planted::NONE);
         for node in [A, B, c] {
@@ -325,7 +325,7 @@ mod tests {
     fn unsolicited_and_malformed_pages_are_rejected() {
         let mut pages = pages();
         assert!(!pages.note(NodeId(9), &bound(""), page(&[], false)), "not contacted");
-        assert!(!pages.note(A, &bound("x"), page(&[], false)), "another question");
+        assert!(!pages.note(A, &bound("x"), page(&[], false)), "the page answers another request");
         assert!(!pages.note(A, &bound(""), page(&["b1", "a1"], false)), "out of order");
         assert!(!pages.note(A, &bound(""), page(&[], true)), "no progress");
         assert!(pages.note(A, &bound(""), page(&["a1"], false)));
@@ -344,7 +344,7 @@ mod tests {
     }
 
     #[test]
-    fn a_page_that_is_full_ends_behind_its_last_row() {
+    fn a_full_page_ends_after_its_last_row() {
         let mut pages = pages();
         for node in [A, B] {
             assert!(pages.note(node, &bound(""), page(&["a1", "b1", "c1"], false)));

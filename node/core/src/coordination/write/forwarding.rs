@@ -69,7 +69,7 @@ impl Coordinator {
         cx.node.counters.hit(CoverageProbe::WriteFromOutside);
         let Some(to) = choose_forwarding_target(cx, &key, reach.usable) else { return Err(no_dot_creator_error(cx)) };
         let operation = self.start_operation::<Siblings>(cx, requester, key.clone(), Work::Forwarded(to));
-        let count = |count| u8::try_from(count).expect("no more than the replicas of a key");
+        let count = |count| u8::try_from(count).expect("the count is at most the replication factor");
         let (needed, primaries) = (count(needed.all), count(needed.primaries));
         cx.send_causal(to, Lane::Data, CausalMessage::Forward { operation, key, value, seen, needed, primaries });
         Ok(())

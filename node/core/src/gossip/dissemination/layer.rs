@@ -272,7 +272,7 @@ impl Dissemination {
         self.counters.delivered += 1;
         let message = Message { id, payload };
         let is_new = self.log.take(now, &message, 0, None);
-        assert!(is_new, "a broadcast of this process's own is published once");
+        assert!(is_new, "a local broadcast is published once");
         effects.delivered.push(Delivery { message, round: 0 });
         let (protocol, _, mut context) = self.context(now, effects);
         protocol.publish(&mut context, id);

@@ -168,8 +168,8 @@ impl MessageLog {
     }
 
     fn drop_oldest(&mut self) {
-        let (_, id) = self.order.pop_front().expect("what is held is in order");
-        let held = self.held.remove(&id).expect("what is in order is held");
+        let (_, id) = self.order.pop_front().expect("every archived broadcast is in the expiry order");
+        let held = self.held.remove(&id).expect("every broadcast in the expiry order is archived");
         self.bytes -= held.payload.0.len();
     }
 
@@ -213,7 +213,7 @@ mod tests {
             log.take(Time(0), &message(1, sequence, 1), 1, None);
         }
         let window = &log.windows[&(NodeId(1), 1)];
-        assert!(window.base == 1_000 && window.above.is_empty(), "what is contiguous takes no memory: {window:?}");
+        assert!(window.base == 1_000 && window.above.is_empty(), "contiguous numbers take no memory: {window:?}");
         assert_eq!(log.given_up, 0);
     }
 
@@ -236,7 +236,7 @@ mod tests {
             log.take(Time(0), &message(origin, 0, 10), 1, None);
         }
         assert_eq!(log.windows(), WINDOWS_MAX);
-        assert!(!log.is_known(message(1, 0, 0).id), "the one that was silent the longest went");
+        assert!(!log.is_known(message(1, 0, 0).id), "the least recently heard origin was evicted");
         assert_eq!(log.size().0, HELD_MAX);
         for sequence in 0..1_000 {
             log.take(Time(1), &message(40_000, sequence, Payload::LENGTH_MAX), 1, None);

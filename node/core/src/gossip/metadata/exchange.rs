@@ -136,7 +136,7 @@ impl MetadataMap {
                 if listed.is_ok_and(|index| page.names[index].1 == *hash) {
                     continue;
                 }
-                records.push(((*name).clone(), self.get(name).expect("it is held").clone()));
+                records.push(((*name).clone(), self.get(name).expect("the map contains the name").clone()));
             }
         }
 

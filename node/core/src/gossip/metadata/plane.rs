@@ -337,7 +337,7 @@ impl Plane {
     /// Merges a local change and announces it.
     fn put(&mut self, name: Name, record: Record, effects: &mut PlaneEffects) {
         if self.map.merge(name.clone(), record) == Merged::Changed {
-            let record = self.map.get(&name).expect("it was merged").clone();
+            let record = self.map.get(&name).expect("the record was just merged").clone();
             effects.changed.push(name.clone());
             self.announce(alloc::vec![(name, record)], effects);
         }

@@ -157,7 +157,7 @@ impl Gossip {
         let Some(service) = &self.metadata else { return };
         let map = service.plane.map();
         for name in &effects.changed {
-            let record = map.get(name).expect("what changed is there");
+            let record = map.get(name).expect("a changed record is in the map");
             if matches!(name, Name::Option(_)) && planted!(cx.node.planted, OptionsNotDurable) {
                 continue;
             }
@@ -364,7 +364,7 @@ impl Gossip {
         {
             return cx.node.counters.refusal(error.0);
         }
-        let service = self.metadata.as_mut().expect("it was there");
+        let service = self.metadata.as_mut().expect("the metadata service is enabled");
         match service.plane.set_option(name, value) {
             Ok((record, effects)) => {
                 self.apply_metadata_effects(cx, effects, None);

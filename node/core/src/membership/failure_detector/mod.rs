@@ -558,7 +558,7 @@ mod tests {
     }
 
     #[test]
-    fn another_peer_is_assumed_again_two_seconds_after_a_failure() {
+    fn a_non_neighbor_is_assumed_alive_two_seconds_after_a_failure() {
         run(&[
             (0, Down(NON_NEIGHBOR), NON_NEIGHBOR, Dead),
             (1_999, Sent(NEIGHBOR), NON_NEIGHBOR, Dead),
@@ -728,7 +728,7 @@ mod tests {
         );
         assert_eq!(detector.statuses().len(), 2);
         run_on(&mut detector, &[(3_501, Tick, NON_NEIGHBOR, Assumed)]);
-        assert_eq!(detector.statuses().len(), 1, "what is known of it is that it may be tried again");
+        assert_eq!(detector.statuses().len(), 1, "the peer may be retried");
     }
 
     #[test]
@@ -741,7 +741,7 @@ mod tests {
             if number % 100 == 0 {
                 detector.tick(now, |_| false, &mut counters, &mut events);
             }
-            assert!(detector.statuses().len() <= 1 + 1_101, "one a hundredth of a second, each for ten seconds");
+            assert!(detector.statuses().len() <= 1 + 1_101, "one peer every 10 ms, each watched for ten seconds");
         }
     }
 

@@ -120,10 +120,18 @@ mod tests {
         assert!((2_200..2_400).contains(&tolerated(250, 4)), "{}", tolerated(250, 4));
         assert_eq!(tolerated(250, 1), 575);
         let (slowed, now) = after([[250; WINDOW], [500; WINDOW]].concat());
-        assert_eq!(slowed.tolerated_silence_ms(8, INTERVAL_MS, now), tolerated(500, 8), "the former pace is forgotten");
+        assert_eq!(
+            slowed.tolerated_silence_ms(8, INTERVAL_MS, now),
+            tolerated(500, 8),
+            "the old heartbeat rate is forgotten"
+        );
         assert_eq!(tolerated(20, 1), 2 * INTERVAL_MS, "never less than two intervals");
         let (none, now) = after([]);
-        assert_eq!(none.tolerated_silence_ms(8, INTERVAL_MS, now), 4_606, "a new peer is borne like a regular one");
+        assert_eq!(
+            none.tolerated_silence_ms(8, INTERVAL_MS, now),
+            4_606,
+            "a new peer gets the timeout of a regular peer"
+        );
     }
 
     #[test]

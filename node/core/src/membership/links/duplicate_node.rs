@@ -43,7 +43,11 @@ mod tests {
         let [first, second] = [1, 2].map(NodeId);
         assert_eq!([first, second, first, second].map(|peer| contest.said_by(peer)), [false; 4], "twice each");
         contest.linked(first);
-        assert_eq!([first, first].map(|peer| contest.said_by(peer)), [false; 2], "it was wrong about it before");
+        assert_eq!(
+            [first, first].map(|peer| contest.said_by(peer)),
+            [false; 2],
+            "a link invalidates the peer's earlier reports"
+        );
         assert!(contest.said_by(second), "the third time, and never linked");
         assert!(contest.said_by(first));
     }

@@ -237,10 +237,10 @@ impl<C: Copy + Eq> Links<C> {
     /// Records that the next dial has started. The driver must end it with exactly one call to
     /// [`Links::answered`], [`Links::refused`] or [`Links::failed`].
     pub fn dialling(&mut self, peer: NodeId, connection: C) {
-        assert_eq!(self.next_dial(), Some(peer), "only who is due is dialled");
+        assert_eq!(self.next_dial(), Some(peer), "a peer is dialed only when it is due");
         self.waiting.pop_front();
         self.dials += 1;
-        self.peers.get_mut(&peer).expect("who waits is known").state = State::Dialling { connection };
+        self.peers.get_mut(&peer).expect("a waiting peer is known").state = State::Dialling { connection };
     }
 
     /// Ends a dial. Returns the peer's state if the peer was still waiting for this dial.

@@ -88,7 +88,7 @@ fn step(own: NodeId, state: State<u8>, on: On) -> (State<u8>, String) {
 
     let after = links.get(&PEER).map_or(idle(Time(0)), |peer| peer.state);
     let waits = links.waiting.iter().filter(|waiting| **waiting == PEER).count();
-    assert_eq!(waits, usize::from(after == State::Waiting), "{state:?}, {on:?}: who waits is in the list once");
+    assert_eq!(waits, usize::from(after == State::Waiting), "{state:?}, {on:?}: a waiting peer is queued once");
     (after, outcome)
 }
 
@@ -174,7 +174,7 @@ fn failed_dials_back_off_until_the_peer_is_linked() {
     }
     dial(&mut links, now);
     assert!(links.answered(PEER, 1, 70, address(HOME)) && links.lost(PEER, 1));
-    assert!(links.is_empty(), "nothing is left of it");
+    assert!(links.is_empty(), "no state remains for the peer");
     dial(&mut links, now);
     assert!(links.failed(now, PEER, 1));
     assert_eq!(links.wanted(now.plus_ms(100), PEER), Wanted::Keep);
@@ -309,7 +309,7 @@ impl Pair {
         if refused {
             self.links[node].refused(self.now, peer, connection);
         } else if self.links[node].failed(self.now, peer, connection) {
-            assert!(!self.up[node], "a dial fails beside a link");
+            assert!(!self.up[node], "a dial fails while a link is up");
         }
     }
 
@@ -338,7 +338,7 @@ impl Pair {
                         self.network[1 - node].push((Packet::Refusal, connection));
                         self.network[1 - node].extend(probe.map(|(link, _)| (Packet::Frame, link)));
                     }
-                    Verdict::Contested { .. } => panic!("each is one process"),
+                    Verdict::Contested { .. } => panic!("each node has only one process"),
                 }
             }
             Packet::Answer | Packet::Frame if !open => self.network[1 - node].push((Packet::End, connection)),

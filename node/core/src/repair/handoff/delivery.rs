@@ -198,7 +198,7 @@ impl HintedHandoff {
         }
         let (sent_at, timeout_ms) = (cx.now.time, cx.config.request_timeout_ms);
         self.schedule_attempt(cx, owner, timeout_ms);
-        let state = self.owners.get_mut(&owner).expect("it has a turn");
+        let state = self.owners.get_mut(&owner).expect("an attempt was just scheduled");
         state.in_flight = Some(Batch { operation, entries, sent_at });
     }
 
@@ -278,7 +278,7 @@ mod tests {
 
         /// Advances to the next delivery attempt. Returns its time and the number of hints sent.
         fn attempt(&mut self, is_dead: bool) -> (u64, Option<usize>) {
-            self.ms = self.node.timers.next().expect("a turn").0 / MS;
+            self.ms = self.node.timers.next().expect("an attempt is scheduled").0 / MS;
             assert_eq!(self.node.timers.take_due(Time(self.ms * MS)), Some(Timer::HandOff(OWNER)));
             let attempt = self.with(|handoff, cx| handoff.attempt_delivery(cx, OWNER, is_dead));
             let DeliveryAction::Send(entries) = attempt else { return (self.ms, None) };
@@ -297,7 +297,7 @@ mod tests {
         assert!(!fixture.with(|handoff, cx| handoff.on_acknowledged(cx, OWNER, OperationId(9), &[])), "another");
         assert!(fixture.with(|handoff, cx| handoff.on_acknowledged(cx, OWNER, OperationId(2_000), &[3])));
         assert_eq!(fixture.node.counters.hints_replayed, 49);
-        assert_eq!(fixture.attempt(false), (2_500, None), "at the pace of 100 a second");
+        assert_eq!(fixture.attempt(false), (2_500, None), "the rate is 100 per second");
         assert_eq!(fixture.node.timers.next(), None);
     }
 

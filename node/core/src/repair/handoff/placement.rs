@@ -32,7 +32,7 @@ impl HintedHandoff {
         content: HintContent,
         kind: HintKind,
     ) -> HintOutcome {
-        assert!(owner != cx.identity, "a node keeps nothing for itself");
+        assert!(owner != cx.identity, "a node stores no hints for itself");
         // This node has left and its hints are lost when it exits, so a write still in flight must
         // not rely on one.
         if membership.topology().phase(cx.identity) == Some(Phase::Left) {

@@ -512,7 +512,7 @@ impl AntiEntropy {
                 host.send(peer, message);
             }
             Next::Finished => {
-                let session = self.sessions.remove(&peer).expect("it was there just now");
+                let session = self.sessions.remove(&peer).expect("the session was just looked up");
                 self.counters.sessions_finished += 1;
                 if session.is_confirmed {
                     self.rateless.unconfirmed.remove(&peer);

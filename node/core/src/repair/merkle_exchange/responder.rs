@@ -125,7 +125,7 @@ fn compare_pages<'a, H: SyncHost>(pages: &[CheckedPage<'_>], host: &'a H) -> Lea
     let mut pushed_bytes = 0;
     for (index, page) in (0..).zip(pages) {
         let span = &page.span;
-        let tokens = table.token_range(span.range).expect("a checked page is of an owned range");
+        let tokens = table.token_range(span.range).expect("a checked page belongs to an owned range");
         let end = span.until.as_ref().map(|key| position(tokens, Token::of_key(key), key));
         let position_of = |item: &LeafItem<'a, H::Stored>| position(tokens, item.token, item.key);
         let in_span = |place: &Position<'_>| end.is_none_or(|end| *place <= end);

@@ -27,7 +27,7 @@ impl Network {
         for node in members {
             let (replica, output) =
                 Replica::boot(config.clone(), node, 7, RecoveredState::default(), [node.0 as u8; 32], network.now())
-                    .expect("a good configuration");
+                    .expect("the configuration is valid");
             network.replicas.push(replica);
             sent.extend(output.send.into_iter().map(|send| (node, send)));
         }
@@ -142,7 +142,8 @@ fn a_node_reports_its_place_in_the_overlay() {
         assert_eq!(report.node, NodeId(node));
         assert!((1..=5).contains(&report.active.len()), "{report:?}");
         assert!(report.active.is_sorted_by_key(|neighbour| neighbour.peer));
-        let broadcast = report.broadcasts.iter().find(|broadcast| broadcast.id == id).expect("it came");
+        let broadcast =
+            report.broadcasts.iter().find(|broadcast| broadcast.id == id).expect("the broadcast was delivered");
         assert_eq!(broadcast.from.is_none(), node == 3);
         assert_eq!(broadcast.hops == 0, node == 3);
         assert!((1_000_000..=2_000_000).contains(&broadcast.age_us), "{broadcast:?}");

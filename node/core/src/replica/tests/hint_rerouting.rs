@@ -35,7 +35,7 @@ fn keys_of_one_list(config: &ClusterConfig, hint_holder: NodeId) -> (Vec<Key>, V
     let ring = |count| Ring::new(&members(count), config.vnodes, config.replication);
     let (now, then) = (ring(count), ring(count + 1));
     let gained = |key: &Key| then.is_replica(NodeId(count + 1), key) && !now.is_replica(hint_holder, key);
-    let last = (0..).map(|number| key(&format!("z{number}"))).find(gained).expect("some key");
+    let last = (0..).map(|number| key(&format!("z{number}"))).find(gained).expect("a matching key exists");
     let list = now.replicas(&last).to_vec();
     let alike = |key: &Key| gained(key) && now.replicas(key) == list;
     let keys = (0..).map(|number: u32| key(&format!("k{number:09}"))).filter(alike).take(KEYS);
@@ -52,7 +52,7 @@ fn write(cluster: &mut TestCluster, node: NodeId, key: &Key, level: Level) {
     assert!(matches!(answer, Some(ClientResponse::Written { .. })), "{answer:?}");
 }
 
-fn is_there(cluster: &TestCluster, node: NodeId, key: &Key) -> bool {
+fn stores_key(cluster: &TestCluster, node: NodeId, key: &Key) -> bool {
     match cluster.config.conflict {
         Conflict::Lww => cluster.stored(node, key).is_some(),
         Conflict::Dcc => cluster.container(node, key).is_some_and(|container| !container.values().is_empty()),
@@ -92,7 +92,7 @@ pub(super) fn a_leaving_node_delivers_its_hints(planted: Planted) -> bool {
         cluster.crash(hint_holder);
         cluster.run_ms(10_000);
         let ring = cluster.topology(NodeId(2)).natural().clone();
-        keys.iter().all(|key| ring.replicas(key).iter().all(|node| is_there(&cluster, *node, key)))
+        keys.iter().all(|key| ring.replicas(key).iter().all(|node| stores_key(&cluster, *node, key)))
     })
 }
 
@@ -104,11 +104,11 @@ pub(super) fn a_joining_node_waits_for_pending_hints(planted: Planted) -> bool {
     let (keys, _) = keys_of_one_list(&cluster.config, hint_holder);
     write_as_hints_only(&mut cluster, hint_holder, &keys);
     join(&mut cluster, NodeId(6));
-    assert!(cluster.pending() > 0, "all was handed over too early to show anything");
+    assert!(cluster.pending() > 0, "the hints were delivered too early for this test");
     cluster.run_until("all is handed over", 2_000_000, |cluster| cluster.pending() == 0);
     cluster.run_ms(10_000);
     let ring = cluster.topology(hint_holder).natural().clone();
-    keys.iter().all(|key| ring.replicas(key).iter().all(|node| is_there(&cluster, *node, key)))
+    keys.iter().all(|key| ring.replicas(key).iter().all(|node| stores_key(&cluster, *node, key)))
 }
 
 /// A fallback still holds a value that all replicas have deleted and forgotten.
@@ -126,7 +126,7 @@ pub(super) fn deleted_values_do_not_reach_a_joining_node(planted: Planted) -> bo
     keys.iter().for_each(|key| write(&mut cluster, owner, key, Level::Quorum));
     cluster.cut_both(fallback, away);
     cluster.start(away);
-    cluster.run_until("it has caught up", 60_000, |cluster| is_there(cluster, away, last));
+    cluster.run_until("it has caught up", 60_000, |cluster| stores_key(cluster, away, last));
 
     let Some(ClientResponse::Siblings { context, .. }) = cluster.get(owner, last, Level::All) else { return false };
     cluster.call(owner, ClientRequest::Write { key: last.clone(), value: None, level: Level::All, context });
@@ -144,7 +144,7 @@ pub(super) fn deleted_values_do_not_reach_a_joining_node(planted: Planted) -> bo
     cluster.run_ms(10_000);
 
     let ring = cluster.topology(owner).natural().clone();
-    ring.replicas(last).iter().all(|node| !is_there(&cluster, *node, last))
+    ring.replicas(last).iter().all(|node| !stores_key(&cluster, *node, last))
 }
 
 #[test]
@@ -190,7 +190,7 @@ fn a_leaving_node_transfers_hints_for_dead_owners() {
         assert_eq!(cluster.pending(), 1, "{conflict:?}");
         cluster.start(dead);
         cluster.run_until("all is handed over", 60_000, |cluster| cluster.pending() == 0);
-        assert!(is_there(&cluster, dead, &key("k")), "{conflict:?}");
+        assert!(stores_key(&cluster, dead, &key("k")), "{conflict:?}");
     }
 }
 
@@ -213,7 +213,7 @@ fn undelivered_hints_delay_a_leave_but_not_a_join() {
         });
         cluster.start(dead);
         cluster.run_until("it has left", 60_000, |cluster| cluster.has_left(hint_holder));
-        assert!(is_there(&cluster, dead, &key("k")), "{conflict:?}");
+        assert!(stores_key(&cluster, dead, &key("k")), "{conflict:?}");
     }
 }
 
@@ -227,7 +227,7 @@ fn a_node_that_left_does_not_count_hints() {
         cluster.request(leaver, ClientRequest::Put { key: key("k"), value: Value(Vec::new()), level: Level::Any });
     cluster.call(leaver, ClientRequest::Leave);
     let answer = cluster.wait(write);
-    assert!(cluster.has_left(leaver), "it left while the write was in flight");
+    assert!(cluster.has_left(leaver), "the node left while the write was in flight");
     assert!(
         matches!(answer, Some(ClientResponse::Failed(ClientError { kind: ClientErrorKind::Timeout, .. }))),
         "{answer:?}"
@@ -262,7 +262,7 @@ fn a_change_of_the_ring_fills_no_queue_beyond_its_bound_and_loses_nothing() {
     cluster.heal();
     cluster.run_until("all is handed over", 200_000, |cluster| cluster.pending() == 0);
     cluster.run_ms(20_000);
-    assert!(keys.iter().all(|key| is_there(&cluster, NodeId(9), key)));
+    assert!(keys.iter().all(|key| stores_key(&cluster, NodeId(9), key)));
 }
 
 #[test]
@@ -281,7 +281,7 @@ fn a_member_that_has_handed_over_all_is_not_waited_for_after_a_restart() {
     cluster.add(NodeId(7), None);
     cluster.start(NodeId(7));
     cluster.run_ms(10_000);
-    assert!(!is_settled(&cluster), "of the next change the absent one has said nothing");
+    assert!(!is_settled(&cluster), "the absent node has not reported on the next change");
     assert_eq!(cluster.counter(node, "causal_awaits_n2"), 1);
 }
 
@@ -295,7 +295,8 @@ fn losing_and_regaining_a_range_while_down_resurrects_nothing() {
     let newcomers: Vec<NodeId> =
         (7..).map(NodeId).filter(|node| list(&[*node], &deleted)[0] == *node).take(2).collect();
     let mut others = (0..).map(|number| key(&format!("k{number}")));
-    let retained = others.find(|key| list(&newcomers, key) == list(&newcomers, &deleted)).expect("some key");
+    let retained =
+        others.find(|key| list(&newcomers, key) == list(&newcomers, &deleted)).expect("a matching key exists");
     let ([owner, sleeper], [first, second]) = ([0, 1].map(|at| list(&[], &deleted)[at]), [newcomers[0], newcomers[1]]);
 
     let mut cluster = TestCluster::ready(config, 1);
@@ -307,7 +308,7 @@ fn losing_and_regaining_a_range_while_down_resurrects_nothing() {
         cluster.run_until("it is normal", 60_000, |cluster| cluster.topology(node).phase(node) == Some(Phase::Normal));
     };
     enter(&mut cluster, first);
-    assert!(is_there(&cluster, sleeper, &deleted), "it has not heard that the range is lost");
+    assert!(stores_key(&cluster, sleeper, &deleted), "it has not heard that the range is lost");
     cluster.crash(sleeper);
     cluster.run_ms(8_000);
     let Some(ClientResponse::Siblings { context, .. }) = cluster.get(owner, &deleted, Level::All) else { panic!() };
@@ -322,6 +323,6 @@ fn losing_and_regaining_a_range_while_down_resurrects_nothing() {
     cluster.start(sleeper);
     cluster.run_ms(30_000);
     for node in [second, sleeper] {
-        assert_eq!([&retained, &deleted].map(|key| is_there(&cluster, node, key)), [true, false], "{node}");
+        assert_eq!([&retained, &deleted].map(|key| stores_key(&cluster, node, key)), [true, false], "{node}");
     }
 }

@@ -74,7 +74,7 @@ fn maps_are_equal(cluster: &mut TestCluster) -> bool {
 }
 
 #[test]
-fn a_large_cluster_hears_of_a_failure_that_lasts_and_not_of_one_that_passes() {
+fn a_large_cluster_announces_only_lasting_failures() {
     let mut cluster = TestCluster::ready(gossiping(12), 1);
     cluster.run_ms(3_000);
     cluster.crash(C);
@@ -87,7 +87,7 @@ fn a_large_cluster_hears_of_a_failure_that_lasts_and_not_of_one_that_passes() {
     assert!(known(&mut cluster, A, C).down.is_some());
 }
 
-fn an_option_gets_everywhere(planted: Planted) -> bool {
+fn an_option_reaches_every_node(planted: Planted) -> bool {
     let mut cluster = cluster(planted);
     cluster.partition(&[A, B]);
     cluster.run_ms(4_000);
@@ -103,7 +103,7 @@ fn an_option_gets_everywhere(planted: Planted) -> bool {
 }
 
 /// The partition outlasts the broadcast archive, so only the digest exchange can spread the option.
-fn an_option_gets_everywhere_without_broadcasts(planted: Planted) -> bool {
+fn an_option_reaches_every_node_without_broadcasts(planted: Planted) -> bool {
     let mut cluster = cluster(planted);
     cluster.partition(&[A, B]);
     cluster.run_ms(4_000);
@@ -157,8 +157,8 @@ fn only_its_own_disk_raises_an_incarnation(planted: Planted) -> bool {
 
 #[test]
 fn options_travel_over_a_partition_that_ends() {
-    assert!(an_option_gets_everywhere(Planted::NONE));
-    assert!(an_option_gets_everywhere_without_broadcasts(Planted::NONE));
+    assert!(an_option_reaches_every_node(Planted::NONE));
+    assert!(an_option_reaches_every_node_without_broadcasts(Planted::NONE));
 }
 
 #[test]
@@ -371,7 +371,7 @@ mod planted {
         ($($name:ident: $bug:ident by $scenario:ident,)+) => {
             $(#[test]
             fn $name() {
-                assert!(!super::$scenario(Planted(Some(Bug::$bug))), "the scenario is blind for it");
+                assert!(!super::$scenario(Planted(Some(Bug::$bug))), "the scenario misses the bug");
             })+
         };
     }
@@ -379,10 +379,10 @@ mod planted {
     found! {
         incarnation_not_durable: IncarnationNotDurable by only_its_own_disk_raises_an_incarnation,
         failure_not_refuted: FailureNotRefuted by no_live_node_stays_marked_down,
-        metadata_never_exchanged: MetadataNeverExchanged by an_option_gets_everywhere_without_broadcasts,
+        metadata_never_exchanged: MetadataNeverExchanged by an_option_reaches_every_node_without_broadcasts,
         options_not_durable: OptionsNotDurable by options_survive_a_restart_of_all,
-        split_drops_tail: SplitDropsTail by an_option_gets_everywhere_without_broadcasts,
-        options_share_a_version: OptionsShareAVersion by an_option_gets_everywhere,
+        split_drops_tail: SplitDropsTail by an_option_reaches_every_node_without_broadcasts,
+        options_share_a_version: OptionsShareAVersion by an_option_reaches_every_node,
     }
 }
 

@@ -74,7 +74,7 @@ fn the_newer_of_two_hints_arrives(planted: Planted) -> bool {
     holds(&cluster, C, "k", "new")
 }
 
-fn two_hints_for_a_key_are_the_newer(planted: Planted) -> bool {
+fn a_newer_hint_replaces_an_older_one(planted: Planted) -> bool {
     let mut cluster = without_c(hinting(), planted);
     cluster.put(A, &key("k"), "old", Level::Quorum);
     cluster.put(A, &key("k"), "new", Level::Quorum);
@@ -83,7 +83,7 @@ fn two_hints_for_a_key_are_the_newer(planted: Planted) -> bool {
     holds(&cluster, C, "k", "new")
 }
 
-fn a_quorum_is_of_replicas(planted: Planted) -> bool {
+fn only_replicas_count_toward_a_quorum(planted: Planted) -> bool {
     let mut cluster = without_c(hinting(), planted);
     cluster.crash(B);
     cluster.run_ms(4_000);
@@ -161,7 +161,7 @@ fn no_row_goes_missing(planted: Planted) -> bool {
 }
 
 /// Returns whether no seed produces a violation.
-fn nothing_found(seeds: u64, run: impl Fn(u64) -> ring::Run) -> bool {
+fn no_seed_finds_a_violation(seeds: u64, run: impl Fn(u64) -> ring::Run) -> bool {
     let found = (0..seeds).map(|seed| run(seed).violations).find(|found| !found.is_empty());
     if let Some(violations) = &found {
         std::println!("{violations:#?}");
@@ -170,7 +170,7 @@ fn nothing_found(seeds: u64, run: impl Fn(u64) -> ring::Run) -> bool {
 }
 
 fn joins_with_losses_lose_nothing(planted: Planted) -> bool {
-    nothing_found(12, |seed| ring::lossy(&[Change::Join(6), Change::Join(7)], seed, planted))
+    no_seed_finds_a_violation(12, |seed| ring::lossy(&[Change::Join(6), Change::Join(7)], seed, planted))
 }
 
 /// A write from a coordinator in another view must be ignored.
@@ -195,7 +195,7 @@ fn an_unsynced_replica_does_not_acknowledge(planted: Planted) -> bool {
         cluster.lose_silently(newcomer, NodeId(node));
     }
     let unsure = (0..400).map(|number| key(&format!("k{number}"))).find(|key| !cluster.is_sure(newcomer, key));
-    let key = unsure.expect("it has just entered");
+    let key = unsure.expect("the node has just entered");
     let view = cluster.topology(newcomer).view();
     cluster.run_ms(20);
     let before = cluster.sent.get("write_ack").copied();
@@ -203,16 +203,16 @@ fn an_unsynced_replica_does_not_acknowledge(planted: Planted) -> bool {
     let write = PeerMessage::Write { operation: OperationId(9), key: key.clone(), version };
     cluster.deliver(A, newcomer, PeerMessage::InView { view, message: write.into() });
     cluster.run_ms(50);
-    assert!(cluster.stored(newcomer, &key).is_some(), "the write was not even taken");
+    assert!(cluster.stored(newcomer, &key).is_some(), "the write was not accepted");
     cluster.sent.get("write_ack").copied() == before
 }
 
 fn a_join_transfers_unreplicated_writes(planted: Planted) -> bool {
-    nothing_found(8, |seed| ring::run_with_unreplicated_writes(Change::Join(6), seed, planted))
+    no_seed_finds_a_violation(8, |seed| ring::run_with_unreplicated_writes(Change::Join(6), seed, planted))
 }
 
 fn a_leave_transfers_unreplicated_writes(planted: Planted) -> bool {
-    nothing_found(4, |seed| ring::run_with_unreplicated_writes(Change::Leave(2), seed, planted))
+    no_seed_finds_a_violation(4, |seed| ring::run_with_unreplicated_writes(Change::Leave(2), seed, planted))
 }
 
 fn pending_nodes_are_written(planted: Planted) -> bool {
@@ -238,8 +238,8 @@ macro_rules! tests {
 tests! {
     hint_removed_unsent: HintRemovedUnsent => a_batch_that_is_lost_is_sent_again,
     hint_ack_removes_newer: HintAckRemovesNewer => the_newer_of_two_hints_arrives,
-    hint_keeps_oldest: HintKeepsOldest => two_hints_for_a_key_are_the_newer,
-    hint_counts: HintCounts => a_quorum_is_of_replicas,
+    hint_keeps_oldest: HintKeepsOldest => a_newer_hint_replaces_an_older_one,
+    hint_counts: HintCounts => only_replicas_count_toward_a_quorum,
     expired_hint_sent: ExpiredHintSent => expired_hints_do_not_resurrect_values,
     stand_in_not_read: StandInNotRead => fallback_copies_are_read,
     stand_in_counts_as_primary: StandInCountsAsPrimary => fallbacks_do_not_count_as_primaries,

@@ -112,7 +112,7 @@ fn reads_stay_monotonic_after_a_crash_during_blocking_read_repair() {
                 }
                 cluster.run_ms(4_000);
                 let again = cluster.get(B, &key("k"), Level::Quorum);
-                assert!(is_new(again.as_ref()), "{victim} behind output {output}: {again:?}");
+                assert!(is_new(again.as_ref()), "{victim} after output {output}: {again:?}");
             }
 
             if over {

@@ -282,7 +282,7 @@ impl Topology {
         };
 
         let natural = ring(&|_, phase| matches!(phase, Phase::Entering | Phase::Normal | Phase::Leaving));
-        let natural = Arc::new(natural.expect("a usable map has somebody who serves"));
+        let natural = Arc::new(natural.expect("a usable map has a serving member"));
 
         let changing = members.values().any(|member| member.phase.is_changing());
         let change = changing.then(|| {

@@ -104,7 +104,7 @@ fn a_joining_node_is_pending_and_an_entering_one_is_natural_with_all_former_owne
             let sources = entering.sources(NodeId(6), range);
             assert!(old.iter().all(|node| sources.contains(node)), "{old:?} in {sources:?}");
             let holders = entering.held().replicas(&key);
-            assert!(old.iter().chain(new).all(|node| holders.contains(node)), "whoever lost the range keeps it");
+            assert!(old.iter().chain(new).all(|node| holders.contains(node)), "the former owner retains the range");
         }
     }
     assert!(gained > 20, "only {gained} keys moved");
@@ -124,7 +124,7 @@ fn a_replacement_takes_the_tokens_of_the_dead_and_so_does_its_own_replacement() 
         let pending = if old.contains(&NodeId(2)) { vec![NodeId(6)] } else { vec![] };
         assert_eq!(during.pending(Token::of_key(&key)), pending);
     }
-    assert!(!during.fill_from(NodeId(6)).contains(&NodeId(2)), "the dead are not waited for");
+    assert!(!during.fill_from(NodeId(6)).contains(&NodeId(2)), "dead nodes are not awaited");
     assert!(during.fill_from(NodeId(6)).len() == 4);
 }
 
@@ -140,7 +140,7 @@ fn a_leaving_node_waits_for_those_that_take_its_ranges() {
             gainers.extend(leaving.pending(at));
             owners.extend(exiting.natural().replicas(&key).iter().copied());
             assert_eq!(leaving.pending(at).len(), 1);
-            assert!(exiting.held().replicas(&key).contains(&NodeId(2)), "it keeps what it had");
+            assert!(exiting.held().replicas(&key).contains(&NodeId(2)), "the node retains its ranges");
         }
     }
     assert!(gainers.iter().all(|node| leaving.awaited(NodeId(2)).contains(node)));
@@ -264,9 +264,9 @@ fn a_range_was_missed_if_it_was_being_given_up_and_all_its_other_holders_were_ex
     let [owner, sleeper] = holders(&[])[..] else { panic!("two replicas") };
     let newcomers = || (FOUNDERS + 1..).map(NodeId);
     let mut before = newcomers().filter(|node| holders(&[(*node, Phase::Normal)])[0] == *node);
-    let [first, second] = [(); 2].map(|()| before.next().expect("some token"));
+    let [first, second] = [(); 2].map(|()| before.next().expect("a matching token exists"));
     let is_behind = |node: &NodeId| holders(&[(owner, Phase::Left), (*node, Phase::Normal)]) == [sleeper, *node];
-    let behind = newcomers().find(is_behind).expect("some token");
+    let behind = newcomers().find(is_behind).expect("a matching token exists");
     // Returns the key's holders without the sleeper, if the sleeper has missed its range.
     let missed = |then: Phase, newcomer: (NodeId, Phase)| {
         let now = with(&[(owner, Phase::Left), (first, Phase::Left), newcomer]);
@@ -274,7 +274,7 @@ fn a_range_was_missed_if_it_was_being_given_up_and_all_its_other_holders_were_ex
         Some(ring.replicas(&key).to_vec()).filter(|holders| !holders.contains(&sleeper))
     };
     assert_eq!(missed(Phase::Entering, (second, Phase::Normal)), Some(vec![second]));
-    assert_eq!(missed(Phase::Joining, (second, Phase::Normal)), None, "it still served the range");
-    assert_eq!(missed(Phase::Entering, (second, Phase::Entering)), None, "who enters will compare itself with it");
-    assert_eq!(missed(Phase::Entering, (behind, Phase::Normal)), None, "nobody came before it");
+    assert_eq!(missed(Phase::Joining, (second, Phase::Normal)), None, "the node still served the range");
+    assert_eq!(missed(Phase::Entering, (second, Phase::Entering)), None, "the entering node will sync with this node");
+    assert_eq!(missed(Phase::Entering, (behind, Phase::Normal)), None, "the node has no predecessor");
 }

@@ -125,7 +125,7 @@ mod tests {
 
     proptest! {
         #[test]
-        fn no_bytes_make_it_panic_and_a_changed_bit_is_noticed(
+        fn decoding_never_panics_and_detects_a_flipped_bit(
             bytes in prop::collection::vec(any::<u8>(), 0..60), flip in any::<u16>(),
         ) {
             let _ = CausalContext::decode(&bytes, &key("k"));

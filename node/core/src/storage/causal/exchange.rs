@@ -262,7 +262,7 @@ impl Exchanges {
                     if running.question != question || actor.node != from || !same || !advances {
                         return None;
                     }
-                    self.running.remove(&from).expect("just seen")
+                    self.running.remove(&from).expect("the entry was just looked up")
                 };
                 if !store.record_peer_clock(actor, &clock) {
                     return None;

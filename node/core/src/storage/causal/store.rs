@@ -277,7 +277,7 @@ impl CausalStore {
         context: &VersionVector,
         durable: &mut WriteBatch,
     ) -> Update {
-        assert!(self.owns(key) && self.speaks_for(key), "a dot for a key of a foreign range");
+        assert!(self.owns(key) && self.speaks_for(key), "a dot for a key outside the owned ranges");
         let mut container = self.get(key);
         let dot = Dot { actor: self.actor, counter: self.clock.base(self.actor) + 1 };
 

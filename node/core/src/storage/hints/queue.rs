@@ -385,7 +385,7 @@ impl HintQueues {
 
         let mut fallback_copies = 0;
         for (owner, key, content) in expired {
-            let held = self.remove(owner, &key, &content, durable).expect("seen just now");
+            let held = self.remove(owner, &key, &content, durable).expect("the entry was just looked up");
             counters.hints_expired += 1;
             fallback_copies += u64::from(held.kind == HintKind::Fallback);
         }

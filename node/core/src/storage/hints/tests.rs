@@ -52,7 +52,7 @@ fn the_greatest_version_of_a_key_is_kept_and_only_it_can_be_removed() {
     let (old, new) = (version(1, 3), version(2, 3));
     assert_eq!(put(&mut queues, 1, &new, HintKind::Hint, 2).0, HintOutcome::Kept);
     let (again, durable) = put(&mut queues, 1, &old, HintKind::Hint, 2);
-    assert_eq!((again, durable), (HintOutcome::Kept, WriteBatch::default()), "a greater one is kept already");
+    assert_eq!((again, durable), (HintOutcome::Kept, WriteBatch::default()), "a newer version is already stored");
     assert_eq!(queues.batch(OWNER, 9, 900, wall(2)), [(key(1), HintContent::Version(new.clone()))]);
     let mut durable = WriteBatch::default();
     assert_eq!(queues.remove(OWNER, &key(1), &HintContent::Version(old), &mut durable), None);
@@ -72,7 +72,7 @@ fn hint_that_is_also_a_fallback_copy_is_stored_as_fallback() {
     assert_eq!(durable.puts[0].1[0], 0);
     let (_, durable) = put(&mut queues, 2, &version, HintKind::Fallback, 1);
     assert_eq!(durable.puts[0].1[0], 1, "rewritten as a fallback replica's copy");
-    assert_eq!(put(&mut queues, 2, &newer, HintKind::Hint, 2).1.puts[0].1[0], 1, "and stays one");
+    assert_eq!(put(&mut queues, 2, &newer, HintKind::Hint, 2).1.puts[0].1[0], 1, "the hint remains a fallback copy");
 }
 
 #[test]
@@ -99,7 +99,7 @@ fn a_shorter_grace_after_a_restart_ends_old_hints_sooner_and_a_longer_one_not_la
         let mut before = queues(1_000);
         let (_, durable) = put(&mut before, 1, &version(100, 1), HintKind::Hint, 100);
         let content = crate::storage::recovery::decode(RecoveredState { entries: durable.puts }, Conflict::Lww)
-            .expect("own entries");
+            .expect("valid entries");
         let mut after = HintQueues::new(1_000, 500, grace_ms, Planted::NONE);
         content.hints.into_iter().for_each(|(owner, key, held)| after.recover(owner, key, held));
         assert_eq!(after.batch(OWNER, 9, 900, wall(100 + lifetime_ms - 1)).len(), 1, "grace {grace_ms}");
@@ -152,7 +152,7 @@ fn a_sweep_over_many_owners_gets_to_everything_in_steps() {
         lost += queues.sweep(wall(5_000), &mut durable, &mut counters);
         assert!(durable.deletes.len() <= 512);
         steps += 1;
-        assert!(steps < 20, "a sweep goes round in circles");
+        assert!(steps < 20, "the sweep does not terminate");
     }
     assert_eq!((lost, counters.hints_expired), (3_000, 3_000));
 }
@@ -179,7 +179,7 @@ proptest! {
             durable.deletes.iter().for_each(|key| drop(disk.remove(key)));
             prop_assert!(queues.pending().all(|(_, _, bytes)| bytes <= 400));
             let entries = disk.clone().into_iter().collect();
-            let content = crate::storage::recovery::decode(RecoveredState { entries }, Conflict::Lww).expect("own entries");
+            let content = crate::storage::recovery::decode(RecoveredState { entries }, Conflict::Lww).expect("valid entries");
             let mut recovered = HintQueues::new(400, 500, GRACE_MS, Planted::NONE);
             content.hints.into_iter().for_each(|(owner, key, held)| recovered.recover(owner, key, held));
             prop_assert_eq!(recovered.batch(OWNER, 99, 9_999, wall(10)), queues.batch(OWNER, 99, 9_999, wall(10)));
@@ -202,10 +202,10 @@ fn a_record_that_moves_frees_its_bytes_and_never_replaces_a_newer_one() {
     assert_eq!(
         queues.batch(heir, 9, 900, wall(GRACE_MS + 100)),
         [(key(1), newer.clone())],
-        "it is as old as the newer one"
+        "the hint has the age of the newer version"
     );
     let kind = queues.remove(heir, &key(1), &newer, &mut durable).map(|held| held.kind);
-    assert_eq!(kind, Some(HintKind::Fallback), "a quorum has counted on it");
+    assert_eq!(kind, Some(HintKind::Fallback), "the copy counted toward a quorum");
 }
 
 #[test]

@@ -115,7 +115,7 @@ impl MerkleTree {
     /// Panics if the leaf does not exist, or if it becomes empty after the removal of a digest that
     /// it never had.
     pub fn change(&mut self, leaf: u32, before: Option<&Digest>, after: Option<&Digest>) {
-        let changed = self.change_unseen(leaf, before, after);
+        let changed = self.change_without_marking_dirty(leaf, before, after);
         if !core::mem::replace(&mut changed.dirty, true) {
             self.dirty.push(leaf);
         }
@@ -123,7 +123,12 @@ impl MerkleTree {
 
     /// Updates a leaf like [`MerkleTree::change`], but does not mark it dirty, so the hashes above
     /// it are not recomputed.
-    pub(crate) fn change_unseen(&mut self, leaf: u32, before: Option<&Digest>, after: Option<&Digest>) -> &mut Leaf {
+    pub(crate) fn change_without_marking_dirty(
+        &mut self,
+        leaf: u32,
+        before: Option<&Digest>,
+        after: Option<&Digest>,
+    ) -> &mut Leaf {
         assert!(leaf >> self.depth == 0, "leaf {leaf} in a tree of depth {}", self.depth);
         let page = self.leaves.entry(leaf >> PAGE_BITS).or_default();
         let leaf = &mut page[index_in_page(leaf)];
@@ -150,7 +155,7 @@ impl MerkleTree {
         let mut changed = core::mem::take(&mut self.dirty);
         changed.sort_unstable();
         for &leaf in &changed {
-            let page = self.leaves.get_mut(&(leaf >> PAGE_BITS)).expect("a leaf that changed is kept");
+            let page = self.leaves.get_mut(&(leaf >> PAGE_BITS)).expect("a dirty leaf is stored");
             page[index_in_page(leaf)].dirty = false;
             if page.iter().all(|leaf| leaf.keys == 0 && !leaf.dirty) {
                 self.leaves.remove(&(leaf >> PAGE_BITS));

@@ -535,7 +535,11 @@ impl Table {
         };
 
         if planted!(planted, MerkleMissesDeletes) && is_delete {
-            range.tree.change_unseen(leaf_at(range.tokens, self.depth, token), before.as_ref(), Some(&after));
+            range.tree.change_without_marking_dirty(
+                leaf_at(range.tokens, self.depth, token),
+                before.as_ref(),
+                Some(&after),
+            );
         } else {
             range.change_tree(self.depth, token, before.as_ref(), Some(&after));
         }

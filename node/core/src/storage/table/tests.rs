@@ -160,7 +160,7 @@ proptest! {
     #![proptest_config(ProptestConfig::with_cases(96))]
 
     #[test]
-    fn a_table_is_a_map_and_its_hashes_know_no_history(
+    fn a_table_is_a_map_with_history_independent_hashes(
         changes in prop::collection::vec(change(), 0..80), members in 1_u16..6, depth in 0_u8..11,
     ) {
         let (empty, keys) = table_and_keys(members, depth, 30);

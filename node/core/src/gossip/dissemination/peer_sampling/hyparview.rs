@@ -287,7 +287,7 @@ impl HyParView {
             return;
         }
         if self.views.is_full() {
-            let victim = self.victim(context).expect("a full view has somebody");
+            let victim = self.victim(context).expect("a full view is nonempty");
             context.counters.evictions += 1;
             self.evict(context, victim, &[peer]);
         }
@@ -459,7 +459,7 @@ impl HyParView {
                 self.disconnect(context, from);
             }
             (Some((Asked::Neighbor(Priority::Swap), _)), true) if self.views.is_full() => {
-                let victim = self.victim(context).expect("a full view has somebody");
+                let victim = self.victim(context).expect("a full view is nonempty");
                 // The two evicted peers become neighbors of each other.
                 let partner = replaced.filter(|partner| *partner != victim).unwrap_or(from);
                 let change = if context.spare.contains(&victim) { Change::Spare } else { Change::Up };

@@ -44,7 +44,7 @@ impl Views {
 
     /// Moves `peer` into the active view, which must not be full.
     pub(super) fn add_active(&mut self, peer: NodeId) {
-        assert!(peer != self.identity && !self.is_full(), "there is room for a peer");
+        assert!(peer != self.identity && !self.is_full(), "the view has a free slot");
         self.remove_passive(peer);
         if let Err(index) = self.active.binary_search(&peer) {
             self.active.insert(index, peer);

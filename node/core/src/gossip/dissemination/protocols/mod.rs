@@ -46,7 +46,7 @@ pub(super) struct Context<'a> {
 
 impl Context<'_> {
     pub(super) fn send(&mut self, to: NodeId, message: DisseminationMessage) {
-        assert!(to != self.identity, "a message to itself");
+        assert!(to != self.identity, "a node sent a message to itself");
         self.effects.send.push((to, message));
     }
 

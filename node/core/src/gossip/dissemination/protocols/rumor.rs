@@ -122,7 +122,7 @@ impl Rumor {
         let ids: Vec<MessageId> = self.hot.keys().copied().collect();
         for id in ids {
             let blind = self.is_blind();
-            let hot = self.hot.get_mut(&id).expect("only this id may go here");
+            let hot = self.hot.get_mut(&id).expect("each iteration removes only its own rumor");
             let (pulled, useful) = (hot.pulled, hot.useful);
             (hot.pulled, hot.useful, hot.fresh) = (false, false, false);
             if useful && !blind {
@@ -235,7 +235,7 @@ impl Broadcast for Rumor {
                 // In push-pull every transmission is accounted for by its own feedback.
                 if !self.config.direction.pushes() || self.is_blind() {
                     for id in ids {
-                        self.hot.get_mut(&id).expect("it was just listed").pulled = true;
+                        self.hot.get_mut(&id).expect("the rumor was just listed").pulled = true;
                     }
                 }
             }

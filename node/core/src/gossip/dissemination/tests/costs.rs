@@ -46,7 +46,7 @@ fn each_repair_of_the_tree_is_counted() {
     node.gossip(3, 0, 9);
     for (hops, optimised) in [(2, 0), (1, 1)] {
         node.tree(3, PlumtreeMessage::IHave { announced: vec![(id(0), hops)] });
-        assert_eq!(node.layer.counters().optimised, optimised, "a way has to be seven hops shorter");
+        assert_eq!(node.layer.counters().optimised, optimised, "a path must be seven hops shorter");
     }
     node.tree(4, PlumtreeMessage::Graft { id: Some(id(5)) });
     node.tree(4, PlumtreeMessage::IHave { announced: vec![(id(6), 1); 2] });

@@ -50,7 +50,7 @@ impl TestNode {
     /// Creates node 1 of 100. It is the contact node, so it sends no JOIN.
     fn new(config: &DisseminationConfig, planted: Planted) -> TestNode {
         let members: Arc<[NodeId]> = (1..=100).map(NodeId).collect();
-        config.validate().expect("a good configuration");
+        config.validate().expect("the configuration is valid");
         let (layer, effects) = Dissemination::new(config, planted, NodeId(1), 7, members, &[3; 32], Time(0));
         TestNode { layer, now: Time(0), sent: effects.send, delivered: 0 }
     }
@@ -87,7 +87,7 @@ impl TestNode {
         let mut deadlines = 0;
         while let Some(at) = self.layer.next_deadline().filter(|at| *at <= until) {
             deadlines += 1;
-            assert!(deadlines < 10_000, "deadlines without end");
+            assert!(deadlines < 10_000, "deadlines keep firing");
             self.now = self.now.max(at);
             self.input(DisseminationInput::Deadline);
         }
@@ -616,7 +616,7 @@ fn peers_follow_membership_changes() {
     assert_eq!(node.layer.flaw(), None);
     node.wait_ms(100_000);
     let sent = node.take_sent();
-    assert!(sent.iter().all(|(to, _)| to.0 != 3 && to.0 != 60), "who left is not tried again: {sent:?}");
+    assert!(sent.iter().all(|(to, _)| to.0 != 3 && to.0 != 60), "a departed peer is not retried: {sent:?}");
 }
 
 #[test]
@@ -721,7 +721,7 @@ mod planted {
             $(#[test]
             fn $name() {
                 let found = super::$check(Planted(Some(Bug::$bug)));
-                found.expect_err("the check is blind for it");
+                found.expect_err("the check misses the bug");
             })+
         };
     }

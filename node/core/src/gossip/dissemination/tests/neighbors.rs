@@ -22,7 +22,7 @@ fn a_node_evicted_without_alternatives_waits_before_searching() {
     knows_of(&mut node, 20..30);
     node.views(6, HyParViewMessage::Disconnect { alternatives: vec![] });
     node.wait_ms(999);
-    assert_eq!(asked(&mut node), [], "it is not the time yet");
+    assert_eq!(asked(&mut node), [], "the wait has not elapsed");
     node.wait_ms(1);
     assert_eq!(asked(&mut node).len(), 1);
 }

@@ -41,7 +41,7 @@ fn a_counter_removes_a_rumor_after_k_blind_or_useless_contacts() {
             assert_eq!(
                 counters.control_sent,
                 if direction == Direction::Pull { 10 } else { 0 },
-                "who pulls asks in every round"
+                "a pulling node sends a request in every round"
             );
         }
     }

@@ -5,7 +5,7 @@ use crate::api::peer::dissemination::{DisseminationMessage, ExchangeMessage, Mes
 use crate::config::dissemination::{BroadcastKind, DisseminationConfig, ExchangeConfig};
 
 /// Node 7 of a hundred.
-fn seventh(config: &DisseminationConfig) -> TestNode {
+fn node_seven(config: &DisseminationConfig) -> TestNode {
     let members = (1..=100).map(NodeId).collect();
     let (layer, _) = Dissemination::new(config, Planted::NONE, NodeId(7), 7, members, &[3; 32], Time(0));
     TestNode { layer, now: Time(0), sent: Vec::new(), delivered: 0 }
@@ -20,20 +20,20 @@ fn gossiped_to(node: &mut TestNode) -> Vec<u16> {
 fn a_broadcast_goes_to_the_parent_and_children_except_its_sender() {
     let mut config = full(BroadcastKind::Tree);
     config.tree.fan_out = 3;
-    let mut node = seventh(&config);
+    let mut node = node_seven(&config);
     node.input(DisseminationInput::Publish(broadcast(0).payload));
     assert_eq!(gossiped_to(&mut node), [2, 20, 21, 22]);
     node.gossip(21, 0, 1);
     assert_eq!(gossiped_to(&mut node), [2, 20, 22]);
     node.receive(2, DisseminationMessage::Exchange(ExchangeMessage::Messages { messages: vec![(1, broadcast(1))] }));
-    assert_eq!(gossiped_to(&mut node), [20, 21, 22], "what an exchange brings, too");
+    assert_eq!(gossiped_to(&mut node), [20, 21, 22], "this includes broadcasts from an exchange");
 }
 
 #[test]
 fn messages_of_another_protocol_are_invalid() {
     let exchange = ExchangeConfig::default();
     for (protocol, delivered, invalid) in [(BroadcastKind::Direct, 1, 1), (BroadcastKind::Periodic, 0, 2)] {
-        let mut node = seventh(&DisseminationConfig { exchange: exchange.clone(), ..full(protocol) });
+        let mut node = node_seven(&DisseminationConfig { exchange: exchange.clone(), ..full(protocol) });
         assert_eq!((node.layer.state_size(), node.layer.flaw()), (0, None));
         node.gossip(2, 0, 1);
         node.tree(2, PlumtreeMessage::Prune);
@@ -43,7 +43,7 @@ fn messages_of_another_protocol_are_invalid() {
 
 #[test]
 fn the_links_of_plumtree_follow_the_members() {
-    let mut node = seventh(&full(BroadcastKind::Plumtree));
+    let mut node = node_seven(&full(BroadcastKind::Plumtree));
     for (members, expected) in [(&[2, 3, 7][..], &[2, 3][..]), (&[3, 7, 200], &[3, 200]), (&[7], &[])] {
         node.input(DisseminationInput::Members(members.iter().copied().map(NodeId).collect()));
         let (eager, lazy) = links(&node);
@@ -55,7 +55,7 @@ fn the_links_of_plumtree_follow_the_members() {
 
 #[test]
 fn a_broadcast_is_held_for_a_minute_though_nothing_else_happens() {
-    let mut node = seventh(&full(BroadcastKind::Direct));
+    let mut node = node_seven(&full(BroadcastKind::Direct));
     node.gossip(2, 0, 1);
     for (ms, is_held) in [(59_999, true), (2, false)] {
         node.wait_ms(ms);
@@ -65,7 +65,7 @@ fn a_broadcast_is_held_for_a_minute_though_nothing_else_happens() {
 
 #[test]
 fn the_least_recently_heard_origin_is_evicted() {
-    let mut node = seventh(&full(BroadcastKind::Direct));
+    let mut node = node_seven(&full(BroadcastKind::Direct));
     let id_with = |incarnation| MessageId { incarnation, ..id(0) };
     for incarnation in (0..=crate::gossip::dissemination::log::WINDOWS_MAX as u64).rev() {
         let message = Message { id: id_with(incarnation), ..broadcast(0) };
@@ -77,7 +77,7 @@ fn the_least_recently_heard_origin_is_evicted() {
 
 #[test]
 fn announcements_beyond_eight_of_one_broadcast_or_a_thousand_broadcasts_are_dropped() {
-    let mut node = seventh(&full(BroadcastKind::Plumtree));
+    let mut node = node_seven(&full(BroadcastKind::Plumtree));
     (10..19).for_each(|peer| node.tree(peer, PlumtreeMessage::IHave { announced: vec![(id(0), 1)] }));
     assert_eq!(node.layer.counters().announcements_dropped, 1);
     (1..=1_024).for_each(|sequence| node.tree(2, PlumtreeMessage::IHave { announced: vec![(id(sequence), 1)] }));
@@ -86,7 +86,7 @@ fn announcements_beyond_eight_of_one_broadcast_or_a_thousand_broadcasts_are_drop
 
 #[test]
 fn queued_announcements_violate_no_invariant() {
-    let mut node = seventh(&full(BroadcastKind::Plumtree));
+    let mut node = node_seven(&full(BroadcastKind::Plumtree));
     node.tree(3, PlumtreeMessage::Prune);
     node.gossip(2, 0, 1);
     assert_eq!(node.layer.flaw(), None);

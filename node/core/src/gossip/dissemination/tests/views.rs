@@ -43,7 +43,7 @@ fn next_request(node: &mut TestNode, priority: Priority) -> (u64, u16) {
             return (node.now.since_ms(began), to);
         }
     }
-    panic!("nobody is asked");
+    panic!("no peer is asked");
 }
 
 #[test]
@@ -100,7 +100,7 @@ fn peers_evicted_by_a_swap_are_introduced() {
         node.views(2, ShuffleReply { nodes: ids([20]) });
         next_request(&mut node, Priority::Swap);
         node.views(20, NeighborReply { accepted: true, replaced: Some(NodeId(replaced)) });
-        let [(4, Disconnect { alternatives })] = &sent(&mut node)[..] else { panic!("the lazy one stays") };
+        let [(4, Disconnect { alternatives })] = &sent(&mut node)[..] else { panic!("the lazy neighbor stays") };
         assert_eq!((alternatives[0], alternatives.len()), (NodeId(partner), 3));
         assert_eq!(links(&node), (vec![2, 3, 5, 6], vec![20]));
     }
@@ -129,7 +129,7 @@ fn an_acceptance_is_declined_if_late_or_the_view_is_full() {
         } else {
             node.views(7, Neighbor { priority: Priority::High });
         }
-        assert_eq!(is_passive(&node, 20), !is_late, "who is silent is forgotten");
+        assert_eq!(is_passive(&node, 20), !is_late, "a silent peer is forgotten");
         node.take_sent();
         node.views(20, ACCEPTED);
         assert_eq!(sent(&mut node), [(20, Disconnect { alternatives: vec![] })]);
@@ -153,13 +153,13 @@ fn a_node_alone_joins_at_one_contact_after_the_other() {
     let mut config = overlay();
     config.hyparview.contacts = ids([8, 9]);
     let mut node = TestNode::new(&config, Planted::NONE);
-    let [(first, Join)] = sent(&mut node)[..] else { panic!("it joins once") };
+    let [(first, Join)] = sent(&mut node)[..] else { panic!("the node joins once") };
     node.lose_link(first);
     let other = 8 + 9 - first;
     assert_eq!(sent(&mut node), [(other, Join)]);
     assert_eq!((node.layer.counters().joins_sent, node.layer.state_size()), (2, 4), "one asked, two tried, one lost");
     node.views(other, ACCEPTED);
-    assert_eq!(next_request(&mut node, Priority::High).1, first, "it may have an overlay of its own");
+    assert_eq!(next_request(&mut node, Priority::High).1, first, "the lost peer may be in a separate overlay");
 }
 
 #[test]

@@ -73,7 +73,7 @@ fn join(one: &Record, other: &Record) -> Record {
         Record::Option(_) => Name::Option("schema.t".into()),
     };
     let map = map_of([(name.clone(), one.clone()), (name.clone(), other.clone())]);
-    map.get(&name).expect("it was merged").clone()
+    map.get(&name).expect("the record was just merged").clone()
 }
 
 /// Runs an exchange. Returns the number of messages, their total bytes and the longest length.
@@ -82,9 +82,9 @@ fn exchange(one: &mut MetadataMap, other: &mut MetadataMap) -> (usize, usize, us
     let (mut count, mut bytes, mut longest) = (0, 0, 0);
     while !sent.is_empty() {
         let (to_other, message) = sent.remove(0);
-        let length = postcard::to_allocvec(&message).expect("it serializes").len();
+        let length = postcard::to_allocvec(&message).expect("the value serializes").len();
         (count, bytes, longest) = (count + 1, bytes + length, longest.max(length));
-        assert!(count < 10_000, "an exchange without end");
+        assert!(count < 10_000, "the exchange does not terminate");
         let receiver = if to_other { &mut *other } else { &mut *one };
         let answer = receiver.on_message(message);
         assert_eq!(answer.refused, 0);
@@ -114,14 +114,14 @@ proptest! {
                 (2, member.incarnation, member.state, *down)
             }
             Record::Member(MemberRecord::Known { member, down }) => (1, member.incarnation, member.state, *down),
-            Record::Option(_) => unreachable!("only members are made"),
+            Record::Option(_) => unreachable!("the test generates only members"),
         };
         let mut map = MetadataMap::new(Planted::NONE);
         let mut before = None;
         for record in history {
             let received = rank(&record);
             map.merge(Name::Member(NodeId(7)), record);
-            let now = rank(map.get(&Name::Member(NodeId(7))).expect("it was merged"));
+            let now = rank(map.get(&Name::Member(NodeId(7))).expect("the record was just merged"));
             // Failure marks are compared separately, because they are ordered only within one
             // incarnation.
             let place = |(tier, incarnation, state, _): (u8, u64, MemberState, Option<NodeId>)| (tier, incarnation, state);
@@ -145,8 +145,8 @@ proptest! {
             prop_assert_eq!((over.root(), over.len()), (merged.root(), merged.len()));
         }
         prop_assert_eq!(content(&over), content(&merged));
-        prop_assert_eq!(exchange(&mut over, &mut merged).0, 1, "they have nothing to tell each other");
-        prop_assert_eq!(content(&shared).len(), 3, "the others see nothing of it");
+        prop_assert_eq!(exchange(&mut over, &mut merged).0, 1, "the maps have nothing to exchange");
+        prop_assert_eq!(content(&shared).len(), 3, "the shared map is unchanged");
     }
 
     #[test]
@@ -238,7 +238,7 @@ fn a_collected_member_is_not_revived_by_a_stale_map() {
         assert_eq!((map.members().count(), map.len()), (0, 1));
     }
     assert_eq!(new.merge(member(3, 99).0, member(3, 99).1), Merged::Known);
-    assert!(!map_of([member(4, 1)]).collect(NodeId(4)), "only who left is collected");
+    assert!(!map_of([member(4, 1)]).collect(NodeId(4)), "only departed members are collected");
 }
 
 #[test]
@@ -256,7 +256,7 @@ fn member_records_merge_in_the_specified_order() {
     ];
     for ((i1, s1), (i2, s2), (incarnation, state)) in table {
         let map = map_of([with_state(3, i1, s1), with_state(3, i2, s2)]);
-        let merged = map.member(NodeId(3)).expect("it is not gone");
+        let merged = map.member(NodeId(3)).expect("the member is not collected");
         assert_eq!((merged.incarnation, merged.state), (incarnation, state), "{i1} {s1:?} and {i2} {s2:?}");
     }
 }
@@ -284,8 +284,8 @@ fn concurrent_option_changes_conflict_only_under_the_same_name() {
         option("schema.a", 1, 3, "three"),
         option("schema.a", 1, 2, "four"),
     ]);
-    assert_eq!(map.option("schema.a").expect("it is there").value, "three");
-    assert_eq!(map.option("schema.b").expect("it is there").value, "two");
+    assert_eq!(map.option("schema.a").expect("the value is present").value, "three");
+    assert_eq!(map.option("schema.b").expect("the value is present").value, "two");
 }
 
 #[test]
@@ -333,7 +333,7 @@ fn the_names_of_a_full_map_fill_their_messages_and_none_overflows() {
         map_of((0..OPTIONS_MAX).map(|number| (Name::Option(format!("schema.t{number:050}")), record.clone())));
     let replies = map.on_message(MetadataMessage::Buckets { hashes: vec![1; BUCKETS] }).replies;
     let lengths: Vec<usize> =
-        replies.iter().map(|reply| postcard::to_allocvec(reply).expect("it is ours").len()).collect();
+        replies.iter().map(|reply| postcard::to_allocvec(reply).expect("the reply serializes").len()).collect();
     let (last, full) = lengths.split_last().expect("the buckets differ");
     // The last name on a page also appears as its bound.
     let about_full = BYTES_MAX * 8 / 10..BYTES_MAX + 200;

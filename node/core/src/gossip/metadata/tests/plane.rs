@@ -34,7 +34,7 @@ const NORMAL: MemberState = MemberState::Normal;
 fn only_restarts_raise_and_announce_the_incarnation() {
     let (plane, effects) = start(vec![]);
     assert_eq!((plane.own().incarnation, announced(&effects)), (0, vec![]));
-    assert_eq!(effects.changed, [Name::Member(NodeId(1))], "what tells the next start that it is another one");
+    assert_eq!(effects.changed, [Name::Member(NodeId(1))], "the stored record lets the next start detect a restart");
     let (plane, effects) = start(vec![record(1, 4, MemberState::Leaving, Some(3))]);
     assert_eq!((plane.own().incarnation, plane.own().state), (5, MemberState::Leaving));
     assert_eq!(announced(&effects), [record(1, 5, MemberState::Leaving, None)]);
@@ -54,10 +54,13 @@ fn a_conflicting_record_is_refuted_once() {
         let effects = plane.on_announced(vec![heard.clone()], Time(0));
         let expected: Vec<_> = raised.map(|incarnation| record(1, incarnation, NORMAL, None)).into_iter().collect();
         assert_eq!(announced(&effects), expected, "{heard:?}");
-        assert!(raised.is_none() || effects.changed.contains(&Name::Member(NodeId(1))), "durable first");
+        assert!(
+            raised.is_none() || effects.changed.contains(&Name::Member(NodeId(1))),
+            "the record is persisted first"
+        );
     }
     assert_eq!(plane.counters().incarnations_raised, 3);
-    assert_eq!(plane.counters().incarnations_unknown, 1, "only the seventh was none of its own");
+    assert_eq!(plane.counters().incarnations_unknown, 1, "only incarnation 7 was unknown to the node");
 }
 
 #[test]
@@ -89,7 +92,7 @@ fn steps_forward_keep_the_incarnation_and_steps_back_raise_it() {
         assert_eq!((plane.own().incarnation, plane.map().member(NodeId(1))), (incarnation, Some(plane.own())));
     }
     plane.set_own(|own| own.address = vec![1, 2]);
-    assert_eq!(plane.own().incarnation, 3, "another address is said in another incarnation");
+    assert_eq!(plane.own().incarnation, 3, "a new address is announced in a new incarnation");
     plane.set_own(|own| (own.state, own.address) = (MemberState::Leaving, vec![3]));
     assert_eq!(plane.own().incarnation, 4, "with a step forward, too");
     plane.set_own(|own| own.state = MemberState::Left);
@@ -101,7 +104,7 @@ fn members_that_left_are_dropped_after_their_time_for_good() {
     let (mut plane, _) = start(vec![]);
     assert_eq!(announced(&plane.declare_left(NodeId(3), Time(0))), [record(3, 0, MemberState::Left, None)]);
     plane.on_announced(vec![record(4, 2, MemberState::Left, None)], Time::default().plus_ms(1_000));
-    assert!(plane.declare_left(NodeId(3), Time(0)).changed.is_empty(), "it is said once");
+    assert!(plane.declare_left(NodeId(3), Time(0)).changed.is_empty(), "the change is announced once");
     let collected = |plane: &Plane, node| plane.map().member_record(NodeId(node)) == Some(&MemberRecord::Gone);
     plane.on_deadline(&[], Time::default().plus_ms(LEFT_KEPT_MS));
     assert!(collected(&plane, 3) && !collected(&plane, 4));
@@ -121,7 +124,7 @@ fn failure_marks_are_made_once_and_of_members_only() {
     let effects = plane.mark_down(&[NodeId(1), NodeId(2), NodeId(4), NodeId(77)]);
     assert_eq!(announced(&effects), [record(2, 0, NORMAL, Some(1))]);
     assert_eq!(plane.mark_down(&[NodeId(2)]), PlaneEffects::default());
-    assert_eq!(plane.mark_up(&[NodeId(2)]), PlaneEffects::default(), "only n2 takes it away");
+    assert_eq!(plane.mark_up(&[NodeId(2)]), PlaneEffects::default(), "only n2 clears the failure mark");
     assert_eq!(plane.counters().failures_marked, 1);
 }
 
@@ -132,7 +135,7 @@ fn announcements_fit_a_payload_each() {
     let (mut plane, _) = Plane::start(own, members, vec![], 2_000, rng, Planted::NONE, Time(0));
     let all: Vec<NodeId> = (2..=5_000).map(NodeId).collect();
     let effects = plane.mark_down(&all);
-    let length = |records: &Vec<(Name, Record)>| postcard::to_allocvec(records).expect("it serializes").len();
+    let length = |records: &Vec<(Name, Record)>| postcard::to_allocvec(records).expect("the value serializes").len();
     assert!(effects.announce.len() > 3);
     assert!(effects.announce.iter().all(|list| length(list) <= crate::api::peer::dissemination::Payload::LENGTH_MAX));
     assert_eq!(announced(&effects).len(), 4_999);

@@ -101,7 +101,7 @@ macro_rules! found {
         fn $name() {
             let check: Check = $check;
             assert!(check(Planted::NONE), "the check fails without the bug");
-            assert!(!check(Planted(Some(Bug::$bug))), "the check is blind for it");
+            assert!(!check(Planted(Some(Bug::$bug))), "the check misses the bug");
         })+
     };
 }

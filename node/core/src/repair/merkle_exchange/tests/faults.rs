@@ -28,7 +28,7 @@ fn whatever_message_is_lost_the_session_is_abandoned_and_tried_again() {
     let mut cluster = cluster_with_differences();
     cluster.run_session(N1, N2);
     let messages = cluster.sent;
-    assert!(messages > 10, "{messages} messages are too few to lose one of");
+    assert!(messages > 10, "{messages} messages are too few to test a loss");
 
     for lost in 0..messages {
         let mut cluster = cluster_with_differences();
@@ -200,7 +200,7 @@ fn forged_questions_are_ignored() {
     for (case, message) in forged {
         cluster.deliver(N2, N1, message);
         ignored += 1;
-        assert_eq!(cluster.counters(N1).messages_ignored, ignored, "{case} was taken");
+        assert_eq!(cluster.counters(N1).messages_ignored, ignored, "{case} was accepted");
         assert!(cluster.in_flight.is_empty(), "{case} was answered");
         assert_eq!(cluster.table(N1).state_digest(), digest, "{case} had an effect");
     }

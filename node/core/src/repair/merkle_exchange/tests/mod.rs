@@ -127,7 +127,7 @@ impl TestCluster {
                 SyncMessage::RatelessReply { .. } => 2 * payload + envelope,
             };
             assert!(frame.len() <= bound, "{} bytes, the bound is {bound}", frame.len());
-            assert_eq!(codec::decode(&frame), Ok(PeerMessage::Sync(message.clone())), "a frame was not itself again");
+            assert_eq!(codec::decode(&frame), Ok(PeerMessage::Sync(message.clone())), "a frame did not round-trip");
             if !self.lost.contains(&self.sent) {
                 self.in_flight.push_back((id, to, message));
             }
@@ -156,7 +156,7 @@ impl TestCluster {
         let mut steps = 0;
         while self.deliver_next() {
             steps += 1;
-            assert!(steps < 20_000, "the exchange does not come to an end");
+            assert!(steps < 20_000, "the exchange does not terminate");
         }
     }
 

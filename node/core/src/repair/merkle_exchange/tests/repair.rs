@@ -190,7 +190,7 @@ fn writes_during_a_session_do_no_harm_and_are_found_by_a_later_one() {
 
 /// A tombstone may expire on the initiator after it was listed in a page and before it is sent.
 #[test]
-fn a_wanted_key_that_is_gone_is_passed_over() {
+fn a_requested_key_that_was_removed_is_skipped() {
     let mut cluster = TestCluster::new(2, 2, 0);
     for number in 0..3 {
         cluster.put(N1, &number_key(number), version(1, None));

@@ -10,11 +10,11 @@ use crate::*;
 
 impl TestCluster {
     pub(in crate::replica::tests) fn status(&mut self, node: NodeId) -> StatusReport {
-        self.nodes.get_mut(&node).and_then(|state| state.replica.as_mut()).expect("the node runs").status()
+        self.nodes.get_mut(&node).and_then(|state| state.replica.as_mut()).expect("the node is running").status()
     }
 
     pub(in crate::replica::tests) fn stored_counters(&self, node: NodeId) -> Vec<(alloc::string::String, u64)> {
-        self.nodes[&node].replica.as_ref().expect("the node runs").stored_counters()
+        self.nodes[&node].replica.as_ref().expect("the node is running").stored_counters()
     }
 
     pub(in crate::replica::tests) fn counter(&mut self, node: NodeId, name: &str) -> u64 {
@@ -23,14 +23,14 @@ impl TestCluster {
 
     /// Returns one of the node's own counters without building a status.
     pub(in crate::replica::tests) fn counter_now(&self, node: NodeId, name: &str) -> u64 {
-        let replica = self.nodes[&node].replica.as_ref().expect("the node runs");
+        let replica = self.nodes[&node].replica.as_ref().expect("the node is running");
         let found = replica.node.counters.named().into_iter().find(|(other, _)| *other == name);
         found.unwrap_or_else(|| panic!("no counter {name}")).1
     }
 
     /// Returns the replicas to which the node's reads in flight have sent repairs.
     pub(in crate::replica::tests) fn repaired_by(&self, node: NodeId) -> Vec<NodeId> {
-        self.nodes[&node].replica.as_ref().expect("the node runs").coordinator.repairs_sent()
+        self.nodes[&node].replica.as_ref().expect("the node is running").coordinator.repairs_sent()
     }
 
     pub(in crate::replica::tests) fn now_ms(&self) -> u64 {
@@ -60,7 +60,7 @@ impl TestCluster {
     pub(super) fn clock_on_disk(&self, node: NodeId) -> crate::storage::causal::NodeClock {
         let mut content = CausalContent::default();
         for (key, value) in self.nodes[&node].disk.entries.iter().filter(|(key, _)| matches!(key[0], b'c' | b'l')) {
-            content.take(key, value).expect("own entries");
+            content.take(key, value).expect("valid entries");
         }
         content.whole_clock()
     }
@@ -81,7 +81,7 @@ impl TestCluster {
     ) -> Vec<(crate::storage::metadata::map::Name, crate::storage::metadata::map::Record)> {
         let entries = self.nodes[&node].disk.entries.iter().filter(|(key, _)| key.first() == Some(&b'g'));
         let entries = entries.map(|(key, value)| (key.clone(), value.clone())).collect();
-        crate::storage::recovery::decode(RecoveredState { entries }, Conflict::Lww).expect("own entries").metadata
+        crate::storage::recovery::decode(RecoveredState { entries }, Conflict::Lww).expect("valid entries").metadata
     }
 
     /// Returns the `lww` hint for `owner` on a node's disk.
@@ -92,7 +92,7 @@ impl TestCluster {
             RecoveredState { entries: alloc::vec![(store_key, value.clone())] },
             Conflict::Lww,
         );
-        content.expect("own entry").hints.remove(0).2.content.version().cloned()
+        content.expect("the node's own entry decodes").hints.remove(0).2.content.version().cloned()
     }
 
     /// Returns the `dcc` hint for `owner` on a node's disk.
@@ -108,7 +108,7 @@ impl TestCluster {
             RecoveredState { entries: alloc::vec![(store_key, value.clone())] },
             Conflict::Dcc,
         );
-        content.expect("own entry").hints.remove(0).2.content.container_update().cloned()
+        content.expect("the node's own entry decodes").hints.remove(0).2.content.container_update().cloned()
     }
 
     pub(super) fn newest_hint_on_disk(&self, node: NodeId, key: &Key) -> Option<Version> {

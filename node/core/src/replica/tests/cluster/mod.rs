@@ -59,7 +59,7 @@ impl Disk {
         let value = self.entries.get(&store_key)?;
         let recovered = RecoveredState { entries: alloc::vec![(store_key, value.clone())] };
         let content = crate::storage::recovery::decode(recovered, Conflict::Lww);
-        Some(content.expect("own entry").data.remove(0).1)
+        Some(content.expect("the node's own entry decodes").data.remove(0).1)
     }
 }
 
@@ -192,7 +192,7 @@ impl TestCluster {
             events: Vec::new(),
             outputs: 0,
         };
-        assert!(self.nodes.insert(node, node_state).is_none(), "{node} is there already");
+        assert!(self.nodes.insert(node, node_state).is_none(), "{node} already exists");
         self.joining.insert(node, Joining { replaces, address: Vec::new() });
     }
 
@@ -203,7 +203,7 @@ impl TestCluster {
 
     /// Returns the topology that a running node knows.
     pub(super) fn topology(&self, node: NodeId) -> &ring::topology::Topology {
-        self.nodes[&node].replica.as_ref().expect("the node runs").membership.topology()
+        self.nodes[&node].replica.as_ref().expect("the node is running").membership.topology()
     }
 
     /// Returns whether a node has finished leaving.
@@ -214,7 +214,7 @@ impl TestCluster {
     /// Returns whether a node has synchronized the key's range.
     #[cfg(feature = "planted-bugs")]
     pub(super) fn is_sure(&self, node: NodeId, key: &Key) -> bool {
-        self.nodes[&node].replica.as_ref().expect("the node runs").membership.has_synced(key)
+        self.nodes[&node].replica.as_ref().expect("the node is running").membership.has_synced(key)
     }
 
     /// Returns the number of outputs that a node has produced.
@@ -260,12 +260,12 @@ impl TestCluster {
         };
         let incarnation = self.rng.next_u64();
         let state = self.nodes.get_mut(&node).expect("member");
-        assert!(state.replica.is_none(), "{node} runs already");
+        assert!(state.replica.is_none(), "{node} is already running");
         state.start += 1;
         state.armed = None;
         let entries = state.disk.entries.iter().map(|(key, value)| (key.clone(), value.clone())).collect();
         let recovered = RecoveredState { entries };
-        let cluster = Cluster::new(self.config.clone()).expect("a good configuration");
+        let cluster = Cluster::new(self.config.clone()).expect("the configuration is valid");
         let joining = self.joining.get(&node).cloned();
         let (replica, output) =
             Replica::boot_joining(&cluster, joining, self.planted, node, incarnation, recovered, seed, now)
@@ -476,7 +476,7 @@ impl TestCluster {
     }
 
     fn step(&mut self) {
-        let Some(((at, _), event)) = self.queue.pop_first() else { panic!("nothing left to happen") };
+        let Some(((at, _), event)) = self.queue.pop_first() else { panic!("the event queue is empty") };
         self.now = at;
 
         let happens_to = match event {
@@ -541,7 +541,7 @@ impl TestCluster {
 
                     // Encode and decode the frame, as the real transport does.
                     let frame = codec::encode(&message);
-                    let message = codec::decode(&frame).expect("own frame");
+                    let message = codec::decode(&frame).expect("a locally encoded frame decodes");
                     self.feed(to, Input::Peer { from, message });
                 }
             }
@@ -623,7 +623,7 @@ impl TestCluster {
 
     fn feed(&mut self, node: NodeId, input: Input) {
         let now = self.now_of(node);
-        let replica = self.nodes.get_mut(&node).and_then(|state| state.replica.as_mut()).expect("the node runs");
+        let replica = self.nodes.get_mut(&node).and_then(|state| state.replica.as_mut()).expect("the node is running");
         let output = replica.handle(now, input);
         self.take(node, output);
     }
@@ -660,7 +660,7 @@ impl TestCluster {
             if state.pending.front().is_none_or(|pending| pending.at > self.now) {
                 return;
             }
-            let output = state.pending.pop_front().expect("just seen").output;
+            let output = state.pending.pop_front().expect("the entry was just looked up").output;
             state.disk.apply(output.durable);
             for event in output.events {
                 if std::env::var_os("HEARSAY_TEST_EVENTS").is_some() {
@@ -692,7 +692,7 @@ impl TestCluster {
                 let asked = (send.to, node, *operation);
                 if let Some((_, key, version)) = self.fallback_writes_sent.get(&asked) {
                     let hinted = self.newest_hint_on_disk(node, key).is_some_and(|hinted| hinted >= *version);
-                    assert!(hinted, "seed {}: {node} stood in before durable", self.seed);
+                    assert!(hinted, "seed {}: {node} acknowledged a fallback write before it was durable", self.seed);
                     return;
                 }
 
@@ -716,7 +716,7 @@ impl TestCluster {
                     let mut owners = self.all().into_iter();
                     let durable =
                         owners.any(|owner| self.dcc_hint_on_disk(node, owner, &update.key).is_some_and(covers_update));
-                    assert!(durable, "seed {}: {node} stood in before durable", self.seed);
+                    assert!(durable, "seed {}: {node} acknowledged a fallback write before it was durable", self.seed);
                     return;
                 }
 

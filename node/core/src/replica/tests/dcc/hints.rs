@@ -57,7 +57,7 @@ fn values(names: &[&str]) -> Vec<Value> {
 }
 
 fn values_at(cluster: &TestCluster, node: NodeId, name: &str) -> Vec<Value> {
-    let container = cluster.container(node, &key(name)).expect("it runs");
+    let container = cluster.container(node, &key(name)).expect("the node is running");
     let mut values: Vec<Value> = container.values().iter().map(|(_, value)| value.clone()).collect();
     values.sort();
     values
@@ -109,7 +109,7 @@ fn a_write_that_was_answered_is_hinted_for_those_that_never_acknowledged_it() {
     let mut cluster = TestCluster::ready(hinting(3), 1);
     cluster.cut_both(A, C);
     assert!(is_written(write(&mut cluster, A, "k", Some("x"), &[], Level::Quorum)));
-    assert_eq!(cluster.pending(), 0, "C may acknowledge still");
+    assert_eq!(cluster.pending(), 0, "C may still acknowledge");
     cluster.run_ms(1_100);
     assert_eq!(cluster.counter(A, "hints_pending_n3"), 1);
     // A write that times out is also hinted.
@@ -123,7 +123,7 @@ fn a_write_that_was_answered_is_hinted_for_those_that_never_acknowledged_it() {
 }
 
 #[test]
-fn an_old_hint_brings_nothing_back() {
+fn an_old_hint_resurrects_nothing() {
     let mut cluster = TestCluster::ready(ClusterConfig { exchange_interval_ms: 100, ..hinting(3) }, 1);
     // A holds a hint that it cannot deliver, while C learns of the write and its delete from B.
     cluster.cut_both(A, C);
@@ -201,7 +201,7 @@ fn proxy_actor_dots_leave_no_state_after_a_delete() {
     assert!(is_written(write(&mut cluster, outside, "k", None, &context, Level::Quorum)));
     cluster.run_until("nothing is left", 20_000, |cluster| {
         replicas.iter().all(|node| {
-            let store = cluster.causal_store(*node).expect("it runs");
+            let store = cluster.causal_store(*node).expect("the node is running");
             store.table_ref().is_empty() && store.bare_len() == 0 && store.log().is_empty()
         })
     });

@@ -102,7 +102,7 @@ fn a_plain_delete_removes_what_its_coordinator_knows() {
 }
 
 #[test]
-fn a_coordinator_that_is_no_replica_forwards() {
+fn a_non_replica_coordinator_forwards_writes() {
     let mut cluster = TestCluster::ready(dcc(7), 5);
     let replicas = cluster.replicas(&key("k"));
     let outside = cluster.members().into_iter().find(|node| !replicas.contains(node)).expect("7 members, 3 replicas");
@@ -143,7 +143,11 @@ fn a_node_that_lost_its_disk_is_another_actor_and_catches_up() {
 
     cluster.crash(NodeId(1));
     cluster.start(NodeId(1));
-    assert_eq!(cluster.causal_store(NodeId(1)).expect("runs").actor(), after, "with its disk it is the same");
+    assert_eq!(
+        cluster.causal_store(NodeId(1)).expect("runs").actor(),
+        after,
+        "a node that keeps its disk keeps its actor"
+    );
     cluster.run_until("all logs are empty", 20_000, |cluster| {
         cluster.members().iter().all(|node| cluster.causal_store(*node).is_some_and(|store| store.log().is_empty()))
     });
@@ -235,7 +239,7 @@ fn a_requested_repair_syncs_both_directions_and_reports_differences() {
         cluster.put(NodeId(3), &key("d"), "v", Level::One);
         cluster.run_ms(5_000);
         let (done, left_out) = repair(&mut cluster, 3);
-        assert_eq!((done.len(), left_out), (0, alloc::vec![NodeId(1), NodeId(2)]), "nobody is in reach");
+        assert_eq!((done.len(), left_out), (0, alloc::vec![NodeId(1), NodeId(2)]), "no peer is reachable");
         cluster.heal();
         cluster.run_ms(5_000);
         let (done, left_out) = repair(&mut cluster, 3);

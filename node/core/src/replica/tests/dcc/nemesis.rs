@@ -194,7 +194,7 @@ fn heal_and_converge(cluster: &mut TestCluster, keys: &[Key]) {
 /// Checks that no required write is lost and that no overwritten write remains.
 fn check_final_values(cluster: &TestCluster, keys: &[Key], run: &Run) -> Result<(), String> {
     for (key_index, key) in keys.iter().enumerate() {
-        let container = cluster.container(cluster.replicas(key)[0], key).expect("it runs");
+        let container = cluster.container(cluster.replicas(key)[0], key).expect("the node is running");
         let found: BTreeSet<usize> = container.values().iter().map(|(_, value)| index_of(value)).collect();
         if let Some(lost) = run.required_writes(key_index, true).difference(&found).next() {
             return Err(format!("write {lost} of k{key_index} is gone"));
@@ -227,7 +227,7 @@ fn nothing_acknowledged_is_lost_and_nothing_overwritten_returns() {
 }
 
 #[test]
-fn without_merkle_sessions_and_with_a_small_log_it_holds_as_well() {
+fn nothing_is_lost_with_a_small_log_and_no_merkle_sessions() {
     for seed in 0..3 {
         let config = ClusterConfig { merkle_interval_ms: 0, dot_log_max: 20, ..dcc(5) };
         run(config, seed).unwrap_or_else(|error| panic!("seed {seed}: {error}"));
@@ -235,14 +235,14 @@ fn without_merkle_sessions_and_with_a_small_log_it_holds_as_well() {
 }
 
 #[test]
-fn with_hints_and_writes_at_any_it_holds_as_well() {
+fn nothing_is_lost_with_hints_and_writes_at_any() {
     let mut hinted_only = 0;
     for seed in 0..8 {
         let config = ClusterConfig { hints: Hints::Coordinator, ..dcc(5) };
         let run = run(config, seed).unwrap_or_else(|error| panic!("seed {seed}: {error}"));
         hinted_only += run.hinted_only;
     }
-    assert!(hinted_only > 3, "{hinted_only} writes were taken by a guest");
+    assert!(hinted_only > 3, "{hinted_only} writes were stored only as hints");
 }
 
 #[test]

@@ -172,7 +172,7 @@ impl Run {
         let answered: Vec<RequestId> =
             self.in_flight.keys().filter(|id| self.cluster.replies.contains_key(id)).copied().collect();
         for id in answered {
-            let request = self.in_flight.remove(&id).expect("just seen");
+            let request = self.in_flight.remove(&id).expect("the entry was just looked up");
             match (request, &self.cluster.replies[&id]) {
                 (InFlight::Write(index), ClientResponse::Written { .. }) => self.writes[index].acknowledged = true,
                 (InFlight::Write(index), ClientResponse::Failed(error)) => {
@@ -233,7 +233,7 @@ impl Run {
         views.len() == 1 && up.iter().all(good)
     }
 
-    fn until_over(&mut self, steps: usize) -> bool {
+    fn run_until_change_completes(&mut self, steps: usize) -> bool {
         for _ in 0..steps {
             if self.is_over() {
                 return true;
@@ -258,7 +258,7 @@ impl Run {
             }
         }
         up.iter().find_map(|node| {
-            let store = self.cluster.causal_store(*node).expect("it runs");
+            let store = self.cluster.causal_store(*node).expect("the node is running");
             let (dots, bare) = (store.log().len(), store.bare_len());
             let done = store.is_settled() && dots == 0 && bare == 0;
             let settled = store.is_settled();
@@ -268,7 +268,7 @@ impl Run {
 
     /// Waits for the change to finish and checks the final state.
     fn finish(mut self) -> Run {
-        if !self.until_over(8_000) {
+        if !self.run_until_change_completes(8_000) {
             self.violations.push("the change is never over".into());
             return self;
         }
@@ -287,7 +287,7 @@ impl Run {
         let topology = self.cluster.topology(up[0]).clone();
         for (key_index, key) in self.keys.clone().iter().enumerate() {
             let owners = topology.natural().replicas(key);
-            let container = self.cluster.container(owners[0], key).expect("it runs");
+            let container = self.cluster.container(owners[0], key).expect("the node is running");
             let found: BTreeSet<usize> = container.values().iter().map(|(_, value)| index_of(value)).collect();
             if let Some(lost) = self.required_writes(key_index).difference(&found).next() {
                 self.violations.push(format!("write {lost} of k{key_index} is gone"));
@@ -400,7 +400,7 @@ const CHANGES: [&[Change]; 9] = [
 ];
 
 #[test]
-fn changes_lose_nothing_and_bring_nothing_back() {
+fn changes_lose_and_resurrect_nothing() {
     for changes in CHANGES {
         assert_good(
             &format!("{changes:?}"),
@@ -482,13 +482,13 @@ fn enumerate(change: Change, hint_mode: HintMode, victims: &[u16]) {
     for victim in victims.iter().copied().map(NodeId) {
         let (uninterrupted, made) = crash_after(&[change], hint_mode, victim, u64::MAX, 1);
         assert!(uninterrupted.violations.is_empty(), "{change:?}: {:#?}", uninterrupted.violations);
-        assert!(made > 10, "{change:?}: only {made} outputs of {victim} to crash behind");
+        assert!(made > 10, "{change:?}: only {made} outputs of {victim} to crash after");
         // An odd stride avoids sampling only one of two alternating kinds of output.
         let stride = (made / soak::seeds(30)).max(1) | 1;
         for output in (1..=made).step_by(stride as usize) {
             let (run, _) = crash_after(&[change], hint_mode, victim, output, 1);
             let violations = &run.violations;
-            assert!(violations.is_empty(), "{change:?}, {victim} behind output {output}: {violations:#?}");
+            assert!(violations.is_empty(), "{change:?}, {victim} after output {output}: {violations:#?}");
         }
     }
 }

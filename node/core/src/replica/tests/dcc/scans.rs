@@ -83,8 +83,8 @@ fn keys_on_which_replicas_differ_are_read_and_repaired() {
     cluster.run_ms(4_000);
     let all = ClientRequest::Scan { range: KeyRange::default(), limit: 100, level: Level::All };
     let Some(ClientResponse::SiblingRows { rows, next: None }) = cluster.call(C, all) else { panic!("no rows") };
-    assert_eq!(rows.len(), 19, "the deleted one is not among them");
-    assert_eq!(rows[3].values.len(), 2, "a write that has seen nothing stays beside the other");
+    assert_eq!(rows.len(), 19, "the deleted key is omitted");
+    assert_eq!(rows[3].values.len(), 2, "a write without a context becomes a sibling");
     assert_eq!(cluster.counter(C, "scan_reads"), 2);
     for i in [3, 9] {
         assert_eq!(
@@ -125,7 +125,7 @@ fn replicas_that_reached_their_limit_are_asked_again() {
     let (rows, mut cluster) = shadowed(Planted::NONE);
     let live = (0..1_400).filter(|i| i % 4 > 1);
     assert_eq!(rows, live.map(|i| format!("key{i:04}=v{i}")).collect::<Vec<_>>());
-    assert!(cluster.counter(C, "scan_pages_again") > 0, "nobody was asked again");
+    assert!(cluster.counter(C, "scan_pages_again") > 0, "no replica was asked again");
 }
 
 #[cfg(feature = "planted-bugs")]

@@ -76,7 +76,7 @@ fn writes_and_reads_go_on_when_every_replica_is_away_and_nothing_is_lost() {
     assert!(is_written(write(&mut cluster, others[0], Some("both"), &seen, Level::Quorum)));
     assert_eq!(read(&mut cluster, others[2]).0, values(&["both"]));
     for fallback in &others {
-        let store = cluster.causal_store(*fallback).expect("it runs");
+        let store = cluster.causal_store(*fallback).expect("the node is running");
         assert!(store.table_ref().get(&key("k")).is_none(), "separate from the fallback replica's own data");
     }
 
@@ -88,7 +88,7 @@ fn writes_and_reads_go_on_when_every_replica_is_away_and_nothing_is_lost() {
     assert!(is_written(write(&mut cluster, others[0], None, &seen, Level::All)));
     cluster.run_until("a delete leaves nothing", 20_000, |cluster| {
         replicas.iter().all(|node| {
-            let store = cluster.causal_store(*node).expect("it runs");
+            let store = cluster.causal_store(*node).expect("the node is running");
             store.table_ref().is_empty() && store.bare_len() == 0 && store.log().is_empty()
         })
     });
@@ -133,7 +133,7 @@ fn a_fallback_drops_a_hint_only_after_its_owner_stored_it() {
         cluster.crash(away);
         cluster.start(away);
         cluster.run_until("it is handed over", 60_000, |cluster| cluster.pending() == 0);
-        let held = cluster.container(away, &key("k")).expect("it runs");
+        let held = cluster.container(away, &key("k")).expect("the node is running");
         assert_eq!(held.values().iter().map(|(_, value)| value.clone()).collect::<Vec<_>>(), values(&["x"]));
         if over {
             break;
@@ -142,7 +142,7 @@ fn a_fallback_drops_a_hint_only_after_its_owner_stored_it() {
 }
 
 #[test]
-fn an_old_copy_brings_nothing_back() {
+fn an_old_copy_resurrects_nothing() {
     let mut cluster = TestCluster::ready(sloppy(), 1);
     let (replicas, _) = replicas_and_others(&cluster);
     let away = replicas[2];

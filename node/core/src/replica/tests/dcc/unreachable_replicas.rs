@@ -43,7 +43,7 @@ fn delete_all(cluster: &mut TestCluster, keys: &[Key]) {
     }
 }
 
-fn bare(cluster: &TestCluster) -> usize {
+fn count_valueless_containers(cluster: &TestCluster) -> usize {
     up(cluster).into_iter().filter_map(|node| cluster.causal_store(node)).map(|store| store.bare_len()).sum()
 }
 
@@ -74,8 +74,8 @@ fn deletes_are_forgotten_and_nothing_is_lost(change: fn(&mut TestCluster)) {
         put_all(&mut cluster, &new);
         delete_all(&mut cluster, &new);
         delete_all(&mut cluster, &old);
-        assert!(bare(&cluster) > 0);
-        cluster.run_until("the deletes are forgotten", 10_000, |cluster| bare(cluster) == 0);
+        assert!(count_valueless_containers(&cluster) > 0);
+        cluster.run_until("the deletes are forgotten", 10_000, |cluster| count_valueless_containers(cluster) == 0);
         assert_eq!(cluster.counter(NodeId(1), "causal_awaits_n2"), 1);
 
         // Restart all nodes to check that the state that replaces the deletes is durable.
@@ -88,7 +88,7 @@ fn deletes_are_forgotten_and_nothing_is_lost(change: fn(&mut TestCluster)) {
         cluster.run_ms(30_000);
         assert_eq!([&old, &new].map(|keys| copies(&cluster, keys)), [0, 0], "seed {seed}");
         only.retain(|key| cluster.topology(AWAY).natural().is_replica(AWAY, key));
-        assert_eq!((copies(&cluster, &only), bare(&cluster)), (3 * only.len(), 0), "seed {seed}");
+        assert_eq!((copies(&cluster, &only), count_valueless_containers(&cluster)), (3 * only.len(), 0), "seed {seed}");
     }
 }
 
@@ -116,6 +116,6 @@ fn deletes_are_forgotten_after_a_disk_loss() {
     let new = keys("new");
     put_all(&mut cluster, &new);
     delete_all(&mut cluster, &new);
-    cluster.run_until("the deletes are forgotten", 10_000, |cluster| bare(cluster) == 0);
+    cluster.run_until("the deletes are forgotten", 10_000, |cluster| count_valueless_containers(cluster) == 0);
     assert_eq!(copies(&cluster, &keys("last")), 180);
 }

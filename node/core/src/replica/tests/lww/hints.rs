@@ -18,7 +18,7 @@ fn is_written(response: Option<ClientResponse>) -> bool {
 fn kind_of(response: Option<ClientResponse>) -> ClientErrorKind {
     match response {
         Some(ClientResponse::Failed(error)) => error.kind,
-        other => panic!("no failure: {other:?}"),
+        other => panic!("expected a failure: {other:?}"),
     }
 }
 
@@ -64,7 +64,7 @@ fn a_write_that_was_answered_is_hinted_for_those_that_never_acknowledged_it() {
     let mut cluster = TestCluster::ready(hinting(), 1);
     cluster.cut_both(A, C);
     assert!(is_written(cluster.put(A, &key("k"), "x", Level::Quorum)));
-    assert_eq!(cluster.pending(), 0, "C may acknowledge still");
+    assert_eq!(cluster.pending(), 0, "C may still acknowledge");
     cluster.run_ms(1_100);
     assert_eq!(cluster.counter(A, "hints_pending_n3"), 1);
     cluster.heal();
@@ -73,7 +73,7 @@ fn a_write_that_was_answered_is_hinted_for_those_that_never_acknowledged_it() {
 }
 
 #[test]
-fn when_all_acknowledge_there_are_no_hints_and_no_message_more() {
+fn a_fully_acknowledged_write_needs_no_hints_or_extra_messages() {
     let sent = |config: ClusterConfig| {
         let mut cluster = TestCluster::ready(config, 1);
         let before = cluster.sent.clone();
@@ -100,7 +100,7 @@ fn a_hint_counts_for_any_and_for_nothing_else() {
     for level in [Level::One, Level::Quorum, Level::All] {
         assert_eq!(kind_of(cluster.put(outside, &key("k"), "x", level)), ClientErrorKind::Unavailable);
     }
-    assert_eq!(cluster.pending(), 0, "what was refused leaves nothing behind");
+    assert_eq!(cluster.pending(), 0, "a refused write leaves no state");
     assert!(is_written(cluster.put(outside, &key("k"), "x", Level::Any)));
     assert_eq!(cluster.counter(outside, "writes_hinted_only"), 1);
     for node in &replicas {
@@ -172,7 +172,7 @@ fn no_hints_for_a_node_that_is_away_for_longer_than_the_window() {
     cluster.crash(C);
     cluster.run_ms(4_000);
     assert!(is_written(cluster.put(A, &key("anew"), "x", Level::Quorum)));
-    assert_eq!(cluster.pending(), 1, "the window began anew");
+    assert_eq!(cluster.pending(), 1, "the window restarted");
 }
 
 #[test]

@@ -76,7 +76,7 @@ fn too_few_primaries_are_unavailable_before_anything_is_sent() {
     let (kind, message) = put_with(&mut cluster, coordinator, quorum).expect_err("one primary is up");
     assert_eq!(kind, ClientErrorKind::Unavailable);
     assert!(message.contains("level quorum needs 2 primary replicas"), "{message}");
-    assert_eq!((cluster.pending(), cluster.stored(coordinator, &key("k"))), (0, None), "nothing was kept");
+    assert_eq!((cluster.pending(), cluster.stored(coordinator, &key("k"))), (0, None), "no hint was stored");
     let read = ReadOptions { level: Level::Quorum, primaries: Some(Level::Quorum) };
     assert_eq!(
         get_with(&mut cluster, coordinator, read).expect_err("one primary is up").0,

@@ -224,7 +224,7 @@ fn without_repair_the_same_faults_break_monotonic_reads() {
     // Make anti-entropy rare, or it would hide the missing read repair.
     let config = ClusterConfig { read_repair: ReadRepair::None, merkle_interval_ms: 5_000, ..config(3, 3) };
     let findings = run_seeds(&config, 0..12);
-    assert!(!findings.violations.is_empty(), "the judge of the other test would not notice");
+    assert!(!findings.violations.is_empty(), "the check misses the expected violation");
     assert_evidence(&findings);
 }
 

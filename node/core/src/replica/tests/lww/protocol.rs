@@ -8,14 +8,14 @@ use crate::*;
 fn value_of(response: Option<ClientResponse>) -> Option<Vec<u8>> {
     match response {
         Some(ClientResponse::Read { value, .. }) => value.map(|value| value.0),
-        other => panic!("no read: {other:?}"),
+        other => panic!("expected a read: {other:?}"),
     }
 }
 
 fn kind_of(response: Option<ClientResponse>) -> ClientErrorKind {
     match response {
         Some(ClientResponse::Failed(error)) => error.kind,
-        other => panic!("no failure: {other:?}"),
+        other => panic!("expected a failure: {other:?}"),
     }
 }
 
@@ -91,7 +91,11 @@ fn a_wiped_node_answers_no_replica_read_until_it_compared_itself_with_all_others
     assert_eq!(cluster.events(wiped).last(), Some(&Event::PeerDown(b)));
     assert!(!cluster.is_ready(wiped));
     assert_eq!(cluster.status(wiped).catching_up_from, [b]);
-    assert_eq!(cluster.stored(wiped, &key("k")).and_then(|v| v.value), Some(Value(b"x".to_vec())), "it got that of n1");
+    assert_eq!(
+        cluster.stored(wiped, &key("k")).and_then(|v| v.value),
+        Some(Value(b"x".to_vec())),
+        "the node received the version of n1"
+    );
     // The wiped node coordinates reads but does not count as a replica, and n1 alone is no quorum.
     assert_eq!(kind_of(cluster.get(wiped, &key("k"), Level::Quorum)), ClientErrorKind::Unavailable);
     assert_eq!(value_of(cluster.get(wiped, &key("k"), Level::One)), Some(b"x".to_vec()));

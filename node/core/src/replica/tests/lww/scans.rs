@@ -105,7 +105,7 @@ fn a_replica_whose_first_rows_are_shadowed_elsewhere_is_asked_again() {
     let expected: Vec<String> = (1_100..1_200).map(|i| format!("key{i:04}=v{i}")).collect();
     assert_eq!(rows, expected);
     let again: u64 = cluster.members().into_iter().map(|node| cluster.counter(node, "scan_pages_again")).sum();
-    assert!(again > 0, "nobody was asked again");
+    assert!(again > 0, "no replica was asked again");
     assert!(cluster.counter(NodeId(3), "scan_tombstones") >= 1_100);
 }
 
@@ -176,7 +176,7 @@ fn a_scan_goes_on_without_a_silent_node_and_is_unavailable_without_a_quorum() {
 }
 
 #[test]
-fn scans_that_make_no_sense_are_refused() {
+fn invalid_scans_are_refused() {
     let mut cluster = TestCluster::ready(config(3, 3), 1);
     let long = KeyBound(alloc::vec![7; KeyBound::LENGTH_MAX + 1]);
     for (range, limit, level, expected) in [

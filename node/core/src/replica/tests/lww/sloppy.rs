@@ -17,7 +17,7 @@ fn is_written(response: Option<ClientResponse>) -> bool {
 fn value_of(response: Option<ClientResponse>) -> Option<Vec<u8>> {
     match response {
         Some(ClientResponse::Read { value, .. }) => value.map(|value| value.0),
-        other => panic!("no read: {other:?}"),
+        other => panic!("expected a read: {other:?}"),
     }
 }
 
@@ -63,7 +63,10 @@ fn a_dead_node_is_not_chosen_as_a_fallback() {
     cluster.crash(others[0]);
     cluster.run_ms(4_000);
     assert!(is_written(cluster.put(others[2], &key("k"), "x", Level::All)));
-    assert!(cluster.hint_on_disk(others[1], replicas[0], &key("k")).is_some(), "the next behind it does");
+    assert!(
+        cluster.hint_on_disk(others[1], replicas[0], &key("k")).is_some(),
+        "the next node on the ring is the fallback"
+    );
 }
 
 /// Two replicas are down and only one fallback is available, so the coordinator stores a hint for
@@ -102,7 +105,7 @@ fn a_fallback_delivers_its_hints_after_a_crash() {
 }
 
 #[test]
-fn a_crash_at_any_output_of_the_handing_over_loses_nothing() {
+fn a_crash_at_any_output_of_a_handoff_loses_nothing() {
     let (replicas, others) = replicas_and_others(&TestCluster::new(sloppy(), 1));
     for victim in [replicas[0], others[0]] {
         for outputs in 0.. {

@@ -35,11 +35,11 @@ fn a_node_catches_up_unless_it_did_so_in_this_very_ring() {
         (vec![identity.clone(), caught_up(config().vnodes), data(&key("k"))], [1, 0, 0], false),
         (vec![identity, caught_up(5)], [0, 0, 1], true),
     ] {
-        let (node, output) = boot(config(), None, entries).expect("it boots");
+        let (node, output) = boot(config(), None, entries).expect("the node boots");
         assert_eq!(node.marks([BootWithData, BootWhileCatchingUp, BootWithOtherRing]), marks);
         assert_eq!((output.events.contains(&Event::CatchingUp), warns(&output)), (catches_up, marks[2] == 1));
     }
-    let (node, _) = boot(ClusterConfig { conflict: Conflict::Dcc, ..config() }, None, vec![]).expect("it boots");
+    let (node, _) = boot(ClusterConfig { conflict: Conflict::Dcc, ..config() }, None, vec![]).expect("the node boots");
     assert_eq!(node.marks([BootWithData]), [0]);
 }
 
@@ -48,7 +48,7 @@ fn a_boot_in_a_changed_ring_restores_addresses_and_synced_ranges() {
     let changed = receive_member_update(&mut Single::new(config(), &[]), NEW, Phase::Joining, b"there").durable.puts;
     let members = changed.iter().filter(|(key, _)| key == b"mring").cloned().collect();
     for (entries, is_sure) in [(changed, true), (members, false)] {
-        let (node, output) = boot(config(), None, entries).expect("it boots");
+        let (node, output) = boot(config(), None, entries).expect("the node boots");
         assert_eq!(output.addresses, [(NEW, b"there".to_vec())]);
         assert_eq!((node.replica.ring_report().ranges_unsure == 0, warns(&output)), (is_sure, false));
     }
@@ -64,7 +64,7 @@ fn keys_of_others_are_dropped_only_where_the_members_have_changed() {
         [(vec![], 0), (receive_member_update(&mut before, NEW, Phase::Left, b"").durable.puts, 1)]
     {
         entries.push(foreign.clone());
-        let (mut node, _) = boot(config(), None, entries).expect("it boots");
+        let (mut node, _) = boot(config(), None, entries).expect("the node boots");
         assert_eq!(node.pass_ms(1_000).durable.deletes, vec![foreign.0.clone(); dropped]);
         assert_eq!(node.counters(["recovered_not_owned", "ring_keys_dropped"]), [1, dropped as u64]);
     }
@@ -86,7 +86,7 @@ fn hints_of_the_other_conflict_policy_are_refused_with_its_name() {
         node.input(Input::Link { peer: A, state: Link::Down });
         let mut hints = node.put(Level::One).durable.puts;
         hints.retain(|(store_key, _)| *store_key == crate::storage::hints::codec::hint_key(A, &key("k")));
-        let error = boot(config(now), None, hints).err().expect("it is refused");
+        let error = boot(config(now), None, hints).err().expect("the boot is refused");
         assert!(error.0.contains(&format!("set conflict: {name}")), "{error}");
     }
 }

@@ -46,7 +46,10 @@ fn an_unacknowledged_hint_is_offered_to_each_remaining_member() {
 #[test]
 fn each_hint_is_dropped_when_its_transfer_is_acknowledged() {
     let mut node = leaving(2);
-    let asked = (0..2_000).map(|_| hint_recipients(&mut node, 1)).find(|asked| !asked.is_empty()).expect("they go on");
+    let asked = (0..2_000)
+        .map(|_| hint_recipients(&mut node, 1))
+        .find(|asked| !asked.is_empty())
+        .expect("the hints are transferred");
     for (left, (to, operation)) in [1, 0].into_iter().zip(asked) {
         node.ack(to, operation);
         assert_eq!(hint_recipients(&mut node, 100), []);

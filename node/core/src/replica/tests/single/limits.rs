@@ -99,7 +99,7 @@ fn a_fallback_rejects_invalid_containers() {
 }
 
 #[test]
-fn messages_that_make_no_sense_here_are_counted() {
+fn unexpected_messages_are_counted() {
     let mut node = gossiping();
     let gossip = |sequence, payload: &[u8]| {
         let message =

@@ -328,7 +328,7 @@ fn a_replica_acknowledges_any_valid_version_and_ignores_unowned_keys() {
     let foreign = (0..)
         .map(|i| key(&format!("{i}")))
         .find(|key| !node.replica.storage.lww().table.owns(key))
-        .expect("one of them");
+        .expect("an unowned key exists");
     let write = PeerMessage::Write { operation: OperationId(9), key: foreign.clone(), version: version(1) };
     let read = PeerMessage::Read { operation: OperationId(9), key: foreign, digest_only: false };
     for message in [write, read] {
@@ -339,7 +339,7 @@ fn a_replica_acknowledges_any_valid_version_and_ignores_unowned_keys() {
 }
 
 #[test]
-fn a_read_of_a_container_that_has_no_place_here_is_not_answered() {
+fn a_misdirected_container_read_is_not_answered() {
     let read = |key| PeerMessage::Causal(CausalMessage::Read { operation: OperationId(9), key, digest_only: false });
     let alone = ClusterConfig { replication: 1, conflict: Conflict::Dcc, ..config() };
     let mut node = Single::new(alone, &[]);
@@ -486,7 +486,7 @@ fn an_expired_tombstone_is_no_reason_to_repair_absence_but_still_repairs_older_v
 }
 
 #[test]
-fn a_node_without_its_mark_is_not_ready_and_one_with_the_mark_of_another_ring_neither() {
+fn readiness_requires_the_caught_up_marker_of_the_current_ring() {
     let node = Single::boot(config(), vec![]);
     assert!(!node.replica.membership.is_ready());
     let other_ring = crate::replica::cluster::ring_fingerprint(&ClusterConfig { vnodes: 9, ..config() });
@@ -507,7 +507,7 @@ fn a_store_of_another_node_is_refused() {
 }
 
 #[test]
-fn the_first_output_reaches_for_the_neighbours() {
+fn the_first_output_contacts_the_neighbors() {
     let now = Now::default();
     let (_, output) = Replica::boot(config(), NodeId(1), 1, RecoveredState::default(), [0; 32], now).expect("boot");
     assert_eq!(sends(&output), ["n2 heartbeat", "n3 heartbeat"]);

@@ -85,7 +85,9 @@ fn a_write_timeout_reports_progress_and_is_indeterminate() {
         let mut node = Single::new(config(), &[]);
         let options = WriteOptions { level: Level::All, primaries, durable: None };
         node.client(ClientRequest::PutWith { key: key("k"), value: None, options });
-        let [(_, ClientResponse::Failed(error))] = &node.pass_ms(1_000).reply[..] else { panic!("it does not end") };
+        let [(_, ClientResponse::Failed(error))] = &node.pass_ms(1_000).reply[..] else {
+            panic!("the request did not time out")
+        };
         assert!(error.message.starts_with(&format!("1 of 3 replicas{replicas} acknowledged the write")), "{error:?}");
         assert!(!error.kind.is_definite() && ClientErrorKind::Unavailable.is_definite());
     }

@@ -49,8 +49,9 @@ fn a_peer_in_another_view_gets_the_members_at_most_four_times_a_second() {
 fn a_write_to_a_range_that_was_just_gained_is_stored_and_not_acknowledged() {
     let mut node = Single::new(ClusterConfig { replication: 2, ..config() }, &[]);
     let mut keys = (0..100).map(|number| key(&format!("k{number}")));
-    let gained =
-        keys.find(|key| !node.replica.membership.ring().is_replica(NodeId(1), key)).expect("a third is of the others");
+    let gained = keys
+        .find(|key| !node.replica.membership.ring().is_replica(NodeId(1), key))
+        .expect("a third of the keys belong to other nodes");
     receive_member_update(&mut node, B, Phase::Left, b"");
     let (operation, view) = (OperationId(9), node.replica.membership.topology().view());
     for message in [
@@ -72,7 +73,7 @@ fn shares_pending_ranges_and_overlapping_changes_are_reported() {
     assert!(report.ranges_pending == 0 && report.members.iter().all(|member| member.share == 10_000), "{report:?}");
     for (joiner, overlaps) in [(4, 0), (5, 1), (6, 2)] {
         let output = receive_member_update(&mut node, NodeId(joiner), Phase::Joining, b"there");
-        assert!(!output.events.contains(&Event::CaughtUp), "it had before");
+        assert!(!output.events.contains(&Event::CaughtUp), "the node had already caught up");
         assert_eq!(node.marks([CoverageProbe::TwoChanges]), [overlaps]);
     }
     assert!(node.replica.ring_report().ranges_pending > 0);
@@ -128,7 +129,8 @@ fn pending_ranges_are_neither_read_nor_scanned() {
     let is_pending = |key: &Key| {
         node.replica.storage.lww().table.owns(key) && !node.replica.membership.ring().is_replica(NodeId(1), key)
     };
-    let pending = (0..).map(|number| key(&format!("k{number}"))).find(is_pending).expect("n1 takes some of n3");
+    let pending =
+        (0..).map(|number| key(&format!("k{number}"))).find(is_pending).expect("n1 takes over some keys of n3");
     let own = node.key_of(&[NodeId(1)]);
     let (operation, view) = (OperationId(9), node.replica.membership.topology().view());
     let mut ask = |message: PeerMessage| node.peer(A, PeerMessage::InView { view, message: message.into() }).send;
@@ -142,7 +144,7 @@ fn pending_ranges_are_neither_read_nor_scanned() {
 }
 
 #[test]
-fn a_node_that_gains_ranges_stays_sure_of_those_that_it_had() {
+fn existing_ranges_stay_synced_when_a_node_gains_ranges() {
     let mut node = Single::new(of_members(3, 2), &[]);
     let (had, gained) = (node.key_of(&[NodeId(1), A]), node.key_of(&[A, B]));
     receive_member_update(&mut node, NEW, Phase::Left, b"");

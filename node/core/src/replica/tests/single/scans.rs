@@ -25,7 +25,7 @@ fn pages_of_large_values_end_by_their_bytes() {
     assert_eq!(
         (rows.len(), next),
         (fit + 1, Some(KeyBound::behind(&stored[fit].0))),
-        "the row that fills it is the last"
+        "the row that fills the page is the last"
     );
     assert_eq!(["scans_coordinated", "scan_pages_again", "replica_scans"].map(|name| node.counter(name)), [1, 1, 3]);
 }
@@ -46,7 +46,9 @@ fn a_scan_skips_an_unready_replica_and_its_timeout_reports_progress() {
     let output =
         node.peer(to, PeerMessage::ScanReply { operation, from: KeyBound(Vec::new()), answer: ScanAnswer::CatchingUp });
     assert_eq!(sends(&output), [if to == A { "n3 scan" } else { "n2 scan" }]);
-    let [(_, ClientResponse::Failed(error))] = &node.pass_ms(1_000).reply[..] else { panic!("it does not end") };
+    let [(_, ClientResponse::Failed(error))] = &node.pass_ms(1_000).reply[..] else {
+        panic!("the request did not time out")
+    };
     assert!(error.message.contains("1 of 3 nodes answered the scan") && !error.message.contains("open"), "{error:?}");
     assert_eq!(["speculative_reads", "requests_timed_out"].map(|name| node.counter(name)), [1, 1]);
 }
@@ -114,7 +116,7 @@ fn a_page_out_of_its_range_or_out_of_order_is_no_answer() {
 fn a_silent_replica_is_not_taken_for_one_that_lacks_everything() {
     let mut node = Single::new(config(), &[row("k")]);
     let first = node.client(scan(Level::Quorum)).send[0].to;
-    let further = node.pass_ms(200).send.into_iter().find(|send| send.to != first).expect("the other one is asked");
+    let further = node.pass_ms(200).send.into_iter().find(|send| send.to != first).expect("the other replica is asked");
     let output = reply_with_page(&mut node, &further, &[row("k")], false);
     assert_eq!((output.reply.len(), sends(&output), node.marks([CoverageProbe::ReadWidened])), (1, vec![], [1]));
 }

@@ -69,7 +69,7 @@ fn only_the_replica_that_a_write_was_forwarded_to_decides_it() {
     let Some((A, &CausalMessage::Forward { operation, .. })) = causal(&output).next() else { panic!("{output:?}") };
     let done = PeerMessage::Causal(CausalMessage::Forwarded { operation, error: None });
     assert_eq!([B, A].map(|from| node.peer(from, done.clone()).reply.len()), [0, 1]);
-    assert!(!done.is_about_owners(), "it holds in any view");
+    assert!(!done.is_about_owners(), "the message is valid in any view");
 }
 
 #[test]
@@ -93,17 +93,20 @@ fn writes_at_any_for_dead_replicas_go_on_with_one_proxy_actor() {
     node.input(Input::Link { peer: A, state: Link::Down });
     for _ in 0..2 {
         let output = node.client(ClientRequest::Put { key: key.clone(), value: Value(vec![7]), level: Level::Any });
-        assert_eq!((answer(&output), output.durable.puts[0].1[0]), (Some(Ok(0)), 0), "kept as a hint");
+        assert_eq!((answer(&output), output.durable.puts[0].1[0]), (Some(Ok(0)), 0), "stored as a hint");
     }
-    let dots: Vec<Dot> = node.replica.handoff.queues().joined(&key).expect("it is kept").container.dots().collect();
+    let dots: Vec<Dot> =
+        node.replica.handoff.queues().joined(&key).expect("the hint is stored").container.dots().collect();
     assert!(matches!(dots[..], [first, second] if first.actor == second.actor), "{dots:?}");
 
     // Replicas treat the dots of an earlier view as complete, so a new view needs a new proxy
     // actor.
     receive_member_update(&mut node, NEW, Phase::Left, b"");
     node.client(ClientRequest::Put { key: key.clone(), value: Value(vec![7]), level: Level::Any });
-    let (hint, view) =
-        (node.replica.handoff.queues().joined(&key).expect("it is kept"), node.replica.membership.topology().view());
+    let (hint, view) = (
+        node.replica.handoff.queues().joined(&key).expect("the hint is stored"),
+        node.replica.membership.topology().view(),
+    );
     assert_eq!(hint.container.dots().filter(|dot| !dot.actor.is_proxy_of_the_past(view)).count(), 1, "{hint:?}");
 }
 
@@ -131,7 +134,7 @@ fn a_write_in_flight_is_hinted_when_its_key_moves_away() {
     let later = Ring::new(&[NodeId(1), A, B, NEW], config().vnodes, 2);
     let is_lost =
         |key: &Key| node.replica.membership.ring().is_replica(NodeId(1), key) && !later.is_replica(NodeId(1), key);
-    let key = (0..).map(|number| key(&format!("k{number}"))).find(is_lost).expect("n4 takes some");
+    let key = (0..).map(|number| key(&format!("k{number}"))).find(is_lost).expect("n4 takes over some keys");
     node.client(ClientRequest::Put { key: key.clone(), value: Value(vec![7]), level: Level::All });
     assert!(
         receive_member_update(&mut node, NEW, Phase::Normal, b"there")
@@ -143,7 +146,7 @@ fn a_write_in_flight_is_hinted_when_its_key_moves_away() {
 }
 
 #[test]
-fn a_neighbour_that_comes_into_the_view_is_exchanged_with_at_once() {
+fn an_exchange_starts_when_a_neighbor_enters_the_view() {
     let mut node = Single::new(dcc(3, Hints::None), &[]);
     receive_member_update(&mut node, NEW, Phase::Left, b"");
     let output =
@@ -162,7 +165,11 @@ fn a_comparison_started_before_all_hints_arrived_does_not_count() {
         _ => None,
     });
     let (view, actor) = (node.replica.membership.topology().view(), ActorId::of_store(B, 5));
-    let answer = ExchangeMessage::CompareFirst { question: question.expect("it asks at once"), actor, mark: 0 };
+    let answer = ExchangeMessage::CompareFirst {
+        question: question.expect("the node sends a request immediately"),
+        actor,
+        mark: 0,
+    };
     node.peer(B, PeerMessage::InView { view, message: PeerMessage::Causal(CausalMessage::Exchange(answer)).into() });
     let counts = [A, B].map(|hint_holder| {
         node.peer(hint_holder, PeerMessage::Ring(RingMessage::NothingKept { view }));

@@ -49,7 +49,7 @@ fn turn(a: &mut Node, b: &mut Node, request: ExchangeMessage) -> (ExchangeMessag
 /// Returns two empty nodes that have done a full comparison.
 fn compared(planted: Planted) -> (Node, Node) {
     let (mut a, mut b) = (node(A, planted), node(B, planted));
-    let request = a.exchanges.start(Time(0), B, &a.store).expect("none is running");
+    let request = a.exchanges.start(Time(0), B, &a.store).expect("no exchange is running");
     let (answer, reaction) = turn(&mut a, &mut b, request);
     assert!(matches!(answer, ExchangeMessage::CompareFirst { .. }), "non-members: {answer:?}");
     assert_eq!(reaction.outcome, Some(ExchangeOutcome::Compare));
@@ -125,7 +125,7 @@ fn the_bytes_of_an_exchange_are_little_more_than_what_differs() {
 fn an_exchange_cut_off_claims_nothing_and_a_late_page_is_not_taken() {
     let (mut a, mut b) = compared(Planted::NONE);
     (0..5_000).for_each(|number| write(&mut b, number));
-    let request = a.exchanges.start(Time(0), B, &a.store).expect("none is running");
+    let request = a.exchanges.start(Time(0), B, &a.store).expect("no exchange is running");
     assert!(a.exchanges.start(Time(0), B, &a.store).is_none(), "one at a time");
     let (first, _) = turn(&mut a, &mut b, request);
     assert!(a.store.clock().base(b.store.actor()) < 5_000);
@@ -146,7 +146,7 @@ fn a_comparison_with_a_store_that_was_lost_since_does_not_count() {
     let ring = Arc::new(Ring::new(&[A, B], 2, 2));
     let config = CausalConfig { merkle_depth: 4, log_max: 100, planted: Planted::NONE };
     b.store = CausalStore::open(B, 99, ring, config, CausalContent::default(), &mut WriteBatch::default());
-    let request = a.exchanges.start(Time(0), B, &a.store).expect("none is running");
+    let request = a.exchanges.start(Time(0), B, &a.store).expect("no exchange is running");
     let (answer, _) = turn(&mut a, &mut b, request);
     assert!(matches!(answer, ExchangeMessage::CompareFirst { .. }), "{answer:?}");
 }
@@ -204,7 +204,11 @@ fn writes_are_refused_at_the_sibling_limit() {
     assert_eq!(a.store.check_write(&key, &seen, Some(&value)), Ok(()));
     a.store.write(&key, Some(value), &seen, &mut WriteBatch::default());
     let large = Value(vec![0; Value::LENGTH_MAX]);
-    assert_eq!(a.store.check_write(&key, &none, Some(&large)), Err(WriteRefused::Siblings(1)), "together too long");
+    assert_eq!(
+        a.store.check_write(&key, &none, Some(&large)),
+        Err(WriteRefused::Siblings(1)),
+        "the combined values are too long"
+    );
     assert_eq!(a.store.get(&key).values().len(), 1);
 }
 
@@ -214,7 +218,7 @@ pub(crate) const PLANTED: crate::planted::Bug = crate::planted::Bug::ExchangeCla
 
 /// Starts an exchange and returns B's answer without delivering it.
 fn pending_answer(a: &mut Node, b: &mut Node) -> ExchangeMessage {
-    let request = a.exchanges.start(Time(0), B, &a.store).expect("none is running");
+    let request = a.exchanges.start(Time(0), B, &a.store).expect("no exchange is running");
     let reaction = b.exchanges.on_message(Time(0), A, request, &mut b.store, &mut WriteBatch::default());
     reaction.and_then(|reaction| reaction.send).expect("an answer")
 }
@@ -224,7 +228,7 @@ fn deliver_answer(a: &mut Node, answer: &ExchangeMessage) -> Option<Reaction> {
 }
 
 #[test]
-fn the_answer_to_an_exchange_that_was_given_up_is_not_taken_for_that_of_the_next() {
+fn the_answer_to_an_abandoned_exchange_is_ignored() {
     let cancellations: [fn(&mut Exchanges); 3] = [
         |exchanges| exchanges.abandon(B),
         |exchanges| exchanges.expire(Time(0).plus_ms(ANSWER_TIMEOUT_MS)),
@@ -249,7 +253,7 @@ fn pages_must_come_from_one_actor_and_make_progress() {
     (0..5_000).for_each(|number| write(&mut b, number));
     let first = pending_answer(&mut a, &mut b);
     let ExchangeMessage::Page { resume: first_end, .. } = first else { panic!("no page") };
-    let request = deliver_answer(&mut a, &first).and_then(|reaction| reaction.send).expect("there is more");
+    let request = deliver_answer(&mut a, &first).and_then(|reaction| reaction.send).expect("more pages remain");
     let reaction = b.exchanges.on_message(Time(0), A, request, &mut b.store, &mut WriteBatch::default());
     let second = reaction.and_then(|reaction| reaction.send).expect("an answer");
     for is_from_another_actor in [false, true] {
@@ -275,7 +279,7 @@ fn a_page_ends_by_its_dots_or_by_its_bytes() {
         }
         let page = pending_answer(&mut a, &mut b);
         assert!(matches!(&page, ExchangeMessage::Page { updates, resume: Some(_), .. } if updates.len() == in_page));
-        let request = deliver_answer(&mut a, &page).and_then(|reaction| reaction.send).expect("there is more");
+        let request = deliver_answer(&mut a, &page).and_then(|reaction| reaction.send).expect("more pages remain");
         turn(&mut a, &mut b, request);
         assert_eq!(b.store.counters().updates_sent, written);
         assert_eq!((a.store.counters().exchanges_compared, a.store.counters().exchanges_finished), (1, 1));
@@ -298,7 +302,7 @@ fn vouched_clocks_are_adopted_only_after_comparing_with_the_same_store() {
     for loses_its_disk in [false, true] {
         let (mut a, mut b) = compared(Planted::NONE);
         a.exchanges.to_ask_for_vouch.push(B);
-        let request = a.exchanges.start(Time(0), B, &a.store).expect("none is running");
+        let request = a.exchanges.start(Time(0), B, &a.store).expect("no exchange is running");
         let request = turn(&mut a, &mut b, request).1.send.expect("a further question");
         write(&mut b, 1);
         let (answer, reaction) = turn(&mut a, &mut b, request);
@@ -309,7 +313,7 @@ fn vouched_clocks_are_adopted_only_after_comparing_with_the_same_store() {
         if loses_its_disk {
             b.store.actor.life += 1;
         }
-        let request = a.exchanges.start(Time(0), B, &a.store).expect("none is running");
+        let request = a.exchanges.start(Time(0), B, &a.store).expect("no exchange is running");
         turn(&mut a, &mut b, request);
         assert_eq!(a.store.range_clocks == RangeClocks::default(), loses_its_disk);
     }

@@ -129,7 +129,7 @@ impl Model {
         let mut content = CausalContent::default();
         let state = self.nodes.get_mut(&node).unwrap();
         for (key, value) in &state.disk {
-            content.take(key, value).expect("an own entry");
+            content.take(key, value).expect("the node's own entry decodes");
         }
         let config = CausalConfig { merkle_depth: 3, log_max: self.log_max, planted: self.planted };
         let mut durable = WriteBatch::default();

@@ -48,7 +48,7 @@ proptest! {
             prop_assert!(clock.add(dot));
             prop_assert!(!clock.add(dot), "a second time");
         }
-        prop_assert_eq!(&clock, &clock_of(&dots), "the order left a trace");
+        prop_assert_eq!(&clock, &clock_of(&dots), "the result depends on the order");
         prop_assert_eq!(&recoded(&clock), &clock);
         for node in 1..4 {
             let base = (1..).find(|counter| !dots.contains(&dot(node, *counter))).unwrap() - 1;
@@ -136,7 +136,7 @@ fn late_message_from_an_earlier_actor_changes_no_watermark() {
     assert!(watermarks.hear(old, &known));
     assert!(watermarks.knows(NodeId(1), dot(2, 1)));
     assert!(watermarks.hear(new, &NodeClock::default()));
-    assert!(!watermarks.knows(NodeId(1), dot(2, 1)), "the new life knows nothing yet");
+    assert!(!watermarks.knows(NodeId(1), dot(2, 1)), "the new actor knows nothing yet");
     assert!(!watermarks.hear(old, &known), "a late message");
     assert!(!watermarks.knows(NodeId(1), dot(2, 1)));
 }
@@ -293,7 +293,7 @@ proptest! {
     }
 
     #[test]
-    fn fill_is_of_the_replicas_of_the_key_only(others in some_dots(20)) {
+    fn fill_uses_only_the_replicas_of_the_key(others in some_dots(20)) {
         let mut container = Container::default();
         container.fill(&clock_of(&others), &[NodeId(1), NodeId(3)]);
         prop_assert_eq!(container.vector().get(actor(2)), 0);

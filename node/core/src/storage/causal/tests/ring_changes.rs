@@ -30,7 +30,7 @@ fn ring(members: &[NodeId]) -> Arc<Ring> {
 
 fn content(disk: &Disk) -> CausalContent {
     let mut content = CausalContent::default();
-    disk.iter().for_each(|(key, value)| content.take(key, value).expect("an own entry"));
+    disk.iter().for_each(|(key, value)| content.take(key, value).expect("the node's own entry decodes"));
     content
 }
 
@@ -45,7 +45,7 @@ fn open(node: NodeId, disk: &mut Disk) -> CausalStore {
 fn key_of(holders: [NodeId; 2]) -> Key {
     let ring = ring(&[A, B, C]);
     let keys = (0..).map(|number| Key(format!("{number}").into_bytes()));
-    keys.into_iter().find(|key| holders.iter().all(|node| ring.is_replica(*node, key))).expect("some key")
+    keys.into_iter().find(|key| holders.iter().all(|node| ring.is_replica(*node, key))).expect("a matching key exists")
 }
 
 /// Removes C from the ring. Returns the running store and the store as reopened from its disk.
@@ -88,11 +88,11 @@ fn deletes_survive_a_ring_change() {
     let written = a.write(&own, Some(Value(b"v".to_vec())), &VersionVector::default(), &mut durable);
     a.write(&own, None, written.container.vector(), &mut durable);
     save(&mut disk, durable);
-    assert_eq!((a.table_ref().len(), a.bare_len()), (0, 0), "of a delete nothing is left but the clock");
+    assert_eq!((a.table_ref().len(), a.bare_len()), (0, 0), "a delete leaves only the clock");
     for mut a in without_c(a, &mut disk) {
         assert!(a.speaks_for(&own));
         a.apply(written.clone(), &mut WriteBatch::default());
-        assert!(a.get(&own).values().is_empty(), "who slept through the delete brings nothing back");
+        assert!(a.get(&own).values().is_empty(), "a node that missed the delete does not resurrect the value");
     }
 }
 
@@ -119,7 +119,7 @@ fn claims_wait_for_all_comparisons_and_then_cover_departed_nodes() {
 }
 
 #[test]
-fn a_proxy_actor_is_of_the_past_in_every_view_but_its_own() {
+fn a_proxy_actor_is_retired_outside_its_own_view() {
     let [own, next] = [5, 6].map(|view| View(view << 48 | 7));
     let proxy = ActorId::proxy(A, own, 9);
     assert_eq!([own, next].map(|view| proxy.is_proxy_of_the_past(view)), [false, true]);
@@ -153,7 +153,7 @@ fn vouched_clocks_propagate_and_are_dropped_with_their_range() {
     for holders in [[B, C], [A, B]] {
         a.move_to(ring(&holders), members.clone(), false, durable);
     }
-    assert!(a.get(&own).is_empty(), "it has dropped the values that this spoke of");
+    assert!(a.get(&own).is_empty(), "the node has dropped the values that the clock covered");
 }
 
 #[test]

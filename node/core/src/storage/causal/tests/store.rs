@@ -114,7 +114,7 @@ fn ring_change_drops_the_dots_of_lost_keys_and_the_watermarks() {
         assert_eq!(moved.deletes.contains(&crate::storage::disk_format::data_key(&key)), !store.owns(&key));
     }
     assert!(!store.watermarks.knows(B, Dot { actor: store.actor(), counter: 1 }));
-    assert!(store.speaks_for_all(), "it has gained nothing");
+    assert!(store.speaks_for_all(), "the node has gained no range");
 }
 
 #[test]
@@ -150,7 +150,7 @@ fn comparisons_count_only_after_the_last_hint_holder_reports() {
     assert!(!store.is_settled() && compare_all(&mut store));
     let mut again = WriteBatch::default();
     store.on_nothing_kept(C, &mut again);
-    assert_eq!(again, WriteBatch::default(), "its word a second time");
+    assert_eq!(again, WriteBatch::default(), "a repeated report changes nothing");
 
     let view = |number: u64| View(number << 48 | 1);
     let actors = [OF_B, ActorId::proxy(B, view(0), 1), ActorId::proxy(B, view(7), 1), ActorId::of_store(NodeId(9), 1)];

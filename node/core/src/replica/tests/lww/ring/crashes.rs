@@ -8,7 +8,7 @@ use crate::replica::tests::soak;
 /// change.
 const QUIET_STEPS: usize = 2;
 
-fn lean() -> ClusterConfig {
+fn small_ring_config() -> ClusterConfig {
     ClusterConfig { vnodes: 2, ..settings(4) }
 }
 
@@ -32,7 +32,7 @@ fn begin(run: &mut Run, change: Change) {
 /// Runs concurrent changes and crashes `victim` after the given number of outputs. Also returns the
 /// number of outputs that it produced.
 fn crash_after(changes: &[Change], victim: NodeId, output: u64, seed: u64) -> (Run, u64) {
-    let mut run = Run::new(lean(), seed, Planted::NONE);
+    let mut run = Run::new(small_ring_config(), seed, Planted::NONE);
     for number in 0..40 {
         quiet_step(&mut run, number);
     }
@@ -67,15 +67,15 @@ fn enumerate(changes: &[Change], victims: &[u16]) {
     for (victim, seed) in victims.flat_map(|victim| (1..=soak::seeds(2)).map(move |seed| (victim, seed))) {
         let (uninterrupted, made) = crash_after(changes, victim, u64::MAX, seed);
         assert!(uninterrupted.violations.is_empty(), "{changes:?}: {:#?}", uninterrupted.violations);
-        assert!(made > 10, "{changes:?}: only {made} outputs of {victim} to crash behind");
+        assert!(made > 10, "{changes:?}: only {made} outputs of {victim} to crash after");
         let mut crashed = 0;
         for output in 1..=made {
             let (run, _) = crash_after(changes, victim, output, seed);
             let violations = &run.violations;
-            assert!(violations.is_empty(), "{changes:?}, {victim} behind output {output}: {violations:#?}");
+            assert!(violations.is_empty(), "{changes:?}, {victim} after output {output}: {violations:#?}");
             crashed += run.cluster.triggered_crashes;
         }
-        assert_eq!(crashed, made, "{changes:?}: not every crash of {victim} came about");
+        assert_eq!(crashed, made, "{changes:?}: not every crash of {victim} was triggered");
     }
 }
 

@@ -146,7 +146,7 @@ impl Run {
     }
 
     fn call(&mut self, node: NodeId, request: ClientRequest) -> ClientResponse {
-        self.cluster.call(node, request).expect("the node runs")
+        self.cluster.call(node, request).expect("the node is running")
     }
 
     /// Begins a change.
@@ -190,7 +190,7 @@ impl Run {
 
     /// Continues the load until the change is complete, for at most `steps` steps. Returns whether
     /// it completed.
-    pub(in crate::replica::tests) fn until_over(&mut self, steps: usize) -> bool {
+    pub(in crate::replica::tests) fn run_until_change_completes(&mut self, steps: usize) -> bool {
         for _ in 0..steps {
             if self.is_over() {
                 return true;
@@ -202,7 +202,7 @@ impl Run {
 
     /// Waits without load until the change is complete, for at most `ms` milliseconds. Returns
     /// whether it completed.
-    fn until_over_without_load(&mut self, ms: u64) -> bool {
+    fn complete_change_without_load(&mut self, ms: u64) -> bool {
         for _ in 0..ms / 10 {
             if self.is_over() {
                 return true;
@@ -253,7 +253,7 @@ impl Run {
 
     /// Waits for the change to finish and checks the final state.
     pub(in crate::replica::tests) fn finish(&mut self) {
-        if !self.until_over(8_000) {
+        if !self.run_until_change_completes(8_000) {
             let text = self.describe();
             self.violations.push(format!("seed {}: the change is never over{text}", self.seed));
             return;
@@ -398,7 +398,7 @@ pub(in crate::replica::tests) fn run_with_unreplicated_writes(change: Change, se
     }
 
     run.cluster.lost_writes.clear();
-    if !run.until_over_without_load(30_000) {
+    if !run.complete_change_without_load(30_000) {
         let text = run.describe();
         run.violations.push(format!("seed {seed}: the change is never over{text}"));
         return run;
@@ -421,7 +421,7 @@ pub(in crate::replica::tests) fn run_with_unreplicated_writes(change: Change, se
             run.violations.push(format!("seed {seed}: {key:?}, which was acknowledged, is not at all of {owners:?}"));
         }
     }
-    assert!(written > 300, "only {written} lonely writes");
+    assert!(written > 300, "only {written} unreplicated writes");
     run
 }
 
@@ -447,7 +447,7 @@ pub(in crate::replica::tests) fn lossy(changes: &[Change], seed: u64, planted: P
     }
     run.cluster.lost_writes.clear();
     run.cluster.heal();
-    if run.until_over(6_000) {
+    if run.run_until_change_completes(6_000) {
         for node in run.up() {
             run.call(node, ClientRequest::Repair);
         }
@@ -623,7 +623,7 @@ fn a_crash_at_any_step_of_a_change_loses_nothing() {
         for node in nodes {
             let (uninterrupted, made) = run_with_crash(change, NodeId(node), u64::MAX, 1);
             assert!(uninterrupted.violations.is_empty(), "{:#?}", uninterrupted.violations);
-            assert!(made > 15, "{change:?}: only {made} outputs of n{node} to crash behind");
+            assert!(made > 15, "{change:?}: only {made} outputs of n{node} to crash after");
             // An odd stride avoids sampling only one of two alternating kinds of output.
             let stride = (made / 14).max(1) | 1;
             for outputs in (0..made).step_by(stride as usize) {
@@ -650,7 +650,7 @@ fn a_coordinator_that_missed_the_change_is_refused_and_does_its_requests_again()
     assert_ne!(run.cluster.topology(stale).view(), before);
     let refused: u64 = run.up().iter().map(|node| run.cluster.counter_now(*node, "ring_other_view")).sum();
     let again: u64 = run.up().iter().map(|node| run.cluster.counter_now(*node, "ring_requests_again")).sum();
-    assert!(refused > 0 && again > 0, "{refused} refused, {again} again");
+    assert!(refused > 0 && again > 0, "{refused} refused, {again} retried");
 }
 
 /// Moves the results of a run into a fresh `Run`, so that the original cluster stays usable.
