@@ -201,58 +201,6 @@ fn the_node_core_does_not_use_the_operating_system() {
 }
 
 #[test]
-fn deterministic_crates_use_no_clocks_threads_or_random_seeds() {
-    let forbidden = [
-        "Instant::",
-        "SystemTime::",
-        "thread_rng",
-        "rand::rng(",
-        "HashMap",
-        "HashSet",
-        "tokio::",
-        "std::env",
-        "std::thread",
-    ];
-    for source in [
-        "node/core/src",
-        "checkers/src",
-        "support/src",
-        "workloads/src",
-        "harness/yaml/src",
-        "harness/faults/src",
-        "harness/plan/src",
-        "harness/engine/src",
-        "harness/sim/src",
-        "harness/overlay/src",
-    ] {
-        for path in files(&top().join(source), ".rs") {
-            let text = read(&path);
-            let shipped = text.split("#[cfg(test)]\nmod ").next().unwrap_or("");
-            if relative(&path).contains("/tests") {
-                continue;
-            }
-            // This one file checks keys in parallel. It returns the results in key order, so they
-            // stay deterministic.
-            let is_parallel = relative(&path) == "support/src/parallel.rs";
-            // `password_env` is an input of a subject, like its file. Subjects are never simulated.
-            let reads_password = relative(&path) == "harness/plan/src/subject/password.rs";
-            for (number, line) in shipped.lines().enumerate() {
-                let code = line.split("//").next().unwrap_or("");
-                for word in forbidden {
-                    let is_exempt = (is_parallel && word == "std::thread") || (reads_password && word == "std::env");
-                    assert!(
-                        is_exempt || !code.contains(word),
-                        "{}:{}: `{word}` is not allowed in a deterministic crate",
-                        relative(&path),
-                        number + 1
-                    );
-                }
-            }
-        }
-    }
-}
-
-#[test]
 fn every_source_file_has_a_header_and_a_limited_length() {
     for path in files(&top(), ".rs") {
         let text = read(&path);

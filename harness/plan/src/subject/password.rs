@@ -187,6 +187,10 @@ impl Subject {
     /// Returns an error if the password cannot be found or cannot be used.
     pub fn password(&self) -> Result<Option<Password>, PasswordError> {
         let Client::Configured(client) = &self.client else { return Ok(None) };
+        #[expect(
+            clippy::disallowed_methods,
+            reason = "the variable is an input of a subject, which is never simulated"
+        )]
         let variable = |name: &str| std::env::var(name).ok().map(Password);
         let password = match &client.password {
             None => return Ok(None),
