@@ -7,6 +7,7 @@
 
 use std::borrow::Cow;
 
+use super::finding::edge_sentence;
 use super::from_recording::is_transaction;
 use super::isolation::check::LevelChecker;
 use super::isolation::exemptions::{ExemptedVerdict, check_with_exemptions};
@@ -128,6 +129,12 @@ pub(crate) fn check_transactions(
         verdict.explanation.push(format!("This is the first of {}.", counted(finding.count, "occurrence")));
     }
     verdict.explanation.extend(finding.sentences);
+    for (number, edge) in (1..).zip(&finding.edges) {
+        let [from, to] = [edge.from, edge.to].map(|id| history.transaction(id).index);
+        let sentence = edge_sentence(&from.to_string(), &to.to_string(), &edge.reason, number == finding.edges.len());
+        verdict.add_edge(from, to, &sentence);
+    }
+
     verdict.violations = finding.count;
     verdict.found(&finding.anomaly.to_string(), finding.count);
     finding.operations.iter().for_each(|operation| verdict.involve(*operation));

@@ -3,6 +3,7 @@
 use super::level::Level;
 use crate::history::event::OpIndex;
 use crate::history::transactions::TransactionId;
+use crate::util::text::capitalized;
 use crate::verdict::Judgement;
 use crate::verdict::anomaly::Anomaly;
 use crate::verdict::reason::{Inconclusive, Reason};
@@ -18,6 +19,15 @@ pub struct FindingEdge {
     pub label: &'static str,
     /// The reason, as a clause of a sentence.
     pub reason: String,
+}
+
+/// Returns the sentence that explains an edge of a cycle.
+pub(crate) fn edge_sentence(from: &str, to: &str, reason: &str, is_last: bool) -> String {
+    if is_last {
+        format!("But {from} must come before {to}, because {reason}: a contradiction.")
+    } else {
+        capitalized(&format!("{from} must come before {to}, because {reason}."))
+    }
 }
 
 /// An anomaly that was found.

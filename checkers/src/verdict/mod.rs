@@ -3,6 +3,7 @@
 pub(crate) mod allowed_anomalies;
 pub(crate) mod anomaly;
 pub(crate) mod budget;
+pub(crate) mod edge;
 pub(crate) mod options;
 pub(crate) mod reason;
 pub(crate) mod witness;
@@ -69,7 +70,8 @@ pub struct Verdict {
     /// The total number of violations. The explanation covers only the clearest one.
     pub violations: u64,
     /// Named counts that show the strength of the evidence, such as the number of reads that could
-    /// have been stale. An unknown verdict also stores its [`Verdict::reason`] here.
+    /// have been stale. An unknown verdict also stores its [`Verdict::reason`] here, and a violation
+    /// its [`Verdict::edges`].
     pub evidence: BTreeMap<String, f64>,
     /// The kinds of violations, starting with the explained one. Two runs that violate a model in
     /// the same way share a kind, regardless of the keys and values involved.

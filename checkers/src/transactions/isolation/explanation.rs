@@ -13,6 +13,7 @@ use std::collections::BTreeMap;
 
 use crate::history::transactions::notation::list_text;
 use crate::history::transactions::{Key, MicroOp, TransactionHistory, TransactionId, Value};
+use crate::transactions::finding::edge_sentence;
 use crate::transactions::graph::cycles::Step;
 use crate::transactions::graph::{INFERRED, RW, SESSION, TIME, WR, WW};
 use crate::transactions::inference::axioms::Inferred;
@@ -69,11 +70,7 @@ impl Reasons<'_> {
                 let between = cycle.len() - 2 * STEPS_SHOWN;
                 sentences.push(format!("The chain continues through {between} more transactions to {from}."));
             }
-            sentences.push(if at + 1 == cycle.len() {
-                format!("But {from} must come before {to}, because {why}: a contradiction.")
-            } else {
-                capitalized(&format!("{from} must come before {to}, because {why}."))
-            });
+            sentences.push(edge_sentence(&from, &to, &why, at + 1 == cycle.len()));
         }
         sentences
     }

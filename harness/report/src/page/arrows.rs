@@ -8,11 +8,11 @@
 use std::collections::btree_map::Entry;
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
-use hearsay_checkers::Outcome;
+use hearsay_checkers::{Outcome, Verdict};
 use serde::Serialize;
 
 use super::PageOperation;
-use super::reasons::{element_arrows, explained_arrows, puts_of};
+use super::reasons::{cycle_arrows, element_arrows, puts_of};
 
 /// The maximum number of a counterexample's operations that get arrows.
 const CONNECTED_MAX: usize = 12;
@@ -29,12 +29,8 @@ pub(super) struct Arrow {
 }
 
 /// Returns the arrows between the operations at the positions `named`, and the positions of the
-/// additional writes that the arrows need. `explanation` is the verdict's explanation.
-pub(super) fn arrows(
-    operations: &[PageOperation],
-    named: &[usize],
-    explanation: &[String],
-) -> (Vec<Arrow>, Vec<usize>) {
+/// additional writes that the arrows need.
+pub(super) fn arrows(operations: &[PageOperation], named: &[usize], verdict: &Verdict) -> (Vec<Arrow>, Vec<usize>) {
     let mut shown: Vec<usize> = named.iter().copied().take(CONNECTED_MAX).collect();
     let writers = writers_of(operations, &shown);
     let puts = puts_of(operations, &shown);
@@ -44,7 +40,7 @@ pub(super) fn arrows(
     shown.sort_unstable();
     shown.dedup();
 
-    let mut arrows = explained_arrows(operations, &shown, explanation);
+    let mut arrows = cycle_arrows(operations, &shown, verdict);
     arrows.extend(element_arrows(operations, &shown, &puts));
     let mut add_arrow = |from: usize, to: usize, why: String| arrows.push(Arrow { from, to, why });
     let name = |position: usize| format!("op {}", operations[position].index);

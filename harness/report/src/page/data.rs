@@ -250,7 +250,7 @@ fn findings<'a>(page: &Page<'a>) -> Vec<Finding<'a>> {
         let is_named = |position: &usize| indexes.contains(&page.operations[*position].index);
         let named: Vec<usize> = (0..page.operations.len()).filter(is_named).collect();
         if !named.is_empty() {
-            let (arrows, added) = arrows(page.operations, &named, &verdict.explanation);
+            let (arrows, added) = arrows(page.operations, &named, verdict);
             findings.push(Finding {
                 checker: &verdict.checker,
                 allowed: is_allowed(page.report, verdict),

@@ -1,12 +1,12 @@
 //! Derives the arrows that the report's timeline draws between operations that must occur in a
 //! certain order. For collections, the order follows from the elements that were inserted ("put")
-//! and removed ("taken"). For transactions, it is parsed from the verdict's explanation.
+//! and removed ("taken"). For transactions, it follows from the verdict's edges.
 //!
 //! `shown` holds the positions in `operations` of the operations that get arrows.
 
 use std::collections::BTreeMap;
 
-use hearsay_checkers::Outcome;
+use hearsay_checkers::{Edge, OpIndex, Outcome, Verdict};
 
 use super::PageOperation;
 use super::arrows::{Arrow, ended_before, is_ok, shown_value};
@@ -86,8 +86,22 @@ fn has_element(read: &PageOperation, element: &str) -> Option<bool> {
     Some(inner.split(is_separator).any(|one| one == element))
 }
 
-/// Parses arrows from sentences of the form `Op 1 must come before op 4, because ...`.
-pub(super) fn explained_arrows(operations: &[PageOperation], shown: &[usize], explanation: &[String]) -> Vec<Arrow> {
+/// Returns the arrows of a verdict's cycle of transactions.
+pub(super) fn cycle_arrows(operations: &[PageOperation], shown: &[usize], verdict: &Verdict) -> Vec<Arrow> {
+    let edges = verdict.edges();
+    if edges.is_empty() {
+        return released_cycle_arrows(operations, shown, &verdict.explanation);
+    }
+
+    let position = |index: OpIndex| shown.iter().copied().find(|at| operations[*at].index == index.0);
+    let arrow = |edge: Edge<'_>| {
+        Some(Arrow { from: position(edge.from)?, to: position(edge.to)?, why: edge.sentence.to_owned() })
+    };
+    edges.into_iter().filter_map(arrow).collect()
+}
+
+/// Earlier releases stored a cycle only as sentences like `Op 1 must come before op 4, because ...`.
+fn released_cycle_arrows(operations: &[PageOperation], shown: &[usize], explanation: &[String]) -> Vec<Arrow> {
     let position = |name: &str| {
         let index: u64 = name.rsplit(' ').next()?.parse().ok()?;
         shown.iter().copied().find(|at| operations[*at].index == index)
