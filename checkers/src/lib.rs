@@ -71,6 +71,7 @@
 //! | `transactions` | Isolation levels |
 //! | `datatypes` | Sets, counters, queues, locks, logs, banks and broadcasts |
 //! | `cluster` | Availability, convergence and other properties of a cluster's run |
+//! | `gossip` | Membership, broadcast and convergence, from polls of each node's local state |
 //! | `durability` | The comparison of a run's final reads with its acknowledged writes |
 //! | `selection` | The registry, and the choice of models for a history |
 //! | `opportunities` | Counts of the situations in which a model could have been violated |
@@ -86,6 +87,7 @@ mod compat;
 mod datatypes;
 mod durability;
 mod formats;
+pub mod gossip;
 mod history;
 mod opportunities;
 pub mod registers;
@@ -123,6 +125,7 @@ pub use selection::register_models::{REGISTER_MODELS, RegisterModel};
 pub use selection::registry::{UnknownChecker, checkers, find};
 pub use util::suggest::nearest;
 pub use verdict::budget::{Budget, Stop, StopFn};
+pub use verdict::edge::Edge;
 pub use verdict::options::{AvailabilityBounds, CheckOptions, DataOptions, GossipBounds};
 pub use verdict::reason::Reason;
 pub use verdict::witness::Linearization;

@@ -9,16 +9,14 @@ use std::task::Poll;
 use std::time::Duration;
 
 use futures::future::{Either, join_all, select, try_join, try_join_all};
+use hearsay_checkers::gossip::{CONVERGENCE, Changes, Node, State, broadcast, membership, replicas};
 use hearsay_core::metadata::MemberState;
 use hearsay_core::{ClientRequest, ClientResponse, NodeId};
 use hearsay_faults::{Done, Endpoint, Primitives};
 use hearsay_plan::Plan;
 use hearsay_workloads::{Action, WorkloadSpec};
 
-use crate::gossip::changes::Changes;
-use crate::gossip::state::State;
-use crate::gossip::{CONVERGENCE, NS_PER_MS, Topic, broadcast, membership, replicas};
-use crate::gossip::{Faults, Item, Observation, Reply};
+use crate::gossip::{Faults, Item, NS_PER_MS, Observation, Reply, Topic, polled_nodes, setup};
 use crate::{ClusterProbe, Environment};
 
 /// The pause between two polls of a node, unless the workload sets it.
@@ -61,7 +59,7 @@ impl<'a> Observer<'a> {
                 *first = (operation.at_ms * NS_PER_MS).min(*first);
             }
         }
-        Some(Observer { plan, environment, probe, topic, interval, keys, state: State::new(plan, topic).into() })
+        Some(Observer { plan, environment, probe, topic, interval, keys, state: State::new(setup(plan)).into() })
     }
 
     fn primitives(&self) -> &dyn Primitives {
@@ -69,15 +67,14 @@ impl<'a> Observer<'a> {
     }
 
     fn record(&self, observation: &Observation) -> Done<()> {
-        self.state.borrow_mut().apply(observation);
+        self.state.borrow_mut().apply(&observation.for_checkers());
         self.environment.keep_observation(observation)
     }
 
     /// Polls the nodes until `work` is complete, and returns its result. A failure to store an
     /// observation ends only the polls, so that `work` still heals its faults.
     pub(crate) async fn during<T>(&self, work: impl Future<Output = T>) -> (T, Done<()>) {
-        let nodes: Vec<NodeId> = self.state.borrow().polled.keys().copied().collect();
-        let polls = try_join_all(nodes.into_iter().map(|node| self.keep_polling(node)));
+        let polls = try_join_all(polled_nodes(self.plan).into_iter().map(|node| self.keep_polling(node)));
         match select(pin!(work), pin!(try_join(self.track_faults(), polls))).await {
             Either::Left((result, _)) => (result, self.record_faults()),
             Either::Right((Err(error), work)) => (work.await, Err(error)),
@@ -111,7 +108,7 @@ impl<'a> Observer<'a> {
             paused: active.paused,
             other: planned.any(|planned| OPAQUE_FAULTS.contains(&planned.fault.kind())),
         };
-        if faults == self.state.borrow().faults {
+        if faults.for_checkers() == *self.state.borrow().faults() {
             return Ok(());
         }
         self.record(&Observation::Faults { time: self.primitives().now(), faults })
@@ -123,7 +120,7 @@ impl<'a> Observer<'a> {
         let timeout = Duration::from_millis(self.plan.workload.client_timeout_ms());
         loop {
             let began = self.primitives().now();
-            let is_up = self.state.borrow().faults.is_up(node);
+            let is_up = self.state.borrow().faults().is_up(Node(node.0));
             let has_answered = is_up && self.poll(node, timeout, began).await?;
             // A large answer is slow, and the node must have time for its clients.
             let took = Duration::from_nanos(self.primitives().now().saturating_sub(began));
@@ -145,7 +142,7 @@ impl<'a> Observer<'a> {
         let time = self.primitives().now();
         let observation = match reply {
             Reply::Items(items) => {
-                let (added, removed) = self.state.borrow().polled[&node].difference(items);
+                let (added, removed) = self.state.borrow().difference(Node(node.0), items);
                 Observation::Answer { time, asked, node, added, removed }
             }
             Reply::Silent(reason) => Observation::Silent { time, node, reason },
@@ -189,7 +186,8 @@ impl<'a> Observer<'a> {
             _ => Changes::of(&self.environment.history().await?),
         };
         let timeout = Duration::from_millis(self.plan.workload.client_timeout_ms()) + FINAL_TIMEOUT_MARGIN;
-        let nodes: Vec<NodeId> = self.state.borrow().members().map(|(node, _)| node).collect();
+        let mut nodes = polled_nodes(self.plan);
+        nodes.retain(|node| !self.state.borrow().faults().outside.contains(&Node(node.0)));
 
         let (mut late_rounds, mut has_agreed) = (0, false);
         let waited = loop {
@@ -205,7 +203,7 @@ impl<'a> Observer<'a> {
             let waited = round.saturating_sub(began);
             late_rounds += u32::from(waited >= deadline + extension);
             let is_over = late_rounds > LATE_ROUNDS_MAX || (late_rounds > 0 && all_answered);
-            if (agree && is_confirmed) || is_over || self.state.borrow().invalid.is_some() {
+            if (agree && is_confirmed) || is_over || self.state.borrow().has_invalid_answer() {
                 break waited;
             }
 
@@ -224,13 +222,12 @@ impl<'a> Observer<'a> {
         let state = self.state.borrow();
         let runs = |checker: &str| self.plan.expect.contains_key(checker);
         match self.topic {
-            Topic::Views => membership::wrong_views(&state).is_empty(),
-            Topic::Replicas => replicas::convergence(&state, changes).pending.is_empty(),
+            Topic::Views => membership::has_converged(&state),
+            Topic::Replicas => replicas::has_converged(&state, changes),
             // `broadcast` is always awaited, because `hearsay check` may ask for it later.
             Topic::Deliveries => {
-                broadcast::delivery(&state, changes).pending.is_empty()
-                    && !broadcast::awaits_rejoin(&state, changes)
-                    && (!runs(CONVERGENCE) || broadcast::convergence(&state, changes).pending.is_empty())
+                broadcast::is_delivered(&state, changes)
+                    && (!runs(CONVERGENCE) || broadcast::has_converged(&state, changes))
             }
         }
     }

@@ -20,7 +20,7 @@ pub const CORRUPT_MARK: &str = "[corrupt-reply] ";
 /// The start of the error of an operation with a malformed result. A description follows it.
 pub const MALFORMED_MARK: &str = "[malformed-result] ";
 /// The kind of violation that a corrupt reply is.
-pub(crate) const CORRUPT_KIND: &str = "corrupt-reply";
+pub(crate) const CORRUPT_KIND: &str = hearsay_checkers::gossip::CORRUPT_KIND;
 
 /// The checkers that guarantee nothing about values.
 const NOT_ABOUT_VALUES: [&str; 6] =

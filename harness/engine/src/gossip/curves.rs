@@ -2,13 +2,11 @@
 
 use std::collections::BTreeSet;
 
-use hearsay_core::NodeId;
+use hearsay_checkers::gossip::{Node, State, broadcast, membership, replicas};
 use hearsay_plan::Plan;
 
-use super::membership::{failed_pairs, lists};
 use super::observation::Observation;
-use super::state::State;
-use super::{NS_PER_MS, Topic, replicas};
+use super::{NS_PER_MS, Topic, setup};
 
 /// The maximum number of points of a curve.
 const POINTS_MAX: u64 = 400;
@@ -44,23 +42,10 @@ fn names(topic: Topic) -> &'static [&'static str] {
 }
 
 /// Returns the current value of each curve. `failed` lists the peers that have failed for each node.
-fn counts(state: &State, failed: &BTreeSet<(NodeId, NodeId)>) -> Vec<usize> {
-    match state.topic {
-        Topic::Views => {
-            let (mut stale, mut missing) = (0, 0);
-            for (node, view) in state.running() {
-                for &peer in state.all.iter().filter(|peer| **peer != node) {
-                    let has_failed = failed.contains(&(node, peer)) || state.faults.outside.contains(&peer);
-                    stale += usize::from(has_failed && lists(view, peer));
-                    missing += usize::from(!has_failed && !lists(view, peer));
-                }
-            }
-            vec![stale, missing]
-        }
-        Topic::Deliveries => {
-            let messages: BTreeSet<_> = state.running().flat_map(|(_, node)| node.contents.keys()).collect();
-            vec![state.running().map(|(_, node)| messages.len() - node.contents.len()).sum()]
-        }
+fn counts(topic: Topic, state: &State, failed: &BTreeSet<(Node, Node)>) -> Vec<usize> {
+    match topic {
+        Topic::Views => membership::view_errors(state, failed).into(),
+        Topic::Deliveries => vec![broadcast::messages_missing(state)],
         Topic::Replicas => vec![replicas::keys_differing(state)],
     }
 }
@@ -71,17 +56,17 @@ pub fn curves(plan: &Plan, observations: &[Observation]) -> Vec<Curve> {
         return Vec::new();
     };
     let mut curves: Vec<Curve> = names(topic).iter().map(|name| Curve { name, points: Vec::new() }).collect();
-    let (mut state, mut failed) = (State::new(plan, topic), BTreeSet::new());
+    let (mut state, mut failed) = (State::new(setup(plan)), BTreeSet::new());
     let mut remaining = observations.iter().peekable();
     let step = end.div_ceil(POINTS_MAX).max(STEP_MIN_NS);
     for time in (1..=end.div_ceil(step).max(1)).map(|point| end.min(point.saturating_mul(step))) {
         while let Some(observation) = remaining.next_if(|observation| observation.time() <= time) {
-            state.apply(observation);
+            state.apply(&observation.for_checkers());
             if topic == Topic::Views && matches!(observation, Observation::Faults { .. }) {
-                failed = failed_pairs(&state);
+                failed = membership::failed_pairs(&state);
             }
         }
-        for (curve, count) in curves.iter_mut().zip(counts(&state, &failed)) {
+        for (curve, count) in curves.iter_mut().zip(counts(topic, &state, &failed)) {
             curve.points.push((time, count as u64));
         }
     }

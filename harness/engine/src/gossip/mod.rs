@@ -1,45 +1,32 @@
-//! Checks how quickly and how completely gossip spreads, by polling each node for its local state.
+//! Connects a run to the checkers in [`hearsay_checkers::gossip`].
 //!
 //! ```text
 //! ../observer.rs  polls the nodes during the run, and afterward until they agree
 //! observation.rs  the answers and the active faults, as stored in observations.jsonl
-//! state.rs        replays observations
-//! membership.rs, broadcast.rs, replicas.rs   one checker each; conclusion.rs makes the verdict
 //! curves.rs       the figures over time, for the HTML report
 //! ```
-//!
-//! Polls are not client operations, so they are not part of the history.
-//!
-//! Invariants:
-//! - A model holds only if every polled node gave a valid answer in the last round.
-//! - Disagreement is a violation only in a round that began at or after the deadline.
 
-pub(crate) mod broadcast;
-pub(crate) mod changes;
-mod conclusion;
 mod curves;
-pub(crate) mod membership;
 mod observation;
-pub(crate) mod replicas;
-pub(crate) mod state;
 
 use std::collections::BTreeSet;
+use std::ops::Range;
 
+use hearsay_checkers::gossip::{BROADCAST, CONVERGENCE, Changes, LostTime, Node, Setup, State};
+use hearsay_checkers::gossip::{broadcast, membership, replicas};
 use hearsay_checkers::{Case, Verdict};
 use hearsay_core::NodeId;
+use hearsay_faults::ActiveFaults;
 use hearsay_plan::Plan;
 use hearsay_workloads::{MEMBERSHIP, WorkloadSpec};
 
 pub use self::curves::{Curve, curves};
-pub use self::observation::{Faults, Item, Observation, Reply, load_observations};
+pub use self::observation::{Faults, Observation, Reply, load_observations};
+pub use hearsay_checkers::gossip::Item;
 
-use self::changes::Changes;
-use self::state::State;
 use crate::blame::Delays;
-use crate::non_members::all_nodes;
+use crate::non_members::{NonMembers, all_nodes};
 
-const BROADCAST: &str = "broadcast";
-pub(crate) const CONVERGENCE: &str = "convergence";
 pub(crate) const NS_PER_MS: u64 = 1_000_000;
 
 /// The local state for which a run polls its nodes.
@@ -78,8 +65,41 @@ impl Topic {
 }
 
 /// Returns the nodes that a run polls, which are those that serve clients.
-fn polled_nodes(plan: &Plan) -> BTreeSet<NodeId> {
+pub(crate) fn polled_nodes(plan: &Plan) -> BTreeSet<NodeId> {
     all_nodes(plan).into_iter().filter(|node| plan.serves_clients(*node)).collect()
+}
+
+/// Converts node IDs for the checkers, which share no code with the node.
+fn checked_nodes(nodes: &BTreeSet<NodeId>) -> BTreeSet<Node> {
+    nodes.iter().map(|node| Node(node.0)).collect()
+}
+
+/// Returns the facts of a plan that the checkers need.
+pub(crate) fn setup(plan: &Plan) -> Setup {
+    let faults = || plan.faults.iter().map(|planned| &planned.fault);
+    let ring_changes = faults().filter_map(|fault| fault.ring_change());
+    let replaced = ring_changes.filter_map(|change| change.joining_node().and(change.leaving_node()));
+    let upgrade = plan.faults.iter().find(|planned| planned.fault.kind() == "upgrade");
+
+    let mut setup = Setup::default();
+    setup.all = checked_nodes(&all_nodes(plan));
+    setup.polled = checked_nodes(&polled_nodes(plan));
+    setup.outside = checked_nodes(NonMembers::of(plan).nodes());
+    setup.replaced = checked_nodes(&replaced.collect());
+    setup.converge_within = plan.phases.converge_within_ms * NS_PER_MS;
+    setup.upgrade_at = upgrade.map_or(0, |upgrade| upgrade.at_ms * NS_PER_MS);
+    setup.has_faults = !plan.faults.is_empty();
+    setup.has_skew = !ActiveFaults::of(faults()).skewed.is_empty();
+    if let WorkloadSpec::Membership(membership) = &plan.workload {
+        setup.detect_within = membership.detect_within_ms.map(|limit| limit.min(u64::from(u32::MAX)) * NS_PER_MS);
+    }
+    setup
+}
+
+impl LostTime for Delays {
+    fn lost_in(&self, period: Range<u64>) -> u64 {
+        self.lost(period)
+    }
 }
 
 /// Returns the verdicts of the checkers that use the polls of a run.
@@ -90,12 +110,15 @@ pub fn verdicts(plan: &Plan, case: &Case, observations: &[Observation]) -> Vec<V
 /// Returns the verdicts like [`verdicts`], with every deadline extended by the delays that overlap it.
 pub fn verdicts_with(plan: &Plan, case: &Case, observations: &[Observation], delays: &Delays) -> Vec<Verdict> {
     let Some(topic) = Topic::of(plan) else { return Vec::new() };
+    let mut setup = setup(plan);
+    setup.delays = Some(Box::new(delays.clone()));
+    let updates = observations.iter().map(Observation::for_checkers);
     if topic == Topic::Views {
-        return vec![membership::check(plan, observations, delays)];
+        return vec![membership::check(setup, updates)];
     }
-    let (mut state, changes) = (State::new(plan, topic), Changes::of(case));
-    state.delays = delays.clone();
-    observations.iter().for_each(|observation| state.apply(observation));
+
+    let (mut state, changes) = (State::new(setup), Changes::of(case));
+    updates.for_each(|update| state.apply(&update));
     match topic {
         Topic::Replicas => vec![replicas::check(&state, &changes)],
         // A run waits for the nodes to have the same messages only if its plan checks that.

@@ -5,23 +5,13 @@
 use std::collections::BTreeSet;
 use std::io::{BufRead, ErrorKind};
 
+use hearsay_checkers::gossip::{self, Item, Node, Update};
 use hearsay_core::NodeId;
 use serde::{Deserialize, Serialize};
 
+use super::checked_nodes;
+use crate::client::CORRUPT_MARK;
 use crate::store::{RunDirectory, StoreError, open_lines};
-
-/// One element of a node's local state.
-#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
-#[serde(untagged)]
-#[non_exhaustive]
-pub enum Item {
-    /// A delivered message, or the number of a node in a view.
-    Number(u64),
-    /// A key and one of its values. A key without a value has no item.
-    Value(String, u64),
-    /// A key of which the node is not a replica.
-    NotStored(String),
-}
 
 /// A node's reply to a poll.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -61,19 +51,16 @@ pub struct Faults {
 }
 
 impl Faults {
-    /// Returns whether a node is a member with a process that is not paused.
-    pub(crate) fn is_up(&self, node: NodeId) -> bool {
-        !(self.down.contains(&node) || self.paused.contains(&node) || self.outside.contains(&node))
-    }
-
-    /// Returns the nodes whose processes are being replaced.
-    pub(crate) fn stopped(&self) -> impl Iterator<Item = NodeId> {
-        self.down.union(&self.restarting).copied()
-    }
-
-    /// Returns whether all members are up and connected.
-    pub(crate) fn is_calm(&self) -> bool {
-        self.stopped().next().is_none() && self.paused.is_empty() && self.blocked.is_empty() && !self.other
+    /// Converts the stored form to the input of the checkers.
+    pub(crate) fn for_checkers(&self) -> gossip::Faults {
+        let mut faults = gossip::Faults::default();
+        faults.down = checked_nodes(&self.down);
+        faults.restarting = checked_nodes(&self.restarting);
+        faults.paused = checked_nodes(&self.paused);
+        faults.outside = checked_nodes(&self.outside);
+        faults.blocked = self.blocked.iter().map(|(from, to)| (Node(from.0), Node(to.0))).collect();
+        faults.other = self.other;
+        faults
     }
 }
 
@@ -141,6 +128,22 @@ impl Observation {
             | Observation::Silent { time, .. }
             | Observation::Invalid { time, .. }
             | Observation::End { time, .. } => *time,
+        }
+    }
+
+    /// Converts the stored form to the input of the checkers.
+    pub(crate) fn for_checkers(&self) -> Update {
+        match self.clone() {
+            Observation::Faults { time, faults } => Update::Faults { time, faults: faults.for_checkers() },
+            Observation::Answer { time, asked, node, added, removed } => {
+                Update::Answer { time, asked, node: Node(node.0), added, removed }
+            }
+            Observation::Silent { node, reason, .. } => Update::Silent { node: Node(node.0), reason },
+            Observation::Invalid { node, reason, .. } => {
+                let corrupt = reason.strip_prefix(CORRUPT_MARK).map(str::to_owned);
+                Update::Invalid { node: Node(node.0), reason, corrupt }
+            }
+            Observation::End { waited, .. } => Update::End { waited },
         }
     }
 }

@@ -3,11 +3,10 @@
 
 use std::collections::BTreeMap;
 
-use hearsay_checkers::{Judgement, KindCount, OpIndex, Reason, Verdict};
-
+use super::CORRUPT_KIND;
 use super::changes::Changes;
 use super::state::State;
-use crate::client::{CORRUPT_KIND, CORRUPT_MARK};
+use crate::{Judgement, KindCount, OpIndex, Reason, Verdict};
 
 /// The violations of one kind, with the explanation of the first.
 #[derive(Debug)]
@@ -81,21 +80,9 @@ impl Conclusion {
     pub(crate) fn verdict(mut self, checker: &str, state: &State) -> Verdict {
         let polls: u64 = state.polled.values().map(|node| node.answers).sum();
         self.evidence.insert("polls".to_owned(), polls as f64);
-        let mut verdict = Verdict {
-            checker: checker.to_owned(),
-            judgement: Judgement::Holds,
-            liveness: false,
-            explanation: Vec::new(),
-            operations: Vec::new(),
-            violations: 0,
-            evidence: self.evidence,
-            kinds: Vec::new(),
-            assumptions: Vec::new(),
-        };
+        let mut verdict = Verdict { judgement: Judgement::Holds, evidence: self.evidence, ..Verdict::new(checker) };
 
-        if let Some((node, reason)) = &state.invalid
-            && let Some(value) = reason.strip_prefix(CORRUPT_MARK)
-        {
+        if let (Some((node, _)), Some(value)) = (&state.invalid, &state.corrupt) {
             self.definite.add(CORRUPT_KIND, None, || format!("{node} answered a poll with a corrupt value: {value}."));
         }
 
@@ -108,7 +95,7 @@ impl Conclusion {
         if findings.is_empty() {
             let untested = self.untested.map(|sentence| (Reason::NothingToJudge, sentence));
             return match doubt.or(untested) {
-                Some((reason, sentence)) => unknown(verdict, reason, sentence),
+                Some((reason, sentence)) => verdict.unknown(reason, sentence),
                 None => Verdict { explanation: vec![self.summary], ..verdict },
             };
         }
@@ -144,11 +131,6 @@ fn doubt(state: &State) -> Option<(Reason, String)> {
         Reason::NotObserved,
         format!("The final state of {node} is unknown, because its last poll failed: {reason}."),
     ))
-}
-
-fn unknown(mut verdict: Verdict, reason: Reason, sentence: String) -> Verdict {
-    verdict.evidence.insert(reason.name().to_owned(), 1.0);
-    Verdict { judgement: Judgement::Unknown, explanation: vec![sentence], ..verdict }
 }
 
 /// Formats nanoseconds as seconds.

@@ -7,34 +7,29 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use hearsay_checkers::Verdict;
-use hearsay_core::NodeId;
-use hearsay_plan::Plan;
-use hearsay_workloads::{MEMBERSHIP, WorkloadSpec};
-
 use super::conclusion::{Conclusion, Findings, seconds};
-use super::observation::{Item, Observation};
-use super::state::{NodeState, State};
-use super::{NS_PER_MS, Topic};
-use crate::blame::Delays;
+use super::state::{NodeState, Setup, State};
+use super::update::{Item, Node, Update};
+use super::{MEMBERSHIP, NS_PER_MS};
+use crate::Verdict;
 
 /// A suspicion is false only if the two nodes have been up and connected for this long. A detector
 /// may report a real failure shortly after it has ended.
 const GRACE_NS: u64 = 5_000 * NS_PER_MS;
 
 /// A node and one of its peers.
-type Pair = (NodeId, NodeId);
+type Pair = (Node, Node);
 
 /// Returns the pairs of a running node and a member that has failed for it.
-pub(crate) fn failed_pairs(state: &State) -> BTreeSet<Pair> {
+pub fn failed_pairs(state: &State) -> BTreeSet<Pair> {
     let faults = &state.faults;
     let mut failed = BTreeSet::new();
-    for &node in state.all.iter().filter(|node| faults.is_up(**node)) {
-        let mut unheard: Vec<NodeId> = state.all.difference(&faults.outside).copied().collect();
+    for &node in state.setup.all.iter().filter(|node| faults.is_up(**node)) {
+        let mut unheard: Vec<Node> = state.setup.all.difference(&faults.outside).copied().collect();
         unheard.retain(|peer| *peer != node);
         let mut receivers = vec![node];
         while let Some(receiver) = receivers.pop() {
-            let is_heard = |peer: &mut NodeId| faults.is_up(*peer) && !faults.blocked.contains(&(*peer, receiver));
+            let is_heard = |peer: &mut Node| faults.is_up(*peer) && !faults.blocked.contains(&(*peer, receiver));
             receivers.extend(unheard.extract_if(.., is_heard));
         }
         failed.extend(unheard.into_iter().map(|peer| (node, peer)));
@@ -43,18 +38,18 @@ pub(crate) fn failed_pairs(state: &State) -> BTreeSet<Pair> {
 }
 
 /// Returns whether a node's latest view contains a peer.
-pub(crate) fn lists(view: &NodeState, peer: NodeId) -> bool {
+fn lists(view: &NodeState, peer: Node) -> bool {
     view.has(peer.0.into())
 }
 
 /// Returns the nodes about which a view is wrong in a cluster without faults.
-fn misjudged(state: &State, node: NodeId, view: &NodeState) -> impl Iterator<Item = NodeId> {
-    let is_wrong = move |peer: &NodeId| *peer != node && lists(view, *peer) == state.faults.outside.contains(peer);
-    state.all.iter().copied().filter(is_wrong)
+fn misjudged(state: &State, node: Node, view: &NodeState) -> impl Iterator<Item = Node> {
+    let is_wrong = move |peer: &Node| *peer != node && lists(view, *peer) == state.faults.outside.contains(peer);
+    state.setup.all.iter().copied().filter(is_wrong)
 }
 
 /// Returns the differences between the latest views and the members.
-pub(crate) fn wrong_views(state: &State) -> Findings {
+fn wrong_views(state: &State) -> Findings {
     let mut findings = Findings::default();
     for (node, view) in state.members() {
         for peer in misjudged(state, node, view) {
@@ -69,6 +64,25 @@ pub(crate) fn wrong_views(state: &State) -> Findings {
         }
     }
     findings
+}
+
+/// Returns whether the latest views contain exactly the members.
+pub fn has_converged(state: &State) -> bool {
+    wrong_views(state).is_empty()
+}
+
+/// Counts the failed peers that are still in a view, and the reachable peers that are missing from a
+/// view. `failed` comes from [`failed_pairs`].
+pub fn view_errors(state: &State, failed: &BTreeSet<Pair>) -> [usize; 2] {
+    let (mut stale, mut missing) = (0, 0);
+    for (node, view) in state.running() {
+        for &peer in state.setup.all.iter().filter(|peer| **peer != node) {
+            let has_failed = failed.contains(&(node, peer)) || state.faults.outside.contains(&peer);
+            stale += usize::from(has_failed && lists(view, peer));
+            missing += usize::from(!has_failed && !lists(view, peer));
+        }
+    }
+    [stale, missing]
 }
 
 /// A failed peer that is still in a node's view.
@@ -90,20 +104,15 @@ struct Failure {
     was_missed: bool,
 }
 
-/// Measures a failure detector in one pass over the observations.
+/// Measures a failure detector in one pass over the updates.
 struct Measurement {
     state: State,
-    detect_within: Option<u64>,
-    /// The nodes that the plan kills in order to replace them. Their failures never end.
-    replaced: BTreeSet<NodeId>,
     failed: BTreeSet<Pair>,
     unnoticed: BTreeMap<Pair, Unnoticed>,
     /// The start of the failure of each failed peer that has left a node's view.
     noticed: BTreeMap<Pair, u64>,
     /// The duration of the longest failure that a node noticed.
     longest_noticed: u64,
-    /// The planned start of the first upgrade, or 0. Earlier failures test only the old version.
-    upgrade_at: u64,
     /// Whether a failure ended unnoticed after `detect_within`.
     has_missed_long_failure: bool,
     /// The failures, by start time.
@@ -111,10 +120,10 @@ struct Measurement {
     /// The latest time at which a fault justified a suspicion, by pair.
     disturbed: BTreeMap<Pair, u64>,
     /// The time at which each node was last asked for a view that it then returned.
-    asked: BTreeMap<NodeId, u64>,
+    asked: BTreeMap<Node, u64>,
     /// The end of the latest fault and the nodes that have not had a correct view since, until all
     /// views are correct.
-    recovering: Option<(u64, BTreeSet<NodeId>)>,
+    recovering: Option<(u64, BTreeSet<Node>)>,
     heals: usize,
     recoveries: Vec<u64>,
     false_suspicions: usize,
@@ -125,25 +134,25 @@ impl Measurement {
     /// Returns whether the active faults justify a suspicion between two nodes.
     fn is_disturbed(&self, (node, peer): Pair) -> bool {
         let faults = &self.state.faults;
-        let is_affected = |node: NodeId| !faults.is_up(node) || faults.restarting.contains(&node);
+        let is_affected = |node: Node| !faults.is_up(node) || faults.restarting.contains(&node);
         let is_cut_off = self.failed.contains(&(node, peer)) || self.failed.contains(&(peer, node));
         faults.other || is_affected(node) || is_affected(peer) || is_cut_off
     }
 
-    fn apply_faults(&mut self, time: u64, observation: &Observation) {
+    fn apply_faults(&mut self, time: u64, update: &Update) {
         let before = self.state.faults.clone();
         for &node in self.state.polled.keys() {
-            for &peer in &self.state.all {
+            for &peer in &self.state.setup.all {
                 if self.is_disturbed((node, peer)) {
                     self.disturbed.insert((node, peer), time);
                 }
             }
         }
-        self.state.apply(observation);
+        self.state.apply(update);
 
         let (mut failed, faults) = (failed_pairs(&self.state), &self.state.faults);
-        for &peer in self.replaced.intersection(&faults.outside) {
-            failed.extend(self.state.all.iter().filter(|node| faults.is_up(**node)).map(|node| (*node, peer)));
+        for &peer in self.state.setup.replaced.intersection(&faults.outside) {
+            failed.extend(self.state.setup.all.iter().filter(|node| faults.is_up(**node)).map(|node| (*node, peer)));
         }
         for ((node, _), unnoticed) in self.unnoticed.extract_if(.., |pair, _| !failed.contains(pair)) {
             let failure = self.failures.entry(unnoticed.since).or_default();
@@ -151,7 +160,7 @@ impl Measurement {
             self.has_missed_long_failure |= unnoticed.is_late;
         }
         for (_, since) in self.noticed.extract_if(.., |pair, _| !failed.contains(pair)) {
-            if since >= self.upgrade_at {
+            if since >= self.state.setup.upgrade_at {
                 self.longest_noticed = self.longest_noticed.max(time.saturating_sub(since));
             }
         }
@@ -177,22 +186,21 @@ impl Measurement {
 
     /// Returns the reason why the run did not test `detect_within`, if there is one.
     fn untested(&self) -> Option<String> {
-        let limit = self.detect_within?;
-        let reason = if self.has_missed_long_failure {
-            "the machine was overloaded during a failure that a node did not notice"
-        } else if self
-            .noticed
-            .iter()
-            .any(|((_, peer), since)| self.replaced.contains(peer) && *since >= self.upgrade_at)
-        {
-            return None;
-        } else if self.longest_noticed < limit && self.upgrade_at > 0 {
-            "no failure after the upgrade was observed for that long"
-        } else if self.longest_noticed < limit {
-            "no failure was observed for that long"
-        } else {
-            return None;
-        };
+        let limit = self.state.setup.detect_within?;
+        let reason =
+            if self.has_missed_long_failure {
+                "the machine was overloaded during a failure that a node did not notice"
+            } else if self.noticed.iter().any(|((_, peer), since)| {
+                self.state.setup.replaced.contains(peer) && *since >= self.state.setup.upgrade_at
+            }) {
+                return None;
+            } else if self.longest_noticed < limit && self.state.setup.upgrade_at > 0 {
+                "no failure after the upgrade was observed for that long"
+            } else if self.longest_noticed < limit {
+                "no failure was observed for that long"
+            } else {
+                return None;
+            };
         Some(format!(
             "`detect_within` ({}) was not tested, because {reason}. Add a longer crash, pause or partition, or lower \
              `detect_within`.",
@@ -201,12 +209,12 @@ impl Measurement {
     }
 
     /// Updates the figures with an answer that has already been applied to the state.
-    fn measure_answer(&mut self, node: NodeId, (asked, time): (u64, u64), removed: &[Item]) {
+    fn measure_answer(&mut self, node: Node, (asked, time): (u64, u64), removed: &[Item]) {
         let Some(view) = self.state.polled.get(&node) else { return };
 
         // A peer left the view at some time after the previous poll began.
         let earliest = self.asked.insert(node, asked).unwrap_or(0);
-        for &peer in self.state.all.iter().filter(|peer| **peer != node) {
+        for &peer in self.state.setup.all.iter().filter(|peer| **peer != node) {
             let pair = (node, peer);
             if removed.contains(&Item::Number(peer.0.into())) && !lists(view, peer) {
                 let is_recent = |disturbed: &u64| disturbed + GRACE_NS >= earliest;
@@ -224,7 +232,7 @@ impl Measurement {
             }
 
             unnoticed.has_answered = true;
-            let Some(limit) = self.detect_within.filter(|limit| asked >= since + limit) else { continue };
+            let Some(limit) = self.state.setup.detect_within.filter(|limit| asked >= since + limit) else { continue };
             unnoticed.is_late = true;
             if !unnoticed.is_overdue && self.state.usable(since, asked) >= limit {
                 unnoticed.is_overdue = true;
@@ -254,29 +262,13 @@ impl Measurement {
 }
 
 /// Returns the verdict of `membership`, with the figures of the failure detector as evidence.
-pub(crate) fn check(plan: &Plan, observations: &[Observation], delays: &Delays) -> Verdict {
-    let detect_within_ms = match &plan.workload {
-        WorkloadSpec::Membership(membership) => membership.detect_within_ms,
-        _ => None,
-    };
+pub fn check(setup: Setup, updates: impl Iterator<Item = Update>) -> Verdict {
     let mut measurement = Measurement {
-        state: State { delays: delays.clone(), ..State::new(plan, Topic::Views) },
-        detect_within: detect_within_ms.map(|limit| limit.min(u64::from(u32::MAX)) * NS_PER_MS),
-        replaced: plan
-            .faults
-            .iter()
-            .filter_map(|planned| planned.fault.ring_change())
-            .filter_map(|change| change.joining_node().and(change.leaving_node()))
-            .collect(),
+        state: State::new(setup),
         failed: BTreeSet::new(),
         unnoticed: BTreeMap::new(),
         noticed: BTreeMap::new(),
         longest_noticed: 0,
-        upgrade_at: plan
-            .faults
-            .iter()
-            .find(|planned| planned.fault.kind() == "upgrade")
-            .map_or(0, |upgrade| upgrade.at_ms * NS_PER_MS),
         has_missed_long_failure: false,
         failures: BTreeMap::new(),
         disturbed: BTreeMap::new(),
@@ -287,14 +279,14 @@ pub(crate) fn check(plan: &Plan, observations: &[Observation], delays: &Delays) 
         false_suspicions: 0,
         overdue: Findings::default(),
     };
-    for observation in observations {
-        match observation {
-            Observation::Faults { time, .. } => measurement.apply_faults(*time, observation),
-            Observation::Answer { time, asked, node, removed, .. } => {
-                measurement.state.apply(observation);
+    for update in updates {
+        match &update {
+            Update::Faults { time, .. } => measurement.apply_faults(*time, &update),
+            Update::Answer { time, asked, node, removed, .. } => {
+                measurement.state.apply(&update);
                 measurement.measure_answer(*node, (*asked, *time), removed);
             }
-            _ => measurement.state.apply(observation),
+            _ => measurement.state.apply(&update),
         }
     }
 
@@ -307,7 +299,7 @@ pub(crate) fn check(plan: &Plan, observations: &[Observation], delays: &Delays) 
         failures.values().filter(|failure| !failure.was_missed).filter_map(|failure| failure.took).collect();
     let mut conclusion =
         Conclusion { definite: overdue, pending: wrong_views(&state), untested, ..Conclusion::default() };
-    let members = state.all.len() - state.faults.outside.len();
+    let members = state.setup.all.len() - state.faults.outside.len();
     conclusion.summary = format!("After all faults were healed, every view contained all {members} members.");
     if !failures.is_empty() && failures.values().all(|failure| failure.took.is_none()) {
         conclusion.summary.push_str(" No node ever noticed a failure; set `detect_within` to require that.");

@@ -6,15 +6,13 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use hearsay_checkers::{Outcome, Verdict};
-use hearsay_core::NodeId;
-
 use super::CONVERGENCE;
 use super::changes::{Change, Changes};
 use super::conclusion::{Conclusion, seconds};
-use super::observation::Item;
 use super::state::{NodeState, State};
-use crate::proof::counted;
+use super::update::{Item, Node};
+use crate::util::text::counted;
+use crate::{Outcome, Verdict};
 
 /// The maximum number of replicas that an explanation lists.
 const LISTED_MAX: usize = 8;
@@ -29,24 +27,24 @@ fn values(node: &NodeState, key: &str) -> Option<Vec<u64>> {
 }
 
 /// Returns the values of a key at each of `nodes` that is a replica of it.
-fn replicas<'a>(nodes: impl Iterator<Item = (NodeId, &'a NodeState)>, key: &str) -> Vec<(NodeId, Vec<u64>)> {
+fn replicas<'a>(nodes: impl Iterator<Item = (Node, &'a NodeState)>, key: &str) -> Vec<(Node, Vec<u64>)> {
     nodes.filter_map(|(node, state)| Some((node, values(state, key)?))).collect()
 }
 
-fn differ(replicas: &[(NodeId, Vec<u64>)]) -> bool {
+fn differ(replicas: &[(Node, Vec<u64>)]) -> bool {
     replicas.iter().any(|(_, values)| *values != replicas[0].1)
 }
 
 /// Returns the number of keys whose running replicas differ in their latest answers.
-pub(crate) fn keys_differing(state: &State) -> usize {
+pub fn keys_differing(state: &State) -> usize {
     let items = state.running().flat_map(|(_, node)| node.contents.keys());
     let keys: BTreeSet<&String> =
         items.filter_map(|item| if let Item::Value(key, _) = item { Some(key) } else { None }).collect();
     keys.into_iter().filter(|key| differ(&replicas(state.running(), key))).count()
 }
 
-fn describe(replicas: &[(NodeId, Vec<u64>)]) -> String {
-    let describe = |(node, values): &(NodeId, Vec<u64>)| match values[..] {
+fn describe(replicas: &[(Node, Vec<u64>)]) -> String {
+    let describe = |(node, values): &(Node, Vec<u64>)| match values[..] {
         [] => format!("{node} has no value"),
         [value] => format!("{node} has {value}"),
         _ => format!("{node} has {values:?}"),
@@ -57,7 +55,7 @@ fn describe(replicas: &[(NodeId, Vec<u64>)]) -> String {
 
 /// Returns an acknowledged change that replaced all of the values on which the replicas of a key
 /// agree. `changes` are the changes of that key.
-fn lost_change<'a>(state: &State, changes: &[&'a Change], replicas: &[(NodeId, Vec<u64>)]) -> Option<&'a Change> {
+fn lost_change<'a>(state: &State, changes: &[&'a Change], replicas: &[(Node, Vec<u64>)]) -> Option<&'a Change> {
     let (_, agreed) = replicas.first()?;
     let sources = |value: Option<u64>| -> Vec<&Change> {
         changes.iter().copied().filter(|change| change.value == value && change.outcome != Outcome::Fail).collect()
@@ -73,7 +71,7 @@ fn lost_change<'a>(state: &State, changes: &[&'a Change], replicas: &[(NodeId, V
     }
 
     let replaces = |later: &Change, earlier: &Change| {
-        let had_value = |node: NodeId| {
+        let had_value = |node: Node| {
             let Some(item) = earlier.value.map(|value| Item::Value(earlier.key.clone(), value)) else { return false };
             let known = &state.polled[&node];
             // Deleting the winner of a conflict brings the loser back in some systems, such as CouchDB.
@@ -87,18 +85,18 @@ fn lost_change<'a>(state: &State, changes: &[&'a Change], replicas: &[(NodeId, V
         };
 
         // During and after a fault, a node may base a write on the stale copy of another replica.
-        let receiver = replicas.iter().find(|(node, _)| !state.has_faults && node.to_string() == later.node);
+        let receiver = replicas.iter().find(|(node, _)| !state.setup.has_faults && node.to_string() == later.node);
         let has_same_receiver = was_acknowledged && earlier.node == later.node && deletes.is_empty();
         let is_known_to_receiver = receiver.is_some_and(|(node, _)| has_same_receiver || had_value(*node));
 
         // With skewed clocks, last-write-wins may keep the earlier of two writes.
-        !state.has_skew && (is_known_everywhere || is_known_to_receiver)
+        !state.setup.has_skew && (is_known_everywhere || is_known_to_receiver)
     };
     let mut acknowledged = changes.iter().copied().filter(|change| change.outcome == Outcome::Ok);
     acknowledged.rfind(|later| kept.iter().rev().all(|earlier| replaces(later, earlier)))
 }
 
-fn describe_loss(lost: &Change, replicas: &[(NodeId, Vec<u64>)]) -> String {
+fn describe_loss(lost: &Change, replicas: &[(Node, Vec<u64>)]) -> String {
     let Change { key, index, node, .. } = lost;
     if replicas.iter().all(|(_, values)| values.is_empty()) {
         return format!("No replica of {key} has a value, although a write ({index}) was acknowledged.");
@@ -114,7 +112,7 @@ fn describe_loss(lost: &Change, replicas: &[(NodeId, Vec<u64>)]) -> String {
 }
 
 /// Evaluates `convergence` on the answers so far.
-pub(crate) fn convergence(state: &State, changes: &Changes) -> Conclusion {
+fn convergence(state: &State, changes: &Changes) -> Conclusion {
     let mut conclusion = Conclusion::default();
     let mut by_key: BTreeMap<&str, Vec<&Change>> = BTreeMap::new();
     let mut writes = BTreeMap::new();
@@ -162,13 +160,18 @@ pub(crate) fn convergence(state: &State, changes: &Changes) -> Conclusion {
     let after = conclusion.measure_convergence(state, changes);
     conclusion.summary =
         format!("The replicas of {} agreed {after} after the last write or fault.", counted(compared as u64, "key"));
-    if state.has_skew {
+    if state.setup.has_skew {
         conclusion.summary.push_str(" Lost overwrites were not checked, because the run skews clocks.");
     }
     conclusion
 }
 
 /// Returns the verdict of `convergence`.
-pub(crate) fn check(state: &State, changes: &Changes) -> Verdict {
+pub fn check(state: &State, changes: &Changes) -> Verdict {
     convergence(state, changes).verdict(CONVERGENCE, state)
+}
+
+/// Returns whether the latest answers satisfy `convergence`.
+pub fn has_converged(state: &State, changes: &Changes) -> bool {
+    convergence(state, changes).pending.is_empty()
 }

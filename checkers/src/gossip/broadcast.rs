@@ -10,15 +10,13 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use hearsay_checkers::{Outcome, Verdict};
-use hearsay_core::NodeId;
-
 use super::changes::{Change, Changes};
 use super::conclusion::{Conclusion, Findings, seconds};
-use super::observation::Item;
 use super::state::{NodeState, State};
+use super::update::{Item, Node};
 use super::{BROADCAST, CONVERGENCE};
-use crate::proof::counted;
+use crate::util::text::counted;
+use crate::{Outcome, Verdict};
 
 /// The publishes of a history, by message.
 type Publishes<'a> = BTreeMap<u64, &'a Change>;
@@ -37,7 +35,7 @@ fn deliveries(node: &NodeState) -> impl Iterator<Item = (u64, u64)> {
 
 /// A node that owes the messages that are published at or after `since`.
 struct Process<'a> {
-    node: NodeId,
+    node: Node,
     name: String,
     state: &'a NodeState,
     since: u64,
@@ -51,7 +49,7 @@ impl Process<'_> {
 
 /// Returns the messages that other nodes published after the latest restart of a node.
 fn published_after_restart<'a>(
-    (node, state): (NodeId, &NodeState),
+    (node, state): (Node, &NodeState),
     publishes: &Publishes<'a>,
 ) -> impl Iterator<Item = (u64, &'a Change)> {
     let (name, restarted) = (node.to_string(), state.restarted.unwrap_or(u64::MAX));
@@ -60,21 +58,16 @@ fn published_after_restart<'a>(
 }
 
 /// Returns the time at which a restarted node was seen to have rejoined.
-fn rejoined_at(member: (NodeId, &NodeState), publishes: &Publishes<'_>) -> Option<u64> {
+fn rejoined_at(member: (Node, &NodeState), publishes: &Publishes<'_>) -> Option<u64> {
     let messages = published_after_restart(member, publishes);
     messages.filter_map(|(message, _)| member.1.first_seen.get(&Item::Number(message)).copied()).min()
 }
 
 /// Returns a restarted node that has not rejoined, although another node has a message for it.
-fn deaf_node(state: &State, publishes: &Publishes<'_>) -> Option<NodeId> {
+fn deaf_node(state: &State, publishes: &Publishes<'_>) -> Option<Node> {
     let is_available = |(message, _): (u64, &Change)| state.members().any(|(_, node)| node.has(message));
     let mut absent = state.members().filter(|member| rejoined_at(*member, publishes).is_none());
     absent.find(|member| published_after_restart(*member, publishes).any(is_available)).map(|(node, _)| node)
-}
-
-/// Returns whether a restarted node may still show that it has rejoined.
-pub(crate) fn awaits_rejoin(state: &State, changes: &Changes) -> bool {
-    deaf_node(state, &publishes(changes)).is_some()
 }
 
 /// Returns the reason why the run does not show that restarted nodes rejoin, if there is one.
@@ -96,7 +89,7 @@ fn untested_restart(state: &State, publishes: &Publishes<'_>) -> Option<String> 
 
 /// Returns the nodes that never restarted, have rejoined or should have rejoined.
 fn processes<'a>(state: &'a State, publishes: &Publishes<'_>) -> Vec<Process<'a>> {
-    let process = |(node, known): (NodeId, &'a NodeState)| {
+    let process = |(node, known): (Node, &'a NodeState)| {
         let since = match known.restarted {
             None => 0,
             Some(_) => {
@@ -129,7 +122,7 @@ fn find_created(state: &State, publishes: &Publishes<'_>, findings: &mut Finding
 }
 
 /// Evaluates `broadcast` on the answers so far.
-pub(crate) fn delivery(state: &State, changes: &Changes) -> Conclusion {
+fn delivery(state: &State, changes: &Changes) -> Conclusion {
     let (mut conclusion, publishes) = (Conclusion::default(), publishes(changes));
     find_created(state, &publishes, &mut conclusion.definite);
     for (node, node_state) in state.members() {
@@ -189,14 +182,14 @@ pub(crate) fn delivery(state: &State, changes: &Changes) -> Conclusion {
 }
 
 /// Evaluates `convergence` on the answers so far.
-pub(crate) fn convergence(state: &State, changes: &Changes) -> Conclusion {
+fn convergence(state: &State, changes: &Changes) -> Conclusion {
     let (mut conclusion, publishes) = (Conclusion::default(), publishes(changes));
     find_created(state, &publishes, &mut conclusion.definite);
 
     let mut messages = BTreeSet::new();
     for (&message, publish) in &publishes {
         let has_not_restarted = |node: &NodeState| node.restarted.is_none_or(|time| time < publish.invoked);
-        let is_origin = |node: NodeId| publish.outcome == Outcome::Ok && node.to_string() == publish.node;
+        let is_origin = |node: Node| publish.outcome == Outcome::Ok && node.to_string() == publish.node;
         let holder = state.members().find(|(_, node)| node.has(message));
         let origin = || state.members().find(|(node, state)| is_origin(*node) && has_not_restarted(state));
         let Some((witness, _)) = holder.or_else(origin) else { continue };
@@ -227,11 +220,27 @@ pub(crate) fn convergence(state: &State, changes: &Changes) -> Conclusion {
 }
 
 /// Returns the verdict of `broadcast`.
-pub(crate) fn check_delivery(state: &State, changes: &Changes) -> Verdict {
+pub fn check_delivery(state: &State, changes: &Changes) -> Verdict {
     delivery(state, changes).verdict(BROADCAST, state)
 }
 
 /// Returns the verdict of `convergence`.
-pub(crate) fn check_convergence(state: &State, changes: &Changes) -> Verdict {
+pub fn check_convergence(state: &State, changes: &Changes) -> Verdict {
     convergence(state, changes).verdict(CONVERGENCE, state)
+}
+
+/// Returns whether every owed message is delivered, and no restarted node may still show that it has rejoined.
+pub fn is_delivered(state: &State, changes: &Changes) -> bool {
+    delivery(state, changes).pending.is_empty() && deaf_node(state, &publishes(changes)).is_none()
+}
+
+/// Returns whether the latest answers satisfy `convergence`.
+pub fn has_converged(state: &State, changes: &Changes) -> bool {
+    convergence(state, changes).pending.is_empty()
+}
+
+/// Counts the messages that a running node lacks although another has them, over all nodes.
+pub fn messages_missing(state: &State) -> usize {
+    let messages: BTreeSet<_> = state.running().flat_map(|(_, node)| node.contents.keys()).collect();
+    state.running().map(|(_, node)| messages.len() - node.contents.len()).sum()
 }

@@ -1,7 +1,7 @@
 //! Extracts from a history the operations that may have changed the nodes' state.
 
-use hearsay_checkers::record::Datum;
-use hearsay_checkers::{Case, OpIndex, Outcome};
+use crate::record::Datum;
+use crate::{Case, OpIndex, Outcome};
 
 /// A publish, a write or a delete.
 #[derive(Debug)]
@@ -20,11 +20,11 @@ pub(crate) struct Change {
 
 /// The changes of a history, in the order of their invocations.
 #[derive(Debug, Default)]
-pub(crate) struct Changes(pub(crate) Vec<Change>);
+pub struct Changes(pub(crate) Vec<Change>);
 
 impl Changes {
     /// Collects the changes of a case, whichever form its history has.
-    pub(crate) fn of(case: &Case) -> Changes {
+    pub fn of(case: &Case) -> Changes {
         let Some(recorded) = case.recording.as_ref().and_then(|recording| recording.operations().ok()) else {
             let changes = case.history.operations.iter().filter(|operation| !operation.f.is_read());
             let changes = changes.map(|operation| Change {

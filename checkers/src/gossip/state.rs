@@ -1,15 +1,42 @@
-//! Replays observations to reconstruct the latest answer of each node.
+//! Replays updates to reconstruct the latest answer of each node.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::fmt::Debug;
+use std::ops::Range;
 
-use hearsay_core::NodeId;
-use hearsay_faults::ActiveFaults;
-use hearsay_plan::Plan;
+use super::update::{Faults, Item, Node, Update};
 
-use super::observation::{Faults, Item, Observation};
-use super::{NS_PER_MS, Topic, polled_nodes};
-use crate::blame::Delays;
-use crate::non_members::{NonMembers, all_nodes};
+/// Measures the part of a period that the nodes could not use, because the machine was overloaded.
+pub trait LostTime: Debug {
+    /// Returns the unusable nanoseconds in a period, at most its length.
+    fn lost_in(&self, period: Range<u64>) -> u64;
+}
+
+/// The facts about a run that the polls do not show. Times are in nanoseconds.
+#[derive(Debug, Default)]
+#[non_exhaustive]
+pub struct Setup {
+    /// All nodes, including those that are not polled.
+    pub all: BTreeSet<Node>,
+    /// The nodes that are polled.
+    pub polled: BTreeSet<Node>,
+    /// The nodes that are not members at the start.
+    pub outside: BTreeSet<Node>,
+    /// The nodes that are killed in order to be replaced. Their failures never end.
+    pub replaced: BTreeSet<Node>,
+    /// The time that the nodes have to agree.
+    pub converge_within: u64,
+    /// The time that a node has to notice a failure.
+    pub detect_within: Option<u64>,
+    /// The planned start of the first upgrade, or 0. Earlier failures test only the old version.
+    pub upgrade_at: u64,
+    /// Whether the run has any fault.
+    pub has_faults: bool,
+    /// Whether the run skews a clock.
+    pub has_skew: bool,
+    /// The delays of the machine, which are known only after the run.
+    pub delays: Option<Box<dyn LostTime>>,
+}
 
 /// The knowledge about one polled node.
 #[derive(Debug, Default)]
@@ -36,7 +63,7 @@ pub(crate) struct NodeState {
 
 impl NodeState {
     /// Returns the items that `items` adds to the latest answer, and the items that it removes.
-    pub(crate) fn difference(&self, items: Vec<Item>) -> (Vec<Item>, Vec<Item>) {
+    fn difference(&self, items: Vec<Item>) -> (Vec<Item>, Vec<Item>) {
         let mut unmatched: BTreeMap<&Item, u32> = self.contents.iter().map(|(item, count)| (item, *count)).collect();
         let mut added = items;
         added.retain(|item| match unmatched.get_mut(item) {
@@ -80,52 +107,55 @@ impl NodeState {
     }
 }
 
-/// The knowledge about a cluster after some of its observations.
+/// The knowledge about a cluster after some of its updates.
 #[derive(Debug)]
-pub(crate) struct State {
-    pub(crate) topic: Topic,
-    /// All nodes, including those that are not polled.
-    pub(crate) all: BTreeSet<NodeId>,
-    pub(crate) polled: BTreeMap<NodeId, NodeState>,
+pub struct State {
+    pub(crate) setup: Setup,
+    pub(crate) polled: BTreeMap<Node, NodeState>,
     pub(crate) faults: Faults,
     /// The time at which the latest fault ended.
     pub(crate) healed: u64,
     /// The first malformed answer.
-    pub(crate) invalid: Option<(NodeId, String)>,
+    pub(crate) invalid: Option<(Node, String)>,
+    /// The value in the first malformed answer, if the node is at fault.
+    pub(crate) corrupt: Option<String>,
     /// The time between the end of the workload and the last round, once the polls have ended.
     pub(crate) waited: Option<u64>,
-    /// The plan's `converge_within`, in nanoseconds.
-    pub(crate) converge_within: u64,
-    /// Whether the plan has any fault.
-    pub(crate) has_faults: bool,
-    /// Whether the plan skews a clock.
-    pub(crate) has_skew: bool,
-    /// The delays of the machine, which are known only after the run.
-    pub(crate) delays: Delays,
 }
 
 impl State {
-    /// Returns the state before the first observation.
-    pub(crate) fn new(plan: &Plan, topic: Topic) -> State {
+    /// Returns the state before the first update.
+    pub fn new(setup: Setup) -> State {
         State {
-            topic,
-            all: all_nodes(plan),
-            polled: polled_nodes(plan).into_iter().map(|node| (node, NodeState::default())).collect(),
-            faults: Faults { outside: NonMembers::of(plan).nodes().clone(), ..Faults::default() },
+            polled: setup.polled.iter().map(|node| (*node, NodeState::default())).collect(),
+            faults: Faults { outside: setup.outside.clone(), ..Faults::default() },
             healed: 0,
             invalid: None,
+            corrupt: None,
             waited: None,
-            converge_within: plan.phases.converge_within_ms * NS_PER_MS,
-            has_faults: !plan.faults.is_empty(),
-            has_skew: !ActiveFaults::of(plan.faults.iter().map(|planned| &planned.fault)).skewed.is_empty(),
-            delays: Delays::default(),
+            setup,
         }
     }
 
-    /// Updates the state with the next observation.
-    pub(crate) fn apply(&mut self, observation: &Observation) {
-        match observation {
-            Observation::Faults { time, faults } => {
+    /// Returns the effects of the active faults.
+    pub fn faults(&self) -> &Faults {
+        &self.faults
+    }
+
+    /// Returns whether any answer was malformed.
+    pub fn has_invalid_answer(&self) -> bool {
+        self.invalid.is_some()
+    }
+
+    /// Returns the items that a node's new answer adds to its latest answer, and the items that it removes.
+    pub fn difference(&self, node: Node, items: Vec<Item>) -> (Vec<Item>, Vec<Item>) {
+        self.polled.get(&node).unwrap_or(&NodeState::default()).difference(items)
+    }
+
+    /// Applies the next update.
+    pub fn apply(&mut self, update: &Update) {
+        match update {
+            Update::Faults { time, faults } => {
                 let joined_or_left = self.faults.outside.symmetric_difference(&faults.outside).copied();
                 for node in self.faults.stopped().chain(faults.stopped()).chain(joined_or_left) {
                     self.polled
@@ -134,41 +164,41 @@ impl State {
                 }
                 (self.faults, self.healed) = (faults.clone(), *time);
             }
-            Observation::Answer { time, node, added, removed, .. } => {
+            Update::Answer { time, node, added, removed, .. } => {
                 self.polled.entry(*node).and_modify(|state| state.apply_answer(*time, added, removed));
             }
-            Observation::Silent { node, reason, .. } | Observation::Invalid { node, reason, .. } => {
+            Update::Silent { node, reason, .. } | Update::Invalid { node, reason, .. } => {
                 self.polled.entry(*node).and_modify(|state| state.error = Some(reason.clone()));
-                if matches!(observation, Observation::Invalid { .. }) {
-                    self.invalid.get_or_insert_with(|| (*node, reason.clone()));
+                if let (Update::Invalid { corrupt, .. }, None) = (update, &self.invalid) {
+                    (self.invalid, self.corrupt) = (Some((*node, reason.clone())), corrupt.clone());
                 }
             }
-            Observation::End { waited, .. } => self.waited = Some(*waited),
+            Update::End { waited, .. } => self.waited = Some(*waited),
         }
     }
 
     /// Returns the time between two moments that the nodes could use.
     pub(crate) fn usable(&self, from: u64, to: u64) -> u64 {
-        to.saturating_sub(from) - self.delays.lost(from..to)
+        to.saturating_sub(from) - self.setup.delays.as_ref().map_or(0, |delays| delays.lost_in(from..to))
     }
 
     /// Returns whether the nodes had more than `converge_within` without faults between two moments.
     pub(crate) fn could_converge(&self, from: u64, to: u64) -> bool {
-        self.usable(from.max(self.healed), to) > self.converge_within
+        self.usable(from.max(self.healed), to) > self.setup.converge_within
     }
 
     /// Returns the polled nodes that are members of the cluster.
-    pub(crate) fn members(&self) -> impl Iterator<Item = (NodeId, &NodeState)> + Clone {
+    pub(crate) fn members(&self) -> impl Iterator<Item = (Node, &NodeState)> + Clone {
         self.polled.iter().filter(|(node, _)| !self.faults.outside.contains(node)).map(|(node, state)| (*node, state))
     }
 
     /// Returns the polled nodes that are up and have answered at least once.
-    pub(crate) fn running(&self) -> impl Iterator<Item = (NodeId, &NodeState)> + Clone {
+    pub(crate) fn running(&self) -> impl Iterator<Item = (Node, &NodeState)> + Clone {
         self.members().filter(|(node, state)| self.faults.is_up(*node) && state.answers > 0)
     }
 
     /// Returns the members whose latest poll got no valid answer, each with the reason.
-    pub(crate) fn silent(&self) -> impl Iterator<Item = (NodeId, &str)> {
+    pub(crate) fn silent(&self) -> impl Iterator<Item = (Node, &str)> {
         self.members().filter_map(|(node, state)| match &state.error {
             None if state.answers == 0 => Some((node, "it was never polled")),
             error => Some((node, error.as_deref()?)),
@@ -176,7 +206,7 @@ impl State {
     }
 
     /// Returns the time at which the latest change in any node's answers was seen.
-    pub(crate) fn last_change(&self) -> u64 {
+    pub fn last_change(&self) -> u64 {
         self.members().map(|(_, state)| state.changed).max().unwrap_or(0)
     }
 }

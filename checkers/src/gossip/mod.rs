@@ -1,0 +1,32 @@
+//! Checks how quickly and how completely gossip spreads, from polls of each node's local state.
+//!
+//! A [`State`] replays [`Update`]s. The modules [`membership`], [`broadcast`] and [`replicas`] each
+//! check one kind of local state. Polls are not client operations, so they are not part of the history.
+//!
+//! Invariants:
+//! - A model holds only if every polled node gave a valid answer in the last round.
+//! - Disagreement is a violation only in a round that began at or after the deadline.
+
+pub mod broadcast;
+mod changes;
+mod conclusion;
+pub mod membership;
+pub mod replicas;
+mod state;
+mod update;
+
+pub use self::changes::Changes;
+pub use self::state::{LostTime, Setup, State};
+pub use self::update::{Faults, Item, Node, Update};
+
+/// The name of the model of reliable broadcast.
+pub const BROADCAST: &str = "broadcast";
+/// The name of the model in which all nodes end with the same state.
+pub const CONVERGENCE: &str = "convergence";
+/// The kind of violation for a successful reply that a client cannot parse.
+pub const CORRUPT_KIND: &str = "corrupt-reply";
+const MEMBERSHIP: &str = "membership";
+const NS_PER_MS: u64 = 1_000_000;
+
+#[cfg(test)]
+mod tests;
