@@ -68,6 +68,16 @@ pub struct FaultLine<'a> {
     text: Option<&'a str>,
 }
 
+impl FaultLine<'_> {
+    /// Returns the contents of the line without its sentences.
+    pub fn facts(&self) -> impl Serialize {
+        let measurements = self.evidence.map(|evidence| {
+            (evidence.took_us, evidence.bit, evidence.healed, &evidence.numbers, evidence.left_out.is_some())
+        });
+        (self.time, self.fault, self.step, measurements)
+    }
+}
+
 /// A fault's index, the result of verifying its recovery, and any late evidence that it took
 /// effect.
 type Verification = (usize, Proof, Option<Evidence>);

@@ -51,7 +51,7 @@ pub fn chart_of(
     })?;
 
     let simulated = simulate(plan, Settings::default());
-    recorded.verify_run_hash(&simulated)?;
+    recorded.verify_replay(&simulated)?;
     let report = simulated.report(plan, String::new(), String::new());
     let case = match &simulated.case {
         Some(Ok(case)) => case,
@@ -125,14 +125,24 @@ impl TraceInput {
         Ok(TraceInput { plan, path: path.to_owned(), report, real })
     }
 
-    /// Verifies that `simulated` has the same run hash as the stored simulated run.
-    fn verify_run_hash(&self, simulated: &Simulated) -> Result<(), ReplayError> {
+    /// Verifies that `simulated` repeats the stored simulated run.
+    fn verify_replay(&self, simulated: &Simulated) -> Result<(), ReplayError> {
         let Some(report) = &self.report else { return Ok(()) };
         let Some(simulation) = &report.simulation else { return Ok(()) };
         let (stored, now) = (&simulation.run_hash, simulated.run_hash());
         if stored == now {
             return Ok(());
         }
+
+        // Another build may compute the hash differently, so its run is compared by its contents.
+        if report.commit != hearsay_engine::COMMIT
+            && let (Some(Ok(case)), Some(replayed)) = (&simulated.case, &simulated.ran.simulation)
+            && (replayed.events, replayed.virtual_ns) == (simulation.events, simulation.virtual_ns)
+            && load_case(&self.path).map_err(input_error)?.history == case.history
+        {
+            return Ok(());
+        }
+
         let path = self.path.display();
         Err(match report.commit == hearsay_engine::COMMIT {
             true => ReplayError::Simulation(format!(
@@ -143,8 +153,7 @@ impl TraceInput {
                 report.commit
             )),
             false => input_error(format!(
-                "{path} was recorded by commit {} with run hash {stored}, but this build (commit {}) \
-                 gives run hash {now}\n\
+                "{path} was recorded by commit {}, and this build (commit {}) simulates its plan differently\n\
                  help: build the recorded commit to trace that run, or trace {path}/plan.yaml with this \
                  build",
                 report.commit,

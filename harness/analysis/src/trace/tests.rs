@@ -213,3 +213,31 @@ fn event_files_locate_the_first_difference() {
     let (_, now) = run_both((&plan, same), (&plan, altered));
     assert_eq!(recorded.position, now.unwrap().position);
 }
+
+#[test]
+fn a_run_of_another_build_is_traced_only_if_its_history_repeats() {
+    use hearsay_engine::store::{RunDirectory, write_json};
+
+    let text = "campaign: c\ncluster: {nodes: 3}\nworkload: {register: {rate: 20}}\nphases: {warmup: 1s}";
+    let plan = make_plan(&campaign::parse("c.yaml", text).unwrap(), 1);
+    let simulated = simulate(&plan, Settings::default());
+    let directory = tempfile::tempdir().unwrap();
+    let run = RunDirectory::open(directory.path());
+    std::fs::create_dir(run.logs()).unwrap();
+    std::fs::write(run.plan(), plan.to_yaml()).unwrap();
+    simulated.write(&run).unwrap();
+
+    let trace = |commit: &str| {
+        let mut report = simulated.report(&plan, String::new(), String::new());
+        report.commit = commit.to_owned();
+        report.simulation.as_mut().unwrap().run_hash = "another hash".to_owned();
+        write_json(&run.verdict(), &report).unwrap();
+        replay::chart_of(run.path(), Around::Operation(0), (None, None)).map(drop).map_err(|error| error.to_string())
+    };
+    assert_eq!(trace("older"), Ok(()));
+    assert!(trace(hearsay_engine::COMMIT).unwrap_err().contains("not deterministic"));
+
+    let history = std::fs::read_to_string(run.history()).unwrap();
+    std::fs::write(run.history(), history.replace(r#""key":"k"#, r#""key":"other"#)).unwrap();
+    assert!(trace("older").unwrap_err().contains("simulates its plan differently"));
+}

@@ -4,6 +4,5 @@
 //! event log and trace. Observers never change a run.
 
 pub(crate) mod event_log;
-mod hashed_wording;
 pub(crate) mod run_hash;
 pub(crate) mod trace;

@@ -2,7 +2,8 @@
 //! history event, in order. Two runs that differ in any of these have different hashes.
 //!
 //! A message's content is hashed when it is sent, together with its number. On arrival, only the
-//! number is hashed.
+//! number is hashed. The sentences of fault evidence and of log events are not hashed, so they can be
+//! reworded.
 //!
 //! A *lane* is one of the prioritized streams of a connection. A *ticket* is the sequence number of
 //! a batch of disk writes.
@@ -14,7 +15,6 @@ use twox_hash::XxHash3_128;
 
 use crate::disk::Ticket;
 use crate::observe::event_log::{self, Events};
-use crate::observe::hashed_wording::released_wording;
 use crate::observe::trace::Trace;
 
 /// The number of bytes to buffer before hashing. One large update is cheaper than many small ones.
@@ -167,14 +167,8 @@ impl RunHash {
             Event::PeerDown(peer) => self.tag(12, &[u64::from(peer.0)]),
             Event::CatchingUp => self.tag(13, &[]),
             Event::CaughtUp => self.tag(14, &[]),
-            Event::Ring(text) => {
-                self.tag(31, &[]);
-                self.bytes(text.as_bytes());
-            }
-            Event::Warning(text) => {
-                self.tag(15, &[]);
-                self.bytes(text.as_bytes());
-            }
+            Event::Ring(_) => self.tag(31, &[]),
+            Event::Warning(_) => self.tag(15, &[]),
         }
     }
 
@@ -188,9 +182,9 @@ impl RunHash {
         self.line_as(time, line, line);
     }
 
-    /// Hashes a line of `faults.jsonl` in its released wording.
-    pub(crate) fn fault_line(&mut self, time: u64, line: &[u8]) {
-        self.line_as(time, line, released_wording(&String::from_utf8_lossy(line)).as_bytes());
+    /// Hashes the facts of a line of `faults.jsonl`.
+    pub(crate) fn fault_line(&mut self, time: u64, line: &[u8], facts: &impl Serialize) {
+        self.line_as(time, line, &serde_json::to_vec(facts).expect("the facts of a fault always serialize"));
     }
 
     /// Logs `line` as an event and adds `hashed` to the hash.

@@ -429,7 +429,7 @@ impl Environment for Simulation<'_> {
         serde_json::to_writer(&mut *fault_lines, line).expect("the store's own types always serialize");
         fault_lines.push(b'\n');
         let now = world.now();
-        world.hash.fault_line(now, &fault_lines[begin..]);
+        world.hash.fault_line(now, &fault_lines[begin..], &line.facts());
         Ok(())
     }
 

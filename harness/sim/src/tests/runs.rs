@@ -33,16 +33,18 @@ fn quickstart_is_as_expected() {
     as_expected("quickstart", 1..=soak::seeds(5));
 }
 
-/// The plan contains every kind of fault, and the hash covers the messages that describe them.
+/// The plan contains every kind of fault. `trace` needs a stored run to repeat exactly.
 #[test]
-fn a_released_plan_keeps_its_run_hash() {
+fn a_released_plan_keeps_its_events() {
     let path = std::path::Path::new(env!("CARGO_MANIFEST_DIR")).join("../../tests/released/run/plan.yaml");
     let simulated = simulate(&Plan::load(&path).unwrap(), Settings::default());
-    assert_eq!(
-        simulated.run_hash(),
-        "83216f36e76078d7daf7bac505547fd70012442180212de9d4d8a05bd861fe94",
-        "if a fault message was reworded, add its fragments to hashed_wording.rs"
-    );
+    let simulation = simulated.ran.simulation.as_ref().unwrap();
+    assert_eq!((simulation.events, simulation.virtual_ns), (20_161, 53_207_930_697));
+
+    let history = &simulated.case.as_ref().unwrap().as_ref().unwrap().history;
+    let successes = history.operations.iter().filter(|operation| operation.outcome == hearsay_checkers::Outcome::Ok);
+    let checksum: u64 = successes.map(|operation| operation.completed.unwrap() + operation.value.unwrap_or(0)).sum();
+    assert_eq!(checksum, 15_178_838_239_366);
 }
 
 /// Because of clock skew, the timestamp order in these runs lacks a delete for some read of `null`.
