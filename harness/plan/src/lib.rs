@@ -29,6 +29,7 @@
 mod argument_size;
 mod bounds;
 pub mod campaign;
+mod diagnostic;
 pub mod disk;
 mod file;
 mod inputs;

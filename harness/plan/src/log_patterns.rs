@@ -1,8 +1,10 @@
 //! The regular expressions that the lines of the nodes' logs must not match.
 
-use hearsay_faults::reading::{Fields, Mistake, Reader};
+use hearsay_faults::reading::{Fields, Reader};
 use regex::Regex;
 use serde::{Deserialize, Serialize};
+
+use crate::diagnostic::Diagnostic;
 
 /// The name of the checker for forbidden log lines.
 pub const FORBIDDEN_LOGS: &str = "forbidden-logs";
@@ -36,7 +38,7 @@ impl LogPatterns {
     /// Returns an error if a pattern is invalid.
     pub fn matcher(&self) -> Result<LogMatcher, String> {
         let compile_all = |key, patterns: &[String]| -> Result<Vec<Regex>, String> {
-            patterns.iter().map(|pattern| compile(key, pattern)).collect()
+            patterns.iter().map(|pattern| compile(key, pattern).map_err(|error| error.to_string())).collect()
         };
         Ok(LogMatcher {
             forbidden: compile_all("forbidden_logs", &self.forbidden)?,
@@ -45,7 +47,7 @@ impl LogPatterns {
     }
 
     /// Returns a message for each invalid pattern.
-    pub(crate) fn problems(&self) -> Vec<String> {
+    pub(crate) fn problems(&self) -> Vec<Diagnostic> {
         [problems("forbidden_logs", &self.forbidden), problems("allowed_logs", &self.allowed)].concat()
     }
 
@@ -57,8 +59,7 @@ impl LogPatterns {
             let read = |item| reader.word(item, key, "a string; put it in quotes", |word| Some(word.to_owned()));
             let patterns: Vec<String> = items.iter().filter_map(read).collect();
             for problem in problems(key, &patterns) {
-                let (message, help) = problem.rsplit_once("\nhelp: ").expect("every problem has a help line");
-                reader.note(Mistake::new(node.place, message).help(help));
+                reader.note(problem.at(node.place));
             }
             patterns
         };
@@ -86,15 +87,19 @@ impl LogMatcher {
 }
 
 /// Returns a message for each invalid pattern of the list `key`.
-pub(crate) fn problems(key: &str, patterns: &[String]) -> Vec<String> {
+pub(crate) fn problems(key: &str, patterns: &[String]) -> Vec<Diagnostic> {
     if patterns.len() > PATTERNS_MAX {
-        return vec![format!("`{key}` has more than {PATTERNS_MAX} patterns\nhelp: combine patterns with `|`")];
+        return vec![Diagnostic::new(
+            format!("`{key}` has more than {PATTERNS_MAX} patterns"),
+            "combine patterns with `|`",
+        )];
     }
     patterns.iter().filter_map(|pattern| compile(key, pattern).err()).collect()
 }
 
-fn compile(key: &str, pattern: &str) -> Result<Regex, String> {
-    let invalid = |problem: &str, help: &str| format!("the pattern `{pattern}` in `{key}` {problem}\nhelp: {help}");
+fn compile(key: &str, pattern: &str) -> Result<Regex, Diagnostic> {
+    let invalid =
+        |problem: &str, help: &str| Diagnostic::new(format!("the pattern `{pattern}` in `{key}` {problem}"), help);
     // In double quotes, YAML turns `\b` into a backspace, and the pattern would never match.
     if pattern.contains(['\u{8}', '\n']) {
         let help = "write the pattern on one line in single quotes, where YAML keeps backslashes";

@@ -156,24 +156,8 @@ pub(super) fn assign_members(faults: &mut Vec<PlannedFault>, founders: u16, spar
 
         match &mut planned.fault {
             Fault::Partition { shape, blocked } => {
-                let mut available: Vec<NodeId> = members.present.iter().copied().collect();
-                let isolates_one_node =
-                    matches!(shape, PartitionShape::IsolateOne | PartitionShape::OneWay | PartitionShape::Clients);
-                if !isolates_one_node {
-                    available.extend(members.leaving.keys());
-                }
-                let count = u16::try_from(available.len()).expect("few nodes");
-                // Drop the partition if too few members remain for its shape.
-                if count < shape.nodes_min() {
-                    continue;
-                }
-
-                let node = |end: Endpoint| match end {
-                    Endpoint::Node(position) => Endpoint::Node(available[usize::from(position.0) - 1]),
-                    Endpoint::Clients => Endpoint::Clients,
-                };
-                let pairs = draw_blocked(*shape, count, &mut rng).into_iter();
-                *blocked = pairs.map(|(from, to)| (node(from), node(to))).collect();
+                let Some(pairs) = partition_members(*shape, &members, &mut rng) else { continue };
+                *blocked = pairs;
             }
             fault @ Fault::Links { .. } => move_links_to_members(fault, &members.present),
             fault => {
@@ -218,6 +202,31 @@ pub(super) fn assign_members(faults: &mut Vec<PlannedFault>, founders: u16, spar
     }
 
     *faults = assigned;
+}
+
+/// Returns the blocked pairs of a partition, or `None` if too few members remain for its shape.
+fn partition_members(
+    shape: PartitionShape,
+    members: &Members,
+    rng: &mut impl rand::Rng,
+) -> Option<Vec<(Endpoint, Endpoint)>> {
+    let mut available: Vec<NodeId> = members.present.iter().copied().collect();
+    let isolates_one_node =
+        matches!(shape, PartitionShape::IsolateOne | PartitionShape::OneWay | PartitionShape::Clients);
+    if !isolates_one_node {
+        available.extend(members.leaving.keys());
+    }
+    let count = u16::try_from(available.len()).expect("few nodes");
+    if count < shape.nodes_min() {
+        return None;
+    }
+
+    let node = |end: Endpoint| match end {
+        Endpoint::Node(position) => Endpoint::Node(available[usize::from(position.0) - 1]),
+        Endpoint::Clients => Endpoint::Clients,
+    };
+    let pairs = draw_blocked(shape, count, rng).into_iter();
+    Some(pairs.map(|(from, to)| (node(from), node(to))).collect())
 }
 
 /// Moves a link fault from nodes that have left to members, if none of its links exists anymore.

@@ -9,6 +9,7 @@ use super::schedule::exclude_each_other;
 use super::{Endpoint, Plan, PlannedFault};
 use crate::campaign::{FAULTS_MAX, NODES_MAX, is_campaign_name};
 use crate::campaign::{is_setting, keys_of_workload};
+use crate::diagnostic::Diagnostic;
 use crate::subject::Direction;
 use hearsay_faults::Pairs;
 
@@ -24,7 +25,7 @@ impl Plan {
         self.validate_cluster(&mut problems);
         self.validate_subject(&mut problems);
         for problem in self.log_patterns.problems() {
-            problems.add(problem.replace("\nhelp: ", "; "));
+            problems.add(problem.one_line());
         }
         self.validate_planted(&mut problems);
         self.validate_phases(&mut problems);
@@ -72,7 +73,7 @@ impl Plan {
             problems.add(format!("cluster.members must be 1, 2, 3, ... up to at most {NODES_MAX}, without gaps"));
         }
         if let Err(error) = self.cluster.validate() {
-            problems.add(format!("invalid cluster settings: {}", error.to_string().replace("\nhelp: ", "; ")));
+            problems.add(Diagnostic::from(error).one_line());
         }
         let replication = self.cluster.replication;
         for (name, level) in [("read_level", self.workload.read_level()), ("write_level", self.workload.write_level())]

@@ -10,6 +10,7 @@ mod compat;
 mod input;
 mod mistakes;
 mod reader;
+mod settings;
 mod spec;
 mod tree;
 

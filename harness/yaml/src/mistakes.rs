@@ -83,7 +83,7 @@ pub struct Mistakes {
 impl Mistakes {
     /// Collects the errors of the file with this name and text.
     pub fn new(file: &str, text: &str, mut mistakes: Vec<Mistake>) -> Mistakes {
-        assert!(!mistakes.is_empty(), "a report of no mistakes");
+        assert!(!mistakes.is_empty(), "a report needs at least one error");
         mistakes.sort_by_key(|mistake| mistake.place);
         Mistakes { file: file.to_owned(), mistakes, lines: text.lines().map(str::to_owned).collect() }
     }

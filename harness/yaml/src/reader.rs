@@ -8,7 +8,7 @@ use std::ops::RangeInclusive;
 use hearsay_checkers::nearest;
 
 use super::mistakes::{Mistake, Place};
-use super::spec::KeySpec;
+use super::spec::{KeySpec, Omitted, Shape};
 use super::tree::{Key, Node, Value};
 
 /// An inclusive range of durations, in milliseconds.
@@ -41,25 +41,18 @@ pub struct Fields<'a> {
     pub place: Place,
     /// The name of the map, such as `cluster`.
     name: &'a str,
-    keys: Vec<KnownKey>,
+    keys: Vec<KeySpec>,
     entries: &'a [(Key, Node)],
 }
 
-/// A key that a map may have.
-struct KnownKey {
-    name: &'static str,
-    alias: Option<&'static str>,
-    description: &'static str,
-}
-
-impl KnownKey {
+impl KeySpec {
     fn matches(&self, key: &Key) -> bool {
         self.name == key.name || self.alias == Some(key.name.as_str())
     }
 }
 
 impl<'a> Fields<'a> {
-    fn known(&self, key: &str) -> &KnownKey {
+    pub(crate) fn known(&self, key: &str) -> &KeySpec {
         let known = self.keys.iter().find(|known| known.name == key);
         known.unwrap_or_else(|| panic!("{key} is missing in the keys of {}", self.name))
     }
@@ -105,18 +98,19 @@ impl Reader {
 
     /// Reads a map with the given keys and records an error for each unknown key.
     pub fn fields<'a>(&mut self, node: &'a Node, name: &'a str, keys: &'static [KeyDoc]) -> Option<Fields<'a>> {
-        let keys = keys.iter().map(|&(name, description)| KnownKey { name, alias: None, description });
+        let keys = keys.iter().map(|&(name, description)| {
+            KeySpec::new(name, Shape::Any("value"), Omitted::Unset("not set"), description, description)
+        });
         self.known_fields(node, name, keys.collect())
     }
 
     /// A map with the keys of a table. Notes unknown keys, and keys that are given under both their
     /// name and their alias.
     pub fn section<'a>(&mut self, node: &'a Node, name: &'a str, keys: &[KeySpec]) -> Option<Fields<'a>> {
-        let keys = keys.iter().map(|key| KnownKey { name: key.name, alias: key.alias, description: key.description });
-        self.known_fields(node, name, keys.collect())
+        self.known_fields(node, name, keys.to_vec())
     }
 
-    fn known_fields<'a>(&mut self, node: &'a Node, name: &'a str, keys: Vec<KnownKey>) -> Option<Fields<'a>> {
+    fn known_fields<'a>(&mut self, node: &'a Node, name: &'a str, keys: Vec<KeySpec>) -> Option<Fields<'a>> {
         let names = || keys.iter().map(|known| known.name);
         let Value::Map(entries) = &node.value else {
             self.wrong_type(node, name, format!("a map with the keys {}", join(names())));
@@ -129,7 +123,7 @@ impl Reader {
                         Mistake::new(key.place, format!("unknown key `{}` in {}", key.name, quote_key_name(name)));
                     self.note(suggest_nearest(mistake.allowed(join(names())), &key.name, names()));
                 }
-                Some(known @ KnownKey { alias: Some(alias), .. })
+                Some(known @ KeySpec { alias: Some(alias), .. })
                     if entries[..position].iter().any(|(earlier, _)| known.matches(earlier)) =>
                 {
                     let message = format!("`{}` and `{alias}` are two names for the same key", known.name);

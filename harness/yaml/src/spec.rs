@@ -1,7 +1,7 @@
 //! Tables that describe the keys of a YAML file: name, type, default and meaning.
 //!
-//! The parsers take their known keys from these tables. The JSON Schemas and the reference pages
-//! are generated from them.
+//! The parsers take their keys, bounds and defaults from these tables. The JSON Schemas and the
+//! reference pages are generated from them.
 
 use std::fmt;
 

@@ -18,7 +18,6 @@ use super::super::{Done, Evidence, Pair, Requirements};
 use crate::reading::{Fields, KeyDoc, KeySpec, Mistake, Node, Reader, Shape, Span, Value, join};
 use crate::{key, key_docs};
 
-const NO_DELAY: Span = Span { min_ms: 0, max_ms: 0 };
 const SHARES_ALLOWED: &str = "a percentage from 0% to 50%, such as 1% or 0.5%";
 const BANDWIDTHS_ALLOWED: &str = "a bandwidth from 64kbit/s to 10Gbit/s, such as 500kbit/s, 10Mbit/s or 1Gbit/s";
 
@@ -161,17 +160,8 @@ impl Kind for Links {
 /// Parses the link conditions and rejects combinations that would have no effect. Returns `None`
 /// after reporting an error.
 fn read_ranges(fields: &Fields<'_>, reader: &mut Reader) -> Option<LinkRanges> {
-    let span = |key: &'static str, reader: &mut Reader| match fields.get(key) {
-        Some(node) => reader.span(node, key, 0..=LINK_DELAY_MAX_MS),
-        None => Some(NO_DELAY),
-    };
-    let (latency, jitter) = (span("latency", reader), span("jitter", reader));
-    let distribution = match fields.get("distribution") {
-        Some(node) => {
-            reader.word(node, "distribution", "uniform, normal, pareto", |word| word.parse::<Distribution>().ok())
-        }
-        None => Some(Distribution::default()),
-    };
+    let (latency, jitter) = (fields.span("latency", reader), fields.span("jitter", reader));
+    let distribution = fields.word("distribution", reader);
 
     let share = |key: &'static str, reader: &mut Reader| match fields.get(key) {
         Some(node) => read_number(node, key, SHARES_ALLOWED, parse_share, reader),
@@ -183,19 +173,10 @@ fn read_ranges(fields: &Fields<'_>, reader: &mut Reader) -> Option<LinkRanges> {
         Some(node) => read_number(node, "bandwidth", BANDWIDTHS_ALLOWED, parse_bandwidth, reader),
         None => Some(0),
     };
-    let queue_ms = match fields.get("queue") {
-        Some(node) => reader.duration_ms(node, "queue", 1..=LINK_QUEUE_MS),
-        None => Some(0),
-    };
+    let queue_ms = fields.number_or("queue", 0, reader);
 
-    let stall_ms = match fields.get("stalls") {
-        Some(node) => reader.duration_ms(node, "stalls", 1..=LINK_STALL_MAX_MS),
-        None => Some(0),
-    };
-    let after_pause_ms = match fields.get("after_pause") {
-        Some(node) => reader.duration_ms(node, "after_pause", 1..=LINK_STALL_MAX_MS),
-        None => Some(0),
-    };
+    let stall_ms = fields.number_or("stalls", 0, reader);
+    let after_pause_ms = fields.number_or("after_pause", 0, reader);
 
     let ranges = LinkRanges {
         latency: latency?,

@@ -70,10 +70,7 @@ impl Kind for PowerCut {
 
     /// Parses the fault's variants from its keys in a campaign file.
     fn read(fields: &Fields<'_>, nodes: Option<u16>, reader: &mut Reader) -> Option<Vec<(Size, bool)>> {
-        let may_tear = match fields.get("torn") {
-            Some(node) => reader.flag(node, "torn")?,
-            None => true,
-        };
+        let may_tear = fields.flag("torn", reader)?;
         Some(read_sizes(fields, nodes, reader)?.into_iter().map(|size| (size, may_tear)).collect())
     }
 

@@ -18,7 +18,6 @@ use crate::{key, key_docs};
 
 /// The maximum time for which a fault delays a sync, in milliseconds.
 pub(super) const DISK_WAIT_MAX_MS: u64 = 1_000;
-const SYNC_DEFAULT: Span = Span { min_ms: 5, max_ms: 50 };
 
 /// The evidence for a disk fault on plain directories.
 pub(super) const PLAIN: &str =
@@ -59,10 +58,7 @@ impl Kind for SlowDisk {
 
     /// Parses the fault's variants from its keys in a campaign file.
     fn read(fields: &Fields<'_>, nodes: Option<u16>, reader: &mut Reader) -> Option<Vec<(Size, Span)>> {
-        let sync = match fields.get("sync") {
-            Some(node) => reader.span(node, "sync", 1..=DISK_WAIT_MAX_MS),
-            None => Some(SYNC_DEFAULT),
-        };
+        let sync = fields.span("sync", reader);
         let sizes = read_sizes(fields, nodes, reader);
         let sync = sync?;
         Some(sizes?.into_iter().map(|size| (size, sync)).collect())

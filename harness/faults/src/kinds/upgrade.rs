@@ -17,8 +17,6 @@ use super::super::{Done, Evidence, Primitives, Size};
 use crate::reading::{DURATION_MAX_MS, Fields, KeyDoc, KeySpec, Reader, Shape, show_ms};
 use crate::{key, key_docs};
 
-const GAP_DEFAULT_MS: u64 = 1_000;
-const RECOVER_WITHIN_DEFAULT_MS: u64 = 60_000;
 const POLL_INTERVAL: Duration = Duration::from_millis(100);
 const NS_PER_MS: u64 = 1_000_000;
 
@@ -138,12 +136,7 @@ impl Kind for Upgrade {
     type State = (bool, Result<(), String>);
 
     fn read(fields: &Fields<'_>, nodes: Option<u16>, reader: &mut Reader) -> Option<Vec<(Size, u64, u64)>> {
-        let mut duration = |key, default_ms, min_ms| match fields.get(key) {
-            Some(node) => reader.duration_ms(node, key, min_ms..=DURATION_MAX_MS),
-            None => Some(default_ms),
-        };
-        let (gap_ms, within_ms) =
-            (duration("gap", GAP_DEFAULT_MS, 0), duration("recover_within", RECOVER_WITHIN_DEFAULT_MS, 1));
+        let (gap_ms, within_ms) = (fields.number("gap", reader), fields.number("recover_within", reader));
         let sizes = read_sizes_or(Size::All, fields, nodes, reader)?;
         let (gap_ms, within_ms) = (gap_ms?, within_ms?);
         Some(sizes.into_iter().map(|size| (size, gap_ms, within_ms)).collect())

@@ -69,8 +69,9 @@ impl Subject {
         problems.extend(self.image_problems(is_first_role));
         problems.extend(self.fault_problems());
         problems.extend(self.upgrade_problem());
-        problems.extend(crate::log_patterns::problems("forbidden_logs", &self.forbidden_logs));
-        problems.extend(crate::log_patterns::problems("allowed_logs", &self.allowed_logs));
+        for (key, patterns) in [("forbidden_logs", &self.forbidden_logs), ("allowed_logs", &self.allowed_logs)] {
+            problems.extend(crate::log_patterns::problems(key, patterns).iter().map(ToString::to_string));
+        }
         let names = self.files.keys().chain(self.upgrade.iter().flat_map(|upgrade| upgrade.files.keys()));
         for name in names.filter(|name| name.is_empty() || name.contains('/') || name.starts_with('.')) {
             problems.push(format!(

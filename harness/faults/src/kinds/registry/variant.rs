@@ -4,7 +4,7 @@ use rand::Rng;
 
 use super::fault::Fault;
 use crate::Target;
-use crate::kind::{AT_LEAST_MAX, FAULT_MIN_MS, Kind, WEIGHT_MAX};
+use crate::kind::Kind;
 use crate::kinds::bit_rot::BitRot;
 use crate::kinds::clock::Clock;
 use crate::kinds::crash::Crash;
@@ -24,7 +24,7 @@ use crate::kinds::slow_disk::SlowDisk;
 use crate::kinds::upgrade::Upgrade;
 use crate::kinds::wipe::Wipe;
 use crate::link::LinkScope;
-use crate::reading::{DURATION_MAX_MS, Node, Reader, Span};
+use crate::reading::{Node, Reader, Span};
 use crate::{Disk, FaultName, PartitionShape, Size};
 
 /// The parameters of a fault, before its targets are chosen.
@@ -202,22 +202,12 @@ fn read<K: Kind>(
 ) -> Option<FaultKind> {
     let fields = reader.section(parameters, K::NAME, K::PARAMETERS)?;
     let variants = K::read(&fields, nodes, reader);
-    let duration = fields.need("for", reader).and_then(|node| reader.span(node, "for", FAULT_MIN_MS..=DURATION_MAX_MS));
+    let duration = fields.span("for", reader);
 
-    let given = |key: &str| if fields.knows(key) { fields.get(key) } else { None };
-    let quiet_ms = match given("quiet") {
-        Some(node) => reader.duration_ms(node, "quiet", 0..=DURATION_MAX_MS),
-        None => Some(variants.as_ref().map_or(0, |variants| K::quiet_ms(variants))),
-    };
+    let quiet_ms = fields.number_or("quiet", variants.as_ref().map_or(0, |variants| K::quiet_ms(variants)), reader);
     let once_each = variants.as_ref().map(|variants| u32::try_from(variants.len()).expect("few variants"));
-    let at_least = match given("at_least") {
-        Some(node) => reader.number(node, "at_least", 0..=AT_LEAST_MAX),
-        None => once_each,
-    };
-    let weight = match given("weight") {
-        Some(node) => reader.number(node, "weight", 0..=WEIGHT_MAX),
-        None => Some(u32::from(fields.knows("weight"))),
-    };
+    let at_least = fields.number_or("at_least", once_each.unwrap_or(0), reader);
+    let weight = if fields.knows("weight") { fields.number("weight", reader) } else { Some(0) };
 
     Some(FaultKind {
         variants: variants?.into_iter().map(variant).collect(),

@@ -15,6 +15,7 @@ pub(super) const MERKLE_DEPTH: Shape = Shape::Integer(0, ClusterConfig::MERKLE_D
 pub(super) const REQUESTS: Shape = Shape::Integer(1, 1_000_000);
 pub(super) const READ_REPAIR: Shape = Shape::Word(&["blocking", "async", "none"]);
 pub(super) const HINTS: Shape = Shape::Word(&["none", "coordinator"]);
+pub(super) const HINTS_BYTES: Shape = Shape::Integer(1, ClusterConfig::HINTS_BYTES_MAX);
 pub(super) const RECONCILIATION: Shape = Shape::Word(&["merkle", "rateless"]);
 pub(super) const UP_TO_A_YEAR: Shape = Shape::Duration(1, YEAR_MS);
 
@@ -75,7 +76,7 @@ pub(in crate::campaign) const CLUSTER_KEYS: &[KeySpec] = &[
         "Sloppy quorums: whether the next nodes on the ring act as fallback replicas for unreachable ones."),
     key!("hint_window", UP_TO_A_YEAR, default "3h",
         "No new hints are stored for a node that has been unreachable for longer than this."),
-    key!("hints_bytes", Shape::Integer(1, ClusterConfig::HINTS_BYTES_MAX), default "33554432",
+    key!("hints_bytes", HINTS_BYTES, default "33554432",
         "The maximum size of the hints that a node stores for one other node, in bytes."),
     key!("hint_replay", Shape::Integer(1, 1_000_000), default "40000",
         "The maximum number of hints per second that a node delivers to one other node."),

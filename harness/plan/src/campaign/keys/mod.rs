@@ -6,7 +6,6 @@
 pub(super) mod cluster;
 pub(super) mod workload;
 
-use hearsay_core::ClusterConfig;
 use hearsay_faults::kind::FAULT_MIN_MS;
 use hearsay_faults::kinds::{FAULT_KINDS, FAULT_SPECS};
 use hearsay_faults::reading::{DURATION_MAX_MS, KeyDoc, KeySpec, Shape};
@@ -149,7 +148,7 @@ pub(super) const SWARM_KEYS: &[KeySpec] = &[
         "The values of `cluster.reconciliation` to choose from."),
     key!("requests_max", Shape::Range(&cluster::REQUESTS), unset "not varied",
         "The maximum number of requests in flight at one coordinator."),
-    key!("hints_bytes", Shape::Range(&Shape::Integer(1, ClusterConfig::HINTS_BYTES_MAX)), unset "not varied",
+    key!("hints_bytes", Shape::Range(&cluster::HINTS_BYTES), unset "not varied",
         "The maximum size of the hints that a node stores for one other node, in bytes."),
 ];
 

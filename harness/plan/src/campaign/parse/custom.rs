@@ -72,8 +72,8 @@ fn read_operation(name: &Key, node: &Node, reader: &mut Reader) -> Option<Custom
         return Some(CustomOperation::new(name.name.clone(), 1, false, null));
     }
     let fields = reader.section(node, &name.name, OPERATION_KEYS)?;
-    let weight = fields.get("weight").map_or(Some(1), |node| reader.number(node, "weight", 0..=1_000_000));
-    let read_only = fields.get("read_only").map_or(Some(false), |node| reader.flag(node, "read_only"));
+    let weight = fields.number("weight", reader);
+    let read_only = fields.flag("read_only", reader);
     let value = fields.get("value").map_or(Some(null), |node| read_generator(node, reader))?;
     if value.size_max() > ARGUMENT_SIZE_MAX {
         let message = format!("the argument of `{}` can have more than {ARGUMENT_SIZE_MAX} elements", name.name);

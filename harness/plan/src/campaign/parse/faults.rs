@@ -5,12 +5,11 @@
 use super::ring::check_spares;
 use super::target::{Entry, read_target};
 use crate::bounds::FAULTS_MAX;
-use crate::campaign::keys::{CONCURRENT_MAX, FAULTS_KEYS, SPARES_MAX};
+use crate::campaign::keys::FAULTS_KEYS;
 use crate::campaign::types::FaultSchedule;
 use crate::subject::Subject;
-use hearsay_faults::kind::FAULT_MIN_MS;
 use hearsay_faults::kinds::{self, FAULT_KINDS};
-use hearsay_faults::reading::{DURATION_MAX_MS, Mistake, Node, Place, Reader, show_ms};
+use hearsay_faults::reading::{Mistake, Node, Place, Reader, show_ms};
 use hearsay_faults::{FaultKind, Target, Variant};
 
 const KINDS_EXAMPLE: &str = "a list such as [{crash: {nodes: one, for: 2s}}, {wipe: {for: 2s}}]";
@@ -26,29 +25,15 @@ pub(super) fn read_faults(
 ) -> Option<FaultSchedule> {
     let errors_before = reader.mistakes.len();
     let fields = reader.section(node, "faults", FAULTS_KEYS)?;
-    let between =
-        fields.need("between", reader).and_then(|node| reader.span(node, "between", FAULT_MIN_MS..=DURATION_MAX_MS));
-    let at_once = match fields.get("max_concurrent") {
-        Some(node) => reader.number(node, "max_concurrent", 1..=CONCURRENT_MAX),
-        None => Some(1),
-    };
+    let between = fields.span("between", reader);
+    let at_once = fields.number("max_concurrent", reader);
 
     let items = fields.need("kinds", reader).and_then(|node| reader.list(node, "kinds", KINDS_EXAMPLE));
     let kinds: Vec<FaultKind> =
         items.unwrap_or_default().iter().filter_map(|item| read_kind(item, nodes, subject, reader)).collect();
-    let spares = match fields.get("spares") {
-        Some(node) => reader.number(node, "spares", 0..=SPARES_MAX),
-        None => Some(0),
-    };
+    let spares = fields.number("spares", reader);
 
-    let at_leader = match fields.get("target") {
-        Some(node) => reader.word(node, "target", "any, leader", |word| match word {
-            "any" => Some(false),
-            "leader" => Some(true),
-            _ => None,
-        }),
-        None => Some(false),
-    };
+    let at_leader = fields.word::<String>("target", reader).map(|target| target == "leader");
 
     let (between, at_once, spares, at_leader) = (between?, at_once?, spares?, at_leader?);
     let schedule = FaultSchedule { between, at_once, spares, at_leader, kinds };

@@ -3,70 +3,42 @@
 
 use hearsay_checkers::GossipBounds;
 use hearsay_core::ClusterConfig;
-use hearsay_core::dissemination::{BroadcastKind, DisseminationConfig, MembershipKind};
+use hearsay_core::dissemination::DisseminationConfig;
 use hearsay_workloads::{KeyChoice, Level, MembershipSpec, Mix, PublishSpec, RegisterSpec, WorkloadSpec};
 
-use super::with_help;
 use super::workload::ParsedWorkload;
 use crate::campaign::keys::cluster::DISSEMINATION_KEYS;
 use crate::campaign::keys::workload::{AT_MOST_KEYS, BROADCAST_KEYS, MEMBERSHIP_KEYS, OPTIONS_KEYS};
-use hearsay_faults::reading::{DURATION_MAX_MS, Fields, Mistake, Node, Reader};
+use crate::diagnostic::Diagnostic;
+use hearsay_faults::reading::{Fields, Mistake, Node, Reader};
 
-const OVERDUE_SKIP_DEFAULT_MS: u64 = 1_000;
-const POLL_INTERVAL_DEFAULT_MS: u64 = 200;
-const MEMBERSHIP_RATE_DEFAULT: u32 = 5;
+const OVERDUE_SKIP_MS: u64 = 1_000;
 /// The largest cluster for the `membership` workload, whose cost grows with the square of its size.
 const MEMBERSHIP_NODES_MAX: usize = 250;
 
 /// Reads `cluster.dissemination`.
 pub(super) fn read_dissemination(node: &Node, reader: &mut Reader) -> Option<DisseminationConfig> {
     let fields = reader.section(node, "dissemination", DISSEMINATION_KEYS)?;
-    let mut config = DisseminationConfig::default();
-    let mut is_valid = true;
+    let protocol = fields.word("protocol", reader);
+    let membership = fields.word("membership", reader);
+    let exchange_interval_ms = fields.number("exchange_interval", reader);
+    let probe_interval_ms = fields.number("probe_interval", reader);
+    let shuffle_interval_ms = fields.number("shuffle_interval", reader);
+    let active_max = fields.number("active_view", reader);
 
-    if let Some(node) = fields.get("protocol") {
-        let protocol = reader.word(node, "protocol", "direct, periodic, rumor, tree, plumtree", |word| match word {
-            "direct" => Some(BroadcastKind::Direct),
-            "periodic" => Some(BroadcastKind::Periodic),
-            "rumor" => Some(BroadcastKind::Rumor),
-            "tree" => Some(BroadcastKind::Tree),
-            "plumtree" => Some(BroadcastKind::Plumtree),
-            _ => None,
-        });
-        is_valid &= protocol.map(|protocol| config.protocol = protocol).is_some();
-    }
-
-    if let Some(node) = fields.get("membership") {
-        let membership = reader.word(node, "membership", "full, hyparview", |word| match word {
-            "full" => Some(MembershipKind::Full),
-            "hyparview" => Some(MembershipKind::HyParView),
-            _ => None,
-        });
-        is_valid &= membership.map(|membership| config.membership = membership).is_some();
-    }
-
-    for (key, min_ms, target) in [
-        ("exchange_interval", 0, &mut config.exchange.interval_ms),
-        ("probe_interval", 1, &mut config.hyparview.probe_interval_ms),
-        ("shuffle_interval", 1, &mut config.hyparview.shuffle_interval_ms),
-    ] {
-        if let Some(node) = fields.get(key) {
-            let duration = reader.duration_ms(node, key, min_ms..=DURATION_MAX_MS);
-            is_valid &= duration.map(|duration| *target = duration).is_some();
-        }
-    }
-
-    if let Some(node) = fields.get("active_view") {
-        let size = reader.number(node, "active_view", 1..=64);
-        is_valid &= size.map(|size: usize| config.hyparview.active_max = size).is_some();
-        config.hyparview.passive_max = config.hyparview.passive_max.max(config.hyparview.active_max);
-    }
+    let mut config =
+        DisseminationConfig { protocol: protocol?, membership: membership?, ..DisseminationConfig::default() };
+    config.exchange.interval_ms = exchange_interval_ms?;
+    config.hyparview.probe_interval_ms = probe_interval_ms?;
+    config.hyparview.shuffle_interval_ms = shuffle_interval_ms?;
+    config.hyparview.active_max = active_max?;
+    config.hyparview.passive_max = config.hyparview.passive_max.max(config.hyparview.active_max);
 
     if let Err(error) = config.validate() {
-        reader.note(with_help(node.place, &format!("invalid cluster settings: {error}")));
+        reader.note(Diagnostic::from(error).at(node.place));
         return None;
     }
-    is_valid.then_some(config)
+    Some(config)
 }
 
 /// Reads `workload.broadcast` and `workload.options`.
@@ -79,20 +51,11 @@ pub(super) fn read_publish_workload(
 ) -> Option<ParsedWorkload> {
     let keys = if name == "options" { OPTIONS_KEYS } else { BROADCAST_KEYS };
     let fields = reader.section(node, name, keys)?;
-    let clients = fields.need("clients", reader).and_then(|node| reader.number(node, "clients", 1..=10_000));
-    let rate = fields.need("rate", reader).and_then(|node| {
-        let rate_per_s = reader.number(node, "rate", 1..=1_000_000)?;
-        Some((rate_per_s, node.place))
-    });
+    let clients = fields.number("clients", reader);
+    let rate = fields.number("rate", reader).zip(fields.get("rate").map(|node| node.place));
 
-    let sticky_clients = match fields.get("sticky") {
-        Some(node) => reader.number(node, "sticky", 0..=clients.map_or(10_000, u64::from)),
-        None => Some(0),
-    };
-    let shared_percent = match fields.knows("shared").then(|| fields.get("shared")).flatten() {
-        Some(node) => reader.number(node, "shared", 0..=99),
-        None => Some(0),
-    };
+    let sticky_clients = fields.number_up_to("sticky", clients.map(u64::from), reader);
+    let shared_percent = if fields.knows("shared") { fields.number("shared", reader) } else { Some(0) };
 
     let at_most = match fields.get("at_most") {
         Some(node) if is_subject => {
@@ -127,19 +90,12 @@ pub(super) fn read_membership_workload(
     reader: &mut Reader,
 ) -> Option<ParsedWorkload> {
     let fields = reader.section(node, "membership", MEMBERSHIP_KEYS)?;
-    let clients = fields.get("clients").map_or(Some(1), |node| reader.number(node, "clients", 1..=10_000));
+    let clients = fields.number("clients", reader);
     let rate_place = fields.get("rate").map_or(node.place, |node| node.place);
-    let rate_per_s =
-        fields.get("rate").map_or(Some(MEMBERSHIP_RATE_DEFAULT), |node| reader.number(node, "rate", 1..=1_000_000));
+    let rate_per_s = fields.number("rate", reader);
 
-    let interval_ms = match fields.get("interval") {
-        Some(node) => reader.duration_ms(node, "interval", 10..=60_000),
-        None => Some(POLL_INTERVAL_DEFAULT_MS),
-    };
-    let detect_within_ms = match fields.get("detect_within") {
-        Some(node) => reader.duration_ms(node, "detect_within", 1..=DURATION_MAX_MS).map(Some),
-        None => Some(None),
-    };
+    let interval_ms = fields.number("interval", reader);
+    let detect_within_ms = fields.optional_number("detect_within", reader);
     let client_timeout_ms = read_client_timeout(&fields, cluster, reader);
 
     if let Some(cluster) = cluster {
@@ -160,10 +116,11 @@ pub(super) fn read_membership_workload(
 }
 
 fn read_client_timeout(fields: &Fields<'_>, cluster: Option<&ClusterConfig>, reader: &mut Reader) -> Option<u64> {
-    match fields.get("client_timeout") {
-        Some(node) => reader.duration_ms(node, "client_timeout", 1..=DURATION_MAX_MS),
-        None => Some(cluster.map_or(1, |cluster| cluster.request_timeout_ms.saturating_mul(2))),
-    }
+    fields.number_or(
+        "client_timeout",
+        cluster.map_or(1, |cluster| cluster.request_timeout_ms.saturating_mul(2)),
+        reader,
+    )
 }
 
 /// Returns the timing of a workload that has one key and no consistency levels.
@@ -184,7 +141,7 @@ fn single_key_load(mix: Mix, clients: u32, rate_per_s: u32, client_timeout_ms: u
         write_primaries: None,
         success_in_faults_percent: None,
         client_timeout_ms,
-        overdue_skip_ms: OVERDUE_SKIP_DEFAULT_MS,
+        overdue_skip_ms: OVERDUE_SKIP_MS,
         settings: Default::default(),
     }
 }

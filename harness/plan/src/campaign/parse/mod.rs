@@ -1,11 +1,12 @@
 //! Parses a campaign file into a validated [`Campaign`], and records the position of each error.
 //!
-//! This module reads the top-level keys and the `cluster`, `phases`, `limits` and `expect`
-//! sections. Its submodules read the other sections.
+//! This module reads the top-level keys and the `phases`, `limits` and `expect` sections.
+//! Its submodules read the other sections.
 //!
 //! A *subject* is a third-party system under test. `dcc` (dotted causal containers) is the conflict
 //! mode that keeps concurrent values.
 
+mod cluster;
 mod custom;
 mod faults;
 mod gossip;
@@ -20,30 +21,26 @@ mod workload_settings;
 use std::collections::BTreeMap;
 use std::path::Path;
 
-use hearsay_core::dissemination::MembershipKind;
-use hearsay_core::{ClusterConfig, Conflict, Detection, Hints, NodeId, ReadRepair};
+use hearsay_core::ClusterConfig;
 use hearsay_workloads::{Expectation, OPERATIONS_MAX, RESTARTS, WorkloadSpec};
 
+use self::cluster::read_cluster;
 use self::faults::read_faults;
-use self::gossip::read_dissemination;
 use self::ring::check_ring;
 use self::subject::{
     check_maelstrom, check_subject, read_subject, read_subject_cluster, requires_own_node, subject_expectations,
 };
 use self::subject_settings::{read_parameters, take_named_levels, use_default_levels};
-use self::swarm::{SwarmContext, read_reconciliation, read_swarm};
+use self::swarm::{SwarmContext, read_swarm};
 use self::workload::read_workload;
-use crate::bounds::{NAMES_ALLOWED, NODES_MAX, PROCESSES_MAX, is_campaign_name};
+use crate::bounds::{NAMES_ALLOWED, is_campaign_name};
 use crate::campaign::expectations::expected;
-use crate::campaign::keys::cluster::{CLUSTER_KEYS, YEAR_MS};
 use crate::campaign::keys::{CAMPAIGN_KEYS, PHASES_KEYS};
-use crate::campaign::types::{Campaign, Phases, Swarm};
+use crate::campaign::types::{Campaign, FaultSchedule, Phases, Swarm};
 use crate::campaign::unused_keys::{audit, refuse_node_keys};
 use crate::subject::Subject;
 use crate::{FORBIDDEN_LOGS, LogPatterns};
-use hearsay_faults::reading::{DURATION_MAX_MS, Mistake, Mistakes, Node, Place, Reader, Value, join, show_ms};
-
-const CONVERGE_WITHIN_DEFAULT_MS: u64 = 30_000;
+use hearsay_faults::reading::{Fields, Mistake, Mistakes, Node, Place, Reader, Value, join, show_ms};
 
 /// Parses the text of a campaign. `file` is the file name to show in errors.
 ///
@@ -84,24 +81,7 @@ fn read_campaign(root: &Node, text: &str, directory: &Path, reader: &mut Reader)
         None => Some(String::new()),
     };
 
-    if fields.get("subject").is_some() {
-        let errors_before = reader.mistakes.len();
-        refuse_node_keys(root, reader);
-        if reader.mistakes.len() > errors_before {
-            return None;
-        }
-    }
-
-    let mut subject = fields.get("subject").map(|node| read_subject(node, directory, reader));
-    match (fields.get("parameters"), &mut subject) {
-        (None, _) | (_, Some(None)) => {}
-        (Some(node), subject) => read_parameters(node, text, subject.as_mut().and_then(Option::as_mut), reader),
-    }
-    let cluster = match &mut subject {
-        Some(subject) => read_subject_cluster(&fields, subject.as_mut(), reader),
-        None => fields.need("cluster", reader).and_then(|node| read_cluster(node, reader)),
-    };
-
+    let System { mut subject, cluster } = read_system(root, &fields, (text, directory), reader)?;
     let config = cluster.as_ref();
     let workload = fields.need("workload", reader).and_then(|node| {
         let node = take_named_levels(node, subject.as_mut().and_then(Option::as_mut), reader);
@@ -116,24 +96,14 @@ fn read_campaign(root: &Node, text: &str, directory: &Path, reader: &mut Reader)
         check_operation_count(&workload.spec, workload.rate_place, phases, *place, reader);
     }
 
-    let faults = match fields.get("faults") {
-        Some(node) => {
-            let nodes = config.and_then(|config| u16::try_from(config.members.len()).ok());
-            let phase = phases.as_ref().map(|(phases, place)| (phases.faults_ms, *place));
-            let schedule = read_faults(node, nodes, loaded_subject, phase, reader);
-            if let (Some(schedule), Some(config)) = (&schedule, config) {
-                check_ring(schedule, config, fields.get("swarm"), node, reader);
-            }
-            schedule.map(Some)
-        }
-        None => Some(None),
-    };
+    let fault_phase = phases.as_ref().map(|(phases, place)| (phases.faults_ms, *place));
+    let faults = read_schedule(&fields, config, loaded_subject, fault_phase, reader);
 
     let workload_spec = workload.as_ref().map(|workload| &workload.spec);
     let by_promise =
         subject.is_none() && fields.get("expect").is_none() && workload_spec.is_some_and(has_derived_expectations);
     let main_checker = workload_spec.and_then(WorkloadSpec::main_checker);
-    let expect = match (&subject, fields.get("expect")) {
+    let mut expect = match (&subject, fields.get("expect")) {
         (Some(subject), None) => {
             subject_expectations(subject.as_ref()?, workload_spec.zip(fields.get("workload"))?, reader)
         }
@@ -149,28 +119,17 @@ fn read_campaign(root: &Node, text: &str, directory: &Path, reader: &mut Reader)
             .and_then(|node| read_expectations(node, workload_spec, (subject.is_some(), loaded_subject), reader)),
     };
 
-    let expect = expect.map(|mut expect| {
-        if let Some(checker) = main_checker {
-            expect.entry(checker.to_owned()).or_insert(Expectation::Holds);
-        }
-        expect
-    });
-
-    if let (None, Some(WorkloadSpec::Data(data)), Some(node)) = (&subject, workload_spec, fields.get("workload")) {
-        let message = format!("Hearsay's own node does not support the `{}` workload", data.data.name());
-        reader.note(Mistake::new(node.place, message).help("add a `subject`, or use another workload"));
-    }
-    if let (None, Some(Some(schedule)), Some(node)) = (&subject, &faults, fields.get("faults"))
-        && schedule.at_leader
-    {
-        let diagnostic = Mistake::new(node.place, "Hearsay's own cluster has no leader");
-        reader.note(diagnostic.help("remove `faults.target`"));
+    if let (Some(expect), Some(checker)) = (&mut expect, main_checker) {
+        expect.entry(checker.to_owned()).or_insert(Expectation::Holds);
     }
 
+    let given_workload = workload_spec.zip(fields.get("workload"));
+    let given_faults = faults.as_ref().and_then(Option::as_ref).zip(fields.get("faults"));
     if subject.is_some() {
-        let faults = faults.as_ref().and_then(Option::as_ref).zip(fields.get("faults"));
-        check_subject(workload_spec.zip(fields.get("workload")), faults, reader);
-        check_maelstrom(loaded_subject, workload_spec.zip(fields.get("workload")), faults, reader);
+        check_subject(given_workload, given_faults, reader);
+        check_maelstrom(loaded_subject, given_workload, given_faults, reader);
+    } else {
+        check_own_node(given_workload, given_faults, reader);
     }
 
     let swarm = match (fields.get("swarm"), &cluster, &workload, &phases, &expect) {
@@ -220,6 +179,73 @@ fn read_campaign(root: &Node, text: &str, directory: &Path, reader: &mut Reader)
     })
 }
 
+/// The system under test. A part that is invalid is `None`.
+struct System {
+    /// The outer value is `None` for Hearsay's own node.
+    subject: Option<Option<Subject>>,
+    cluster: Option<ClusterConfig>,
+}
+
+/// Reads `subject`, `parameters` and `cluster`.
+fn read_system(
+    root: &Node,
+    fields: &Fields<'_>,
+    (text, directory): (&str, &Path),
+    reader: &mut Reader,
+) -> Option<System> {
+    if fields.get("subject").is_some() {
+        let errors_before = reader.mistakes.len();
+        refuse_node_keys(root, reader);
+        if reader.mistakes.len() > errors_before {
+            return None;
+        }
+    }
+
+    let mut subject = fields.get("subject").map(|node| read_subject(node, directory, reader));
+    match (fields.get("parameters"), &mut subject) {
+        (None, _) | (_, Some(None)) => {}
+        (Some(node), subject) => read_parameters(node, text, subject.as_mut().and_then(Option::as_mut), reader),
+    }
+    let cluster = match &mut subject {
+        Some(subject) => read_subject_cluster(fields, subject.as_mut(), reader),
+        None => fields.need("cluster", reader).and_then(|node| read_cluster(node, reader)),
+    };
+    Some(System { subject, cluster })
+}
+
+/// Reads `faults`. The inner value is `None` if the campaign has no faults.
+fn read_schedule(
+    fields: &Fields<'_>,
+    cluster: Option<&ClusterConfig>,
+    subject: Option<&Subject>,
+    phase: Option<(u64, Place)>,
+    reader: &mut Reader,
+) -> Option<Option<FaultSchedule>> {
+    let Some(node) = fields.get("faults") else { return Some(None) };
+    let nodes = cluster.and_then(|cluster| u16::try_from(cluster.members.len()).ok());
+    let schedule = read_faults(node, nodes, subject, phase, reader)?;
+    if let Some(cluster) = cluster {
+        check_ring(&schedule, cluster, fields.get("swarm"), node, reader);
+    }
+    Some(Some(schedule))
+}
+
+/// Refuses the workloads and fault targets that need a subject.
+fn check_own_node(
+    workload: Option<(&WorkloadSpec, &Node)>,
+    faults: Option<(&FaultSchedule, &Node)>,
+    reader: &mut Reader,
+) {
+    if let Some((WorkloadSpec::Data(data), node)) = workload {
+        let message = format!("Hearsay's own node does not support the `{}` workload", data.data.name());
+        reader.note(Mistake::new(node.place, message).help("add a `subject`, or use another workload"));
+    }
+    if let Some((FaultSchedule { at_leader: true, .. }, node)) = faults {
+        let diagnostic = Mistake::new(node.place, "Hearsay's own cluster has no leader");
+        reader.note(diagnostic.help("remove `faults.target`"));
+    }
+}
+
 /// Returns whether the expected verdicts of this workload follow from the cluster's guarantees. The
 /// cost and reach of broadcasts depend on more than replicas and levels.
 fn has_derived_expectations(workload: &WorkloadSpec) -> bool {
@@ -235,261 +261,14 @@ fn read_name(node: &Node, reader: &mut Reader) -> Option<String> {
 /// The maximum of the number of operations times `txn_length`. A plan file stores every step.
 const STEPS_MAX: u64 = 4 * OPERATIONS_MAX;
 
-/// The sizes at which real nodes crowd one machine, so that each gets fewer peers by default.
-const CROWDED_NODES: std::ops::RangeInclusive<u16> = 125..=PROCESSES_MAX;
-
-/// Returns the default heartbeat interval for a cluster of this size. In a large cluster on one machine,
-/// each node has dozens of peers, and their heartbeats alone would saturate the machine.
-fn default_heartbeat_ms(nodes: u16, has_partial_views: bool) -> u64 {
-    let base_ms = ClusterConfig::default().heartbeat_interval_ms;
-    match has_partial_views {
-        // These nodes stretch the interval themselves, which suffices for all but the largest real clusters.
-        true if CROWDED_NODES.contains(&nodes) => base_ms * 3,
-        true => base_ms,
-        false => base_ms * u64::from(nodes.min(PROCESSES_MAX) / 25).max(1),
-    }
-}
-
-fn read_cluster(node: &Node, reader: &mut Reader) -> Option<ClusterConfig> {
-    let fields = reader.section(node, "cluster", CLUSTER_KEYS)?;
-    let errors_before = reader.mistakes.len();
-    let default = ClusterConfig::default();
-
-    let nodes: Option<u16> =
-        fields.need("nodes", reader).and_then(|node| reader.number(node, "nodes", 1..=NODES_MAX.into()));
-    let replication: Option<u8> = match fields.get("replication") {
-        Some(node) => reader.number(node, "replication", 1..=ClusterConfig::REPLICATION_MAX.into()),
-        None => Some(
-            nodes.map_or(default.replication, |nodes| u8::try_from(nodes).unwrap_or(u8::MAX).min(default.replication)),
-        ),
-    };
-    if let (Some(nodes), Some(replication), Some(node)) = (nodes, replication, fields.get("replication"))
-        && u16::from(replication) > nodes
-    {
-        let message = format!("`replication: {replication}` needs {replication} nodes, but the cluster has {nodes}");
-        let diagnostic = Mistake::new(node.place, message).allowed(format!("an integer from 1 to {nodes}"));
-        reader.note(diagnostic.help(format!("raise `cluster.nodes` to {replication}, or lower `replication`")));
-    }
-
-    let dissemination = match fields.get("dissemination") {
-        Some(node) => read_dissemination(node, reader).map(Some),
-        None => Some(None),
-    };
-
-    let mut duration = |key: &'static str, default_ms: u64, min_ms: u64, max_ms: u64| match fields.get(key) {
-        Some(node) => reader.duration_ms(node, key, min_ms..=max_ms),
-        None => Some(default_ms),
-    };
-    let request_timeout_ms = duration("request_timeout", default.request_timeout_ms, 1, DURATION_MAX_MS);
-    let repair_patience_ms = duration("repair_timeout", default.repair_patience_ms, 1, DURATION_MAX_MS);
-    let has_partial_views =
-        matches!(&dissemination, Some(Some(layer)) if layer.membership == MembershipKind::HyParView);
-    let interval_default_ms = default_heartbeat_ms(nodes.unwrap_or(1), has_partial_views);
-    let heartbeat_interval_ms = duration("heartbeat_interval", interval_default_ms, 10, DURATION_MAX_MS);
-    let timeout_default_ms = default.heartbeat_timeout_ms.max(3 * interval_default_ms);
-    let heartbeat_timeout_ms = duration("heartbeat_timeout", timeout_default_ms, 10, DURATION_MAX_MS);
-    let merkle_interval_ms = duration("merkle_interval", default.merkle_interval_ms, 0, DURATION_MAX_MS);
-    let exchange_interval_ms = duration("exchange_interval", default.exchange_interval_ms, 0, DURATION_MAX_MS);
-    let tombstone_grace_ms = duration("tombstone_grace", default.tombstone_grace_ms, 1, YEAR_MS);
-
-    if let (Some(interval_ms), Some(timeout_ms)) = (heartbeat_interval_ms, heartbeat_timeout_ms)
-        && timeout_ms < 2 * interval_ms
-    {
-        let place =
-            fields.get("heartbeat_timeout").or(fields.get("heartbeat_interval")).map_or(node.place, |n| n.place);
-        let message = format!(
-            "`heartbeat_timeout` ({}) is less than twice `heartbeat_interval` ({}), so one late heartbeat would mark a \
-             peer down",
-            show_ms(timeout_ms),
-            show_ms(interval_ms)
-        );
-        let help = format!("set `heartbeat_timeout` to at least {}", show_ms(2 * interval_ms));
-        reader.note(Mistake::new(place, message).help(help));
-    }
-
-    if let (Some(grace_ms), Some(request_ms)) = (tombstone_grace_ms, request_timeout_ms)
-        && grace_ms < request_ms
-    {
-        let place = fields.get("tombstone_grace").map_or(node.place, |node| node.place);
-        let message = format!(
-            "`tombstone_grace` ({}) is less than `request_timeout` ({}), so a delete could expire before it is written",
-            show_ms(grace_ms),
-            show_ms(request_ms)
-        );
-        reader.note(Mistake::new(place, message).help("raise `tombstone_grace`; its default is 10d"));
-    }
-
-    let vnodes = match fields.get("vnodes") {
-        Some(node) => reader.number(node, "vnodes", 1..=ClusterConfig::VNODES_MAX.into()),
-        None if nodes.is_some_and(|nodes| CROWDED_NODES.contains(&nodes)) => Some(default.vnodes / 2),
-        None => Some(default.vnodes),
-    };
-    let requests_max = match fields.get("requests_max") {
-        Some(node) => reader.number(node, "requests_max", 1..=1_000_000),
-        None => Some(default.requests_max),
-    };
-
-    let merkle_depth = match fields.get("merkle_depth") {
-        Some(node) => reader.number(node, "merkle_depth", 0..=ClusterConfig::MERKLE_DEPTH_MAX.into()),
-        None => Some(default.merkle_depth),
-    };
-    let merkle_fan_out = match fields.get("merkle_fan_out") {
-        Some(node) => reader.word(node, "merkle_fan_out", "2, 4, 8, 16", |word| {
-            word.parse().ok().filter(|fan_out| matches!(fan_out, 2 | 4 | 8 | 16))
-        }),
-        None => Some(default.merkle_fan_out),
-    };
-    let merkle_bytes_per_s = match fields.get("merkle_bytes_per_s") {
-        Some(node) => reader.number(node, "merkle_bytes_per_s", 0..=1_000_000_000_000),
-        None => Some(default.merkle_bytes_per_s),
-    };
-    let reconciliation = match fields.get("reconciliation") {
-        Some(node) => read_reconciliation(node, reader),
-        None => Some(default.reconciliation),
-    };
-
-    let read_repair = match fields.get("read_repair") {
-        Some(node) => reader.word(node, "read_repair", "blocking, async, none", |word| match word {
-            "blocking" => Some(ReadRepair::Blocking),
-            "async" => Some(ReadRepair::Async),
-            "none" => Some(ReadRepair::None),
-            _ => None,
-        }),
-        None => Some(default.read_repair),
-    };
-    let conflict = match fields.get("conflict") {
-        Some(node) => reader.word(node, "conflict", "lww, dcc", |word| match word {
-            "lww" => Some(Conflict::Lww),
-            "dcc" => Some(Conflict::Dcc),
-            _ => None,
-        }),
-        None => Some(default.conflict),
-    };
-    let dot_log_max = match fields.get("dot_log_max") {
-        Some(node) => reader.number(node, "dot_log_max", 1..=100_000_000),
-        None => Some(default.dot_log_max),
-    };
-
-    let hint_window_ms = match fields.get("hint_window") {
-        Some(node) => reader.duration_ms(node, "hint_window", 1..=YEAR_MS),
-        None => Some(default.hint_window_ms),
-    };
-    let hints_bytes_max = match fields.get("hints_bytes") {
-        Some(node) => reader.number(node, "hints_bytes", 1..=ClusterConfig::HINTS_BYTES_MAX),
-        None => Some(default.hints_bytes_max),
-    };
-    let hint_replay_per_s = match fields.get("hint_replay") {
-        Some(node) => reader.number(node, "hint_replay", 1..=1_000_000),
-        None => Some(default.hint_replay_per_s),
-    };
-
-    let speculative_delay_ms = match fields.get("speculative_delay") {
-        Some(node) => reader.duration_ms(node, "speculative_delay", 1..=DURATION_MAX_MS).map(Some),
-        None => Some(None),
-    };
-    let speculative_percentile = match fields.get("speculative_percentile") {
-        Some(node) => reader.number(node, "speculative_percentile", 50..=99).map(Some),
-        None => Some(None),
-    };
-
-    let phi_threshold = match fields.get("phi_threshold") {
-        Some(node) => reader.number(node, "phi_threshold", 1..=ClusterConfig::PHI_THRESHOLD_MAX.into()),
-        None => Some(default.phi_threshold),
-    };
-
-    let hints = match fields.get("hints") {
-        Some(node) => reader.word(node, "hints", "none, coordinator", |word| match word {
-            "none" => Some(Hints::None),
-            "coordinator" => Some(Hints::Coordinator),
-            _ => None,
-        }),
-        None => Some(default.hints),
-    };
-    let sloppy = match fields.get("sloppy") {
-        Some(node) => reader.flag(node, "sloppy"),
-        None => Some(default.sloppy),
-    };
-
-    let digest_reads = match fields.get("digest_reads") {
-        Some(node) => reader.flag(node, "digest_reads"),
-        None => Some(default.digest_reads),
-    };
-    let detection = match fields.get("detection") {
-        Some(node) => reader.word(node, "detection", "timeout, phi", |word| match word {
-            "timeout" => Some(Detection::Timeout),
-            "phi" => Some(Detection::Phi),
-            _ => None,
-        }),
-        None => Some(default.detection),
-    };
-
-    let config = ClusterConfig {
-        members: (1..=nodes?).map(NodeId).collect(),
-        replication: replication?,
-        vnodes: vnodes?,
-        read_repair: read_repair?,
-        request_timeout_ms: request_timeout_ms?,
-        repair_patience_ms: repair_patience_ms?,
-        requests_max: requests_max?,
-        heartbeat_interval_ms: heartbeat_interval_ms?,
-        heartbeat_timeout_ms: heartbeat_timeout_ms?,
-        merkle_interval_ms: merkle_interval_ms?,
-        merkle_depth: merkle_depth?,
-        tombstone_grace_ms: tombstone_grace_ms?,
-        conflict: conflict?,
-        merkle_fan_out: merkle_fan_out?,
-        merkle_bytes_per_s: merkle_bytes_per_s?,
-        exchange_interval_ms: exchange_interval_ms?,
-        dot_log_max: dot_log_max?,
-        hints: hints?,
-        sloppy: sloppy?,
-        hint_window_ms: hint_window_ms?,
-        hints_bytes_max: hints_bytes_max?,
-        hint_replay_per_s: hint_replay_per_s?,
-        speculative_delay_ms: speculative_delay_ms?,
-        speculative_percentile: speculative_percentile?,
-        detection: detection?,
-        phi_threshold: phi_threshold?,
-        digest_reads: digest_reads?,
-        reconciliation: reconciliation?,
-        dissemination: dissemination?,
-    };
-
-    // The checks above give precise positions, but the node's own validation is authoritative.
-    // Errors in other sections of the file do not suppress it.
-    if let Err(error) = config.validate()
-        && reader.mistakes.len() == errors_before
-    {
-        reader.note(with_help(node.place, &format!("invalid cluster settings: {error}")));
-    }
-    Some(config)
-}
-
-/// Converts an error message that may end in a `help:` line, so that the help is shown below the
-/// source line.
-fn with_help(place: Place, message: &str) -> Mistake {
-    match message.rsplit_once("\nhelp: ") {
-        Some((summary, help)) => Mistake::new(place, summary).help(help),
-        None => Mistake::new(place, message),
-    }
-}
-
 /// Reads `phases`. Also returns the position to report if the fault phase is too short.
 fn read_phases(node: &Node, faults: Option<&Node>, reader: &mut Reader) -> Option<(Phases, Place)> {
     let fields = reader.section(node, "phases", PHASES_KEYS)?;
-    let mut phase = |key: &'static str, default_ms: u64| match fields.get(key) {
-        Some(node) => reader.duration_ms(node, key, 0..=DURATION_MAX_MS),
-        None => Some(default_ms),
-    };
-    let warmup_ms = phase("warmup", 0);
-    let healed_ms = phase("healed", 0);
-    let converge_within_ms = phase("converge_within", CONVERGE_WITHIN_DEFAULT_MS);
+    let warmup_ms = fields.number("warmup", reader);
+    let healed_ms = fields.number("healed", reader);
+    let converge_within_ms = fields.number("converge_within", reader);
     let faults_node = if faults.is_some() { fields.need("faults", reader) } else { fields.get("faults") };
-    let faults_ms = match faults_node {
-        Some(node) => reader.duration_ms(node, "faults", 0..=DURATION_MAX_MS),
-        None if faults.is_some() => None,
-        None => Some(0),
-    };
+    let faults_ms = if faults.is_some() && faults_node.is_none() { None } else { fields.number("faults", reader) };
     if let (None, Some(phase), Some(1..)) = (faults, faults_node, faults_ms) {
         let diagnostic = Mistake::new(phase.place, "`phases.faults` is set, but the campaign has no faults");
         reader.note(diagnostic.help("add a `faults` section, or use `phases.warmup` instead of `phases.faults`"));

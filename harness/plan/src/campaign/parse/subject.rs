@@ -8,10 +8,10 @@ use hearsay_core::{ClusterConfig, NodeId};
 use hearsay_workloads::{Expectation, WorkloadSpec};
 
 use super::subject_settings::read_role_sizes;
-use super::with_help;
 use crate::bounds::PROCESSES_MAX;
 use crate::campaign::keys::cluster::SUBJECT_CLUSTER_KEYS;
 use crate::campaign::types::FaultSchedule;
+use crate::diagnostic::Diagnostic;
 use crate::subject::{self, Subject};
 use hearsay_faults::reading::{Fields, Mistake, Node, Reader, Value, join};
 use hearsay_faults::{FaultKind, Variant};
@@ -22,7 +22,7 @@ pub(super) fn read_subject(node: &Node, directory: &Path, reader: &mut Reader) -
     match subject::load(name, directory) {
         Ok(subject) => Some(subject),
         Err(error) => {
-            reader.note(with_help(node.place, &error.to_string()));
+            reader.note(Diagnostic::from_released(&error.to_string()).at(node.place));
             None
         }
     }
@@ -50,7 +50,7 @@ pub(super) fn read_subject_cluster(
 
     let nodes: u16 = match given("nodes") {
         Some(node) => {
-            let nodes = reader.number(node, "nodes", 1..=PROCESSES_MAX.into())?;
+            let nodes = cluster.as_ref()?.number("nodes", reader)?;
             if let Some(subject) =
                 subject.as_ref().filter(|subject| !subject.roles.is_empty() && subject.nodes != nodes)
             {
@@ -82,7 +82,7 @@ fn add_arguments(node: &Node, subject: &mut Subject, reader: &mut Reader) {
         subject.start_commands().into_iter().for_each(|command| command.extend(argument.clone()));
     }
     subject.conceal_password();
-    subject.problems().into_iter().for_each(|problem| reader.note(with_help(node.place, &problem)));
+    subject.problems().into_iter().for_each(|problem| reader.note(Diagnostic::from_released(&problem).at(node.place)));
 }
 
 /// Returns the default expectations of a subject, which are its guarantees for this workload at the

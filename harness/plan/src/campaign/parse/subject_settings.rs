@@ -4,8 +4,8 @@
 use hearsay_faults::reading::{Mistake, Node, Place, Reader, Value, join};
 use hearsay_workloads::{Level, WorkloadSpec};
 
-use super::with_help;
 use crate::bounds::PROCESSES_MAX;
+use crate::diagnostic::Diagnostic;
 use crate::subject::{Direction, Subject};
 
 /// Sets the subject's parameters. `text` is the campaign file.
@@ -42,7 +42,7 @@ pub(super) fn read_parameters(node: &Node, text: &str, subject: Option<&mut Subj
     }
 
     subject.conceal_password();
-    subject.problems().into_iter().for_each(|problem| reader.note(with_help(node.place, &problem)));
+    subject.problems().into_iter().for_each(|problem| reader.note(Diagnostic::from_released(&problem).at(node.place)));
 }
 
 /// Returns a number or a boolean as the file spells it, so that a version such as `1.10` does not

@@ -3,22 +3,20 @@
 
 use std::collections::BTreeMap;
 
-use hearsay_core::{ClusterConfig, Hints, ReadRepair, Reconciliation, Value};
+use hearsay_core::{ClusterConfig, ReadRepair};
 use hearsay_workloads::{Expectation, LEVELS_ALLOWED, Level, OPERATIONS_MAX, WRITE_LEVELS_ALLOWED, WorkloadSpec};
+use serde::de::DeserializeOwned;
 
 use super::faults::read_faults;
-use crate::bounds::NODES_MAX;
 use crate::campaign::keys::SWARM_KEYS;
 use crate::campaign::keys::cluster::YEAR_MS;
 use crate::campaign::types::{Phases, Swarm};
 use crate::subject::Subject;
 use hearsay_faults::kind::read_variants;
-use hearsay_faults::reading::{DURATION_MAX_MS, Fields, Mistake, Node, Place, Reader};
+use hearsay_faults::reading::{Fields, Mistake, Node, Place, Reader};
 
 /// The checkers that hold only with blocking read repair.
 const NEEDS_BLOCKING: [&str; 2] = ["monotonic-quorum-reads", "linearizable"];
-const READ_REPAIRS: &str = "blocking, async, none";
-const RECONCILIATIONS: &str = "merkle, rateless";
 /// The keys that change the cluster's guarantees. They cannot vary if the campaign has explicit
 /// expectations, which were written for one configuration.
 const KEYS_AFFECTING_GUARANTEES: [&str; 5] = ["read_level", "write_level", "hints", "sloppy", "tombstone_grace"];
@@ -46,39 +44,29 @@ pub(super) fn read_swarm(
     let errors_before = reader.mistakes.len();
     let fields = reader.section(node, "swarm", SWARM_KEYS)?;
     let swarm = Swarm {
-        nodes: read_range(&fields, "nodes", NODES_MAX.into(), reader),
-        replication: read_range(&fields, "replication", ClusterConfig::REPLICATION_MAX.into(), reader),
-        vnodes: read_range(&fields, "vnodes", ClusterConfig::VNODES_MAX.into(), reader),
-        read_repair: fields.get("read_repair").and_then(|node| read_repairs(node, context, reader)).unwrap_or_default(),
-        merkle_interval: fields
-            .get("merkle_interval")
-            .and_then(|node| reader.span(node, "merkle_interval", 10..=DURATION_MAX_MS)),
-        keys: read_range(&fields, "keys", 1_000_000, reader),
-        clients: read_range(&fields, "clients", 10_000, reader),
-        rate_per_s: read_range(&fields, "rate", 1_000_000, reader),
-        key_life: fields.get("key_life").and_then(|node| reader.span(node, "key_life", 100..=DURATION_MAX_MS)),
+        nodes: fields.range("nodes", reader),
+        replication: fields.range("replication", reader),
+        vnodes: fields.range("vnodes", reader),
+        read_repair: read_repairs(&fields, context, reader).unwrap_or_default(),
+        merkle_interval: fields.span("merkle_interval", reader),
+        keys: fields.range("keys", reader),
+        clients: fields.range("clients", reader),
+        rate_per_s: fields.range("rate", reader),
+        key_life: fields.span("key_life", reader),
         keeps_mix: read_is_fixed(&fields, "mix", reader).unwrap_or_default(),
         keeps_faults: read_is_fixed(&fields, "faults", reader).unwrap_or_default(),
         read_levels: read_levels(&fields, "read_level", reader),
         write_levels: read_levels(&fields, "write_level", reader),
-        hints: read_list(&fields, "hints", "none, coordinator", reader, |node, reader| {
-            reader.word(node, "hints", "none, coordinator", |word| match word {
-                "none" => Some(Hints::None),
-                "coordinator" => Some(Hints::Coordinator),
-                _ => None,
-            })
-        }),
+        hints: read_words(&fields, "hints", reader),
         sloppy: read_list(&fields, "sloppy", "true, false", reader, |node, reader| reader.flag(node, "sloppy")),
-        value_bytes: read_range(&fields, "value_bytes", Value::LENGTH_MAX as u64, reader),
+        value_bytes: fields.range("value_bytes", reader),
         tombstone_grace: fields
             .get("tombstone_grace")
             .and_then(|node| reader.span(node, "tombstone_grace", context.cluster.request_timeout_ms..=YEAR_MS)),
-        merkle_depth: fields
-            .get("merkle_depth")
-            .and_then(|node| reader.range(node, "merkle_depth", 0..=ClusterConfig::MERKLE_DEPTH_MAX.into())),
-        requests_max: read_range(&fields, "requests_max", 1_000_000, reader),
-        hints_bytes: read_range(&fields, "hints_bytes", ClusterConfig::HINTS_BYTES_MAX, reader),
-        reconciliation: read_list(&fields, "reconciliation", RECONCILIATIONS, reader, read_reconciliation),
+        merkle_depth: fields.range("merkle_depth", reader),
+        requests_max: fields.range("requests_max", reader),
+        hints_bytes: fields.range("hints_bytes", reader),
+        reconciliation: read_words(&fields, "reconciliation", reader),
     };
 
     for node in KEYS_AFFECTING_GUARANTEES.iter().filter_map(|key| fields.get(key)).filter(|_| !context.by_promise) {
@@ -131,13 +119,8 @@ fn read_list<T: PartialEq>(
     read_variants(items, reader, read).unwrap_or_default()
 }
 
-/// Reads a value of `reconciliation`, under `cluster` or under `swarm`.
-pub(super) fn read_reconciliation(node: &Node, reader: &mut Reader) -> Option<Reconciliation> {
-    reader.word(node, "reconciliation", RECONCILIATIONS, |word| match word {
-        "merkle" => Some(Reconciliation::Merkle),
-        "rateless" => Some(Reconciliation::Rateless),
-        _ => None,
-    })
+fn read_words<T: DeserializeOwned + PartialEq>(fields: &Fields<'_>, key: &'static str, reader: &mut Reader) -> Vec<T> {
+    read_list(fields, key, &fields.words(key).join(", "), reader, |node, reader| fields.word_in(node, key, reader))
 }
 
 fn read_levels(fields: &Fields<'_>, key: &'static str, reader: &mut Reader) -> Vec<Level> {
@@ -157,24 +140,13 @@ fn read_is_fixed(fields: &Fields<'_>, key: &str, reader: &mut Reader) -> Option<
     })
 }
 
-fn read_range<T>(fields: &Fields<'_>, key: &'static str, upper: u64, reader: &mut Reader) -> Option<(T, T)>
-where
-    T: TryFrom<u64> + Copy + PartialOrd,
-{
-    fields.get(key).and_then(|node| reader.range(node, key, 1..=upper))
-}
-
-fn read_repairs(node: &Node, context: &SwarmContext<'_>, reader: &mut Reader) -> Option<Vec<ReadRepair>> {
-    let items = reader.one_or_more(node, "read_repair", READ_REPAIRS)?;
+fn read_repairs(fields: &Fields<'_>, context: &SwarmContext<'_>, reader: &mut Reader) -> Option<Vec<ReadRepair>> {
+    let items =
+        reader.one_or_more(fields.get("read_repair")?, "read_repair", &fields.words("read_repair").join(", "))?;
     let is_fixed = |checker: &&str| !context.by_promise && context.expect.get(*checker) == Some(&Expectation::Holds);
     let needs = NEEDS_BLOCKING.into_iter().find(is_fixed);
     read_variants(items, reader, |item, reader| {
-        let repair = reader.word(item, "read_repair", READ_REPAIRS, |word| match word {
-            "blocking" => Some(ReadRepair::Blocking),
-            "async" => Some(ReadRepair::Async),
-            "none" => Some(ReadRepair::None),
-            _ => None,
-        })?;
+        let repair = fields.word_in(item, "read_repair", reader)?;
         if let Some(checker) = needs.filter(|_| repair != ReadRepair::Blocking) {
             let message = format!("`{checker}` is expected to hold, but only blocking read repair guarantees it");
             let mistake = Mistake::new(item.place, message).allowed("blocking");

@@ -2,7 +2,7 @@
 
 use std::path::Path;
 
-use hearsay_core::{ClusterConfig, Value};
+use hearsay_core::ClusterConfig;
 use hearsay_workloads::{
     CounterSpec, DataSpec, DataType, Hot, KeyChoice, LEVELS_ALLOWED, Level, MaelstromSpec, MaelstromWorkload, Mix,
     RegisterSpec, ScanSpec, SetSpec, WRITE_LEVELS_ALLOWED, WorkloadSpec,
@@ -10,16 +10,10 @@ use hearsay_workloads::{
 
 use super::custom::read_custom_workload;
 use super::gossip::{read_membership_workload, read_publish_workload};
-use super::workload_settings::{given_or_default, read_settings};
+use super::workload_settings::read_settings;
 use crate::campaign::keys::workload::{HOT_KEYS, WORKLOAD_KEYS, keys_of_workload};
 use hearsay_faults::key_docs;
 use hearsay_faults::reading::{DURATION_MAX_MS, Fields, KeySpec, Mistake, Node, Place, Reader, Shape};
-
-const OVERDUE_SKIP_DEFAULT_MS: u64 = 1_000;
-const GROUPS_DEFAULT: u32 = 5;
-const SCAN_LIMIT_DEFAULT: u32 = 20;
-/// The maximum number of rows that a node returns for one scan.
-const SCAN_ROWS_MAX: u64 = 1_000;
 
 /// A workload and the position of its `rate` in the file.
 pub(super) struct ParsedWorkload {
@@ -110,14 +104,8 @@ fn read_maelstrom(fields: &Fields<'_>, load: &RegisterSpec, reader: &mut Reader)
 }
 
 fn read_scan(load: RegisterSpec, mix: Weights, fields: &Fields<'_>, reader: &mut Reader) -> Option<ScanSpec> {
-    let groups = match fields.get("groups") {
-        Some(node) => reader.number(node, "groups", 1..=1_000_000),
-        None => Some(GROUPS_DEFAULT),
-    };
-    let limit_max = match fields.get("limit") {
-        Some(node) => reader.number(node, "limit", 1..=SCAN_ROWS_MAX),
-        None => Some(SCAN_LIMIT_DEFAULT),
-    };
+    let groups = fields.number("groups", reader);
+    let limit_max = fields.number("limit", reader);
     Some(ScanSpec { load, scans_percent: percentage_of(mix.scan, mix.read), groups: groups?, limit_max: limit_max? })
 }
 
@@ -138,16 +126,12 @@ pub(super) fn read_load(
     let table = keys_of_workload(workload);
     let key = |name: &str| table.iter().find(|key| key.name == name);
     let given = |name: &str| key(name).and_then(|key| fields.get(key.name));
-    let value = |name: &str, reader: &mut Reader| given_or_default(key(name)?, fields, reader);
 
-    let keys = match key("keys") {
-        None => Some(1),
-        Some(_) => value("keys", reader).and_then(|node| reader.number(&node, "keys", 1..=1_000_000)),
-    };
-    let clients = value("clients", reader).and_then(|node| reader.number(&node, "clients", 1..=10_000));
-    let rate_per_s = value("rate", reader).and_then(|node| reader.number(&node, "rate", 1..=1_000_000));
+    let keys = if fields.knows("keys") { fields.number("keys", reader) } else { Some(1) };
+    let clients = fields.number("clients", reader);
+    let rate_per_s = fields.number("rate", reader);
     let mix_names = DataType::named(workload).map_or(["read", "write", "delete"], |data| data.definition().mix_names);
-    let mix = match key("mix").zip(value("mix", reader)) {
+    let mix = match key("mix").and_then(|key| Some((key, fields.value("mix", reader)?))) {
         Some((key, node)) => read_mix(&node, nested_keys(key), mix_names, reader),
         None if mix_names[0].is_empty() => Some(Weights { write: 1, ..Weights::default() }),
         None => Some(Weights { read: 1, ..Weights::default() }),
@@ -164,38 +148,19 @@ pub(super) fn read_load(
     };
     let read_level = read_level(fields, "read_level", cluster, reader);
     let write_level = self::read_level(fields, "write_level", cluster, reader);
-    let sticky_clients = match fields.get("sticky") {
-        Some(node) => reader.number(node, "sticky", 0..=clients.map_or(10_000, u64::from)),
-        None => Some(0),
-    };
-    let key_choice = match value("key_choice", reader) {
-        Some(node) => reader.word(&node, "key_choice", "uniform, zipf", |word| match word {
-            "uniform" => Some(KeyChoice::Uniform),
-            "zipf" => Some(KeyChoice::Zipf),
-            _ => None,
-        }),
-        None => Some(KeyChoice::Uniform),
-    };
-    let key_life_ms = match given("key_life") {
-        Some(node) => reader.duration_ms(node, "key_life", 100..=DURATION_MAX_MS),
-        None => Some(0),
-    };
-    let client_timeout_ms = match fields.get("client_timeout") {
-        Some(node) => reader.duration_ms(node, "client_timeout", 1..=DURATION_MAX_MS),
-        None => Some(cluster.map_or(0, |cluster| (2 * cluster.request_timeout_ms).min(DURATION_MAX_MS))),
-    };
-    let overdue_skip_ms = match fields.get("overdue_skip") {
-        Some(node) => reader.duration_ms(node, "overdue_skip", 1..=DURATION_MAX_MS),
-        None => Some(OVERDUE_SKIP_DEFAULT_MS),
-    };
+    let sticky_clients = fields.number_up_to("sticky", clients.map(u64::from), reader);
+    let key_choice =
+        if fields.knows("key_choice") { fields.word("key_choice", reader) } else { Some(KeyChoice::Uniform) };
+    let key_life_ms = fields.number_or("key_life", 0, reader);
+
+    let timeout_default_ms = cluster.map_or(0, |cluster| (2 * cluster.request_timeout_ms).min(DURATION_MAX_MS));
+    let client_timeout_ms = fields.number_or("client_timeout", timeout_default_ms, reader);
+    let overdue_skip_ms = fields.number("overdue_skip", reader);
     let hot = match given("hot") {
         Some(node) => read_hot(node, keys, reader).map(Some),
         None => Some(None),
     };
-    let value_bytes = match given("value_bytes") {
-        Some(node) => reader.number(node, "value_bytes", 1..=Value::LENGTH_MAX as u64),
-        None => Some(0),
-    };
+    let value_bytes = fields.number_or("value_bytes", 0, reader);
     let settings = read_settings(table, fields, is_subject, reader);
 
     let rate_place = given("rate").map_or(place, |node| node.place);
@@ -250,9 +215,8 @@ fn read_primaries(
 
 fn read_hot(node: &Node, keys: Option<u32>, reader: &mut Reader) -> Option<Hot> {
     let fields = reader.section(node, "hot", HOT_KEYS)?;
-    let hot =
-        fields.need("keys", reader).and_then(|node| reader.number(node, "keys", 1..=keys.map_or(1_000_000, u64::from)));
-    let share = fields.need("share", reader).and_then(|node| reader.number(node, "share", 1..=100));
+    let hot = fields.number_up_to("keys", keys.map(u64::from), reader);
+    let share = fields.number("share", reader);
     Some(Hot { keys: hot?, share_percent: share? })
 }
 
@@ -285,7 +249,7 @@ fn read_mix(node: &Node, keys: &[KeySpec], [read, write, delete]: [&str; 3], rea
             "scan" => &mut mix.scan,
             other => unreachable!("the mix has a key {other}, but no weight"),
         };
-        match reader.number(node, key, 0..=1_000_000) {
+        match reader.number(node, key, fields.bounds(key)) {
             Some(number) => *weight = number,
             None => all_read = false,
         }
