@@ -33,17 +33,13 @@ fn assert_same_run(one: &Value, other: &Value, context: &dyn std::fmt::Debug) {
     }
 }
 
-/// Writes a shortened `stale-reads` campaign with a fifth of the operations to `directory`, and
-/// returns its path. `expected` is the expectation for `monotonic-reads`.
-fn short_stale_reads(directory: &Path, expected: &str) -> String {
-    let shipped = hearsay_workloads::campaign("stale-reads").expect("it ships");
-    let short =
-        shipped.replace("warmup: 2s\n  faults: 18s\n  healed: 3s", "warmup: 500ms\n  faults: 11s\n  healed: 500ms");
-    assert_ne!(short, shipped);
-    let short = short.replace("rate: 500", "rate: 200");
-    let path = directory.join(format!("{expected}.yaml"));
-    fs::write(&path, short.replace("monotonic-reads: violated", &format!("monotonic-reads: {expected}"))).unwrap();
-    path.to_str().unwrap().to_owned()
+/// Runs `stale-reads` with a fifth of its operations. `expected` is the expectation for `monotonic-reads`.
+fn short_stale_reads(store: &Path, expected: &str, arguments: &[&str]) -> (i32, Value) {
+    let expectation = format!("expect.monotonic-reads={expected}");
+    let settings =
+        ["phases.warmup=500ms", "phases.faults=11s", "phases.healed=500ms", "workload.register.rate=200", &expectation];
+    let settings = settings.map(|setting| ["--set", setting]);
+    hearsay(store, &[&["stale-reads"], settings.as_flattened(), arguments].concat())
 }
 
 fn directory(report: &Value) -> PathBuf {
@@ -77,18 +73,16 @@ fn a_seed_gives_the_same_run_in_every_process_and_its_plan_replays_it() {
 #[test]
 fn many_seeds_give_the_same_hash_at_any_parallelism_and_only_failures_are_stored() {
     let store = tempfile::tempdir().unwrap();
-    let campaigns = tempfile::tempdir().unwrap();
-    let lenient = short_stale_reads(campaigns.path(), "violated");
-    let many = |jobs: &str| hearsay(store.path(), &[&lenient, "--seed", "1", "--seeds", "4", "--jobs", jobs]);
+    let many =
+        |jobs: &str| short_stale_reads(store.path(), "violated", &["--seed", "1", "--seeds", "4", "--jobs", jobs]);
     let ((code, one), (_, two)) = (many("1"), many("2"));
     assert_eq!((code, &one["runs"], &one["by_outcome"]["as-expected"]), (0, &4.into(), &4.into()), "{one}");
     assert_eq!(one["hash_of_all"], two["hash_of_all"]);
     assert_eq!(fs::read_dir(store.path()).unwrap().count(), 0, "what is as expected is not kept");
 
     // This campaign forbids the stale reads that occur, so every run fails.
-    let campaign = short_stale_reads(campaigns.path(), "holds");
-    let arguments = [&campaign, "--seed", "1", "--seeds", "50", "--jobs", "1", "--stop-after", "2"];
-    let (code, stopped) = hearsay(store.path(), &arguments);
+    let arguments = ["--seed", "1", "--seeds", "50", "--jobs", "1", "--stop-after", "2"];
+    let (code, stopped) = short_stale_reads(store.path(), "holds", &arguments);
     assert_eq!((code, &stopped["exit_code"]), (1, &1.into()), "{stopped}");
     let runs = stopped["runs"].as_u64().unwrap();
     assert!((2..10).contains(&runs), "{runs} runs although two were enough");
@@ -98,8 +92,8 @@ fn many_seeds_give_the_same_hash_at_any_parallelism_and_only_failures_are_stored
     assert!(stopped["stopped"].as_str().unwrap().contains("had an unexpected result"), "{stopped}");
 
     let until = |rule: &[&str]| {
-        let seeds = [&campaign, "--seed", "1", "--seeds", "50", "--jobs", "1"];
-        hearsay(store.path(), &[&seeds[..], rule].concat()).1
+        let seeds = ["--seed", "1", "--seeds", "50", "--jobs", "1"];
+        short_stale_reads(store.path(), "holds", &[&seeds[..], rule].concat()).1
     };
     let awaited = until(&["--stop-on", "stale-read"]);
     assert!(awaited["stopped"].as_str().unwrap().ends_with("found stale-read"), "{awaited}");
@@ -130,9 +124,9 @@ fn the_first_event_that_differs_between_two_processes_is_shown() {
     let path = |name: &str| store.path().join(name).to_str().unwrap().to_owned();
     let (original, again, other) = (path("whole"), path("again"), path("other"));
     let run = |arguments: &[&str]| hearsay(store.path(), arguments).1;
-    let campaign = short_stale_reads(store.path(), "violated");
-    let first = run(&[&campaign, "--seed", "7", "--events", &original]);
-    run(&[&campaign, "--seed", "7", "--events", &again]);
+    let record = |events: &str| short_stale_reads(store.path(), "violated", &["--seed", "7", "--events", events]).1;
+    let first = record(&original);
+    record(&again);
     // Change the plan only in the key of one read in the fourth second.
     let plan = fs::read_to_string(directory(&first).join("plan.yaml")).unwrap();
     let in_fourth_second = |line: &&str| {

@@ -1,5 +1,5 @@
-//! Tests that the checkers stay near-linear on large histories, where a quadratic step would take
-//! minutes. The benchmarks measure the actual times.
+//! Tests that the checkers decide large histories. Only searches count their steps, so the benchmarks
+//! measure the cost of the other algorithms.
 
 use hearsay_checkers::{
     Case, CheckOptions, Event, EventType, FinalEntry, FinalState, Function, History, Judgement, Operation, ProcessId,
@@ -69,7 +69,7 @@ fn events(operations: u64, keys: u64, clients: u64, deletes: bool) -> (Vec<Event
     (events, registers)
 }
 
-fn stays_near_linear(operations: u64, keys: u64, clients: u64, deletes: bool) {
+fn is_decided_within_a_linear_budget(operations: u64, keys: u64, clients: u64, deletes: bool) {
     let (events, registers) = events(operations, keys, clients, deletes);
     let mut text = Vec::new();
     events.iter().for_each(|event| event.write_json_line(&mut text));
@@ -96,8 +96,13 @@ fn stays_near_linear(operations: u64, keys: u64, clients: u64, deletes: bool) {
     };
     let mut case = Case { history, final_state: Some(final_state), ..Case::default() };
 
+    // A search that exceeds these budgets returns `unknown`.
+    let mut linear = CheckOptions::default();
+    linear.budget.steps_max = 100 * operations;
+    linear.budget.memory_bytes_max = 1_000 * operations;
+
     for checker in checkers() {
-        let verdict = (checker.check)(&case, &CheckOptions::default());
+        let verdict = (checker.check)(&case, &linear);
         // Models for which this history has no evidence are unknown.
         let known: &[Judgement] =
             if HOLD.contains(&checker.name) { &[Judgement::Holds] } else { &[Judgement::Holds, Judgement::Unknown] };
@@ -150,17 +155,17 @@ const HOLD: &[&str] = &[
 
 #[test]
 fn one_key() {
-    stays_near_linear(soak::seeds(100_000), 1, 5, false);
+    is_decided_within_a_linear_budget(soak::seeds(100_000), 1, 5, false);
 }
 
 #[test]
 fn one_key_with_deletes() {
-    stays_near_linear(soak::seeds(100_000), 1, 5, true);
+    is_decided_within_a_linear_budget(soak::seeds(100_000), 1, 5, true);
 }
 
 #[test]
 fn a_hundred_keys() {
-    stays_near_linear(soak::seeds(200_000), 100, 20, false);
+    is_decided_within_a_linear_budget(soak::seeds(200_000), 100, 20, false);
 }
 
 /// Simulates a minute of a cluster under faults: 5% of operations time out and end their session,
