@@ -15,7 +15,7 @@ use super::convergence::Scans;
 use super::environment::Environment;
 use super::non_members::{NonMembers, all_nodes};
 use super::proof::{Neighbourhood, Statuses, missing, summary, unreached};
-use super::settled::{to_ask, to_have_ended, unsettled};
+use super::settled::{expected_exits, to_ask, unsettled};
 use hearsay_faults::{ActiveFaults, Injector, Primitives, Requirements, Rings, still_off};
 use hearsay_plan::Plan;
 
@@ -213,7 +213,7 @@ impl<'a> ClusterProbe<'a> {
         let mut missing = missing(required, &active, &self.neighbourhood, &self.brief_statuses(present).await);
         // Check that ring changes are complete, and that the nodes that left have exited.
         let rings = self.rings(to_ask(required, &active, &self.nodes)).await;
-        let mut running = to_have_ended(required);
+        let mut running = expected_exits(required);
         running.retain(|node| self.primitives.runs(*node));
         missing.extend(unsettled(required, &active, &rings, &running));
         // Check that no wall clock is still skewed.

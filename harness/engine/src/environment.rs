@@ -10,10 +10,10 @@ use hearsay_checkers::{Case, FinalState};
 use hearsay_core::NodeId;
 
 use super::metrics::Sample;
-use super::{FaultLine, Undone};
+use super::{FaultLine, UnstartedOperations};
 use crate::gossip::{Observation, Reply, Topic};
 use crate::store::Observed;
-use hearsay_faults::{Done, Primitives};
+use hearsay_faults::{HarnessResult, Primitives};
 
 /// An environment whose nodes have been started.
 #[async_trait(?Send)]
@@ -49,17 +49,17 @@ pub trait Environment {
     async fn prepare_clients(&self) {}
 
     /// Starts the run's clock and begins recording the history.
-    fn begin_load(&self) -> Done<()>;
+    fn begin_load(&self) -> HarnessResult<()>;
 
     /// Runs all clients until they finish or the workload ends, and waits for their open
     /// operations. Returns the counts of operations that never started.
-    async fn clients(&self) -> Done<Undone>;
+    async fn clients(&self) -> HarnessResult<UnstartedOperations>;
 
     /// Ends the workload, so that clients start no more operations.
     fn end_load(&self);
 
     /// Reads every key through every node, or through a subset of a very large cluster.
-    async fn final_reads(&self) -> Done<()>;
+    async fn final_reads(&self) -> HarnessResult<()>;
 
     /// Asks a node of a subject for its local state. `keys` are the registers to read for
     /// [`Topic::Replicas`], and `timeout` applies to each request.
@@ -68,28 +68,28 @@ pub trait Environment {
     }
 
     /// Returns the history recorded so far. It is needed only for a subject.
-    async fn history(&self) -> Done<Case> {
+    async fn history(&self) -> HarnessResult<Case> {
         Ok(Case::default())
     }
 
     // Results, which are stored as the run proceeds.
 
     /// Appends a line to `faults.jsonl`.
-    fn keep_fault_line(&self, line: &FaultLine<'_>) -> Done<()>;
+    fn keep_fault_line(&self, line: &FaultLine<'_>) -> HarnessResult<()>;
 
     /// Appends a line to `metrics.jsonl`.
-    fn keep_sample(&self, sample: &Sample<'_>) -> Done<()>;
+    fn keep_sample(&self, sample: &Sample<'_>) -> HarnessResult<()>;
 
     /// Appends a line to `observations.jsonl`.
-    fn keep_observation(&self, _observation: &Observation) -> Done<()> {
+    fn keep_observation(&self, _observation: &Observation) -> HarnessResult<()> {
         Ok(())
     }
 
     /// Stores the phases and fault windows observed so far.
-    fn keep_observed(&self, observed: &Observed) -> Done<()>;
+    fn keep_observed(&self, observed: &Observed) -> HarnessResult<()>;
 
     /// Stores the final contents of the replicas.
-    fn keep_final_state(&self, state: &FinalState) -> Done<()>;
+    fn keep_final_state(&self, state: &FinalState) -> HarnessResult<()>;
 
     // Progress reporting.
 

@@ -57,7 +57,7 @@ pub use cluster_probe::ClusterProbe;
 pub use environment::{Environment, unless_ended};
 pub use evidence::require_evidence;
 pub use nemesis::FaultLine;
-pub use outcome::{RunOutcome, Undone, tombstones_collected};
+pub use outcome::{RunOutcome, UnstartedOperations, tombstones_collected};
 pub use run::run;
 
 /// The commit this program was built from; `unknown` outside a checkout.
@@ -65,3 +65,6 @@ pub const COMMIT: &str = env!("HEARSAY_COMMIT");
 
 #[cfg(test)]
 mod tests;
+
+/// The former name of `UnstartedOperations`.
+pub use outcome::UnstartedOperations as Undone;

@@ -34,7 +34,7 @@ use super::non_members::left_before;
 use super::timeline::{FaultStep, targets, timeline};
 use crate::RunOutcome;
 use crate::report::{FaultReport, ProblemKind};
-use hearsay_faults::{ActiveFaults, Done, Evidence, Fault, Requirements, RingChange, Step};
+use hearsay_faults::{ActiveFaults, Evidence, Fault, HarnessResult, Requirements, RingChange, Step};
 use hearsay_plan::{Plan, PlannedFault};
 
 /// The maximum time to wait for all other nodes to be ready before a disk is emptied.
@@ -142,7 +142,7 @@ impl<'a> Nemesis<'a> {
     /// # Errors
     /// Returns an error if the harness fails. Faults may then stay active until the environment
     /// shuts down.
-    pub(super) async fn run(&mut self) -> Done<()> {
+    pub(super) async fn run(&mut self) -> HarnessResult<()> {
         let environment = self.environment;
         let mut ended = false;
 
@@ -233,7 +233,7 @@ impl<'a> Nemesis<'a> {
 
     /// Injects or heals a fault while continuing to poll earlier verifications. A verification that
     /// is not polled could hold a connection that the step needs, which would deadlock the run.
-    async fn take_step(&mut self, step: FaultStep, index: usize) -> Done<()> {
+    async fn take_step(&mut self, step: FaultStep, index: usize) -> HarnessResult<()> {
         let (mut earlier, mut ended) = (std::mem::take(&mut self.verifications), Vec::new());
         let done = {
             let mut stepping = pin!(async {
@@ -256,7 +256,7 @@ impl<'a> Nemesis<'a> {
         done
     }
 
-    async fn inject(&mut self, index: usize) -> Done<()> {
+    async fn inject(&mut self, index: usize) -> HarnessResult<()> {
         let planned = &self.faults[index];
         if let Some(fault) = self.aimed_at_leader(planned).await {
             self.redirected.insert(index, fault);
@@ -395,7 +395,13 @@ impl<'a> Nemesis<'a> {
         }
     }
 
-    fn skip(&mut self, index: usize, mut report: FaultReport, reason: String, evidence: Option<&Evidence>) -> Done<()> {
+    fn skip(
+        &mut self,
+        index: usize,
+        mut report: FaultReport,
+        reason: String,
+        evidence: Option<&Evidence>,
+    ) -> HarnessResult<()> {
         report.left_out = true;
         let comma = if evidence.is_some() { "," } else { ":" };
         report.bit_evidence = format!("skipped{comma} {reason}");
@@ -405,7 +411,7 @@ impl<'a> Nemesis<'a> {
         Ok(())
     }
 
-    async fn heal(&mut self, index: usize) -> Done<()> {
+    async fn heal(&mut self, index: usize) -> HarnessResult<()> {
         let Some(injected) = self.injected.remove(&index) else { return Ok(()) };
         let (id, fault) = (&self.faults[index].id, &self.fault(index).clone());
         let mut evidence = self.probe.injector.heal(self.environment.primitives(), id).await?;
@@ -538,7 +544,13 @@ impl<'a> Nemesis<'a> {
         self.reports.insert(index, report);
     }
 
-    fn log_step(&self, report: &FaultReport, step: &str, evidence: Option<&Evidence>, text: Option<&str>) -> Done<()> {
+    fn log_step(
+        &self,
+        report: &FaultReport,
+        step: &str,
+        evidence: Option<&Evidence>,
+        text: Option<&str>,
+    ) -> HarnessResult<()> {
         let time = self.environment.primitives().now();
         let line = FaultLine { time, fault: &report.id, name: &report.name, step, evidence, text };
         self.environment.keep_fault_line(&line)

@@ -12,7 +12,7 @@ use futures::future::{Either, join_all, select, try_join, try_join_all};
 use hearsay_checkers::gossip::{CONVERGENCE, Changes, Node, State, broadcast, membership, replicas};
 use hearsay_core::metadata::MemberState;
 use hearsay_core::{ClientRequest, ClientResponse, NodeId};
-use hearsay_faults::{Done, Endpoint, Primitives};
+use hearsay_faults::{Endpoint, HarnessResult, Primitives};
 use hearsay_plan::Plan;
 use hearsay_workloads::{Action, WorkloadSpec};
 
@@ -66,14 +66,14 @@ impl<'a> Observer<'a> {
         self.environment.primitives()
     }
 
-    fn record(&self, observation: &Observation) -> Done<()> {
+    fn record(&self, observation: &Observation) -> HarnessResult<()> {
         self.state.borrow_mut().apply(&observation.for_checkers());
         self.environment.keep_observation(observation)
     }
 
     /// Polls the nodes until `work` is complete, and returns its result. A failure to store an
     /// observation ends only the polls, so that `work` still heals its faults.
-    pub(crate) async fn during<T>(&self, work: impl Future<Output = T>) -> (T, Done<()>) {
+    pub(crate) async fn during<T>(&self, work: impl Future<Output = T>) -> (T, HarnessResult<()>) {
         let polls = try_join_all(polled_nodes(self.plan).into_iter().map(|node| self.keep_polling(node)));
         match select(pin!(work), pin!(try_join(self.track_faults(), polls))).await {
             Either::Left((result, _)) => (result, self.record_faults()),
@@ -85,7 +85,7 @@ impl<'a> Observer<'a> {
     ///
     /// The faults are injected by the task that polls this future, so each of their steps is
     /// followed by a poll. A timer could miss a short fault.
-    async fn track_faults(&self) -> Done<Infallible> {
+    async fn track_faults(&self) -> HarnessResult<Infallible> {
         poll_fn(|_| match self.record_faults() {
             Ok(()) => Poll::Pending,
             Err(error) => Poll::Ready(Err(error)),
@@ -93,7 +93,7 @@ impl<'a> Observer<'a> {
         .await
     }
 
-    fn record_faults(&self) -> Done<()> {
+    fn record_faults(&self) -> HarnessResult<()> {
         let (active, ids) = (self.probe.injector.active(), self.probe.injector.in_force());
         let mut planned = self.plan.faults.iter().filter(|planned| ids.contains(&planned.id));
         let between_nodes = |pair: &(Endpoint, Endpoint)| match *pair {
@@ -116,7 +116,7 @@ impl<'a> Observer<'a> {
 
     /// Polls one node whenever it is up. Each node has its own loop, so that a node that does not
     /// answer delays no other.
-    async fn keep_polling(&self, node: NodeId) -> Done<Infallible> {
+    async fn keep_polling(&self, node: NodeId) -> HarnessResult<Infallible> {
         let timeout = Duration::from_millis(self.plan.workload.client_timeout_ms());
         loop {
             let began = self.primitives().now();
@@ -130,7 +130,7 @@ impl<'a> Observer<'a> {
 
     /// Polls a node once and returns whether it answered. Only the registers that the plan changes
     /// until `horizon` are read.
-    async fn poll(&self, node: NodeId, timeout: Duration, horizon: u64) -> Done<bool> {
+    async fn poll(&self, node: NodeId, timeout: Duration, horizon: u64) -> HarnessResult<bool> {
         let asked = self.primitives().now();
         let reply = if self.primitives().nodes_tell() {
             self.view_of_own_node(node).await.map_or_else(Reply::Silent, Reply::Items)
@@ -176,7 +176,7 @@ impl<'a> Observer<'a> {
     }
 
     /// Polls all nodes in rounds until they agree, or until a round has begun after the deadline.
-    pub(crate) async fn await_agreement(&self) -> Done<()> {
+    pub(crate) async fn await_agreement(&self) -> HarnessResult<()> {
         let began = self.primitives().now();
         let deadline = self.plan.phases.converge_within_ms * NS_PER_MS;
         self.environment.phase("waiting for the nodes to agree", Some(Duration::from_nanos(deadline)));
@@ -194,7 +194,7 @@ impl<'a> Observer<'a> {
             let round = self.primitives().now();
             let extension = self.environment.extension(began, deadline);
             let answers = join_all(nodes.iter().map(|node| self.poll(*node, timeout, u64::MAX))).await;
-            let all_answered = !answers.into_iter().collect::<Done<Vec<bool>>>()?.contains(&false);
+            let all_answered = !answers.into_iter().collect::<HarnessResult<Vec<bool>>>()?.contains(&false);
             let agree = all_answered && self.agree(&changes);
 
             // The nodes are not polled at the same instant, and an indeterminate write may still be

@@ -20,7 +20,7 @@ pub struct RunOutcome {
     /// The verdict on forbidden log lines, if the environment checked the logs.
     pub log_verdict: Option<Verdict>,
     /// The planned operations that never started.
-    pub undone: Undone,
+    pub undone: UnstartedOperations,
     /// The problems that occurred.
     pub problems: Vec<Problem>,
     /// The final contents of the replicas, or `None` if they were not collected.
@@ -42,7 +42,7 @@ pub struct RunOutcome {
 
 /// The counts of planned operations that never started.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub struct Undone {
+pub struct UnstartedOperations {
     /// Operations that were skipped because they were overdue.
     pub skipped: u64,
     /// Operations that were still waiting when the workload ended.

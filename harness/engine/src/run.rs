@@ -4,7 +4,7 @@
 //! partial history is checked. The environment starts and stops the nodes, and [`super::judge`]
 //! checks the results.
 //!
-//! [`Done<T>`] is `Result<T, HarnessError>`: its error is a failure of the harness, not of the
+//! [`HarnessResult<T>`] is `Result<T, HarnessError>`: its error is a failure of the harness, not of the
 //! system under test. The run calls these methods of the [`Environment`] and its primitives:
 //!
 //! - `ready_within` returns the startup timeout, and `look_interval` returns the polling interval.
@@ -35,7 +35,7 @@ use super::observer::Observer;
 use super::outcome::{RunOutcome, phases_until, tombstones_collected};
 use super::pending::{LastPoll, pending};
 use crate::report::ProblemKind;
-use hearsay_faults::{Done, HarnessError};
+use hearsay_faults::{HarnessError, HarnessResult};
 use hearsay_plan::Plan;
 
 /// The maximum time to wait for the cluster to recover after all faults are healed. A subject
@@ -92,7 +92,7 @@ struct Run<'a> {
 
 impl Run<'_> {
     /// Starts the workload and runs all phases, while sampling the nodes' counters.
-    async fn execute(&self, outcome: &mut RunOutcome) -> Done<()> {
+    async fn execute(&self, outcome: &mut RunOutcome) -> HarnessResult<()> {
         self.environment.begin_load()?;
         match select(pin!(self.run_phases(outcome)), pin!(self.sample_counters())).await {
             Either::Left((result, _)) => result,
@@ -102,7 +102,7 @@ impl Run<'_> {
 
     /// Runs the faults and the clients concurrently, waits for convergence and performs the final
     /// reads. The nemesis injects and heals the faults.
-    async fn run_phases(&self, outcome: &mut RunOutcome) -> Done<()> {
+    async fn run_phases(&self, outcome: &mut RunOutcome) -> HarnessResult<()> {
         let mut nemesis = Nemesis::new(self.plan, self.environment, self.probe);
         let observer = Observer::new(self.plan, self.environment, self.probe);
         let load = join3(self.execute_faults(&mut nemesis), self.environment.clients(), self.announce_phases());
@@ -161,7 +161,7 @@ impl Run<'_> {
 
     /// Executes the faults and verifies that the cluster recovers. Returns the time of recovery,
     /// `None` if the run ended early, or the unmet requirements.
-    async fn execute_faults(&self, nemesis: &mut Nemesis<'_>) -> Done<Result<Option<u64>, String>> {
+    async fn execute_faults(&self, nemesis: &mut Nemesis<'_>) -> HarnessResult<Result<Option<u64>, String>> {
         nemesis.run().await?;
         let recovery = async {
             let faults_end = self.plan.phases.faults_until_ms() * NS_PER_MS;

@@ -18,12 +18,12 @@ pub fn to_ask(required: &Requirements, active: &ActiveFaults, members: &BTreeSet
 }
 
 /// Returns the nodes that must have left the cluster and exited.
-pub fn to_have_ended(required: &Requirements) -> Vec<NodeId> {
+pub fn expected_exits(required: &Requirements) -> Vec<NodeId> {
     required.phases.iter().filter(|(_, phase)| **phase == Phase::Left).map(|(node, _)| *node).collect()
 }
 
 /// Returns a message for each unmet requirement on the ring. `running` lists the nodes from
-/// [`to_have_ended`] that are still running.
+/// [`expected_exits`] that are still running.
 pub fn unsettled(required: &Requirements, active: &ActiveFaults, rings: &Rings, running: &[NodeId]) -> Vec<String> {
     let mut missing = Vec::new();
     for (node, phase) in &required.phases {
@@ -75,6 +75,9 @@ pub fn unsettled(required: &Requirements, active: &ActiveFaults, rings: &Rings, 
     }
     missing
 }
+
+/// The former name of `expected_exits`.
+pub use self::expected_exits as to_have_ended;
 
 #[cfg(test)]
 mod tests {
@@ -142,7 +145,7 @@ mod tests {
     #[test]
     fn a_retired_node_must_exit() {
         let required = Requirements { phases: phases_after(RingChange::Retire(n(1))), ..Requirements::default() };
-        assert_eq!(to_have_ended(&required), [n(1)]);
+        assert_eq!(expected_exits(&required), [n(1)]);
         let rings: Rings = [ring(2, 5, &[(1, Phase::Left), (2, Phase::Normal)])].into();
         let away = ActiveFaults { absent: [n(1)].into(), ..ActiveFaults::default() };
         assert_eq!(unsettled(&required, &away, &rings, &[n(1)]), ["n1 has not exited"]);

@@ -49,7 +49,7 @@ impl Reading {
 
 /// Returns whether the offsets have changed from `before` by the planned skew, `elapsed_ns` after
 /// the start of the fault.
-pub fn show_the_skew(clocks: &[ClockSkew], elapsed_ns: u64, before: &Readings, now: &Readings) -> bool {
+pub fn confirm_skew(clocks: &[ClockSkew], elapsed_ns: u64, before: &Readings, now: &Readings) -> bool {
     clocks.iter().all(|clock| {
         let (Some(Ok(before)), Some(Ok(now))) = (before.get(&clock.node), now.get(&clock.node)) else { return false };
         let (moved_ns, uncertainty_ns) = now.since(*before);
@@ -68,7 +68,7 @@ fn all_exceed_error(clocks: &[ClockSkew], before: &Readings, now: &Readings) -> 
 
 /// Records the measurements taken right after the injection.
 pub fn note_made(evidence: &mut Evidence, clocks: &[ClockSkew], elapsed_ns: u64, before: &Readings, now: &Readings) {
-    let is_skewed = show_the_skew(clocks, elapsed_ns, before, now);
+    let is_skewed = confirm_skew(clocks, elapsed_ns, before, now);
     record_readings(evidence, clocks, elapsed_ns, before, now);
     if !is_skewed {
         evidence.bit = Some(false);
@@ -79,7 +79,7 @@ pub fn note_made(evidence: &mut Evidence, clocks: &[ClockSkew], elapsed_ns: u64,
 /// effect.
 pub fn note_end(evidence: &mut Evidence, clocks: &[ClockSkew], elapsed_ns: u64, before: &Readings, end: &Readings) {
     record_readings(evidence, clocks, elapsed_ns, before, end);
-    evidence.bit = Some(show_the_skew(clocks, elapsed_ns, before, end) && all_exceed_error(clocks, before, end));
+    evidence.bit = Some(confirm_skew(clocks, elapsed_ns, before, end) && all_exceed_error(clocks, before, end));
 }
 
 fn record_readings(evidence: &mut Evidence, clocks: &[ClockSkew], elapsed_ns: u64, before: &Readings, now: &Readings) {
@@ -124,6 +124,9 @@ pub fn still_off(readings: &Readings) -> Vec<String> {
 fn format_milliseconds(nanoseconds: i64) -> String {
     format!("{:.1} ms", nanoseconds as f64 / 1e6)
 }
+
+/// The former name of `confirm_skew`.
+pub use self::confirm_skew as show_the_skew;
 
 #[cfg(test)]
 mod tests {

@@ -57,3 +57,11 @@ impl RingChange {
         self.joining_node()
     }
 }
+
+impl<R: rand::Rng> crate::link::Line<R> {
+    /// The former name of [`Self::on_resume`].
+    #[deprecated(note = "use `on_resume`")]
+    pub fn goes_on(&mut self, now_ns: u64) -> u64 {
+        self.on_resume(now_ns)
+    }
+}

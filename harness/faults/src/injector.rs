@@ -10,7 +10,7 @@ use std::panic::UnwindSafe;
 
 use super::kind::FaultContext;
 use super::kinds::{Fault, State};
-use super::{ActiveFaults, Done, Evidence, HarnessError, Primitives, Step};
+use super::{ActiveFaults, Evidence, HarnessError, HarnessResult, Primitives, Step};
 
 /// The active faults of an environment. The default has none.
 #[derive(Debug, Default)]
@@ -38,7 +38,7 @@ impl Injector {
     ///
     /// # Errors
     /// Returns an error if the harness fails or the fault is already active.
-    pub async fn inject(&self, primitives: &dyn Primitives, id: &str, fault: &Fault) -> Done<Evidence> {
+    pub async fn inject(&self, primitives: &dyn Primitives, id: &str, fault: &Fault) -> HarnessResult<Evidence> {
         if self.in_force.borrow().contains_key(id) {
             return Err(HarnessError(format!("fault {id} is already active")));
         }
@@ -58,7 +58,7 @@ impl Injector {
     ///
     /// # Errors
     /// Returns an error if the harness fails or the fault is not active.
-    pub async fn heal(&self, primitives: &dyn Primitives, id: &str) -> Done<Evidence> {
+    pub async fn heal(&self, primitives: &dyn Primitives, id: &str) -> HarnessResult<Evidence> {
         let injected = self.in_force.borrow_mut().remove(id);
         let Some((fault, Some(state))) = injected else {
             return Err(HarnessError(format!("fault {id} is not active")));

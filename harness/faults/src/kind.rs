@@ -10,7 +10,8 @@ use rand::Rng;
 use rand::seq::SliceRandom;
 
 use super::{
-    ActiveFaults, Disk, Done, Evidence, Pair, Primitives, Requirements, RingChange, SIZES_ALLOWED, Size, phases_after,
+    ActiveFaults, Disk, Evidence, HarnessResult, Pair, Primitives, Requirements, RingChange, SIZES_ALLOWED, Size,
+    phases_after,
 };
 use crate::key;
 use crate::reading::{DURATION_MAX_MS, Fields, KeyDoc, KeySpec, Mistake, Node, Reader, Shape};
@@ -159,10 +160,10 @@ pub trait Kind: Clone + Debug + Eq {
 
     /// Injects the fault. Leaves `evidence.bit` unset if only the heal can show whether it took
     /// effect.
-    async fn make(&self, context: &FaultContext<'_>, evidence: &mut Evidence) -> Done<Self::State>;
+    async fn make(&self, context: &FaultContext<'_>, evidence: &mut Evidence) -> HarnessResult<Self::State>;
 
     /// Heals the fault, and records in `evidence` whether it took effect and was removed.
-    async fn heal(&self, state: Self::State, context: &FaultContext<'_>, evidence: &mut Evidence) -> Done<()>;
+    async fn heal(&self, state: Self::State, context: &FaultContext<'_>, evidence: &mut Evidence) -> HarnessResult<()>;
 
     // Report text.
 
@@ -203,7 +204,7 @@ impl FaultContext<'_> {
     ///
     /// # Errors
     /// Returns an error if the harness cannot start a node.
-    pub async fn start_again(&self, evidence: &mut Evidence, nodes: &[NodeId]) -> Done<()> {
+    pub async fn start_again(&self, evidence: &mut Evidence, nodes: &[NodeId]) -> HarnessResult<()> {
         let mut healed = true;
         for &node in nodes {
             if self.others.down.contains(&node) {
@@ -224,7 +225,7 @@ impl FaultContext<'_> {
     ///
     /// # Errors
     /// Returns an error if the harness cannot inspect a disk or start a node.
-    pub(super) async fn start_empty(&self, evidence: &mut Evidence, nodes: &[NodeId], join: Disk) -> Done<()> {
+    pub(super) async fn start_empty(&self, evidence: &mut Evidence, nodes: &[NodeId], join: Disk) -> HarnessResult<()> {
         for &node in nodes.iter().filter(|_| join == Disk::Empty) {
             let still_empty = self.primitives.is_empty(evidence, node).await?;
             evidence.bit = evidence.bit.map(|bit| bit && still_empty);

@@ -46,6 +46,9 @@ pub use kinds::{Fault, FaultKind, KINDS, KindDoc, Variant};
 pub use nodes::{Disk, Endpoint, SIZES_ALLOWED, Size};
 pub use partition_shape::PartitionShape;
 pub use partition_shape::draw_blocked;
-pub use primitives::{DiskMode, Done, HarnessError, KillTime, PausedProcess, Primitives, Syncs};
+pub use primitives::{DiskMode, HarnessError, HarnessResult, KillTime, PausedProcess, Primitives, Syncs};
 pub use requirements::Requirements;
 pub use ring_change::{RingChange, Rings, phases_after};
+
+/// The former name of `HarnessResult`.
+pub use primitives::HarnessResult as Done;

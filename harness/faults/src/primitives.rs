@@ -21,7 +21,7 @@ use super::{ClockSkew, Evidence, Pair, Reading, Step};
 pub struct HarnessError(pub String);
 
 /// The result of an action of the harness.
-pub type Done<T> = Result<T, HarnessError>;
+pub type HarnessResult<T> = Result<T, HarnessError>;
 
 /// The moment at which a process is killed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -159,14 +159,14 @@ pub trait Primitives {
     fn runs(&self, node: NodeId) -> bool;
 
     /// Starts a node. Returns `false` if it was already running.
-    async fn start(&self, evidence: &mut Evidence, node: NodeId) -> Done<bool>;
+    async fn start(&self, evidence: &mut Evidence, node: NodeId) -> HarnessResult<bool>;
 
     /// Kills the nodes simultaneously. Returns `true` if all were running and died from the kill.
-    async fn kill(&self, evidence: &mut Evidence, nodes: &[NodeId], moment: KillTime) -> Done<bool>;
+    async fn kill(&self, evidence: &mut Evidence, nodes: &[NodeId], moment: KillTime) -> HarnessResult<bool>;
 
     /// Shuts the nodes down gracefully and waits for them. Returns `true` if all exited cleanly
     /// after answering their pending requests.
-    async fn terminate(&self, evidence: &mut Evidence, nodes: &[NodeId]) -> Done<bool>;
+    async fn terminate(&self, evidence: &mut Evidence, nodes: &[NodeId]) -> HarnessResult<bool>;
 
     /// Returns a future that removes a running node from the cluster with the system's own
     /// commands. Its error describes why the node is still a member. Returns `None` if an absent
@@ -176,17 +176,22 @@ pub trait Primitives {
     }
 
     /// Sets whether the node's processes are allowed to exit on their own.
-    fn may_end(&self, node: NodeId, may: bool) -> Done<()>;
+    fn may_end(&self, node: NodeId, may: bool) -> HarnessResult<()>;
 
     /// Pauses a node's process. Returns `None` if it was not running.
-    async fn pause(&self, evidence: &mut Evidence, node: NodeId) -> Done<Option<PausedProcess>>;
+    async fn pause(&self, evidence: &mut Evidence, node: NodeId) -> HarnessResult<Option<PausedProcess>>;
 
     /// Returns whether a paused process has done no work since the pause, or `None` if the process
     /// no longer exists.
-    async fn stood_still(&self, evidence: &mut Evidence, node: NodeId, since: PausedProcess) -> Done<Option<bool>>;
+    async fn stood_still(
+        &self,
+        evidence: &mut Evidence,
+        node: NodeId,
+        since: PausedProcess,
+    ) -> HarnessResult<Option<bool>>;
 
     /// Resumes a paused process. Returns `false` if it does not resume.
-    async fn resume(&self, evidence: &mut Evidence, node: NodeId) -> Done<bool>;
+    async fn resume(&self, evidence: &mut Evidence, node: NodeId) -> HarnessResult<bool>;
 
     // Commands of a subject.
 
@@ -197,7 +202,7 @@ pub trait Primitives {
     }
 
     /// Makes all later starts of a stopped node use the subject's `upgrade`.
-    fn use_upgrade(&self, node: NodeId) -> Done<()> {
+    fn use_upgrade(&self, node: NodeId) -> HarnessResult<()> {
         Err(HarnessError(format!("this environment cannot upgrade {node}")))
     }
 
@@ -205,13 +210,13 @@ pub trait Primitives {
 
     /// Atomically sets the directed pairs whose packets are dropped. Returns `false` if the pairs
     /// that are blocked afterward differ from `pairs`.
-    async fn block(&self, evidence: &mut Evidence, pairs: &BTreeSet<Pair>) -> Done<bool>;
+    async fn block(&self, evidence: &mut Evidence, pairs: &BTreeSet<Pair>) -> HarnessResult<bool>;
 
     /// Returns the number of dropped packets per pair. Pairs without drops may be omitted.
-    async fn dropped(&self) -> Done<BTreeMap<Pair, u64>>;
+    async fn dropped(&self) -> HarnessResult<BTreeMap<Pair, u64>>;
 
     /// Sends one packet on each pair, which [`Primitives::dropped`] then counts if the pair is blocked.
-    async fn send_probes(&self, _pairs: &[Pair]) -> Done<()> {
+    async fn send_probes(&self, _pairs: &[Pair]) -> HarnessResult<()> {
         Ok(())
     }
 
@@ -223,23 +228,23 @@ pub trait Primitives {
         pairs: &[Pair],
         conditions: LinkConditions,
         blocked: &BTreeSet<Pair>,
-    ) -> Done<Result<(), String>>;
+    ) -> HarnessResult<Result<(), String>>;
 
     /// Restores the links that this fault degraded. Records whether they were degraded as planned
     /// and whether they recovered.
-    async fn restore_links(&self, evidence: &mut Evidence, blocked: &BTreeSet<Pair>) -> Done<()>;
+    async fn restore_links(&self, evidence: &mut Evidence, blocked: &BTreeSet<Pair>) -> HarnessResult<()>;
 
     // Disks.
 
     /// Erases a node's disk. Returns `true` if it had data before and is empty afterward.
-    async fn empty_disk(&self, evidence: &mut Evidence, node: NodeId) -> Done<bool>;
+    async fn empty_disk(&self, evidence: &mut Evidence, node: NodeId) -> HarnessResult<bool>;
 
     /// Returns whether a node's disk is empty.
-    async fn is_empty(&self, evidence: &mut Evidence, node: NodeId) -> Done<bool>;
+    async fn is_empty(&self, evidence: &mut Evidence, node: NodeId) -> HarnessResult<bool>;
 
     /// Sets the mode of the nodes' disks. Returns the sync statistics of the previous mode, or
     /// `None` if these disks cannot be controlled.
-    async fn set_disks(&self, nodes: &[NodeId], mode: DiskMode) -> Done<Option<Syncs>>;
+    async fn set_disks(&self, nodes: &[NodeId], mode: DiskMode) -> HarnessResult<Option<Syncs>>;
 
     /// Returns how the disks behave in [`DiskMode::Refusing`].
     fn disk_failure_mode(&self) -> FailureMode {
@@ -251,18 +256,18 @@ pub trait Primitives {
 
     /// Cuts the nodes' power. Unsynced data is lost, or partly kept according to the seed `torn`.
     /// Returns `true` if all nodes were running and their disks were in use.
-    async fn cut_power(&self, evidence: &mut Evidence, nodes: &[NodeId], torn: Option<u64>) -> Done<bool>;
+    async fn cut_power(&self, evidence: &mut Evidence, nodes: &[NodeId], torn: Option<u64>) -> HarnessResult<bool>;
 
     /// Flips bits in files at rest and truncates them, as determined by `seed`. Returns the amount
     /// of damage, which is 0 if there was nothing to damage.
-    async fn damage_disk(&self, evidence: &mut Evidence, node: NodeId, seed: u64) -> Done<u64>;
+    async fn damage_disk(&self, evidence: &mut Evidence, node: NodeId, seed: u64) -> HarnessResult<u64>;
 
     // Wall clocks.
 
     /// Skews wall clocks.
-    async fn skew_clocks(&self, evidence: &mut Evidence, clocks: &[ClockSkew]) -> Done<()>;
+    async fn skew_clocks(&self, evidence: &mut Evidence, clocks: &[ClockSkew]) -> HarnessResult<()>;
 
     /// Restores the nodes' wall clocks. Returns `false` if something else had already restored
     /// them.
-    async fn set_clocks_right(&self, evidence: &mut Evidence, nodes: &[NodeId]) -> Done<bool>;
+    async fn set_clocks_right(&self, evidence: &mut Evidence, nodes: &[NodeId]) -> HarnessResult<bool>;
 }

@@ -95,3 +95,35 @@ impl Observer {
         }
     }
 }
+
+impl crate::links::Emulator {
+    /// The former name of [`Self::on_resume`].
+    #[deprecated(note = "use `on_resume`")]
+    pub fn goes_on(&self, node: NodeId) {
+        self.on_resume(node);
+    }
+}
+
+impl crate::links::BadLinks {
+    /// The former name of [`Self::on_resume`].
+    #[deprecated(note = "use `on_resume`")]
+    pub fn goes_on(&self, node: NodeId) {
+        self.on_resume(node);
+    }
+}
+
+impl crate::doctor::Check {
+    /// The former name of [`Self::is_blocking`].
+    #[deprecated(note = "use `is_blocking`")]
+    pub fn hinders(&self) -> bool {
+        self.is_blocking()
+    }
+}
+
+impl crate::Sandbox {
+    /// The former name of [`Self::is_ephemeral`].
+    #[deprecated(note = "use `is_ephemeral`")]
+    pub fn forgets(&self, path: &std::path::Path) -> bool {
+        self.is_ephemeral(path)
+    }
+}

@@ -86,7 +86,7 @@ impl Check {
     }
 
     /// Returns true if this result prevents the run.
-    pub fn hinders(&self) -> bool {
+    pub fn is_blocking(&self) -> bool {
         self.required && !self.ok
     }
 }
@@ -435,10 +435,10 @@ mod tests {
     #[test]
     fn too_many_nodes_are_refused_with_a_suggested_fix() {
         let check = memory(10_000_000);
-        assert!(check.hinders() && !check.mend.is_empty(), "{check:?}");
+        assert!(check.is_blocking() && !check.mend.is_empty(), "{check:?}");
         assert!(check.to_string().contains("help: run fewer nodes"), "{check}");
-        assert!(files(1_000_000_000).hinders());
-        assert!(tasks(1_000_000_000).hinders());
+        assert!(files(1_000_000_000).is_blocking());
+        assert!(tasks(1_000_000_000).is_blocking());
         assert!(memory(1).ok && files(1).ok && tasks(1).ok);
     }
 
@@ -466,30 +466,36 @@ mod tests {
     #[test]
     fn only_the_chosen_firewall_is_required() {
         let probe = || Probe { nftables: Some("no".to_string()), iptables: Some("no".to_string()), ..Probe::default() };
-        let hindering = |firewall| -> Vec<String> {
+        let blocking = |firewall| -> Vec<String> {
             network_checks(probe(), firewall, false)
                 .into_iter()
-                .filter(Check::hinders)
+                .filter(Check::is_blocking)
                 .map(|check| check.name)
                 .collect()
         };
-        assert_eq!(hindering(FirewallKind::Nftables), ["nftables"]);
-        assert_eq!(hindering(FirewallKind::Iptables), ["iptables"]);
-        assert_eq!(hindering(FirewallKind::Auto), ["nftables"]);
+        assert_eq!(blocking(FirewallKind::Nftables), ["nftables"]);
+        assert_eq!(blocking(FirewallKind::Iptables), ["iptables"]);
+        assert_eq!(blocking(FirewallKind::Auto), ["nftables"]);
         let works = Probe { iptables: None, ..probe() };
-        assert!(network_checks(works, FirewallKind::Auto, false).iter().all(|check| !check.hinders()));
+        assert!(network_checks(works, FirewallKind::Auto, false).iter().all(|check| !check.is_blocking()));
         let no_tun = || Probe { tun: Some("no /dev/net/tun".to_string()), ..Probe::default() };
-        assert!(network_checks(no_tun(), FirewallKind::Auto, false).iter().all(|check| !check.hinders()));
-        assert!(network_checks(no_tun(), FirewallKind::Auto, true).iter().any(Check::hinders), "all there is to test");
+        assert!(network_checks(no_tun(), FirewallKind::Auto, false).iter().all(|check| !check.is_blocking()));
+        assert!(
+            network_checks(no_tun(), FirewallKind::Auto, true).iter().any(Check::is_blocking),
+            "all there is to test"
+        );
     }
 
     #[test]
     fn disks_that_lose_power_are_only_required_when_asked_for() {
         let refused = || Some("no /dev/fuse".to_owned());
-        assert!(disk_check(refused(), DiskKind::Served).hinders());
+        assert!(disk_check(refused(), DiskKind::Served).is_blocking());
         for disks in [DiskKind::Auto, DiskKind::Plain] {
             let check = disk_check(refused(), disks);
-            assert!(!check.hinders() && !check.ok && check.to_string().contains("only kills the process"), "{check}");
+            assert!(
+                !check.is_blocking() && !check.ok && check.to_string().contains("only kills the process"),
+                "{check}"
+            );
         }
         assert!(disk_check(None, DiskKind::Served).ok);
     }

@@ -33,8 +33,8 @@ use hearsay_engine::metrics::Sample;
 use hearsay_engine::non_members::all_nodes;
 use hearsay_engine::report::ProblemKind;
 use hearsay_engine::store::{JsonLines, Observed, RunDirectory, StoreError, load_case, write_json};
-use hearsay_engine::{Environment, FaultLine, RunOutcome, Undone};
-use hearsay_faults::{Done, Fault, HarnessError, Primitives};
+use hearsay_engine::{Environment, FaultLine, RunOutcome, UnstartedOperations};
+use hearsay_faults::{Fault, HarnessError, HarnessResult, Primitives};
 use hearsay_plan::Plan;
 
 /// The time that Hearsay's own node gets to shut down, in addition to the request timeout.
@@ -239,7 +239,7 @@ impl<S: System> Environment for ProcessEnvironment<'_, S> {
         until_ended_early(&mut self.stop.subscribe()).await;
     }
 
-    fn begin_load(&self) -> Done<()> {
+    fn begin_load(&self) -> HarnessResult<()> {
         let (recorder, writer) = Recorder::create(&self.directory.history(), Instant::now()).map_err(harness_error)?;
         self.machine.follow(&recorder);
         // The task that refreshes the progress line ends with the runtime.
@@ -250,7 +250,7 @@ impl<S: System> Environment for ProcessEnvironment<'_, S> {
         Ok(())
     }
 
-    async fn clients(&self) -> Done<Undone> {
+    async fn clients(&self) -> HarnessResult<UnstartedOperations> {
         let stop = self.stop.subscribe();
         load::run(&Load::of(self.plan), self.plan, self.system, self.recorder(), &stop).await.map_err(harness_error)
     }
@@ -263,7 +263,7 @@ impl<S: System> Environment for ProcessEnvironment<'_, S> {
         self.system.prepare_clients().await;
     }
 
-    async fn final_reads(&self) -> Done<()> {
+    async fn final_reads(&self) -> HarnessResult<()> {
         crate::final_reads::run(self.plan, self.directory, self.system, self.recorder(), &self.monitor)
             .await
             .map_err(harness_error)
@@ -273,28 +273,28 @@ impl<S: System> Environment for ProcessEnvironment<'_, S> {
         self.system.inspect(node, topic, keys, timeout).await
     }
 
-    async fn history(&self) -> Done<Case> {
+    async fn history(&self) -> HarnessResult<Case> {
         self.recorder().flush().await.map_err(harness_error)?;
         load_case(self.directory.path()).map_err(harness_error)
     }
 
-    fn keep_observation(&self, observation: &Observation) -> Done<()> {
+    fn keep_observation(&self, observation: &Observation) -> HarnessResult<()> {
         self.observations.borrow_mut().iter_mut().try_for_each(|file| file.append(observation)).map_err(harness_error)
     }
 
-    fn keep_fault_line(&self, line: &FaultLine<'_>) -> Done<()> {
+    fn keep_fault_line(&self, line: &FaultLine<'_>) -> HarnessResult<()> {
         run_files::append_fault_line(&mut self.faults.borrow_mut(), line).map_err(harness_error)
     }
 
-    fn keep_sample(&self, sample: &Sample<'_>) -> Done<()> {
+    fn keep_sample(&self, sample: &Sample<'_>) -> HarnessResult<()> {
         self.metrics.borrow_mut().append(sample).map_err(harness_error)
     }
 
-    fn keep_observed(&self, observed: &Observed) -> Done<()> {
+    fn keep_observed(&self, observed: &Observed) -> HarnessResult<()> {
         write_json(&self.directory.phases(), observed).map_err(harness_error::<StoreError>)
     }
 
-    fn keep_final_state(&self, state: &FinalState) -> Done<()> {
+    fn keep_final_state(&self, state: &FinalState) -> HarnessResult<()> {
         write_json(&self.directory.final_state(), state).map_err(harness_error::<StoreError>)
     }
 

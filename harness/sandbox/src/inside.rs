@@ -29,7 +29,7 @@ impl Sandbox {
 
     /// Returns true if files written to `path` disappear with the sandbox. Returns false if `path`
     /// does not exist.
-    pub fn forgets(&self, path: &Path) -> bool {
+    pub fn is_ephemeral(&self, path: &Path) -> bool {
         let device = |path: &Path| fs::metadata(path).map(|metadata| std::os::unix::fs::MetadataExt::dev(&metadata));
         matches!((device(path), device(self.scratch())), (Ok(path), Ok(scratch)) if path == scratch)
     }

@@ -8,7 +8,7 @@ use super::drive::drive;
 use super::stop::Stop;
 use super::system::{Client, System};
 use crate::recorder::{Recorder, RecorderError};
-use hearsay_engine::Undone;
+use hearsay_engine::UnstartedOperations;
 use hearsay_engine::load::{Load, operations_by_client};
 use hearsay_plan::Plan;
 
@@ -22,13 +22,13 @@ pub(super) async fn run<S: System>(
     system: &S,
     recorder: &Recorder,
     stop: &watch::Receiver<Option<Stop>>,
-) -> anyhow::Result<Undone> {
+) -> anyhow::Result<UnstartedOperations> {
     let mut clients = JoinSet::new();
     for (client, operations) in operations_by_client(plan) {
         let client = system.client((u64::from(client), load.slots()), load.settings(), operations);
         clients.spawn(drive(client, recorder.clone(), recorder.start(), load.timeout(), stop.clone()));
     }
-    let mut undone = Undone::default();
+    let mut undone = UnstartedOperations::default();
     while let Some(ended) = clients.join_next().await {
         match ended.context("a client task stopped unexpectedly")? {
             Ok(client) => {

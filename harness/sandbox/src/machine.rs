@@ -43,8 +43,8 @@ use crate::recorder::Recorder;
 use hearsay_faults::kinds::FailureMode;
 use hearsay_faults::link::LinkConditions;
 use hearsay_faults::{
-    ClockSkew, DiskMode, Done, Evidence, HarnessError, KillTime, Pair, PausedProcess, Primitives, Reading, Step, Syncs,
-    micros,
+    ClockSkew, DiskMode, Evidence, HarnessError, HarnessResult, KillTime, Pair, PausedProcess, Primitives, Reading,
+    Step, Syncs, micros,
 };
 
 /// The UDP port that probes are sent to.
@@ -147,8 +147,8 @@ impl Machine {
     async fn run_blocking<T: Send + 'static>(
         &self,
         evidence: &mut Evidence,
-        operation: impl FnOnce(&mut MachineTools<'_>, &mut Evidence) -> Done<T> + Send + 'static,
-    ) -> Done<T> {
+        operation: impl FnOnce(&mut MachineTools<'_>, &mut Evidence) -> HarnessResult<T> + Send + 'static,
+    ) -> HarnessResult<T> {
         let (tools, nodes) = (Arc::clone(&self.tools), self.nodes.clone());
         let mut updated = evidence.clone();
         let acted = tokio::task::spawn_blocking(move || {
@@ -161,7 +161,7 @@ impl Machine {
         result
     }
 
-    fn clock_file(&self, node: NodeId) -> Done<&Path> {
+    fn clock_file(&self, node: NodeId) -> HarnessResult<&Path> {
         let missing = || HarnessError(format!("{node} was started without a clock correction file"));
         self.clock_files.get(&node).map(PathBuf::as_path).ok_or_else(missing)
     }
@@ -235,7 +235,7 @@ impl Primitives for Machine {
         self.nodes.pid(node).is_some()
     }
 
-    async fn start(&self, evidence: &mut Evidence, node: NodeId) -> Done<bool> {
+    async fn start(&self, evidence: &mut Evidence, node: NodeId) -> HarnessResult<bool> {
         let start = move |machine: &mut MachineTools<'_>, evidence: &mut Evidence| {
             let began = Instant::now();
             let started = machine.nodes.start(node);
@@ -256,7 +256,7 @@ impl Primitives for Machine {
         self.run_blocking(evidence, start).await
     }
 
-    async fn kill(&self, evidence: &mut Evidence, nodes: &[NodeId], moment: KillTime) -> Done<bool> {
+    async fn kill(&self, evidence: &mut Evidence, nodes: &[NodeId], moment: KillTime) -> HarnessResult<bool> {
         let (nodes, recorder) = (nodes.to_vec(), Arc::clone(&self.recorder));
         let kill = move |machine: &mut MachineTools<'_>, evidence: &mut Evidence| {
             if let (KillTime::Acknowledged, Some(recorder)) = (moment, recorder.get()) {
@@ -267,17 +267,17 @@ impl Primitives for Machine {
         self.run_blocking(evidence, kill).await
     }
 
-    async fn terminate(&self, evidence: &mut Evidence, nodes: &[NodeId]) -> Done<bool> {
+    async fn terminate(&self, evidence: &mut Evidence, nodes: &[NodeId]) -> HarnessResult<bool> {
         let (nodes, within, is_own_node) = (nodes.to_vec(), self.leave_within, self.operator.is_none());
         self.run_blocking(evidence, move |machine, evidence| machine.terminate(evidence, &nodes, within, is_own_node))
             .await
     }
 
-    fn may_end(&self, node: NodeId, may: bool) -> Done<()> {
+    fn may_end(&self, node: NodeId, may: bool) -> HarnessResult<()> {
         self.nodes.may_end(node, may).map_err(harness_error)
     }
 
-    async fn pause(&self, evidence: &mut Evidence, node: NodeId) -> Done<Option<PausedProcess>> {
+    async fn pause(&self, evidence: &mut Evidence, node: NodeId) -> HarnessResult<Option<PausedProcess>> {
         let pause = move |machine: &mut MachineTools<'_>, evidence: &mut Evidence| match machine.nodes.pause(node) {
             Ok(seen) => {
                 machine.tools.links.iter().for_each(|links| links.pauses(node));
@@ -297,7 +297,12 @@ impl Primitives for Machine {
         self.run_blocking(evidence, pause).await
     }
 
-    async fn stood_still(&self, evidence: &mut Evidence, node: NodeId, since: PausedProcess) -> Done<Option<bool>> {
+    async fn stood_still(
+        &self,
+        evidence: &mut Evidence,
+        node: NodeId,
+        since: PausedProcess,
+    ) -> HarnessResult<Option<bool>> {
         if self.nodes.pid(node).map(u64::from) != Some(since.process) {
             return Ok(None);
         }
@@ -311,10 +316,10 @@ impl Primitives for Machine {
         Ok(Some(stopped == threads && used <= CPU_SLACK_NS))
     }
 
-    async fn resume(&self, evidence: &mut Evidence, node: NodeId) -> Done<bool> {
+    async fn resume(&self, evidence: &mut Evidence, node: NodeId) -> HarnessResult<bool> {
         let resume = move |machine: &mut MachineTools<'_>, evidence: &mut Evidence| match machine.nodes.proceed(node) {
             Ok(seen) => {
-                machine.tools.links.iter().for_each(|links| links.goes_on(node));
+                machine.tools.links.iter().for_each(|links| links.on_resume(node));
                 evidence.number(format!("{node}_running_us"), micros(seen.took));
                 Ok(true)
             }
@@ -331,11 +336,11 @@ impl Primitives for Machine {
         self.run_subject_command(node, name, step).await
     }
 
-    fn use_upgrade(&self, node: NodeId) -> Done<()> {
+    fn use_upgrade(&self, node: NodeId) -> HarnessResult<()> {
         self.switch_to_upgrade(node)
     }
 
-    async fn block(&self, evidence: &mut Evidence, pairs: &BTreeSet<Pair>) -> Done<bool> {
+    async fn block(&self, evidence: &mut Evidence, pairs: &BTreeSet<Pair>) -> HarnessResult<bool> {
         let wanted: BTreeSet<AddressPair> = pairs.iter().map(to_addresses).collect();
         let block = move |machine: &mut MachineTools<'_>, evidence: &mut Evidence| {
             let firewall = &mut machine.tools.firewall;
@@ -354,13 +359,13 @@ impl Primitives for Machine {
         self.run_blocking(evidence, block).await
     }
 
-    async fn dropped(&self) -> Done<BTreeMap<Pair, u64>> {
+    async fn dropped(&self) -> HarnessResult<BTreeMap<Pair, u64>> {
         let drops = lock(&self.tools).firewall.drops().map_err(harness_error)?;
         let named = |((from, to), count)| Some(((addresses::owner(from)?, addresses::owner(to)?), count));
         Ok(drops.into_iter().filter_map(named).collect())
     }
 
-    async fn send_probes(&self, pairs: &[Pair]) -> Done<()> {
+    async fn send_probes(&self, pairs: &[Pair]) -> HarnessResult<()> {
         let Some(network) = &self.network else { return Ok(()) };
         for &(from, to) in pairs {
             let send = || network.socket_at(from, 0)?.send_to(&[], (addresses::endpoint(to), DISCARD_PORT));
@@ -376,7 +381,7 @@ impl Primitives for Machine {
         pairs: &[Pair],
         conditions: LinkConditions,
         blocked: &BTreeSet<Pair>,
-    ) -> Done<Result<(), String>> {
+    ) -> HarnessResult<Result<(), String>> {
         let (pairs, blocked) = (pairs.to_vec(), blocked.clone());
         let impair = move |machine: &mut MachineTools<'_>, evidence: &mut Evidence| match &mut machine.tools.links {
             Ok(links) => links.inject(evidence, &pairs, conditions, &blocked).map(Ok).map_err(harness_error),
@@ -385,7 +390,7 @@ impl Primitives for Machine {
         self.run_blocking(evidence, impair).await
     }
 
-    async fn restore_links(&self, evidence: &mut Evidence, blocked: &BTreeSet<Pair>) -> Done<()> {
+    async fn restore_links(&self, evidence: &mut Evidence, blocked: &BTreeSet<Pair>) -> HarnessResult<()> {
         let blocked = blocked.clone();
         let restore = move |machine: &mut MachineTools<'_>, evidence: &mut Evidence| {
             machine
@@ -399,7 +404,7 @@ impl Primitives for Machine {
         self.run_blocking(evidence, restore).await
     }
 
-    async fn empty_disk(&self, evidence: &mut Evidence, node: NodeId) -> Done<bool> {
+    async fn empty_disk(&self, evidence: &mut Evidence, node: NodeId) -> HarnessResult<bool> {
         let empty_disk = move |machine: &mut MachineTools<'_>, evidence: &mut Evidence| {
             let disk = machine.disk(node)?;
             let broken = |error: io::Error| failed(&format!("the disk of {node}"), error);
@@ -418,7 +423,7 @@ impl Primitives for Machine {
         self.run_blocking(evidence, empty_disk).await
     }
 
-    async fn is_empty(&self, evidence: &mut Evidence, node: NodeId) -> Done<bool> {
+    async fn is_empty(&self, evidence: &mut Evidence, node: NodeId) -> HarnessResult<bool> {
         let is_empty = move |machine: &mut MachineTools<'_>, evidence: &mut Evidence| {
             let found =
                 contents(&machine.disk(node)?).map_err(|error| failed(&format!("the disk of {node}"), error))?;
@@ -432,7 +437,7 @@ impl Primitives for Machine {
         self.run_blocking(evidence, is_empty).await
     }
 
-    async fn set_disks(&self, nodes: &[NodeId], mode: DiskMode) -> Done<Option<Syncs>> {
+    async fn set_disks(&self, nodes: &[NodeId], mode: DiskMode) -> HarnessResult<Option<Syncs>> {
         let Some(disks) = self.emulated_disks(nodes) else { return Ok(None) };
         let mut syncs = Syncs::default();
         for disk in disks {
@@ -450,12 +455,12 @@ impl Primitives for Machine {
         self.emulated_disks(nodes).is_some_and(|disks| disks.iter().any(|disk| disk.has_unsynced()))
     }
 
-    async fn cut_power(&self, evidence: &mut Evidence, nodes: &[NodeId], torn: Option<u64>) -> Done<bool> {
+    async fn cut_power(&self, evidence: &mut Evidence, nodes: &[NodeId], torn: Option<u64>) -> HarnessResult<bool> {
         let nodes = nodes.to_vec();
         self.run_blocking(evidence, move |machine, evidence| machine.cut_power(evidence, &nodes, torn)).await
     }
 
-    async fn damage_disk(&self, evidence: &mut Evidence, node: NodeId, seed: u64) -> Done<u64> {
+    async fn damage_disk(&self, evidence: &mut Evidence, node: NodeId, seed: u64) -> HarnessResult<u64> {
         let damage = move |machine: &mut MachineTools<'_>, evidence: &mut Evidence| {
             let locations =
                 damage(&machine.disk(node)?, seed).map_err(|error| failed(&format!("the disk of {node}"), error))?;
@@ -465,7 +470,7 @@ impl Primitives for Machine {
         self.run_blocking(evidence, damage).await
     }
 
-    async fn skew_clocks(&self, evidence: &mut Evidence, clocks: &[ClockSkew]) -> Done<()> {
+    async fn skew_clocks(&self, evidence: &mut Evidence, clocks: &[ClockSkew]) -> HarnessResult<()> {
         if self.operator.is_some() {
             let clocks = clocks.to_vec();
             return self
@@ -483,7 +488,7 @@ impl Primitives for Machine {
         Ok(())
     }
 
-    async fn set_clocks_right(&self, evidence: &mut Evidence, nodes: &[NodeId]) -> Done<bool> {
+    async fn set_clocks_right(&self, evidence: &mut Evidence, nodes: &[NodeId]) -> HarnessResult<bool> {
         if self.operator.is_some() {
             let nodes = nodes.to_vec();
             return self

@@ -4,7 +4,7 @@ use std::io;
 use std::time::{Duration, Instant};
 
 use hearsay_core::NodeId;
-use hearsay_faults::{ClockSkew, Done, Evidence, HarnessError};
+use hearsay_faults::{ClockSkew, Evidence, HarnessError, HarnessResult};
 
 use super::machine::MachineTools;
 use super::process::ProcessError;
@@ -15,7 +15,7 @@ const STOP_WITHIN: Duration = Duration::from_millis(500);
 
 impl MachineTools<'_> {
     /// Skews the clocks of the running nodes by patching their vDSO.
-    pub(super) fn skew_process_clocks(&mut self, evidence: &mut Evidence, clocks: &[ClockSkew]) -> Done<()> {
+    pub(super) fn skew_process_clocks(&mut self, evidence: &mut Evidence, clocks: &[ClockSkew]) -> HarnessResult<()> {
         for &ClockSkew { node, offset_ns, .. } in clocks {
             self.while_stopped(node, |pid| process_clock::skew(pid, offset_ns))?;
             evidence.say(format!("The wall clock of {node} was skewed by {offset_ns} ns by patching its vDSO."));
@@ -25,7 +25,7 @@ impl MachineTools<'_> {
 
     /// Restores the clocks of `nodes`. Returns false if one was already correct, because its node
     /// was restarted during the fault.
-    pub(super) fn set_clocks_right(&mut self, evidence: &mut Evidence, nodes: &[NodeId]) -> Done<bool> {
+    pub(super) fn set_clocks_right(&mut self, evidence: &mut Evidence, nodes: &[NodeId]) -> HarnessResult<bool> {
         let mut held = true;
         for &node in nodes {
             if !self.while_stopped(node, process_clock::restore)?.unwrap_or(false) {
@@ -38,7 +38,7 @@ impl MachineTools<'_> {
 
     /// Stops all processes of a node and calls `act` for each. Returns the result for the main
     /// process, or `None` if the node is not running.
-    fn while_stopped<T>(&self, node: NodeId, act: impl Fn(u32) -> io::Result<T>) -> Done<Option<T>> {
+    fn while_stopped<T>(&self, node: NodeId, act: impl Fn(u32) -> io::Result<T>) -> HarnessResult<Option<T>> {
         let Some(pid) = self.nodes.pid(node) else { return Ok(None) };
         let (stopped, ..) = self.nodes.thread_stats(node).map_err(failed)?;
         self.nodes.pause(node).map_err(failed)?;

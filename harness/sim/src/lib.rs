@@ -73,9 +73,12 @@ pub use observe::run_hash::Watch;
 pub use observe::trace::{DropReason, MessageRef, Note, Say, Trace, What};
 pub use run::simulate::{Simulated, simulate, simulate_with};
 pub use settings::{ClockSettings, DiskSettings, LinkSettings, Settings};
-pub use world::event_queue::turn_bare_queue;
+pub use world::event_queue::benchmark_queue;
 
 // Simulations allocate constantly, so the tests use the same allocator as the `hearsay` binary.
 #[cfg(test)]
 #[global_allocator]
 static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
+
+/// The former name of `benchmark_queue`.
+pub use world::event_queue::benchmark_queue as turn_bare_queue;

@@ -357,8 +357,8 @@ fn orphans_inside() -> ExitCode {
 
 fn doctor_finds_no_problem() -> Outcome {
     let checks = doctor::examine(Needs { nodes: 5, firewall: FirewallKind::Nftables, disks: DiskKind::Auto });
-    let hindering: Vec<&Check> = checks.iter().filter(|check| check.hinders()).collect();
-    assert!(hindering.is_empty(), "{hindering:#?}");
+    let blocking: Vec<&Check> = checks.iter().filter(|check| check.is_blocking()).collect();
+    assert!(blocking.is_empty(), "{blocking:#?}");
     for name in ["namespaces", "veth", "nftables", "iptables", "open files", "processes", "memory", "kernel"] {
         assert!(checks.iter().any(|check| check.name == name), "no check of {name}");
     }

@@ -14,13 +14,14 @@ use hearsay_checkers::FinalState;
 use hearsay_core::{ClientRequest, ClientResponse, NodeId};
 use hearsay_faults::link::LinkConditions;
 use hearsay_faults::{
-    ClockSkew, DiskMode, Done, Evidence, HarnessError, KillTime, Pair, PausedProcess, Primitives, Reading, Syncs,
+    ClockSkew, DiskMode, Evidence, HarnessError, HarnessResult, KillTime, Pair, PausedProcess, Primitives, Reading,
+    Syncs,
 };
 use hearsay_plan::Plan;
 
 use crate::metrics::Sample;
 use crate::store::Observed;
-use crate::{Environment, FaultLine, RunOutcome, Undone, run};
+use crate::{Environment, FaultLine, RunOutcome, UnstartedOperations, run};
 
 /// A fake cluster. Its firewall reports that it blocks traffic but drops no packets.
 #[derive(Default)]
@@ -73,7 +74,7 @@ impl Wake for Woken {
     }
 }
 
-fn unsupported<T>() -> Done<T> {
+fn unsupported<T>() -> HarnessResult<T> {
     Err(HarnessError("a toy has none of that".to_owned()))
 }
 
@@ -94,7 +95,7 @@ impl Primitives for Toy {
         let unavailable = if self.never_heals { &self.killed } else { &self.down };
         if unavailable.borrow().contains(&node) { Err("it is away".to_owned()) } else { Ok(()) }
     }
-    async fn kill(&self, _: &mut Evidence, nodes: &[NodeId], _: KillTime) -> Done<bool> {
+    async fn kill(&self, _: &mut Evidence, nodes: &[NodeId], _: KillTime) -> HarnessResult<bool> {
         drop(self.connection.lock().await);
         self.sleep_until(self.now() + self.kill_delay).await;
         self.killed.borrow_mut().extend(nodes);
@@ -103,26 +104,26 @@ impl Primitives for Toy {
     fn now(&self) -> u64 { self.now.get() }
     fn nodes_tell(&self) -> bool { false }
     fn runs(&self, node: NodeId) -> bool { !self.down.borrow().contains(&node) }
-    fn may_end(&self, _: NodeId, _: bool) -> Done<()> { Ok(()) }
+    fn may_end(&self, _: NodeId, _: bool) -> HarnessResult<()> { Ok(()) }
     fn has_unsynced(&self, _: &[NodeId]) -> bool { false }
-    async fn start(&self, _: &mut Evidence, node: NodeId) -> Done<bool> { Ok(self.down.borrow_mut().remove(&node)) }
-    async fn block(&self, _: &mut Evidence, _: &BTreeSet<Pair>) -> Done<bool> { Ok(true) }
-    async fn dropped(&self) -> Done<BTreeMap<Pair, u64>> { Ok(BTreeMap::new()) }
-    async fn damage_disk(&self, _: &mut Evidence, _: NodeId, _: u64) -> Done<u64> { Ok(1) }
+    async fn start(&self, _: &mut Evidence, node: NodeId) -> HarnessResult<bool> { Ok(self.down.borrow_mut().remove(&node)) }
+    async fn block(&self, _: &mut Evidence, _: &BTreeSet<Pair>) -> HarnessResult<bool> { Ok(true) }
+    async fn dropped(&self) -> HarnessResult<BTreeMap<Pair, u64>> { Ok(BTreeMap::new()) }
+    async fn damage_disk(&self, _: &mut Evidence, _: NodeId, _: u64) -> HarnessResult<u64> { Ok(1) }
     async fn ask(&self, _: NodeId, _: ClientRequest) -> Result<ClientResponse, String> { Err("it tells nothing".to_owned()) }
     async fn read_clock(&self, _: NodeId) -> Result<Reading, String> { Err("it tells nothing".to_owned()) }
-    async fn terminate(&self, _: &mut Evidence, _: &[NodeId]) -> Done<bool> { unsupported() }
-    async fn pause(&self, _: &mut Evidence, _: NodeId) -> Done<Option<PausedProcess>> { unsupported() }
-    async fn stood_still(&self, _: &mut Evidence, _: NodeId, _: PausedProcess) -> Done<Option<bool>> { unsupported() }
-    async fn resume(&self, _: &mut Evidence, _: NodeId) -> Done<bool> { unsupported() }
-    async fn impair(&self, _: &mut Evidence, _: &[Pair], _: LinkConditions, _: &BTreeSet<Pair>) -> Done<Result<(), String>> { unsupported() }
-    async fn restore_links(&self, _: &mut Evidence, _: &BTreeSet<Pair>) -> Done<()> { unsupported() }
-    async fn empty_disk(&self, _: &mut Evidence, _: NodeId) -> Done<bool> { unsupported() }
-    async fn is_empty(&self, _: &mut Evidence, _: NodeId) -> Done<bool> { unsupported() }
-    async fn set_disks(&self, _: &[NodeId], _: DiskMode) -> Done<Option<Syncs>> { unsupported() }
-    async fn cut_power(&self, _: &mut Evidence, _: &[NodeId], _: Option<u64>) -> Done<bool> { unsupported() }
-    async fn skew_clocks(&self, _: &mut Evidence, _: &[ClockSkew]) -> Done<()> { unsupported() }
-    async fn set_clocks_right(&self, _: &mut Evidence, _: &[NodeId]) -> Done<bool> { unsupported() }
+    async fn terminate(&self, _: &mut Evidence, _: &[NodeId]) -> HarnessResult<bool> { unsupported() }
+    async fn pause(&self, _: &mut Evidence, _: NodeId) -> HarnessResult<Option<PausedProcess>> { unsupported() }
+    async fn stood_still(&self, _: &mut Evidence, _: NodeId, _: PausedProcess) -> HarnessResult<Option<bool>> { unsupported() }
+    async fn resume(&self, _: &mut Evidence, _: NodeId) -> HarnessResult<bool> { unsupported() }
+    async fn impair(&self, _: &mut Evidence, _: &[Pair], _: LinkConditions, _: &BTreeSet<Pair>) -> HarnessResult<Result<(), String>> { unsupported() }
+    async fn restore_links(&self, _: &mut Evidence, _: &BTreeSet<Pair>) -> HarnessResult<()> { unsupported() }
+    async fn empty_disk(&self, _: &mut Evidence, _: NodeId) -> HarnessResult<bool> { unsupported() }
+    async fn is_empty(&self, _: &mut Evidence, _: NodeId) -> HarnessResult<bool> { unsupported() }
+    async fn set_disks(&self, _: &[NodeId], _: DiskMode) -> HarnessResult<Option<Syncs>> { unsupported() }
+    async fn cut_power(&self, _: &mut Evidence, _: &[NodeId], _: Option<u64>) -> HarnessResult<bool> { unsupported() }
+    async fn skew_clocks(&self, _: &mut Evidence, _: &[ClockSkew]) -> HarnessResult<()> { unsupported() }
+    async fn set_clocks_right(&self, _: &mut Evidence, _: &[NodeId]) -> HarnessResult<bool> { unsupported() }
 }
 
 #[rustfmt::skip]
@@ -133,12 +134,12 @@ impl Environment for Toy {
     fn look_interval(&self) -> Duration { Duration::from_millis(100) }
     fn sample_interval(&self) -> Duration { Duration::from_secs(1) }
     async fn ended_early(&self) { if let Some(time) = self.ended_at { self.sleep_until(time).await } else { pending().await } }
-    fn begin_load(&self) -> Done<()> { Ok(()) }
-    async fn clients(&self) -> Done<Undone> { Ok(Undone::default()) }
+    fn begin_load(&self) -> HarnessResult<()> { Ok(()) }
+    async fn clients(&self) -> HarnessResult<UnstartedOperations> { Ok(UnstartedOperations::default()) }
     fn end_load(&self) {}
-    async fn final_reads(&self) -> Done<()> { Ok(()) }
-    fn keep_fault_line(&self, _: &FaultLine<'_>) -> Done<()> { Ok(()) }
-    fn keep_sample(&self, _: &Sample<'_>) -> Done<()> { Ok(()) }
-    fn keep_observed(&self, _: &Observed) -> Done<()> { Ok(()) }
-    fn keep_final_state(&self, _: &FinalState) -> Done<()> { Ok(()) }
+    async fn final_reads(&self) -> HarnessResult<()> { Ok(()) }
+    fn keep_fault_line(&self, _: &FaultLine<'_>) -> HarnessResult<()> { Ok(()) }
+    fn keep_sample(&self, _: &Sample<'_>) -> HarnessResult<()> { Ok(()) }
+    fn keep_observed(&self, _: &Observed) -> HarnessResult<()> { Ok(()) }
+    fn keep_final_state(&self, _: &FinalState) -> HarnessResult<()> { Ok(()) }
 }

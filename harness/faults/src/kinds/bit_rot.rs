@@ -14,7 +14,7 @@ use super::super::kind::{
     AT_LEAST_ONE, EMPTY_QUIET_MS, FOR, FaultContext, Kind, QUIET_WHEN_EMPTIED, TARGET, WEIGHT, draw_nodes,
 };
 use super::super::nodes::node_name;
-use super::super::{Done, Evidence, KillTime, Size};
+use super::super::{Evidence, HarnessResult, KillTime, Size};
 use crate::key_docs;
 use crate::reading::{Fields, KeyDoc, KeySpec, Reader};
 
@@ -77,7 +77,7 @@ impl Kind for BitRot {
     }
 
     /// Injects the fault. `evidence.bit` records whether the fault took effect.
-    async fn make(&self, context: &FaultContext<'_>, evidence: &mut Evidence) -> Done<bool> {
+    async fn make(&self, context: &FaultContext<'_>, evidence: &mut Evidence) -> HarnessResult<bool> {
         let killed = context.primitives.kill(evidence, &[self.node], KillTime::Now).await?;
         let damages = context.primitives.damage_disk(evidence, self.node, self.seed).await?;
         evidence.number("damages", damages);
@@ -86,7 +86,7 @@ impl Kind for BitRot {
     }
 
     /// Heals the fault, and records in `evidence` whether it took effect and was undone.
-    async fn heal(&self, took_effect: bool, context: &FaultContext<'_>, evidence: &mut Evidence) -> Done<()> {
+    async fn heal(&self, took_effect: bool, context: &FaultContext<'_>, evidence: &mut Evidence) -> HarnessResult<()> {
         evidence.bit = Some(took_effect);
         if context.others.down.contains(&self.node) {
             return context.start_again(evidence, &[self.node]).await;

@@ -10,13 +10,13 @@ use hearsay_core::NodeId;
 use rand::{Rng, RngExt};
 use serde::{Deserialize, Serialize};
 
-use super::super::clock_readings::{FOLLOWED_WITHIN, note_end, note_made, show_the_skew};
+use super::super::clock_readings::{FOLLOWED_WITHIN, confirm_skew, note_end, note_made};
 use super::super::kind::{
     AT_LEAST, FOR, FaultContext, Kind, NODES, QUIET, TARGET, WEIGHT, draw_nodes, milliseconds, read_sizes, size_code,
 };
 use super::super::{
-    ActiveFaults, CLOCK_DRIFT_MAX_PPB, CLOCK_OFFSET_MAX_NS, CLOCK_SKEW_MIN_NS, ClockSkew, Done, Evidence, Readings,
-    Requirements, Size,
+    ActiveFaults, CLOCK_DRIFT_MAX_PPB, CLOCK_OFFSET_MAX_NS, CLOCK_SKEW_MIN_NS, ClockSkew, Evidence, HarnessResult,
+    Readings, Requirements, Size,
 };
 use crate::reading::{Fields, KeyDoc, KeySpec, Mistake, Node, Reader, Shape, Value};
 use crate::targets::Targets;
@@ -127,7 +127,7 @@ impl Kind for Clock {
     }
 
     /// Injects the fault. `evidence.bit` records whether the fault took effect.
-    async fn make(&self, context: &FaultContext<'_>, evidence: &mut Evidence) -> Done<Before> {
+    async fn make(&self, context: &FaultContext<'_>, evidence: &mut Evidence) -> HarnessResult<Before> {
         let readings = self.read_clocks(context).await;
         let injected_at = context.primitives.now();
         context.primitives.skew_clocks(evidence, &self.clocks).await?;
@@ -135,7 +135,7 @@ impl Kind for Clock {
             let current_readings = self.read_clocks(context).await;
             let elapsed = context.primitives.now() - injected_at;
             // Poll until the clocks show the planned skew or the timeout `FOLLOWED_WITHIN` expires.
-            if show_the_skew(&self.clocks, elapsed, &readings, &current_readings)
+            if confirm_skew(&self.clocks, elapsed, &readings, &current_readings)
                 || elapsed > FOLLOWED_WITHIN.as_nanos() as u64
             {
                 // Record the measured skew in the evidence.
@@ -147,7 +147,7 @@ impl Kind for Clock {
     }
 
     /// Heals the fault, and records in `evidence` whether it took effect and was undone.
-    async fn heal(&self, before: Before, context: &FaultContext<'_>, evidence: &mut Evidence) -> Done<()> {
+    async fn heal(&self, before: Before, context: &FaultContext<'_>, evidence: &mut Evidence) -> HarnessResult<()> {
         let end = self.read_clocks(context).await;
         let elapsed = context.primitives.now() - before.injected_at;
         let was_still_skewed = context.primitives.set_clocks_right(evidence, &self.clocks.nodes()).await?;

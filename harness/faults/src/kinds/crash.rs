@@ -10,7 +10,7 @@ use serde::{Deserialize, Serialize};
 
 use super::super::kind::{FaultContext, Kind, NODES_PARAMETERS, draw_nodes, milliseconds, read_sizes, size_code};
 use super::super::nodes::node_names;
-use super::super::{Done, Evidence, KillTime, Requirements, Size};
+use super::super::{Evidence, HarnessResult, KillTime, Requirements, Size};
 use crate::key_docs;
 use crate::reading::{Fields, KeyDoc, KeySpec, Reader};
 
@@ -56,14 +56,14 @@ impl Kind for Crash {
     }
 
     /// Injects the fault. `evidence.bit` records whether the fault took effect.
-    async fn make(&self, context: &FaultContext<'_>, evidence: &mut Evidence) -> Done<bool> {
+    async fn make(&self, context: &FaultContext<'_>, evidence: &mut Evidence) -> HarnessResult<bool> {
         let took_effect = context.primitives.kill(evidence, &self.nodes, KillTime::Acknowledged).await?;
         evidence.bit = Some(took_effect);
         Ok(took_effect)
     }
 
     /// Heals the fault, and records in `evidence` whether it took effect and was undone.
-    async fn heal(&self, took_effect: bool, context: &FaultContext<'_>, evidence: &mut Evidence) -> Done<()> {
+    async fn heal(&self, took_effect: bool, context: &FaultContext<'_>, evidence: &mut Evidence) -> HarnessResult<()> {
         evidence.bit = Some(took_effect);
         context.start_again(evidence, &self.nodes).await
     }

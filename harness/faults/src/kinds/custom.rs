@@ -13,7 +13,7 @@ use super::super::kind::{
     AT_LEAST, FOR, FaultContext, Kind, QUIET, SIZES, TARGET, WEIGHT, draw_nodes, read_sizes_or, size_code,
 };
 use super::super::nodes::node_names;
-use super::super::{Done, Evidence, FaultName, Primitives, Size};
+use super::super::{Evidence, FaultName, HarnessResult, Primitives, Size};
 use crate::reading::{Fields, KeyDoc, KeySpec, Reader, Shape};
 use crate::{key, key_docs};
 
@@ -95,13 +95,13 @@ impl Kind for Custom {
         self.name.to_string()
     }
 
-    async fn make(&self, context: &FaultContext<'_>, evidence: &mut Evidence) -> Done<bool> {
+    async fn make(&self, context: &FaultContext<'_>, evidence: &mut Evidence) -> HarnessResult<bool> {
         let took_effect = self.run_commands(context.primitives, evidence).await;
         evidence.bit = Some(took_effect);
         Ok(took_effect)
     }
 
-    async fn heal(&self, took_effect: bool, context: &FaultContext<'_>, evidence: &mut Evidence) -> Done<()> {
+    async fn heal(&self, took_effect: bool, context: &FaultContext<'_>, evidence: &mut Evidence) -> HarnessResult<()> {
         evidence.bit = Some(took_effect);
         evidence.healed = Some(self.run_commands(context.primitives, evidence).await);
         Ok(())

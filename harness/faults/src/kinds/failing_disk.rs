@@ -14,7 +14,7 @@ use super::super::kind::{
     AT_LEAST, FOR, FaultContext, Kind, NODES, QUIET, TARGET, WEIGHT, draw_nodes, read_sizes, size_code,
 };
 use super::super::nodes::node_names;
-use super::super::{DiskMode, Done, Evidence, Size};
+use super::super::{DiskMode, Evidence, HarnessResult, Size};
 use super::slow_disk::PLAIN;
 use crate::failure_mode::FailureMode;
 use crate::reading::{Fields, KeyDoc, KeySpec, Reader, Shape, join};
@@ -88,7 +88,7 @@ impl Kind for FailingDisk {
     }
 
     /// Injects the fault. `evidence.bit` records whether the fault took effect.
-    async fn make(&self, context: &FaultContext<'_>, evidence: &mut Evidence) -> Done<bool> {
+    async fn make(&self, context: &FaultContext<'_>, evidence: &mut Evidence) -> HarnessResult<bool> {
         for &node in &self.nodes {
             // A node may react to a failed sync by exiting.
             context.primitives.may_end(node, true)?;
@@ -106,7 +106,7 @@ impl Kind for FailingDisk {
     }
 
     /// Heals the fault, and records in `evidence` whether it took effect and was undone.
-    async fn heal(&self, injected: bool, context: &FaultContext<'_>, evidence: &mut Evidence) -> Done<()> {
+    async fn heal(&self, injected: bool, context: &FaultContext<'_>, evidence: &mut Evidence) -> HarnessResult<()> {
         if !injected {
             evidence.bit = Some(false);
             evidence.healed = Some(true);
@@ -147,7 +147,7 @@ impl Kind for FailingDisk {
 
 impl FailingDisk {
     /// Heals the fault in `transient` mode.
-    async fn reboot_exited_nodes(&self, context: &FaultContext<'_>, evidence: &mut Evidence) -> Done<()> {
+    async fn reboot_exited_nodes(&self, context: &FaultContext<'_>, evidence: &mut Evidence) -> HarnessResult<()> {
         let primitives = context.primitives;
         let refused = primitives.set_disks(&self.nodes, DiskMode::Well).await?.unwrap_or_default().refused;
         // A node that has just seen an error may still be shutting down.

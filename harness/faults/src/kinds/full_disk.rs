@@ -10,7 +10,7 @@ use serde::{Deserialize, Serialize};
 
 use super::super::kind::{FaultContext, Kind, NODES_PARAMETERS, draw_nodes, read_sizes, size_code};
 use super::super::nodes::node_names;
-use super::super::{DiskMode, Done, Evidence, KillTime, Requirements, Size};
+use super::super::{DiskMode, Evidence, HarnessResult, KillTime, Requirements, Size};
 use super::slow_disk::PLAIN;
 use crate::key_docs;
 use crate::reading::{Fields, KeyDoc, KeySpec, Reader};
@@ -59,7 +59,7 @@ impl Kind for FullDisk {
     }
 
     /// Injects the fault. `evidence.bit` records whether the fault took effect.
-    async fn make(&self, context: &FaultContext<'_>, evidence: &mut Evidence) -> Done<()> {
+    async fn make(&self, context: &FaultContext<'_>, evidence: &mut Evidence) -> HarnessResult<()> {
         for &node in &self.nodes {
             // A node may react to a failed write by exiting.
             context.primitives.may_end(node, true)?;
@@ -75,7 +75,7 @@ impl Kind for FullDisk {
     }
 
     /// Heals the fault, and records in `evidence` whether it took effect and was undone.
-    async fn heal(&self, (): (), context: &FaultContext<'_>, evidence: &mut Evidence) -> Done<()> {
+    async fn heal(&self, (): (), context: &FaultContext<'_>, evidence: &mut Evidence) -> HarnessResult<()> {
         let running: Vec<NodeId> = self.nodes.iter().copied().filter(|&node| context.primitives.runs(node)).collect();
         let exited = self.nodes.len() - running.len();
         context.primitives.kill(evidence, &running, KillTime::Now).await?;

@@ -10,7 +10,7 @@ use serde::{Deserialize, Serialize};
 
 use super::super::kind::{COUNT, FaultContext, Kind, LENGTH, QUIET};
 use super::super::nodes::node_name;
-use super::super::{Done, Evidence, RingChange};
+use super::super::{Evidence, HarnessResult, RingChange};
 use crate::reading::{Fields, KeyDoc, KeySpec, Reader};
 use crate::{key, key_docs};
 
@@ -72,21 +72,25 @@ impl Kind for Join {
     }
 
     /// Injects the fault. `evidence.bit` records whether the fault took effect.
-    async fn make(&self, context: &FaultContext<'_>, evidence: &mut Evidence) -> Done<bool> {
+    async fn make(&self, context: &FaultContext<'_>, evidence: &mut Evidence) -> HarnessResult<bool> {
         let took_effect = start_spare(context, evidence, self.node).await?;
         evidence.bit = Some(took_effect);
         Ok(took_effect)
     }
 
     /// Records the planned end of the fault. A ring change is never undone.
-    async fn heal(&self, took_effect: bool, _context: &FaultContext<'_>, evidence: &mut Evidence) -> Done<()> {
+    async fn heal(&self, took_effect: bool, _context: &FaultContext<'_>, evidence: &mut Evidence) -> HarnessResult<()> {
         record_planned_end(took_effect, evidence);
         Ok(())
     }
 }
 
 /// Starts a spare node, which then joins. Returns false if it was already running.
-pub(super) async fn start_spare(context: &FaultContext<'_>, evidence: &mut Evidence, node: NodeId) -> Done<bool> {
+pub(super) async fn start_spare(
+    context: &FaultContext<'_>,
+    evidence: &mut Evidence,
+    node: NodeId,
+) -> HarnessResult<bool> {
     let started = context.primitives.start(evidence, node).await?;
     evidence.say(if started { format!("{node} joins.") } else { format!("{node} was running already.") });
     Ok(started)

@@ -20,7 +20,7 @@ use super::super::kind::{
     size_code,
 };
 use super::super::nodes::node_names;
-use super::super::{Disk, Done, Evidence, Primitives, Requirements, Size};
+use super::super::{Disk, Evidence, HarnessResult, Primitives, Requirements, Size};
 use crate::reading::{Fields, KeyDoc, KeySpec, Mistake, Reader, Shape};
 use crate::{key, key_docs};
 
@@ -44,7 +44,7 @@ impl Leave {
     }
 
     /// Shuts the nodes down. Returns whether the shutdown was graceful.
-    async fn shut_down(&self, primitives: &dyn Primitives, evidence: &mut Evidence) -> Done<bool> {
+    async fn shut_down(&self, primitives: &dyn Primitives, evidence: &mut Evidence) -> HarnessResult<bool> {
         match self.nodes_to_empty() {
             [node, ..] => decommission(primitives, evidence, *node).await,
             [] => primitives.terminate(evidence, &self.nodes).await,
@@ -54,7 +54,11 @@ impl Leave {
 
 /// Removes a node from the cluster with the system's own commands, if it has any, and stops the node.
 /// Returns whether that succeeded.
-pub(super) async fn decommission(primitives: &dyn Primitives, evidence: &mut Evidence, node: NodeId) -> Done<bool> {
+pub(super) async fn decommission(
+    primitives: &dyn Primitives,
+    evidence: &mut Evidence,
+    node: NodeId,
+) -> HarnessResult<bool> {
     let Some(removal) = primitives.decommission(node) else { return primitives.terminate(evidence, &[node]).await };
 
     // Some systems exit as soon as they learn that they were removed.
@@ -162,7 +166,7 @@ impl Kind for Leave {
     }
 
     /// Injects the fault. `evidence.bit` records whether the fault took effect.
-    async fn make(&self, context: &FaultContext<'_>, evidence: &mut Evidence) -> Done<bool> {
+    async fn make(&self, context: &FaultContext<'_>, evidence: &mut Evidence) -> HarnessResult<bool> {
         let mut took_effect = self.shut_down(context.primitives, evidence).await?;
         for &node in self.nodes_to_empty() {
             took_effect &= context.primitives.empty_disk(evidence, node).await?;
@@ -172,7 +176,7 @@ impl Kind for Leave {
     }
 
     /// Heals the fault, and records in `evidence` whether it took effect and was undone.
-    async fn heal(&self, took_effect: bool, context: &FaultContext<'_>, evidence: &mut Evidence) -> Done<()> {
+    async fn heal(&self, took_effect: bool, context: &FaultContext<'_>, evidence: &mut Evidence) -> HarnessResult<()> {
         evidence.bit = Some(took_effect);
         context.start_empty(evidence, &self.nodes, self.join).await
     }

@@ -14,7 +14,7 @@ use super::super::link::{
     LINK_STALL_MAX_MS, LinkConditions, LinkScope, healed_text, text,
 };
 use super::super::nodes::pairs;
-use super::super::{Done, Evidence, Pair, Requirements};
+use super::super::{Evidence, HarnessResult, Pair, Requirements};
 use crate::reading::{Fields, KeyDoc, KeySpec, Mistake, Node, Reader, Shape, Span, Value, join};
 use crate::{key, key_docs};
 
@@ -132,7 +132,7 @@ impl Kind for Links {
     }
 
     /// Injects the fault. `evidence.bit` records whether the fault took effect.
-    async fn make(&self, context: &FaultContext<'_>, evidence: &mut Evidence) -> Done<()> {
+    async fn make(&self, context: &FaultContext<'_>, evidence: &mut Evidence) -> HarnessResult<()> {
         let blocked = &context.others.blocked;
         if let Err(reason) = context.primitives.impair(evidence, &self.impaired, self.conditions, blocked).await? {
             // `left_out` holds the reason why the fault was skipped.
@@ -142,7 +142,7 @@ impl Kind for Links {
     }
 
     /// Heals the fault, and records in `evidence` whether it took effect and was undone.
-    async fn heal(&self, (): (), context: &FaultContext<'_>, evidence: &mut Evidence) -> Done<()> {
+    async fn heal(&self, (): (), context: &FaultContext<'_>, evidence: &mut Evidence) -> HarnessResult<()> {
         context.primitives.restore_links(evidence, &context.others.blocked).await
     }
 

@@ -13,7 +13,7 @@ use serde::{Deserialize, Serialize};
 use super::super::kind::{AT_LEAST, FOR, FaultContext, Kind, Pairs, QUIET, TARGET, WEIGHT, read_variants};
 use super::super::nodes::pairs;
 use super::super::partition_shape::draw_blocked;
-use super::super::{ActiveFaults, Done, Evidence, Pair, PartitionShape, Requirements};
+use super::super::{ActiveFaults, Evidence, HarnessResult, Pair, PartitionShape, Requirements};
 use crate::reading::{Fields, KeyDoc, KeySpec, Mistake, Reader, Shape, join};
 use crate::{key, key_docs};
 
@@ -123,7 +123,7 @@ impl Kind for Partition {
     }
 
     /// Injects the fault. `evidence.bit` records whether the fault took effect.
-    async fn make(&self, context: &FaultContext<'_>, evidence: &mut Evidence) -> Done<Before> {
+    async fn make(&self, context: &FaultContext<'_>, evidence: &mut Evidence) -> HarnessResult<Before> {
         let pairs: BTreeSet<Pair> = self.blocked.iter().copied().collect();
         let mut dropped = context.primitives.dropped().await?;
         dropped.retain(|pair, _| pairs.contains(pair));
@@ -139,7 +139,7 @@ impl Kind for Partition {
     }
 
     /// Heals the fault, and records in `evidence` whether it took effect and was undone.
-    async fn heal(&self, before: Before, context: &FaultContext<'_>, evidence: &mut Evidence) -> Done<()> {
+    async fn heal(&self, before: Before, context: &FaultContext<'_>, evidence: &mut Evidence) -> HarnessResult<()> {
         let probes = self.probe_if_idle(&before, context).await?;
         let is_healed = context.primitives.block(evidence, &context.others.blocked).await?;
 
@@ -200,7 +200,7 @@ impl Kind for Partition {
 
 impl Partition {
     /// Sends probes if the partition has dropped no packet so far, and returns their number.
-    async fn probe_if_idle(&self, before: &Before, context: &FaultContext<'_>) -> Done<u64> {
+    async fn probe_if_idle(&self, before: &Before, context: &FaultContext<'_>) -> HarnessResult<u64> {
         let dropped = context.primitives.dropped().await?;
         if self.blocked.iter().any(|pair| dropped.get(pair).unwrap_or(&0) > before.dropped.get(pair).unwrap_or(&0)) {
             return Ok(0);

@@ -11,7 +11,7 @@ use serde::{Deserialize, Serialize};
 
 use super::super::kind::{FaultContext, Kind, NODES_PARAMETERS, draw_nodes, milliseconds, read_sizes, size_code};
 use super::super::nodes::node_names;
-use super::super::{ActiveFaults, Done, Evidence, PausedProcess, Requirements, Size};
+use super::super::{ActiveFaults, Evidence, HarnessResult, PausedProcess, Requirements, Size};
 use crate::key_docs;
 use crate::reading::{Fields, KeyDoc, KeySpec, Reader};
 
@@ -60,7 +60,7 @@ impl Kind for Pause {
     }
 
     /// Injects the fault. `evidence.bit` records whether the fault took effect.
-    async fn make(&self, context: &FaultContext<'_>, evidence: &mut Evidence) -> Done<Self::State> {
+    async fn make(&self, context: &FaultContext<'_>, evidence: &mut Evidence) -> HarnessResult<Self::State> {
         let mut paused = BTreeMap::new();
         for &node in &self.nodes {
             let process = context.primitives.pause(evidence, node).await?;
@@ -74,7 +74,12 @@ impl Kind for Pause {
     }
 
     /// Heals the fault, and records in `evidence` whether it took effect and was undone.
-    async fn heal(&self, paused: Self::State, context: &FaultContext<'_>, evidence: &mut Evidence) -> Done<()> {
+    async fn heal(
+        &self,
+        paused: Self::State,
+        context: &FaultContext<'_>,
+        evidence: &mut Evidence,
+    ) -> HarnessResult<()> {
         let (mut took_effect, mut healed) = (!paused.is_empty(), true);
         for (node, process) in paused {
             let Some(process) = process else {

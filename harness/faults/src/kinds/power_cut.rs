@@ -17,7 +17,7 @@ use super::super::kind::{
     AT_LEAST, FOR, FaultContext, Kind, NODES, QUIET, TARGET, WEIGHT, draw_nodes, read_sizes, size_code,
 };
 use super::super::nodes::node_names;
-use super::super::{DiskMode, Done, Evidence, KillTime, Size};
+use super::super::{DiskMode, Evidence, HarnessResult, KillTime, Size};
 use super::slow_disk::DISK_WAIT_MAX_MS;
 use crate::reading::{Fields, KeyDoc, KeySpec, Reader, Shape};
 use crate::{key, key_docs};
@@ -102,7 +102,7 @@ impl Kind for PowerCut {
     }
 
     /// Injects the fault. `evidence.bit` records whether the fault took effect.
-    async fn make(&self, context: &FaultContext<'_>, evidence: &mut Evidence) -> Done<bool> {
+    async fn make(&self, context: &FaultContext<'_>, evidence: &mut Evidence) -> HarnessResult<bool> {
         let took_effect = match context.primitives.set_disks(&self.nodes, DiskMode::Holding).await? {
             Some(_) => {
                 // `nodes_tell` is true for Hearsay's own node and false for a third-party system.
@@ -125,7 +125,7 @@ impl Kind for PowerCut {
     }
 
     /// Heals the fault, and records in `evidence` whether it took effect and was undone.
-    async fn heal(&self, took_effect: bool, context: &FaultContext<'_>, evidence: &mut Evidence) -> Done<()> {
+    async fn heal(&self, took_effect: bool, context: &FaultContext<'_>, evidence: &mut Evidence) -> HarnessResult<()> {
         evidence.bit = Some(took_effect);
         context.start_again(evidence, &self.nodes).await
     }

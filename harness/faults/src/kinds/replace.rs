@@ -10,7 +10,7 @@ use serde::{Deserialize, Serialize};
 
 use super::super::kind::{FaultContext, Kind};
 use super::super::nodes::node_name;
-use super::super::{Done, Evidence, KillTime, RingChange};
+use super::super::{Evidence, HarnessResult, KillTime, RingChange};
 use super::join::{RING_PARAMETERS, record_planned_end, start_spare};
 use crate::key_docs;
 use crate::reading::{Fields, KeyDoc, KeySpec, Reader};
@@ -65,7 +65,7 @@ impl Kind for Replace {
     }
 
     /// Injects the fault. `evidence.bit` records whether the fault took effect.
-    async fn make(&self, context: &FaultContext<'_>, evidence: &mut Evidence) -> Done<bool> {
+    async fn make(&self, context: &FaultContext<'_>, evidence: &mut Evidence) -> HarnessResult<bool> {
         let killed = context.primitives.kill(evidence, &[self.node], KillTime::Now).await?;
         let emptied = context.primitives.empty_disk(evidence, self.node).await?;
         // A subject may store nothing, but it must be told that the member is gone.
@@ -80,7 +80,7 @@ impl Kind for Replace {
     }
 
     /// Records the planned end of the fault. A ring change is never undone.
-    async fn heal(&self, took_effect: bool, _context: &FaultContext<'_>, evidence: &mut Evidence) -> Done<()> {
+    async fn heal(&self, took_effect: bool, _context: &FaultContext<'_>, evidence: &mut Evidence) -> HarnessResult<()> {
         record_planned_end(took_effect, evidence);
         Ok(())
     }

@@ -14,7 +14,7 @@ use serde::{Deserialize, Serialize};
 
 use super::super::kind::{FaultContext, Kind};
 use super::super::nodes::node_name;
-use super::super::{Done, Endpoint, Evidence, KillTime, Primitives, RingChange};
+use super::super::{Endpoint, Evidence, HarnessResult, KillTime, Primitives, RingChange};
 use super::join::{RING_PARAMETERS, start_spare};
 use crate::key_docs;
 use crate::reading::{Fields, KeyDoc, KeySpec, Reader};
@@ -69,7 +69,7 @@ impl Kind for ReplaceAndReturn {
         self.by = change.joining_node().unwrap_or(self.by);
     }
 
-    async fn make(&self, context: &FaultContext<'_>, evidence: &mut Evidence) -> Done<bool> {
+    async fn make(&self, context: &FaultContext<'_>, evidence: &mut Evidence) -> HarnessResult<bool> {
         let primitives = context.primitives;
         let killed = primitives.kill(evidence, &[self.node], KillTime::Now).await?;
         let has_begun = start_spare(context, evidence, self.by).await? && killed;
@@ -88,7 +88,7 @@ impl Kind for ReplaceAndReturn {
         Ok(primitives.start(evidence, self.node).await? && is_isolated && has_begun)
     }
 
-    async fn heal(&self, has_returned: bool, context: &FaultContext<'_>, evidence: &mut Evidence) -> Done<()> {
+    async fn heal(&self, has_returned: bool, context: &FaultContext<'_>, evidence: &mut Evidence) -> HarnessResult<()> {
         evidence.healed = Some(context.primitives.block(evidence, &context.others.blocked).await?);
         evidence.bit = Some(has_returned);
         evidence.say(format!("{} can reach the members again.", self.node));

@@ -11,7 +11,7 @@ use serde::{Deserialize, Serialize};
 
 use super::super::kind::{FaultContext, Kind};
 use super::super::nodes::node_name;
-use super::super::{Done, Evidence, RingChange};
+use super::super::{Evidence, HarnessResult, RingChange};
 use super::join::{RING_PARAMETERS, record_planned_end};
 use crate::key_docs;
 use crate::reading::{Fields, KeyDoc, KeySpec, Reader};
@@ -64,7 +64,7 @@ impl Kind for Retire {
     }
 
     /// Injects the fault. `evidence.bit` records whether the fault took effect.
-    async fn make(&self, context: &FaultContext<'_>, evidence: &mut Evidence) -> Done<bool> {
+    async fn make(&self, context: &FaultContext<'_>, evidence: &mut Evidence) -> HarnessResult<bool> {
         let node = self.node;
         if !context.primitives.nodes_tell() {
             let took_effect = super::leave::decommission(context.primitives, evidence, node).await?;
@@ -93,7 +93,7 @@ impl Kind for Retire {
     }
 
     /// Records the planned end of the fault. A ring change is never undone.
-    async fn heal(&self, took_effect: bool, _context: &FaultContext<'_>, evidence: &mut Evidence) -> Done<()> {
+    async fn heal(&self, took_effect: bool, _context: &FaultContext<'_>, evidence: &mut Evidence) -> HarnessResult<()> {
         record_planned_end(took_effect, evidence);
         Ok(())
     }

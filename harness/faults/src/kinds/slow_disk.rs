@@ -12,7 +12,7 @@ use super::super::kind::{
     AT_LEAST, FOR, FaultContext, Kind, NODES, QUIET, TARGET, WEIGHT, draw_nodes, milliseconds, read_sizes, size_code,
 };
 use super::super::nodes::node_names;
-use super::super::{DiskMode, Done, Evidence, Requirements, Size, Syncs};
+use super::super::{DiskMode, Evidence, HarnessResult, Requirements, Size, Syncs};
 use crate::reading::{Fields, KeyDoc, KeySpec, Reader, Shape, Span};
 use crate::{key, key_docs};
 
@@ -87,7 +87,7 @@ impl Kind for SlowDisk {
     }
 
     /// Injects the fault. `evidence.bit` records whether the fault took effect.
-    async fn make(&self, context: &FaultContext<'_>, evidence: &mut Evidence) -> Done<()> {
+    async fn make(&self, context: &FaultContext<'_>, evidence: &mut Evidence) -> HarnessResult<()> {
         let slow = DiskMode::Slow(Duration::from_millis(self.sync_ms));
         match context.primitives.set_disks(&self.nodes, slow).await? {
             Some(before) => {
@@ -103,7 +103,7 @@ impl Kind for SlowDisk {
     }
 
     /// Heals the fault, and records in `evidence` whether it took effect and was undone.
-    async fn heal(&self, (): (), context: &FaultContext<'_>, evidence: &mut Evidence) -> Done<()> {
+    async fn heal(&self, (): (), context: &FaultContext<'_>, evidence: &mut Evidence) -> HarnessResult<()> {
         let during = context.primitives.set_disks(&self.nodes, DiskMode::Well).await?;
         record_syncs(evidence, during.unwrap_or_default(), "during the fault");
         evidence.bit =

@@ -13,7 +13,7 @@ use serde::{Deserialize, Serialize};
 
 use super::super::kind::{FaultContext, Kind, LENGTH, QUIET, SIZES, TARGET, draw_nodes, read_sizes_or, size_code};
 use super::super::nodes::node_names;
-use super::super::{Done, Evidence, Primitives, Size};
+use super::super::{Evidence, HarnessResult, Primitives, Size};
 use crate::reading::{DURATION_MAX_MS, Fields, KeyDoc, KeySpec, Reader, Shape, show_ms};
 use crate::{key, key_docs};
 
@@ -89,7 +89,7 @@ impl Upgrade {
         primitives: &dyn Primitives,
         evidence: &mut Evidence,
         restarted: &mut u64,
-    ) -> Done<Result<(), String>> {
+    ) -> HarnessResult<Result<(), String>> {
         // An earlier fault may have been healed only a moment ago.
         for &node in &self.nodes {
             if let Err(problem) = self.wait_until_serving(primitives, node).await {
@@ -156,7 +156,7 @@ impl Kind for Upgrade {
         is_too_long.then(problem).into_iter().collect()
     }
 
-    async fn make(&self, context: &FaultContext<'_>, evidence: &mut Evidence) -> Done<Self::State> {
+    async fn make(&self, context: &FaultContext<'_>, evidence: &mut Evidence) -> HarnessResult<Self::State> {
         let (began, mut restarted) = (context.primitives.now(), 0);
         let result = self.restart_in_turn(context.primitives, evidence, &mut restarted).await?;
         evidence.took_us = context.primitives.now().saturating_sub(began) / 1_000;
@@ -165,7 +165,12 @@ impl Kind for Upgrade {
         Ok((restarted > 0, result))
     }
 
-    async fn heal(&self, state: Self::State, _context: &FaultContext<'_>, evidence: &mut Evidence) -> Done<()> {
+    async fn heal(
+        &self,
+        state: Self::State,
+        _context: &FaultContext<'_>,
+        evidence: &mut Evidence,
+    ) -> HarnessResult<()> {
         let (took_effect, result) = state;
         (evidence.bit, evidence.healed) = (Some(took_effect), Some(result.is_ok()));
         evidence.sentences.extend(result.err());

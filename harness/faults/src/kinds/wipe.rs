@@ -15,7 +15,7 @@ use super::super::kind::{
     AT_LEAST_ONE, EMPTY_QUIET_MS, FOR, FaultContext, Kind, QUIET_WHEN_EMPTIED, TARGET, WEIGHT, draw_nodes,
 };
 use super::super::nodes::node_name;
-use super::super::{Disk, Done, Evidence, KillTime, Size};
+use super::super::{Disk, Evidence, HarnessResult, KillTime, Size};
 use crate::key_docs;
 use crate::reading::{Fields, KeyDoc, KeySpec, Reader};
 
@@ -70,7 +70,7 @@ impl Kind for Wipe {
 
     /// Injects the fault: kills the node and empties its disk. `evidence.bit` records whether the
     /// fault took effect.
-    async fn make(&self, context: &FaultContext<'_>, evidence: &mut Evidence) -> Done<bool> {
+    async fn make(&self, context: &FaultContext<'_>, evidence: &mut Evidence) -> HarnessResult<bool> {
         let killed = context.primitives.kill(evidence, &[self.node], KillTime::Now).await?;
         let emptied = context.primitives.empty_disk(evidence, self.node).await?;
         evidence.bit = Some(killed && emptied);
@@ -78,7 +78,7 @@ impl Kind for Wipe {
     }
 
     /// Heals the fault: verifies that the disk is still empty, and restarts the node.
-    async fn heal(&self, took_effect: bool, context: &FaultContext<'_>, evidence: &mut Evidence) -> Done<()> {
+    async fn heal(&self, took_effect: bool, context: &FaultContext<'_>, evidence: &mut Evidence) -> HarnessResult<()> {
         evidence.bit = Some(took_effect);
         context.start_empty(evidence, &[self.node], Disk::Empty).await
     }

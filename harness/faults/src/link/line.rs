@@ -79,7 +79,7 @@ impl<R: Rng> Line<R> {
 
     /// Handles the resumption of the destination. Returns the time at which the held packets
     /// arrive.
-    pub fn goes_on(&mut self, now_ns: u64) -> u64 {
+    pub fn on_resume(&mut self, now_ns: u64) -> u64 {
         if self.waits_for_paused() {
             let max_ns = self.conditions.after_pause_ms * 1_000_000;
             self.after_pause_ns = now_ns + (((self.random.next_u64() >> 32) * max_ns) >> 32);
@@ -147,7 +147,7 @@ mod tests {
         let times: Vec<u64> = (1..=100)
             .map(|second| {
                 let now = second * 1_000 * MILLISECOND;
-                let moves = line.goes_on(now);
+                let moves = line.on_resume(now);
                 assert_eq!(take(&mut line, now + 1), moves.max(now + 1), "what comes later does not overtake");
                 assert_eq!(take(&mut line, moves + 5), moves + 5);
                 moves - now
@@ -158,7 +158,7 @@ mod tests {
             times.iter().any(|time| *time < 50 * MILLISECOND) && times.iter().any(|time| *time > 250 * MILLISECOND)
         );
         let mut good = Line::new(LinkConditions::default(), stream(1, "test", 0));
-        assert_eq!((good.goes_on(7), good.waits_for_paused()), (7, false));
+        assert_eq!((good.on_resume(7), good.waits_for_paused()), (7, false));
     }
 
     #[test]

@@ -13,7 +13,7 @@ use anyhow::{Context, Result, anyhow, ensure};
 use clap::Args;
 use hearsay_engine::exit::Outcome;
 use hearsay_plan::{campaign, make_plan};
-use hearsay_sim::{Settings, simulate, turn_bare_queue};
+use hearsay_sim::{Settings, benchmark_queue, simulate};
 use nix::sys::resource::{UsageWho, getrusage};
 use nix::sys::time::TimeValLike;
 use serde::{Deserialize, Serialize};
@@ -74,7 +74,7 @@ pub(super) fn cpu_s() -> Result<f64> {
 /// Returns the CPU nanoseconds of one pop and push on a bare queue that holds `pending` events.
 fn queue_step_ns(pending: usize) -> Result<f64> {
     let before = cpu_s()?;
-    black_box(turn_bare_queue(pending, QUEUE_ITERATIONS));
+    black_box(benchmark_queue(pending, QUEUE_ITERATIONS));
     Ok((cpu_s()? - before) * 1e9 / QUEUE_ITERATIONS as f64)
 }
 

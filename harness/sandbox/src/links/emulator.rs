@@ -207,7 +207,7 @@ impl Emulator {
     }
 
     /// Notes that a node has resumed or exited, and schedules the packets held for it.
-    pub fn goes_on(&self, node: NodeId) {
+    pub fn on_resume(&self, node: NodeId) {
         lock(&self.state).release_packets_for(addresses::endpoint(Endpoint::Node(node)));
     }
 
@@ -374,7 +374,7 @@ impl State {
         let now_ns = self.now_ns();
         let incoming = self.lines.iter_mut().filter(|((_, to), _)| *to == node);
         let release_times: BTreeMap<AddressPair, u64> =
-            incoming.map(|(pair, (_, line))| (*pair, line.goes_on(now_ns))).collect();
+            incoming.map(|(pair, (_, line))| (*pair, line.on_resume(now_ns))).collect();
         let held = std::mem::take(&mut self.held).into_iter().map(|Reverse(mut held)| {
             if let Some(release_ns) = parse_address_pair(&held.packet).and_then(|pair| release_times.get(&pair)) {
                 held.out_ns = if held.out_ns == UNTIL_RESUMED { *release_ns } else { held.out_ns.max(*release_ns) };

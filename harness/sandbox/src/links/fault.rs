@@ -132,8 +132,8 @@ impl BadLinks {
     }
 
     /// Notes that a node has resumed or exited.
-    pub fn goes_on(&self, node: NodeId) {
-        self.emulator.goes_on(node);
+    pub fn on_resume(&self, node: NodeId) {
+        self.emulator.on_resume(node);
     }
 
     /// Measures the one-way latency of the pairs that are not blocked. Returns `None` if no probe

@@ -5,20 +5,25 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use hearsay_core::NodeId;
-use hearsay_faults::{Done, Evidence, micros};
+use hearsay_faults::{Evidence, HarnessResult, micros};
 
 use super::{MachineTools, harness_error, served};
 use crate::disk::{Disk, Loss};
 use crate::process::{DiskPlace, Ended, ProcessError};
 
 impl MachineTools<'_> {
-    pub(super) fn disk(&self, node: NodeId) -> Done<DiskPlace> {
+    pub(super) fn disk(&self, node: NodeId) -> HarnessResult<DiskPlace> {
         self.nodes.places(node).map(|places| places.disk).ok_or_else(|| harness_error(ProcessError::Unknown(node)))
     }
 
     /// Kills the running nodes, and returns true if all nodes were running and died of the signal.
     /// `signalled` runs after the signals are sent and before the wait for the processes.
-    pub(super) fn kill(&mut self, evidence: &mut Evidence, nodes: &[NodeId], signalled: impl FnOnce()) -> Done<bool> {
+    pub(super) fn kill(
+        &mut self,
+        evidence: &mut Evidence,
+        nodes: &[NodeId],
+        signalled: impl FnOnce(),
+    ) -> HarnessResult<bool> {
         let (up, down): (Vec<NodeId>, Vec<NodeId>) =
             nodes.iter().copied().partition(|&node| self.nodes.pid(node).is_some());
         for node in &down {
@@ -37,7 +42,7 @@ impl MachineTools<'_> {
         evidence.took(began.elapsed());
         let mut took_effect = down.is_empty() && !nodes.is_empty();
         for (node, Ended { pid, status, took }) in ended {
-            self.tools.links.iter().for_each(|links| links.goes_on(node));
+            self.tools.links.iter().for_each(|links| links.on_resume(node));
             evidence.number(format!("{node}_reaped_us"), micros(took));
             evidence
                 .say(format!("{node} (process {pid}) exited with {status} and was reaped after {} us.", micros(took)));
@@ -55,7 +60,7 @@ impl MachineTools<'_> {
         nodes: &[NodeId],
         within: Duration,
         is_own_node: bool,
-    ) -> Done<bool> {
+    ) -> HarnessResult<bool> {
         let (up, down): (Vec<NodeId>, Vec<NodeId>) =
             nodes.iter().copied().partition(|&node| self.nodes.pid(node).is_some());
         let mut is_graceful = down.is_empty() && !nodes.is_empty();
@@ -97,7 +102,12 @@ impl MachineTools<'_> {
         Ok(is_graceful)
     }
 
-    pub(super) fn cut_power(&mut self, evidence: &mut Evidence, nodes: &[NodeId], torn: Option<u64>) -> Done<bool> {
+    pub(super) fn cut_power(
+        &mut self,
+        evidence: &mut Evidence,
+        nodes: &[NodeId],
+        torn: Option<u64>,
+    ) -> HarnessResult<bool> {
         let disks: Vec<(NodeId, Arc<Disk>)> =
             nodes.iter().filter_map(|&node| Some((node, served(self.nodes, node)?))).collect();
         let mut cuts = Vec::new();

@@ -2,7 +2,7 @@
 
 use hearsay_core::NodeId;
 use hearsay_engine::report::VersionSpan;
-use hearsay_faults::{Done, HarnessError, Primitives, Step};
+use hearsay_faults::{HarnessError, HarnessResult, Primitives, Step};
 use tokio::sync::watch;
 
 use super::{Machine, lock};
@@ -32,7 +32,7 @@ impl Machine {
         })
     }
 
-    pub(super) fn switch_to_upgrade(&self, node: NodeId) -> Done<()> {
+    pub(super) fn switch_to_upgrade(&self, node: NodeId) -> HarnessResult<()> {
         let operator = self.operator.as_ref().ok_or_else(|| HarnessError(NEEDS_SUBJECT.to_owned()))?;
         operator.use_upgrade(node).map_err(HarnessError)?;
         lock(&self.upgraded_at).entry(node).or_insert(self.now());

@@ -32,8 +32,8 @@ use hearsay_engine::gossip::Observation;
 use hearsay_engine::load::{Load, keys_of, operations_by_client};
 use hearsay_engine::metrics::Sample;
 use hearsay_engine::store::Observed;
-use hearsay_engine::{Environment, FaultLine, Undone};
-use hearsay_faults::{Done, Primitives};
+use hearsay_engine::{Environment, FaultLine, UnstartedOperations};
+use hearsay_faults::{HarnessResult, Primitives};
 use hearsay_plan::Plan;
 
 /// The timeout for all nodes to become ready at the start.
@@ -375,7 +375,7 @@ impl Environment for Simulation<'_> {
     }
 
     /// Starts the history and the run's clock at the current time.
-    fn begin_load(&self) -> Done<()> {
+    fn begin_load(&self) -> HarnessResult<()> {
         let mut state = self.state.borrow_mut();
         let now = state.world.now();
         // The extra eighth of capacity is for the final reads.
@@ -386,7 +386,7 @@ impl Environment for Simulation<'_> {
 
     /// Runs the workload clients until they are done. Returns the numbers of operations that were
     /// skipped or never started.
-    async fn clients(&self) -> Done<Undone> {
+    async fn clients(&self) -> HarnessResult<UnstartedOperations> {
         {
             let State { world, clients, .. } = &mut *self.state.borrow_mut();
             for (client, operations) in operations_by_client(self.plan) {
@@ -397,7 +397,7 @@ impl Environment for Simulation<'_> {
         let State { world, clients, .. } = &mut *self.state.borrow_mut();
         // If a node's death ended the run early, some clients still wait for responses.
         let (skipped, remaining) = if clients.are_done() { clients.clear(world) } else { (0, 0) };
-        Ok(Undone { skipped, remaining })
+        Ok(UnstartedOperations { skipped, remaining })
     }
 
     /// Stops the clients from starting new operations.
@@ -408,7 +408,7 @@ impl Environment for Simulation<'_> {
     }
 
     /// Runs the final readers, which read every key, until they are done.
-    async fn final_reads(&self) -> Done<()> {
+    async fn final_reads(&self) -> HarnessResult<()> {
         {
             let State { world, clients, .. } = &mut *self.state.borrow_mut();
             let keys = keys_of(self.plan);
@@ -423,7 +423,7 @@ impl Environment for Simulation<'_> {
     }
 
     /// Appends a line to the fault log and adds it to the run hash.
-    fn keep_fault_line(&self, line: &FaultLine<'_>) -> Done<()> {
+    fn keep_fault_line(&self, line: &FaultLine<'_>) -> HarnessResult<()> {
         let State { world, fault_lines, .. } = &mut *self.state.borrow_mut();
         let begin = fault_lines.len();
         serde_json::to_writer(&mut *fault_lines, line).expect("the store's own types always serialize");
@@ -434,25 +434,25 @@ impl Environment for Simulation<'_> {
     }
 
     /// Appends a sample of a node's counters to the metrics.
-    fn keep_sample(&self, sample: &Sample<'_>) -> Done<()> {
+    fn keep_sample(&self, sample: &Sample<'_>) -> HarnessResult<()> {
         let metrics = &mut self.state.borrow_mut().metrics;
         serde_json::to_writer(&mut *metrics, sample).expect("the store's own types always serialize");
         metrics.push(b'\n');
         Ok(())
     }
 
-    fn keep_observation(&self, observation: &Observation) -> Done<()> {
+    fn keep_observation(&self, observation: &Observation) -> HarnessResult<()> {
         self.state.borrow_mut().observations.push(observation.clone());
         Ok(())
     }
 
     /// Does nothing, because a simulated run writes its files only after it has ended.
-    fn keep_observed(&self, _observed: &Observed) -> Done<()> {
+    fn keep_observed(&self, _observed: &Observed) -> HarnessResult<()> {
         Ok(())
     }
 
     /// Does nothing, because the run's outcome also contains the final state.
-    fn keep_final_state(&self, _state: &FinalState) -> Done<()> {
+    fn keep_final_state(&self, _state: &FinalState) -> HarnessResult<()> {
         Ok(())
     }
 }

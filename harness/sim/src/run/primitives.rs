@@ -25,7 +25,9 @@ use crate::settings::{ClockSettings, MILLISECOND};
 use crate::world::node::Process;
 use crate::world::{World, node_index};
 use hearsay_faults::link::LinkConditions;
-use hearsay_faults::{ClockSkew, DiskMode, Done, Evidence, KillTime, Pair, PausedProcess, Primitives, Reading, Syncs};
+use hearsay_faults::{
+    ClockSkew, DiskMode, Evidence, HarnessResult, KillTime, Pair, PausedProcess, Primitives, Reading, Syncs,
+};
 
 /// The longest time that a kill waits for the write acknowledgment that it should follow.
 const ACKNOWLEDGMENT_TIMEOUT: Duration = Duration::from_millis(100);
@@ -106,7 +108,7 @@ impl Primitives for Simulation<'_> {
         self.world(|world| world.nodes[node_index(node)].process != Process::Down)
     }
 
-    async fn start(&self, evidence: &mut Evidence, node: NodeId) -> Done<bool> {
+    async fn start(&self, evidence: &mut Evidence, node: NodeId) -> HarnessResult<bool> {
         let started = self.world(|world| world.start(node).then(|| world.nodes[node_index(node)].starts));
         if let Some(starts) = started {
             evidence.number(format!("{node}_starts"), starts);
@@ -117,7 +119,7 @@ impl Primitives for Simulation<'_> {
 
     /// Kills `nodes`, and returns whether all of them had a process. With `KillTime::Acknowledged`,
     /// it first waits briefly for the next write to be acknowledged.
-    async fn kill(&self, evidence: &mut Evidence, nodes: &[NodeId], moment: KillTime) -> Done<bool> {
+    async fn kill(&self, evidence: &mut Evidence, nodes: &[NodeId], moment: KillTime) -> HarnessResult<bool> {
         if moment == KillTime::Acknowledged {
             let before = self.state.borrow().recording.acknowledged_writes();
             let end = self.now() + ACKNOWLEDGMENT_TIMEOUT.as_nanos() as u64;
@@ -145,7 +147,7 @@ impl Primitives for Simulation<'_> {
 
     /// Shuts `nodes` down gracefully. Returns whether all of them were running and answered every
     /// request that they had accepted.
-    async fn terminate(&self, evidence: &mut Evidence, nodes: &[NodeId]) -> Done<bool> {
+    async fn terminate(&self, evidence: &mut Evidence, nodes: &[NodeId]) -> HarnessResult<bool> {
         let mut took_effect = !nodes.is_empty();
         for &node in nodes {
             if !self.world(|world| world.leave(node)) {
@@ -172,13 +174,13 @@ impl Primitives for Simulation<'_> {
     }
 
     /// Does nothing, because the simulator reports only a panic as an unexpected exit.
-    fn may_end(&self, _node: NodeId, _may: bool) -> Done<()> {
+    fn may_end(&self, _node: NodeId, _may: bool) -> HarnessResult<()> {
         Ok(())
     }
 
     /// Pauses `node`. The result holds its start count (`process`) and the number of inputs that it
     /// has handled (`used`), which `stood_still` compares later.
-    async fn pause(&self, evidence: &mut Evidence, node: NodeId) -> Done<Option<PausedProcess>> {
+    async fn pause(&self, evidence: &mut Evidence, node: NodeId) -> HarnessResult<Option<PausedProcess>> {
         let paused = self.world(|world| {
             let already_paused = world.nodes[node_index(node)].process == Process::Paused;
             let is_paused = already_paused || world.pause(node);
@@ -197,7 +199,12 @@ impl Primitives for Simulation<'_> {
 
     /// Returns whether `node` has handled no input since it was paused, or `None` if the paused
     /// process no longer exists.
-    async fn stood_still(&self, evidence: &mut Evidence, node: NodeId, since: PausedProcess) -> Done<Option<bool>> {
+    async fn stood_still(
+        &self,
+        evidence: &mut Evidence,
+        node: NodeId,
+        since: PausedProcess,
+    ) -> HarnessResult<Option<bool>> {
         Ok(self.world(|world| {
             let target = &world.nodes[node_index(node)];
             if target.starts != since.process || !target.exists() {
@@ -211,22 +218,22 @@ impl Primitives for Simulation<'_> {
         }))
     }
 
-    async fn resume(&self, _evidence: &mut Evidence, node: NodeId) -> Done<bool> {
+    async fn resume(&self, _evidence: &mut Evidence, node: NodeId) -> HarnessResult<bool> {
         Ok(self.world(|world| world.resume(node)))
     }
 
     /// Replaces the set of pairs whose packets are dropped.
-    async fn block(&self, _evidence: &mut Evidence, pairs: &BTreeSet<Pair>) -> Done<bool> {
+    async fn block(&self, _evidence: &mut Evidence, pairs: &BTreeSet<Pair>) -> HarnessResult<bool> {
         self.world(|world| world.wire.block(pairs.clone()));
         Ok(true)
     }
 
     /// Returns the number of packets that partitions have dropped for each pair.
-    async fn dropped(&self) -> Done<BTreeMap<Pair, u64>> {
+    async fn dropped(&self) -> HarnessResult<BTreeMap<Pair, u64>> {
         Ok(self.world(|world| world.wire.dropped().clone()))
     }
 
-    async fn send_probes(&self, pairs: &[Pair]) -> Done<()> {
+    async fn send_probes(&self, pairs: &[Pair]) -> HarnessResult<()> {
         self.world(|world| pairs.iter().for_each(|pair| world.wire.probe(*pair)));
         Ok(())
     }
@@ -238,7 +245,7 @@ impl Primitives for Simulation<'_> {
         pairs: &[Pair],
         conditions: LinkConditions,
         _blocked: &BTreeSet<Pair>,
-    ) -> Done<Result<(), String>> {
+    ) -> HarnessResult<Result<(), String>> {
         let all = self.world(|world| {
             world.wire.degraded.impair(world.seed, &evidence.fault, pairs, conditions);
             world.wire.degraded.len()
@@ -251,7 +258,7 @@ impl Primitives for Simulation<'_> {
 
     /// Restores the links that this fault degraded. The fault took effect if the packet statistics
     /// (`tally`) show the planned conditions.
-    async fn restore_links(&self, evidence: &mut Evidence, _blocked: &BTreeSet<Pair>) -> Done<()> {
+    async fn restore_links(&self, evidence: &mut Evidence, _blocked: &BTreeSet<Pair>) -> HarnessResult<()> {
         let (tally, conditions, remaining) = self.world(|world| {
             let (tally, conditions) = world.wire.degraded.restore(&evidence.fault);
             (tally, conditions, world.wire.degraded.len())
@@ -267,7 +274,7 @@ impl Primitives for Simulation<'_> {
     }
 
     /// Erases the disk of `node`, and returns whether it held any entry.
-    async fn empty_disk(&self, evidence: &mut Evidence, node: NodeId) -> Done<bool> {
+    async fn empty_disk(&self, evidence: &mut Evidence, node: NodeId) -> HarnessResult<bool> {
         let (entries, bytes) = self.world(|world| world.nodes[node_index(node)].disk.wipe());
         evidence.number("entries_removed", entries);
         evidence.number("bytes_removed", bytes);
@@ -275,7 +282,7 @@ impl Primitives for Simulation<'_> {
         Ok(entries > 0)
     }
 
-    async fn is_empty(&self, evidence: &mut Evidence, node: NodeId) -> Done<bool> {
+    async fn is_empty(&self, evidence: &mut Evidence, node: NodeId) -> HarnessResult<bool> {
         let found = self.world(|world| world.nodes[node_index(node)].disk.entries());
         evidence.number("entries_before_start", found);
         evidence.say(format!("The disk of {node} held {found} entries before its start."));
@@ -284,7 +291,7 @@ impl Primitives for Simulation<'_> {
 
     /// Sets the fault mode of the disks of `nodes`. Returns their combined sync statistics since
     /// the previous change of mode.
-    async fn set_disks(&self, nodes: &[NodeId], mode: DiskMode) -> Done<Option<Syncs>> {
+    async fn set_disks(&self, nodes: &[NodeId], mode: DiskMode) -> HarnessResult<Option<Syncs>> {
         Ok(Some(self.world(|world| {
             nodes.iter().fold(Syncs::default(), |total, &node| {
                 let now = world.now();
@@ -302,7 +309,7 @@ impl Primitives for Simulation<'_> {
     /// Cuts the power of `nodes`. With `torn`, that seed decides how many batches in flight
     /// survive.
     /// Returns whether all nodes had a process and at least one batch was unsynced.
-    async fn cut_power(&self, evidence: &mut Evidence, nodes: &[NodeId], torn: Option<u64>) -> Done<bool> {
+    async fn cut_power(&self, evidence: &mut Evidence, nodes: &[NodeId], torn: Option<u64>) -> HarnessResult<bool> {
         let (mut killed, mut kept, mut lost) = (!nodes.is_empty(), 0, 0);
         for &node in nodes {
             match self.world(|world| world.cut_power(node, torn)) {
@@ -331,13 +338,13 @@ impl Primitives for Simulation<'_> {
     }
 
     /// Corrupts the disk of `node`, and returns the number of corrupted entries.
-    async fn damage_disk(&self, evidence: &mut Evidence, node: NodeId, _seed: u64) -> Done<u64> {
+    async fn damage_disk(&self, evidence: &mut Evidence, node: NodeId, _seed: u64) -> HarnessResult<u64> {
         let damaged = self.world(|world| world.nodes[node_index(node)].disk.damage());
         evidence.say(format!("{damaged} entries on the disk of {node} were corrupted by the fault."));
         Ok(damaged)
     }
 
-    async fn skew_clocks(&self, evidence: &mut Evidence, clocks: &[ClockSkew]) -> Done<()> {
+    async fn skew_clocks(&self, evidence: &mut Evidence, clocks: &[ClockSkew]) -> HarnessResult<()> {
         for &ClockSkew { node, offset_ns, drift_ppb } in clocks {
             self.world(|world| {
                 let since_ns = world.now();
@@ -349,7 +356,7 @@ impl Primitives for Simulation<'_> {
     }
 
     /// Removes the skew from the wall clocks of `nodes`.
-    async fn set_clocks_right(&self, _evidence: &mut Evidence, nodes: &[NodeId]) -> Done<bool> {
+    async fn set_clocks_right(&self, _evidence: &mut Evidence, nodes: &[NodeId]) -> HarnessResult<bool> {
         self.world(|world| nodes.iter().for_each(|&node| world.nodes[node_index(node)].clock = world.settings.clock));
         Ok(true)
     }

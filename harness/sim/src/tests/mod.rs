@@ -17,7 +17,7 @@ use hearsay_soak as soak;
 use hearsay_core::{ClientRequest, ClientResponse, ClusterConfig, CoverageProbe, Joining, NodeId, StatusReport};
 
 use hearsay_engine::settled::unsettled;
-use hearsay_faults::{ActiveFaults, Done, Evidence, Injector, Requirements, phases_after};
+use hearsay_faults::{ActiveFaults, Evidence, HarnessResult, Injector, Requirements, phases_after};
 use hearsay_plan::{Endpoint, Fault, Plan, PlannedFault, make_plan};
 
 use crate::connection::{ConnectionId, Party, Side};
@@ -107,7 +107,7 @@ impl Faults {
     }
 
     /// Runs an injection or heal to completion, advancing the world as needed.
-    fn act(world: &mut World, act: impl AsyncFnOnce(&Simulation<'_>) -> Done<Evidence>) -> Evidence {
+    fn act(world: &mut World, act: impl AsyncFnOnce(&Simulation<'_>) -> HarnessResult<Evidence>) -> Evidence {
         let plan = any_plan();
         let simulation = Simulation::new(&plan, std::mem::replace(world, empty_world()));
         let evidence = simulation.drive(act(&simulation)).expect("a simulated fault can be made");

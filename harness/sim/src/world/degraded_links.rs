@@ -86,7 +86,7 @@ impl DegradedLinks {
                 link.line.random().at(now);
                 let from = u16::try_from(code >> 16).expect("two halves");
                 let from = if from == 0 { Endpoint::Clients } else { Endpoint::Node(NodeId(from)) };
-                arrivals.insert(from, link.line.goes_on(now));
+                arrivals.insert(from, link.line.on_resume(now));
             }
         }
         arrivals

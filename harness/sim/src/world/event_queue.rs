@@ -167,7 +167,7 @@ fn unpack_index(entry: u128) -> u32 {
 ///
 /// Each of the `turns` pops one event and schedules another, so `pending` events are always queued.
 /// The returned sum only prevents the compiler from removing the work.
-pub fn turn_bare_queue(pending: usize, turns: u64) -> u64 {
+pub fn benchmark_queue(pending: usize, turns: u64) -> u64 {
     let mut queue: EventQueue<[u64; 4]> = EventQueue::new();
     // A linear congruential generator is good enough for event times.
     let mut state = 0x9e37_79b9_7f4a_7c15_u64;

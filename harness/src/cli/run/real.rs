@@ -54,7 +54,7 @@ pub(super) fn run(args: &RunArgs, plan: &Plan, inside: Option<Sandbox>) -> ExitC
         Some(sandbox) => run_inside(args, plan, &sandbox),
         None => {
             let missing = examine_for(plan, args.firewall, args.disks);
-            let missing: Vec<_> = missing.iter().filter(|check| check.hinders()).map(ToString::to_string).collect();
+            let missing: Vec<_> = missing.iter().filter(|check| check.is_blocking()).map(ToString::to_string).collect();
             if !missing.is_empty() {
                 return failed(&format!(
                     "this machine cannot run the campaign, so nothing was started:\n{}",
@@ -78,7 +78,7 @@ fn run_inside(args: &RunArgs, plan: &Plan, sandbox: &Sandbox) -> ExitCode {
         Ok(directory) => directory,
         Err(error) => return failed(&error),
     };
-    if sandbox.forgets(directory.path()) {
+    if sandbox.is_ephemeral(directory.path()) {
         let store = args.store.display();
         return failed(&format!(
             "the store {store} would be deleted together with the sandbox\n\

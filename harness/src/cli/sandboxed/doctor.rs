@@ -35,7 +35,7 @@ struct Findings {
 /// Prints the checks. The exit code is 70 if a run would be impossible.
 pub(crate) fn run(args: &DoctorArgs) -> ExitCode {
     let checks = examine(Needs { nodes: args.nodes, firewall: FirewallKind::default(), disks: DiskKind::default() });
-    let has_blocker = checks.iter().any(|check| check.hinders());
+    let has_blocker = checks.iter().any(|check| check.is_blocking());
     if args.json {
         print_json(&Findings { nodes: args.nodes, fit: !has_blocker, checks });
     } else {

@@ -10,7 +10,7 @@ use futures::future::LocalBoxFuture;
 use hearsay_core::NodeId;
 
 use crate::kind::{FaultContext, Kind, Pairs};
-use crate::{ActiveFaults, Done, Evidence, Requirements, RingChange};
+use crate::{ActiveFaults, Evidence, HarnessResult, Requirements, RingChange};
 
 /// The [`Kind::State`] of an active fault of any kind.
 pub(crate) type State = Box<dyn Any + Send>;
@@ -53,13 +53,13 @@ pub(super) trait DynKind<F> {
         self: Box<Self>,
         context: &'a FaultContext<'_>,
         evidence: &'a mut Evidence,
-    ) -> LocalBoxFuture<'a, Done<State>>;
+    ) -> LocalBoxFuture<'a, HarnessResult<State>>;
     fn heal<'a>(
         self: Box<Self>,
         state: State,
         context: &'a FaultContext<'_>,
         evidence: &'a mut Evidence,
-    ) -> LocalBoxFuture<'a, Done<()>>;
+    ) -> LocalBoxFuture<'a, HarnessResult<()>>;
     fn bit_words(&self, made: &Evidence, healed: Option<&Evidence>) -> String;
     fn healed_words(&self, healed: &Evidence) -> String;
 }
@@ -99,7 +99,7 @@ impl<F, K: Kind<State: Send> + Into<F> + 'static> DynKind<F> for K {
         self: Box<Self>,
         context: &'a FaultContext<'_>,
         evidence: &'a mut Evidence,
-    ) -> LocalBoxFuture<'a, Done<State>> {
+    ) -> LocalBoxFuture<'a, HarnessResult<State>> {
         Box::pin(async move { Ok(Box::new(Kind::make(&*self, context, evidence).await?) as State) })
     }
 
@@ -108,7 +108,7 @@ impl<F, K: Kind<State: Send> + Into<F> + 'static> DynKind<F> for K {
         state: State,
         context: &'a FaultContext<'_>,
         evidence: &'a mut Evidence,
-    ) -> LocalBoxFuture<'a, Done<()>> {
+    ) -> LocalBoxFuture<'a, HarnessResult<()>> {
         let state = state.downcast::<K::State>().expect("a fault is healed with the state that it returned");
         Box::pin(async move { Kind::heal(&*self, *state, context, evidence).await })
     }

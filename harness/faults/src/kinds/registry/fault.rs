@@ -31,7 +31,9 @@ use crate::kinds::wipe::Wipe;
 use crate::link::{LinkConditions, LinkScope};
 use crate::reading::{KeyDoc, KeySpec};
 use crate::targets::Targets;
-use crate::{ActiveFaults, ClockSkew, Disk, Done, Evidence, FaultName, Pair, PartitionShape, Requirements, RingChange};
+use crate::{
+    ActiveFaults, ClockSkew, Disk, Evidence, FaultName, HarnessResult, Pair, PartitionShape, Requirements, RingChange,
+};
 
 /// Defines [`Fault`] from its variants, with the conversions to and from the struct of each kind.
 macro_rules! faults {
@@ -193,7 +195,7 @@ impl Fault {
         &self,
         context: &'a FaultContext<'_>,
         evidence: &'a mut Evidence,
-    ) -> LocalBoxFuture<'a, Done<State>> {
+    ) -> LocalBoxFuture<'a, HarnessResult<State>> {
         self.to_kind().make(context, evidence)
     }
 
@@ -202,7 +204,7 @@ impl Fault {
         state: State,
         context: &'a FaultContext<'_>,
         evidence: &'a mut Evidence,
-    ) -> LocalBoxFuture<'a, Done<()>> {
+    ) -> LocalBoxFuture<'a, HarnessResult<()>> {
         self.to_kind().heal(state, context, evidence)
     }
 
