@@ -29,7 +29,7 @@ fn assert_same_run(one: &Value, other: &Value, context: &dyn std::fmt::Debug) {
         let mut command = Command::new(program());
         let output = command.args(["trace", "--compare"]).args([directory(one), directory(other)]).output().unwrap();
         let text = String::from_utf8_lossy(&output.stdout).into_owned() + &String::from_utf8_lossy(&output.stderr);
-        panic!("{} and {} are no one run ({context:?}):\n{text}", hash(one), hash(other));
+        panic!("the runs {} and {} differ ({context:?}):\n{text}", hash(one), hash(other));
     }
 }
 
@@ -78,7 +78,7 @@ fn many_seeds_give_the_same_hash_at_any_parallelism_and_only_failures_are_stored
     let ((code, one), (_, two)) = (many("1"), many("2"));
     assert_eq!((code, &one["runs"], &one["by_outcome"]["as-expected"]), (0, &4.into(), &4.into()), "{one}");
     assert_eq!(one["hash_of_all"], two["hash_of_all"]);
-    assert_eq!(fs::read_dir(store.path()).unwrap().count(), 0, "what is as expected is not kept");
+    assert_eq!(fs::read_dir(store.path()).unwrap().count(), 0, "passing runs are not stored");
 
     // This campaign forbids the stale reads that occur, so every run fails.
     let arguments = ["--seed", "1", "--seeds", "50", "--jobs", "1", "--stop-after", "2"];

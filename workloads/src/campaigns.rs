@@ -172,7 +172,7 @@ mod tests {
         assert_eq!(files, registered, "register it in campaigns.rs, in the order of the names");
         for (name, text) in campaigns() {
             let name_line = format!("campaign: {}", name.replace('/', "-"));
-            assert!(text.lines().any(|line| line == name_line), "{name} calls itself otherwise");
+            assert!(text.lines().any(|line| line == name_line), "{name} declares a different name");
         }
         assert_eq!(campaign(campaigns()[0].0), Some(campaigns()[0].1));
         assert_eq!(campaign("no-such"), None);

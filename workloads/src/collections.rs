@@ -167,7 +167,7 @@ mod tests {
                     true
                 }
                 Action::Read { .. } => false,
-                other => panic!("{other} is of no set"),
+                other => panic!("{other} is not a set operation"),
             };
 
             if needs_read {

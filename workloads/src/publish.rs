@@ -92,7 +92,7 @@ mod tests {
             .iter()
             .map(|operation| match &operation.action {
                 Action::Add { key, value } if key == NEWS => *value,
-                other => panic!("{other} is no broadcast"),
+                other => panic!("{other} is not a broadcast"),
             })
             .collect();
         assert_eq!(numbers.len(), broadcasts.len());

@@ -128,14 +128,15 @@ impl RegisterSpec {
     /// parameters.
     pub fn generate(&self, nodes: u16, load_ms: u64, seed: u64) -> Vec<GeneratedOperation> {
         assert!(nodes > 0 && self.keys > 0 && self.clients > 0 && self.rate_per_s > 0, "an empty workload: {self:?}");
-        assert!(self.sticky_clients <= self.clients, "more clients stick than there are: {self:?}");
+        assert!(self.sticky_clients <= self.clients, "`sticky_clients` exceeds `clients`: {self:?}");
         assert!(load_ms.saturating_mul(u64::from(self.rate_per_s)) / 1000 <= OPERATIONS_MAX, "too many: {self:?}");
         let keys = self.weighted_keys();
         let first_sticky_node = stream(seed, "register-home", 0).random_range(0..u32::from(nodes));
         let mut operations = Vec::new();
         for client in 0..self.clients {
-            let sticky_node = (client < self.sticky_clients)
-                .then(|| u16::try_from((first_sticky_node + client) % u32::from(nodes)).expect("below a u16"));
+            let sticky_node = (client < self.sticky_clients).then(|| {
+                u16::try_from((first_sticky_node + client) % u32::from(nodes)).expect("the node index fits in a u16")
+            });
             self.generate_client(client, sticky_node, nodes, load_ms, seed, &keys, &mut operations);
         }
 
@@ -377,7 +378,7 @@ mod tests {
         let share = hot as f64 / operations.len() as f64;
         assert!((share - 0.8).abs() < 0.02, "{share}");
         let all = RegisterSpec { hot: Some(Hot { keys: 30, share_percent: 80 }), ..spec };
-        assert!(!all.generate(5, 1_000, 7).is_empty(), "all keys hot are all alike");
+        assert!(!all.generate(5, 1_000, 7).is_empty(), "every key may be hot");
     }
 
     #[test]

@@ -61,7 +61,7 @@ impl ScanSpec {
                 Action::Read { key } => Action::Read { key: grouped(key) },
                 Action::Write { key, value } => Action::Write { key: grouped(key), value: *value },
                 Action::Delete { key } => Action::Delete { key: grouped(key) },
-                other => unreachable!("{other} is of no register"),
+                other => unreachable!("{other} is not a register operation"),
             };
         }
         operations

@@ -42,7 +42,7 @@ mod tests {
         let registered: Vec<&str> = subjects().iter().map(|(name, _)| *name).collect();
         assert_eq!(files, registered, "register it in subjects.rs, in the order of the names");
         for (name, text) in subjects() {
-            assert!(text.lines().any(|line| line == format!("subject: {name}")), "{name} calls itself otherwise");
+            assert!(text.lines().any(|line| line == format!("subject: {name}")), "{name} declares a different name");
         }
         assert_eq!(subject("no-such"), None);
     }

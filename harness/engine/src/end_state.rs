@@ -50,7 +50,7 @@ impl Pruning {
     /// Creates a waiter that does not wait unless the plan checks `dot-log-bounded`.
     pub fn new(plan: &Plan) -> Pruning {
         let checks_dot_log = plan.expect.contains_key("dot-log-bounded");
-        let nodes = u64::try_from(members_at_end(plan).len()).expect("few nodes");
+        let nodes = u64::try_from(members_at_end(plan).len()).expect("the node count is in range");
         Pruning {
             round: Duration::from_millis(plan.cluster.exchange_interval_ms * nodes),
             rounds_left: if checks_dot_log { PRUNING_ROUNDS_MAX } else { 0 },
@@ -178,9 +178,9 @@ mod tests {
             let mut pruning = Pruning { round, rounds_left, logged: u64::MAX };
             polls.iter().take_while(|logged| pruning.wait(&statuses(**logged)) == Some(round)).count()
         };
-        assert_eq!(polls(9, &[[20, 9], [5, 9], [0, 1], [0, 0], [0, 0]]), 3, "until all are empty");
-        assert_eq!(polls(9, &[[20, 9], [5, 9], [5, 9], [0, 0]]), 2, "or stay as they are");
-        assert_eq!(polls(1, &[[20, 9], [5, 9], [0, 9]]), 1, "within a bound");
-        assert_eq!(polls(0, &[[20, 9]]), 0, "and only if somebody wants to know");
+        assert_eq!(polls(9, &[[20, 9], [5, 9], [0, 1], [0, 0], [0, 0]]), 3, "polling stops when all logs are empty");
+        assert_eq!(polls(9, &[[20, 9], [5, 9], [5, 9], [0, 0]]), 2, "polling stops when the logs stop shrinking");
+        assert_eq!(polls(1, &[[20, 9], [5, 9], [0, 9]]), 1, "polling stops at the round limit");
+        assert_eq!(polls(0, &[[20, 9]]), 0, "a limit of zero disables polling");
     }
 }

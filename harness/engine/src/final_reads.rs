@@ -38,7 +38,7 @@ pub fn reads(
     node: NodeId,
     keys: &BTreeSet<String>,
 ) -> (ClientSettings, VecDeque<PlannedOperation>) {
-    let client = u32::try_from(slot).expect("few clients");
+    let client = u32::try_from(slot).expect("the client slot fits in a u32");
     let read = |key: &String| PlannedOperation { at_ms: 0, client, node, action: Action::Read { key: key.clone() } };
     let attempts = |key: &String| std::iter::repeat_n(read(key), ATTEMPTS_MAX);
     // Every read is due at time 0, so none may be skipped as overdue.

@@ -77,7 +77,7 @@ pub fn sampled_counters(file: impl BufRead) -> BTreeMap<String, u64> {
 fn sampled_status(status: &StatusReport) -> SampledStatus<'_> {
     let mut state_digest = String::with_capacity(64);
     for byte in status.state_digest {
-        write!(state_digest, "{byte:02x}").expect("a String takes all that is written");
+        write!(state_digest, "{byte:02x}").expect("writing to a String cannot fail");
     }
     SampledStatus {
         incarnation: status.incarnation,

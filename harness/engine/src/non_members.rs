@@ -11,7 +11,7 @@ use hearsay_plan::Plan;
 
 /// Returns the plan's initial members and spare nodes.
 pub fn all_nodes(plan: &Plan) -> BTreeSet<NodeId> {
-    let members = u16::try_from(plan.cluster.members.len()).expect("few nodes");
+    let members = u16::try_from(plan.cluster.members.len()).expect("the node count is in range");
     (1..=members + plan.spares).map(NodeId).collect()
 }
 

@@ -60,6 +60,6 @@ mod tests {
         }
         let mut problems = vec![problem(ProblemKind::HealNotProven)];
         let judged = judge_restarts(Expectation::Holds, &mut problems);
-        assert_eq!(outcome_of(&[judged], &problems), Outcome::Unknown, "what is not proven stays so");
+        assert_eq!(outcome_of(&[judged], &problems), Outcome::Unknown, "the outcome remains unknown");
     }
 }

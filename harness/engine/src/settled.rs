@@ -126,7 +126,11 @@ mod tests {
         let missing = unsettled(&required, &none, &rings, &[]);
         assert_eq!(missing, ["n3 is joining, not normal, as n2 sees it", "n3 has not heard of n3"]);
         let away = ActiveFaults { absent: [n(3)].into(), ..ActiveFaults::default() };
-        assert_eq!(unsettled(&required, &away, &Rings::new(), &[]).len(), 1, "whose node is away is not over");
+        assert_eq!(
+            unsettled(&required, &away, &Rings::new(), &[]).len(),
+            1,
+            "a change is incomplete while its node is down"
+        );
     }
 
     #[test]

@@ -81,7 +81,7 @@ fn format_groups(pairs: &[Pair]) -> String {
         };
         let comma = if text.is_empty() { "" } else { ", " };
         let written = write!(text, "{comma}{} {arrow} {}", names(from), names(to));
-        written.expect("a String takes all that is written");
+        written.expect("writing to a String cannot fail");
     }
     text
 }

@@ -16,7 +16,7 @@ use crate::report::{Problem, ProblemKind};
 use crate::spans::{Span, spans};
 
 /// This many successes are always enough.
-const SUCCESSES_ENOUGH: u64 = 10;
+const SUFFICIENT_SUCCESSES: u64 = 10;
 /// Fewer successes are enough if they are at least this share of the operations.
 const SUCCESS_PERCENT_MIN: u64 = 5;
 /// The name under which transactions that have a write and another step are counted.
@@ -121,7 +121,7 @@ pub(crate) fn unexercised_faults(plan: &Plan, case: &Case) -> Option<Problem> {
 
     let last_success = writes.iter().filter(|span| span.is_ok).map(|span| span.time.end).max()?;
     let failures = writes.iter().filter(|span| span.time.start > last).count() as u64;
-    (last_success < first && failures >= SUCCESSES_ENOUGH).then(|| Problem {
+    (last_success < first && failures >= SUFFICIENT_SUCCESSES).then(|| Problem {
         kind: ProblemKind::OperationNeverSucceeded,
         message: format!(
             "no write succeeded after {:.1} s, which is before the first fault; the history has their errors",
@@ -168,7 +168,7 @@ fn refused_operations(operations: &[Span<'_>], period: Range<u64>) -> Vec<String
 }
 
 fn are_too_few(successes: u64, operations: u64) -> bool {
-    successes < SUCCESSES_ENOUGH && successes * 100 < operations * SUCCESS_PERCENT_MIN
+    successes < SUFFICIENT_SUCCESSES && successes * 100 < operations * SUCCESS_PERCENT_MIN
 }
 
 impl<'a> Tally<'a> {
@@ -212,7 +212,7 @@ impl<'a> Tally<'a> {
         let attempts = self.kinds.entry((kind, is_separate)).or_default();
         attempts.count += 1;
         attempts.successes += u64::from(outcome == Outcome::Ok);
-        if attempts.successes < SUCCESSES_ENOUGH {
+        if attempts.successes < SUFFICIENT_SUCCESSES {
             attempts.last_error = error().or(attempts.last_error.take());
         }
     }

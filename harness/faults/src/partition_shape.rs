@@ -299,7 +299,7 @@ mod tests {
         }
 
         #[test]
-        fn one_way_is_never_blocked_back(nodes in 2u16..=50, seed: u64) {
+        fn one_way_leaves_the_reverse_direction_open(nodes in 2u16..=50, seed: u64) {
             let blocked = draw(PartitionShape::OneWay, nodes, seed);
             for (from, to) in &blocked {
                 prop_assert!(!blocked.contains(&(*to, *from)));

@@ -107,7 +107,7 @@ impl Plan {
 
     /// Returns the plan as YAML that [`Plan::from_yaml`] can read.
     pub fn to_yaml(&self) -> String {
-        serde_yaml::to_string(self).expect("a plan has only what YAML can say")
+        serde_yaml::to_string(self).expect("a plan always serializes")
     }
 
     /// Saves the plan at `path`.

@@ -96,7 +96,7 @@ fn text(configuration: &Configuration, (workload, keys): (&str, &str), clocks_of
         .filter(|shape| *nodes >= shape.nodes_min() && *shape != PartitionShape::Clients);
     let shapes: Vec<String> = shapes.map(|shape| shape.to_string()).collect();
     let mut kinds = String::new();
-    let mut kind = |text: String| writeln!(kinds, "    - {text}").expect("a String takes all that is written");
+    let mut kind = |text: String| writeln!(kinds, "    - {text}").expect("writing to a String cannot fail");
     if !shapes.is_empty() {
         kind(format!("partition: {{shapes: [{}], for: {outage}, at_least: 2, weight: 4}}", shapes.join(", ")));
         kind("links: {between: nodes, latency: 1ms, jitter: [10ms, 40ms], for: [2s, 4s]}".to_owned());

@@ -216,7 +216,7 @@ fn partition_members(
     if !isolates_one_node {
         available.extend(members.leaving.keys());
     }
-    let count = u16::try_from(available.len()).expect("few nodes");
+    let count = u16::try_from(available.len()).expect("the node count is in range");
     if count < shape.nodes_min() {
         return None;
     }
@@ -289,7 +289,7 @@ pub(super) fn redirect_operations_to_members(plan: &mut Plan) {
         // there is no member, so the operation keeps its node and fails.
         if !available.is_empty() && !available.contains(&operation.node) {
             let position = usize::from(operation.node.0) % available.len();
-            operation.node = *available.iter().nth(position).expect("within its length");
+            operation.node = *available.iter().nth(position).expect("the position is in range");
         }
     }
 }

@@ -242,7 +242,7 @@ impl Timeline {
         let mut from_ms = start_of_last + sampled.gap_ms;
         // Each iteration waits for at least one more fault to heal, so the loop terminates.
         while let Some(later_ms) = self.earliest_retry_time(sampled, from_ms) {
-            assert!(later_ms > from_ms, "waiting moves a fault back");
+            assert!(later_ms > from_ms, "a retry must be scheduled later");
             from_ms = later_ms;
         }
         from_ms = from_ms.max(self.from_ms + sampled.quiet_ms);

@@ -60,14 +60,15 @@ fn sample_campaign(campaign: &Campaign, seed: u64) -> Campaign {
     let configured = u64::from(campaign.nodes());
     let nodes = swarm.nodes.map_or(configured, |(lower, upper)| number("swarm-nodes", (lower.into(), upper.into())));
     let cluster = &mut sampled.cluster;
-    cluster.members = (1..=u16::try_from(nodes).expect("few nodes")).map(NodeId).collect();
+    cluster.members = (1..=u16::try_from(nodes).expect("the node count is in range")).map(NodeId).collect();
     if let Some((lower, upper)) = swarm.replication {
         let upper = u64::from(upper).min(nodes);
         let replication = number("swarm-replicas", (lower.into(), upper));
-        cluster.replication = u8::try_from(replication).expect("few replicas");
+        cluster.replication = u8::try_from(replication).expect("the replication factor fits in a u8");
     }
     if let Some((lower, upper)) = swarm.vnodes {
-        cluster.vnodes = u16::try_from(number("swarm-vnodes", (lower.into(), upper.into()))).expect("few tokens");
+        cluster.vnodes = u16::try_from(number("swarm-vnodes", (lower.into(), upper.into())))
+            .expect("the token count is within its bounds");
     }
 
     cluster.read_repair = choose(&swarm.read_repair, seed, "swarm-repair").unwrap_or(cluster.read_repair);
@@ -97,7 +98,7 @@ fn sample_campaign(campaign: &Campaign, seed: u64) -> Campaign {
     register.write_level = choose(&fitting(&swarm.write_levels), seed, "swarm-write").unwrap_or(register.write_level);
 
     let count = |purpose: &str, (lower, upper): (u32, u32)| {
-        u32::try_from(number(purpose, (lower.into(), upper.into()))).expect("both ends are as small")
+        u32::try_from(number(purpose, (lower.into(), upper.into()))).expect("the sample is within its bounds")
     };
     register.keys = swarm.keys.map_or(register.keys, |range| count("swarm-keys", range));
     register.clients = swarm.clients.map_or(register.clients, |range| count("swarm-clients", range));
@@ -109,8 +110,8 @@ fn sample_campaign(campaign: &Campaign, seed: u64) -> Campaign {
         cluster.requests_max = count("swarm-requests", range);
     }
     if let Some((lower, upper)) = swarm.merkle_depth {
-        cluster.merkle_depth =
-            u8::try_from(number("swarm-depth", (lower.into(), upper.into()))).expect("a shallow tree");
+        cluster.merkle_depth = u8::try_from(number("swarm-depth", (lower.into(), upper.into())))
+            .expect("the tree depth is within its bounds");
     }
 
     let mix = &mut register.mix;
@@ -161,9 +162,9 @@ fn is_omitted(seed: u64, purpose: &str, index: u64) -> bool {
 fn sample_fault_kinds(schedule: &FaultSchedule, seed: u64) -> FaultSchedule {
     let kinds = random_subset(&schedule.kinds, seed, "swarm-kind", 0);
     let kinds = kinds.into_iter().map(|(position, kind)| {
-        let all = u32::try_from(kind.variants.len()).expect("few variants");
+        let all = u32::try_from(kind.variants.len()).expect("the number of variants fits in a u32");
         let variants = random_subset(&kind.variants, seed, "swarm-variant", (position as u64 + 1) << 16);
-        let left = u32::try_from(variants.len()).expect("few variants");
+        let left = u32::try_from(variants.len()).expect("the number of variants fits in a u32");
         let at_least = (kind.at_least * left).div_ceil(all);
         FaultKind { variants: variants.into_iter().map(|(_, variant)| variant).collect(), at_least, ..kind }
     });
@@ -311,7 +312,7 @@ mod tests {
     }
 
     #[test]
-    fn hints_are_expected_of_runs_that_need_some() {
+    fn hints_are_expected_only_when_needed() {
         let shipped = hearsay_workloads::campaign("moved-hints").unwrap();
         let campaign = parse("moved-hints.yaml", shipped).unwrap();
         let mut without = 0;

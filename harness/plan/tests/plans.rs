@@ -15,7 +15,7 @@ const SEEDS: u64 = 200;
 
 fn shipped() -> Vec<Campaign> {
     let campaigns = hearsay_workloads::campaigns().iter().map(|(name, _)| {
-        let mut campaign = load(name).expect("what ships is right");
+        let mut campaign = load(name).expect("shipped campaigns are valid");
         // Campaigns with thousands of nodes give longer plans, but exercise nothing new.
         campaign.cluster.members.truncate(60);
         campaign
@@ -172,7 +172,7 @@ fn equal_seeds_give_equal_plans_and_others_do_not() {
 #[test]
 fn the_plans_of_one_seed_are_pinned() {
     let hash = |campaign: &str| {
-        let plan = make_plan(&parse("pinned.yaml", campaign).expect("a right campaign"), 42);
+        let plan = make_plan(&parse("pinned.yaml", campaign).expect("the campaign is valid"), 42);
         blake3::hash(plan.to_yaml().as_bytes()).to_hex().as_str()[..16].to_owned()
     };
     assert_eq!(hash(PINNED), "08acee504c084101");
@@ -196,7 +196,7 @@ expect: {convergence: holds}
 
 #[test]
 fn faults_do_not_shift_operations_and_a_kind_does_not_change_the_others() {
-    let with = parse("pinned.yaml", PINNED).expect("a right campaign");
+    let with = parse("pinned.yaml", PINNED).expect("the campaign is valid");
     let mut without = with.clone();
     let schedule = without.faults.as_mut().expect("it has faults");
     schedule.kinds.remove(2);
@@ -216,7 +216,7 @@ fn faults_do_not_shift_operations_and_a_kind_does_not_change_the_others() {
 
 #[test]
 fn overlapping_faults_are_of_different_kinds() {
-    let campaign = parse("pinned.yaml", PINNED).expect("a right campaign");
+    let campaign = parse("pinned.yaml", PINNED).expect("the campaign is valid");
     let mut overlaps = 0;
     for seed in 0..SEEDS {
         let plan = make_plan(&campaign, seed);
@@ -234,7 +234,7 @@ fn overlapping_faults_are_of_different_kinds() {
 #[test]
 fn clock_skews_are_measurable_and_leaves_are_planned_like_crashes() {
     let text = PINNED.replace("- wipe: {for: 1s}", "- clock: {nodes: [one, minority], offset: [-20ms, 15ms], for: 1s, quiet: 1ms}\n    - leave: {nodes: one, join: [kept, empty], for: 1s}");
-    let campaign = parse("pinned.yaml", &text).expect("a right campaign");
+    let campaign = parse("pinned.yaml", &text).expect("the campaign is valid");
     let mut behind = 0;
     for seed in 0..SEEDS {
         let plan = make_plan(&campaign, seed);
@@ -266,7 +266,7 @@ fn the_shortest_valid_phase_fits_the_required_faults() {
 fn an_hour_of_short_faults_is_bounded() {
     let text = PINNED.replace("faults: 30s", "faults: 1h").replace("between: [1s, 2s]", "between: 100ms");
     let text = text.replace("for: 1s}\n    - wipe", "for: 100ms, weight: 1000}\n    - wipe");
-    let campaign = parse("pinned.yaml", &text.replace("rate: 50", "rate: 1")).expect("a right campaign");
+    let campaign = parse("pinned.yaml", &text.replace("rate: 50", "rate: 1")).expect("the campaign is valid");
     assert_eq!(make_plan(&campaign, 1).faults.len(), FAULTS_MAX);
 }
 
@@ -290,7 +290,7 @@ fn a_saved_plan_is_the_same_when_loaded() {
 }
 
 fn small_plan() -> Plan {
-    make_plan(&parse("pinned.yaml", PINNED).expect("a right campaign"), 1)
+    make_plan(&parse("pinned.yaml", PINNED).expect("the campaign is valid"), 1)
 }
 
 fn problems(change: impl Fn(&mut Plan)) -> Vec<String> {
@@ -436,7 +436,7 @@ fn invalid_plans_are_rejected_with_a_reason() {
 
     let many = problems(|plan| plan.operations.iter_mut().for_each(|operation| operation.client = 77));
     assert!(many.len() == 21 && many[20].starts_with("and "), "{many:#?}");
-    assert!(problems(set(&[])).is_empty(), "a plan without faults is one");
+    assert!(problems(set(&[])).is_empty(), "a plan without faults is valid");
 }
 
 #[test]

@@ -50,7 +50,7 @@ fn render_with_layout(
             None => write_unordered(&mut text, verdicts),
         }
     })();
-    written.expect("a String takes all that is written");
+    written.expect("writing to a String cannot fail");
     let more = if verdicts.len() > 1 { "; use -v to see every model" } else { "" };
     format!("{}\nverdict: {} (exit code {exit_code}){more}\n", layout.wrap(&text), worst_of(verdicts))
 }

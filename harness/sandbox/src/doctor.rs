@@ -383,9 +383,9 @@ fn cgroups(controller: &str) -> Vec<String> {
     let groups = text.lines().filter_map(|line| {
         let mut parts = line.splitn(3, ':').skip(1);
         match (parts.next()?, parts.next()?) {
-            ("", own) => Some(groups_above("/sys/fs/cgroup", own)),
+            ("", own) => Some(ancestor_cgroups("/sys/fs/cgroup", own)),
             (names, own) if names.split(',').any(|name| name == controller) => {
-                Some(groups_above(&format!("/sys/fs/cgroup/{names}"), own))
+                Some(ancestor_cgroups(&format!("/sys/fs/cgroup/{names}"), own))
             }
             _ => None,
         }
@@ -394,7 +394,7 @@ fn cgroups(controller: &str) -> Vec<String> {
 }
 
 /// Returns the directories from `root` down to the cgroup `own`, ignoring `..` components.
-fn groups_above(root: &str, own: &str) -> Vec<String> {
+fn ancestor_cgroups(root: &str, own: &str) -> Vec<String> {
     let mut all = vec![root.to_owned()];
     for name in own.split('/').filter(|name| !name.is_empty() && *name != "..") {
         all.push(format!("{}/{name}", all[all.len() - 1]));
@@ -451,9 +451,9 @@ mod tests {
     #[test]
     fn limits_of_all_control_groups_above_count() {
         let root = "/sys/fs/cgroup".to_owned();
-        assert_eq!(groups_above(&root, "/"), [root.as_str()]);
-        assert_eq!(groups_above(&root, "/ci/job"), [root.clone(), format!("{root}/ci"), format!("{root}/ci/job")]);
-        assert_eq!(groups_above(&root, "/../x"), [root.clone(), format!("{root}/x")]);
+        assert_eq!(ancestor_cgroups(&root, "/"), [root.as_str()]);
+        assert_eq!(ancestor_cgroups(&root, "/ci/job"), [root.clone(), format!("{root}/ci"), format!("{root}/ci/job")]);
+        assert_eq!(ancestor_cgroups(&root, "/../x"), [root.clone(), format!("{root}/x")]);
     }
 
     #[test]

@@ -172,7 +172,7 @@ mod tests {
         let first = disk.append(put(1));
         assert!(disk.begin_sync());
         let second = disk.append(put(2));
-        assert!(!disk.begin_sync(), "a sync is under way");
+        assert!(!disk.begin_sync(), "a sync is already in progress");
         assert_eq!(disk.synced(), 1);
         assert!(disk.is_durable(first) && !disk.is_durable(second));
         assert!(disk.begin_sync());
@@ -209,7 +209,7 @@ mod tests {
             assert!(!disk.has_unsynced());
             assert_eq!(loss, CrashLoss { kept: kept as u64, lost: 3 - kept as u64 });
             assert_eq!(keys(&disk), (0..=kept as u8).collect::<Vec<_>>());
-            assert!(disk.is_durable(disk.last()), "the next process waits for none of its predecessor's");
+            assert!(disk.is_durable(disk.last()), "no batch of the previous process is pending");
             assert_eq!(disk.wipe(), (kept as u64 + 1, 2 * (kept as u64 + 1)));
             assert_eq!(disk.entries(), 0);
         }

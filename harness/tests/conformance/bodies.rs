@@ -220,7 +220,7 @@ fn leave(environment: &dyn Environment) {
                 u32::from(operation.kind() == EventType::Ok && operation.invocation.time > 2_200 * 1_000_000);
         }
     }
-    assert!(refused > 0, "it was not away");
+    assert!(refused > 0, "the node refused no request");
     assert!(after_rejoin > 0, "it has not come back");
 }
 

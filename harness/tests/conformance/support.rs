@@ -216,7 +216,7 @@ fn operations(history: &Path) -> Vec<Operation> {
             None => open.push(event),
         }
     }
-    assert!(open.is_empty(), "without an end: {open:?}");
+    assert!(open.is_empty(), "operations never completed: {open:?}");
     seen
 }
 

@@ -66,7 +66,7 @@ pub(crate) fn lane_order(environment: &dyn Environment) {
         merkle_interval_ms: 200,
         faults_ms: 15_000,
         client_timeout_ms: 2_000,
-        clients: u32::try_from(CLIENTS + HEAVY).expect("few clients"),
+        clients: u32::try_from(CLIENTS + HEAVY).expect("the client count fits in a u32"),
         ..PlanOptions::default()
     };
     let filling = (0..KEYS).map(|at| {

@@ -24,7 +24,9 @@ const STEPS: u64 = 1500;
 pub(crate) fn cases() -> Vec<Case> {
     vec![
         ("a_disk_does_what_a_plain_directory_does", |context| with_disk(context, "same", same_as_plain)),
-        ("a_kill_keeps_and_a_power_cut_loses_what_was_not_synced", |context| with_disk(context, "loss", loses)),
+        ("a_kill_keeps_and_a_power_cut_loses_what_was_not_synced", |context| {
+            with_disk(context, "loss", loses_unsynced_data)
+        }),
         ("a_lock_ends_with_its_process", |context| with_disk(context, "lock", locks)),
         ("a_power_cut_kills_a_node_that_waits_for_a_sync", |context| with_disk(context, "cut", power_cut)),
         ("a_slow_disk_is_measured_and_healed", |context| with_disk(context, "slow", slow)),
@@ -205,12 +207,12 @@ fn exported(disk: &Disk, plain: &Path) -> BTreeMap<String, Vec<u8>> {
         .collect()
 }
 
-fn loses(disk: &Arc<Disk>, plain: &Path) {
+fn loses_unsynced_data(disk: &Arc<Disk>, plain: &Path) {
     let blocks = |count: u8| -> Vec<u8> { (1..=count).flat_map(|block| [block; BLOCK]).collect() };
     let (mut child, line, _output) = start(&["count", path(disk)]);
     assert_eq!(line, "written");
     child.kill().expect("killing it");
-    child.wait().expect("its end");
+    child.wait().expect("the exit status");
     assert_eq!(exported(disk, plain), [("renamed".to_owned(), blocks(5))].into(), "a kill loses nothing");
     disk.wipe();
 
@@ -218,14 +220,14 @@ fn loses(disk: &Arc<Disk>, plain: &Path) {
     assert!(disk.has_unsynced());
     child.kill().expect("killing it");
     disk.cut();
-    child.wait().expect("its end");
+    child.wait().expect("the exit status");
     let loss = disk.restore(None);
     assert_eq!((loss.bytes_lost, loss.changes_lost, loss.files), (2 * BLOCK as u64, 1, 1));
     assert_eq!(exported(disk, plain), [("count".to_owned(), blocks(3))].into(), "only what was synced is left");
     // The next process finds three blocks and appends its own.
     let (mut child, ..) = start(&["count", path(disk)]);
     child.kill().expect("killing it");
-    child.wait().expect("its end");
+    child.wait().expect("the exit status");
     let expected = [blocks(3), blocks(5)].concat();
     assert_eq!(exported(disk, plain), [("renamed".to_owned(), expected)].into());
 }
@@ -235,13 +237,13 @@ fn locks(disk: &Arc<Disk>, _: &Path) {
     assert_eq!(line, "locked");
     let (mut other, line, _output) = start(&["lock", path(disk)]);
     assert!(line.starts_with("failed: "), "{line}");
-    other.wait().expect("its end");
+    other.wait().expect("the exit status");
     holder.kill().expect("killing it");
-    holder.wait().expect("its end");
+    holder.wait().expect("the exit status");
     let (mut next, line, _output) = start(&["lock", path(disk)]);
     assert_eq!(line, "locked");
     next.kill().expect("killing it");
-    next.wait().expect("its end");
+    next.wait().expect("the exit status");
 }
 
 struct Fixture {
@@ -292,7 +294,7 @@ fn power_cut(disk: &Arc<Disk>, plain: &Path) {
         assert_eq!(made.numbers["bytes_lost"] + made.numbers["bytes_kept"], BLOCK as u64, "{made:?}");
         assert!(made.sentences.iter().any(|sentence| sentence.contains("signal: 9")), "{made:?}");
         assert_eq!(fixture.nodes.running(), []);
-        let healed = fixture.injector.heal(&fault).expect("power");
+        let healed = fixture.injector.heal(&fault).expect("restoring power");
         assert_eq!((healed.bit, healed.healed), (Some(true), Some(true)), "{healed:?}");
         wait_for_syncs(disk);
     }
@@ -304,7 +306,7 @@ fn slow(disk: &Arc<Disk>, plain: &Path) {
     let fault = planned(Fault::SlowDisk { nodes: vec![NodeId(1)], sync_ms: 30 });
     let made = fixture.injector.inject(&fault).expect("a slow disk");
     wait_for_syncs(disk);
-    let healed = fixture.injector.heal(&fault).expect("a quick disk");
+    let healed = fixture.injector.heal(&fault).expect("healing the slow disk");
     assert_eq!((healed.bit, healed.healed), (Some(true), Some(true)), "{healed:?}");
     assert!(healed.numbers["sync_shortest_us"] >= 30_000, "{healed:?}");
     assert!(made.numbers["sync_mean_us"] < 30_000, "{made:?}");
@@ -318,23 +320,22 @@ fn failing(disk: &Arc<Disk>, plain: &Path) {
     fixture.injector.inject(&fault).expect("a failing disk");
     until("the end of the node", || match fixture.nodes.running()[..] {
         [] => Ok(()),
-        _ => Err("it runs".to_owned()),
+        _ => Err("the process is still running".to_owned()),
     });
-    let healed = fixture.injector.heal(&fault).expect("a disk that is well");
+    let healed = fixture.injector.heal(&fault).expect("healing the failing disk");
     assert_eq!((healed.bit, healed.healed), (Some(true), Some(true)), "{healed:?}");
     assert_eq!((healed.numbers["syncs_refused"], healed.numbers["ended_by_themselves"]), (1, 1), "{healed:?}");
     wait_for_syncs(disk);
-    assert!(fixture.deaths.try_recv().is_err(), "it was excused");
+    assert!(fixture.deaths.try_recv().is_err(), "the exit was expected");
 }
 
 fn full(disk: &Arc<Disk>, plain: &Path) {
     let mut fixture = fixture(disk, plain);
     let fault = planned(Fault::FullDisk { nodes: vec![NodeId(1)] });
     fixture.injector.inject(&fault).expect("a full disk");
-    until(
-        "the exit of the node",
-        || if fixture.nodes.running().is_empty() { Ok(()) } else { Err("it runs".to_owned()) },
-    );
+    until("the exit of the node", || {
+        if fixture.nodes.running().is_empty() { Ok(()) } else { Err("the process is still running".to_owned()) }
+    });
     let healed = fixture.injector.heal(&fault).expect("free space");
     assert_eq!(
         (healed.bit, healed.healed, healed.numbers["writes_refused"]),

@@ -174,7 +174,7 @@ impl Victim {
     fn code(&mut self) -> Option<i32> {
         until("the supervisor ends", || {
             let status = self.supervisor.try_wait().expect("the supervisor's status");
-            status.ok_or_else(|| "it runs".to_owned())
+            status.ok_or_else(|| "the process is still running".to_owned())
         })
         .code()
     }
@@ -292,7 +292,7 @@ fn signals() -> Outcome {
                 None => Err("it goes on".to_owned()),
             }
         });
-        assert!(began.elapsed() >= Duration::from_millis(500), "the second order came too soon to be one");
+        assert!(began.elapsed() >= Duration::from_millis(500), "an immediate second signal is ignored");
         assert_eq!(victim.code(), Some(70), "ended by force");
         victim.assert_nothing_left(&before);
     }

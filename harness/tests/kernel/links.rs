@@ -23,7 +23,7 @@ const QUICK: Duration = Duration::from_millis(25);
 pub(crate) fn cases() -> Vec<Case> {
     vec![
         ("a_degraded_link_delays_one_direction_until_healed", |c| with_links(c, holds_one_way)),
-        ("a_degraded_link_drops_duplicates_and_reorders_as_planned", |c| with_links(c, loses_doubles_reorders)),
+        ("a_degraded_link_drops_duplicates_and_reorders_as_planned", |c| with_links(c, drops_duplicates_and_reorders)),
         ("limited_bandwidth_slows_packets", |c| with_links(c, narrow)),
         ("a_held_packet_does_not_cross_a_new_partition", |c| with_links(c, held_packet_meets_partition)),
         ("healing_releases_queued_packets_immediately", |c| with_links(c, heal_releases_queued_packets)),
@@ -50,7 +50,7 @@ fn with_links(context: &Context, test: fn(&Context, Faults)) -> Outcome {
         }
         Err(reason) if nix::unistd::Uid::effective().is_root() && real_root() => panic!("{reason}"),
         Err(reason) => {
-            assert!(reason.contains("/dev/net/tun") && reason.contains('`'), "no mend: {reason}");
+            assert!(reason.contains("/dev/net/tun") && reason.contains('`'), "the error suggests no fix: {reason}");
             Outcome::Skipped(NO_TUN_DEVICE)
         }
     }
@@ -132,7 +132,7 @@ fn holds_one_way(context: &Context, mut injector: Faults) {
     assert!(there.is_quick());
 }
 
-fn loses_doubles_reorders(context: &Context, mut injector: Faults) {
+fn drops_duplicates_and_reorders(context: &Context, mut injector: Faults) {
     const COUNT: u16 = 1_000;
     let link = Link::of(context, node(1), node(2));
     let conditions = LinkConditions {
@@ -254,7 +254,7 @@ fn left_out(context: &Context) -> Outcome {
     let fault = links_fault("f1", &[(node(1), node(2))], latency(40));
     let injected = injector.inject(&fault).expect("a fault that is left out is no error");
     assert_eq!((injected.left_out.as_deref(), injected.bit), (Some("no device: get one"), None));
-    assert!(injector.in_force().is_empty());
+    assert!(injector.active_faults().is_empty());
     assert!(Link::of(context, node(1), node(2)).is_quick());
     Outcome::Passed
 }

@@ -50,7 +50,7 @@ impl Faults {
         self.runtime.block_on(self.injector.heal(&self.machine, &planned.id))
     }
 
-    pub(crate) fn in_force(&self) -> Vec<String> {
+    pub(crate) fn active_faults(&self) -> Vec<String> {
         self.injector.in_force()
     }
 }

@@ -191,7 +191,7 @@ mod tests {
             assert_eq!(mistake.place, place, "{mistake:?}");
             assert!(mistake.what.contains(part), "{mistake:?}");
         }
-        assert_eq!(Node::parse("").expect("nothing is YAML").value, Value::Null);
+        assert_eq!(Node::parse("").expect("an empty document is valid YAML").value, Value::Null);
         assert!(Node::parse(&"[".repeat(100_000)).is_err(), "deep nesting is bounded");
     }
 }

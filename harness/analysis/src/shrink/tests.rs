@@ -77,7 +77,7 @@ fn replicas_that_stay_unequal_need_one_write_that_one_of_them_missed() {
 }
 
 #[test]
-fn the_result_is_the_same_however_many_are_tried_at_once() {
+fn the_result_does_not_depend_on_parallelism() {
     let original = stale_reads(6);
     let (alone, ..) = shrunk(&original, 1, NO_LIMIT);
     let (together, ..) = shrunk(&original, 3, NO_LIMIT);

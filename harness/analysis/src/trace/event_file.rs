@@ -202,6 +202,6 @@ mod tests {
         std::fs::write(&path, &bytes_written[..bytes_written.len() - 1]).unwrap();
         assert!(read(&path).unwrap_err().to_string().contains("is truncated"));
         std::fs::write(&path, b"campaign: quickstart\n").unwrap();
-        assert!(EventFile::open(&path).unwrap().is_none(), "a plan is no file of events");
+        assert!(EventFile::open(&path).unwrap().is_none(), "a plan is not an event file");
     }
 }

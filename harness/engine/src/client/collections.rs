@@ -52,7 +52,9 @@ impl Content {
 
     fn empty(kind: DataKind, causal: bool) -> Content {
         match kind {
-            DataKind::Register | DataKind::Broadcast | DataKind::Options => unreachable!("{kind:?} is no collection"),
+            DataKind::Register | DataKind::Broadcast | DataKind::Options => {
+                unreachable!("{kind:?} is not a collection")
+            }
             DataKind::Set => Content::Elements(BTreeSet::new()),
             DataKind::Counter if causal => Content::Parts(BTreeMap::new()),
             DataKind::Counter => Content::Sum(0),

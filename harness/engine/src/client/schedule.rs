@@ -37,7 +37,7 @@ impl Schedule {
     /// be sorted by time. An operation that is overdue by more than `overdue_skip_ms` is skipped.
     pub fn new((slot, slots): (u64, u64), overdue_skip_ms: u64, operations: VecDeque<PlannedOperation>) -> Schedule {
         assert!(slot < slots, "client slot {slot} of {slots}");
-        assert!(operations.iter().is_sorted_by_key(|operation| operation.at_ms), "operations are by time");
+        assert!(operations.iter().is_sorted_by_key(|operation| operation.at_ms), "operations must be sorted by time");
         Schedule { slot, slots, retired: 0, operations, overdue_skip_ms, skipped: 0 }
     }
 
@@ -49,7 +49,7 @@ impl Schedule {
             if due > now {
                 return Due::At(due);
             }
-            let operation = self.operations.pop_front().expect("just seen");
+            let operation = self.operations.pop_front().expect("the queue is not empty");
             if (now - due) / 1_000_000 > self.overdue_skip_ms {
                 self.skipped += 1;
                 continue;

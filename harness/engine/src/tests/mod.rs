@@ -53,7 +53,7 @@ fn a_partition_that_drops_nothing_did_not_take_effect() {
 #[test]
 fn a_node_that_runs_again_and_never_serves_is_not_healed() {
     let outcome = Toy { never_heals: true, ..Toy::default() }.run(&plan(CRASH));
-    assert_eq!(problems(&outcome), [ProblemKind::HealNotProven; 2], "of the fault, and of the whole cluster");
+    assert_eq!(problems(&outcome), [ProblemKind::HealNotProven; 2], "both the fault and the cluster are reported");
     assert!(outcome.problems.iter().all(|problem| problem.message.contains("it is away")), "{outcome:?}");
 }
 

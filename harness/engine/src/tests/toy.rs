@@ -56,7 +56,7 @@ impl Toy {
             if woken.0.swap(false, Ordering::Relaxed) {
                 continue;
             }
-            let (time, sleepers) = self.timers.borrow_mut().pop_first().expect("the run waits for some time");
+            let (time, sleepers) = self.timers.borrow_mut().pop_first().expect("a timer is pending");
             self.now.set(time);
             sleepers.into_iter().for_each(Waker::wake);
         }

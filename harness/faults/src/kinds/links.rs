@@ -105,7 +105,7 @@ impl Kind for Links {
     /// Returns a stable number that selects the random streams for planning this variant.
     fn code((scope, _): &Self::Variant) -> u64 {
         let position = LinkScope::ALL.iter().position(|candidate| candidate == scope);
-        7_000_000 + u64::try_from(position.expect("ALL has every scope")).expect("few scopes")
+        7_000_000 + u64::try_from(position.expect("ALL has every scope")).expect("the scope index fits in a u64")
     }
 
     /// Generates a fault with random targets in a cluster of `nodes` nodes.

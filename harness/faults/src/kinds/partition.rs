@@ -99,7 +99,7 @@ impl Kind for Partition {
     /// Returns a stable number that selects the random streams for planning this variant.
     fn code(shape: &PartitionShape) -> u64 {
         let position = PartitionShape::ALL.iter().position(|candidate| candidate == shape);
-        1_000_000 + u64::try_from(position.expect("ALL has every shape")).expect("few shapes")
+        1_000_000 + u64::try_from(position.expect("ALL has every shape")).expect("the shape index fits in a u64")
     }
 
     /// Generates a fault with random targets in a cluster of `nodes` nodes.

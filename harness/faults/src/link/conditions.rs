@@ -264,7 +264,7 @@ impl LinkConditions {
         let max_jitter_ns = self.jitter_ms * MILLISECOND_NS;
         let share = |bits: u64, width: u32| {
             let scaled = (u128::from(bits) * u128::from(max_jitter_ns)) >> width;
-            u64::try_from(scaled).expect("a share of it is not more than it")
+            u64::try_from(scaled).expect("the scaled jitter fits in a u64")
         };
         match self.distribution {
             Distribution::Uniform => share(bits >> 32, 32),

@@ -30,7 +30,7 @@ pub struct Tally {
 
 impl Default for Tally {
     fn default() -> Tally {
-        let delays_us = Histogram::new_with_max(DELAY_MAX_US, 3).expect("the limits are right");
+        let delays_us = Histogram::new_with_max(DELAY_MAX_US, 3).expect("the histogram bounds are valid");
         Tally { packets: 0, held: 0, lost: 0, overflowed: 0, duplicated: 0, reordered: 0, delays_us }
     }
 }

@@ -49,7 +49,7 @@ fn message(edits: &[(&str, &str)]) -> String {
         text = text.replacen(from, to, 1);
     }
     match parse("my.yaml", &text) {
-        Ok(campaign) => panic!("it is taken for right: {campaign:#?}"),
+        Ok(campaign) => panic!("an invalid campaign was accepted: {campaign:#?}"),
         Err(mistakes) => mistakes.to_string(),
     }
 }
@@ -230,7 +230,7 @@ faults: {between: 1s, kinds: [{crash: {nodes: one, for: 2s}}]}
 
 #[test]
 fn omitted_keys_have_defaults() {
-    let campaign = parse("my.yaml", BASE).expect("the base is right");
+    let campaign = parse("my.yaml", BASE).expect("the base campaign is valid");
     assert_eq!((campaign.name.as_str(), campaign.nodes()), ("base", 5));
     let default = hearsay_core::ClusterConfig::default();
     assert_eq!(campaign.cluster, hearsay_core::ClusterConfig { members: campaign.cluster.members.clone(), ..default });
@@ -279,7 +279,7 @@ fn every_cluster_setting_can_be_set() {
   reconciliation: rateless
 ";
     let text = BASE.replace("  replication: 3\n", &format!("  replication: 3\n{settings}"));
-    let campaign = parse("my.yaml", &text).expect("it is right");
+    let campaign = parse("my.yaml", &text).expect("the campaign is valid");
 
     let expected = hearsay_core::ClusterConfig {
         members: campaign.cluster.members.clone(),
@@ -328,20 +328,20 @@ fn fault_sizes_depend_on_the_cluster_size() {
 #[test]
 fn campaigns_are_found_by_name_and_path() {
     assert_eq!(load("quickstart").expect("it ships").name, "quickstart");
-    let unknown = load("quickstat").expect_err("no such").to_string();
+    let unknown = load("quickstat").expect_err("the campaign does not exist").to_string();
     assert_eq!(unknown, "unknown campaign `quickstat`\nhelp: did you mean `quickstart`?");
-    let missing = load("no/such.yaml").expect_err("no such").to_string();
+    let missing = load("no/such.yaml").expect_err("the campaign does not exist").to_string();
     assert!(missing.starts_with("cannot read the campaign file no/such.yaml: "), "{missing}");
     let directory = tempfile::tempdir().expect("a folder");
     let path = directory.path().join("mine.yaml");
     std::fs::write(&path, BASE).expect("it is written");
-    assert_eq!(load(path.to_str().expect("UTF-8")).expect("it is right").name, "base");
+    assert_eq!(load(path.to_str().expect("UTF-8")).expect("the campaign is valid").name, "base");
     std::fs::write(&path, BASE.replace("nodes: 5", "nodes: -5")).expect("it is written");
     let message = load(path.to_str().expect("UTF-8")).expect_err("it is wrong").to_string();
     assert!(message.contains("mine.yaml:4:10: `nodes` cannot be -5"), "{message}");
     std::fs::write(&path, [0xff, 0xfe, 0x00]).expect("it is written");
     assert!(load(path.to_str().expect("UTF-8")).is_err());
-    assert!(load(directory.path().to_str().expect("UTF-8")).is_err(), "a folder is no campaign");
+    assert!(load(directory.path().to_str().expect("UTF-8")).is_err(), "a directory is not a campaign");
 }
 
 #[test]
@@ -349,7 +349,7 @@ fn every_key_is_described_and_unique() {
     for (section, keys) in SECTIONS {
         for (position, (key, meaning)) in keys.iter().enumerate() {
             assert!(meaning.len() > 8, "{section}.{key} has no meaning");
-            assert!(keys[..position].iter().all(|(other, _)| other != key), "{section}.{key} stands twice");
+            assert!(keys[..position].iter().all(|(other, _)| other != key), "{section}.{key} is listed twice");
         }
     }
 }

@@ -197,7 +197,7 @@ mod tests {
         let file = directory.path().join("campaign.yaml");
         std::fs::write(&file, text).unwrap();
         let campaign = campaign::load(&file.display().to_string()).unwrap_or_else(|error| panic!("{error}"));
-        let subject = campaign.subject.expect("it names one");
+        let subject = campaign.subject.expect("the campaign has a subject");
         assert_eq!((subject.start[2].as_str(), subject.folder.as_path()), ("7000", directory.path()));
         for (expect, expected) in
             [("", "nothing would be checked"), ("expect: {convergence: holds}", "is not applicable")]

@@ -54,7 +54,7 @@ mod tests {
     }
 
     #[test]
-    fn there_are_ten_at_most_and_none_when_all_is_well() {
+    fn annotations_are_limited_to_ten_and_absent_on_success() {
         let campaigns: Vec<CampaignTally> = (0..30).map(|n| failing(&format!("c{n}"), "")).collect();
         assert_eq!(annotations(&Night { campaigns, ..Night::default() }).lines().count(), 10);
         assert_eq!(annotations(&Night::default()), "");

@@ -43,7 +43,7 @@ pub fn junit(batch: &Night) -> String {
         report.add_test_suite(suite);
     }
     report.set_time(duration(seconds));
-    report.to_string().expect("a String takes all that is written")
+    report.to_string().expect("writing to a String cannot fail")
 }
 
 /// Converts seconds to a duration. A damaged results file may contain invalid values, which become
@@ -112,7 +112,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_checker_is_a_case_and_a_failure_says_how_to_see_it_again() {
+    fn each_checker_is_a_case_and_failures_have_a_replay_command() {
         let xml = junit(&Night { campaigns: vec![failing("small", "It went backward.")], ..Night::default() });
         for expected in [
             r#"<testsuite name="small" tests="3" skipped="0" errors="0" failures="1""#,
@@ -126,7 +126,7 @@ mod tests {
     }
 
     #[test]
-    fn any_text_is_valid_xml_and_comes_back() {
+    fn any_text_round_trips_through_xml() {
         let hostile = "a\u{0}b\u{1b}]0;c\u{7}d ]]> <e> &amp; \"f\" 🦀 \u{ffff} \u{9b}31m\ng\u{b}h\ti";
         let batch = Night { campaigns: vec![failing(hostile, hostile)], ..Night::default() };
         let xml = junit(&batch);
@@ -135,7 +135,7 @@ mod tests {
         let kept = "a\u{fffd}b\u{fffd}]0;c\u{fffd}d ]]> <e> &amp; \"f\" 🦀 \u{fffd} \u{fffd}31m\ng\u{fffd}h i";
         let case = read.test_suites[0].test_cases.iter().find(|case| &*case.name == "monotonic-reads");
         let TestCaseStatus::NonSuccess { description, .. } = &case.expect("it is there").status else {
-            panic!("it is red: {xml}")
+            panic!("expected a failed test case: {xml}")
         };
         assert!(description.as_ref().is_some_and(|text| text.contains(kept)), "{xml}");
     }

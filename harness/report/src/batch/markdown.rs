@@ -90,7 +90,8 @@ impl BoundedText {
         if written < all {
             // `OMISSION_NOTE_BYTES` reserves space for these lines.
             let omitted = count(all - written, name);
-            write!(self.text, "\nOmitted because of the size limit: {omitted}.\n").expect("a String takes all");
+            write!(self.text, "\nOmitted because of the size limit: {omitted}.\n")
+                .expect("writing to a String cannot fail");
         }
         self.text.push('\n');
     }
@@ -148,7 +149,7 @@ fn escape(text: &str) -> String {
             c if c.is_alphanumeric() || " .,:;-+/()='%?".contains(c) => escaped.push(c),
             '\n' | '\r' | '\t' => escaped.push(' '),
             c if c.is_control() => escaped.push('\u{fffd}'),
-            c if c.is_ascii() => write!(escaped, "&#{};", u32::from(c)).expect("a String takes all"),
+            c if c.is_ascii() => write!(escaped, "&#{};", u32::from(c)).expect("writing to a String cannot fail"),
             c => escaped.push(c),
         }
     }

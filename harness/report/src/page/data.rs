@@ -92,7 +92,7 @@ impl<'a> Data<'a> {
         let mut findings = findings(page);
         let required = findings.iter().flat_map(|finding| finding.named.iter().chain(&finding.added)).copied();
         let included = select_operations(all, &required.collect());
-        let position = |old: &usize| included.binary_search(old).expect("what a verdict names is kept");
+        let position = |old: &usize| included.binary_search(old).expect("operations named by a verdict are included");
         for finding in &mut findings {
             finding.named = finding.named.iter().map(position).collect();
             finding.added = finding.added.iter().map(position).collect();

@@ -177,7 +177,7 @@ fn draw_line(area: &mut Area<'_, '_>, points: Vec<Point>, style: ShapeStyle, is_
 fn step_lines(step: u64, values: impl Iterator<Item = Option<f64>>) -> Vec<Vec<Point>> {
     let mut stretches = vec![Vec::new()];
     for (at, value) in values.enumerate() {
-        match (value, stretches.last_mut().expect("there is one")) {
+        match (value, stretches.last_mut().expect("there is at least one segment")) {
             (Some(value), last) => last.extend([at, at + 1].map(|at| (at as f64 * step as f64, value))),
             (None, _) => stretches.push(Vec::new()),
         }
@@ -220,7 +220,7 @@ mod tests {
     }
 
     #[test]
-    fn thinning_out_keeps_every_peak() {
+    fn downsampling_keeps_every_peak() {
         let thinned: Vec<_> = peaks(&[1, 2, 3, 4, 5], &[Some(9), Some(1), None, None, Some(2)], 3).collect();
         assert_eq!(thinned, [(2.0, Some(9)), (4.0, None), (5.0, Some(2))]);
     }

@@ -48,7 +48,7 @@ impl Series {
         let mut latencies: Vec<(usize, u64)> = Vec::new();
         for operation in operations {
             let ended = operation.ended.unwrap_or(operation.invoked);
-            let at = usize::try_from(ended / step).expect("it ended before the end");
+            let at = usize::try_from(ended / step).expect("the step index fits in a usize");
             match operation.outcome {
                 Outcome::Ok => {
                     series.ok[at] += 1;
@@ -60,7 +60,8 @@ impl Series {
         }
 
         latencies.sort_unstable_by_key(|(at, _)| *at);
-        let mut histogram = Histogram::<u64>::new_with_bounds(1, 600_000_000, 2).expect("these bounds suit it");
+        let mut histogram =
+            Histogram::<u64>::new_with_bounds(1, 600_000_000, 2).expect("the histogram bounds are valid");
         for step_latencies in latencies.chunk_by(|one, next| one.0 == next.0) {
             histogram.clear();
             step_latencies.iter().for_each(|(_, latency)| histogram.saturating_record(*latency));
@@ -142,7 +143,11 @@ impl Samples {
 fn round_step(end: u64) -> u64 {
     let minimum = (end / STEPS_MAX).max(1_000);
     let power = 10_u64.pow(minimum.ilog10());
-    [1, 2, 5, 10].into_iter().map(|factor| factor * power).find(|step| *step >= minimum).expect("ten times is enough")
+    [1, 2, 5, 10]
+        .into_iter()
+        .map(|factor| factor * power)
+        .find(|step| *step >= minimum)
+        .expect("the largest factor reaches the minimum")
 }
 
 /// Returns the longest interval without a success, in nanoseconds, from the start of a fault until
@@ -181,7 +186,7 @@ mod tests {
         let successes: Vec<u64> = [0, 1, 2, 6, 7, 8, 20, 21].map(|time| time * second).into();
         let outage = |from, to| longest_outage(&successes, (from * second, Some(to * second)), 21 * second);
         assert_eq!(outage(2, 5), Some(4 * second), "from 2 to 6");
-        assert_eq!(outage(10, 11), Some(6 * second), "neither what was before nor what comes long after is its doing");
+        assert_eq!(outage(10, 11), Some(6 * second), "unrelated outages are excluded");
         assert_eq!(longest_outage(&[], (0, None), 5), None);
     }
 }

@@ -77,7 +77,7 @@ fn page<'a>(report: &'a RunReport, operations: &'a [PageOperation]) -> Page<'a> 
 /// Extracts the page's JSON as a browser would, up to the first closing script tag.
 fn data_of(html: &str) -> Value {
     let begin = html.split_once("type=\"application/json\">").expect("a page has data").1;
-    serde_json::from_str(begin.split("</script").next().expect("it ends")).expect("it is JSON")
+    serde_json::from_str(begin.split("</script").next().expect("the script element has content")).expect("it is JSON")
 }
 
 /// Returns the visible text of the page.

@@ -317,7 +317,7 @@ impl Future for ReachNode<'_> {
 
     fn poll(self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<Result<(), String>> {
         let mut state = self.state.borrow_mut();
-        let probe = state.probes.get_mut(&self.connection).expect("it was begun");
+        let probe = state.probes.get_mut(&self.connection).expect("the probe was started");
         match probe.answer.take() {
             Some(answer) => Poll::Ready(answer),
             None => {
@@ -414,7 +414,7 @@ impl Environment for Simulation<'_> {
             let keys = keys_of(self.plan);
             for (node, slot) in self.load.readers() {
                 let (settings, operations) = reads(slot, self.load.final_settings(), node, &keys);
-                let slot = u32::try_from(slot).expect("few clients");
+                let slot = u32::try_from(slot).expect("the client slot fits in a u32");
                 clients.add(world, (slot, self.load.slots()), settings, operations, Some(keys.clone()));
             }
         }

@@ -188,7 +188,7 @@ fn format_logs(lines: &[LogLine], omitted: u64) -> BTreeMap<NodeId, String> {
             NodeEvent::Ring(text) => writeln!(log, "{seconds}.{nanoseconds:09} {text}"),
             NodeEvent::Warning(text) => writeln!(log, "{seconds}.{nanoseconds:09} warning: {text}"),
         };
-        written.expect("a String takes all that is written");
+        written.expect("writing to a String cannot fail");
     }
     if omitted > 0 {
         let note = format!("log truncated: {omitted} later lines were omitted across all nodes\n");

@@ -143,7 +143,7 @@ fn a_node_that_rejoins_with_an_empty_disk_catches_up() {
     let leave = fault("f1", Fault::Leave { nodes: vec![n(2)], join: Disk::Empty });
     let began = world.now();
     let evidence = faults.inject(&mut world, &leave);
-    assert!(world.now() > began, "it takes its time to end");
+    assert!(world.now() > began, "the shutdown takes time");
     assert_eq!(evidence.bit, Some(true), "{evidence:?}");
     assert!(evidence.numbers["entries_removed"] > 0);
     let healed = faults.heal(&mut world, &leave);
@@ -169,7 +169,7 @@ fn a_crash_ends_a_process_that_is_leaving() {
     assert!(world.kill(n(1)).is_some());
     assert!(world.start(n(1)));
     pass(&mut world, SECOND);
-    assert!(status(&mut world, 1).ready, "the new process knows nothing of the order");
+    assert!(status(&mut world, 1).ready, "the shutdown does not affect the new process");
     let (connection, side) = link(&world, 1, 2).expect("it is linked again");
     world.send_frame(connection, side, hearsay_core::Lane::Control, Frame::Probe, 10);
 }

@@ -103,7 +103,7 @@ fn a_node_whose_sync_fails_exits_without_acknowledging() {
     let answered = std::iter::from_fn(|| world.next_client_event())
         .any(|event| matches!(event, crate::world::ClientEvent::Response { .. }));
     assert!(!answered, "what can't be made durable is not acknowledged");
-    assert!(world.died().is_none(), "its end is what was planned");
+    assert!(world.died().is_none(), "the exit was planned");
     let healed = faults.heal(&mut world, &planned);
     assert_eq!((healed.bit, healed.healed), (Some(true), Some(true)), "{healed:?}");
     pass(&mut world, SECOND);

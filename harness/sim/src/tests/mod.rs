@@ -57,7 +57,7 @@ fn pass(world: &mut World, nanoseconds: u64) {
 fn status(world: &mut World, node: u16) -> StatusReport {
     match world.ask(n(node), ClientRequest::Status).unwrap() {
         ClientResponse::Status(status) => status,
-        other => panic!("{other:?} is no status"),
+        other => panic!("expected a status, got {other:?}"),
     }
 }
 

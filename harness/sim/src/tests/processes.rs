@@ -208,7 +208,7 @@ fn outcome_of_a_write(disturb: impl Fn(&mut World, u64)) -> (EventType, String) 
             }
             Step::Wake(other) => panic!("{other:?} was not planned"),
             Step::World => {}
-            Step::Nothing => panic!("nothing is to come"),
+            Step::Nothing => panic!("the event queue is empty"),
         }
         while let Some(event) = world.next_client_event() {
             clients.handle_event(&mut world, &mut recording, event);

@@ -26,11 +26,11 @@ fn with_spare() -> World {
 
 /// Returns the reasons why `change` is incomplete according to `nodes`.
 fn missing(world: &mut World, change: &Fault, nodes: &[u16]) -> Vec<String> {
-    let phases = phases_after(change.ring_change().expect("it is one"));
+    let phases = phases_after(change.ring_change().expect("the fault is a ring change"));
     let required = Requirements { phases, settled: true, ..Requirements::default() };
     let ring = |world: &mut World, node: &u16| match world.ask(n(*node), ClientRequest::Ring)? {
         ClientResponse::Ring(report) => Ok(report),
-        other => panic!("{other:?} is no ring"),
+        other => panic!("expected a ring, got {other:?}"),
     };
     let rings = nodes.iter().map(|node| (n(*node), ring(world, node))).collect();
     unsettled(&required, &ActiveFaults::default(), &rings, &[])
@@ -93,7 +93,7 @@ fn a_retiring_node_hands_over_its_ranges_and_exits() {
     pass(&mut world, 6 * SECOND);
     assert_eq!(missing(&mut world, &retire.fault, &[1, 3, 4]), [""; 0]);
     assert_eq!(world.nodes[node_index(n(2))].process, Process::Down);
-    assert!(world.nodes[node_index(n(2))].last_shutdown.is_some(), "it ended in order");
+    assert!(world.nodes[node_index(n(2))].last_shutdown.is_some(), "the node shut down gracefully");
     // Only three members remain, and each key needs three replicas.
     let refused = faults.inject(&mut world, &fault("f2", Fault::Retire { node: n(3) }));
     assert_eq!(refused.bit, Some(false));

@@ -89,7 +89,7 @@ fn a_coordinator_dials_replicas_on_demand_and_closes_idle_links() {
         assert_eq!(links(&world, node), expected, "n{node} keeps links that nobody uses");
         assert_eq!(world.nodes[node_index(n(node))].peers.len(), expected, "n{node} remembers peers that nobody uses");
     }
-    assert_eq!(events_down(&world), 0, "nobody is held for dead because its link was not needed");
+    assert_eq!(events_down(&world), 0, "closing an idle link does not mark the peer down");
     assert!(status(&mut world, 1).counters["links_given_up"] > 0);
     assert_eq!(read(&mut world, 50), 50, "what was given up is dialled again");
 }

@@ -63,7 +63,7 @@ impl DegradedLinks {
             let random = Noise::new(seed, "bad link", &[fault_name, endpoint_code(from), endpoint_code(to)]);
             let link = DegradedLink { fault: index, line: Line::new(conditions, random) };
             let previous = self.pairs.insert(pair_code(&(from, to)), link);
-            assert!(previous.is_none(), "{from} to {to} is bad by two faults");
+            assert!(previous.is_none(), "two faults degrade the link from {from} to {to}");
         }
     }
 
@@ -72,7 +72,7 @@ impl DegradedLinks {
         let index = self.faults.iter().rposition(|entry| entry.as_ref().is_some_and(|(name, ..)| name == fault));
         let index = index.expect("it was impaired before");
         self.pairs.retain(|_, link| link.fault != index);
-        let (_, tally, conditions) = self.faults[index].take().expect("just found");
+        let (_, tally, conditions) = self.faults[index].take().expect("the fault is active");
         (tally, conditions)
     }
 
@@ -84,7 +84,7 @@ impl DegradedLinks {
             // The low 16 bits of a pair's code are the recipient, and the high 16 bits the sender.
             if code & 0xffff == u32::from(node.0) && link.line.waits_for_paused() {
                 link.line.random().at(now);
-                let from = u16::try_from(code >> 16).expect("two halves");
+                let from = u16::try_from(code >> 16).expect("the upper half fits in a u16");
                 let from = if from == 0 { Endpoint::Clients } else { Endpoint::Node(NodeId(from)) };
                 arrivals.insert(from, link.line.on_resume(now));
             }

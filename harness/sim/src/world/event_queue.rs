@@ -76,7 +76,7 @@ impl<E> EventQueue<E> {
                 *slot = self.emptied.pop().unwrap_or_default();
             }
             slot.push(([time, order], event));
-            return self.turn_wheel();
+            return self.advance_wheel();
         }
         let index = self.free.pop().unwrap_or_else(|| {
             assert!(self.events.len() >> INDEX_BITS == 0, "more events wait than memory holds");
@@ -89,7 +89,7 @@ impl<E> EventQueue<E> {
 
     /// Sorts the next non-empty slot, unless the heap has an earlier event.
     #[inline]
-    fn turn_wheel(&mut self) {
+    fn advance_wheel(&mut self) {
         while self.sorted.is_empty()
             && self.next_time().is_none_or(|next| next >> SLOT_BITS >= self.first_slot)
             && let Some(mut slot) = self.wheel.pop_front()
@@ -142,7 +142,7 @@ impl<E> EventQueue<E> {
         let next = sorted.min(heap);
         assert!((next >> 64) as u64 >= self.now, "time runs forward");
         self.now = (next >> 64) as u64;
-        self.turn_wheel();
+        self.advance_wheel();
         Some((next as u64 >> INDEX_BITS, event))
     }
 

@@ -81,7 +81,7 @@ impl Connections {
         self.created = self.created.checked_add(1).expect("a run makes less than four thousand million connections");
         let index = self.free.pop().unwrap_or_else(|| {
             self.slab.push(CacheAligned::new(None));
-            u32::try_from(self.slab.len() - 1).expect("fewer places than connections")
+            u32::try_from(self.slab.len() - 1).expect("the slab index fits in a u32")
         });
         let id = ConnectionId { index, generation: self.created };
         let connection = make(id);
@@ -261,7 +261,7 @@ impl World {
                 }
                 return self.close(id, Side::Acceptor, true);
             }
-            Verdict::Contested { .. } => unreachable!("{dialler} is where it always was"),
+            Verdict::Contested { .. } => unreachable!("the address of {dialler} never changes"),
         };
 
         connection.end(Side::Acceptor).up = true;

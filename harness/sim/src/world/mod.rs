@@ -353,7 +353,7 @@ impl World {
     pub(crate) fn sample(&mut self, id: NodeId) -> Result<ClientResponse, String> {
         self.running(id)?;
         let node = &mut *self.nodes[node_index(id)];
-        let replica = node.replica.as_mut().expect("it runs");
+        let replica = node.replica.as_mut().expect("the node is running");
         let mut response = ClientResponse::Status(replica.sampled_status(node.clock.now(self.queue.now())));
         self.add_driver_counters(id, &mut response);
         Ok(response)

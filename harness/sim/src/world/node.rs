@@ -148,7 +148,7 @@ pub(crate) struct Node {
     /// The events that arrived while the process was paused or blocked on its disk.
     pub(crate) waiting: VecDeque<ConnectionEvent>,
     /// Whether a sync finished while the process was paused.
-    pub(crate) synced_unseen: bool,
+    pub(crate) sync_completion_pending: bool,
     /// The fault mode of the disk.
     pub(crate) disk_mode: DiskMode,
     /// The time at which `disk_mode` was last set.
@@ -180,7 +180,7 @@ impl Node {
             unlinked: BTreeMap::new(),
             waiting: VecDeque::new(),
             deadline: None,
-            synced_unseen: false,
+            sync_completion_pending: false,
             disk_mode: DiskMode::Well,
             disk_mode_since: 0,
             sync_began: 0,
@@ -208,7 +208,7 @@ impl Node {
         self.unlinked.clear();
         self.waiting.clear();
         self.deadline = None;
-        self.synced_unseen = false;
+        self.sync_completion_pending = false;
         self.leaving = None;
         self.counters = DriverCounters::default();
         self.sent = SentTraffic::default();

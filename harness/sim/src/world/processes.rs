@@ -134,7 +134,7 @@ impl World {
         let now = self.queue.now();
         self.hash.trace(|trace| trace.note(now, What::Proceeds(id)));
         // Handle a sync that finished during the pause.
-        if std::mem::take(&mut node.synced_unseen) {
+        if std::mem::take(&mut node.sync_completion_pending) {
             self.release_synced(id);
         }
         self.delay_queued_packets(id);

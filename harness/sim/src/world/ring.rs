@@ -13,7 +13,7 @@ impl World {
     /// Adds `spares` nodes that are not initial members. Their IDs follow those of the members.
     pub(crate) fn with_spares(mut self, spares: u16) -> World {
         for _ in 0..spares {
-            let id = u64::try_from(self.nodes.len()).expect("few nodes") + 1;
+            let id = u64::try_from(self.nodes.len()).expect("the node count is in range") + 1;
             self.nodes.push(CacheAligned::new(Node::new(self.settings.clock, Noise::new(self.seed, "disk", &[id]))));
         }
         self.connections = Connections::new(self.nodes.len());

@@ -86,7 +86,7 @@ impl World {
             }
         }
         let node = &mut self.nodes[node_index(id)];
-        let leaving = node.leaving.expect("it is leaving");
+        let leaving = node.leaving.expect("the node is shutting down");
         let unanswered = node.open_requests.len() as u64;
         if let Some(replica) = &node.replica {
             // Save the coverage counts (`marks`) before the replica is discarded.

@@ -56,7 +56,7 @@ impl World {
         }
         if node.process == Process::Paused {
             // `resume` handles the completed sync.
-            node.synced_unseen = true;
+            node.sync_completion_pending = true;
             return;
         }
         self.release_synced(id);

@@ -222,7 +222,7 @@ impl World {
             return self.hash.trace(|trace| trace.dropped(now, &frame, DropReason::Lost));
         };
 
-        let Frame::Message(number, message) = frame else { unreachable!("made above") };
+        let Frame::Message(number, message) = frame else { unreachable!("the frame is a message") };
         let packet = Packet::Datagram(number, message);
         let at = departed + latency + delay;
         self.queue.push(at, Event::At(ConnectionEvent::Packet { connection: id, to: from.other(), packet }));
@@ -358,7 +358,9 @@ impl World {
             direction.in_flight -= 1;
             // To preserve order, a frame that follows a requeued frame is also requeued.
             if open && (blocked || direction.queues.has_requeued(lane)) {
-                let Packet::Frame(lane, frame, bytes) = packet else { unreachable!("just seen") };
+                let Packet::Frame(lane, frame, bytes) = packet else {
+                    unreachable!("the packet kind was checked above")
+                };
                 direction.queues.requeue(lane, frame, bytes);
                 if !direction.stalled {
                     self.stall_stream(id, from);
@@ -396,7 +398,7 @@ impl World {
                 self.queue.push(direction.busy_until, Event::At(ConnectionEvent::Drain { connection: id, from }));
                 return;
             }
-            let queued = direction.queues.pop().expect("just seen");
+            let queued = direction.queues.pop().expect("the queue is not empty");
             if !self.transmit_frame(id, from, queued) {
                 return;
             }

@@ -205,7 +205,8 @@ fn read<K: Kind>(
     let duration = fields.span("for", reader);
 
     let quiet_ms = fields.number_or("quiet", variants.as_ref().map_or(0, |variants| K::quiet_ms(variants)), reader);
-    let once_each = variants.as_ref().map(|variants| u32::try_from(variants.len()).expect("few variants"));
+    let once_each =
+        variants.as_ref().map(|variants| u32::try_from(variants.len()).expect("the number of variants fits in a u32"));
     let at_least = fields.number_or("at_least", once_each.unwrap_or(0), reader);
     let weight = if fields.knows("weight") { fields.number("weight", reader) } else { Some(0) };
 

@@ -159,7 +159,7 @@ fn read_repairs(fields: &Fields<'_>, context: &SwarmContext<'_>, reader: &mut Re
 
 /// Checks that there are enough nodes for the replicas and enough replicas for the levels.
 fn check_sizes(fields: &Fields<'_>, swarm: &Swarm, context: &SwarmContext<'_>, reader: &mut Reader) {
-    let members = u16::try_from(context.cluster.members.len()).expect("checked before");
+    let members = u16::try_from(context.cluster.members.len()).expect("the cluster size was validated");
     let (nodes_min, _) = swarm.nodes.unwrap_or((members, members));
     let configured = context.cluster.replication;
     let (lower, upper) = swarm.replication.unwrap_or((configured, configured));
