@@ -3,6 +3,8 @@
 //! The results are in the order of the items, whichever thread finishes first. With one thread, the
 //! work runs on the caller's thread and no thread is started.
 
+#![expect(clippy::disallowed_methods, reason = "the results are returned in order, so they stay deterministic")]
+
 use std::collections::VecDeque;
 use std::panic::resume_unwind;
 use std::sync::atomic::{AtomicUsize, Ordering};

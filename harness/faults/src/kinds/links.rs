@@ -10,8 +10,8 @@ use serde::{Deserialize, Serialize};
 
 use super::super::kind::{COUNT, FOR, FaultContext, Kind, Pairs, TARGET, read_variants};
 use super::super::link::{
-    Distribution, LINK_BANDWIDTH_BYTES_PER_S, LINK_DELAY_MAX_MS, LINK_QUEUE_MS, LINK_SHARE_MAX_PER_MILLION,
-    LINK_STALL_MAX_MS, LinkConditions, LinkScope, healed_text, text,
+    LINK_BANDWIDTH_BYTES_PER_S, LINK_DELAY_MAX_MS, LINK_QUEUE_MS, LINK_SHARE_MAX_PER_MILLION, LINK_STALL_MAX_MS,
+    LinkConditions, LinkScope, healed_text, text,
 };
 use super::super::nodes::pairs;
 use super::super::{Evidence, HarnessResult, Pair, Requirements};

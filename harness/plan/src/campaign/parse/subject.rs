@@ -8,7 +8,6 @@ use hearsay_core::{ClusterConfig, NodeId};
 use hearsay_workloads::{Expectation, WorkloadSpec};
 
 use super::subject_settings::read_role_sizes;
-use crate::bounds::PROCESSES_MAX;
 use crate::campaign::keys::cluster::SUBJECT_CLUSTER_KEYS;
 use crate::campaign::types::FaultSchedule;
 use crate::diagnostic::Diagnostic;
