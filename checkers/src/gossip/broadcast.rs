@@ -15,8 +15,9 @@ use super::conclusion::{Conclusion, Findings, seconds};
 use super::state::{NodeState, State};
 use super::update::{Item, Node};
 use super::{BROADCAST, CONVERGENCE};
+use crate::history::event::Outcome;
 use crate::util::text::counted;
-use crate::{Outcome, Verdict};
+use crate::verdict::Verdict;
 
 /// The publishes of a history, by message.
 type Publishes<'a> = BTreeMap<u64, &'a Change>;

@@ -1,7 +1,8 @@
 //! Extracts from a history the operations that may have changed the nodes' state.
 
-use crate::record::Datum;
-use crate::{Case, OpIndex, Outcome};
+use crate::checker::case::Case;
+use crate::history::event::{OpIndex, Outcome};
+use crate::history::recording::datum::Datum;
 
 /// A publish, a write or a delete.
 #[derive(Debug)]

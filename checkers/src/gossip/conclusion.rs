@@ -6,7 +6,9 @@ use std::collections::BTreeMap;
 use super::CORRUPT_KIND;
 use super::changes::Changes;
 use super::state::State;
-use crate::{Judgement, KindCount, OpIndex, Reason, Verdict};
+use crate::history::event::OpIndex;
+use crate::verdict::reason::Reason;
+use crate::verdict::{Judgement, KindCount, Verdict};
 
 /// The violations of one kind, with the explanation of the first.
 #[derive(Debug)]

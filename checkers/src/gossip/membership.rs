@@ -11,7 +11,7 @@ use super::conclusion::{Conclusion, Findings, seconds};
 use super::state::{NodeState, Setup, State};
 use super::update::{Item, Node, Update};
 use super::{MEMBERSHIP, NS_PER_MS};
-use crate::Verdict;
+use crate::verdict::Verdict;
 
 /// A suspicion is false only if the two nodes have been up and connected for this long. A detector
 /// may report a real failure shortly after it has ended.

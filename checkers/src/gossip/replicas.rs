@@ -11,8 +11,9 @@ use super::changes::{Change, Changes};
 use super::conclusion::{Conclusion, seconds};
 use super::state::{NodeState, State};
 use super::update::{Item, Node};
+use crate::history::event::Outcome;
 use crate::util::text::counted;
-use crate::{Outcome, Verdict};
+use crate::verdict::Verdict;
 
 /// The maximum number of replicas that an explanation lists.
 const LISTED_MAX: usize = 8;

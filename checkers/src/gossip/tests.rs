@@ -5,8 +5,9 @@ use std::ops::Range;
 
 use super::changes::Change;
 use super::*;
-use crate::Judgement::{Holds, Unknown, Violated};
-use crate::{Judgement, OpIndex, Outcome, Verdict};
+use crate::history::event::{OpIndex, Outcome};
+use crate::verdict::Judgement::{Holds, Unknown, Violated};
+use crate::verdict::{Judgement, Verdict};
 
 #[derive(Clone, Copy, PartialEq)]
 enum Topic {
