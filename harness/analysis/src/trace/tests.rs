@@ -224,7 +224,7 @@ fn a_run_of_another_build_is_traced_only_if_its_history_repeats() {
     let directory = tempfile::tempdir().unwrap();
     let run = RunDirectory::open(directory.path());
     std::fs::create_dir(run.logs()).unwrap();
-    std::fs::write(run.plan(), plan.to_yaml()).unwrap();
+    plan.save(&run.plan()).unwrap();
     simulated.write(&run).unwrap();
 
     let trace = |commit: &str| {
