@@ -73,7 +73,7 @@ fn not_checked(checker: &str) -> Verdict {
         checker: checker.to_owned(),
         judgement: Judgement::Unknown,
         liveness: false,
-        explanation: vec!["This checker needs a complete run of its own workload.".to_owned()],
+        explanation: vec!["This model needs a complete run of its own workload.".to_owned()],
         operations: Vec::new(),
         violations: 0,
         evidence: [(Reason::NotObserved.name().to_owned(), 1.0)].into(),

@@ -156,7 +156,7 @@ pub fn choose(run: &str, report: &RunReport, choice: &Choice) -> Result<Anomaly,
     }
 
     let mend = if all.is_empty() {
-        "shrink a run in which a checker found a violation or a node died".to_owned()
+        "shrink a run in which a model was violated or a node died".to_owned()
     } else {
         format!("use --model NAME to shrink an expected violation; the run found {all}")
     };

@@ -103,7 +103,7 @@ pub const SUBJECT_KEYS: &[KeySpec] = &[
         "Faults that the system's own commands inject. A campaign schedules them as `custom: {name: NAME}`."),
     key!("upgrade", Shape::Map(UPGRADE_KEYS), unset "no upgrade", "The version that the `upgrade` fault starts."),
     key!("forbidden_logs", Shape::List(&Shape::Scalar), default "[]",
-        "Regular expressions that no line of a node's output may match, such as `[panic, FATAL]`. The checker \
+        "Regular expressions that no line of a node's output may match, such as `[panic, FATAL]`. The model \
          `forbidden-logs` reports such lines."),
     key!("allowed_logs", Shape::List(&Shape::Scalar), default "[]",
         "Regular expressions for lines that are exempt from `forbidden_logs`."),

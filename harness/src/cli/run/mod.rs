@@ -133,7 +133,7 @@ fn warn_about_unchecked_guarantees(name: &str, campaign: &Campaign) {
         unchecked.iter().map(|promise| format!("  {}: {}\n", promise.model, promise.reason)).collect();
     warn(&format!(
         "{name} does not require every guarantee of its cluster configuration:\n{guarantees}\
-         help: set these checkers to `holds` under `expect`, or remove `expect` to require all guarantees"
+         help: set these models to `holds` under `expect`, or remove `expect` to require all guarantees"
     ));
 }
 

@@ -53,7 +53,7 @@ pub const CAMPAIGN_KEYS: &[KeySpec] = &[
     key!("faults", Shape::Map(FAULTS_KEYS), unset "no faults", "The faults to inject, and their schedule."),
     key!("expect", Shape::Dictionary("model", &Shape::Word(&["holds", "violated", "any"])),
         unset "the guarantees of the cluster configuration, or the subject's `promises`",
-        "The expected verdict of each checker, such as `{convergence: holds}`. With Hearsay's own node, it is required \
+        "The expected verdict of each model, such as `{convergence: holds}`. With Hearsay's own node, it is required \
          for the `broadcast` and `options` workloads."),
     key!("limits", Shape::Dictionary("counter", &Shape::Range(&Shape::Integer(0, u64::MAX))), unset "no limits",
         "Bounds on the counters in `metrics.jsonl`, summed over all nodes. A single number is a maximum. Not \

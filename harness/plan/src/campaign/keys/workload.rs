@@ -137,7 +137,7 @@ const PUBLISHERS: KeySpec =
 const PUBLISH_RATE: KeySpec =
     key!("rate", RATE_RANGE, required, "The total number of operations per second, over all clients.");
 const AT_MOST: KeySpec = key!("at_most", Shape::Map(AT_MOST_KEYS), unset "no bounds",
-    "Upper bounds on the cost of gossip, as percentages of all deliveries. The `gossip-cost` checker enforces them. \
+    "Upper bounds on the cost of gossip, as percentages of all deliveries. The `gossip-cost` model enforces them. \
      Not for a subject.");
 
 /// The keys under `workload.broadcast`.
