@@ -1,4 +1,4 @@
-"""What a mutant meets: the tests of its package, then simulated campaigns. Each is a process with a limit on its processor time."""
+"""Runs the tests of a package and then simulated campaigns against a mutant. Each runs in a process with a CPU time limit."""
 
 import itertools
 import json
