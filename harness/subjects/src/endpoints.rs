@@ -37,12 +37,13 @@ pub struct Endpoints {
     options: Option<Arc<ConfiguredClient>>,
     password: Option<Password>,
     settings: Arc<Settings>,
+    /// Set once a client has created the stream that holds the workload's data.
+    pub(crate) is_initialized: Arc<OnceLock<()>>,
     /// Started on first use.
     driver_runtime: Arc<OnceLock<Result<DriverRuntime, String>>>,
 }
 
-// The only mutable state is the driver runtime. It is set once, so a panic cannot leave it partly
-// updated.
+// All mutable state is set once, so a panic cannot leave it partly updated.
 impl UnwindSafe for Endpoints {}
 impl RefUnwindSafe for Endpoints {}
 
@@ -57,6 +58,7 @@ impl Endpoints {
             options: None,
             password: None,
             settings: Arc::default(),
+            is_initialized: Arc::default(),
             driver_runtime: Arc::default(),
         }
     }

@@ -1,8 +1,11 @@
 //! The NATS JetStream client, built on `async-nats`. A set or a log consists of the messages that
 //! were published to one subject of a stream. An offset is a sequence number of the stream.
 //!
-//! Each connection creates the stream if it is missing, as applications do. Every server has a
-//! replica, and a read returns the contents of the addressed server's replica. In a cluster of more
+//! A single server gets its stream only once, and a missing stream then reads as empty. Creating it
+//! again would hide its loss, because the new stream adopts the old files.
+//!
+//! In a cluster, each connection creates the stream, because a server may not know of it yet. Every
+//! server has a replica, and a read returns the contents of the addressed server's replica. With more
 //! than five servers, a read uses any replica. The stream's leader serves polls.
 //!
 //! The client calls the JetStream API with plain requests, which the driver sends at most once: it
@@ -37,6 +40,8 @@ const CONSUMERS_MAX: usize = 40;
 const BUFFERED_MESSAGES_MAX: usize = 1 << 24;
 /// JetStream's error code for "no message found".
 const NO_MESSAGE_FOUND: u64 = 10_037;
+/// JetStream's error code for "stream not found".
+const STREAM_NOT_FOUND: u64 = 10_059;
 
 /// A connection to a server.
 pub(super) struct Nats {
@@ -45,11 +50,16 @@ pub(super) struct Nats {
     broken: watch::Receiver<bool>,
     /// The name of the server, if the stream is replicated and this server certainly has a replica.
     replica: Option<String>,
+    is_single_server: bool,
 }
 
 impl Connection for Nats {
     async fn open(endpoints: &Endpoints, node: NodeId) -> Result<Nats, String> {
         let nats = Nats::connect(endpoints, node).await?;
+        if nats.is_single_server && endpoints.is_initialized.get().is_some() {
+            return Ok(nats);
+        }
+
         let config = json!({
             "name": STREAM, "subjects": ["hearsay.>"], "storage": "file", "retention": "limits",
             "max_consumers": -1, "max_msgs": -1, "max_bytes": -1, "max_age": 0,
@@ -57,6 +67,7 @@ impl Connection for Nats {
         });
         let created = nats.unless_broken(nats.call_api("STREAM.CREATE", &config)).await;
         created.ok_or("the connection was closed")??;
+        endpoints.is_initialized.get_or_init(|| ());
         Ok(nats)
     }
 
@@ -110,7 +121,12 @@ impl Nats {
         let client = endpoints.connect_driver(options.connect(address)).await?;
         let members = endpoints.initial_members();
         let is_replica = (2..=REPLICAS_MAX).contains(&members) && usize::from(node.0) <= members;
-        Ok(Nats { replica: is_replica.then(|| client.server_info().server_name), client, broken })
+        Ok(Nats {
+            replica: is_replica.then(|| client.server_info().server_name),
+            client,
+            broken,
+            is_single_server: members == 1,
+        })
     }
 
     /// Waits for `work`, or returns `None` if the connection breaks first.
@@ -154,7 +170,7 @@ impl Nats {
     async fn next_message(&self, key: &str, from: u64) -> Result<Option<(u64, Value)>, Answer> {
         let query = json!({ "seq": from.max(1), "next_by_subj": format!("hearsay.{key}") });
         let response = self.request_api("STREAM.MSG.GET", &query).await.map_err(failed)?;
-        if response["error"]["err_code"] == NO_MESSAGE_FOUND {
+        if response["error"]["err_code"] == NO_MESSAGE_FOUND || self.has_lost_stream(&response) {
             return Ok(None);
         }
         let message = &response["message"];
@@ -177,7 +193,11 @@ impl Nats {
                 "replay_policy": "instant", "filter_subject": subject, "mem_storage": true,
             });
             let request = json!({ "stream_name": STREAM, "config": config });
-            let consumer = self.call_api("CONSUMER.CREATE", &request).await.map_err(unknown)?;
+            let consumer = self.request_api("CONSUMER.CREATE", &request).await.map_err(unknown)?;
+            if self.has_lost_stream(&consumer) {
+                return Ok(json!([]));
+            }
+
             let (name, count) = (consumer["name"].as_str().zip(consumer["num_pending"].as_u64()))
                 .ok_or_else(|| unknown(format!("unexpected response: {consumer}")))?;
             let is_local = self.replica.as_ref().is_none_or(|server| consumer["cluster"]["leader"] == *server);
@@ -189,6 +209,10 @@ impl Nats {
             }
         }
         Err(unknown("could not place a consumer on this server's replica"))
+    }
+
+    fn has_lost_stream(&self, response: &Value) -> bool {
+        self.is_single_server && response["error"]["err_code"] == STREAM_NOT_FOUND
     }
 
     /// Receives the first `count` messages of a consumer, which starts when `inbox` has a subscriber.
