@@ -81,7 +81,9 @@ fn excerpt(log: &str) -> String {
 
 /// Returns the indexes of the lines that most likely explain a crash.
 fn causes(lines: &[&str]) -> Vec<usize> {
-    let ranks: Vec<Option<Rank>> = (0..lines.len()).map(|index| rank(lines[index], lines.get(index + 1))).collect();
+    // The stack trace of a warning does not make it fatal.
+    let next = |index: usize| lines.get(index + 1).filter(|_| index == 0 || !lines[index - 1].contains("WARN"));
+    let ranks: Vec<Option<Rank>> = (0..lines.len()).map(|index| rank(lines[index], next(index))).collect();
     let ranks = &ranks;
     let with_rank = |rank| (0..lines.len()).filter(move |&index| ranks[index] == Some(rank));
     let latest = |rank| {
@@ -192,6 +194,12 @@ mod tests {
             "redis-server(aeMain+0x1d)[0x55d0]\nerrorstat_ERR:count=1",
             "=== REDIS BUG REPORT END ===",
             &["'de != NULL' is not true"],
+        ),
+        (
+            "ERROR exiting\njava.io.EOFException\n\tat a",
+            "WARN closing\njava.io.IOException\n\tat b\nWARN closing\njava.lang.NullPointerException\n\tat c",
+            "",
+            &["EOFException"],
         ),
         ("cannot open the manifest", "closing a file", "", &["cannot open the manifest"]),
     ];
