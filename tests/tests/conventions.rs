@@ -81,7 +81,7 @@ fn crates_depend_only_on_the_allowed_crates() {
         ("harness/overlay", &["checkers", "core"]),
         ("harness/inputs", &["checkers", "engine", "workloads"]),
         ("harness/analysis", &["checkers", "core", "engine", "plan", "sim", "workloads"]),
-        ("harness/batch", &["analysis", "checkers", "engine", "plan", "report", "sim", "workloads"]),
+        ("harness/batch", &["analysis", "checkers", "core", "engine", "faults", "plan", "report", "sim", "workloads"]),
         ("harness/runs", &["analysis", "checkers", "engine", "plan", "report", "workloads"]),
         (
             "harness/lab",
@@ -137,6 +137,7 @@ const HARNESS: &[(&str, &str, &[&str])] = &[
             "reports",
             "seeds",
             "runner",
+            "explore",
         ],
     ),
 ];

@@ -17,6 +17,7 @@ mod custom_workload;
 mod disks;
 mod end_to_end;
 mod everyday;
+mod exploration;
 mod getting_started;
 mod gossip;
 mod histories;

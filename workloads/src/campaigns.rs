@@ -78,6 +78,7 @@ const CAMPAIGNS: &[(&str, &str)] = &[
     ("mongodb", include_str!("../campaigns/mongodb.yaml")),
     ("moved-hints", include_str!("../campaigns/moved-hints.yaml")),
     ("moved-siblings", include_str!("../campaigns/moved-siblings.yaml")),
+    ("nats-lost-key", include_str!("../campaigns/nats-lost-key.yaml")),
     ("nats-power", include_str!("../campaigns/nats-power.yaml")),
     ("nats-replicas", include_str!("../campaigns/nats-replicas.yaml")),
     ("one-sender", include_str!("../campaigns/one-sender.yaml")),
@@ -138,7 +139,9 @@ const CAMPAIGNS: &[(&str, &str)] = &[
     ("time-jumps", include_str!("../campaigns/time-jumps.yaml")),
     ("tombstones", include_str!("../campaigns/tombstones.yaml")),
     ("tree-costs", include_str!("../campaigns/tree-costs.yaml")),
+    ("zookeeper-empty-log", include_str!("../campaigns/zookeeper-empty-log.yaml")),
     ("zookeeper-power", include_str!("../campaigns/zookeeper-power.yaml")),
+    ("zookeeper-unsynced-log", include_str!("../campaigns/zookeeper-unsynced-log.yaml")),
 ];
 
 /// Returns the name and YAML text of every built-in campaign, sorted by name.

@@ -8,6 +8,7 @@ const SUBJECTS: &[(&str, &str)] = &[
     ("mongodb", include_str!("../subjects/mongodb.yaml")),
     ("nats", include_str!("../subjects/nats.yaml")),
     ("nats-cluster", include_str!("../subjects/nats-cluster.yaml")),
+    ("nats-encrypted", include_str!("../subjects/nats-encrypted.yaml")),
     ("postgres", include_str!("../subjects/postgres.yaml")),
     ("redis", include_str!("../subjects/redis.yaml")),
     ("redis-cluster", include_str!("../subjects/redis-cluster.yaml")),

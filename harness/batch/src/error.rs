@@ -99,6 +99,24 @@ pub enum BatchError {
     /// The file of known findings cannot be updated.
     #[error("--known {0}: {1}")]
     WriteKnown(PathBuf, io::Error),
+    /// This campaign has no fault that an exploration can inject at a site.
+    #[error(
+        "the campaign {0} has no fault that can wait for an event\n\
+         help: add crash, power-cut, full-disk, failing-disk, pause or partition to `faults.kinds`"
+    )]
+    NothingToAim(String),
+    /// The state of an exploration cannot be read.
+    #[error(
+        "--state {0}: {1}; the file was not changed\n\
+         help: restore the file from a copy, or remove it to start over"
+    )]
+    ReadState(PathBuf, FormatError),
+    /// The state of an exploration belongs to this other campaign.
+    #[error("--state {0}: the file belongs to the campaign {1}\nhelp: use a different file for each campaign")]
+    OtherState(PathBuf, String),
+    /// The state of an exploration cannot be written.
+    #[error("cannot save the state of the search: {0}\nhelp: choose a file in a writable directory with --state")]
+    WriteState(StoreError),
 }
 
 /// A JSON file that states its format and version cannot be used.

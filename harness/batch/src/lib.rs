@@ -9,6 +9,7 @@
 //!   itself if they run in parallel or form a matrix.
 //! - [`seeds`] runs in that child process and executes the campaign's seeds. A [`Recorder`] counts
 //!   the results and sends the tally to the parent as the runs finish.
+//! - [`explore`] chooses its plans itself, to inject faults at precise moments.
 //! - [`reports`] writes the JUnit, Markdown and HTML reports, and merges the results of shards.
 //!
 //! This crate prints nothing and does not parse arguments. The caller supplies the commands of
@@ -18,6 +19,7 @@ pub mod campaigns;
 mod channel;
 mod children;
 mod error;
+pub mod explore;
 mod pace;
 mod parent;
 mod recorder;

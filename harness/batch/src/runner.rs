@@ -104,7 +104,7 @@ pub fn run(
 }
 
 /// Checks that a file can be created in the store.
-fn check_store(store: &Path) -> Result<(), BatchError> {
+pub(crate) fn check_store(store: &Path) -> Result<(), BatchError> {
     let path = store.join(format!(".probe-{}", std::process::id()));
     try_to_write(&path).map_err(|error| BatchError::StoreNotWritable(store.to_owned(), error))?;
     let _ = std::fs::remove_file(path);

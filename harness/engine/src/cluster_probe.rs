@@ -7,6 +7,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use futures::future::join_all;
+use futures::lock::Mutex;
 use hearsay_core::{ClientRequest, ClientResponse, LocalEntry, NodeId, StatusReport};
 use hearsay_workloads::DataKind;
 
@@ -39,9 +40,14 @@ pub struct ClusterProbe<'a> {
     poll_interval: Duration,
     /// The time of the latest poll that a verification has scheduled, in nanoseconds.
     latest_poll: Cell<u64>,
+    /// The start and the result of the latest request to each third-party node.
+    latest_requests: Mutex<BTreeMap<NodeId, TimedResult>>,
     /// The environment that extends the timeouts by the delays of the machine.
     environment: Option<&'a dyn Environment>,
 }
+
+/// The time at which a request was sent, and its result.
+type TimedResult = (u64, Result<(), String>);
 
 /// The result of verifying recovery: the time it took, or the requirements that were still unmet.
 pub(super) type Proof = Result<Duration, String>;
@@ -57,6 +63,7 @@ impl<'a> ClusterProbe<'a> {
             nodes: all_nodes(plan),
             poll_interval,
             latest_poll: Cell::new(0),
+            latest_requests: Mutex::default(),
             environment: None,
         }
     }
@@ -175,7 +182,7 @@ impl<'a> ClusterProbe<'a> {
     pub async fn prove(&self, required: &Requirements, within: Duration) -> Proof {
         let began = self.primitives.now();
         loop {
-            let missing = self.poll(required).await;
+            let missing = self.poll(required, began).await;
             let waited = Duration::from_nanos(self.primitives.now().saturating_sub(began));
             if missing.is_empty() {
                 return Ok(waited);
@@ -201,13 +208,14 @@ impl<'a> ClusterProbe<'a> {
         self.primitives.sleep_until(due).await;
     }
 
-    /// Polls the cluster once and returns the unmet requirements.
-    async fn poll(&self, required: &Requirements) -> Vec<String> {
+    /// Polls the cluster once and returns the unmet requirements of a verification that `began`
+    /// at the given time.
+    async fn poll(&self, required: &Requirements, began: u64) -> Vec<String> {
         // Read the active faults first. A fault that begins during the poll then only fails this
         // poll.
         let active = self.active();
         if !self.primitives.nodes_tell() {
-            return self.poll_third_party(required, &self.injector.active()).await;
+            return self.poll_third_party(required, began).await;
         }
         let present = self.nodes.difference(&active.absent).copied();
         let mut missing = missing(required, &active, &self.neighbourhood, &self.brief_statuses(present).await);
@@ -231,7 +239,12 @@ impl<'a> ClusterProbe<'a> {
     ///
     /// The effects of another active fault cannot be distinguished from a failure to recover, so
     /// the poll fails until no fault is active.
-    async fn poll_third_party(&self, required: &Requirements, active: &ActiveFaults) -> Vec<String> {
+    async fn poll_third_party(&self, required: &Requirements, began: u64) -> Vec<String> {
+        // Concurrent verifications share their requests, because each request may start a client program.
+        let fresh_from = began.max(self.primitives.now().saturating_sub(self.poll_interval.as_nanos() as u64 / 2));
+        let mut latest = self.latest_requests.lock().await;
+
+        let active = self.injector.active();
         if !active.blocked.is_empty() || !active.absent.is_empty() {
             return vec![
                 "another fault is active, and a third-party node can only be checked while no fault is active"
@@ -241,7 +254,12 @@ impl<'a> ClusterProbe<'a> {
         let serving = required.ready.iter().chain(&required.linked).chain(&required.reached);
         let mut serving: BTreeSet<NodeId> = serving.chain(required.restarted_from.keys()).copied().collect();
         serving.retain(|node| !self.non_members.borrow().contains(*node));
-        unreached(&Self::query_each(serving, |node| self.primitives.reach(node)).await)
+
+        let stale = serving.iter().copied().filter(|node| latest.get(node).is_none_or(|(at, _)| *at < fresh_from));
+        let results = Self::query_each(stale, async |node| (self.primitives.now(), self.primitives.reach(node).await));
+        let results = results.await;
+        latest.extend(results);
+        unreached(&serving.into_iter().map(|node| (node, latest[&node].1.clone())).collect())
     }
 
     /// Polls until the entire cluster has recovered, and returns the time that this took.

@@ -113,6 +113,7 @@ pub(crate) fn unexercised_upgrades(plan: &Plan, case: &Case) -> Vec<Problem> {
 }
 
 /// Returns a problem if writes succeeded only before the first fault, although many came after the last.
+/// A paced plan waits for writes after its last fault, so one of those must succeed.
 pub(crate) fn unexercised_faults(plan: &Plan, case: &Case) -> Option<Problem> {
     let first = case.faults.iter().map(|fault| fault.from).min()?;
     let last = case.faults.iter().map(|fault| fault.to).max()?;
@@ -121,10 +122,14 @@ pub(crate) fn unexercised_faults(plan: &Plan, case: &Case) -> Option<Problem> {
 
     let last_success = writes.iter().filter(|span| span.is_ok).map(|span| span.time.end).max()?;
     let failures = writes.iter().filter(|span| span.time.start > last).count() as u64;
-    (last_success < first && failures >= SUFFICIENT_SUCCESSES).then(|| Problem {
+    // A lock whose release was lost refuses every acquire.
+    let is_awaited = plan.is_paced() && plan.workload.data_type() != Some(DataType::Lock);
+    let (limit, moment) = if is_awaited { (last, "the last fault ended") } else { (first, "the first fault") };
+
+    (last_success < limit && failures >= SUFFICIENT_SUCCESSES).then(|| Problem {
         kind: ProblemKind::OperationNeverSucceeded,
         message: format!(
-            "no write succeeded after {:.1} s, which is before the first fault; the history has their errors",
+            "no write succeeded after {:.1} s, which is before {moment}; the history has their errors",
             last_success as f64 / 1e9
         ),
     })

@@ -15,6 +15,7 @@ use super::{
 };
 use crate::key;
 use crate::reading::{DURATION_MAX_MS, Fields, KeyDoc, KeySpec, Mistake, Node, Reader, Shape};
+use crate::trigger::WHEN;
 
 /// The largest value of the key `at_least`.
 pub(super) const AT_LEAST_MAX: u64 = 1000;
@@ -56,7 +57,7 @@ pub(super) const NODES: KeySpec = key!(
     "How many nodes the fault affects: `one`, `minority`, `majority`, `all`, a number, or a list of these."
 );
 /// The parameters of a fault that only needs a number of nodes.
-pub(super) const NODES_PARAMETERS: &[KeySpec] = &[NODES, TARGET, FOR, QUIET, AT_LEAST, WEIGHT];
+pub(super) const NODES_PARAMETERS: &[KeySpec] = &[NODES, TARGET, WHEN, FOR, QUIET, AT_LEAST, WEIGHT];
 
 /// A kind of fault. The default items suit most kinds.
 #[expect(async_fn_in_trait, reason = "a run is one task: its futures never move between threads")]

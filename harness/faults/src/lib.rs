@@ -17,6 +17,8 @@ mod aim;
 pub mod clock_readings;
 mod clock_skew;
 mod compat;
+mod event;
+mod event_patterns;
 mod evidence;
 mod failure_mode;
 mod fault_name;
@@ -31,10 +33,12 @@ mod primitives;
 mod requirements;
 mod ring_change;
 mod targets;
+mod trigger;
 
 pub use active::{ActiveFaults, Pair};
 pub use clock_readings::{Reading, Readings, still_off};
 pub use clock_skew::{CLOCK_DRIFT_MAX_PPB, CLOCK_OFFSET_MAX_NS, CLOCK_SKEW_MIN_NS, ClockSkew};
+pub use event::{Event, EventMatcher, FileOperation, Operation};
 pub use evidence::micros;
 pub use evidence::{Evidence, Step};
 pub use fault_name::FaultName;
@@ -49,6 +53,7 @@ pub use partition_shape::draw_blocked;
 pub use primitives::{DiskMode, HarnessError, HarnessResult, KillTime, PausedProcess, Primitives, Syncs};
 pub use requirements::Requirements;
 pub use ring_change::{RingChange, Rings, phases_after};
+pub use trigger::{Provocation, TRIGGER_KEYS, Trigger, When};
 
 /// The former name of `HarnessResult`.
 pub use primitives::HarnessResult as Done;

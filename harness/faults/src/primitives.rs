@@ -13,7 +13,7 @@ use hearsay_core::{ClientRequest, ClientResponse, NodeId};
 
 use super::failure_mode::FailureMode;
 use super::link::LinkConditions;
-use super::{ClockSkew, Evidence, Pair, Reading, Step};
+use super::{ClockSkew, Event, Evidence, Pair, Reading, Step, Trigger};
 
 /// An internal failure of the harness. It implies nothing about the cluster.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
@@ -116,6 +116,38 @@ pub trait Primitives {
     /// Returns whether the run is ending early, so that a long step should stop.
     fn is_ending(&self) -> bool {
         false
+    }
+
+    // Triggers.
+
+    /// Starts to watch for the event of a trigger. At most one trigger is armed at a time.
+    fn arm(&self, _trigger: &Trigger) -> HarnessResult<()> {
+        Err(HarnessError("this environment cannot make a fault wait for an event".to_owned()))
+    }
+
+    /// Waits until the armed trigger fires at a disk operation or a log line, and returns the node
+    /// and the actual event. The node's disk is held from that event until the trigger is disarmed.
+    async fn firing(&self) -> (NodeId, Event) {
+        std::future::pending().await
+    }
+
+    /// Returns whether a trigger is armed. A fault must then not wait for a moment of its own choice.
+    fn is_armed(&self) -> bool {
+        false
+    }
+
+    /// If the trigger fired before a disk operation, fails that operation with the error of `mode`
+    /// and returns `true`.
+    fn fail_held_operation(&self, _mode: DiskMode) -> bool {
+        false
+    }
+
+    /// Stops watching for the event, and lets a held disk continue.
+    fn disarm(&self) {}
+
+    /// Returns the number of writes that clients have seen acknowledged, or 0 if that is unknown.
+    fn acknowledged_writes(&self) -> u64 {
+        0
     }
 
     // Node queries.

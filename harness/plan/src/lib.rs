@@ -44,6 +44,7 @@ mod schedule;
 pub mod subject;
 mod subject_faults;
 mod swarm;
+mod triggers;
 mod types;
 mod validate;
 
@@ -67,4 +68,5 @@ pub use make::make_plan;
 pub use ring::{members_at_end, topology_at_end};
 pub use subject::Subject;
 pub use swarm::make_swarm_plan;
+pub use triggers::Wait;
 pub use types::{Plan, PlannedFault, PlannedOperation};

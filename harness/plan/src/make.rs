@@ -6,7 +6,7 @@ use hearsay_core::NodeId;
 
 use super::file::FORMAT;
 use super::ring::redirect_operations_to_members;
-use super::schedule::generate_faults;
+use super::schedule::{Generated, generate_faults};
 use super::{Plan, PlannedOperation};
 use crate::campaign::Campaign;
 
@@ -27,11 +27,12 @@ pub fn make_plan(campaign: &Campaign, seed: u64) -> Plan {
     });
 
     let schedule = campaign.faults.as_ref();
-    let (faults, leader_faults) = schedule
+    let Generated { faults, leader_faults, triggers } = schedule
         .map(|schedule| generate_faults(schedule, &campaign.phases, nodes, campaign.subject.is_some(), seed))
         .unwrap_or_default();
-    let at_leader =
-        schedule.is_some_and(|schedule| schedule.at_leader && schedule.kinds.iter().all(|kind| kind.target.is_none()));
+    let has_free_targets =
+        schedule.is_some_and(|schedule| schedule.kinds.iter().all(|kind| kind.target.is_none() && kind.when.is_none()));
+    let at_leader = has_free_targets && schedule.is_some_and(|schedule| schedule.at_leader);
 
     let mut plan = Plan {
         format: FORMAT,
@@ -52,13 +53,16 @@ pub fn make_plan(campaign: &Campaign, seed: u64) -> Plan {
         at_leader,
         leader_faults: if at_leader { Vec::new() } else { leader_faults },
         faults,
+        triggers,
+        waits: Vec::new(),
+        record_events: false,
         operations: operations.collect(),
     };
 
     if plan.checks_logs() {
         plan.expect.entry(crate::FORBIDDEN_LOGS.to_owned()).or_insert(hearsay_workloads::Expectation::Holds);
     }
-    if schedule.is_some_and(|schedule| schedule.kinds.iter().all(|kind| kind.target.is_none())) {
+    if has_free_targets {
         crate::loaded_targets::aim_at_loaded_nodes(&mut plan);
     }
     redirect_operations_to_members(&mut plan);

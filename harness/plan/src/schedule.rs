@@ -9,6 +9,7 @@
 //! - At most `at_once` faults are active together. They differ in kind and in their processes.
 //! - A wipe overlaps no other fault, and has its quiet time before and after it.
 //! - An upgrade or a `replace-and-return` overlaps no other fault.
+//! - A fault with a trigger overlaps only the crash that provokes its event.
 //! - No partition lies entirely inside a fault that stops all of its senders.
 //! - Background faults run concurrently with all others ([`background`]).
 //!
@@ -17,42 +18,58 @@
 //! faults unchanged, except that they move closer together.
 
 mod background;
+mod triggered;
 
 use std::collections::BTreeMap;
 
 use hearsay_core::NodeId;
-use hearsay_faults::{ActiveFaults, Endpoint, Target};
+use hearsay_faults::kind::FAULT_MIN_MS;
+use hearsay_faults::{ActiveFaults, Endpoint, Target, Trigger};
 use hearsay_workloads::stream;
 use rand::{Rng, RngExt};
 
 use super::ring::assign_members;
 use super::{Fault, Phases, PlannedFault};
 use crate::campaign::{FAULTS_MAX, FaultKind, FaultSchedule, Span, Variant};
+use triggered::{Triggered, sample_trigger};
 
 /// The fault phase counts as full after this many consecutive random faults fail to fit.
 const MISSES_MAX: u32 = 16;
 
-/// Returns all faults of a run, sorted by start time, and the IDs of those that target the leader.
+/// The parts of a plan that describe its faults.
+#[derive(Default)]
+pub(super) struct Generated {
+    pub(super) faults: Vec<PlannedFault>,
+    pub(super) leader_faults: Vec<String>,
+    pub(super) triggers: BTreeMap<String, Trigger>,
+}
+
+/// Returns all faults of a run, sorted by start time.
 pub(super) fn generate_faults(
     schedule: &FaultSchedule,
     phases: &Phases,
     nodes: u16,
     is_subject: bool,
     seed: u64,
-) -> (Vec<PlannedFault>, Vec<String>) {
+) -> Generated {
     let mut sampler = FaultSampler { nodes, is_subject, seed, occurrences: BTreeMap::new() };
     let mut all = background::place_background(schedule, phases, &mut sampler);
     let schedule = &schedule.only(false);
     let required = sample_required(schedule, &mut sampler);
     let mut timeline = place_required(schedule, phases, &required);
-    fill(schedule, &mut sampler, &mut timeline, FAULTS_MAX - all.len());
+    fill(schedule, &mut sampler, &mut timeline, (FAULTS_MAX - all.len()) / schedule.faults_per_entry());
     background::move_out_of_outages(&mut all, &timeline);
     all.append(&mut timeline.placed);
+    let crashes: Vec<Placed> = all.iter_mut().filter_map(Placed::take_provoking_crash).collect();
+    all.extend(crashes);
     all.sort_by_key(|placed| placed.from_ms);
 
     let id = |position: usize| format!("f{}", position + 1);
     let at_leader = all.iter().enumerate().filter(|(_, placed)| placed.at_leader).map(|(position, _)| id(position));
-    let at_leader = at_leader.collect();
+    let leader_faults = at_leader.collect();
+    let trigger = |(position, placed): (usize, &mut Placed)| Some((id(position), placed.triggered.take()?.trigger));
+    let triggers = all.iter_mut().enumerate().filter_map(trigger).collect();
+
     let placed = all.into_iter().enumerate();
     let planned = placed.map(|(position, placed)| PlannedFault {
         id: id(position),
@@ -65,7 +82,7 @@ pub(super) fn generate_faults(
     if schedule.spares > 0 || planned.iter().any(|planned| planned.fault.changes_ring()) {
         assign_members(&mut planned, nodes, schedule.spares, seed);
     }
-    (planned, at_leader)
+    Generated { faults: planned, leader_faults, triggers }
 }
 
 /// A sampled fault that has no start time yet.
@@ -73,6 +90,7 @@ pub(super) fn generate_faults(
 struct SampledFault {
     fault: Fault,
     at_leader: bool,
+    triggered: Option<Triggered>,
     /// Whether membership changes overlap no other fault. A subject's commands may wait for a quorum,
     /// and no fault is healed while they run.
     isolates_changes: bool,
@@ -100,13 +118,12 @@ impl FaultSampler {
         let occurrence = self.occurrences.entry(variant.code()).or_default();
         let index = variant.code() << 32 | *occurrence;
         *occurrence += 1;
+
+        let mut targets = stream(self.seed, "fault-target", index);
+        let fault = sample_fault(variant, self.nodes, kind.target.as_ref(), &mut targets);
         SampledFault {
-            fault: sample_fault(
-                variant,
-                self.nodes,
-                kind.target.as_ref(),
-                &mut stream(self.seed, "fault-target", index),
-            ),
+            triggered: sample_trigger(schedule, kind, &fault, self.nodes, &mut targets),
+            fault,
             at_leader: kind.target.as_ref().map_or(schedule.at_leader, |target| *target == Target::Leader),
             isolates_changes: self.is_subject,
             duration: kind.duration,
@@ -147,7 +164,8 @@ fn sample_required(schedule: &FaultSchedule, sampler: &mut FaultSampler) -> Vec<
         let rotation = rotation.iter().cycle().take(usize::try_from(kind.at_least).expect("a small number"));
         required.extend(rotation.map(|variant| sampler.draw(schedule, kind, *variant)));
     }
-    required.sort_by_key(|sampled| sampled.order);
+    // A wait for a trigger delays all later faults, which may then no longer fit.
+    required.sort_by_key(|sampled| (sampled.triggered.is_some(), sampled.order));
     required
 }
 
@@ -206,12 +224,27 @@ struct Placed {
     quiet_ms: u64,
     fault: Fault,
     at_leader: bool,
+    triggered: Option<Triggered>,
 }
 
 impl Placed {
     fn new(sampled: SampledFault, from_ms: u64) -> Placed {
-        let SampledFault { fault, at_leader, quiet_ms, length_ms, .. } = sampled;
-        Placed { from_ms, until_ms: from_ms + length_ms, quiet_ms, fault, at_leader }
+        let SampledFault { fault, at_leader, triggered, quiet_ms, length_ms, .. } = sampled;
+        Placed { from_ms, until_ms: from_ms + length_ms, quiet_ms, fault, at_leader, triggered }
+    }
+
+    /// Returns the crash that provokes the event of this fault. That crash takes over the aim at the
+    /// leader, because the fault itself follows the event.
+    fn take_provoking_crash(&mut self) -> Option<Placed> {
+        let triggered = self.triggered.as_mut()?;
+        Some(Placed {
+            fault: triggered.crash.take()?,
+            from_ms: self.from_ms - if triggered.is_failover { 1 } else { FAULT_MIN_MS },
+            until_ms: self.from_ms + u64::from(triggered.is_failover),
+            quiet_ms: 0,
+            at_leader: std::mem::take(&mut self.at_leader) || triggered.is_failover,
+            triggered: None,
+        })
     }
 }
 
@@ -260,6 +293,8 @@ impl Timeline {
         let near: Vec<&Placed> = self.placed.iter().filter(|placed| clear_ms(placed) > from_ms).collect();
         let excluded = near.iter().filter(|placed| {
             exclude_each_other(&placed.fault, &sampled.fault)
+                || placed.triggered.is_some()
+                || sampled.triggered.is_some()
                 || (sampled.isolates_changes && (placed.fault.changes_ring() || sampled.fault.changes_ring()))
                 || (from_ms + sampled.length_ms <= placed.until_ms && silences(&placed.fault, &sampled.fault))
         });

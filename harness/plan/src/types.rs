@@ -13,8 +13,8 @@ use serde::{Deserialize, Serialize};
 
 use crate::campaign::Phases;
 use crate::subject::Levels;
-use hearsay_faults::Fault;
 use hearsay_faults::nodes::parse_number;
+use hearsay_faults::{Fault, Trigger};
 
 /// A complete description of a run, including every operation and fault.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
@@ -69,6 +69,15 @@ pub struct Plan {
     pub leader_faults: Vec<String>,
     /// The faults, sorted by start time.
     pub faults: Vec<PlannedFault>,
+    /// The triggers of the faults that wait for an event, by the fault's ID.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub triggers: BTreeMap<String, Trigger>,
+    /// The points at which the fault schedule waits until the cluster makes progress.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub waits: Vec<crate::Wait>,
+    /// Whether a run on real processes stores the nodes' disk operations and log messages in `events.json`.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub record_events: bool,
     /// The operations, sorted by client and then by time.
     pub operations: Vec<PlannedOperation>,
 }
@@ -173,7 +182,7 @@ impl Plan {
     /// Checks that the plan can be simulated. Only Hearsay's own node runs in the simulator.
     ///
     /// # Errors
-    /// Returns an error if the plan has a subject or uses disk settings that the simulator lacks.
+    /// Returns an error if the plan has a subject or uses a feature that the simulator lacks.
     pub fn can_be_simulated(&self) -> Result<(), String> {
         match &self.subject {
             None if !self.disk.is_empty() => Err("the `disk` settings have no effect in the simulator".to_owned()),
@@ -182,6 +191,9 @@ impl Plan {
             }
             None if self.checks_logs() => {
                 Err("`forbidden_logs` cannot be checked in the simulator, whose nodes write no logs".to_owned())
+            }
+            None if self.waits_for_events() => {
+                Err("a fault cannot wait for an event in the simulator, whose nodes have no files or logs".to_owned())
             }
             None => Ok(()),
             Some(subject) => Err(format!("{} cannot be simulated; only Hearsay's own node can", subject.name)),

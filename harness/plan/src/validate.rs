@@ -166,7 +166,7 @@ impl Plan {
                 pair[1].id, pair[0].id
             ));
         }
-        for problem in super::ring::problems(self) {
+        for problem in super::ring::problems(self).into_iter().chain(self.trigger_problems()) {
             problems.add(problem);
         }
 

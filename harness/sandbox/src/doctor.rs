@@ -122,12 +122,13 @@ struct Probe {
 /// it, or if one fault has no effect without it.
 pub fn examine_for(plan: &Plan, firewall: FirewallKind, disks: DiskKind) -> Vec<Check> {
     let faults = || plan.faults.iter().map(|planned| &planned.fault);
-    let needs_disks = faults().any(Fault::needs_disks);
+    let needs_disks = faults().any(Fault::needs_disks)
+        || plan.triggers.values().any(|trigger| trigger.event.file_operation().is_some());
     let has_only_link_faults = !plan.faults.is_empty() && faults().all(|fault| matches!(fault, Fault::Links { .. }));
     let disks = if needs_disks && disks == DiskKind::Auto { DiskKind::Served } else { disks };
     let mut checks = examine_with(Needs { nodes: all_nodes(plan).len(), firewall, disks }, has_only_link_faults);
     if needs_disks && disks == DiskKind::Plain {
-        let check = Check::new("disks of the campaign", "slow, failing and full disks", true);
+        let check = Check::new("disks of the campaign", "slow, failing and full disks, and disk triggers", true);
         checks.push(check.verdict(
             false,
             "--disks plain was given",

@@ -116,6 +116,10 @@ async fn start_run_and_stop<S: System>(
     if has_bad_links {
         machine = machine.with_links(BadLinks::open(Arc::clone(system.network()), plan.seed));
     }
+    if plan.record_events || !plan.triggers.is_empty() {
+        machine.events.attach(system.nodes()).context("cannot follow the logs of the nodes")?;
+    }
+
     let stop = watch::Sender::new(None);
     let machine = machine.with_stop(stop.subscribe());
     let processes = ProcessEnvironment {
@@ -150,6 +154,7 @@ async fn start_run_and_stop<S: System>(
         // The writer returns the same error when it finishes.
         let _ = system.probe_events().into_iter().try_for_each(|event| recorder.record(event).map(drop));
     }
+    let recorded = processes.machine.events.take_record().map_or(Ok(()), |events| events.save(directory));
     note_plain_disks(outcome, plan, &system);
     progress.phase("stopping the nodes", None);
     let reason = stop.borrow().clone();
@@ -186,7 +191,7 @@ async fn start_run_and_stop<S: System>(
     let written = writer.map_or(Ok(()), |writer| writer.finish().map(drop));
     stopped?;
     exported?;
-    measured?;
+    measured.and(recorded)?;
     // If the recorder failed, its error was already reported as the reason for stopping.
     if !matches!(reason, Some(Stop::Recorder(_))) {
         written?;
@@ -242,6 +247,10 @@ impl<S: System> Environment for ProcessEnvironment<'_, S> {
     fn begin_load(&self) -> HarnessResult<()> {
         let (recorder, writer) = Recorder::create(&self.directory.history(), Instant::now()).map_err(harness_error)?;
         self.machine.follow(&recorder);
+        if self.plan.record_events {
+            self.machine.events.record(recorder.start());
+        }
+
         // The task that refreshes the progress line ends with the runtime.
         let (progress, counted) = (self.progress.clone(), recorder.clone());
         tokio::spawn(async move { progress.refresh(&counted).await });

@@ -30,6 +30,7 @@ pub mod doctor;
 mod drive;
 pub mod enter;
 mod environment;
+mod event_watch;
 mod final_reads;
 pub mod firewall;
 mod host;

@@ -10,7 +10,7 @@ use std::time::Instant;
 use anyhow::Context;
 use hearsay_checkers::Verdict;
 use hearsay_engine::forbidden_logs::LogChecker;
-use hearsay_plan::Plan;
+use hearsay_plan::{FORBIDDEN_LOGS, Plan};
 
 use crate::logs::{self, Log};
 
@@ -32,11 +32,14 @@ impl LogWatch {
             let path = directory.join(format!("{node}.log"));
             let log = logs::open(&path).with_context(|| format!("cannot create {}", path.display()))?;
             let checker = Arc::clone(&watch.checker);
-            log.follow(Some(Box::new(move |bytes| {
-                if let Ok(mut checker) = checker.lock() {
-                    checker.feed(node, bytes, began.elapsed());
-                }
-            })));
+            log.follow(
+                FORBIDDEN_LOGS,
+                Some(Box::new(move |bytes| {
+                    if let Ok(mut checker) = checker.lock() {
+                        checker.feed(node, bytes, began.elapsed());
+                    }
+                })),
+            );
             watch.logs.push(log);
         }
         Ok(watch)
@@ -44,7 +47,7 @@ impl LogWatch {
 
     /// Checks the rest of the logs after all nodes have stopped. Returns `None` if the check failed.
     pub(crate) fn finish(self, load_began: Option<Instant>, shutdown_began: Instant) -> Option<Verdict> {
-        self.logs.iter().for_each(|log| log.follow(None));
+        self.logs.iter().for_each(|log| log.follow(FORBIDDEN_LOGS, None));
 
         let checker = Arc::into_inner(self.checker)?.into_inner().ok()?;
         let since_start = |instant: Instant| instant.saturating_duration_since(self.began);

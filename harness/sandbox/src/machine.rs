@@ -27,6 +27,7 @@ use async_trait::async_trait;
 use futures::future::LocalBoxFuture;
 use hearsay_core::{ClientRequest, ClientResponse, NodeId};
 use hearsay_node::clock_correction::Correction;
+use nix::errno::Errno;
 use tokio::sync::watch;
 
 use super::addresses;
@@ -39,12 +40,13 @@ use super::process_clock;
 use super::stop::Stop;
 use crate::Operator;
 use crate::disk::Disk;
+use crate::event_watch::EventWatch;
 use crate::recorder::Recorder;
 use hearsay_faults::kinds::FailureMode;
 use hearsay_faults::link::LinkConditions;
 use hearsay_faults::{
-    ClockSkew, DiskMode, Evidence, HarnessError, HarnessResult, KillTime, Pair, PausedProcess, Primitives, Reading,
-    Step, Syncs, micros,
+    ClockSkew, DiskMode, Event, Evidence, HarnessError, HarnessResult, KillTime, Pair, PausedProcess, Primitives,
+    Reading, Step, Syncs, Trigger, micros,
 };
 
 /// The UDP port that probes are sent to.
@@ -74,6 +76,7 @@ pub struct Machine {
     network: Option<Arc<crate::Network>>,
     leave_within: Duration,
     recorder: Arc<OnceLock<Recorder>>,
+    pub(crate) events: Arc<EventWatch>,
     /// Announces that the run ends early.
     stop: Option<watch::Receiver<Option<Stop>>>,
     /// The time at which each node first started with the subject's upgrade.
@@ -100,6 +103,7 @@ impl Machine {
             network: None,
             leave_within: SHUTDOWN_TIMEOUT,
             recorder: Arc::default(),
+            events: Arc::default(),
             stop: None,
             upgraded_at: Mutex::default(),
         }
@@ -149,11 +153,12 @@ impl Machine {
         evidence: &mut Evidence,
         operation: impl FnOnce(&mut MachineTools<'_>, &mut Evidence) -> HarnessResult<T> + Send + 'static,
     ) -> HarnessResult<T> {
-        let (tools, nodes) = (Arc::clone(&self.tools), self.nodes.clone());
+        let (tools, nodes, events) = (Arc::clone(&self.tools), self.nodes.clone(), Arc::clone(&self.events));
         let mut updated = evidence.clone();
         let acted = tokio::task::spawn_blocking(move || {
             let mut tools = lock(&tools);
-            let result = operation(&mut MachineTools { tools: &mut tools, nodes: &nodes }, &mut updated);
+            let result =
+                operation(&mut MachineTools { tools: &mut tools, nodes: &nodes, events: &events }, &mut updated);
             (result, updated)
         });
         let (result, updated) = acted.await.map_err(|error| failed("a fault's thread stopped unexpectedly", error))?;
@@ -176,6 +181,7 @@ impl Machine {
 pub(super) struct MachineTools<'a> {
     tools: &'a mut Tools,
     pub(super) nodes: &'a Nodes,
+    events: &'a EventWatch,
 }
 
 #[async_trait(?Send)]
@@ -191,6 +197,36 @@ impl Primitives for Machine {
 
     fn is_ending(&self) -> bool {
         self.stop.as_ref().is_some_and(|stop| !matches!(*stop.borrow(), None | Some(Stop::LoadEnded)))
+    }
+
+    fn arm(&self, trigger: &Trigger) -> HarnessResult<()> {
+        if trigger.event.file_operation().is_some() && self.nodes.has_plain_disks() {
+            return Err(harness_error("a fault cannot wait for a disk operation in a plain directory"));
+        }
+        self.events.arm(trigger).map_err(HarnessError)
+    }
+
+    async fn firing(&self) -> (NodeId, Event) {
+        self.events.firing().await
+    }
+
+    fn is_armed(&self) -> bool {
+        self.events.is_armed()
+    }
+
+    fn fail_held_operation(&self, mode: DiskMode) -> bool {
+        let Some(node) = self.events.node_held_before_operation() else { return false };
+        served(&self.nodes, node).inspect(|disk| disk.count_single_failure());
+        self.events.release(&[node], Some(if mode == DiskMode::Full { Errno::ENOSPC } else { Errno::EIO }));
+        true
+    }
+
+    fn disarm(&self) {
+        self.events.disarm();
+    }
+
+    fn acknowledged_writes(&self) -> u64 {
+        self.recorder.get().map_or(0, Recorder::acknowledged_writes)
     }
 
     fn nodes_tell(&self) -> bool {
@@ -278,7 +314,7 @@ impl Primitives for Machine {
     }
 
     async fn pause(&self, evidence: &mut Evidence, node: NodeId) -> HarnessResult<Option<PausedProcess>> {
-        let pause = move |machine: &mut MachineTools<'_>, evidence: &mut Evidence| match machine.nodes.pause(node) {
+        let pause = move |machine: &mut MachineTools<'_>, evidence: &mut Evidence| match machine.pause(node) {
             Ok(seen) => {
                 machine.tools.links.iter().for_each(|links| links.pauses(node));
                 evidence.took(seen.took);

@@ -342,12 +342,17 @@ impl Nodes {
 
     /// Stops a node with SIGSTOP and waits until all of its threads have stopped.
     pub fn pause(&self, node: NodeId) -> Result<Standing, ProcessError> {
-        self.signal_and_observe(node, Signal::SIGSTOP, "SIGSTOP", |seen| seen.stopped == seen.count)
+        self.pause_and(node, || {})
+    }
+
+    /// Like [`Nodes::pause`], but calls `after_signal` before waiting.
+    pub(crate) fn pause_and(&self, node: NodeId, after_signal: impl FnOnce()) -> Result<Standing, ProcessError> {
+        self.signal_and_observe(node, Signal::SIGSTOP, after_signal, |seen| seen.stopped == seen.count)
     }
 
     /// Resumes a paused node and waits until none of its threads is stopped.
     pub fn proceed(&self, node: NodeId) -> Result<Standing, ProcessError> {
-        self.signal_and_observe(node, Signal::SIGCONT, "SIGCONT", |seen| seen.stopped == 0)
+        self.signal_and_observe(node, Signal::SIGCONT, || {}, |seen| seen.stopped == 0)
     }
 
     /// Returns a running node's number of stopped threads, its total number of threads, and its CPU
@@ -462,11 +467,13 @@ impl Nodes {
         &self,
         node: NodeId,
         signal: Signal,
-        name: &'static str,
+        after_signal: impl FnOnce(),
         reached: impl Fn(&procfs::Threads) -> bool,
     ) -> Result<Standing, ProcessError> {
         let began = Instant::now();
         let (_, pid) = self.signal(node, signal, false)?;
+        after_signal();
+
         loop {
             let seen = procfs::threads(pid).map_err(|source| unreadable_state(node, pid, source))?;
             let took = began.elapsed();
@@ -475,7 +482,7 @@ impl Nodes {
             }
             if took > SIGNAL_TIMEOUT {
                 let state = format!("had {} of {} threads stopped", seen.stopped, seen.count);
-                return Err(no_effect(node, pid, name, SIGNAL_TIMEOUT, state));
+                return Err(no_effect(node, pid, signal.as_str(), SIGNAL_TIMEOUT, state));
             }
             std::thread::sleep(POLL);
         }

@@ -116,6 +116,8 @@ enum Command {
     Init(init::InitArgs),
     /// Run a campaign or a saved plan, on real processes in a sandbox or in the simulator
     Run(Box<run::RunArgs>),
+    /// Search for bugs that need a precisely timed fault, such as a crash between two disk operations
+    Explore(Box<run::explore::ExploreArgs>),
     /// Combine the results of `run --results` from several machines into one report
     Merge(run::merge::MergeArgs),
     /// Check a stored run again, or check a history from any system
@@ -215,6 +217,7 @@ fn dispatch() -> ExitCode {
     match cli.command {
         Command::Init(args) => init::run(&args),
         Command::Run(args) => run::run(&args, inside),
+        Command::Explore(args) => run::explore::run(&args),
         Command::Merge(args) => run::merge::run(&args),
         Command::Check(args) => check::run(&args),
         Command::Convert(args) => convert::run(&args),

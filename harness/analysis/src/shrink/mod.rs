@@ -45,6 +45,7 @@ pub use outcome::{Ended, Shrunk, render};
 pub use real::RealProcesses;
 pub use search::{Budget, Search, processor_time};
 pub use size::PlanSize;
+pub use sweep::sweep;
 pub use times::with_more_time;
 pub use trial::{Simulator, Trial};
 pub use witness::{Focus, Witness, witness_of};

@@ -129,7 +129,8 @@ fn lines(plan: &Plan) -> Vec<(u64, String)> {
         // Names such as `crash n1` already include the targets.
         let name = planned.fault.name();
         let suffix = if name.ends_with(&targets) { String::new() } else { format!(" {targets}") };
-        lines.push((planned.at_ms, 1, format!("{} {name}{suffix}", planned.id)));
+        let event = plan.triggers.get(&planned.id).map_or(String::new(), |trigger| format!(", {}", trigger.event));
+        lines.push((planned.at_ms, 1, format!("{} {name}{suffix}{event}", planned.id)));
         lines.push((planned.until_ms(), 0, format!("{} healed", planned.id)));
     }
     for operation in &plan.operations {

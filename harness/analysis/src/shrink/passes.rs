@@ -41,6 +41,7 @@ impl Search<'_> {
                 let kept = self.kept();
                 self.variations = variations;
                 self.drop_faults();
+                self.drop_triggers();
                 self.drop_nodes();
                 self.drop_groups(|operation| operation.action.key().to_owned());
                 self.drop_groups(|operation| operation.client);
@@ -73,6 +74,17 @@ impl Search<'_> {
                 Some(plan)
             })
         });
+    }
+
+    /// Tries to replace each trigger by the planned time of its fault.
+    fn drop_triggers(&mut self) {
+        for id in self.best().triggers.clone().keys() {
+            self.accept_first(1, &|best, _| {
+                let mut plan = best.clone();
+                plan.triggers.remove(id);
+                Some(plan)
+            });
+        }
     }
 
     /// Drops all operations of some clients, or of some keys.
@@ -202,6 +214,9 @@ fn remove_node(plan: &Plan, node: NodeId, moved: bool) -> Plan {
         Some(PlannedFault { fault, ..planned })
     };
     plan.faults = plan.faults.into_iter().filter_map(smaller).collect();
+    for trigger in plan.triggers.values_mut() {
+        trigger.nodes = trigger.nodes.iter().filter_map(|watched| renumber(*watched, node)).collect();
+    }
     plan
 }
 

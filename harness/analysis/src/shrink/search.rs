@@ -191,7 +191,8 @@ impl<'a> Search<'a> {
                 if number >= count || number > winner.load(Ordering::Relaxed) {
                     return;
                 }
-                let Some(candidate) = make(number) else { continue };
+                let Some(mut candidate) = make(number) else { continue };
+                candidate.remove_unused_triggers();
                 if let Some(witness) = this.try_plan(&candidate) {
                     winner.fetch_min(number, Ordering::Relaxed);
                     let mut earliest_success = earliest_success.lock().expect("the lock is not poisoned");

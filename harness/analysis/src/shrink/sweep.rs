@@ -6,7 +6,7 @@
 /// `remove_first` receives ranges of positions among the remaining elements. It removes the first
 /// range that can be removed and returns that range's index. The last round uses chunks of one
 /// element, so every remaining element was necessary when it was last tried.
-pub(super) fn sweep(count: usize, mut remove_first: impl FnMut(&[std::ops::Range<usize>]) -> Option<usize>) -> usize {
+pub fn sweep(count: usize, mut remove_first: impl FnMut(&[std::ops::Range<usize>]) -> Option<usize>) -> usize {
     let mut remaining = count;
     let mut size = remaining;
     while size > 0 && remaining > 0 {

@@ -51,6 +51,13 @@ pub(super) fn with_fitting_phases(mut plan: Plan) -> Plan {
     let load_ms = plan.operations.iter().map(|operation| operation.at_ms + 1).max().unwrap_or(0);
     let from_ms = plan.faults.iter().map(|fault| fault.at_ms).min();
     let until_ms = plan.faults.iter().map(|fault| fault.until_ms()).max();
+
+    // The schedule stops while it waits, so the faults can end later than planned.
+    plan.remove_unused_triggers();
+    let waits_ms = plan.waits.iter().map(|wait| wait.within_ms);
+    let waits_ms: u64 = waits_ms.chain(plan.triggers.values().map(|trigger| trigger.within_ms)).sum();
+    let until_ms = until_ms.map(|until_ms| (until_ms + waits_ms).min(plan.phases.faults_until_ms()).max(until_ms));
+
     let phases = &mut plan.phases;
     match (from_ms, until_ms) {
         (Some(from_ms), Some(until_ms)) => {

@@ -7,7 +7,9 @@ mod outputs;
 mod reserved;
 mod results;
 
+pub(crate) use fingerprint::short_hash;
 pub use merge::merge;
 pub(crate) use outputs::try_to_write;
 pub use outputs::{Notice, OutputPaths, Outputs};
 pub use results::ResultsFile;
+pub(crate) use results::read_versioned;

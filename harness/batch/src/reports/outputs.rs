@@ -10,7 +10,8 @@ use std::path::{Path, PathBuf};
 
 use hearsay_engine::store::write_atomically;
 use hearsay_report::batch::matrix::Matrix;
-use hearsay_report::batch::{Night, annotations, html_with_matrix, junit, markdown_with_matrix};
+use hearsay_report::batch::sites::SiteTable;
+use hearsay_report::batch::{Night, annotations, html_with_matrix, html_with_sites, junit, markdown_with_matrix};
 
 use super::known::KnownFile;
 use super::reserved::{reserve_for, rewrite};
@@ -78,6 +79,8 @@ pub struct Outputs {
     /// The findings of earlier batches.
     known: Option<KnownFile>,
     annotates: bool,
+    /// The table for the HTML page, if the batch is an exploration.
+    pub(crate) sites: Option<SiteTable>,
 }
 
 impl Outputs {
@@ -102,7 +105,16 @@ impl Outputs {
         }
         let github_summary = step_summary().filter(|_| args.summary.is_none());
         let OutputPaths { junit, summary, html, .. } = args.clone();
-        Ok(Outputs { junit, summary, html, github_summary, results: None, known, annotates: !json && annotates() })
+        Ok(Outputs {
+            junit,
+            summary,
+            html,
+            github_summary,
+            results: None,
+            known,
+            annotates: !json && annotates(),
+            sites: None,
+        })
     }
 
     /// Adds the results file for `hearsay merge`.
@@ -141,8 +153,18 @@ impl Outputs {
         write: impl Fn(&Path, &[u8]) -> io::Result<()>,
     ) -> Result<(), BatchError> {
         let junit = self.junit.as_deref().map_or(Ok(()), |path| write(path, junit(batch).as_bytes()));
-        let html = self.html.as_deref().map_or(Ok(()), |path| write(path, page_at(path, batch, matrix).as_bytes()));
+        let html =
+            self.html.as_deref().map_or(Ok(()), |path| write(path, self.page_at(path, batch, matrix).as_bytes()));
         junit.map_err(BatchError::WriteJunit).and(html.map_err(BatchError::WriteHtml))
+    }
+
+    /// Renders the HTML report with links that are relative to `path`.
+    fn page_at(&self, path: &Path, batch: &Night, matrix: &Matrix) -> String {
+        let page_of = |directory: &str| relative_path(path, &Path::new(directory).join("report.html"));
+        match &self.sites {
+            Some(sites) => html_with_sites(batch, sites, &page_of),
+            None => html_with_matrix(batch, matrix, &page_of),
+        }
     }
 
     /// Writes the final reports. A failure of one does not prevent the others.
@@ -171,11 +193,6 @@ pub(crate) fn try_to_write(path: &Path) -> io::Result<()> {
         return Err(io::Error::other("it is a directory"));
     }
     OpenOptions::new().append(true).create(true).open(path).map(drop)
-}
-
-/// Renders the HTML report with links that are relative to `path`.
-fn page_at(path: &Path, batch: &Night, matrix: &Matrix) -> String {
-    html_with_matrix(batch, matrix, &|directory| relative_path(path, &Path::new(directory).join("report.html")))
 }
 
 /// Returns the path of `to` relative to the file `from`, or `None` if either does not exist.

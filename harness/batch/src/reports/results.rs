@@ -144,7 +144,7 @@ pub(super) fn read(path: &Path) -> Result<Results, FormatError> {
 ///
 /// # Errors
 /// Returns an error if the file is damaged or has another format or version.
-pub(super) fn read_versioned<T: DeserializeOwned>(
+pub(crate) fn read_versioned<T: DeserializeOwned>(
     path: &Path,
     (format, supported_version): (&str, u32),
     contents: &'static str,

@@ -8,6 +8,7 @@
 //!   faults.jsonl       each fault step, with its evidence
 //!   metrics.jsonl      the nodes' counters, sampled every second
 //!   observations.jsonl the nodes' answers to polls, in the gossip workloads
+//!   events.json        the nodes' disk operations and log messages, for `hearsay explore`
 //!   phases.json        phases and fault windows, for the checkers
 //!   final_state.json   the final contents of each node
 //!   verdict.json       the machine-readable report

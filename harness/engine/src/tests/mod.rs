@@ -2,6 +2,7 @@
 //! simulated nodes do so on demand.
 
 mod toy;
+mod triggers;
 
 use hearsay_core::NodeId;
 use hearsay_plan::{Plan, campaign, make_plan};

@@ -14,8 +14,8 @@ use hearsay_checkers::FinalState;
 use hearsay_core::{ClientRequest, ClientResponse, NodeId};
 use hearsay_faults::link::LinkConditions;
 use hearsay_faults::{
-    ClockSkew, DiskMode, Evidence, HarnessError, HarnessResult, KillTime, Pair, PausedProcess, Primitives, Reading,
-    Syncs,
+    ClockSkew, DiskMode, Event, Evidence, HarnessError, HarnessResult, KillTime, Pair, PausedProcess, Primitives,
+    Reading, Syncs, Trigger,
 };
 use hearsay_plan::Plan;
 
@@ -37,6 +37,10 @@ pub(super) struct Toy {
     pub(super) connection: futures::lock::Mutex<()>,
     /// The time at which the user interrupts the run, in nanoseconds.
     pub(super) ended_at: Option<u64>,
+    /// The node on which triggers fire, and the nanoseconds that each takes to fire.
+    pub(super) fires: Option<(NodeId, u64)>,
+    /// The number of nodes that were down when each trigger was armed.
+    pub(super) down_when_armed: RefCell<Vec<usize>>,
     pub(super) down: RefCell<BTreeSet<NodeId>>,
     pub(super) killed: RefCell<BTreeSet<NodeId>>,
     pub(super) now: Cell<u64>,
@@ -101,6 +105,16 @@ impl Primitives for Toy {
         self.killed.borrow_mut().extend(nodes);
         Ok(nodes.iter().all(|node| self.down.borrow_mut().insert(*node)))
     }
+    fn arm(&self, _: &Trigger) -> HarnessResult<()> {
+        self.down_when_armed.borrow_mut().push(self.down.borrow().len());
+        Ok(())
+    }
+    async fn firing(&self) -> (NodeId, Event) {
+        let Some((node, delay)) = self.fires else { return pending().await };
+        self.sleep_until(self.now() + delay).await;
+        (node, Event::Log("ready".to_owned()))
+    }
+    async fn leader(&self) -> Option<NodeId> { [3, 2].map(NodeId).into_iter().find(|node| !self.down.borrow().contains(node)) }
     fn now(&self) -> u64 { self.now.get() }
     fn nodes_tell(&self) -> bool { false }
     fn runs(&self, node: NodeId) -> bool { !self.down.borrow().contains(&node) }

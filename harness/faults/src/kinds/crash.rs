@@ -57,7 +57,8 @@ impl Kind for Crash {
 
     /// Injects the fault. `evidence.bit` records whether the fault took effect.
     async fn make(&self, context: &FaultContext<'_>, evidence: &mut Evidence) -> HarnessResult<bool> {
-        let took_effect = context.primitives.kill(evidence, &self.nodes, KillTime::Acknowledged).await?;
+        let moment = if context.primitives.is_armed() { KillTime::Now } else { KillTime::Acknowledged };
+        let took_effect = context.primitives.kill(evidence, &self.nodes, moment).await?;
         evidence.bit = Some(took_effect);
         Ok(took_effect)
     }

@@ -18,6 +18,7 @@ use super::super::{DiskMode, Evidence, HarnessResult, Size};
 use super::slow_disk::PLAIN;
 use crate::failure_mode::FailureMode;
 use crate::reading::{Fields, KeyDoc, KeySpec, Reader, Shape, join};
+use crate::trigger::WHEN;
 use crate::{key, key_docs};
 
 /// The minimum time that a node gets to exit after the last failed sync, in `transient` mode.
@@ -37,6 +38,7 @@ const PARAMETERS: &[KeySpec] = &[
          running. `transient-reboot`: like `transient`, but the node is rebooted when the fault ends, which exposes \
          the dropped data."),
     TARGET,
+    WHEN,
     FOR,
     QUIET,
     AT_LEAST,
@@ -93,6 +95,12 @@ impl Kind for FailingDisk {
             // A node may react to a failed sync by exiting.
             context.primitives.may_end(node, true)?;
         }
+        if context.primitives.fail_held_operation(DiskMode::Refusing) {
+            evidence.number("operations_failed", 1);
+            evidence.say("This one operation fails with EIO.");
+            return Ok(true);
+        }
+
         let injected = context.primitives.set_disks(&self.nodes, DiskMode::Refusing).await?.is_some();
         if !injected {
             evidence.bit = Some(false);
@@ -130,10 +138,12 @@ impl Kind for FailingDisk {
     }
 
     /// Describes the evidence that the fault took effect, for the report.
-    fn bit_words(&self, _injected: &Evidence, healed: Option<&Evidence>) -> String {
+    fn bit_words(&self, injected: &Evidence, healed: Option<&Evidence>) -> String {
         let Some(healed) = healed else { return "syncs fail with EIO".to_owned() };
         let (refused, exited) = (healed.shown("syncs_refused"), healed.shown("ended_by_themselves"));
-        format!("{refused} syncs failed with EIO, {exited} of {} nodes exited", self.nodes.len())
+        let failed =
+            injected.get("operations_failed").map_or(format!("{refused} syncs"), |_| "the operation".to_owned());
+        format!("{failed} failed with EIO, {exited} of {} nodes exited", self.nodes.len())
     }
 
     /// Describes how the fault was healed, for the report.

@@ -64,7 +64,10 @@ impl Kind for FullDisk {
             // A node may react to a failed write by exiting.
             context.primitives.may_end(node, true)?;
         }
-        if context.primitives.set_disks(&self.nodes, DiskMode::Full).await?.is_some() {
+        if context.primitives.fail_held_operation(DiskMode::Full) {
+            evidence.number("operations_failed", 1);
+            evidence.say("This one operation fails with ENOSPC.");
+        } else if context.primitives.set_disks(&self.nodes, DiskMode::Full).await?.is_some() {
             evidence.say("Every write fails with ENOSPC from this point on.");
         } else {
             // The disks are plain directories, in which writes cannot be made to fail.
@@ -91,10 +94,12 @@ impl Kind for FullDisk {
     }
 
     /// Describes the evidence that the fault took effect, for the report.
-    fn bit_words(&self, _injected: &Evidence, healed: Option<&Evidence>) -> String {
+    fn bit_words(&self, injected: &Evidence, healed: Option<&Evidence>) -> String {
         let Some(healed) = healed else { return "the disks are full".to_owned() };
         let (refused, exited) = (healed.shown("writes_refused"), healed.shown("ended_by_themselves"));
-        format!("{refused} writes failed with ENOSPC, {exited} of {} nodes exited", self.nodes.len())
+        let failed =
+            injected.get("operations_failed").map_or(format!("{refused} writes"), |_| "the operation".to_owned());
+        format!("{failed} failed with ENOSPC, {exited} of {} nodes exited", self.nodes.len())
     }
 
     /// Describes how the fault was healed, for the report.

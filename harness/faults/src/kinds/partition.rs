@@ -15,6 +15,7 @@ use super::super::nodes::pairs;
 use super::super::partition_shape::draw_blocked;
 use super::super::{ActiveFaults, Evidence, HarnessResult, Pair, PartitionShape, Requirements};
 use crate::reading::{Fields, KeyDoc, KeySpec, Mistake, Reader, Shape, join};
+use crate::trigger::WHEN;
 use crate::{key, key_docs};
 
 /// The maximum number of directed pairs in a partition, because a plan lists each one.
@@ -56,6 +57,7 @@ const PARAMETERS: &[KeySpec] = &[
          `one-way` or `clients`."
     ),
     TARGET,
+    WHEN,
     FOR,
     QUIET,
     AT_LEAST,

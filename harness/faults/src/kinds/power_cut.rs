@@ -20,6 +20,7 @@ use super::super::nodes::node_names;
 use super::super::{DiskMode, Evidence, HarnessResult, KillTime, Size};
 use super::slow_disk::DISK_WAIT_MAX_MS;
 use crate::reading::{Fields, KeyDoc, KeySpec, Reader, Shape};
+use crate::trigger::WHEN;
 use crate::{key, key_docs};
 
 /// How long the disks block syncs before the cut. This is long enough for a few unsynced writes to
@@ -53,7 +54,7 @@ pub struct PowerCut {
 }
 
 /// The keys that a campaign file (a test specification) may set for this fault.
-const PARAMETERS: &[KeySpec] = &[NODES, TARGET, FOR, TORN, QUIET, AT_LEAST, WEIGHT];
+const PARAMETERS: &[KeySpec] = &[NODES, TARGET, WHEN, FOR, TORN, QUIET, AT_LEAST, WEIGHT];
 
 impl Kind for PowerCut {
     const NAME: &'static str = "power-cut";
@@ -104,6 +105,9 @@ impl Kind for PowerCut {
     /// Injects the fault. `evidence.bit` records whether the fault took effect.
     async fn make(&self, context: &FaultContext<'_>, evidence: &mut Evidence) -> HarnessResult<bool> {
         let took_effect = match context.primitives.set_disks(&self.nodes, DiskMode::Holding).await? {
+            Some(_) if context.primitives.is_armed() => {
+                context.primitives.cut_power(evidence, &self.nodes, self.torn.then_some(self.seed)).await?
+            }
             Some(_) => {
                 // `nodes_tell` is true for Hearsay's own node and false for a third-party system.
                 let timeout = if context.primitives.nodes_tell() { UNSYNCED_TIMEOUT } else { SUBJECT_UNSYNCED_TIMEOUT };
@@ -141,6 +145,7 @@ impl Kind for PowerCut {
             None => (injected.shown("bytes_lost"), injected.shown("bytes_kept"), "unsynced bytes"),
         };
         let kept = if self.torn { format!(" and {kept} kept") } else { String::new() };
-        format!("syncs delayed for {held_ms} ms, killed, {lost} {unit} lost{kept}")
+        let delayed = if held_ms > 0 { format!("syncs delayed for {held_ms} ms, ") } else { String::new() };
+        format!("{delayed}killed, {lost} {unit} lost{kept}")
     }
 }

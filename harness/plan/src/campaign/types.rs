@@ -178,6 +178,15 @@ impl FaultSchedule {
         needs(false).max(needs(true))
     }
 
+    pub(crate) fn has_triggers(&self) -> bool {
+        self.kinds.iter().any(|kind| kind.when.is_some())
+    }
+
+    /// Returns how many planned faults one sampled fault can need. A crash may provoke its event.
+    pub(crate) fn faults_per_entry(&self) -> usize {
+        1 + usize::from(self.has_triggers())
+    }
+
     /// Returns a copy with only the background kinds, or with only the other kinds.
     pub fn only(&self, background: bool) -> FaultSchedule {
         let kinds = self.kinds.iter().filter(|kind| kind.is_background() == background).cloned().collect();

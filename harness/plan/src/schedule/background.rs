@@ -14,6 +14,7 @@ use crate::campaign::FaultSchedule;
 
 /// Returns all background faults, sorted by start time.
 pub(super) fn place_background(schedule: &FaultSchedule, phases: &Phases, sampler: &mut FaultSampler) -> Vec<Placed> {
+    let has_triggers = schedule.has_triggers();
     let schedule = schedule.only(true);
     let gap_ms = schedule.between.min_ms;
     let required = sample_required(&schedule, sampler);
@@ -29,6 +30,8 @@ pub(super) fn place_background(schedule: &FaultSchedule, phases: &Phases, sample
     let Some((sampled, slack_ms)) = fitting.next() else {
         unreachable!("the campaign was checked: the faults beside the others fit into {} ms", phases.faults_ms)
     };
+    // A wait for a trigger could push a late fault out of the phase.
+    let slack_ms = if has_triggers { 0 } else { slack_ms };
     let mut spread = stream(sampler.seed, "fault-spread", 0);
     let mut delays_ms: Vec<u64> = sampled.iter().map(|_| spread.random_range(0..=slack_ms)).collect();
     delays_ms.sort_unstable();

@@ -224,7 +224,7 @@ impl Subject {
     }
 
     /// Returns whether Hearsay can find the leader.
-    pub(crate) fn can_name_leader(&self) -> bool {
+    pub fn can_name_leader(&self) -> bool {
         self.leader.is_some() || self.client.built_in().is_some()
     }
 

@@ -9,6 +9,7 @@ use maud::{Markup, html};
 
 use super::matrix::{Matrix, render_matrix};
 use super::run_link::render_run_link;
+use super::sites::{SiteTable, with_code};
 use super::tally::count;
 use super::{CampaignTally, Night, Row};
 use crate::page::document::{command, document, tone};
@@ -24,7 +25,26 @@ pub fn html(batch: &Night, page_of: &dyn Fn(&str) -> Option<String>) -> String {
 
 /// Renders the batch like [`html()`], with the table of a matrix at the top.
 pub fn html_with_matrix(batch: &Night, matrix: &Matrix, page_of: &dyn Fn(&str) -> Option<String>) -> String {
-    let headline = matrix.headline(batch);
+    render(batch, matrix, None, page_of)
+}
+
+/// Renders an exploration like [`html()`], with the table of its sites after the findings.
+pub fn html_with_sites(batch: &Night, sites: &SiteTable, page_of: &dyn Fn(&str) -> Option<String>) -> String {
+    render(batch, &Matrix::default(), Some(sites), page_of)
+}
+
+fn render(
+    batch: &Night,
+    matrix: &Matrix,
+    sites: Option<&SiteTable>,
+    page_of: &dyn Fn(&str) -> Option<String>,
+) -> String {
+    let headline = match sites.zip(batch.campaigns.first()) {
+        Some((sites, tally)) => {
+            format!("{}: {}, {}", tally.campaign, count(sites.rows.len() as u64, "site"), count(tally.runs(), "run"))
+        }
+        None => matrix.headline(batch),
+    };
     let (outcome, rows) = (batch.outcome(), batch.rows());
     // Missing results come first, because they limit what the findings prove.
     let section_index = |row: &Row<'_>| match (row.finding, row.known_since()) {
@@ -35,7 +55,7 @@ pub fn html_with_matrix(batch: &Night, matrix: &Matrix, page_of: &dyn Fn(&str) -
 
     let body = html! {
         header {
-            p.run { b { "Hearsay" } " batch report" }
+            p.run { b { "Hearsay" } @if sites.is_some() { " exploration" } @else { " batch report" } }
             h1 { span.badge.(tone(outcome)) { (outcome.words()) } " " (headline) }
             @for note in &batch.notes { p.about { (note) } }
         }
@@ -46,14 +66,15 @@ pub fn html_with_matrix(batch: &Night, matrix: &Matrix, page_of: &dyn Fn(&str) -
                 @if !rows.is_empty() {
                     section {
                         h2 { (title) }
-                        @if number == 1 { p.soft { "Each finding is named by its campaign, its model and the kind of failure." } }
+                        @if number == 1 && sites.is_none() { p.soft { "Each finding is named by its campaign, its model and the kind of failure." } }
                         @for (at, row) in rows.iter().enumerate() {
                             @let is_open = at < EXPANDED_MAX && row.known_since().is_none();
-                            (render_finding(row, &format!("again-{number}-{at}"), is_open, page_of))
+                            (render_finding(row, sites.is_some(), &format!("again-{number}-{at}"), is_open, page_of))
                         }
                     }
                 }
             }
+            @if let Some(sites) = sites { (sites.render()) }
             @if !batch.campaigns.is_empty() { (render_campaigns(batch)) }
         }
         footer { "Exit code " (outcome.exit_code()) "." }
@@ -62,19 +83,27 @@ pub fn html_with_matrix(batch: &Night, matrix: &Matrix, page_of: &dyn Fn(&str) -
     document(&format!("{}: {headline}", outcome.words()), &body, "")
 }
 
-/// Renders one finding as a collapsible entry. `row.said` is the finding's explanation.
-fn render_finding(row: &Row<'_>, id: &str, is_open: bool, page_of: &dyn Fn(&str) -> Option<String>) -> Markup {
+/// Renders one finding as a collapsible entry. `row.said` is the finding's explanation. If it
+/// `has_sentence`, its key line is the heading.
+fn render_finding(
+    row: &Row<'_>,
+    has_sentence: bool,
+    id: &str,
+    is_open: bool,
+    page_of: &dyn Fn(&str) -> Option<String>,
+) -> Markup {
     let seeded_finding = row.finding.filter(|finding| !finding.seeds.is_empty());
     html! {
         details.violation.unknown[row.outcome == Outcome::Unknown] open[is_open] {
             summary {
-                span.(tone(row.outcome)) { (row.outcome.words()) ":" } " " (row.title())
+                span.(tone(row.outcome)) { (row.outcome.words()) ":" } " "
+                @if has_sentence { (with_code(row.gist())) } @else { (row.title()) }
                 span.soft {
                     @if let Some(finding) = seeded_finding { ", in " (count(finding.runs, "run")) }
                     @if let Some(date) = row.known_since() { ", known since " (date) }
                 }
             }
-            @for sentence in row.said.lines() { p { (sentence) } }
+            @for sentence in row.said.lines().filter(|line| !has_sentence || *line != row.gist()) { p { (sentence) } }
             (command(id, "Replay", row.replay()))
             @if let Some(finding) = seeded_finding {
                 p.soft { "Found by " (row.seeds()) ". " (render_run_link(&finding.example.directory, page_of)) }

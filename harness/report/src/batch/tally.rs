@@ -433,8 +433,8 @@ pub(super) fn count(number: u64, noun: &str) -> String {
 }
 
 /// Returns the name under which a problem is stored. Stored results depend on it; reword its
-/// [`label`] instead.
-fn problem_name(kind: ProblemKind) -> &'static str {
+/// `label` instead.
+pub fn problem_name(kind: ProblemKind) -> &'static str {
     match kind {
         ProblemKind::FaultDidNotBite => "a fault never bit",
         ProblemKind::HealNotProven => "the cluster was not whole again after the faults",

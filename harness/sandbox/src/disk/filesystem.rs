@@ -8,17 +8,19 @@ use std::ffi::{OsStr, OsString};
 use std::ops::Range;
 use std::path::Path;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
-use std::time::{Duration, SystemTime, UNIX_EPOCH};
+use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
 
 use fuser::{
     BsdFileFlags, FileAttr, FileHandle, FileType, Filesystem, FopenFlags, Generation, INodeNo, InitFlags, KernelConfig,
     LockOwner, OpenFlags, RenameFlags, ReplyAttr, ReplyCreate, ReplyData, ReplyDirectory, ReplyEmpty, ReplyEntry,
     ReplyOpen, ReplyStatfs, ReplyWrite, ReplyXattr, Request, TimeOrNow, WriteFlags,
 };
+use hearsay_faults::Operation;
 use nix::errno::Errno;
 use nix::libc;
 
 use super::connection::{TMPFILE_NAME, TRANSFER_MAX};
+use super::interception::{Entry, Names, Operand};
 use super::mapped_pages::WRITEBACK_FLAGS;
 use super::pages::{PAGE, PAGE_BYTES, Pages};
 use super::state::{Shared, State};
@@ -47,6 +49,7 @@ pub(super) struct DiskFilesystem {
     shared: Arc<Shared>,
     generation: u64,
     listings: Mutex<Listings>,
+    names: Names,
     /// The bytes of each synchronous write whose sync is still to come, by file handle and thread.
     /// A FUSE sync request has no range, but the writing thread sends it as its next request.
     synchronous_writes: Mutex<BTreeMap<(u64, u32), Range<u64>>>,
@@ -125,6 +128,13 @@ fn reply_empty(reply: ReplyEmpty, result: Result<()>) {
     }
 }
 
+fn reply_entry(reply: ReplyEntry, result: Result<FileAttr>) {
+    match result {
+        Ok(attributes) => reply.entry(&CACHE_TIME, &attributes, Generation(0)),
+        Err(errno) => reply.error(fuse_error(errno)),
+    }
+}
+
 fn reply_attributes(reply: ReplyAttr, result: Result<FileAttr>) {
     match result {
         Ok(attributes) => reply.attr(&CACHE_TIME, &attributes),
@@ -151,7 +161,13 @@ fn reply_xattr(reply: ReplyXattr, buffer_size: u32, result: Result<Vec<u8>>) {
 
 impl DiskFilesystem {
     pub(super) fn new(shared: Arc<Shared>, generation: u64) -> DiskFilesystem {
-        DiskFilesystem { shared, generation, listings: Mutex::default(), synchronous_writes: Mutex::default() }
+        DiskFilesystem {
+            shared,
+            generation,
+            listings: Mutex::default(),
+            names: Names::default(),
+            synchronous_writes: Mutex::default(),
+        }
     }
 
     /// Locks the state. Fails if a newer mount has replaced this one.
@@ -173,24 +189,84 @@ impl DiskFilesystem {
         if state.is_off() { Err(Errno::EIO) } else { operation(&mut state.volume) }
     }
 
-    /// Runs an operation that finds or creates an inode, and gives the kernel a reference to it.
-    fn reply_entry(&self, reply: ReplyEntry, operation: impl FnOnce(&mut Volume) -> Result<Ino>) {
-        let result = self.with_volume(|volume| {
-            let ino = operation(volume)?;
-            volume.add_lookup(ino);
-            stat(volume.tree(), ino)
-        });
-        match result {
-            Ok(attributes) => reply.entry(&CACHE_TIME, &attributes, Generation(0)),
-            Err(errno) => reply.error(fuse_error(errno)),
+    /// Runs `execute` between the interceptor's events for an operation. The state is not locked during
+    /// these events, so the harness can inject a fault.
+    fn intercepted<T>(
+        &self,
+        operation: Operation,
+        operand: Operand<'_>,
+        execute: impl FnOnce() -> Result<T>,
+    ) -> Result<T> {
+        let find = |entry| self.with_volume(|volume| volume.lookup(entry)).ok();
+        let ino = match operand {
+            Operand::Inode(ino) => Some(ino),
+            Operand::Entry(entry) | Operand::Renamed(entry, _) => find(entry),
+        };
+
+        let watched = self.shared.interceptor.get().map(|watch| (watch, self.names.describe(operation, operand, ino)));
+        watched.iter().try_for_each(|(interceptor, described)| described.before(interceptor))?;
+        let result = execute()?;
+
+        ino.inspect(|&ino| self.names.set_previous(ino, operation));
+        if let Operand::Renamed(from, to) = operand {
+            // An exchange moves two inodes.
+            for entry in [from, to] {
+                find(entry).inspect(|&ino| self.names.set_name(ino, entry));
+            }
         }
+        watched.into_iter().for_each(|(interceptor, described)| described.after(interceptor));
+        Ok(result)
     }
 
-    fn sync(&self, scope: SyncScope, reply: ReplyEmpty) {
-        match self.state() {
-            Ok(mut state) => self.shared.sync(&mut state, scope, move |result| reply_empty(reply, result)),
-            Err(errno) => reply.error(fuse_error(errno)),
+    /// Runs an operation on the volume like [`DiskFilesystem::intercepted`].
+    fn change<T>(
+        &self,
+        operation: Operation,
+        operand: Operand<'_>,
+        change: impl FnOnce(&mut Volume) -> Result<T>,
+    ) -> Result<T> {
+        self.intercepted(operation, operand, || self.with_volume(change))
+    }
+
+    /// Gives the kernel a reference to the inode of an entry.
+    fn refer(&self, volume: &mut Volume, ino: Ino, entry: Entry<'_>) -> Result<FileAttr> {
+        volume.add_lookup(ino);
+        self.names.set_name(ino, entry);
+        stat(volume.tree(), ino)
+    }
+
+    /// Runs an operation that adds an entry to a directory.
+    fn add_entry(&self, entry: Entry<'_>, add: impl FnOnce(&mut Volume) -> Result<Ino>) -> Result<FileAttr> {
+        self.change(Operation::Create, Operand::Entry(entry), |volume| {
+            let ino = add(volume)?;
+            self.names.set_previous(ino, Operation::Create);
+            self.refer(volume, ino, entry)
+        })
+    }
+
+    fn create_entry(&self, entry: Entry<'_>, attributes: Attributes, kind: Kind) -> Result<FileAttr> {
+        self.add_entry(entry, |volume| volume.create(entry, attributes, kind))
+    }
+
+    fn sync(&self, ino: Ino, scope: SyncScope, reply: ReplyEmpty) {
+        let (mut reply, mut has_started) = (Some(reply), false);
+        let result = self.intercepted(Operation::Sync, Operand::Inode(ino), || {
+            has_started = true;
+            let mut state = self.state()?;
+            if state.is_healthy() {
+                return state.sync_now(scope, Instant::now());
+            }
+
+            // During a disk fault, the reply may come later, and the interceptor sees no completion.
+            let reply = reply.take().expect("the sync has not been answered");
+            self.shared.sync(&mut state, scope, move |result| reply_empty(reply, result));
+            Err(Errno::EINPROGRESS)
+        });
+
+        if let (false, Err(Errno::EIO), Ok(mut state)) = (has_started, result, self.state()) {
+            state.fail_sync(scope);
         }
+        reply.into_iter().for_each(|reply| reply_empty(reply, result));
     }
 }
 
@@ -205,12 +281,19 @@ impl Filesystem for DiskFilesystem {
     }
 
     fn lookup(&self, _: &Request, parent: INodeNo, name: &OsStr, reply: ReplyEntry) {
-        self.reply_entry(reply, |volume| volume.lookup((parent.0, name)));
+        let entry = (parent.0, name);
+        reply_entry(
+            reply,
+            self.with_volume(|volume| volume.lookup(entry).and_then(|ino| self.refer(volume, ino, entry))),
+        );
     }
 
     fn forget(&self, _: &Request, ino: INodeNo, count: u64) {
         if let Ok(mut state) = self.state() {
             state.volume.forget(ino.0, count);
+            if state.volume.tree().get(ino.0).is_none() {
+                self.names.forget(ino.0);
+            }
         }
     }
 
@@ -238,10 +321,11 @@ impl Filesystem for DiskFilesystem {
     ) {
         // A truncation updates the modification time by itself.
         let mtime = mtime.filter(|_| size.is_none());
+        let truncated = size.map_or(Ok(()), |length| {
+            self.change(Operation::Truncate, Operand::Inode(ino.0), |volume| volume.set_length(ino.0, length))
+        });
         let result = self.with_volume(|volume| {
-            if let Some(length) = size {
-                volume.set_length(ino.0, length)?;
-            }
+            truncated?;
             if mode.or(uid).or(gid).is_some() || atime.or(mtime).is_some() {
                 volume.set_attributes(ino.0, |attributes| {
                     attributes.permissions = mode.map_or(attributes.permissions, permissions);
@@ -272,25 +356,30 @@ impl Filesystem for DiskFilesystem {
             libc::S_IFSOCK => Kind::Socket,
             _ => return reply.error(fuser::Errno::EPERM),
         };
-        self.reply_entry(reply, |volume| volume.create((parent.0, name), new_attributes(request, mode), kind));
+        reply_entry(reply, self.create_entry((parent.0, name), new_attributes(request, mode), kind));
     }
 
     fn mkdir(&self, request: &Request, parent: INodeNo, name: &OsStr, mode: u32, _: u32, reply: ReplyEntry) {
         let kind = Kind::Directory(Directory::default());
-        self.reply_entry(reply, |volume| volume.create((parent.0, name), new_attributes(request, mode), kind));
+        reply_entry(reply, self.create_entry((parent.0, name), new_attributes(request, mode), kind));
     }
 
     fn symlink(&self, request: &Request, parent: INodeNo, name: &OsStr, target: &Path, reply: ReplyEntry) {
         let kind = Kind::Symlink(target.to_owned());
-        self.reply_entry(reply, |volume| volume.create((parent.0, name), new_attributes(request, 0o777), kind));
+        reply_entry(reply, self.create_entry((parent.0, name), new_attributes(request, 0o777), kind));
     }
 
     fn unlink(&self, _: &Request, parent: INodeNo, name: &OsStr, reply: ReplyEmpty) {
-        reply_empty(reply, self.with_volume(|volume| volume.unlink((parent.0, name))));
+        let entry = (parent.0, name);
+        reply_empty(reply, self.change(Operation::Remove, Operand::Entry(entry), |volume| volume.unlink(entry)));
     }
 
     fn rmdir(&self, _: &Request, parent: INodeNo, name: &OsStr, reply: ReplyEmpty) {
-        reply_empty(reply, self.with_volume(|volume| volume.remove_directory((parent.0, name))));
+        let entry = (parent.0, name);
+        reply_empty(
+            reply,
+            self.change(Operation::Remove, Operand::Entry(entry), |volume| volume.remove_directory(entry)),
+        );
     }
 
     fn rename(
@@ -309,17 +398,25 @@ impl Filesystem for DiskFilesystem {
             libc::RENAME_EXCHANGE => RenameMode::Exchange,
             _ => return reply.error(fuser::Errno::EINVAL),
         };
-        reply_empty(reply, self.with_volume(|volume| volume.rename((parent.0, name), (new_parent.0, new_name), mode)));
+        let (from, to) = ((parent.0, name), (new_parent.0, new_name));
+        reply_empty(
+            reply,
+            self.change(Operation::Rename, Operand::Renamed(from, to), |volume| volume.rename(from, to, mode)),
+        );
     }
 
     fn link(&self, _: &Request, ino: INodeNo, parent: INodeNo, name: &OsStr, reply: ReplyEntry) {
-        self.reply_entry(reply, |volume| volume.link(ino.0, (parent.0, name)).map(|()| ino.0));
+        let entry = (parent.0, name);
+        reply_entry(reply, self.add_entry(entry, |volume| volume.link(ino.0, entry).map(|()| ino.0)));
     }
 
     fn open(&self, _: &Request, ino: INodeNo, flags: OpenFlags, reply: ReplyOpen) {
-        let mut reply_flags = OPEN_FLAGS;
-        reply_flags.set(FopenFlags::FOPEN_NOFLUSH, flags.0 & WRITEBACK_FLAGS != WRITEBACK_FLAGS);
-        match self.with_volume(|volume| Ok(volume.open(ino.0))) {
+        let (mut reply_flags, is_harness) = (OPEN_FLAGS, flags.0 & WRITEBACK_FLAGS == WRITEBACK_FLAGS);
+        reply_flags.set(FopenFlags::FOPEN_NOFLUSH, !is_harness);
+
+        let open = || self.with_volume(|volume| Ok(volume.open(ino.0)));
+        let opened = if is_harness { open() } else { self.intercepted(Operation::Open, Operand::Inode(ino.0), open) };
+        match opened {
             Ok(handle) => reply.opened(FileHandle(handle), reply_flags),
             Err(errno) => reply.error(fuse_error(errno)),
         }
@@ -327,15 +424,15 @@ impl Filesystem for DiskFilesystem {
 
     fn create(&self, request: &Request, parent: INodeNo, name: &OsStr, mode: u32, _: u32, _: i32, reply: ReplyCreate) {
         let (attributes, kind) = (new_attributes(request, mode), Kind::File(Pages::default()));
-        let result = self.with_volume(|volume| {
-            let ino = if name == TMPFILE_NAME {
-                volume.create_unlinked(parent.0, attributes, kind)?
-            } else {
-                volume.create((parent.0, name), attributes, kind)?
-            };
-            volume.add_lookup(ino);
-            Ok((stat(volume.tree(), ino)?, volume.open(ino)))
-        });
+        let created = if name == TMPFILE_NAME {
+            self.add_entry((parent.0, "O_TMPFILE".as_ref()), |volume| {
+                volume.create_unlinked(parent.0, attributes, kind)
+            })
+        } else {
+            self.create_entry((parent.0, name), attributes, kind)
+        };
+
+        let result = created.and_then(|created| self.with_volume(|volume| Ok((created, volume.open(created.ino.0)))));
         match result {
             Ok((attributes, handle)) => {
                 reply.created(&CACHE_TIME, &attributes, Generation(0), FileHandle(handle), OPEN_FLAGS);
@@ -394,7 +491,8 @@ impl Filesystem for DiskFilesystem {
             // The kernel would ignore a short write here.
             written.and_then(|written| if written == data.len() { Ok(written) } else { Err(Errno::ENOSPC) })
         } else {
-            let written = self.with_volume(|volume| volume.write(ino.0, offset, data));
+            let written =
+                self.change(Operation::Write, Operand::Inode(ino.0), |volume| volume.write(ino.0, offset, data));
             // O_SYNC includes the bit of O_DSYNC. The ID is 0 for a thread outside the sandbox.
             if written.is_ok() && open_flags.0 & libc::O_DSYNC != 0 && request.pid() != 0 {
                 let (mut writes, end) = (self.synchronous_writes(), offset + data.len() as u64);
@@ -415,16 +513,16 @@ impl Filesystem for DiskFilesystem {
         reply.error(fuser::Errno::ENOSYS);
     }
 
-    fn fsync(&self, request: &Request, _: INodeNo, handle: FileHandle, data_only: bool, reply: ReplyEmpty) {
+    fn fsync(&self, request: &Request, ino: INodeNo, handle: FileHandle, data_only: bool, reply: ReplyEmpty) {
         let scope = match self.synchronous_writes().remove(&(handle.0, request.pid())) {
             Some(Range { start, end }) => SyncScope::Write { handle: handle.0, data_only, start, end },
             None => SyncScope::File { handle: handle.0, data_only },
         };
-        self.sync(scope, reply);
+        self.sync(ino.0, scope, reply);
     }
 
     fn fsyncdir(&self, _: &Request, ino: INodeNo, _: FileHandle, _: bool, reply: ReplyEmpty) {
-        self.sync(SyncScope::Directory(ino.0), reply);
+        self.sync(ino.0, SyncScope::Directory(ino.0), reply);
     }
 
     fn opendir(&self, _: &Request, _: INodeNo, _: OpenFlags, reply: ReplyOpen) {
@@ -506,6 +604,7 @@ impl Filesystem for DiskFilesystem {
             libc::FALLOC_FL_PUNCH_HOLE => Allocation::PunchHole,
             _ => return reply.error(fuser::Errno::EOPNOTSUPP),
         };
-        reply_empty(reply, self.with_volume(|volume| volume.allocate(ino.0, offset, length, mode)));
+        let allocate = |volume: &mut Volume| volume.allocate(ino.0, offset, length, mode);
+        reply_empty(reply, self.change(Operation::Allocate, Operand::Inode(ino.0), allocate));
     }
 }

@@ -16,6 +16,7 @@ use rand_chacha::ChaCha8Rng;
 use super::DiskOptions;
 use super::connection::{DEVICE, mount, open_device, spawn, unmount};
 use super::filesystem::DiskFilesystem;
+use super::interception::Interceptor;
 use super::pages::PAGE_BYTES;
 use super::state::{Shared, State};
 use super::tree::{Kind, ROOT, Tree};
@@ -153,6 +154,16 @@ impl Disk {
     /// a failure of the harness, and the inner error is a failed write.
     pub(crate) fn write_back_mapped_pages(&self) -> io::Result<io::Result<()>> {
         super::mapped_pages::write_back(&self.shared, &self.mountpoint)
+    }
+
+    /// Shows all further operations to `interceptor`.
+    pub(crate) fn intercept(&self, interceptor: Interceptor) {
+        assert!(self.shared.interceptor.set(interceptor).is_ok(), "a disk has one interceptor");
+    }
+
+    /// Restarts the statistics with one operation that the interceptor has failed.
+    pub(crate) fn count_single_failure(&self) {
+        self.shared.lock().syncs = Syncs { refused: 1, ..Syncs::default() };
     }
 
     /// Returns whether there are unsynced changes or waiting syncs.

@@ -28,6 +28,7 @@ mod deprecated;
 mod extents;
 mod filesystem;
 mod handle;
+mod interception;
 mod journal;
 mod mapped_pages;
 mod options;

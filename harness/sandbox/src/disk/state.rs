@@ -9,13 +9,14 @@
 //! | off | fails with `EIO`, like all other requests | paused |
 
 use std::collections::VecDeque;
-use std::sync::{Condvar, Mutex, MutexGuard, PoisonError};
+use std::sync::{Condvar, Mutex, MutexGuard, OnceLock, PoisonError};
 use std::time::{Duration, Instant};
 
 use hearsay_faults::kinds::FailureMode;
 use hearsay_faults::{DiskMode, Syncs};
 use nix::errno::Errno;
 
+use super::interception::Interceptor;
 use super::volume::{Result, SyncScope, Volume};
 use super::{Cut, DiskOptions};
 
@@ -58,24 +59,41 @@ impl State {
         !self.waiting.is_empty()
     }
 
+    /// Returns whether syncs complete at once.
+    pub(super) fn is_healthy(&self) -> bool {
+        self.mode == Mode::Healthy
+    }
+
+    /// Applies the effect of a single sync that fails with `EIO`.
+    pub(super) fn fail_sync(&mut self, scope: SyncScope) {
+        if self.failure_mode != FailureMode::Permanent {
+            let _ = self.volume.sync(scope, true);
+        }
+    }
+
     pub(super) fn power_on(&mut self) {
         self.mode = Mode::Healthy;
     }
 
     /// Performs a sync according to the current mode, and answers it.
     fn complete(&mut self, sync: PendingSync) {
+        (sync.reply)(self.sync_now(sync.scope, sync.requested_at));
+    }
+
+    /// Performs a sync according to the current mode, without any delay.
+    pub(super) fn sync_now(&mut self, scope: SyncScope, requested_at: Instant) -> Result<()> {
         let result = match self.mode {
             Mode::Off => Err(Errno::EIO),
             Mode::Failing if self.failure_mode == FailureMode::Permanent => Err(Errno::EIO),
-            mode => self.volume.sync(sync.scope, mode == Mode::Failing),
+            mode => self.volume.sync(scope, mode == Mode::Failing),
         };
         if result.is_ok() {
-            let took_ns = u64::try_from(sync.requested_at.elapsed().as_nanos()).unwrap_or(u64::MAX);
+            let took_ns = u64::try_from(requested_at.elapsed().as_nanos()).unwrap_or(u64::MAX);
             self.syncs = self.syncs.and(Syncs { done: 1, took_ns, shortest_ns: took_ns, refused: 0 });
         } else {
             self.syncs.refused += 1;
         }
-        (sync.reply)(result);
+        result
     }
 }
 
@@ -84,6 +102,7 @@ pub(super) struct Shared {
     /// Signaled when the mode changes or a sync starts to wait.
     changed: Condvar,
     created_at: Instant,
+    pub(super) interceptor: OnceLock<Interceptor>,
 }
 
 impl Shared {
@@ -97,7 +116,12 @@ impl Shared {
             failure_mode: options.failure_mode,
             waiting: VecDeque::new(),
         };
-        Shared { state: Mutex::new(state), changed: Condvar::new(), created_at: Instant::now() }
+        Shared {
+            state: Mutex::new(state),
+            changed: Condvar::new(),
+            created_at: Instant::now(),
+            interceptor: OnceLock::new(),
+        }
     }
 
     /// Locks the state, and performs the background writeback that has become due.

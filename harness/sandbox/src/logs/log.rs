@@ -1,5 +1,6 @@
 //! One open log: its pipe, and the steps from that pipe to the file.
 
+use std::collections::BTreeMap;
 use std::fs::{self, File};
 use std::io::{self, PipeReader, PipeWriter, Read};
 use std::ops::Range;
@@ -29,7 +30,7 @@ pub(crate) struct Log {
 }
 
 struct State {
-    follower: Option<Follower>,
+    followers: BTreeMap<&'static str, Follower>,
     redactor: Redactor,
     file: LimitedFile,
     is_within_line: bool,
@@ -46,13 +47,16 @@ impl Log {
         fcntl(&reader, FcntlArg::F_SETFL(OFlag::O_NONBLOCK))?;
 
         let redactor = Redactor::new(&Password::all_in_use());
-        let state = State { follower: None, redactor, file, is_within_line: false, events: None };
+        let state = State { followers: BTreeMap::new(), redactor, file, is_within_line: false, events: None };
         Ok(Log { reader, writer, state: Mutex::new(state) })
     }
 
-    /// Passes all further output to `follower`, or stops doing so.
-    pub(crate) fn follow(&self, follower: Option<Follower>) {
-        self.current().follower = follower;
+    /// Passes all further output to `follower`, or removes the follower with this name.
+    pub(crate) fn follow(&self, name: &'static str, follower: Option<Follower>) {
+        match follower {
+            Some(follower) => self.current().followers.insert(name, follower),
+            None => self.current().followers.remove(name),
+        };
     }
 
     /// Notes the position of the log whenever a line is added to `events`, which must be empty.
@@ -145,7 +149,7 @@ impl State {
         let Some(&last) = bytes.last() else { return };
         self.is_within_line = last != b'\n';
 
-        if let Some(follower) = &mut self.follower {
+        for follower in self.followers.values_mut() {
             follower(bytes);
         }
         self.file.append(&self.redactor.push(bytes));

@@ -1,4 +1,4 @@
-//! The three ways to stop a node, with their evidence: a kill, a graceful shutdown and a power cut.
+//! The ways to stop a node, with their evidence: a pause, a kill, a graceful shutdown and a power cut.
 
 use std::os::unix::process::ExitStatusExt;
 use std::sync::Arc;
@@ -9,11 +9,16 @@ use hearsay_faults::{Evidence, HarnessResult, micros};
 
 use super::{MachineTools, harness_error, served};
 use crate::disk::{Disk, Loss};
-use crate::process::{DiskPlace, Ended, ProcessError};
+use crate::event_watch::KILLED;
+use crate::process::{DiskPlace, Ended, ProcessError, Standing};
 
 impl MachineTools<'_> {
     pub(super) fn disk(&self, node: NodeId) -> HarnessResult<DiskPlace> {
         self.nodes.places(node).map(|places| places.disk).ok_or_else(|| harness_error(ProcessError::Unknown(node)))
+    }
+
+    pub(super) fn pause(&self, node: NodeId) -> Result<Standing, ProcessError> {
+        self.nodes.pause_and(node, || self.events.release(&[node], None))
     }
 
     /// Kills the running nodes, and returns true if all nodes were running and died of the signal.
@@ -29,8 +34,13 @@ impl MachineTools<'_> {
         for node in &down {
             evidence.say(format!("{node} was not running, so there was nothing to kill."));
         }
+
+        let after_signals = || {
+            signalled();
+            self.events.release(nodes, Some(KILLED));
+        };
         let began = Instant::now();
-        let ended = match self.nodes.kill_and(&up, signalled) {
+        let ended = match self.nodes.kill_and(&up, after_signals) {
             Ok(ended) => ended,
             // The node exited in the meantime, which is reported as an unexpected exit.
             Err(ProcessError::NotRunning(node)) => {

@@ -49,7 +49,7 @@ impl Line {
     pub(super) fn acknowledges(&self) -> bool {
         let is_read = match self {
             Line::Event(event) => event.f.is_read(),
-            Line::Record(record) => record.f.as_ref() == "read",
+            Line::Record(record) => record.f.as_ref() == "read" || is_read_only_transaction(record),
         };
         self.kind() == EventType::Ok && !is_read
     }
@@ -74,4 +74,9 @@ impl Line {
 /// Returns the key of a transaction's first operation, which has the form `[function, key, value]`.
 fn first_key(record: &Record) -> Option<&str> {
     record.value.as_list()?.first()?.as_list()?.get(1)?.as_name()
+}
+
+fn is_read_only_transaction(record: &Record) -> bool {
+    let steps = record.value.as_list().filter(|_| record.f.as_ref() == "txn");
+    steps.is_some_and(|steps| steps.iter().filter_map(|step| step.as_list()?.first()?.as_name()).all(|f| f == "r"))
 }

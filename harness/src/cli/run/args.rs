@@ -19,7 +19,7 @@ use crate::cli::paths;
 use crate::cli::platform::{DiskKind, FirewallKind};
 
 /// The default store.
-const STORE: &str = "store";
+pub(super) const STORE: &str = "store";
 /// The maximum number of runs per campaign.
 const SEEDS_MAX: u64 = 100_000;
 
@@ -28,7 +28,7 @@ const PLAN: &str = "Plan";
 const BATCH: &str = "Many runs";
 const REAL: &str = "Real processes";
 const SIMULATOR: &str = "Simulator";
-const OUTPUT: &str = "Output";
+pub(super) const OUTPUT: &str = "Output";
 
 /// The arguments of `hearsay run`.
 #[derive(Clone, Debug, Args)]
@@ -220,8 +220,7 @@ impl RunArgs {
 
     /// Returns the `--set` options without passwords, each with a leading space.
     pub(crate) fn set_options(&self) -> String {
-        let settings = self.set.iter().map(|setting| setting.concealed().to_string());
-        settings.map(|setting| format!(" --set {}", shell_word(Path::new(&setting)))).collect()
+        set_options(&self.set)
     }
 
     /// Appends the `--set` options to the one-line description of a run.
@@ -325,4 +324,10 @@ impl RunArgs {
     pub(crate) fn describe_shard(&self) -> String {
         self.batch.shard.map_or_else(String::new, |shard| format!(", shard {shard}"))
     }
+}
+
+/// Returns `--set` options without passwords, each with a leading space.
+pub(super) fn set_options(overrides: &[Override]) -> String {
+    let settings = overrides.iter().map(|setting| setting.concealed().to_string());
+    settings.map(|setting| format!(" --set {}", shell_word(Path::new(&setting)))).collect()
 }

@@ -3,6 +3,7 @@
 mod args;
 mod batch;
 mod child_args;
+pub(super) mod explore;
 mod heartbeat;
 pub(super) mod merge;
 mod pooled;

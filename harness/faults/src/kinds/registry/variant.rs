@@ -4,7 +4,7 @@ use rand::Rng;
 
 use super::fault::Fault;
 use crate::Target;
-use crate::kind::Kind;
+use crate::kind::{FAULT_MIN_MS, Kind};
 use crate::kinds::bit_rot::BitRot;
 use crate::kinds::clock::Clock;
 use crate::kinds::crash::Crash;
@@ -25,7 +25,7 @@ use crate::kinds::upgrade::Upgrade;
 use crate::kinds::wipe::Wipe;
 use crate::link::LinkScope;
 use crate::reading::{Node, Reader, Span};
-use crate::{Disk, FaultName, PartitionShape, Size};
+use crate::{Disk, FaultName, PartitionShape, Size, When};
 
 /// The parameters of a fault, before its targets are chosen.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -184,6 +184,8 @@ pub struct FaultKind {
     pub weight: u32,
     /// The nodes among which the faults choose. `None` leaves that to the schedule.
     pub target: Option<Target>,
+    /// The event for which the faults wait.
+    pub when: Option<When>,
 }
 
 impl FaultKind {
@@ -210,6 +212,10 @@ fn read<K: Kind>(
     let at_least = fields.number_or("at_least", once_each.unwrap_or(0), reader);
     let weight = if fields.knows("weight") { fields.number("weight", reader) } else { Some(0) };
 
+    let when = fields.knows("when").then(|| When::read(fields.get("when")?, reader)).flatten();
+    // The quiet time leaves room for the crash that provokes the event.
+    let quiet_ms = quiet_ms.map(|quiet_ms| if when.is_some() { quiet_ms + FAULT_MIN_MS + 1 } else { quiet_ms });
+
     Some(FaultKind {
         variants: variants?.into_iter().map(variant).collect(),
         duration: duration?,
@@ -218,5 +224,6 @@ fn read<K: Kind>(
         weight: weight?,
         // The campaign parser reads `target`, because only it knows the subject's roles.
         target: None,
+        when,
     })
 }

@@ -4,6 +4,7 @@
 
 use super::ring::check_spares;
 use super::target::{Entry, read_target};
+use super::when::trigger_problem;
 use crate::bounds::FAULTS_MAX;
 use crate::campaign::keys::FAULTS_KEYS;
 use crate::campaign::types::FaultSchedule;
@@ -42,9 +43,12 @@ pub(super) fn read_faults(
     let changes_ring = |variant: &Variant| {
         matches!(variant, Variant::Join | Variant::Retire | Variant::Replace | Variant::ReplaceAndReturn)
     };
-    if schedule.kinds.iter().any(|kind| matches!(kind.target, Some(Target::Nodes(_))))
-        && (spares > 0 || schedule.kinds.iter().flat_map(|kind| &kind.variants).any(changes_ring))
-    {
+    let members_change = spares > 0 || schedule.kinds.iter().flat_map(|kind| &kind.variants).any(changes_ring);
+    if members_change && schedule.has_triggers() {
+        let error = Mistake::new(node.place, "a fault cannot wait for an event if the ring's members change");
+        reader.note(error.help("remove `when`, or remove `spares` and the `join`, `retire` and `replace` faults"));
+    }
+    if members_change && schedule.kinds.iter().any(|kind| matches!(kind.target, Some(Target::Nodes(_)))) {
         let error = Mistake::new(node.place, "a fault cannot name its `target` if the ring's members change");
         reader.note(error.help("remove `target`, or remove `spares` and the `join`, `retire` and `replace` faults"));
     }
@@ -53,6 +57,7 @@ pub(super) fn read_faults(
     }
 
     let required: u64 = schedule.kinds.iter().map(|kind| u64::from(kind.at_least)).sum();
+    let required = required * schedule.faults_per_entry() as u64;
     if required > FAULTS_MAX as u64 {
         let error = Mistake::new(node.place, format!("every run would have {required} faults, which is too many"));
         reader.note(error.allowed(format!("up to {FAULTS_MAX} faults per run")).help("lower `at_least`"));
@@ -87,6 +92,10 @@ fn read_kind(item: &Node, nodes: Option<u16>, subject: Option<&Subject>, reader:
     let mut kind = kinds::read_kind(&key.name, parameters, nodes, reader)?;
     if let Some(nodes) = nodes.filter(|_| reader.mistakes.len() == errors_before) {
         kind.target = read_target(&Entry { name: &key.name, parameters, kind: &kind, nodes, subject }, reader);
+        let entry = Entry { name: &key.name, parameters, kind: &kind, nodes, subject };
+        if let Some((message, help)) = trigger_problem(&entry) {
+            reader.note(Mistake::new(key.place, message).help(help));
+        }
         if reader.mistakes.len() == errors_before {
             crate::subject_faults::check_entry(item, &kind, nodes, subject, reader);
         }

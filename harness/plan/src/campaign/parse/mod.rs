@@ -15,6 +15,7 @@ mod subject;
 mod subject_settings;
 mod swarm;
 mod target;
+mod when;
 mod workload;
 mod workload_settings;
 

@@ -22,6 +22,14 @@ pub(super) struct Entry<'a> {
     pub(super) subject: Option<&'a Subject>,
 }
 
+impl Entry<'_> {
+    /// Returns some faults of each variant.
+    pub(super) fn samples(&self) -> Vec<Fault> {
+        let indexed = self.kind.variants.iter().flat_map(|variant| (0..SAMPLES).map(move |index| (variant, index)));
+        indexed.map(|(variant, index)| variant.draw(self.nodes, &mut stream(0, "fault-sample", index))).collect()
+    }
+}
+
 /// Reads an entry's `target`, and checks that its faults can be limited to that target. Returns
 /// `None` if the entry has no `target` or if it is invalid.
 pub(super) fn read_target(entry: &Entry<'_>, reader: &mut Reader) -> Option<Target> {
@@ -56,9 +64,7 @@ fn read_nodes(node: &Node, entry: &Entry<'_>, reader: &mut Reader) -> Option<Vec
 
 /// Returns the message and the help if the entry's faults cannot have this target.
 fn problem(target: &Target, entry: &Entry<'_>) -> Option<(String, &'static str)> {
-    let samples: Vec<Fault> = (entry.kind.variants.iter())
-        .flat_map(|variant| (0..SAMPLES).map(|index| variant.draw(entry.nodes, &mut stream(0, "fault-sample", index))))
-        .collect();
+    let samples = entry.samples();
     let has_single_node = samples.iter().all(|fault| fault.only_node().is_some());
     let affects_processes = samples.iter().all(|fault| !fault.processes().is_empty());
     let single_node_help = "use `nodes: one`, `shapes: isolate-one` or `between: one-node`, or remove `target`";

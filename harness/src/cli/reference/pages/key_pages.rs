@@ -1,8 +1,8 @@
 //! The reference pages for campaigns, subjects, faults and node settings, from their key tables.
 
-use hearsay_faults::PartitionShape;
 use hearsay_faults::kinds::FAULT_SPECS;
 use hearsay_faults::reading::{KeySpec, Omitted, Shape};
+use hearsay_faults::{PartitionShape, TRIGGER_KEYS};
 use hearsay_plan::campaign::CAMPAIGN_KEYS;
 use hearsay_plan::subject::{PLACEHOLDERS, SUBJECT_KEYS};
 
@@ -150,7 +150,12 @@ with a subject that [defines their commands](../guides/custom-faults.md).
             text += &table(["Shape", "Minimum nodes", "Effect"], PartitionShape::ALL.map(row));
         }
     }
-    text
+    text + "## Triggers
+
+`when` makes a fault wait for an event. It has exactly one of the keys `before`, `after`, `log` and
+`leader`. [Time a fault precisely](../guides/time-a-fault.md) explains the effect on each fault.
+
+" + &key_table(TRIGGER_KEYS)
 }
 
 pub(super) fn node_page() -> String {

@@ -31,8 +31,8 @@ const DERIVED: &[(&str, &str)] = &[
     ("3s with `join: empty`, otherwise 0s", "3s"),
 ];
 
-/// A key that may only repeat what another key says.
-const REDUNDANT: &str = ".settings.members";
+/// The ends of the paths of keys that have only one valid value in any document.
+const SINGLE_VALUED: [&str; 2] = [".settings.members", ".when.leader"];
 
 const UNKNOWN_KEY: &str = "no_such_key";
 
@@ -115,7 +115,10 @@ fn claims(keys: &[KeySpec], parent: &str) -> Vec<String> {
         assert!(key.description.ends_with('.'), "{path} needs a description in complete sentences");
         all.push(format!("{path}: if omitted"));
         let is_container = !tables(&key.shape).is_empty() || matches!(key.shape, Shape::Dictionary(..));
-        all.extend((!is_container && path != REDUNDANT).then(|| format!("{path}: has an effect")));
+        all.extend(
+            (!is_container && !SINGLE_VALUED.iter().any(|end| path.ends_with(end)))
+                .then(|| format!("{path}: has an effect")),
+        );
         all.extend(bounds(&key.shape).map(|_| format!("{path}: bounds")));
         all.extend(key.alias.map(|_| format!("{path}: alias")));
         all.extend(words(&key.shape).iter().map(|word| format!("{path}: accepts {word}")));
@@ -383,6 +386,16 @@ fn the_campaign_and_fault_tables_match_the_parser() {
     let on_subject =
         changed(&base, json!({"subject": program, "cluster": {"arguments": ["-v"]}, "expect": {"restarts": "holds"}}));
     documents.push(changed(&on_subject, with_faults(json!([{"crash": sized}]), 0)));
+    for when in [json!({"before": "write"}), json!({"after": "sync"}), json!({"log": "a"}), json!({"leader": "change"})]
+    {
+        let one = json!({"nodes": "one", "for": "1s", "when": when});
+        let kinds = json!([
+            {"crash": one}, {"pause": one}, {"power-cut": one}, {"failing-disk": one}, {"full-disk": one},
+            {"partition": {"shapes": "isolate-one", "for": "1s", "when": when}},
+        ]);
+        documents.push(changed(&on_subject, with_faults(kinds, 0)));
+    }
+
     let custom = json!({"name": "other", "nodes": ["one", "all"], "target": ["n1", "n2"], "for": "1s"});
     let upgrade = aimed(&json!({"for": "1s"}));
     documents.push(changed(&on_subject, with_faults(json!([{"custom": custom}, {"upgrade": upgrade}]), 0)));

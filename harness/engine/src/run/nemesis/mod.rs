@@ -16,6 +16,9 @@
 //! Verification runs concurrently with later faults and ignores the nodes and links that they
 //! affect.
 
+mod gaps;
+mod triggers;
+
 use std::collections::{BTreeMap, BTreeSet};
 use std::pin::pin;
 use std::time::Duration;
@@ -26,16 +29,16 @@ use futures::stream::FuturesUnordered;
 use hearsay_core::NodeId;
 use hearsay_workloads::stream;
 use rand::Rng;
-use serde::Serialize;
 
-use super::cluster_probe::{ClusterProbe, Proof};
-use super::environment::{Environment, unless_ended};
-use super::non_members::left_before;
-use super::timeline::{FaultStep, targets, timeline};
-use crate::RunOutcome;
-use crate::report::{FaultReport, ProblemKind};
+use crate::cluster_probe::{ClusterProbe, Proof};
+use crate::environment::{Environment, unless_ended};
+use crate::fault_line::FaultLine;
+use crate::non_members::left_before;
+use crate::report::FaultReport;
+use crate::timeline::{FaultStep, targets, timeline};
 use hearsay_faults::{ActiveFaults, Evidence, Fault, HarnessResult, Requirements, RingChange, Step};
 use hearsay_plan::{Plan, PlannedFault};
+use triggers::Triggers;
 
 /// The maximum time to wait for all other nodes to be ready before a disk is emptied.
 const OTHERS_READY_WITHIN: Duration = Duration::from_secs(3);
@@ -55,29 +58,6 @@ fn recovery_timeout(fault: &Fault) -> Duration {
     Duration::from_secs(if fault.changes_ring() { 60 } else { 20 })
 }
 
-/// A line of `faults.jsonl`.
-#[derive(Debug, Serialize)]
-pub struct FaultLine<'a> {
-    time: u64,
-    fault: &'a str,
-    name: &'a str,
-    step: &'a str,
-    #[serde(skip_serializing_if = "Option::is_none")]
-    evidence: Option<&'a Evidence>,
-    #[serde(skip_serializing_if = "Option::is_none")]
-    text: Option<&'a str>,
-}
-
-impl FaultLine<'_> {
-    /// Returns the contents of the line without its sentences.
-    pub fn facts(&self) -> impl Serialize {
-        let measurements = self.evidence.map(|evidence| {
-            (evidence.took_us, evidence.bit, evidence.healed, &evidence.numbers, evidence.left_out.is_some())
-        });
-        (self.time, self.fault, self.step, measurements)
-    }
-}
-
 /// A fault's index, the result of verifying its recovery, and any late evidence that it took
 /// effect.
 type Verification = (usize, Proof, Option<Evidence>);
@@ -90,6 +70,7 @@ pub(super) struct Nemesis<'a> {
     faults: &'a [PlannedFault],
     /// The end of the fault phase, in nanoseconds.
     faults_end: u64,
+    converge_within: Duration,
     /// Whether single-node faults target the leader.
     at_leader: bool,
     /// The IDs of the faults that target the leader even without `at_leader`.
@@ -103,7 +84,10 @@ pub(super) struct Nemesis<'a> {
     late_faults: Vec<usize>,
     /// For each healed partition, whether it dropped only probes.
     partitions_probed: Vec<bool>,
-    /// The faults that were redirected to the leader, by index.
+    triggers: Triggers<'a>,
+    /// Whether the plan has triggers or waits.
+    waits_for_events: bool,
+    /// The faults that were redirected to other nodes, by index.
     redirected: BTreeMap<usize, Fault>,
     /// The nodes' incarnations before each fault that restarts them.
     incarnations_before: BTreeMap<usize, BTreeMap<NodeId, u64>>,
@@ -121,6 +105,7 @@ impl<'a> Nemesis<'a> {
             seed: plan.seed,
             faults: &plan.faults,
             faults_end: plan.phases.faults_until_ms() * MILLISECOND,
+            converge_within: Duration::from_millis(plan.phases.converge_within_ms),
             at_leader: plan.at_leader,
             leader_faults: &plan.leader_faults,
             has_found_leader: false,
@@ -128,6 +113,8 @@ impl<'a> Nemesis<'a> {
             idle_faults: Vec::new(),
             late_faults: Vec::new(),
             partitions_probed: Vec::new(),
+            triggers: Triggers::of(plan),
+            waits_for_events: plan.waits_for_events(),
             redirected: BTreeMap::new(),
             incarnations_before: BTreeMap::new(),
             injected: BTreeMap::new(),
@@ -143,51 +130,66 @@ impl<'a> Nemesis<'a> {
     /// Returns an error if the harness fails. Faults may then stay active until the environment
     /// shuts down.
     pub(super) async fn run(&mut self) -> HarnessResult<()> {
-        let environment = self.environment;
-        let mut ended = false;
+        let completed = self.follow_schedule().await;
+        self.disarm();
+        self.finish(!completed?).await
+    }
+
+    /// Takes all steps in order. Returns `false` if the run ended first.
+    async fn follow_schedule(&mut self) -> HarnessResult<bool> {
+        let (environment, steps) = (self.environment, timeline(self.faults));
 
         // A third-party system may take seconds to stop or to remove a member. All later steps are
         // delayed by that time, because faults would otherwise be healed right after their
         // injection.
         let (primitives, mut delay) = (environment.primitives(), 0);
-        for (at_ms, step, index) in timeline(self.faults) {
+        for (position, &(at_ms, step, index)) in steps.iter().enumerate() {
             let due = at_ms * MILLISECOND + self.offset_ns(step, index) + delay;
-            ended = unless_ended(environment, self.record_verifications_until(due)).await.is_none();
-            if ended {
-                break;
+            // The clients follow the planned members, so a change of the members is never skipped.
+            let may_skip = step == FaultStep::Inject && delay > 0 && !self.fault(index).changes_ring();
+            if may_skip && due + self.faults[index].duration_ms * MILLISECOND > self.faults_end {
+                self.disarm();
+                self.skip_late(index, "earlier faults ran late, so it no longer fits in the fault phase")?;
+            }
+            if self.late_faults.contains(&index) {
+                continue;
             }
 
-            match step {
-                FaultStep::Inject
-                    // The clients follow the planned members, so a change of the members is never skipped.
-                    if delay > 0 && !self.fault(index).changes_ring() && due + self.faults[index].duration_ms * MILLISECOND > self.faults_end =>
-                {
-                    self.late_faults.push(index);
-                    let report = new_report(&self.faults[index].id, self.fault(index));
-                    self.skip(
-                        index,
-                        report,
-                        "earlier faults ran late, so it no longer fits in the fault phase".to_owned(),
-                        None,
-                    )?;
+            if unless_ended(environment, self.record_verifications_until(due)).await.is_none() {
+                return Ok(false);
+            }
+
+            self.take_step(step, index, &steps[position..]).await?;
+            if step == FaultStep::Inject {
+                self.disarm();
+            }
+            if self.waits_for_events && unless_ended(environment, self.await_progress(step, index)).await == Some(false)
+            {
+                for &(.., later) in steps[position + 1..].iter().filter(|(_, step, _)| *step == FaultStep::Inject) {
+                    self.skip_late(later, "the cluster made no progress after the previous fault")?;
                 }
-                _ => self.take_step(step, index).await?,
+                break;
             }
 
             let mut took = primitives.now().saturating_sub(due);
             if step == FaultStep::Inject && self.fault(index).is_procedure() {
                 // A procedure is over once it is injected. It is late only by what exceeds its reserved time.
-                self.take_step(FaultStep::Heal, index).await?;
+                self.take_step(FaultStep::Heal, index, &[]).await?;
                 took = took.saturating_sub(self.faults[index].duration_ms * MILLISECOND);
             }
-            if !primitives.nodes_tell() && took > SLOW_STEP {
+            if self.waits_for_events || (!primitives.nodes_tell() && took > SLOW_STEP) {
                 delay += took;
             }
         }
+        Ok(true)
+    }
 
+    /// Heals the active faults, and waits for all verifications unless the run has `ended`.
+    async fn finish(&mut self, mut ended: bool) -> HarnessResult<()> {
+        let environment = self.environment;
         for index in 0..self.faults.len() {
             // Healing an inactive fault does nothing.
-            self.take_step(FaultStep::Heal, index).await?;
+            self.take_step(FaultStep::Heal, index, &[]).await?;
         }
 
         ended = ended
@@ -215,6 +217,10 @@ impl<'a> Nemesis<'a> {
                 report.bit_evidence = "skipped: its targets were idle for its entire duration".to_owned();
             }
         }
+
+        for (index, event) in &self.triggers.fired {
+            self.reports.entry(*index).and_modify(|report| report.bit_evidence.insert_str(0, &format!("{event}; ")));
+        }
         self.reports.into_values().collect()
     }
 
@@ -233,10 +239,17 @@ impl<'a> Nemesis<'a> {
 
     /// Injects or heals a fault while continuing to poll earlier verifications. A verification that
     /// is not polled could hold a connection that the step needs, which would deadlock the run.
-    async fn take_step(&mut self, step: FaultStep, index: usize) -> HarnessResult<()> {
+    /// `upcoming` is the rest of the schedule, including this step.
+    async fn take_step(
+        &mut self,
+        step: FaultStep,
+        index: usize,
+        upcoming: &[(u64, FaultStep, usize)],
+    ) -> HarnessResult<()> {
         let (mut earlier, mut ended) = (std::mem::take(&mut self.verifications), Vec::new());
         let done = {
             let mut stepping = pin!(async {
+                self.arm_next(upcoming).await?;
                 match step {
                     FaultStep::Inject => self.inject(index).await,
                     FaultStep::Heal => self.heal(index).await,
@@ -258,9 +271,13 @@ impl<'a> Nemesis<'a> {
 
     async fn inject(&mut self, index: usize) -> HarnessResult<()> {
         let planned = &self.faults[index];
-        if let Some(fault) = self.aimed_at_leader(planned).await {
-            self.redirected.insert(index, fault);
+        let is_triggered = self.triggers.has(index);
+        if !is_triggered {
+            self.aim_at_leader(index).await;
+        } else if !self.await_trigger(index).await? {
+            return Ok(());
         }
+
         let (id, fault) = (&planned.id, &self.fault(index).clone());
         let mut report = new_report(id, fault);
 
@@ -279,7 +296,8 @@ impl<'a> Nemesis<'a> {
             return Ok(());
         }
 
-        if fault.restarts() {
+        // A node whose disk is held may not respond.
+        if fault.restarts() && !is_triggered {
             let statuses = self.probe.brief_statuses(ActiveFaults::of([fault]).absent).await;
             let known = statuses.into_iter().filter_map(|(node, status)| Some((node, status.ok()?.incarnation)));
             self.incarnations_before.insert(index, known.collect());
@@ -312,87 +330,34 @@ impl<'a> Nemesis<'a> {
         Ok(())
     }
 
-    /// Returns the fault at `index`, after any redirection to the leader.
+    /// Returns the fault at `index`, after any redirection.
     fn fault(&self, index: usize) -> &Fault {
         self.redirected.get(&index).unwrap_or(&self.faults[index].fault)
     }
 
-    /// Returns a copy of a single-node fault that targets the leader. Returns `None` if the planned
-    /// fault is to be used.
-    async fn aimed_at_leader(&mut self, planned: &'a PlannedFault) -> Option<Fault> {
-        let node = planned.fault.only_node().filter(|_| self.at_leader || self.leader_faults.contains(&planned.id))?;
+    /// Moves a single-node fault to the leader if the plan asks for that, and returns the leader.
+    async fn aim_at_leader(&mut self, index: usize) -> Option<NodeId> {
+        let planned = &self.faults[index];
+        let node =
+            self.fault(index).only_node().filter(|_| self.at_leader || self.leader_faults.contains(&planned.id))?;
         let leader = self.environment.primitives().leader().await;
         self.has_found_leader |= leader.is_some();
+        self.triggers.leader = leader;
+
         // Another fault may already have taken the leader out of service.
         let Some(leader) = leader.filter(|leader| *leader == node || !self.probe.active().absent.contains(leader))
         else {
             self.leader_misses.push(&planned.id);
             return None;
         };
-        let mut redirected = planned.fault.clone();
-        redirected.exchange(node, leader);
-        Some(redirected)
+        self.exchange(index, node, leader);
+        Some(leader)
     }
 
-    /// Reports the faults that were meant for the leader and affected a random node instead.
-    pub(super) fn report_leader_misses(&self, outcome: &mut RunOutcome) {
-        if self.leader_misses.is_empty() {
-            return;
-        }
-        if self.has_found_leader {
-            let faults = self.leader_misses.join(", ");
-            outcome.notes.push(format!("no leader was available for {faults}, so a random node was targeted instead"));
-        } else {
-            let message =
-                "`target: leader` did not take effect: the subject never named a leader; see logs/clients.log";
-            outcome.problem(ProblemKind::FaultDidNotBite, message);
-        }
-    }
-
-    /// Reports that the partitions never met any traffic, in which case the nodes may use another channel.
-    pub(super) fn report_idle_partitions(&self, outcome: &mut RunOutcome) {
-        if !self.partitions_probed.is_empty() && !self.partitions_probed.contains(&false) {
-            let note = "weaker evidence: the partitions dropped only probes, because no node used a blocked link";
-            outcome.notes.push(note.to_owned());
-        }
-    }
-
-    /// Reports the skipped faults that leave a part of the campaign untested: every upgrade, and a
-    /// late fault if no other fault of its kind took effect.
-    pub(super) fn report_untested_faults(&self, outcome: &mut RunOutcome) {
-        let kind = |index: usize| match self.fault(index) {
-            fault @ Fault::Custom { .. } => fault.title(),
-            fault => fault.kind().to_owned(),
-        };
-        let effective = self.reports.iter().filter(|(_, report)| report.bit);
-        let mut covered: BTreeSet<String> = effective.map(|(index, _)| kind(*index)).collect();
-
-        for (&index, report) in self.reports.iter().filter(|(_, report)| report.left_out) {
-            let (is_late, is_upgrade) =
-                (self.late_faults.contains(&index), matches!(self.fault(index), Fault::Upgrade { .. }));
-            if is_upgrade || (is_late && covered.insert(kind(index))) {
-                let help = if is_late { "; raise `phases.faults`" } else { "" };
-                let message = format!(
-                    "{} ({}) was not tested, because it was {}{help}",
-                    report.id, report.name, report.bit_evidence
-                );
-                outcome.problem(ProblemKind::FaultDidNotBite, message);
-            }
-        }
-    }
-
-    /// Reports the procedures that outlasted the workload, so that part of them ran without load.
-    pub(super) fn report_overruns(&self, outcome: &mut RunOutcome, load_ms: u64) {
-        for (_, report) in self.reports.iter().filter(|(index, _)| self.fault(**index).is_procedure()) {
-            if let Some(overrun) = report.to.and_then(|to| to.checked_sub(load_ms * MILLISECOND)) {
-                outcome.notes.push(format!(
-                    "weaker evidence: {} ({}) ended {:.1} s after the workload; raise its `for` and `phases.faults`",
-                    report.id,
-                    report.name,
-                    overrun as f64 / 1e9
-                ));
-            }
-        }
+    /// Skips a fault that the schedule cannot reach.
+    fn skip_late(&mut self, index: usize, reason: &str) -> HarnessResult<()> {
+        self.late_faults.push(index);
+        self.skip(index, new_report(&self.faults[index].id, self.fault(index)), reason.to_owned(), None)
     }
 
     fn skip(
@@ -488,7 +453,10 @@ impl<'a> Nemesis<'a> {
         if self.environment.primitives().nodes_tell() {
             return within;
         }
-        within + Duration::from_nanos(self.faults_end.saturating_sub(self.environment.primitives().now()))
+
+        let rest = Duration::from_nanos(self.faults_end.saturating_sub(self.environment.primitives().now()));
+        // A plan with waits starts no further group of faults until the cluster has recovered.
+        within + if self.triggers.has_waits() { rest.min(within + self.converge_within) } else { rest }
     }
 
     async fn others_ready(&self, emptied: NodeId, planned: &PlannedFault) -> Result<(), String> {

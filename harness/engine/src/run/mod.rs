@@ -1,7 +1,7 @@
 //! Executes a plan, from freshly started nodes to the final reads.
 //!
 //! A failure does not discard earlier results: a run that ends early heals its faults, and its
-//! partial history is checked. The environment starts and stops the nodes, and [`super::judge`]
+//! partial history is checked. The environment starts and stops the nodes, and [`crate::judge`]
 //! checks the results.
 //!
 //! [`HarnessResult<T>`] is `Result<T, HarnessError>`: its error is a failure of the harness, not of the
@@ -14,29 +14,32 @@
 //! - `nodes_tell` returns whether the nodes report their own status, as Hearsay's nodes do.
 //! - `ask` sends a request to a node.
 
+mod nemesis;
+
 use std::cell::RefCell;
 use std::collections::BTreeMap;
 use std::pin::pin;
 use std::time::Duration;
 
+use futures::channel::oneshot;
 use futures::future::{Either, LocalBoxFuture, join3, select};
 use hearsay_checkers::{FinalNode, FinalState, Phase};
 use hearsay_core::{ClientRequest, Conflict, NodeId};
 use hearsay_workloads::DataKind;
 
-use super::cluster_probe::ClusterProbe;
-use super::convergence::{add_siblings, differing, final_entries, stores_hints, undelivered_hints};
-use super::end_state::{self, Pruning};
-use super::environment::{Environment, unless_ended};
-use super::final_reads;
-use super::metrics::Sample;
-use super::nemesis::Nemesis;
-use super::observer::Observer;
-use super::outcome::{RunOutcome, phases_until, tombstones_collected};
-use super::pending::{LastPoll, pending};
+use crate::cluster_probe::ClusterProbe;
+use crate::convergence::{add_siblings, differing, final_entries, stores_hints, undelivered_hints};
+use crate::end_state::{self, Pruning};
+use crate::environment::{Environment, unless_ended};
+use crate::final_reads;
+use crate::metrics::Sample;
+use crate::observer::Observer;
+use crate::outcome::{RunOutcome, phases_until, tombstones_collected};
+use crate::pending::{LastPoll, pending};
 use crate::report::ProblemKind;
 use hearsay_faults::{HarnessError, HarnessResult};
 use hearsay_plan::Plan;
+use nemesis::Nemesis;
 
 /// The maximum time to wait for the cluster to recover after all faults are healed. A subject
 /// gets `converge_within` instead if that is longer.
@@ -105,7 +108,12 @@ impl Run<'_> {
     async fn run_phases(&self, outcome: &mut RunOutcome) -> HarnessResult<()> {
         let mut nemesis = Nemesis::new(self.plan, self.environment, self.probe);
         let observer = Observer::new(self.plan, self.environment, self.probe);
-        let load = join3(self.execute_faults(&mut nemesis), self.environment.clients(), self.announce_phases());
+        let (executing, executed) = oneshot::channel();
+        let load = join3(
+            self.execute_faults(&mut nemesis, executing),
+            self.environment.clients(),
+            self.announce_phases(executed),
+        );
         let ((faults, unstarted_operations, ()), polled) = match &observer {
             Some(observer) => observer.during(load).await,
             None => (load.await, Ok(())),
@@ -115,6 +123,7 @@ impl Run<'_> {
         nemesis.report_leader_misses(outcome);
         nemesis.report_idle_partitions(outcome);
         nemesis.report_untested_faults(outcome);
+        nemesis.report_unfired_triggers(outcome);
         nemesis.report_overruns(outcome, self.plan.phases.load_ms());
         outcome.faults = nemesis.into_reports();
 
@@ -160,12 +169,19 @@ impl Run<'_> {
     }
 
     /// Executes the faults and verifies that the cluster recovers. Returns the time of recovery,
-    /// `None` if the run ended early, or the unmet requirements.
-    async fn execute_faults(&self, nemesis: &mut Nemesis<'_>) -> HarnessResult<Result<Option<u64>, String>> {
+    /// `None` if the run ended early, or the unmet requirements. Drops `executing` after the last fault.
+    async fn execute_faults(
+        &self,
+        nemesis: &mut Nemesis<'_>,
+        executing: oneshot::Sender<()>,
+    ) -> HarnessResult<Result<Option<u64>, String>> {
         nemesis.run().await?;
+        drop(executing);
+
         let recovery = async {
-            let faults_end = self.plan.phases.faults_until_ms() * NS_PER_MS;
-            self.environment.primitives().sleep_until(faults_end).await;
+            if !self.plan.is_paced() {
+                self.environment.primitives().sleep_until(self.plan.phases.faults_until_ms() * NS_PER_MS).await;
+            }
             // Some systems reconnect to a peer only after a long delay, which their campaigns allow for.
             let allowed_ms = self.plan.subject.as_ref().map_or(0, |_| self.plan.phases.converge_within_ms);
             self.probe.wait_until_healthy(RECOVERY_TIMEOUT.max(Duration::from_millis(allowed_ms))).await
@@ -176,8 +192,9 @@ impl Run<'_> {
         })
     }
 
-    /// Announces each phase and ends the workload after the last one.
-    async fn announce_phases(&self) {
+    /// Announces each phase and ends the workload after the last one. The fault phase of a paced plan
+    /// ends as soon as its faults are `executed`.
+    async fn announce_phases(&self, mut executed: oneshot::Receiver<()>) {
         let phases = self.plan.phases;
         let mut until_ms = 0;
         for (name, duration_ms) in
@@ -186,6 +203,14 @@ impl Run<'_> {
             self.environment.phase(name, Some(Duration::from_millis(duration_ms)));
             until_ms += duration_ms;
             let end = self.environment.primitives().sleep_until(until_ms * NS_PER_MS);
+            let end = async {
+                if name == "faults" && self.plan.is_paced() {
+                    select(end, &mut executed).await;
+                    until_ms = self.now() / NS_PER_MS;
+                } else {
+                    end.await;
+                }
+            };
             if unless_ended(self.environment, end).await.is_none() {
                 break;
             }

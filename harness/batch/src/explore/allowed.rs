@@ -1,0 +1,194 @@
+//! Derives the limits of an exploration from the faults of a campaign.
+//!
+//! A system may be correct only while one node fails at a time. An episode therefore disturbs
+//! several nodes at once only if the campaign can do so too.
+
+use std::collections::BTreeSet;
+
+use hearsay_core::NodeId;
+use hearsay_faults::{Fault, FaultKind, PartitionShape, Target, Variant};
+use hearsay_plan::Subject;
+use hearsay_plan::campaign::Campaign;
+use hearsay_workloads::stream;
+
+use super::episode::{Action, Episode, Exposure, Route};
+
+/// The time between two episodes, if the system needs no time to repair itself.
+const SHORT_GAP_MS: u64 = 150;
+
+/// One variant of an entry in the campaign's faults.
+pub(super) struct Entry {
+    pub(super) kind: FaultKind,
+    pub(super) variant: Variant,
+    name: String,
+    targets: Vec<NodeId>,
+    sample: Fault,
+}
+
+pub(super) struct Allowed {
+    pub(super) nodes: Vec<NodeId>,
+    pub(super) has_leader: bool,
+    pub(super) has_roles: bool,
+    entries: Vec<Entry>,
+    overlaps: bool,
+    between_ms: u64,
+}
+
+impl Allowed {
+    pub(super) fn of(campaign: &Campaign) -> Allowed {
+        let nodes = campaign.cluster.members.clone();
+        let mut entries = Vec::new();
+        for kind in campaign.faults.iter().flat_map(|schedule| &schedule.kinds) {
+            let targets = if let Some(Target::Nodes(targets)) = &kind.target { targets } else { &nodes };
+            for &variant in kind.variants.iter().filter(|_| kind.at_least > 0 || kind.weight > 0) {
+                let draw = |count: usize| variant.draw(count as u16, &mut stream(0, "fault-sample", 0));
+                // Sizes count within the target.
+                let sample = draw(if draw(nodes.len()).processes().is_empty() { nodes.len() } else { targets.len() });
+                let name = sample.custom_name().unwrap_or(sample.kind()).to_owned();
+                entries.push(Entry { kind: kind.clone(), variant, name, targets: targets.clone(), sample });
+            }
+        }
+        entries.retain(|entry| entry.variant != Variant::Partition(PartitionShape::Clients));
+
+        let (subject, schedule) = (campaign.subject.as_ref(), campaign.faults.as_ref());
+        Allowed {
+            has_leader: nodes.len() > 1 && subject.is_some_and(Subject::can_name_leader),
+            has_roles: subject.is_some_and(|subject| !subject.roles.is_empty()),
+            overlaps: schedule.is_some_and(|schedule| schedule.at_once > 1),
+            between_ms: schedule.map_or(0, |schedule| schedule.between.min_ms),
+            nodes,
+            entries,
+        }
+    }
+
+    pub(super) fn actions(&self) -> Vec<Action> {
+        Action::ALL.into_iter().filter(|action| self.named(action.name()).next().is_some()).collect()
+    }
+
+    /// Returns the names of the faults whose recovery is a route.
+    pub(super) fn provoking_faults(&self) -> BTreeSet<&str> {
+        let is_usable = |entry: &&Entry| {
+            matches!(entry.sample.kind(), "crash" | "power-cut" | "pause" | "partition" | "leave" | "custom")
+                && entry.sample.empties().is_empty()
+        };
+        self.entries.iter().filter(is_usable).map(|entry| entry.name.as_str()).collect()
+    }
+
+    /// Returns the names of the campaign's faults that no episode uses.
+    pub(super) fn unused_faults(&self) -> BTreeSet<&str> {
+        let mut used = self.provoking_faults();
+        used.extend(Action::ALL.map(Action::name));
+        self.entries.iter().map(|entry| entry.name.as_str()).filter(|name| !used.contains(name)).collect()
+    }
+
+    /// Returns the entry that allows the fault `name` on a node.
+    pub(super) fn entry(&self, name: &str, node: NodeId) -> Option<&Entry> {
+        self.named(name).find(|entry| entry.targets.contains(&node))
+    }
+
+    fn named<'a>(&'a self, name: &str) -> impl Iterator<Item = &'a Entry> {
+        self.entries.iter().filter(move |entry| entry.name == name && entry.sample.empties().is_empty())
+    }
+
+    /// Returns the nodes on which all faults of an episode are allowed.
+    pub(super) fn targets(&self, episode: &Episode) -> Vec<NodeId> {
+        let allows = |name: &str, node: NodeId| self.entry(name, node).is_some();
+        let mut nodes = match &episode.route {
+            Route::Aftermath(earlier) => self.targets(earlier),
+            _ => self.nodes.clone(),
+        };
+
+        nodes.retain(|&node| match &episode.route {
+            Route::Steady | Route::Aftermath(_) => true,
+            Route::After(name) => allows(name, node),
+            // A crash is a mild power cut.
+            _ => allows(Action::Crash.name(), node) || allows(Action::PowerCut.name(), node),
+        });
+        nodes.retain(|&node| episode.action.is_none_or(|action| allows(action.name(), node)));
+        nodes.retain(|node| episode.on_peer || episode.nodes.is_empty() || episode.nodes.contains(node));
+        nodes
+    }
+
+    /// Returns the largest number of arbitrary nodes that one fault affects.
+    fn size_max(&self, action: Action) -> usize {
+        let unrestricted = self.named(action.name()).filter(|entry| entry.targets == self.nodes);
+        unrestricted.map(|entry| entry.sample.processes().len().max(1)).max().unwrap_or(0)
+    }
+
+    /// Returns the largest number of nodes that may be down at once.
+    pub(super) fn down_max(&self) -> usize {
+        self.size_max(Action::Crash).max(self.size_max(Action::PowerCut))
+    }
+
+    /// Returns the largest number of nodes that a quorum can lack.
+    pub(super) fn minority(&self) -> usize {
+        (self.nodes.len() - 1) / 2
+    }
+
+    /// Returns whether `action` may affect a node while `others` further nodes are down.
+    fn may_add(&self, action: Action, others: usize) -> bool {
+        match action {
+            Action::Crash => self.down_max() > others,
+            _ => self.down_max() >= others && (self.overlaps || self.size_max(action) > others),
+        }
+    }
+
+    /// Returns the fault that may take a minority out of service while `action` affects another node.
+    pub(super) fn outage(&self, action: Action) -> Option<Action> {
+        let splits = |entry: &Entry| match entry.variant {
+            Variant::Partition(PartitionShape::IsolateOne) => self.minority() == 1,
+            Variant::Partition(shape) => matches!(shape, PartitionShape::Halves | PartitionShape::RandomHalves),
+            _ => false,
+        };
+
+        if self.may_add(action, self.minority()) {
+            return Some(Action::Crash);
+        }
+        let may_split = self.entries.iter().any(|entry| splits(entry) && entry.targets == self.nodes);
+        (may_split && self.overlaps).then_some(Action::Partition)
+    }
+
+    pub(super) fn permits(&self, episode: &Episode) -> bool {
+        let (count, targets) = (self.nodes.len(), self.targets(episode).len());
+        let has_route = match &episode.route {
+            Route::Steady | Route::Restart | Route::After(_) => true,
+            Route::RestartAll => count > 1 && self.down_max() == count,
+            Route::Failover => self.has_leader && targets == count,
+            Route::CatchUp(_) => count > 1,
+            Route::Aftermath(earlier) => self.permits(earlier),
+        };
+        let Some(action) = episode.action else { return has_route && targets > 0 };
+
+        let has_exposure = match episode.exposure {
+            Exposure::None => true,
+            Exposure::AllNodes => {
+                action.kills() && count > 1 && self.size_max(action) == count && episode.route != Route::Failover
+            }
+            Exposure::Failover => {
+                let outage =
+                    self.outage(action).filter(|_| self.minority() > 0 && (action.kills() || action.is_error()));
+                match episode.first_route() {
+                    Route::Steady => outage.is_some(),
+                    Route::Restart => !episode.on_peer && outage.is_some() && outage == self.outage(Action::Crash),
+                    Route::RestartAll => outage == Some(Action::Crash),
+                    Route::Failover => outage == Some(Action::Crash) && self.minority() == 1,
+                    _ => false,
+                }
+            }
+        };
+        has_route && has_exposure && if episode.on_peer { targets > 1 && self.may_add(action, 1) } else { targets > 0 }
+    }
+
+    /// Returns the time after an episode. If the campaign only ever damages a minority, the system may
+    /// depend on its time between faults.
+    pub(super) fn gap_ms(&self) -> u64 {
+        let damaging = [Action::PowerCut, Action::FailingDisk].into_iter().filter(|it| self.actions().contains(it));
+        let is_tolerant = damaging.map(|action| self.size_max(action)).all(|size| size > self.minority())
+            && self.down_max() > self.minority();
+
+        let used =
+            self.entries.iter().filter(|entry| entry.sample.empties().is_empty() && !entry.sample.changes_ring());
+        let quiet_ms = used.map(|entry| entry.kind.quiet_ms).max().unwrap_or(0);
+        SHORT_GAP_MS.max(quiet_ms).max(if is_tolerant { 0 } else { self.between_ms })
+    }
+}

@@ -1,0 +1,53 @@
+//! Plans the faults that have a `when`: their triggers, and the crashes that provoke their events.
+
+use hearsay_core::NodeId;
+use hearsay_faults::{FaultKind, Provocation, Target, Trigger};
+use rand::{Rng, RngExt};
+
+use crate::Fault;
+use crate::campaign::FaultSchedule;
+
+/// The trigger of a sampled fault.
+#[derive(Clone)]
+pub(super) struct Triggered {
+    pub(super) trigger: Trigger,
+    /// The crash that precedes the fault.
+    pub(super) crash: Option<Fault>,
+    /// Whether that crash targets the leader and lasts until the trigger fires.
+    pub(super) is_failover: bool,
+}
+
+/// Samples the trigger of `fault`, if its entry in the campaign has one.
+pub(super) fn sample_trigger(
+    schedule: &FaultSchedule,
+    kind: &FaultKind,
+    fault: &Fault,
+    nodes: u16,
+    rng: &mut impl Rng,
+) -> Option<Triggered> {
+    let when = kind.when.as_ref()?;
+    let all: Vec<NodeId> = (1..=nodes).map(NodeId).collect();
+    let own = fault.only_node().map_or_else(|| fault.processes(), |node| vec![node]);
+
+    let crashed = match when.provoke {
+        Provocation::Restart => Some(own.clone()),
+        Provocation::RestartAll => Some(all.clone()),
+        Provocation::Failover => all.iter().find(|node| !own.contains(node)).map(|node| vec![*node]),
+        _ => None,
+    };
+    let watched = match &kind.target {
+        _ if when.provoke == Provocation::Restart => own,
+        Some(Target::Nodes(candidates)) => candidates.clone(),
+        _ => all,
+    };
+
+    let occurrence = rng.random_range(when.occurrence.0..=when.occurrence.1);
+    let mut trigger = Trigger::new(when.event.clone(), watched, occurrence, when.within_ms);
+    trigger.entry = schedule.kinds.iter().position(|entry| entry == kind);
+
+    Some(Triggered {
+        trigger,
+        crash: crashed.map(|nodes| Fault::Crash { nodes }),
+        is_failover: when.provoke == Provocation::Failover,
+    })
+}

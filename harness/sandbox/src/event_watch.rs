@@ -1,0 +1,261 @@
+//! Watches the disk operations and log lines of the nodes, records them, and fires triggers.
+//!
+//! When a trigger fires, the node's disk stops until the fault is in place. After a log line, the
+//! node therefore runs no further than its next disk operation.
+//!
+//! A thread that waits for a FUSE reply can neither exit nor stop. A kill or a pause therefore sends
+//! its signal first, then calls [`EventWatch::release`], and only then waits for the process.
+
+use std::collections::BTreeMap;
+use std::path::PathBuf;
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError, mpsc};
+use std::time::Instant;
+use std::{io, mem};
+
+use hearsay_core::NodeId;
+use hearsay_engine::sightings::Sightings;
+use hearsay_faults::{Event, EventMatcher, Trigger};
+use hearsay_plan::subject::Password;
+use nix::errno::Errno;
+use tokio::sync::Notify;
+
+use crate::logs;
+use crate::process::{DiskPlace, Nodes};
+
+/// The error that cancels the operations of a killed process, which never sees it.
+pub(crate) const KILLED: Errno = Errno::ECANCELED;
+/// Only this many bytes at the start of a log line are matched.
+const LINE_BYTES_MAX: usize = 4_096;
+/// The maximum number of characters of a log line in a report.
+const QUOTED_CHARS_MAX: usize = 200;
+
+/// The events of the nodes of a run.
+#[derive(Default)]
+pub(crate) struct EventWatch {
+    state: Mutex<State>,
+    fired: Notify,
+}
+
+#[derive(Default)]
+struct State {
+    logs: BTreeMap<NodeId, PathBuf>,
+    armed: Option<Armed>,
+    /// The start of the workload and the events since then, if they are recorded.
+    record: Option<(Instant, Sightings)>,
+}
+
+struct Armed {
+    trigger: Trigger,
+    matcher: EventMatcher,
+    counts: BTreeMap<NodeId, u32>,
+    firing: Option<(NodeId, Event)>,
+    /// Whether the engine knows of the firing.
+    is_claimed: bool,
+    /// The result of the node's further operations, once its disk is released.
+    released: Option<Result<(), Errno>>,
+    /// Fails the held operation. Dropping the sender lets the operation continue.
+    held: Option<mpsc::Sender<Errno>>,
+}
+
+impl EventWatch {
+    /// Starts to watch the logs and the FUSE disks of the nodes.
+    pub(crate) fn attach(self: &Arc<Self>, nodes: &Nodes) -> io::Result<()> {
+        for (node, places) in nodes.all().into_iter().filter_map(|node| Some((node, nodes.places(node)?))) {
+            let (watch, mut line) = (Arc::clone(self), Vec::new());
+            let follower = move |bytes: &[u8]| watch.on_output(node, &mut line, bytes);
+            logs::open(&places.log)?.follow("events", Some(Box::new(follower)));
+            self.lock().logs.insert(node, places.log);
+
+            if let DiskPlace::Served(disk) = places.disk {
+                let watch = Arc::clone(self);
+                disk.intercept(Arc::new(move |event, new_path| watch.on_operation(node, event, new_path)));
+            }
+        }
+        Ok(())
+    }
+
+    /// Records all further events, with their times since `began`.
+    pub(crate) fn record(&self, began: Instant) {
+        self.lock().record = Some((began, Sightings::default()));
+    }
+
+    /// Ends the record and returns it.
+    pub(crate) fn take_record(&self) -> Option<Sightings> {
+        self.lock().record.take().map(|(_, sightings)| sightings)
+    }
+
+    pub(crate) fn arm(&self, trigger: &Trigger) -> Result<(), String> {
+        let matcher = trigger.event.matcher().map_err(|(message, _)| message)?;
+        // Earlier lines must not count.
+        trigger.nodes.iter().for_each(|&node| self.drain_log(node));
+
+        let (trigger, counts) = (trigger.clone(), BTreeMap::new());
+        self.lock().armed =
+            Some(Armed { trigger, matcher, counts, firing: None, is_claimed: false, released: None, held: None });
+        Ok(())
+    }
+
+    pub(crate) fn is_armed(&self) -> bool {
+        self.lock().armed.is_some()
+    }
+
+    pub(crate) fn disarm(&self) {
+        self.lock().armed = None;
+    }
+
+    /// Waits until the armed trigger fires.
+    pub(crate) async fn firing(&self) -> (NodeId, Event) {
+        loop {
+            if let Some(Armed { firing: Some(firing), is_claimed, .. }) = &mut self.lock().armed {
+                *is_claimed = true;
+                return firing.clone();
+            }
+            self.fired.notified().await;
+        }
+    }
+
+    /// Returns the node on which the trigger fired before an operation, if it did.
+    pub(crate) fn node_held_before_operation(&self) -> Option<NodeId> {
+        let (node, event) = self.lock().armed.as_ref()?.firing.clone()?;
+        matches!(event, Event::Before(_)).then_some(node)
+    }
+
+    /// Lets the disk continue if it belongs to one of `nodes`. The held operation fails with `error`.
+    pub(crate) fn release(&self, nodes: &[NodeId], error: Option<Errno>) {
+        let mut state = self.lock();
+        let Some(armed) = &mut state.armed else { return };
+        let Some(&(node, _)) = armed.firing.as_ref().filter(|(node, _)| nodes.contains(node)) else { return };
+
+        if let (Some(held), Some(error)) = (armed.held.take(), error) {
+            let _ = held.send(error);
+        }
+        if armed.is_claimed {
+            // An operation of a killed process may still be on its way to the disk.
+            armed.released = Some(if error == Some(KILLED) { Err(KILLED) } else { Ok(()) });
+        } else {
+            // The heal of another fault killed the process, so the trigger waits for the next one.
+            armed.firing = None;
+            armed.counts.remove(&node);
+        }
+    }
+
+    fn on_output(&self, node: NodeId, line: &mut Vec<u8>, bytes: &[u8]) {
+        for piece in bytes.split_inclusive(|byte| *byte == b'\n') {
+            line.extend(piece.iter().take(LINE_BYTES_MAX - line.len()));
+            if piece.ends_with(b"\n") {
+                let text = Password::redact_all(String::from_utf8_lossy(&mem::take(line)).trim_end());
+                self.observe(&mut self.lock(), node, &Event::Log(text), None);
+            }
+        }
+    }
+
+    fn on_operation(&self, node: NodeId, event: &Event, new_path: Option<&str>) -> Result<(), Errno> {
+        let awaits_line = self.lock().armed.as_ref().is_some_and(|armed| matches!(armed.trigger.event, Event::Log(_)));
+        if awaits_line {
+            self.drain_log(node);
+        }
+
+        let mut state = self.lock();
+        self.observe(&mut state, node, event, new_path);
+        let has_fired_here = |armed: &Armed| armed.firing.as_ref().is_some_and(|(fired, _)| *fired == node);
+        let Some(armed) = state.armed.as_mut().filter(|armed| has_fired_here(armed)) else {
+            return Ok(());
+        };
+        if let Some(result) = armed.released {
+            return result;
+        }
+
+        let (sender, released) = mpsc::channel();
+        armed.held = Some(sender);
+        drop(state);
+        // The engine disarms every trigger, at the latest after its timeout.
+        released.recv().map_or(Ok(()), Err)
+    }
+
+    fn observe(&self, state: &mut State, node: NodeId, event: &Event, new_path: Option<&str>) {
+        if let Some((began, sightings)) = state.record.as_mut().filter(|_| !matches!(event, Event::After(_))) {
+            sightings.add(node, event, began.elapsed().as_millis() as u64);
+        }
+
+        let Some(armed) = state.armed.as_mut().filter(|armed| armed.firing.is_none()) else { return };
+        if !armed.trigger.nodes.contains(&node) || !armed.matcher.matches(event, new_path) {
+            return;
+        }
+
+        let count = armed.counts.entry(node).or_default();
+        *count += 1;
+        if *count == armed.trigger.occurrence {
+            let quoted = match event {
+                Event::Log(line) => Event::Log(line.chars().take(QUOTED_CHARS_MAX).collect()),
+                other => other.clone(),
+            };
+            armed.firing = Some((node, quoted));
+            self.fired.notify_one();
+        }
+    }
+
+    /// Processes the output that a node has written so far. The state must not be locked.
+    fn drain_log(&self, node: NodeId) {
+        let Some(path) = self.lock().logs.get(&node).cloned() else { return };
+        logs::position(&path);
+    }
+
+    fn lock(&self) -> MutexGuard<'_, State> {
+        self.state.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use futures::FutureExt;
+    use hearsay_faults::{FileOperation, Operation};
+
+    use super::*;
+
+    const NODES: [NodeId; 3] = [NodeId(1), NodeId(2), NodeId(3)];
+
+    fn write() -> Event {
+        Event::Before(FileOperation::new(Operation::Write, "wal".to_owned(), None))
+    }
+
+    fn armed(event: Event, occurrence: u32) -> Arc<EventWatch> {
+        let watch = Arc::new(EventWatch::default());
+        watch.arm(&Trigger::new(event, NODES[..2].to_vec(), occurrence, 1)).unwrap();
+        watch
+    }
+
+    #[tokio::test]
+    async fn only_the_chosen_occurrence_on_a_watched_node_is_held() {
+        for error in [Some(Errno::ENOSPC), None] {
+            let watch = armed(write(), 2);
+            for node in [NODES[0], NODES[1], NODES[2], NODES[2]] {
+                watch.observe(&mut watch.lock(), node, &write(), None);
+            }
+            assert_eq!(watch.firing().now_or_never(), None);
+
+            let disk = Arc::clone(&watch);
+            let held = std::thread::spawn(move || disk.on_operation(NODES[1], &write(), None));
+            assert_eq!(watch.firing().await, (NODES[1], write()));
+
+            watch.release(&NODES[..1], Some(Errno::EIO));
+            watch.release(&NODES, error);
+            assert_eq!(held.join().unwrap().err(), error);
+            assert_eq!(watch.on_operation(NODES[1], &write(), None), Ok(()));
+        }
+    }
+
+    #[test]
+    fn a_line_fires_once_it_is_complete_unless_its_process_was_killed_first() {
+        let (watch, mut line) = (armed(Event::Log("^leader in term 2$".to_owned()), 1), Vec::new());
+        watch.on_output(NODES[0], &mut line, b"leader in term 2\n");
+        watch.release(&NODES, None);
+        watch.on_output(NODES[0], &mut line, b"leader in term 21\nleader in te");
+        assert_eq!(watch.firing().now_or_never(), None);
+
+        watch.on_output(NODES[0], &mut line, b"rm 2\r\n");
+        assert_eq!(watch.firing().now_or_never(), Some((NODES[0], Event::Log("leader in term 2".to_owned()))));
+
+        watch.release(&NODES, Some(KILLED));
+        assert_eq!(watch.on_operation(NODES[0], &write(), None), Err(KILLED));
+    }
+}
