@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 use std::ffi::{OsStr, OsString};
+use std::panic::RefUnwindSafe;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use hearsay_faults::{Event, FileOperation, Operation};
@@ -11,7 +12,7 @@ use super::volume::Result;
 
 /// A function that gets each event of a disk, and the destination if it is a rename. The disk is
 /// blocked until the function returns. An error before an operation replaces that operation.
-pub(crate) type Interceptor = Arc<dyn Fn(&Event, Option<&str>) -> Result<()> + Send + Sync>;
+pub(crate) type Interceptor = Arc<dyn Fn(&Event, Option<&str>) -> Result<()> + Send + Sync + RefUnwindSafe>;
 
 /// A name in a directory.
 pub(super) type Entry<'a> = (Ino, &'a OsStr);
