@@ -40,7 +40,14 @@ impl Allowed {
         let mut entries = Vec::new();
         for kind in campaign.faults.iter().flat_map(|schedule| &schedule.kinds) {
             let targets = if let Some(Target::Nodes(targets)) = &kind.target { targets } else { &nodes };
-            for &variant in kind.variants.iter().filter(|_| kind.at_least > 0 || kind.weight > 0) {
+            // A crash is a power cut in which all unsynced data happens to survive.
+            let crashes = kind.variants.iter().filter_map(|variant| match *variant {
+                Variant::PowerCut(size) | Variant::UntornPowerCut(size) => Some(Variant::Crash(size)),
+                _ => None,
+            });
+
+            for variant in kind.variants.iter().copied().chain(crashes).filter(|_| kind.at_least > 0 || kind.weight > 0)
+            {
                 let draw = |count: usize| variant.draw(count as u16, &mut stream(0, "fault-sample", 0));
                 // Sizes count within the target.
                 let sample = draw(if draw(nodes.len()).processes().is_empty() { nodes.len() } else { targets.len() });
@@ -101,8 +108,7 @@ impl Allowed {
         nodes.retain(|&node| match &episode.route {
             Route::Steady | Route::Aftermath(_) => true,
             Route::After(name) => allows(name, node),
-            // A crash is a mild power cut.
-            _ => allows(Action::Crash.name(), node) || allows(Action::PowerCut.name(), node),
+            _ => allows(Action::Crash.name(), node),
         });
         nodes.retain(|&node| episode.action.is_none_or(|action| allows(action.name(), node)));
         nodes.retain(|node| episode.on_peer || episode.nodes.is_empty() || episode.nodes.contains(node));
@@ -117,7 +123,7 @@ impl Allowed {
 
     /// Returns the largest number of nodes that may be down at once.
     pub(super) fn down_max(&self) -> usize {
-        self.size_max(Action::Crash).max(self.size_max(Action::PowerCut))
+        self.size_max(Action::Crash)
     }
 
     /// Returns the largest number of nodes that a quorum can lack.

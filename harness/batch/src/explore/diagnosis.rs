@@ -83,7 +83,8 @@ impl Diagnosis {
                 )
             }
             (None, Some(suspect)) => format!("{effect} after a series of faults that includes {suspect}"),
-            (None, None) => format!("{effect} without any fault"),
+            (None, None) if self.episodes.is_empty() => format!("{effect} without any fault"),
+            (None, None) => format!("{effect} before any trigger fired"),
         }
     }
 }

@@ -12,7 +12,7 @@ use hearsay_engine::store::load_case;
 use hearsay_faults::{Endpoint, Event};
 use serde::{Deserialize, Serialize};
 
-use super::episode::Episode;
+use super::episode::{Episode, Route};
 use super::script::Script;
 
 const NS_PER_MS: u64 = 1_000_000;
@@ -210,7 +210,7 @@ fn times_of_violation(script: &Script, report: &RunReport, verdict: &Verdict) ->
 }
 
 /// Returns the episodes around the given times, or else the last episodes.
-fn suspects(played: &[Played], times_ms: &[u64]) -> Vec<Episode> {
+pub(super) fn suspects(played: &[Played], times_ms: &[u64]) -> Vec<Episode> {
     let end_ms = played.last().map_or(0, |last| last.time_ms.end);
     let at = |time_ms: u64| played.iter().rposition(|played| played.time_ms.start <= time_ms).unwrap_or(0);
     // The time of a final read says nothing about the cause.
@@ -219,8 +219,16 @@ fn suspects(played: &[Played], times_ms: &[u64]) -> Vec<Episode> {
 
     let mut suspects = Vec::new();
     for played in indices.into_iter().filter_map(|index| played.get(index)) {
-        if suspects.len() < SUSPECTS_MAX && !played.time_ms.is_empty() && !suspects.contains(&played.episode) {
-            suspects.push(played.episode.clone());
+        let Episode { route, seed, .. } = &played.episode;
+        let suspect = match played.has_struck {
+            true => played.episode.clone(),
+            false if *route == Route::Steady => continue,
+            // Only the faults of the route took place.
+            false => Episode::survey(route.clone(), *seed),
+        };
+
+        if suspects.len() < SUSPECTS_MAX && !suspects.contains(&suspect) {
+            suspects.push(suspect);
         }
     }
     suspects

@@ -5,18 +5,20 @@ use std::path::Path;
 use std::time::Duration;
 
 use hearsay_core::NodeId;
+use hearsay_engine::RunOutcome;
 use hearsay_engine::exit::Outcome;
+use hearsay_engine::judge::judged_report;
 use hearsay_engine::sightings::Sightings;
 use hearsay_faults::{ActiveFaults, Event, FileOperation, Operation};
-use hearsay_plan::Plan;
 use hearsay_plan::campaign::{self, Campaign};
+use hearsay_plan::{Plan, make_plan};
 
 use super::allowed::Allowed;
 use super::diagnosis::{Diagnosis, Replay};
 use super::episode::{Action, Aim, Episode, Exposure, Route};
-use super::failure::{Failure, Played, StoredRun, Symptom, cause_of_exit};
+use super::failure::{Failure, Played, StoredRun, Symptom, cause_of_exit, suspects};
 use super::script::Script;
-use super::search::{Options, Search};
+use super::search::{Options, Ran, Search};
 use crate::{BatchError, Shard};
 
 const ONE_CRASH: &str = "kinds: [crash: {nodes: one, for: 1s}]";
@@ -113,6 +115,18 @@ fn open(store: &Path, shard: Option<Shard>) -> Result<Search, BatchError> {
     Search::open(campaign.clone(), Options::new(&campaign, &[], shard, store, Duration::from_secs(60)))
 }
 
+fn restart() -> Played {
+    Played {
+        episode: Episode::survey(Route::Restart, 0),
+        time_ms: 4_800..6_000,
+        fault_ms: 4_800..5_000,
+        node: Some(NodeId(1)),
+        has_struck: true,
+        is_unfired: false,
+        is_complete: true,
+    }
+}
+
 /// Returns a search that has seen n1 restart at 5 s.
 fn surveyed(store: &Path, shard: Option<Shard>) -> Search {
     let mut sightings = Sightings::default();
@@ -121,17 +135,8 @@ fn surveyed(store: &Path, shard: Option<Shard>) -> Search {
         sightings.add(NodeId(node), &write(path), at_ms);
     }
 
-    let restart = Played {
-        episode: Episode::survey(Route::Restart, 0),
-        time_ms: 4_800..6_000,
-        fault_ms: 4_800..5_000,
-        node: Some(NodeId(1)),
-        has_struck: true,
-        is_unfired: false,
-        is_complete: true,
-    };
     let mut search = open(store, shard).unwrap();
-    search.state.sites.learn(&sightings, 4_000, &[restart]);
+    search.state.sites.learn(&sightings, 4_000, &[restart()]);
     search
 }
 
@@ -229,6 +234,32 @@ fn a_diagnosis_keeps_only_the_faults_that_the_failure_needs() {
         (1, 3, 3)
     );
     assert_eq!(check(&|_| false, &format!("a series of faults that includes {}", crash_at("epoch"))), (4, 0, 3));
+}
+
+#[test]
+fn a_fault_that_was_not_injected_is_no_suspect() {
+    let episode = Episode { route: Route::Restart, ..crash_at("epoch") };
+    assert_eq!(suspects(&[Played { episode, has_struck: false, ..restart() }], &[]), [restart().episode]);
+}
+
+#[test]
+fn only_a_complete_run_without_failures_marks_its_pairs_as_tried() {
+    let store = tempfile::tempdir().unwrap();
+    for (failures, interrupted, tried) in [(vec![], false, 1), (vec![], true, 0), (vec![violation(&[])], false, 0)] {
+        let mut search = surveyed(store.path(), None);
+        let outcome = RunOutcome { interrupted, ..RunOutcome::default() };
+        let report = judged_report(&make_plan(&search.campaign, 1), None, Default::default(), outcome);
+        let played = vec![Played { episode: crash_at("index"), ..restart() }];
+
+        search.learn(&Ran { report, sightings: Sightings::default(), played, failures });
+        assert_eq!(search.summary(Duration::ZERO).coverage.tried, tried);
+    }
+}
+
+#[test]
+fn a_power_cut_also_allows_a_crash() {
+    let allowed = Allowed::of(&campaign(1, "kinds: [power-cut: {nodes: one, for: 1s}]"));
+    assert_eq!(allowed.actions(), [Action::Crash, Action::PowerCut]);
 }
 
 #[test]
