@@ -32,16 +32,24 @@ fn assert_invariants(campaign: &Campaign, plan: &Plan) {
         return;
     };
 
+    // The crash that provokes an event lies in the gap before the triggered fault, and is part of it.
+    let provokes = |fault: &PlannedFault| plan.triggered_faults().any(|(next, _)| next.at_ms == fault.until_ms());
+
     let gap_ms = schedule.between.min_ms;
     let (from_ms, until_ms) = (plan.phases.faults_from_ms(), plan.phases.faults_until_ms());
     for (position, fault) in plan.faults.iter().enumerate() {
         let context = format!("{context}: {} {}", fault.id, fault.fault.name());
         assert_eq!(fault.id, format!("f{}", position + 1), "{context}");
+        if provokes(fault) {
+            continue;
+        }
+
         assert!(fault.at_ms >= from_ms + gap_ms && fault.until_ms() + gap_ms <= until_ms, "{context} leaves its phase");
         let in_force = plan.faults.iter().filter(|other| {
             !other.fault.is_background()
                 && other.at_ms <= fault.at_ms
                 && fault.at_ms < other.until_ms() + if schedule.at_once == 1 { gap_ms } else { 0 }
+                && !provokes(other)
         });
         assert!(in_force.count() <= usize::try_from(schedule.at_once).expect("small"), "{context}: too many at once");
         if !fault.fault.empties().is_empty() {
