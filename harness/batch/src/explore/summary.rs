@@ -46,7 +46,7 @@ pub struct Summary {
     pub notes: Vec<String>,
     /// The status of each pair.
     pub table: SiteTable,
-    /// The same result for the reports of a batch.
+    /// The runs and findings as a batch, from which the JUnit and HTML reports are written.
     #[serde(skip)]
     pub batch: Night,
 }
