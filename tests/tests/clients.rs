@@ -328,6 +328,21 @@ fn nats_authenticates_on_another_port_and_finds_the_stream_leader() {
 }
 
 #[test]
+fn the_nats_client_does_not_restore_a_stream_that_a_cluster_has_forgotten() {
+    if !has_nats() {
+        return;
+    }
+    // The messages stay on disk, where a new stream with the same name would find them.
+    let start = "  - sh\n  - -c\n  - rm -rf {data}/jetstream/?SYS; exec /usr/sbin/nats-server \"$@\"\n  - sh";
+    let keys = "workload: {set: {keys: 1, clients: 3, rate: 20, client_timeout: 2s}}\n\
+                phases: {warmup: 3s, faults: 2s, healed: 1s, converge_within: 5s}\n\
+                faults: {between: 500ms, kinds: [crash: {nodes: all, for: 200ms, weight: 0}]}";
+
+    let subject = shipped("nats-cluster", &[("  - nats-server", start)]);
+    run(&TestDirectory::new(), &subject, keys).expect_code(1).expect_output("Lost elements");
+}
+
+#[test]
 fn zookeeper_authenticates_on_another_port_and_finds_the_leader() {
     if !has_zookeeper() {
         return;

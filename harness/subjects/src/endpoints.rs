@@ -8,8 +8,8 @@ use std::io;
 use std::net::{Ipv4Addr, SocketAddr};
 use std::panic::{RefUnwindSafe, UnwindSafe};
 use std::process::{Child, Command};
-use std::sync::{Arc, OnceLock};
-use std::time::Duration;
+use std::sync::{Arc, Mutex, OnceLock};
+use std::time::{Duration, Instant};
 
 use hearsay_core::NodeId;
 use hearsay_faults::Endpoint;
@@ -39,6 +39,8 @@ pub struct Endpoints {
     settings: Arc<Settings>,
     /// Set once a client has created the stream that holds the workload's data.
     pub(crate) is_initialized: Arc<OnceLock<()>>,
+    /// The time since which the servers have only ever reported that stream as missing.
+    pub(crate) missing_since: Arc<Mutex<Option<Instant>>>,
     /// Started on first use.
     driver_runtime: Arc<OnceLock<Result<DriverRuntime, String>>>,
 }
@@ -59,6 +61,7 @@ impl Endpoints {
             password: None,
             settings: Arc::default(),
             is_initialized: Arc::default(),
+            missing_since: Arc::default(),
             driver_runtime: Arc::default(),
         }
     }

@@ -1,12 +1,11 @@
 //! The NATS JetStream client, built on `async-nats`. A set or a log consists of the messages that
 //! were published to one subject of a stream. An offset is a sequence number of the stream.
 //!
-//! A single server gets its stream only once, and a missing stream then reads as empty. Creating it
+//! The client creates the stream only once, and a missing stream then reads as empty. Creating it
 //! again would hide its loss, because the new stream adopts the old files.
 //!
-//! In a cluster, each connection creates the stream, because a server may not know of it yet. Every
-//! server has a replica, and a read returns the contents of the addressed server's replica. With more
-//! than five servers, a read uses any replica. The stream's leader serves polls.
+//! In a cluster, every server has a replica, and a read returns the contents of the addressed server's
+//! replica. With more than five servers, a read uses any replica. The stream's leader serves polls.
 //!
 //! The client calls the JetStream API with plain requests, which the driver sends at most once: it
 //! discards its write buffer when a connection breaks. Reconnecting cannot be turned off, so it is
@@ -14,7 +13,8 @@
 //! driver reports the disconnect. An add fails only if it was not sent or had no responders. An
 //! error from JetStream is indeterminate, because the message may already have been proposed.
 
-use std::time::Duration;
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::time::{Duration, Instant};
 
 use async_nats::{Client, ConnectOptions, Event, Message, RequestErrorKind};
 use base64::Engine;
@@ -42,6 +42,9 @@ const BUFFERED_MESSAGES_MAX: usize = 1 << 24;
 const NO_MESSAGE_FOUND: u64 = 10_037;
 /// JetStream's error code for "stream not found".
 const STREAM_NOT_FOUND: u64 = 10_059;
+/// The time for which a cluster may deny that the stream exists. A new leader may respond before it has
+/// applied its log.
+const CLUSTER_GRACE: Duration = Duration::from_secs(5);
 
 /// A connection to a server.
 pub(super) struct Nats {
@@ -50,13 +53,15 @@ pub(super) struct Nats {
     broken: watch::Receiver<bool>,
     /// The name of the server, if the stream is replicated and this server certainly has a replica.
     replica: Option<String>,
-    is_single_server: bool,
+    /// The time after which a missing stream counts as lost.
+    grace: Duration,
+    missing_since: Arc<Mutex<Option<Instant>>>,
 }
 
 impl Connection for Nats {
     async fn open(endpoints: &Endpoints, node: NodeId) -> Result<Nats, String> {
         let nats = Nats::connect(endpoints, node).await?;
-        if nats.is_single_server && endpoints.is_initialized.get().is_some() {
+        if endpoints.is_initialized.get().is_some() {
             return Ok(nats);
         }
 
@@ -125,7 +130,8 @@ impl Nats {
             replica: is_replica.then(|| client.server_info().server_name),
             client,
             broken,
-            is_single_server: members == 1,
+            grace: if members == 1 { Duration::ZERO } else { CLUSTER_GRACE },
+            missing_since: Arc::clone(&endpoints.missing_since),
         })
     }
 
@@ -148,7 +154,7 @@ impl Nats {
             }
             Err(error) => return Err(unknown(error)),
         };
-        check_acknowledgement(&response.payload)
+        check_acknowledgement(&response.payload).inspect(|_| *self.missing_since() = None)
     }
 
     /// Reads a batch of messages from each log.
@@ -170,7 +176,7 @@ impl Nats {
     async fn next_message(&self, key: &str, from: u64) -> Result<Option<(u64, Value)>, Answer> {
         let query = json!({ "seq": from.max(1), "next_by_subj": format!("hearsay.{key}") });
         let response = self.request_api("STREAM.MSG.GET", &query).await.map_err(failed)?;
-        if response["error"]["err_code"] == NO_MESSAGE_FOUND || self.has_lost_stream(&response) {
+        if self.has_lost_stream(&response) || response["error"]["err_code"] == NO_MESSAGE_FOUND {
             return Ok(None);
         }
         let message = &response["message"];
@@ -211,8 +217,15 @@ impl Nats {
         Err(unknown("could not place a consumer on this server's replica"))
     }
 
+    /// Records a response, and returns whether the stream has been missing for the entire grace period.
     fn has_lost_stream(&self, response: &Value) -> bool {
-        self.is_single_server && response["error"]["err_code"] == STREAM_NOT_FOUND
+        let mut since = self.missing_since();
+        *since = (response["error"]["err_code"] == STREAM_NOT_FOUND).then(|| since.unwrap_or_else(Instant::now));
+        since.is_some_and(|since| since.elapsed() >= self.grace)
+    }
+
+    fn missing_since(&self) -> MutexGuard<'_, Option<Instant>> {
+        self.missing_since.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     /// Receives the first `count` messages of a consumer, which starts when `inbox` has a subscriber.
