@@ -42,6 +42,10 @@ const FIRST_SURVEYS: u64 = 3;
 const RUNS_PER_SURVEY: u64 = 10;
 /// The search gives up after this many consecutive runs that could not be executed.
 const BROKEN_RUNS_MAX: u32 = 3;
+/// An earlier finding may be intermittent, so it is dropped only after this many consecutive passes.
+pub(super) const PASSES_TO_CLEAR: u32 = 9;
+/// The maximum number of runs that one search spends on an earlier finding.
+const RECHECKS_MAX: u32 = 3;
 
 /// The settings of a search.
 #[derive(Clone, Debug)]
@@ -119,9 +123,10 @@ pub(super) struct Counts {
     pub(super) models: BTreeMap<String, Option<u64>>,
     /// The number of faults that were injected at a site and had a result.
     pub(super) tries: u64,
-    /// The number of findings of the previous search that did not recur.
+    /// The number of earlier findings that were dropped.
     pub(super) cleared: u64,
     trials: u64,
+    trials_since_recheck: u64,
     surveys: u64,
     episodes: u64,
     episodes_ms: u64,
@@ -138,7 +143,7 @@ pub struct Search {
     pub(super) counts: Counts,
     /// The outcome and the reason of the first run that could not be executed.
     pub(super) error: Option<(Outcome, String)>,
-    /// The failures of the previous search that no run has been started for.
+    /// The earlier findings that are waiting for a run.
     rechecks: VecDeque<SavedFinding>,
     in_flight: BTreeSet<Pair>,
 }
@@ -199,7 +204,13 @@ impl Search {
         let mut rng = stream(self.options.seed, "explore", self.state.plans);
         let seed = u64::from(rng.next_u32() >> 2);
         self.state.plans += 1;
-        if let Some(SavedFinding { episodes, warmup_ms, seed, .. }) = self.rechecks.pop_front() {
+
+        // After their first runs, earlier findings get a third of the runs, so that the search still advances.
+        let is_due = |saved: &SavedFinding| saved.rechecks == 0 || self.counts.trials_since_recheck >= 2;
+        if self.rechecks.front().is_some_and(is_due)
+            && let Some(SavedFinding { episodes, warmup_ms, seed, .. }) = self.rechecks.pop_front()
+        {
+            self.counts.trials_since_recheck = 0;
             return Trial { episodes, warmup_ms, seed };
         }
 
@@ -209,6 +220,7 @@ impl Search {
 
         // Surveys alternate with other runs at first, so that even a short search tries some sites.
         self.counts.trials += 1;
+        self.counts.trials_since_recheck += 1;
         let interval = if self.counts.surveys < FIRST_SURVEYS { 2 } else { RUNS_PER_SURVEY };
         if pairs.is_empty() || self.counts.trials % interval == 1 {
             return self.next_survey(remaining_ms, seed);
@@ -291,28 +303,36 @@ impl Search {
         }
     }
 
-    /// If a run repeated a finding of the previous search, settles that finding. A failure that it
+    /// If a run repeated the plan of earlier findings, updates these findings. A failure that a finding
     /// explains is removed from `ran`, because it needs no second diagnosis.
     pub(super) fn settle_recheck(&mut self, trial: &Trial, ran: &mut Ran) {
         let is_repeated = |saved: &SavedFinding| saved.seed == trial.seed && saved.episodes == trial.episodes;
-        let Some(index) = self.state.failures.iter().position(is_repeated) else { return };
-        let SavedFinding { symptom, episodes, culprit, cause, .. } = self.state.failures[index].clone();
+        let has_passed = ran.failures.is_empty() && !ran.report.interrupted;
+        self.rechecks.retain(|saved| !is_repeated(saved));
 
-        let is_same = |failure: &Failure| {
-            failure.symptom.resembles(&symptom) && failure.episodes.is_empty() == episodes.is_empty()
-        };
-        match ran.failures.iter().position(is_same) {
-            Some(same) if cause.is_some() => {
-                let (failure, replays) = (ran.failures.remove(same), Retries { times: 1, found: 1 });
-                self.findings
-                    .add_diagnosed(Diagnosis { failure, episodes, culprit, cause, replays }, &mut self.state.sites);
+        for mut saved in Vec::from_iter(self.state.failures.extract_if(.., |saved| is_repeated(saved))) {
+            saved.rechecks += 1;
+            saved.passes += u32::from(has_passed);
+            saved.has_passed |= has_passed;
+
+            let is_same = |failure: &Failure| {
+                failure.symptom.resembles(&saved.symptom) && failure.episodes.is_empty() == saved.episodes.is_empty()
+            };
+            match ran.failures.iter().position(is_same) {
+                Some(same) if saved.cause.is_some() => {
+                    let SavedFinding { episodes, culprit, cause, rechecks, .. } = saved;
+                    let (failure, replays) = (ran.failures.remove(same), Retries { times: rechecks.into(), found: 1 });
+                    let diagnosis = Diagnosis { failure, episodes, culprit, cause, replays };
+                    self.findings.add_diagnosed(diagnosis, &mut self.state.sites);
+                }
+                Some(_) => {}
+                None if saved.passes >= PASSES_TO_CLEAR => self.counts.cleared += 1,
+                None => {
+                    self.rechecks.extend((saved.rechecks < RECHECKS_MAX).then(|| saved.clone()));
+                    self.state.failures.push(saved);
+                }
             }
-            Some(_) => {}
-            None if ran.failures.is_empty() && !ran.report.interrupted => self.counts.cleared += 1,
-            // Something else ended the run, so the finding may still exist.
-            None => return,
         }
-        self.state.failures.remove(index);
     }
 
     /// Saves the state, including the findings so far.

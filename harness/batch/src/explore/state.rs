@@ -41,12 +41,31 @@ pub(super) struct SavedFinding {
     pub(super) cause: Option<Episode>,
     pub(super) warmup_ms: u64,
     pub(super) seed: u64,
+    /// The number of runs of these episodes that have passed since the last failure.
+    #[serde(default)]
+    pub(super) passes: u32,
+    /// The number of runs of these episodes in the current search.
+    #[serde(skip)]
+    pub(super) rechecks: u32,
+    /// Whether any of the runs in the current search has passed.
+    #[serde(skip)]
+    pub(super) has_passed: bool,
 }
 
 impl From<Diagnosis> for SavedFinding {
     fn from(Diagnosis { failure, episodes, culprit, cause, .. }: Diagnosis) -> SavedFinding {
         let Failure { symptom, run, .. } = failure;
-        SavedFinding { symptom, episodes, culprit, cause, warmup_ms: run.warmup_ms, seed: run.seed }
+        SavedFinding {
+            symptom,
+            episodes,
+            culprit,
+            cause,
+            warmup_ms: run.warmup_ms,
+            seed: run.seed,
+            passes: 0,
+            rechecks: 0,
+            has_passed: false,
+        }
     }
 }
 

@@ -14,7 +14,7 @@ use super::episode::Action;
 use super::failure::Symptom;
 use super::findings::Finding;
 use super::script::keeps_expectation;
-use super::search::Search;
+use super::search::{PASSES_TO_CLEAR, Search};
 use super::sites::{SITES_MAX, Site};
 
 /// The number of runs that a report names for each finding.
@@ -166,7 +166,7 @@ impl Search {
             summary.add_problem("no site was tried", Outcome::Unknown, &format!("the search tried no site; {help}"));
         }
 
-        if !self.state.failures.is_empty() {
+        if self.state.failures.iter().any(|saved| !saved.has_passed) {
             let message = "a finding of the previous search could not be checked again, so the next search repeats it";
             summary.add_problem("an earlier finding was not checked", Outcome::Unknown, message);
         }
@@ -251,7 +251,16 @@ impl Search {
     fn notes(&self, accidents: &[Finding]) -> Vec<String> {
         let mut notes = Vec::new();
         if self.counts.cleared > 0 {
-            notes.push(format!("{} of the previous search did not recur.", counted(self.counts.cleared, "finding")));
+            let cleared = counted(self.counts.cleared, "earlier finding");
+            notes.push(format!("The search dropped {cleared} after {PASSES_TO_CLEAR} consecutive passes."));
+        }
+        let passed = self.state.failures.iter().filter(|saved| saved.has_passed).count() as u64;
+        if passed > 0 {
+            notes.push(format!("{} did not recur. The next search checks again.", counted(passed, "earlier finding")));
+        }
+
+        if self.campaign.faults.iter().flat_map(|schedule| &schedule.kinds).any(|kind| kind.when.is_some()) {
+            notes.push("The search chooses its own moments. Only `hearsay run` uses the campaign's `when`.".to_owned());
         }
 
         let unused = Vec::from_iter(self.allowed.unused_faults());

@@ -317,6 +317,39 @@ fn a_search_passes_only_if_it_tried_a_site_and_has_no_finding() {
     assert_eq!(next.next_trial(1).episodes, [crash_at("index")]);
 }
 
+/// Runs a search in which only the recheck with the number `failing` fails. Returns its outcome and
+/// its number of rechecks.
+fn recheck(store: &Path, failing: u32) -> (Outcome, u32) {
+    let (mut search, mut rechecks) = (open(store, None).unwrap(), 0);
+    search.counts.tries = 1;
+    for _ in 0..20 {
+        let trial = search.next_trial(1);
+        if trial.seed == StoredRun::default().seed {
+            rechecks += 1;
+            let report = judged_report(&make_plan(&search.campaign, 1), None, Default::default(), Default::default());
+            let failures = Vec::from_iter((rechecks == failing).then(|| violation(&trial.episodes)));
+            let mut ran = Ran { report, sightings: Sightings::default(), played: Vec::new(), failures };
+            search.settle_recheck(&trial, &mut ran);
+        }
+    }
+
+    search.save().unwrap();
+    (search.final_summary(Duration::ZERO, false).outcome, rechecks)
+}
+
+#[test]
+fn an_intermittent_finding_is_kept_until_it_has_passed_in_several_searches() {
+    let store = tempfile::tempdir().unwrap();
+    let mut search = surveyed(store.path(), None);
+    let diagnosis = diagnose(violation(&[crash_at("index")]), |episode| episode.aim.is_some());
+    search.findings.add_diagnosed(diagnosis, &mut search.state.sites);
+    search.save().unwrap();
+
+    let passed = |rechecks| (Outcome::AsExpected, rechecks);
+    let searches = [0, 2, 0, 0, 0, 0].map(|failing| recheck(store.path(), failing));
+    assert_eq!(searches, [passed(3), (Outcome::Violation, 2), passed(3), passed(3), passed(3), passed(0)]);
+}
+
 #[test]
 fn the_cause_of_an_exit_ignores_numbers_and_warnings() {
     let noise = "WARN Unexpected exception\njava.lang.NullPointerException: zkDb\n\tat Error.fatal(A.java:1)";
