@@ -34,6 +34,7 @@ mod node_hosts;
 mod released;
 mod report_page;
 mod results_survive;
+mod shell;
 mod simulate;
 mod subject_verdicts;
 mod subjects;

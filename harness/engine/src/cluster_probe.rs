@@ -17,7 +17,7 @@ use super::environment::Environment;
 use super::non_members::{NonMembers, all_nodes};
 use super::proof::{Neighbourhood, Statuses, missing, summary, unreached};
 use super::settled::{expected_exits, to_ask, unsettled};
-use hearsay_faults::{ActiveFaults, Injector, Primitives, Requirements, Rings, still_off};
+use hearsay_faults::{ActiveFaults, Evidence, Fault, Injector, Primitives, Requirements, Rings, still_off};
 use hearsay_plan::Plan;
 
 /// The number of entries requested per page of a scan.
@@ -89,6 +89,16 @@ impl<'a> ClusterProbe<'a> {
     /// Returns the members of the cluster, given the ring changes made so far.
     pub fn members(&self) -> Vec<NodeId> {
         self.nodes.difference(self.non_members.borrow().nodes()).copied().collect()
+    }
+
+    /// Applies the ring change of an injected fault, if it has one. Returns whether the members changed.
+    pub fn note_injection(&self, fault: &Fault, evidence: &Evidence) -> bool {
+        // A subject's nodes are stopped and started even if its `leave` commands fail.
+        let has_changed = fault.changes_ring() && (evidence.bit == Some(true) || !self.primitives.nodes_tell());
+        if has_changed {
+            self.non_members.borrow_mut().begin(fault);
+        }
+        has_changed
     }
 
     /// Runs `ask` for all `nodes` concurrently.

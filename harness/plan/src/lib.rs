@@ -36,6 +36,7 @@ mod inputs;
 mod loaded_targets;
 mod log_patterns;
 mod make;
+mod manual_fault;
 mod node_logs;
 pub mod promise_trials;
 pub mod promises;
@@ -65,6 +66,7 @@ pub use hearsay_faults::{
 pub use inputs::Inputs;
 pub use log_patterns::{FORBIDDEN_LOGS, LogMatcher, LogPatterns};
 pub use make::make_plan;
+pub use manual_fault::ManualFault;
 pub use ring::{members_at_end, topology_at_end};
 pub use subject::Subject;
 pub use swarm::make_swarm_plan;

@@ -310,7 +310,7 @@ fn validate_nodes(id: &str, nodes: &[NodeId], problems: &mut Problems) {
 }
 
 /// Returns an error message if two overlapping faults must not be active together.
-fn describe_conflict(earlier: &PlannedFault, later: &PlannedFault) -> Option<String> {
+pub(super) fn describe_conflict(earlier: &PlannedFault, later: &PlannedFault) -> Option<String> {
     let (one, other) = (&earlier.fault, &later.fault);
     let shared = one.processes().into_iter().find(|node| other.processes().contains(node));
     let overlap_message = format!("{} ({}) and {} ({}) overlap", earlier.id, one.name(), later.id, other.name());

@@ -100,6 +100,8 @@ impl Cluster {
         let authority_path = configurations.join("ca.pem");
         fs::write(&authority_path, authority.certificate_pem())
             .with_context(|| format!("could not write {}", authority_path.display()))?;
+        // `hearsay kv` needs this identity in a shell.
+        authority.client("client")?.write(&configurations, "client")?;
         // Nodes may have a different working directory, so paths must be absolute.
         let absolute =
             |path: &Path| std::path::absolute(path).with_context(|| format!("could not resolve the path {path:?}"));

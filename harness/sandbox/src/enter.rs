@@ -163,12 +163,7 @@ pub fn resume() -> Result<Option<Sandbox>, SandboxError> {
 /// kills the sandbox. Signals within half a second of the first are ignored as duplicates, because
 /// `timeout` signals both the process and its group.
 pub fn supervise() -> Result<ExitCode, SandboxError> {
-    let directory = std::env::current_dir().unwrap_or_default();
-    if directory == Path::new(RUN) {
-        return Err(SandboxError::WorkingDirectory(directory));
-    }
-
-    let mut init = Init::spawn("inside")?;
+    let mut init = Init::with_harness()?;
     let mut interrupted: Option<Instant> = None;
     let status = loop {
         match init.signals.wait() {
@@ -218,14 +213,23 @@ pub(super) fn run_probe() -> Result<Vec<u8>, SandboxError> {
 }
 
 /// The supervisor's handle to init.
-struct Init {
-    child: std::process::Child,
-    signals: SigSet,
+pub(super) struct Init {
+    pub(super) child: std::process::Child,
+    pub(super) signals: SigSet,
     /// The write end of the pipe that init monitors.
     _lifeline: std::os::fd::OwnedFd,
 }
 
 impl Init {
+    /// Creates a sandbox that runs this program with the same arguments.
+    pub(super) fn with_harness() -> Result<Init, SandboxError> {
+        let directory = std::env::current_dir().unwrap_or_default();
+        if directory == Path::new(RUN) {
+            return Err(SandboxError::WorkingDirectory(directory));
+        }
+        Init::spawn("inside")
+    }
+
     fn spawn(next: &str) -> Result<Init, SandboxError> {
         unshare_all()?;
         let signals = watched_signals();
@@ -267,7 +271,7 @@ fn unblock_signals() {
     let _ = watched_signals().thread_unblock();
 }
 
-fn outer_code(status: ExitStatus) -> u8 {
+pub(super) fn outer_code(status: ExitStatus) -> u8 {
     match (status.code(), status.signal()) {
         (Some(code), _) => code as u8,
         (None, Some(signal)) => {

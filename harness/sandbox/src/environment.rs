@@ -13,7 +13,7 @@ use tokio::sync::{mpsc, watch};
 
 use super::Sandbox;
 use super::cluster::{Cluster, STOP_TIMEOUT};
-use super::firewall::{FirewallKind, pairs_max};
+use super::firewall::{Firewall, FirewallKind, pairs_max};
 use super::links::BadLinks;
 use super::load;
 use super::log_watch::LogWatch;
@@ -40,7 +40,7 @@ use hearsay_plan::Plan;
 /// The time that Hearsay's own node gets to shut down, in addition to the request timeout.
 const LEAVE_MARGIN: Duration = Duration::from_secs(5);
 /// The minimum interval between polls of the cluster.
-const POLL_INTERVAL: Duration = Duration::from_millis(100);
+pub(super) const POLL_INTERVAL: Duration = Duration::from_millis(100);
 /// The poll interval per node, which determines the interval in large clusters.
 const POLL_INTERVAL_PER_NODE: Duration = Duration::from_millis(5);
 /// The minimum interval between samples of the nodes' counters.
@@ -110,9 +110,7 @@ async fn start_run_and_stop<S: System>(
     let mut watch = watch.with_deaths(died);
     let has_bad_links = plan.faults.iter().any(|planned| planned.fault.is_background());
     let stop_timeout = plan.subject.as_ref().map(hearsay_plan::Subject::stop_timeout);
-    let mut machine = system.machine(firewall).with_network(Arc::clone(system.network())).with_leave_within(
-        stop_timeout.unwrap_or(Duration::from_millis(plan.cluster.request_timeout_ms) + LEAVE_MARGIN),
-    );
+    let mut machine = machine_for(plan, &system, firewall);
     if has_bad_links {
         machine = machine.with_links(BadLinks::open(Arc::clone(system.network()), plan.seed));
     }
@@ -199,6 +197,19 @@ async fn start_run_and_stop<S: System>(
     Ok(())
 }
 
+/// Returns the fault primitives of a started system, without link faults.
+pub(super) fn machine_for(plan: &Plan, system: &impl System, firewall: Box<dyn Firewall>) -> Machine {
+    let stop_timeout = plan.subject.as_ref().map(hearsay_plan::Subject::stop_timeout);
+    system.machine(firewall).with_network(Arc::clone(system.network())).with_leave_within(
+        stop_timeout.unwrap_or(Duration::from_millis(plan.cluster.request_timeout_ms) + LEAVE_MARGIN),
+    )
+}
+
+/// Returns the interval between polls of a cluster.
+pub(super) fn poll_interval(nodes: &Nodes) -> Duration {
+    POLL_INTERVAL.max(POLL_INTERVAL_PER_NODE * nodes.all().len() as u32)
+}
+
 impl<S: System> ProcessEnvironment<'_, S> {
     fn recorder(&self) -> &Recorder {
         &self.recording.get().expect("the load has begun").0
@@ -228,7 +239,7 @@ impl<S: System> Environment for ProcessEnvironment<'_, S> {
     }
 
     fn look_interval(&self) -> Duration {
-        POLL_INTERVAL.max(POLL_INTERVAL_PER_NODE * self.system.nodes().all().len() as u32)
+        poll_interval(self.system.nodes())
     }
 
     fn sample_interval(&self) -> Duration {

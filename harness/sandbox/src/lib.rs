@@ -11,6 +11,7 @@
 //! - [`execute`] runs a plan by implementing the engine's
 //!   [`Environment`](hearsay_engine::Environment). [`System`] abstracts the system under test, and
 //!   [`cluster`] sets up Hearsay's own nodes.
+//! - [`shell`] keeps a cluster running for a user's command instead of executing a plan.
 //! - [`recorder`] writes the history, [`observer`] queries nodes, [`progress`] displays the run,
 //!   and [`stop`] ends it early.
 //!
@@ -58,6 +59,7 @@ mod procfs;
 pub mod progress;
 pub mod recorder;
 mod run_files;
+pub mod shell;
 pub mod stop;
 mod system;
 

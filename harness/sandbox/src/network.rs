@@ -22,6 +22,7 @@ use std::io;
 use std::net::{Ipv4Addr, UdpSocket};
 use std::os::fd::{AsRawFd, RawFd};
 use std::os::unix::fs::MetadataExt;
+use std::path::PathBuf;
 use std::process::{Child, Command};
 use std::time::{Duration, Instant};
 
@@ -165,6 +166,11 @@ impl Network {
             }
             command.spawn()
         })
+    }
+
+    /// Returns a path through which another process can open the clients' namespace.
+    pub(crate) fn clients_namespace(&self) -> PathBuf {
+        format!("/proc/{}/fd/{}", std::process::id(), self.spokes[&Endpoint::Clients].as_raw_fd()).into()
     }
 
     /// Returns a UDP socket in the clients' namespace, bound to a free port. Any thread can use it.

@@ -3,11 +3,12 @@
 use clap::Command;
 
 /// Each heading with its commands.
-const GROUPS: [(&str, &[&str]); 6] = [
+const GROUPS: [(&str, &[&str]); 7] = [
     ("Run tests", &["init", "run", "explore", "merge", "subject", "maelstrom", "promises", "doctor"]),
     ("Check histories", &["check", "inspect", "convert"]),
     ("Examine stored runs", &["runs", "report", "serve", "shrink", "trace"]),
     ("Operate a cluster of Hearsay nodes", &["node", "certificates", "kv", "ring", "repair"]),
+    ("Experiment by hand", &["shell", "fault"]),
     ("Measure", &["bench", "claims", "overlay", "planted"]),
     ("Reference", &["list", "schema", "completions", "manual"]),
 ];

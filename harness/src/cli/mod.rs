@@ -85,9 +85,12 @@ fn parse() -> Result<Cli, clap::Error> {
 
 /// Joins `--keyed yes` and `--keyed no` into single arguments. `--keyed` can also stand alone, so
 /// clap cannot treat the next argument as its value.
-fn join_keyed_value(arguments: impl Iterator<Item = OsString>) -> Vec<OsString> {
+fn join_keyed_value(mut arguments: impl Iterator<Item = OsString>) -> Vec<OsString> {
     let mut all: Vec<OsString> = Vec::new();
-    for argument in arguments {
+    // The arguments after `--` may belong to another program.
+    while all.last().is_none_or(|last| last != "--")
+        && let Some(argument) = arguments.next()
+    {
         match all.last_mut() {
             Some(last) if last == "--keyed" && (argument == "yes" || argument == "no") => {
                 last.push("=");
@@ -96,6 +99,7 @@ fn join_keyed_value(arguments: impl Iterator<Item = OsString>) -> Vec<OsString> 
             _ => all.push(argument),
         }
     }
+    all.extend(arguments);
     all
 }
 
@@ -138,6 +142,10 @@ enum Command {
     Report(report::ReportArgs),
     /// Work with subjects, the descriptions of systems under test
     Subject(subject::SubjectArgs),
+    /// Start a cluster and open a shell in its network, from which you can inject and heal faults
+    Shell(sandboxed::shell::ShellArgs),
+    /// Inject, list and heal faults from inside `hearsay shell`
+    Fault(sandboxed::fault::FaultArgs),
     /// Test nodes that speak Maelstrom's protocol, using Maelstrom's flags
     Maelstrom(maelstrom::MaelstromArgs),
     /// Check whether this machine can run real processes, and show how to fix problems
@@ -203,7 +211,7 @@ fn dispatch() -> ExitCode {
     };
 
     // Detect `--json` before parsing, so that usage errors are also reported as JSON.
-    output::set_json(std::env::args_os().any(|argument| argument == "--json"));
+    output::set_json(std::env::args_os().take_while(|argument| argument != "--").any(|argument| argument == "--json"));
     let cli = match parse() {
         Ok(cli) => cli,
         Err(error) => return output::usage_error(&error),
@@ -228,6 +236,8 @@ fn dispatch() -> ExitCode {
         Command::Serve(args) => serve::run(&args),
         Command::Report(args) => report::run(&args),
         Command::Subject(args) => subject::run(&args, inside),
+        Command::Shell(args) => sandboxed::shell::run(&args, inside),
+        Command::Fault(args) => sandboxed::fault::run(&args),
         Command::Maelstrom(args) => maelstrom::run(&args, inside),
         Command::Doctor(args) => doctor::run(&args),
         Command::List(args) => list::run(&args),

@@ -29,7 +29,7 @@ pub fn sidecar_script(command: &str, name: &str) -> String {
 }
 
 /// A sidecar that exited with an error although the harness had not signaled it.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct SidecarFailure {
     /// Whether a fault was active that allows the node's processes to exit.

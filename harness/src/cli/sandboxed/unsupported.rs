@@ -9,8 +9,8 @@ use clap::Args;
 use crate::cli::output::failed;
 use crate::cli::platform::{NoSandbox, Sandbox};
 
-pub(super) use {inside as maelstrom, inside as subject};
-pub(super) use {outside as bench, outside as claims, outside as doctor};
+pub(super) use {inside as maelstrom, inside as shell, inside as subject};
+pub(super) use {outside as bench, outside as claims, outside as doctor, outside as fault};
 
 /// Any arguments.
 #[derive(Debug, Args)]
@@ -28,7 +28,7 @@ pub(super) mod outside {
     pub(crate) use super::inside::run as run_inside;
     pub(crate) use super::{
         AnyArgs as BenchArgs, AnyArgs as BenchInsideArgs, AnyArgs as BenchSimulatedArgs, AnyArgs as ClaimsArgs,
-        AnyArgs as DoctorArgs, AnyArgs as EchoServerArgs,
+        AnyArgs as DoctorArgs, AnyArgs as EchoServerArgs, AnyArgs as FaultArgs,
     };
     pub(crate) use {run as run_echo_server, run as run_simulated};
 
@@ -39,7 +39,7 @@ pub(super) mod outside {
 
 /// The commands that run again inside a sandbox.
 pub(super) mod inside {
-    pub(crate) use super::{AnyArgs as MaelstromArgs, AnyArgs as SubjectArgs};
+    pub(crate) use super::{AnyArgs as MaelstromArgs, AnyArgs as ShellArgs, AnyArgs as SubjectArgs};
 
     pub(crate) fn run(_args: &super::AnyArgs, _inside: Option<super::Sandbox>) -> super::ExitCode {
         super::refuse()

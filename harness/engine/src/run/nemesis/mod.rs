@@ -316,10 +316,7 @@ impl<'a> Nemesis<'a> {
             return self.skip(index, report, left_before(node), None);
         }
 
-        // A subject's nodes are stopped and started even if its `leave` commands fail.
-        if evidence.bit == Some(true) || !self.environment.primitives().nodes_tell() {
-            self.probe.non_members.borrow_mut().begin(fault);
-        }
+        self.probe.note_injection(fault, &evidence);
 
         report.from = Some(if fault.acts_during_injection() { began } else { self.environment.primitives().now() });
         report.bit_evidence = fault.effect_summary(&evidence, None);

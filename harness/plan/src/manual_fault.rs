@@ -1,0 +1,265 @@
+//! Turns the arguments of `hearsay fault`, such as `slow-disk n1 sync=50ms`, into a fault.
+//!
+//! The parameters are those of a campaign, and the same parsers read them. Unlike a campaign's
+//! `target`, the targets are not candidates: the fault affects all of them.
+
+use std::collections::BTreeSet;
+
+use hearsay_core::NodeId;
+use hearsay_faults::kind::FAULT_MIN_MS;
+use hearsay_faults::kinds::{FAULT_KINDS, read_kind};
+use hearsay_faults::link::LinkScope;
+use hearsay_faults::reading::{Key, Mistake, Node, Place, Reader, Value, join, show_ms};
+use hearsay_faults::{Endpoint, Fault, KINDS, KindDoc, PartitionShape};
+use hearsay_workloads::stream;
+
+use crate::validate::describe_conflict;
+use crate::{Plan, PlannedFault, subject_faults};
+
+/// Arguments have no position in a file.
+const PLACE: Place = Place { line: 1, column: 1 };
+
+/// A fault that a user asks for. All errors are messages for that user.
+#[derive(Debug)]
+pub struct ManualFault<'a> {
+    plan: &'a Plan,
+    kind: &'static KindDoc,
+    targets: Vec<&'a str>,
+    parameters: Vec<(Key, Node)>,
+}
+
+impl<'a> ManualFault<'a> {
+    /// Reads the name of a kind and its arguments, each of which is a target or `KEY=VALUE`.
+    ///
+    /// # Errors
+    /// Returns an error if the kind or a key is unknown, or if a key is repeated.
+    pub fn parse(plan: &'a Plan, name: &str, arguments: &'a [String]) -> Result<ManualFault<'a>, String> {
+        let Some(kind) = KINDS.iter().find(|kind| kind.name == name) else {
+            if plan.subject.as_ref().is_some_and(|subject| subject.fault_names().contains(&name)) {
+                return Err(format!("`{name}` is a custom fault\nhelp: write `custom name={name}`"));
+            }
+            return Err(unknown("fault", name, &Vec::from_iter(FAULT_KINDS.iter().map(|(name, _)| *name))));
+        };
+
+        let mut fault = ManualFault { plan, kind, targets: Vec::new(), parameters: Vec::new() };
+        for argument in arguments {
+            match argument.split_once('=') {
+                Some((key, value)) => fault.add_parameter(key, value)?,
+                None => fault.targets.extend(argument.split(',')),
+            }
+        }
+        Ok(fault)
+    }
+
+    /// Returns the keys of a kind that apply outside a campaign.
+    pub fn keys(kind: &KindDoc) -> Vec<&'static str> {
+        kind.keys.iter().map(|(key, _)| *key).filter(|key| campaign_key_help(key).is_none()).collect()
+    }
+
+    /// Returns whether the leader is one of the targets.
+    pub fn targets_leader(&self) -> bool {
+        self.targets.contains(&"leader")
+    }
+
+    /// Generates the fault `f{number}` among the current `members`. The nodes of a ring change are
+    /// left unassigned.
+    ///
+    /// # Errors
+    /// Returns an error if an argument is invalid, or if the fault cannot overlap with an `active` one.
+    pub fn generate(
+        &self,
+        number: u64,
+        members: &[NodeId],
+        leader: Option<NodeId>,
+        active: &[PlannedFault],
+    ) -> Result<PlannedFault, String> {
+        let targets = self.resolve_targets(members, leader)?;
+        let fault = match self.kind.name {
+            "partition" if !targets.is_empty() => self.partition(&targets, members)?,
+            "links" if !targets.is_empty() => limit_links(self.draw(members, number)?, &targets)?,
+            _ if targets.is_empty() => self.draw(members, number)?,
+            _ => self.draw(&targets, number)?,
+        };
+        self.check(&fault, &targets)?;
+
+        let planned = PlannedFault { id: format!("f{number}"), at_ms: 0, duration_ms: FAULT_MIN_MS, fault };
+        // The firewall blocks the union of all partitions.
+        let may_conflict = |other: &&PlannedFault| [other.fault.kind(), self.kind.name] != ["partition"; 2];
+        for other in active.iter().filter(may_conflict) {
+            if let Some(conflict) = describe_conflict(other, &planned) {
+                return Err(format!("{conflict}\nhelp: run `hearsay fault heal {}` first", other.id));
+            }
+        }
+        Ok(planned)
+    }
+
+    fn add_parameter(&mut self, key: &str, text: &str) -> Result<(), String> {
+        if let Some(help) = campaign_key_help(key) {
+            return Err(format!("`{key}` applies only in a campaign\nhelp: {help}"));
+        }
+        let keys = ManualFault::keys(self.kind);
+        if !keys.contains(&key) {
+            return Err(unknown("key", key, &keys));
+        }
+        if self.parameter(key).is_some() {
+            return Err(format!("`{key}` is given twice\nhelp: give each key once"));
+        }
+
+        let invalid =
+            |error: Mistake| format!("the value of `{key}` is {}\nhelp: write it as in a campaign", error.what);
+        self.parameters.push(entry(key, Node::parse(text).map_err(invalid)?.value));
+        Ok(())
+    }
+
+    fn parameter(&self, name: &str) -> Option<&Value> {
+        self.parameters.iter().find(|(key, _)| key.name == name).map(|(_, node)| &node.value)
+    }
+
+    fn resolve_targets(&self, members: &[NodeId], leader: Option<NodeId>) -> Result<Vec<NodeId>, String> {
+        let (subject, mut targets) = (self.plan.subject.as_ref(), BTreeSet::new());
+        for &name in &self.targets {
+            let nodes = match (name, members.iter().find(|node| node.to_string() == name)) {
+                (_, Some(&node)) => vec![node],
+                ("all", _) => members.to_vec(),
+                ("leader", _) => Vec::from_iter(leader),
+                _ => subject.map(|subject| subject.nodes_of(name)).unwrap_or_default(),
+            };
+            if nodes.is_empty() {
+                let members = Vec::from_iter(members.iter().map(NodeId::to_string));
+                let roles = subject.map(|subject| subject.roles.names()).unwrap_or_default();
+                let allowed = join(members.iter().map(String::as_str).chain(roles).chain(["leader", "all"]));
+                return Err(format!(
+                    "unknown target `{name}`\nallowed: {allowed}\n\
+                     help: name one of these targets, or write a parameter as KEY=VALUE"
+                ));
+            }
+            targets.extend(nodes);
+        }
+        Ok(targets.into_iter().collect())
+    }
+
+    /// Generates a fault as if `nodes` were the entire cluster.
+    fn draw(&self, nodes: &[NodeId], number: u64) -> Result<Fault, String> {
+        let count = u16::try_from(nodes.len()).expect("the number of nodes fits in a u16");
+        let mut parameters = self.parameters.clone();
+        parameters.push(entry("for", Value::Text(show_ms(FAULT_MIN_MS))));
+        if !self.targets.is_empty() && self.has_nodes_key() && self.parameter("nodes").is_none() {
+            parameters.push(entry("nodes", Value::Integer(count.into())));
+        }
+
+        let (parameters, mut reader) = (Node { place: PLACE, value: Value::Map(parameters) }, Reader::default());
+        let kind = read_kind(self.kind.name, &parameters, Some(count), &mut reader);
+        if let Some(error) = reader.mistakes.into_iter().next() {
+            return Err(self.describe(error));
+        }
+        let Some([variant]) = kind.as_ref().map(|kind| kind.variants.as_slice()) else {
+            return Err("a list of alternatives describes several faults\nhelp: give each key one value".to_owned());
+        };
+
+        let mut fault = variant.draw(count, &mut stream(self.plan.seed, "manual-fault", number));
+        // In descending order, no node takes a name that is still in use.
+        for (drawn, &node) in (1..=count).zip(nodes).rev().filter(|(drawn, node)| *drawn != node.0) {
+            fault.exchange(NodeId(drawn), node);
+        }
+        Ok(fault)
+    }
+
+    fn has_nodes_key(&self) -> bool {
+        ManualFault::keys(self.kind).contains(&"nodes")
+    }
+
+    /// Separates the targets from the other members, or from the clients.
+    fn partition(&self, targets: &[NodeId], members: &[NodeId]) -> Result<Fault, String> {
+        let shape = match self.parameter("shapes") {
+            None if targets.len() == 1 => Ok(PartitionShape::IsolateOne),
+            None => Ok(PartitionShape::Halves),
+            Some(Value::Text(shape)) => shape.parse(),
+            Some(_) => Err(()),
+        };
+        let shape = match shape {
+            Ok(shape @ (PartitionShape::Halves | PartitionShape::OneWay | PartitionShape::Clients)) => shape,
+            Ok(shape @ PartitionShape::IsolateOne) if targets.len() == 1 => shape,
+            _ => {
+                return Err("this value of `shapes` cannot be combined with these targets\n\
+                            help: use `one-way` or `clients`, or remove either `shapes` or the targets"
+                    .to_owned());
+            }
+        };
+
+        let others = members.iter().copied().filter(|node| !targets.contains(node)).map(Endpoint::Node);
+        let others = if shape == PartitionShape::Clients { vec![Endpoint::Clients] } else { others.collect() };
+        let outgoing = targets.iter().flat_map(|&node| others.iter().map(move |&to| (Endpoint::Node(node), to)));
+        let incoming = outgoing.clone().map(|(from, to)| (to, from)).filter(|_| shape != PartitionShape::OneWay);
+        let blocked = Vec::from_iter(outgoing.chain(incoming));
+        if blocked.is_empty() {
+            return Err("the partition has no node on its other side\n\
+                        help: name fewer nodes, or add `shapes=clients` to separate the nodes from this shell"
+                .to_owned());
+        }
+        Ok(Fault::Partition { blocked, shape })
+    }
+
+    /// Checks that the fault affects its targets, and that the system under test supports it.
+    fn check(&self, fault: &Fault, targets: &[NodeId]) -> Result<(), String> {
+        let (name, subject) = (self.kind.name, self.plan.subject.as_ref());
+        if fault.changes_ring() && !targets.is_empty() {
+            return Err(format!("the campaign chooses the nodes of `{name}`\nhelp: remove the targets"));
+        }
+        if targets.len() > 1 && fault.pairs().is_none() && !self.has_nodes_key() {
+            return Err(format!("`{name}` affects only one node\nhelp: name one node"));
+        }
+        if let (Some(_), Fault::Clock { clocks }) = (subject, fault)
+            && clocks.iter().any(|clock| clock.drift_ppb != 0)
+        {
+            return Err("the clocks of a subject cannot drift\nhelp: remove `drift`".to_owned());
+        }
+        let problem = subject_faults::problem(fault, &fault.processes(), subject);
+        problem.map_or(Ok(()), |(message, help)| Err(format!("{message}\nhelp: {help}")))
+    }
+
+    fn describe(&self, error: Mistake) -> String {
+        let name = self.kind.name;
+        let key = if name == "partition" { "shapes=halves" } else { "nodes=one" };
+        if self.targets.is_empty() && self.parameters.is_empty() && !matches!(name, "links" | "custom") {
+            return format!("`{name}` needs a target\nhelp: add a node such as `n1`, or `{key}`");
+        }
+
+        let allowed = error.allowed.map_or_else(String::new, |allowed| format!("\nallowed: {allowed}"));
+        let help = error.mend.unwrap_or_else(|| format!("see `{name}` in docs/reference/faults.md"));
+        format!("{}{allowed}\nhelp: {help}", error.what)
+    }
+}
+
+/// Limits a `links` fault to the links that begin or end at a target.
+fn limit_links(mut fault: Fault, targets: &[NodeId]) -> Result<Fault, String> {
+    let Fault::Links { impaired, scope: LinkScope::Nodes | LinkScope::Clients | LinkScope::All, .. } = &mut fault
+    else {
+        return Err("this value of `between` chooses its own nodes\nhelp: remove `between` or the targets".to_owned());
+    };
+    let is_target = |end: &Endpoint| matches!(end, Endpoint::Node(node) if targets.contains(node));
+    impaired.retain(|(from, to)| is_target(from) || is_target(to));
+    Ok(fault)
+}
+
+/// Returns the help for a key that only a campaign can set.
+fn campaign_key_help(key: &str) -> Option<&'static str> {
+    match key {
+        "for" | "quiet" | "at_least" | "weight" | "when" => {
+            Some("remove the key; the fault begins at once and lasts until `hearsay fault heal`")
+        }
+        "target" => Some("name the targets directly, as in `hearsay fault crash n1`"),
+        "mode" => Some("start the shell with a campaign whose `failing-disk` fault has this mode"),
+        _ => None,
+    }
+}
+
+fn entry(key: &str, value: Value) -> (Key, Node) {
+    (Key { place: PLACE, name: key.to_owned() }, Node { place: PLACE, value })
+}
+
+fn unknown(noun: &str, name: &str, known: &[&str]) -> String {
+    match hearsay_checkers::nearest(name, known.iter().copied()) {
+        Some(nearest) => format!("unknown {noun} `{name}`\nhelp: did you mean `{nearest}`?"),
+        None => format!("unknown {noun} `{name}`\nhelp: `hearsay fault --help` lists the faults and their keys"),
+    }
+}
