@@ -141,6 +141,7 @@ fn invalid_faults_are_explained_and_change_nothing() {
         ("crash n1 for=2s", "applies only in a campaign"),
         ("crash n1 --no-wait", "only to `heal`"),
         ("crash nodes=[one,all]", "several faults"),
+        ("crash n1 nodes=2", "only within the targets"),
         ("crash n2", "both affect n2"),
         ("wipe all", "only one node"),
         ("partition all", "no node on its other side"),

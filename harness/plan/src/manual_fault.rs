@@ -224,9 +224,12 @@ impl<'a> ManualFault<'a> {
             return format!("`{name}` needs a target\nhelp: add a node such as `n1`, or `{key}`");
         }
 
+        // The parsers take the targets for the cluster.
+        let counts_targets = !self.targets.is_empty() && self.parameter("nodes").is_some();
+        let note = if counts_targets { "\nnote: `nodes` counts only within the targets" } else { "" };
         let allowed = error.allowed.map_or_else(String::new, |allowed| format!("\nallowed: {allowed}"));
         let help = error.mend.unwrap_or_else(|| format!("see `{name}` in docs/reference/faults.md"));
-        format!("{}{allowed}\nhelp: {help}", error.what)
+        format!("{}{allowed}{note}\nhelp: {help}", error.what)
     }
 }
 

@@ -98,6 +98,8 @@ pub struct NodeState {
 #[derive(Debug, Serialize, Deserialize)]
 #[non_exhaustive]
 pub struct Failure {
+    /// `bad-usage`, `unknown` or `harness-failed`, as in the errors of other commands.
+    pub outcome: String,
     /// The exit code of `hearsay fault`.
     pub exit_code: u8,
     /// The message for the user.
@@ -106,18 +108,18 @@ pub struct Failure {
 
 impl Failure {
     pub(super) fn usage(error: impl Into<String>) -> Failure {
-        Failure { exit_code: EXIT_USAGE, error: error.into() }
+        Failure { outcome: "bad-usage".to_owned(), exit_code: EXIT_USAGE, error: error.into() }
     }
 
     /// The request was valid, but its effect could not be verified.
     pub(super) fn unknown(error: impl Into<String>) -> Failure {
-        Failure { exit_code: Outcome::Unknown.exit_code(), error: error.into() }
+        Failure { outcome: "unknown".to_owned(), exit_code: Outcome::Unknown.exit_code(), error: error.into() }
     }
 }
 
 impl From<HarnessError> for Failure {
     fn from(error: HarnessError) -> Failure {
-        Failure { exit_code: Outcome::HarnessFailed.exit_code(), error: error.0 }
+        Failure { outcome: "harness-failed".to_owned(), exit_code: Outcome::HarnessFailed.exit_code(), error: error.0 }
     }
 }
 
