@@ -243,6 +243,18 @@ pub fn judge_logs(expectation: Expectation, verdict: Option<Verdict>) -> JudgedV
     JudgedVerdict { expectation, outcome: required_outcome(expectation, &verdict), verdict }
 }
 
+/// Returns the node and the line number of the first forbidden line that a verdict reports.
+pub fn first_match_line(verdict: &Verdict) -> Option<(&str, u64)> {
+    let (node, rest) = verdict.explanation.first()?.split_once(' ')?;
+    let (_, rest) = rest.split_once(&format!(" (logs/{node}.log:"))?;
+    Some((node, rest.split([',', ')']).next()?.parse().ok()?))
+}
+
+/// Returns the time of the first forbidden line in nanoseconds, or 0 if it preceded the workload.
+pub fn first_match_time(verdict: &Verdict) -> Option<u64> {
+    verdict.evidence.get(MATCH_TIMES[0]).map(|time_ms| (time_ms * 1e6) as u64)
+}
+
 fn empty_verdict() -> Verdict {
     Verdict {
         checker: FORBIDDEN_LOGS.to_owned(),
@@ -258,7 +270,7 @@ fn empty_verdict() -> Verdict {
 }
 
 /// Removes a terminal's escape sequences (ECMA-48), such as colors and hyperlinks, from a line.
-fn visible_text(line: &str) -> String {
+pub fn visible_text(line: &str) -> String {
     let mut pieces = line.split(ESCAPE);
     let mut text = pieces.next().unwrap_or_default().to_owned();
     for piece in pieces {

@@ -24,6 +24,7 @@ use super::stop::{Stop, Watch, stop_for, until_ended_early};
 use super::system::System;
 use crate::disk::DiskKind;
 use crate::kept_data;
+use crate::logs::log_time;
 use crate::overload::{Monitor, nanoseconds};
 use crate::progress::Progress;
 use crate::recorder::{Recorder, RecorderError, RecorderWriter};
@@ -32,6 +33,7 @@ use hearsay_engine::load::Load;
 use hearsay_engine::metrics::Sample;
 use hearsay_engine::non_members::all_nodes;
 use hearsay_engine::report::ProblemKind;
+use hearsay_engine::store::log_times::LogClock;
 use hearsay_engine::store::{JsonLines, Observed, RunDirectory, StoreError, load_case, write_json};
 use hearsay_engine::{Environment, FaultLine, RunOutcome, UnstartedOperations};
 use hearsay_faults::{Fault, HarnessError, HarnessResult, Primitives};
@@ -258,6 +260,8 @@ impl<S: System> Environment for ProcessEnvironment<'_, S> {
     fn begin_load(&self) -> HarnessResult<()> {
         let (recorder, writer) = Recorder::create(&self.directory.history(), Instant::now()).map_err(harness_error)?;
         self.machine.follow(&recorder);
+        // Without this file, the logs only lack their times.
+        let _ = LogClock::save(self.directory, log_time(recorder.start()));
         if self.plan.record_events {
             self.machine.events.record(recorder.start());
         }

@@ -29,6 +29,7 @@ use std::time::{Duration, Instant};
 
 use hearsay_core::NodeId;
 use hearsay_engine::blame::{is_bug, is_crash};
+use hearsay_engine::store::log_times::ProcessEvent;
 use nix::sys::signal::{Signal, kill, killpg};
 use nix::sys::wait::{Id, WaitPidFlag, WaitStatus, waitid};
 use nix::unistd::Pid;
@@ -211,6 +212,7 @@ impl Nodes {
             .spawn(move || started.recv().into_iter().for_each(|child| shared.watch(node, start, child)))
             .map_err(failed("cannot start the monitoring thread".to_string()))?;
 
+        logs::record_event(&slot.places.log, Instant::now(), ProcessEvent::Started);
         let spawn = |command| self.shared.place.spawn(node, command);
         let child = match &mut slot.host {
             Some(host) => host.run(&slot.places.disk, command, spawn),
@@ -555,15 +557,20 @@ impl Shared {
         // The final shutdown reports its crashes itself.
         let may_end =
             may_end && (asked || !is_bug(&status.to_string(), || &excerpt)) && !slot.circumstances.forbid(status);
-        drop(slots);
-        self.ended.notify_all();
 
         let is_orderly = |code| matches!(code, 0 | TERMINATED) || self.place.is_orderly(code);
         let was_sent = |signal| [Signal::SIGKILL as i32, self.place.stop_signal() as i32].contains(&signal);
         let is_as_requested = asked && (status.signal().is_some_and(was_sent) || status.code().is_some_and(is_orderly));
         // An allowed exit may have an error code, for example if requests timed out in a partition.
         let is_allowed = may_end && (self.place.may_abort() || status.code().is_some_and(|code| code != PANICKED));
-        if !is_as_requested && !is_allowed {
+        let is_expected = is_as_requested || is_allowed;
+
+        let exit = if is_expected { ProcessEvent::Exited } else { ProcessEvent::ExitedUnexpectedly };
+        logs::record_event(&log, ended, exit(status.to_string()));
+        drop(slots);
+        self.ended.notify_all();
+
+        if !is_expected {
             let died = describe();
             let failed_launch = launch_failure.map(|reason| (died.clone(), reason));
             self.lock().entry(node).and_modify(|slot| slot.circumstances.failed_launches.extend(failed_launch));

@@ -16,6 +16,8 @@
 //!   report.html        the report with a timeline, in a single file
 //!   trace.svg          the messages around a violation in a simulated run
 //!   logs/n1.log ...    the nodes' logs
+//!   logs/n1.times ...  the times at which the lines were captured
+//!   logs/clock.json    the start of the workload on the clock of those times
 //!   data/n1 ...        the nodes' data; removed if the outcome is as expected
 //! store/latest         a link to the newest run
 //! ```
@@ -25,6 +27,7 @@
 mod case;
 mod compression;
 mod jsonl;
+pub mod log_times;
 
 use std::fs;
 use std::io;

@@ -10,6 +10,7 @@ use std::io::{self, Write};
 use std::ops::Range;
 use std::os::unix::fs::FileExt;
 
+use hearsay_engine::store::log_times::OMISSION_NOTICE;
 use memchr::{memmem, memrchr};
 
 use super::markers::{CRASH_MARKERS, FATAL_WORDS};
@@ -57,6 +58,28 @@ impl LimitedFile {
 
     pub(super) fn has_gaps(&self) -> bool {
         self.tail_start > self.head_end
+    }
+
+    /// Returns whether all output so far is in the file.
+    pub(super) fn is_written(&self) -> bool {
+        self.position() == self.head_end
+    }
+
+    /// Returns a function that maps a position after the head to its offset in the file, if the log
+    /// were closed now. An omitted position maps to the next byte that is kept.
+    pub(super) fn offsets(&self) -> impl Fn(u64) -> u64 {
+        let parts = self.kept_parts(&(0..u64::MAX));
+        move |position| {
+            let mut offset = self.head_end;
+            for (notice, start, bytes) in &parts {
+                let (within, length) = (position.saturating_sub(*start), bytes.len() as u64);
+                offset += notice.len() as u64 + within.min(length);
+                if within < length {
+                    break;
+                }
+            }
+            offset
+        }
     }
 
     pub(super) fn append(&mut self, bytes: &[u8]) {
@@ -130,6 +153,13 @@ impl LimitedFile {
 
     /// Returns the passages and the tail within a range, with a notice for each gap.
     fn after_head(&self, range: &Range<u64>) -> Vec<u8> {
+        let parts = self.kept_parts(range);
+        parts.iter().flat_map(|(notice, _, bytes)| [notice.as_bytes(), bytes]).collect::<Vec<_>>().concat()
+    }
+
+    /// Lists the parts after the head within a range: the notice for the preceding gap, if there is one,
+    /// the position and the bytes.
+    fn kept_parts(&self, range: &Range<u64>) -> Vec<(String, u64, &[u8])> {
         let passages = self.passages.values().flatten().map(|(start, bytes)| (*start, bytes));
         let mut parts: Vec<_> = passages.chain([(self.tail_start, &self.tail)]).collect();
         parts.sort_by_key(|(start, _)| *start);
@@ -140,10 +170,8 @@ impl LimitedFile {
             if from >= to {
                 continue;
             }
-            if from > next {
-                output.extend(format!("\n# Hearsay omitted {} bytes of output here.\n", from - next).bytes());
-            }
-            output.extend_from_slice(&bytes[(from - start) as usize..(to - start) as usize]);
+            let notice = (from > next).then(|| format!("\n{OMISSION_NOTICE} {} bytes of output here.\n", from - next));
+            output.push((notice.unwrap_or_default(), from, &bytes[(from - start) as usize..(to - start) as usize]));
             next = to;
         }
         output

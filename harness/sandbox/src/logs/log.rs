@@ -7,12 +7,15 @@ use std::ops::Range;
 use std::os::fd::AsRawFd;
 use std::path::{Path, PathBuf};
 use std::sync::{Mutex, MutexGuard, PoisonError};
+use std::time::Instant;
 
+use hearsay_engine::store::log_times::ProcessEvent;
 use hearsay_plan::subject::Password;
 use nix::fcntl::{FcntlArg, OFlag, fcntl};
 
 use super::limited_file::{HEAD_BYTES, LimitedFile};
 use super::redactor::Redactor;
+use super::times::{Times, log_time};
 
 const CHUNK_BYTES: usize = 16 << 10;
 /// The capacity of the pipe of a busy log. Other pipes stay small, because the kernel limits the
@@ -33,6 +36,7 @@ struct State {
     followers: BTreeMap<&'static str, Follower>,
     redactor: Redactor,
     file: LimitedFile,
+    times: Times,
     is_within_line: bool,
     /// A file of events, and the position of the log when each of its lines was first seen.
     events: Option<(PathBuf, Vec<u64>)>,
@@ -46,8 +50,8 @@ impl Log {
         let (reader, writer) = io::pipe()?;
         fcntl(&reader, FcntlArg::F_SETFL(OFlag::O_NONBLOCK))?;
 
-        let redactor = Redactor::new(&Password::all_in_use());
-        let state = State { followers: BTreeMap::new(), redactor, file, is_within_line: false, events: None };
+        let (redactor, times) = (Redactor::new(&Password::all_in_use()), Times::open(path));
+        let state = State { followers: BTreeMap::new(), redactor, file, times, is_within_line: false, events: None };
         Ok(Log { reader, writer, state: Mutex::new(state) })
     }
 
@@ -83,6 +87,11 @@ impl Log {
         state.file.position()
     }
 
+    pub(super) fn record_event(&self, time: Instant, event: ProcessEvent) {
+        let state = &mut *self.current();
+        state.times.stamp(&state.file, log_time(time), Some(event));
+    }
+
     pub(super) fn position(&self) -> u64 {
         self.current().file.position()
     }
@@ -98,10 +107,14 @@ impl Log {
 
     /// Completes the file, and returns whether the size limit omitted any output.
     pub(super) fn close(&self) -> io::Result<bool> {
-        let mut state = self.current();
+        let state = &mut *self.current();
         let rest = state.redactor.rest();
         state.file.append(&rest);
-        state.file.close().map(|()| state.file.has_gaps())
+
+        // If the store is nearly full, the output matters more than its times.
+        let closed = state.file.close();
+        state.times.close(&state.file);
+        closed.map(|()| state.file.has_gaps())
     }
 
     /// Processes the output that is in the pipe, and returns whether there was much of it.
@@ -146,7 +159,11 @@ impl Log {
 
 impl State {
     fn append(&mut self, bytes: &[u8]) {
-        let Some(&last) = bytes.last() else { return };
+        let Some((&last, others)) = bytes.split_last() else { return };
+        // A line has the time of its first byte.
+        if !self.is_within_line || others.contains(&b'\n') {
+            self.times.stamp(&self.file, log_time(Instant::now()), None);
+        }
         self.is_within_line = last != b'\n';
 
         for follower in self.followers.values_mut() {

@@ -5,7 +5,8 @@
 //! ```
 //!
 //! A log is identified by the path of its file, and is opened on first use. A *position* counts the
-//! bytes of redacted output, including those that the size limit omits.
+//! bytes of redacted output, including those that the size limit omits. A second file
+//! holds the times at which the output was captured.
 //!
 //! Invariants:
 //! - **A process never sees an error of the store.** Its pipe stays open until the run has ended.
@@ -20,9 +21,11 @@ mod redactor;
 mod registry;
 #[cfg(test)]
 mod tests;
+mod times;
 
 pub(crate) use limited_file::HEAD_BYTES;
 pub(crate) use log::Log;
 pub(crate) use redactor::Redactor;
 pub use registry::{begin_section, read_end, writer};
-pub(crate) use registry::{close_all, open, position};
+pub(crate) use registry::{close_all, open, position, record_event};
+pub(crate) use times::log_time;

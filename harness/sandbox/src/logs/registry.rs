@@ -8,8 +8,9 @@ use std::os::fd::AsFd;
 use std::path::{Path, PathBuf, absolute};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::thread;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
+use hearsay_engine::store::log_times::ProcessEvent;
 use nix::poll::{PollFd, PollFlags, poll};
 
 use super::limited_file::LimitedFile;
@@ -65,6 +66,13 @@ pub fn read_end(log: &Path, range: Range<u64>, limit: u64) -> io::Result<String>
 /// Returns the position at the end of an open log.
 pub(crate) fn position(log: &Path) -> u64 {
     find(log).map_or(0, |log| log.position())
+}
+
+/// Records a start or an exit of the process that writes to an open log.
+pub(crate) fn record_event(log: &Path, time: Instant, event: ProcessEvent) {
+    if let Some(log) = find(log) {
+        log.record_event(time, event);
+    }
 }
 
 /// Returns a log, and opens it if necessary.

@@ -3,8 +3,11 @@
 use std::fs::{self, File};
 use std::io::Write;
 
+use hearsay_engine::store::log_times::{Stamp, times_path};
+
 use super::limited_file::LimitedFile;
 use super::redactor::Redactor;
+use super::times::Times;
 use super::*;
 
 #[test]
@@ -40,6 +43,32 @@ fn a_long_log_keeps_its_head_its_tail_and_its_crash_messages() {
     assert!(text.as_bytes() == before_closing && text.len() < 3 << 20);
     assert!(text.starts_with("first\n") && text.ends_with("last\n") && text.contains("# Hearsay omitted"));
     assert_eq!(text.matches("\npanic: the cause\n").count(), 1);
+}
+
+#[test]
+fn the_lines_that_survive_the_size_limit_keep_their_times() {
+    let directory = tempfile::tempdir().unwrap();
+    let path = directory.path().join("n1.log");
+    let (mut log, mut times) = (LimitedFile::new(File::create(&path).unwrap(), 1_000).unwrap(), Times::open(&path));
+    for number in 0..20_000 {
+        let (time, word) = (number * 1_000_000, if number == 3_000 { "panic: " } else { "" });
+        times.stamp(&log, time, None);
+        log.append(format!("{time} {word:300}\n").as_bytes());
+    }
+    log.close().unwrap();
+    times.close(&log);
+
+    let [text, stamps] = [&path, &times_path(&path)].map(|path| fs::read_to_string(path).unwrap());
+    let stamps: Vec<Stamp> = stamps.lines().map(|line| serde_json::from_str(line).unwrap()).collect();
+    assert!(text.contains("panic: ") && stamps.len() < 10_000);
+
+    let mut offset = 0;
+    for line in text.split_inclusive('\n') {
+        if let Some(Ok(time)) = line.split(' ').next().map(str::parse::<u64>) {
+            assert_eq!(stamps[stamps.partition_point(|stamp| stamp.offset <= offset) - 1].time, time);
+        }
+        offset += line.len() as u64;
+    }
 }
 
 #[test]

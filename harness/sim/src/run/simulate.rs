@@ -21,6 +21,7 @@ use hearsay_engine::judge::judged_report_with;
 use hearsay_engine::metrics::sampled_counters;
 use hearsay_engine::report::marks::by_name;
 use hearsay_engine::report::{ProblemKind, RunReport, Simulation as Summary};
+use hearsay_engine::store::log_times::LogClock;
 use hearsay_engine::store::{
     Observed, RunDirectory, StoreError, needs_recording, recording_of, write_atomically, write_json,
 };
@@ -43,6 +44,8 @@ pub struct Simulated {
     metrics: Vec<u8>,
     observations: Vec<Observation>,
     logs: BTreeMap<NodeId, String>,
+    /// The virtual time at which the workload began.
+    workload_began: u64,
     /// The phases and faults of the run, with the times at which they happened.
     observed: Observed,
 }
@@ -69,6 +72,9 @@ impl Simulated {
         }
         for (node, log) in &self.logs {
             write_atomically(&directory.logs().join(format!("{node}.log")), log.as_bytes())?;
+        }
+        if !self.logs.is_empty() {
+            LogClock::save(directory, self.workload_began)?;
         }
         write_json(&directory.phases(), &self.observed)?;
         self.final_state().into_iter().try_for_each(|state| write_json(&directory.final_state(), state))
@@ -109,6 +115,7 @@ pub fn simulate_with(plan: &Plan, settings: Settings, watch: Watch) -> Simulated
                 metrics: Vec::new(),
                 observations: Vec::new(),
                 logs: BTreeMap::new(),
+                workload_began: 0,
                 observed: Observed::default(),
             };
         }
@@ -147,6 +154,7 @@ fn collect_results(state: State, mut ran: RunOutcome) -> Simulated {
 
     let observed = ran.observed(recording.time(world.now()));
     let (events, virtual_ns) = (world.events(), world.now());
+    let workload_began = virtual_ns - recording.time(virtual_ns);
     let logs = format_logs(&world.log, world.log_lines_omitted);
     // `marks` are the counts of the coverage probes.
     ran.marks = by_name(&world.marks());
@@ -171,7 +179,18 @@ fn collect_results(state: State, mut ran: RunOutcome) -> Simulated {
         Err(error) => Err(error.to_string()),
     });
 
-    Simulated { ran, case, tape, history: recording.lines, faults: fault_lines, metrics, observations, logs, observed }
+    Simulated {
+        ran,
+        case,
+        tape,
+        history: recording.lines,
+        faults: fault_lines,
+        metrics,
+        observations,
+        logs,
+        workload_began,
+        observed,
+    }
 }
 
 /// Formats each node's log in the wording of the real node.
