@@ -120,7 +120,11 @@ const HARNESS: &[(&str, &str, &[&str])] = &[
     ("harness/analysis/src", "crate::", &["shrink", "trace"]),
     ("harness/inputs/src", "crate::", &["platform", "memory", "history_file", "model_program"]),
     ("harness/lab/src", "crate::", &["cores", "overlay", "planted", "promises", "bench", "claims"]),
-    ("harness/runs/src", "crate::", &["error", "create", "listing", "reports", "server"]),
+    (
+        "harness/runs/src",
+        "crate::",
+        &["error", "create", "json_lines", "fault_log", "listing", "logs", "reports", "server"],
+    ),
     (
         "harness/batch/src",
         "crate::",

@@ -28,6 +28,7 @@ mod launching;
 mod maelstrom;
 mod manual;
 mod matrix;
+mod merged_logs;
 mod model_program;
 mod nightly;
 mod node_hosts;

@@ -259,3 +259,37 @@ fn an_unwritable_page_does_not_affect_the_verdict() {
     let page = fs::read_to_string(workdir.latest().join("report.html")).expect("the run has an HTML report");
     assert!(!page.contains("Shrunk plan that reproduces"), "the report omits a shrunk plan that is stored elsewhere");
 }
+
+#[test]
+fn the_logs_next_to_a_violation_are_text_and_include_the_quiet_nodes() {
+    const LINE: &str = "BROKEN </span></pre><img src=x><script>window.injected = 1</script>";
+    // The pipe makes n1 wait for the line of n2.
+    let on_start = format!(
+        "if [ $3 = 1 ]; then cat turn; seq 5000; echo '{LINE}'; seq 5001 9999; else exec 3>turn; echo quiet; exec 3>&-; fi"
+    );
+    let campaign = "phases: {warmup: 1s, faults: 0s, healed: 1s}\nexpect: {linearizable: any}";
+    let workdir = crate::merged_logs::subject(&on_start, "pass", "nodes: 2\nforbidden_logs: [BROKEN]", campaign);
+    assert!(Command::new("mkfifo").arg(workdir.path().join("turn")).status().expect("mkfifo starts").success());
+    workdir.run(&["run", "campaign.yaml", "--seed", "1"]).expect_output("logs/n1.log:5001");
+
+    let profile = tempfile::tempdir().expect("a temporary directory can be created");
+    let Some(browser) = Browser::start(profile.path()) else { return };
+    browser.open(&workdir.latest().join("report.html"));
+    let text = |selector: &str| {
+        let text = browser.script(&format!("return document.querySelector('{selector}').textContent"));
+        hearsay_tests::unwrapped(text.as_str().expect("an element has text"))
+    };
+
+    let shown = text(".violation .logs");
+    assert!(shown.contains("n2 | quiet") && shown.contains("of n1") && shown.len() < 10_000, "{shown}");
+    assert!(text(".logs .bad").ends_with(LINE), "{shown}");
+    assert_eq!(browser.script("return window.injected ?? document.querySelector('img')"), Value::Null);
+    let is_in_view = browser.script(
+        "const [log, line] = ['.logs pre', '.logs .bad'].map((name) => document.querySelector(name).getBoundingClientRect());
+         return log.top <= line.top && line.bottom <= log.bottom",
+    );
+    assert_eq!((is_in_view, browser.console_messages()), (json!(true), json!([])));
+
+    let command = text(".logs code");
+    workdir.run(&Vec::from_iter(command.split(' ').skip(1))).expect_code(0).expect_output(&text(".logs .bad"));
+}

@@ -4,6 +4,7 @@
 //!   text.
 //! - [`page`] renders a run as a self-contained HTML page with a timeline.
 //! - [`batch`] aggregates many runs and renders them as JUnit XML, Markdown, HTML and annotations.
+//! - [`logs`] formats the entries of a merged log.
 //! - [`escape`] makes untrusted text safe to print.
 
 pub mod batch;
@@ -12,6 +13,7 @@ mod digest;
 pub mod escape;
 mod figures;
 mod layout;
+pub mod logs;
 pub mod page;
 mod plural;
 mod text;

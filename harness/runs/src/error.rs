@@ -22,6 +22,15 @@ pub enum RunsError {
     /// The records of an imported history cannot be paired into operations.
     #[error(transparent)]
     History(Box<dyn std::error::Error + Send + Sync>),
+    /// The run has no violation to show.
+    #[error("this run has no violation\nhelp: remove --violation, and select a time with --since and --until")]
+    NoViolation,
+    /// The run violates other models than this one.
+    #[error("this run has no violation of `{0}`\nhelp: the violated models are: {1}")]
+    NotViolated(String, String),
+    /// The run has other nodes and logs than this one.
+    #[error("this run has no node or log named `{0}`\nhelp: choose from {1}")]
+    UnknownNode(String, String),
     /// The store cannot be read.
     #[error("cannot read the store {0}: {1}\nhelp: name the directory in which `hearsay run` stored its runs")]
     ReadStore(PathBuf, io::Error),

@@ -3,16 +3,20 @@
 //! A store holds one directory per run, `STORE/CAMPAIGN/TIME-SEED`. [`hearsay_engine::store`]
 //! defines the files in that directory. This crate creates it ([`make_directory`]), writes the
 //! reports into it ([`write_reports`]), lists and deletes runs ([`stored`], [`prune`]) and serves
-//! them ([`serve`]).
+//! them ([`serve`]). [`MergedLog`] reads the logs of a run in order of time.
 
 mod create;
 mod error;
+mod fault_log;
+mod json_lines;
 mod listing;
+mod logs;
 mod reports;
 mod server;
 
 pub use create::{make_directory, timestamp};
 pub use error::RunsError;
 pub use listing::{Listing, Stored, prune, stored};
-pub use reports::{page_of, write_history_page, write_reports};
+pub use logs::{LogFilter, MergedLog, Violation};
+pub use reports::{page_of, stored_report, write_history_page, write_reports};
 pub use server::serve;

@@ -6,7 +6,7 @@ use clap::Command;
 const GROUPS: [(&str, &[&str]); 7] = [
     ("Run tests", &["init", "run", "explore", "merge", "subject", "maelstrom", "promises", "doctor"]),
     ("Check histories", &["check", "inspect", "convert"]),
-    ("Examine stored runs", &["runs", "report", "serve", "shrink", "trace"]),
+    ("Examine stored runs", &["runs", "show", "logs", "report", "serve", "shrink", "trace"]),
     ("Operate a cluster of Hearsay nodes", &["node", "certificates", "kv", "ring", "repair"]),
     ("Experiment by hand", &["shell", "fault"]),
     ("Measure", &["bench", "claims", "overlay", "planted"]),

@@ -136,6 +136,10 @@ enum Command {
     Shrink(shrink::ShrinkArgs),
     /// List stored runs, or delete old ones
     Runs(runs::RunsArgs),
+    /// Print the report of a stored run
+    Show(store::show::ShowArgs),
+    /// Merge the nodes' logs, the faults and the operations of a stored run in order of time
+    Logs(store::logs::LogsArgs),
     /// Browse stored runs through a local web server
     Serve(serve::ServeArgs),
     /// Regenerate the HTML report of stored runs
@@ -233,6 +237,8 @@ fn dispatch() -> ExitCode {
         Command::Trace(args) => trace::run(&args),
         Command::Shrink(args) => shrink::run(&args),
         Command::Runs(args) => runs::run(&args),
+        Command::Show(args) => store::show::run(&args),
+        Command::Logs(args) => store::logs::run(&args),
         Command::Serve(args) => serve::run(&args),
         Command::Report(args) => report::run(&args),
         Command::Subject(args) => subject::run(&args, inside),

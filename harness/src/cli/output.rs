@@ -122,13 +122,17 @@ pub(crate) fn print(text: &str) {
 /// error.
 pub(crate) fn print_verbatim(text: &str) {
     let mut out = std::io::stdout().lock();
-    match out.write_all(text.as_bytes()).and_then(|()| out.flush()) {
-        Err(error) if error.kind() != ErrorKind::BrokenPipe => {
-            print_error(&format!("cannot write the results to standard output: {error}"));
-            RESULTS_LOST.store(true, Ordering::Relaxed);
-        }
-        _ => {}
+    check_printed(out.write_all(text.as_bytes()).and_then(|()| out.flush()));
+}
+
+/// Returns whether a write to stdout succeeded, and reports any error other than a closed pipe.
+pub(crate) fn check_printed(written: std::io::Result<()>) -> bool {
+    let Err(error) = written else { return true };
+    if error.kind() != ErrorKind::BrokenPipe {
+        print_error(&format!("cannot write the results to standard output: {error}"));
+        RESULTS_LOST.store(true, Ordering::Relaxed);
     }
+    false
 }
 
 pub(crate) fn print_json<T: serde::Serialize>(value: &T) {

@@ -4,7 +4,7 @@ use std::fs;
 use std::path::{Path, PathBuf};
 
 use clap::Args;
-use hearsay_engine::store::plain_or_compressed;
+use hearsay_engine::store::{RunDirectory, plain_or_compressed};
 
 /// The maximum number of file names in an error message.
 const LISTED_FILES_MAX: usize = 5;
@@ -25,6 +25,38 @@ pub(super) struct StoreArgs {
 impl StoreArgs {
     pub(super) fn path(&self) -> &Path {
         self.store.as_deref().unwrap_or(&self.place)
+    }
+}
+
+/// The argument that says where to look for a stored run.
+#[derive(Clone, Debug, Args)]
+pub(super) struct RunLookup {
+    /// The store that contains the run. By default, `latest` means store/latest
+    #[arg(long, value_name = "DIR")]
+    store: Option<PathBuf>,
+}
+
+impl RunLookup {
+    /// Opens the run that an argument names. The run may have ended before its workload began.
+    pub(super) fn open(&self, text: &str) -> Result<RunDirectory, String> {
+        let Ok(path) = match &self.store {
+            Some(store) if !Path::new(text).starts_with(store) => {
+                resolve_run_or_its_plan(&store.join(text).to_string_lossy())
+            }
+            _ => resolve_run_or_its_plan(text),
+        };
+
+        let run = RunDirectory::open(&path);
+        if has_history(&path) || run.verdict().exists() || run.plan().exists() && run.logs().exists() {
+            return Ok(run);
+        }
+
+        let help =
+            "name a run's directory or `latest`; `hearsay runs` lists the runs, and --store selects another store";
+        Err(match path.join("latest").exists() {
+            true => format!("{}: {}", path.display(), not_a_run_error(&path)),
+            false => format!("{} is not a stored run, because it has no history.jsonl\nhelp: {help}", path.display()),
+        })
     }
 }
 

@@ -227,7 +227,7 @@ impl LengthLimit {
 
 /// Returns the violated verdicts: unexpected ones first, then expected ones, then those whose
 /// expectation is `any`.
-pub(super) fn violations(report: &RunReport) -> impl Iterator<Item = &Verdict> {
+pub fn violations(report: &RunReport) -> impl Iterator<Item = &Verdict> {
     let mut judged: Vec<&JudgedVerdict> = report.verdicts.iter().collect();
     judged.retain(|judged| judged.verdict.judgement == Judgement::Violated);
     judged.sort_by_key(|judged| (judged.outcome == Outcome::AsExpected, judged.expectation == Expectation::Any));
@@ -236,7 +236,7 @@ pub(super) fn violations(report: &RunReport) -> impl Iterator<Item = &Verdict> {
 
 /// Whether the run passed and the checker's expectation is `any`. The page does not highlight such
 /// a violation.
-pub(super) fn is_allowed(report: &RunReport, verdict: &Verdict) -> bool {
+pub fn is_allowed(report: &RunReport, verdict: &Verdict) -> bool {
     let expects_any =
         |judged: &JudgedVerdict| judged.verdict.checker == verdict.checker && judged.expectation == Expectation::Any;
     report.outcome == Outcome::AsExpected && report.verdicts.iter().any(expects_any)

@@ -14,15 +14,17 @@ use maud::{Markup, PreEscaped, html};
 use super::arrows::Arrow;
 use super::data::{Data, is_allowed, violations};
 use super::document::{command, document, tone};
+use super::logs::render_logs;
 use super::plots::{self, Plots, short};
 use super::series::{Chart, longest_outage};
 use super::{Drawing, OPERATIONS_MAX, Page, SmallerPlan};
 use crate::figures::{self, gossip_figures};
+use crate::logs::LogExcerpt;
 use hearsay_engine::exit::Outcome;
 use hearsay_engine::gossip::Curve;
 use hearsay_engine::report::{FaultReport, JudgedVerdict, PhaseOperations, RunReport};
 
-const SCRIPT: &str = concat!(include_str!("page.js"), include_str!("input.js"));
+const SCRIPT: &str = concat!(include_str!("page.js"), include_str!("input.js"), include_str!("logs.js"));
 /// The size limit of an embedded diagram. A larger one has thousands of rows.
 const DIAGRAM_BYTES_MAX: usize = 512 << 10;
 
@@ -33,6 +35,11 @@ pub fn render_page(page: &Page<'_>) -> String {
 
 /// Renders the page like [`render_page`], with an additional plot for each curve.
 pub fn render_page_with(page: &Page<'_>, curves: &[Curve]) -> String {
+    render_page_with_logs(page, curves, &[])
+}
+
+/// Renders the page like [`render_page_with`], with log lines next to the violations.
+pub fn render_page_with_logs(page: &Page<'_>, curves: &[Curve], logs: &[LogExcerpt]) -> String {
     let report = page.report;
     let mut data = Data::of(page);
     data.add_curves(curves);
@@ -55,8 +62,8 @@ pub fn render_page_with(page: &Page<'_>, curves: &[Curve]) -> String {
         main {
             (render_verdict_table(report))
             (render_gossip_figures(report))
-            (render_violations(report, &data))
-            (render_problems_and_notes(report))
+            (render_violations(report, &data, logs))
+            (render_problems_and_notes(report, logs))
             // The shrunk plan comes first, because it is the easiest to understand.
             @if let Some(smaller) = &page.smaller { (render_shrunk_plan(smaller)) }
             @if let Some(drawing) = &page.drawing && drawing.is_of_smaller { (render_message_diagram(drawing)) }
@@ -198,7 +205,7 @@ fn summarize_evidence(verdict: &Verdict) -> String {
 }
 
 /// Renders the violations. Models with the same counterexample share one entry.
-fn render_violations(report: &RunReport, data: &Data<'_>) -> Markup {
+fn render_violations(report: &RunReport, data: &Data<'_>, logs: &[LogExcerpt]) -> Markup {
     let mut groups: Vec<(Vec<&str>, &Verdict)> = Vec::new();
     for verdict in violations(report) {
         match groups.iter_mut().find(|(_, other)| other.explanation == verdict.explanation) {
@@ -223,6 +230,7 @@ fn render_violations(report: &RunReport, data: &Data<'_>) -> Markup {
                         }
                     }
                 }
+                (render_logs(logs, Some(&verdict.checker)))
             }
         }
     }
@@ -239,10 +247,14 @@ fn render_ordering_constraints(arrows: &[Arrow]) -> Markup {
 }
 
 /// Renders the run's problems, the work that was pending at the convergence deadline, and notes.
-fn render_problems_and_notes(report: &RunReport) -> Markup {
+fn render_problems_and_notes(report: &RunReport, logs: &[LogExcerpt]) -> Markup {
     html! {
         @if !report.problems.is_empty() {
-            section.problems { h2 { "Problems" } @for problem in &report.problems { pre { (problem.message.trim_end()) } } }
+            section.problems {
+                h2 { "Problems" }
+                @for problem in &report.problems { pre { (problem.message.trim_end()) } }
+                (render_logs(logs, None))
+            }
         }
         @if !report.pending.is_empty() {
             section { h2 { "Still pending at the convergence deadline" } ul { @for line in &report.pending { li { (line) } } } }

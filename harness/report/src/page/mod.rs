@@ -18,14 +18,15 @@ mod arrows;
 mod data;
 pub(crate) mod document;
 mod html;
+mod logs;
 mod plots;
 mod reasons;
 mod series;
 mod types;
 mod versions;
 
-pub use data::OPERATIONS_MAX;
-pub use html::{render_page, render_page_with};
+pub use data::{OPERATIONS_MAX, is_allowed, violations};
+pub use html::{render_page, render_page_with, render_page_with_logs};
 pub use types::{Drawing, Page, PageOperation, Sample, SmallerPlan};
 
 #[cfg(test)]

@@ -1,41 +1,23 @@
 //! Reads the data for a run's HTML page from its directory. Runs of all releases are supported.
 
 use std::collections::BTreeMap;
-use std::io::{BufRead, ErrorKind};
 use std::path::Path;
 
 use hearsay_checkers::{Event, EventType, Items, Outcome};
-use hearsay_engine::report::FaultReport;
-use hearsay_engine::store::{RunDirectory, StoreError, load_json, open_lines};
+use hearsay_engine::store::{RunDirectory, StoreError, load_json};
 use hearsay_report::page::{Drawing, PageOperation, SmallerPlan};
 use serde::Deserialize;
 use serde::de::DeserializeOwned;
 
+use crate::json_lines;
+
 /// Calls `on_line` with each JSON line of a file. A truncated last line is ignored, and a missing
 /// file counts as empty.
-pub(super) fn each_line<T: DeserializeOwned>(path: &Path, mut on_line: impl FnMut(T)) -> Result<(), StoreError> {
-    let failed = |source| StoreError::Io { action: "cannot read", path: path.to_owned(), source };
-    let mut file = match open_lines(path) {
-        Ok(file) => file,
-        Err(error) if error.kind() == ErrorKind::NotFound => return Ok(()),
-        Err(error) => return Err(failed(error)),
-    };
-    let mut line = Vec::new();
-    for number in 1.. {
-        line.clear();
-        if file.read_until(b'\n', &mut line).map_err(failed)? == 0 {
-            break;
-        }
-        match serde_json::from_slice(&line) {
-            Ok(value) => on_line(value),
-            Err(_) if !line.ends_with(b"\n") => break,
-            Err(error) => {
-                let reason = format!("line {number}: {error}");
-                return Err(StoreError::Damaged { path: path.to_owned(), reason });
-            }
-        }
-    }
-    Ok(())
+pub(super) fn each_line<T: DeserializeOwned + 'static>(
+    path: &Path,
+    mut on_line: impl FnMut(T),
+) -> Result<(), StoreError> {
+    json_lines::read(path)?.try_for_each(|line| line.map(&mut on_line))
 }
 
 /// Reads the operations of a run's history. Unlike the checkers' operations, these include the time
@@ -89,58 +71,6 @@ fn format_value(event: &Event) -> Option<String> {
             Some(rows.join(" "))
         }
     }
-}
-
-/// Reconstructs the fault reports of an unfinished run from its fault log.
-pub(super) fn faults(run: &RunDirectory) -> Result<Vec<FaultReport>, StoreError> {
-    #[derive(Deserialize)]
-    struct Line {
-        time: u64,
-        fault: String,
-        name: String,
-        step: String,
-        evidence: Option<Evidence>,
-    }
-
-    #[derive(Deserialize)]
-    struct Evidence {
-        /// Whether the fault took effect.
-        bit: Option<bool>,
-        healed: Option<bool>,
-        #[serde(default)]
-        sentences: Vec<String>,
-    }
-
-    let mut faults: Vec<FaultReport> = Vec::new();
-    each_line(&run.faults(), |line: Line| {
-        let position = faults.iter().position(|fault| fault.id == line.fault).unwrap_or_else(|| {
-            faults.push(FaultReport {
-                id: line.fault.clone(),
-                name: line.name.clone(),
-                nodes: String::new(),
-                from: None,
-                to: None,
-                left_out: false,
-                bit: false,
-                bit_evidence: String::new(),
-                healed: false,
-                heal_evidence: "the run ended before the fault was healed".to_owned(),
-            });
-            faults.len() - 1
-        });
-
-        let fault = &mut faults[position];
-        let Some(evidence) = line.evidence else { return };
-        fault.bit |= evidence.bit == Some(true);
-        fault.healed |= evidence.healed == Some(true);
-        let description = evidence.sentences.join(" ");
-        match line.step.as_str() {
-            "inject" => (fault.from, fault.bit_evidence) = (Some(line.time), description),
-            "heal" => (fault.to, fault.heal_evidence) = (Some(line.time), description),
-            _ => {}
-        }
-    })?;
-    Ok(faults)
 }
 
 /// Reads the result of `hearsay shrink` from the run's directory or its `shrunk` subdirectory.

@@ -12,14 +12,15 @@ use crate::RunsError;
 const SYNTHETIC_STEP_NS: u64 = 1_000_000;
 
 /// Returns the operations of a recording, and whether their times come from the file. If times are
-/// missing or not monotonic, events are placed 1 ms apart.
+/// missing or not monotonic, events are placed 1 ms apart. Times count from `origin`, or else from
+/// the first event.
 ///
 /// # Errors
 /// Returns an error if the records cannot be paired into operations.
-pub(super) fn operations(recording: &Recording) -> Result<(Vec<PageOperation>, bool), RunsError> {
+pub(super) fn operations(recording: &Recording, origin: Option<u64>) -> Result<(Vec<PageOperation>, bool), RunsError> {
     let recorded = recording.operations().map_err(|error| RunsError::History(error.into()))?;
     let has_times = recording.has_times() && recording.client_records().is_sorted_by_key(|record| record.time);
-    let start = recording.client_records().find_map(|record| record.time).unwrap_or(0);
+    let start = origin.or_else(|| recording.client_records().find_map(|record| record.time)).unwrap_or(0);
 
     let mut clients = ClientNumbers::default();
     let mut operations = Vec::with_capacity(recorded.all.len());

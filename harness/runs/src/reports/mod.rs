@@ -19,11 +19,13 @@ use hearsay_engine::load::Load;
 use hearsay_engine::report::{JudgedVerdict, Problem, ProblemKind, RunReport};
 use hearsay_engine::store::{Observed, RunDirectory, StoreError, load_case, load_json, write_atomically, write_json};
 use hearsay_plan::Plan;
-use hearsay_report::page::{Page, render_page, render_page_with};
+use hearsay_report::page::{Page, render_page, render_page_with_logs};
 use hearsay_report::{escape, render};
 use hearsay_workloads::Expectation;
 
 use crate::RunsError;
+use crate::fault_log::unfinished_faults;
+use crate::logs::excerpts;
 
 /// The longest run that gets a diagram. A diagram needs two more simulations, which take about a
 /// second at this length.
@@ -69,20 +71,25 @@ fn write_violation_diagram(run: &RunDirectory, report: &RunReport) {
     }
 }
 
+/// Returns the report of a stored run. If the run did not finish, its history is checked now.
+///
+/// # Errors
+/// Returns an error if the run's files are unreadable or damaged.
+pub fn stored_report(run: &RunDirectory) -> Result<RunReport, RunsError> {
+    if let Some(report) = load_json(&run.verdict())? {
+        return Ok(report);
+    }
+
+    let plan = run.plan().exists().then(|| Plan::load(&run.plan())).transpose()?;
+    Ok(unfinished_report(run, plan.as_ref())?)
+}
+
 /// Renders the HTML page of a stored run.
 pub fn page_of(run: &RunDirectory) -> Result<String, RunsError> {
-    let plan = if run.plan().exists() { Plan::load(&run.plan()).map(Some) } else { Ok(None) };
-    let report: Option<RunReport> = load_json(&run.verdict())?;
-    let (report, plan) = match report {
-        // The plan only maps processes to clients and explains the polls of the nodes, so the page
-        // can be rendered without it.
-        Some(report) => (report, plan.unwrap_or_default()),
-        None => {
-            let plan = plan?;
-            (unfinished_report(run, plan.as_ref())?, plan)
-        }
-    };
-    render_stored_run(run, &report, plan.as_ref()).map_err(RunsError::Store)
+    // The plan only maps processes to clients and explains the polls of the nodes, so the page
+    // can be rendered without it.
+    let plan = Plan::load(&run.plan()).ok();
+    Ok(render_stored_run(run, &stored_report(run)?, plan.as_ref())?)
 }
 
 /// Reads a run's history, metrics and shrunk plan, and renders its page.
@@ -90,7 +97,7 @@ fn render_stored_run(run: &RunDirectory, report: &RunReport, plan: Option<&Plan>
     let operations = match evidence::operations(run) {
         // Histories of other systems' workloads have another event format.
         Err(error @ StoreError::Damaged { .. }) => match load_case(run.path())?.recording {
-            Some(recording) => imported::operations(&recording).map_err(|_| error)?.0,
+            Some(recording) => imported::operations(&recording, Some(0)).map_err(|_| error)?.0,
             None => return Err(error),
         },
         operations => operations?,
@@ -103,13 +110,13 @@ fn render_stored_run(run: &RunDirectory, report: &RunReport, plan: Option<&Plan>
         Page { report, operations: &operations, slots, samples: &samples, smaller, drawing: evidence::drawing(run) };
     let curves: Vec<_> =
         members.into_iter().chain(plan.into_iter().flat_map(|plan| curves(plan, &observations))).collect();
-    Ok(render_page_with(&page, &curves))
+    Ok(render_page_with_logs(&page, &curves, &excerpts(run, report)))
 }
 
 /// Builds the report of an unfinished run by checking the files that it left.
 fn unfinished_report(run: &RunDirectory, plan: Option<&Plan>) -> Result<RunReport, StoreError> {
     let observed: Observed = load_json(&run.phases())?.unwrap_or_default();
-    let faults = evidence::faults(run)?;
+    let faults = unfinished_faults(run)?;
     let message = "the run did not finish: it has no verdict.json".to_owned();
     let problems = vec![Problem { kind: ProblemKind::DidNotEnd, message }];
     let phases: Vec<Phase> = observed.phases;
@@ -160,7 +167,7 @@ pub fn write_history_page(
     recording: &Recording,
     (verdicts, outcome): (&[Verdict], Outcome),
 ) -> Result<(), RunsError> {
-    let (operations, has_times) = imported::operations(recording)?;
+    let (operations, has_times) = imported::operations(recording, None)?;
     let about = format!(
         "{} operations; {}",
         operations.len(),

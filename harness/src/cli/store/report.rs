@@ -5,19 +5,21 @@ use std::process::ExitCode;
 
 use clap::Args;
 use hearsay_engine::report::RunReport;
-use hearsay_engine::store::{RunDirectory, StoreError, plain_or_compressed, write_atomically};
+use hearsay_engine::store::{RunDirectory, StoreError, write_atomically};
 use hearsay_plan::Plan;
 use hearsay_runs::{RunsError, page_of};
 
 use crate::cli::output::{failed, print, report_usage_error, warn};
-use crate::cli::paths;
+use crate::cli::paths::RunLookup;
 
 /// The arguments of `hearsay report`.
 #[derive(Clone, Debug, Args)]
 pub(crate) struct ReportArgs {
     /// Stored runs, such as `latest`
-    #[arg(value_name = "RUN", required = true, value_parser = paths::resolve_run_or_its_plan)]
-    runs: Vec<PathBuf>,
+    #[arg(value_name = "RUN", required = true)]
+    runs: Vec<String>,
+    #[command(flatten)]
+    lookup: RunLookup,
     /// Write the report of a single run to this file. The default is report.html in each run's
     /// directory
     #[arg(long, value_name = "FILE")]
@@ -31,11 +33,11 @@ pub(crate) fn run(args: &ReportArgs) -> ExitCode {
             &"--out can hold the report of only one run\nhelp: name a single run, or remove --out",
         );
     }
-    for path in &args.runs {
-        let run = RunDirectory::open(path);
-        if !plain_or_compressed(&run.history()).exists() && !run.verdict().exists() {
-            return report_usage_error(&format!("{}: {}", path.display(), paths::not_a_run_error(path)));
-        }
+    for name in &args.runs {
+        let run = match args.lookup.open(name) {
+            Ok(run) => run,
+            Err(error) => return report_usage_error(&error),
+        };
         let html = match page_of(&run) {
             Ok(html) => html,
             Err(error) => return report_usage_error(&error),

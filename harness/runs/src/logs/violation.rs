@@ -1,0 +1,149 @@
+//! Finds the times and the entries that make up a violation.
+
+use std::collections::BTreeSet;
+use std::ops::RangeInclusive;
+
+use hearsay_checkers::Verdict;
+use hearsay_engine::forbidden_logs::{first_match_line, first_match_time};
+use hearsay_engine::report::{ProblemKind, RunReport};
+use hearsay_engine::store::log_times::{OMISSION_NOTICE, ProcessEvent};
+use hearsay_engine::store::{RunDirectory, StoreError};
+use hearsay_plan::FORBIDDEN_LOGS;
+use hearsay_report::logs::{EntryKind, LogEntry};
+use hearsay_report::page::violations;
+use hearsay_workloads::RESTARTS;
+
+use super::events::OperationEvent;
+use super::log_file::LogFile;
+use crate::RunsError;
+
+/// The part of a report that states a violation.
+#[derive(Clone, Copy)]
+pub(super) enum Finding<'a> {
+    /// The message about an unexpected exit, which begins with the name of the node.
+    Exit(&'a str),
+    Model(&'a Verdict),
+}
+
+impl<'a> Finding<'a> {
+    /// Lists the findings of a report, with the unexpected ones first.
+    pub(super) fn all(report: &'a RunReport) -> impl Iterator<Item = Finding<'a>> {
+        let exit = report.problems.iter().find(|problem| problem.kind == ProblemKind::NodeDied);
+        exit.map(|problem| Finding::Exit(&problem.message)).into_iter().chain(violations(report).map(Finding::Model))
+    }
+
+    pub(super) fn model(self) -> &'a str {
+        match self {
+            Finding::Exit(_) => RESTARTS,
+            Finding::Model(verdict) => &verdict.checker,
+        }
+    }
+}
+
+/// A violation on the run's clock.
+#[derive(Debug)]
+pub struct Violation {
+    /// The indexes of the operations in the counterexample.
+    pub(super) indexes: BTreeSet<u64>,
+    /// The invocations and completions of those operations.
+    pub(super) operations: Vec<LogEntry>,
+    /// The forbidden line or the exit.
+    pub(super) log_entry: Option<LogEntry>,
+    /// The explanation if the violation has no time of its own.
+    pub(super) note: Option<String>,
+    /// The times of the violation's entries, in ascending order.
+    times: Vec<i64>,
+}
+
+impl Violation {
+    /// Locates the violation of a model, or by default the most important violation of the run.
+    ///
+    /// # Errors
+    /// Returns an error if the run has no such violation, or if its files are damaged.
+    pub fn find(run: &RunDirectory, report: &RunReport, model: Option<&str>) -> Result<Violation, RunsError> {
+        let Some(finding) = Finding::all(report).find(|it| model.is_none_or(|model| model == it.model())) else {
+            let violated: Vec<&str> = Finding::all(report).map(Finding::model).collect();
+            return Err(match model {
+                Some(model) if !violated.is_empty() => RunsError::NotViolated(model.to_owned(), violated.join(", ")),
+                _ => RunsError::NoViolation,
+            });
+        };
+        Ok(Violation::locate(run, report, finding)?)
+    }
+
+    pub(super) fn locate(
+        run: &RunDirectory,
+        report: &RunReport,
+        finding: Finding<'_>,
+    ) -> Result<Violation, StoreError> {
+        let logs = LogFile::all(run, report.simulation.is_some())?;
+        let (mut indexes, mut log_entry, mut reported_time) = (BTreeSet::new(), None, None);
+        match finding {
+            Finding::Exit(message) => log_entry = find_exit(&logs, message)?,
+            Finding::Model(verdict) if verdict.checker == RESTARTS => {
+                log_entry = find_exit(&logs, verdict.explanation.first().map_or("", String::as_str))?;
+            }
+            Finding::Model(verdict) if verdict.checker == FORBIDDEN_LOGS => {
+                (log_entry, reported_time) = (find_forbidden_line(&logs, verdict)?, first_match_time(verdict));
+            }
+            Finding::Model(verdict) => indexes.extend(verdict.operations.iter().map(|index| index.0)),
+        }
+
+        let operations = find_operations(run, &indexes)?;
+        let log_time = log_entry.as_ref().and_then(|entry| entry.time).or(reported_time.map(|time| time as i64));
+        let mut times: Vec<i64> = operations.iter().filter_map(|entry| entry.time).chain(log_time).collect();
+        times.sort_unstable();
+
+        let mut note = None;
+        if times.is_empty() {
+            times.push(report.phases.last().map_or(0, |phase| phase.to as i64));
+            note = Some(format!("the violation of {} has no time, so the end of the run is shown", finding.model()));
+        }
+        Ok(Violation { indexes, operations, log_entry, note, times })
+    }
+
+    /// Returns the nanoseconds between a period and the nearest entry of the violation.
+    pub(super) fn distance(&self, period: RangeInclusive<i64>) -> u64 {
+        let (before, after) = self.times.split_at(self.times.partition_point(|time| time < period.start()));
+        let to_previous = before.last().map_or(u64::MAX, |time| time.abs_diff(*period.start()));
+        let to_next = after.first().map_or(u64::MAX, |time| time.max(period.end()).abs_diff(*period.end()));
+        to_previous.min(to_next)
+    }
+}
+
+fn find_operations(run: &RunDirectory, indexes: &BTreeSet<u64>) -> Result<Vec<LogEntry>, StoreError> {
+    let events = OperationEvent::all(run)?.filter(|it| !matches!(it, Ok(event) if !indexes.contains(&event.index)));
+    events.take(2 * indexes.len()).map(|event| Ok(event?.entry(true))).collect()
+}
+
+/// Finds a node's first unexpected exit. Without one, the node crashed in its last shutdown.
+fn find_exit(logs: &[LogFile], message: &str) -> Result<Option<LogEntry>, StoreError> {
+    let Some(log) = logs.iter().find(|log| message.split(' ').next() == Some(&log.name)) else { return Ok(None) };
+
+    let mut exit = None;
+    for stamp in log.stamps() {
+        let stamp = stamp?;
+        let Some(event) = stamp.process else { continue };
+        exit = Some(LogEntry::new(log.run_time(stamp.time), EntryKind::Process, log.name.clone(), event.to_string()));
+        if matches!(event, ProcessEvent::ExitedUnexpectedly(_)) {
+            break;
+        }
+    }
+    Ok(exit)
+}
+
+fn find_forbidden_line(logs: &[LogFile], verdict: &Verdict) -> Result<Option<LogEntry>, StoreError> {
+    let Some((node, line)) = first_match_line(verdict) else { return Ok(None) };
+
+    for entry in logs.iter().filter(|log| log.name == node).flat_map(LogFile::entries) {
+        let entry = entry?;
+        // The verdict also counts the omitted lines, so its number does not apply after a gap.
+        if entry.text.starts_with(OMISSION_NOTICE) {
+            break;
+        }
+        if entry.line == Some(line) {
+            return Ok(Some(entry));
+        }
+    }
+    Ok(None)
+}
