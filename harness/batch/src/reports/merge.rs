@@ -67,6 +67,8 @@ fn join(found: &[LoadedResults], shards: Option<u64>, night: &mut Night) {
     // A campaign that runs with two commands, such as simulated and real, counts as two.
     let mut by_campaign: BTreeMap<(&str, &str), Vec<&LoadedResults>> = BTreeMap::new();
     for file in found {
+        // A file can itself hold merged results, which may lack a shard.
+        night.problems.extend(file.1.night.problems.clone());
         if file.1.night.campaigns.is_empty() {
             let message = "its batch ended before the first run; repeat that batch".to_owned();
             night.problems.insert(format!("{} has no campaigns", file.0.display()), message);
@@ -130,6 +132,9 @@ fn join(found: &[LoadedResults], shards: Option<u64>, night: &mut Night) {
             night.problems.insert(format!("the campaign {name} differs between shards"), message);
         }
     }
+
+    let notes: BTreeSet<&String> = found.iter().flat_map(|(_, results)| &results.night.notes).collect();
+    night.notes.extend(notes.into_iter().cloned());
 
     let all: Vec<&LoadedResults> = found.iter().collect();
     let commits = describe_disagreement(&all, |results| results.commit.clone());

@@ -131,7 +131,7 @@ impl Outputs {
 
     /// Rewrites the files that track the batch's progress. A failure of one does not prevent the
     /// others.
-    pub(crate) fn write_files(&mut self, batch: &Night, matrix: &Matrix) -> Result<(), BatchError> {
+    pub fn write_files(&mut self, batch: &Night, matrix: &Matrix) -> Result<(), BatchError> {
         self.rewrite_files(batch, matrix, reserve_for(batch))
     }
 
