@@ -82,6 +82,7 @@ fn crates_depend_only_on_the_allowed_crates() {
         ("harness/inputs", &["checkers", "engine", "workloads"]),
         ("harness/analysis", &["checkers", "core", "engine", "plan", "sim", "workloads"]),
         ("harness/batch", &["analysis", "checkers", "core", "engine", "faults", "plan", "report", "sim", "workloads"]),
+        ("harness/kubernetes", &["batch", "engine", "plan", "report", "workloads"]),
         ("harness/runs", &["analysis", "checkers", "engine", "plan", "report", "workloads"]),
         (
             "harness/lab",
@@ -119,6 +120,24 @@ const HARNESS: &[(&str, &str, &[&str])] = &[
     ),
     ("harness/analysis/src", "crate::", &["shrink", "trace"]),
     ("harness/inputs/src", "crate::", &["platform", "memory", "history_file", "model_program"]),
+    (
+        "harness/kubernetes/src",
+        "crate::",
+        &[
+            "error",
+            "archive",
+            "pod",
+            "files",
+            "batch",
+            "manifests",
+            "kubectl",
+            "health",
+            "relocation",
+            "results",
+            "watch",
+            "job",
+        ],
+    ),
     ("harness/lab/src", "crate::", &["cores", "overlay", "planted", "promises", "bench", "claims"]),
     (
         "harness/runs/src",

@@ -24,6 +24,7 @@ mod histories;
 mod images;
 mod imported_logs;
 mod imports;
+mod kubernetes;
 mod launching;
 mod maelstrom;
 mod manual;

@@ -2,7 +2,6 @@
 //! or are missing.
 
 use std::fs;
-use std::path::Path;
 use std::process::Stdio;
 
 use hearsay_tests::{TestDirectory, processes_using_path, small_campaign, wait_for};
@@ -175,52 +174,6 @@ fn batch_reports_show_how_often_a_failure_was_reproduced() {
         let text = read(&workdir, file);
         assert!(text.contains("reproduced in 2 of 2 retries"), "{file}:\n{text}");
     }
-}
-
-/// Returns the text between `begin` and `end`.
-fn between<'a>(text: &'a str, begin: &str, end: &str) -> &'a str {
-    let (_, rest) = text.split_once(begin).unwrap_or_else(|| panic!("{begin} is not in\n{text}"));
-    rest.split_once(end).unwrap_or_else(|| panic!("{end} is not in\n{rest}")).0
-}
-
-/// Runs the commands of the Kubernetes manifest as its pods would, but with fewer runs.
-#[test]
-fn the_pods_of_the_kubernetes_job_print_mergeable_results() {
-    let manifest = Path::new(env!("CARGO_MANIFEST_DIR")).join("../.github/actions/hearsay/nightly.kubernetes.yaml");
-    let manifest = fs::read_to_string(&manifest).unwrap_or_else(|error| panic!("{}: {error}", manifest.display()));
-    let run = between(&manifest, "            - |\n", "          resources:");
-    let original = "quickstart stale-reads --sim --seed $((0x${JOB%%-*})) --seeds 3000 --for 1h --at-least 100";
-    assert!(run.contains(original), "the case is out of date:\n{run}");
-    let run = run.replace(original, "../calm.yaml --sim --seed $((0x${JOB%%-*})) --seeds 3");
-    let print = between(&manifest, "args: [\"", "\"]");
-
-    let workdir = TestDirectory::new();
-    write_passing_campaign(&workdir, "calm");
-    std::os::unix::fs::symlink(hearsay_tests::program(), workdir.path().join("hearsay"))
-        .expect("the link can be created");
-    fs::create_dir(workdir.path().join("results")).expect("the directory can be created");
-    let path = format!("{}:{}", workdir.path().display(), std::env::var("PATH").expect("PATH is set"));
-
-    for index in ["0", "1", "2"] {
-        let directory = workdir.path().join(format!("pod-{index}"));
-        fs::create_dir(&directory).expect("the directory can be created");
-        let shell = |script: &str| {
-            let mut shell = std::process::Command::new("sh");
-            shell.args(["-c", script]).current_dir(&directory).env("PATH", &path);
-            shell.env_remove("GITHUB_ACTIONS").env_remove("GITHUB_STEP_SUMMARY");
-            shell
-                .env("JOB_COMPLETION_INDEX", index)
-                .env("SHARDS", "3")
-                .env("JOB", "9f0c3a52-7d1e-4a4e-8f3b-0d9b8e6c1a77");
-            hearsay_tests::ProcessOutput::from(shell.output().expect("the shell starts"))
-        };
-
-        shell(&run).expect_code(0);
-        let printed = shell(print);
-        workdir.file(&format!("results/hearsay-{index}-x7k2p.json"), &printed.expect_code(0).stdout);
-    }
-
-    workdir.run(&["merge", "results", "--shards", "3"]).expect_code(0).expect_output("3 runs  as expected");
 }
 
 #[test]

@@ -4,7 +4,7 @@ use clap::Command;
 
 /// Each heading with its commands.
 const GROUPS: [(&str, &[&str]); 7] = [
-    ("Run tests", &["init", "run", "explore", "merge", "subject", "maelstrom", "promises", "doctor"]),
+    ("Run tests", &["init", "run", "explore", "merge", "kubernetes", "subject", "maelstrom", "promises", "doctor"]),
     ("Check histories", &["check", "inspect", "convert"]),
     ("Examine stored runs", &["runs", "show", "logs", "report", "serve", "shrink", "trace"]),
     ("Operate a cluster of Hearsay nodes", &["node", "certificates", "kv", "ring", "repair"]),

@@ -124,6 +124,8 @@ enum Command {
     Explore(Box<run::explore::ExploreArgs>),
     /// Combine the results of `run --results` from several machines into one report
     Merge(run::merge::MergeArgs),
+    /// Run a batch or an exploration in shards on a Kubernetes cluster, and merge the results
+    Kubernetes(Box<run::kubernetes::KubernetesArgs>),
     /// Check a stored run again, or check a history from any system
     Check(Box<check::CheckArgs>),
     /// Convert a history to JSON Lines, Jepsen's EDN or text
@@ -231,6 +233,7 @@ fn dispatch() -> ExitCode {
         Command::Run(args) => run::run(&args, inside),
         Command::Explore(args) => run::explore::run(&args),
         Command::Merge(args) => run::merge::run(&args),
+        Command::Kubernetes(args) => run::kubernetes::run(&args),
         Command::Check(args) => check::run(&args),
         Command::Convert(args) => convert::run(&args),
         Command::Inspect(args) => inspect::run(&args),

@@ -35,7 +35,7 @@ const DETAIL_LINES: usize = 6;
 pub(crate) struct ExploreArgs {
     /// A built-in campaign (see `hearsay list`) or a campaign file. Its faults limit the search
     #[arg(value_name = "CAMPAIGN")]
-    campaign: String,
+    pub(super) campaign: String,
     /// Try no new site after this time. Replays of a failure may start for another 90 seconds
     #[arg(long = "for", value_name = "TIME", value_parser = parse_time, default_value = "10m")]
     time: Duration,
@@ -44,10 +44,10 @@ pub(crate) struct ExploreArgs {
     jobs: u16,
     /// The seed of the search's choices. By default, a random seed is chosen and printed
     #[arg(long, value_name = "S")]
-    seed: Option<u64>,
+    pub(super) seed: Option<u64>,
     /// Override a key of the campaign or a parameter of its subject, as in `hearsay run`. Can be repeated
     #[arg(long, value_name = "KEY=VALUE")]
-    set: Vec<Override>,
+    pub(super) set: Vec<Override>,
     /// Try no new site after K findings
     #[arg(long, value_name = "K", value_parser = clap::value_parser!(u16).range(1..))]
     stop_after: Option<u16>,
@@ -63,15 +63,15 @@ pub(crate) struct ExploreArgs {
     firewall: FirewallKind,
     /// The directory in which runs are stored
     #[arg(long, value_name = "DIR", default_value = STORE, help_heading = OUTPUT)]
-    store: PathBuf,
+    pub(super) store: PathBuf,
     /// Print the result as one JSON object
     #[arg(long, help_heading = OUTPUT)]
-    json: bool,
+    pub(super) json: bool,
     /// Write the results to a new file in this directory, for `hearsay merge`
     #[arg(long, value_name = "DIR", help_heading = OUTPUT)]
-    results: Option<PathBuf>,
+    pub(super) results: Option<PathBuf>,
     #[command(flatten)]
-    outputs: OutputArgs,
+    pub(super) outputs: OutputArgs,
 }
 
 /// The result with the paths of its files, as `--json` prints it.

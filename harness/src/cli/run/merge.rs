@@ -46,19 +46,29 @@ struct Merged<'a> {
 
 /// Merges the results and writes the reports.
 pub(crate) fn run(args: &MergeArgs) -> ExitCode {
-    let mut outputs = match Outputs::open(&args.outputs.paths(), args.json, false) {
+    let outputs = match Outputs::open(&args.outputs.paths(), args.json, false) {
         Ok(outputs) => outputs,
         Err(error) => return report_usage_error(&error),
     };
-    let (mut batch, matrix, files) = merge(&args.places, args.shards);
+    let (batch, matrix, files) = merge(&args.places, args.shards);
+    announce(&format!("hearsay merge, {}\n", counted(files as u64, "results file")));
+    report_merged(batch, &matrix, None, outputs, args.json)
+}
+
+/// Prints merged results and writes their reports. `page` is the path of the matrix's HTML page.
+pub(super) fn report_merged(
+    mut batch: Night,
+    matrix: &Matrix,
+    page: Option<&str>,
+    mut outputs: Outputs,
+    json: bool,
+) -> ExitCode {
     outputs.mark_known(&mut batch);
     let outcome = batch.outcome();
-    let exit_code = outcome.exit_code();
-    if args.json {
-        print_json(&Merged { outcome, exit_code, batch: &batch, matrix: &matrix });
+    if json {
+        print_json(&Merged { outcome, exit_code: outcome.exit_code(), batch: &batch, matrix });
     } else {
-        announce(&format!("hearsay merge, {}\n", counted(files as u64, "results file")));
-        print_batch(&batch, &matrix, None);
+        print_batch(&batch, matrix, page);
     }
-    exit_after(outputs.end(&batch, &matrix, show), outcome)
+    exit_after(outputs.end(&batch, matrix, show), outcome)
 }

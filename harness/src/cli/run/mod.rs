@@ -5,6 +5,7 @@ mod batch;
 mod child_args;
 pub(super) mod explore;
 mod heartbeat;
+pub(super) mod kubernetes;
 pub(super) mod merge;
 mod pooled;
 mod progress;

@@ -1,0 +1,109 @@
+//! Describes the work of the shards, and packs everything that they need.
+
+use std::collections::BTreeMap;
+use std::path::PathBuf;
+use std::time::Duration;
+use std::{env, fs};
+
+use hearsay_batch::campaigns::Chosen;
+use hearsay_batch::explore::{Options, Search};
+use hearsay_batch::{BatchError, Shard};
+use serde_json::json;
+
+use crate::Error;
+use crate::files::Files;
+use crate::pod::Request;
+
+/// A validated `hearsay run` or `hearsay explore`.
+#[derive(Default)]
+#[non_exhaustive]
+pub struct Batch {
+    /// `run` or `explore`, followed by the options that every shard gets. They include the seed.
+    pub arguments: Vec<String>,
+    /// The campaigns and directories as the user named them.
+    pub campaigns: Vec<String>,
+    /// The campaigns, which must have been loaded after [`hearsay_batch::freeze_inputs`].
+    pub chosen: Vec<Chosen>,
+    /// The number of shards.
+    pub shards: u64,
+    /// Further files and directories that the shards need.
+    pub files: Vec<PathBuf>,
+    /// The names of the environment variables that the shards need.
+    pub variables: Vec<String>,
+    /// The local store.
+    pub store: PathBuf,
+    /// Whether the runs are simulated, and therefore need no privileges.
+    pub is_simulated: bool,
+    /// Whether the runs that pass are retrieved too.
+    pub retrieves_all: bool,
+    /// The number of runs of each campaign that must reach a verdict in all shards together.
+    pub at_least: Option<u64>,
+    /// The local state file of each shard of an exploration.
+    pub(crate) states: BTreeMap<u64, PathBuf>,
+}
+
+impl Batch {
+    /// Makes each shard continue its search from the state in the store.
+    ///
+    /// # Errors
+    /// Returns an error if the campaign cannot be explored, or if a state is damaged.
+    pub fn continue_exploration(&mut self) -> Result<(), Error> {
+        let Chosen { campaign, overrides, .. } = &self.chosen[0];
+        let campaign = campaign.as_ref().expect("an exploration has a campaign");
+
+        // Opening a search changes its state, so the check uses copies.
+        let copies = tempfile::tempdir()?;
+        for number in 1..=self.shards {
+            let mut shard = Shard::WHOLE;
+            (shard.number, shard.of) = (number, self.shards);
+            let [local, copy] = [self.store.as_path(), copies.path()]
+                .map(|store| Options::new(campaign, overrides, Some(shard), store, Duration::ZERO));
+            if local.state.exists() {
+                fs::copy(&local.state, &copy.state)?;
+            }
+
+            Search::open(campaign.clone(), copy).map_err(|error| match error {
+                BatchError::ReadState(_, error) => Error::input(BatchError::ReadState(local.state.clone(), error)),
+                BatchError::OtherState(_, name) => Error::input(BatchError::OtherState(local.state.clone(), name)),
+                error => Error::input(error),
+            })?;
+            self.states.insert(number, local.state);
+        }
+        Ok(())
+    }
+
+    /// Returns the archive for the Secret, and the local paths of the files in it.
+    pub(crate) fn pack(&self) -> Result<(Vec<u8>, Vec<PathBuf>), Error> {
+        let directory = env::current_dir()?;
+        let mut files = Files::default();
+        files.add_directory(&directory)?;
+        self.chosen.iter().flat_map(|chosen| &chosen.campaign).try_for_each(|it| files.add_programs(it))?;
+        self.files.iter().try_for_each(|path| files.add_tree(path))?;
+        self.states.values().filter(|state| state.exists()).for_each(|state| files.add_to_store(state));
+        files.add_inputs()?;
+
+        let sent = files.sources.values().map(|path| path.strip_prefix(&directory).unwrap_or(path).into()).collect();
+        let request = Request {
+            arguments: self.arguments.clone(),
+            campaigns: self.campaigns.clone(),
+            directory,
+            environment: self.environment()?,
+            shards: self.shards,
+            retrieves_all: self.retrieves_all,
+        };
+        Ok((files.pack(&request)?, sent))
+    }
+
+    /// Returns the requested variables, and those that hold the passwords of built-in clients.
+    fn environment(&self) -> Result<BTreeMap<String, String>, Error> {
+        let subjects = self.chosen.iter().filter_map(|chosen| chosen.campaign.as_ref()?.subject.as_ref());
+        let passwords = subjects.filter_map(|subject| json!(subject.client)["password_env"].as_str().map(String::from));
+
+        let look_up = |name: String| match (name.split_once('='), env::var(&name)) {
+            (None, Ok(value)) => Ok((name, value)),
+            (None, Err(error)) => Err(format!("cannot send {name}: {error}\nhelp: export the variable")),
+            (Some((name, _)), _) => Err(format!("--env takes no value\nhelp: export {name}, and pass --env {name}")),
+        };
+        passwords.chain(self.variables.clone()).map(look_up).collect::<Result<_, _>>().map_err(Error::Input)
+    }
+}

@@ -1,0 +1,183 @@
+//! Finds the user's files and packs them for the Secret.
+//!
+//! A pod has each file at its absolute local path below one directory, so relative paths keep
+//! their meaning.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::fs::{self, File};
+use std::io;
+use std::os::unix::fs::MetadataExt;
+use std::path::{Component, Path, PathBuf};
+
+use hearsay_plan::Inputs;
+use hearsay_plan::campaign::Campaign;
+use hearsay_workloads::WorkloadSpec;
+use serde_json::{Value, json};
+use walkdir::WalkDir;
+
+use crate::pod::{FILES, REQUEST, Request, STORE};
+use crate::{Error, archive};
+
+/// The capacity of a Secret.
+const PACKED_BYTES_MAX: usize = 1 << 20;
+/// Larger files are refused without an attempt to compress them.
+const UNPACKED_BYTES_MAX: u64 = 16 << 20;
+const ENTRIES_MAX: usize = 10_000;
+const SIZE_HELP: &str = "help: put large files into the image, and name them by their absolute paths there";
+
+/// The contents of the Secret, by their paths in the pod.
+#[derive(Default)]
+pub(crate) struct Files {
+    directories: BTreeSet<PathBuf>,
+    /// The local path of each file.
+    pub(crate) sources: BTreeMap<PathBuf, PathBuf>,
+}
+
+impl Files {
+    /// Adds the campaign and subject files that this process has read.
+    pub(crate) fn add_inputs(&mut self) -> Result<(), Error> {
+        let inputs = json!(Inputs::current());
+        let by_path = inputs["by_path"].as_object().expect("the inputs are a map from paths to contents");
+        by_path.keys().try_for_each(|path| self.add_file(Path::new(path)))
+    }
+
+    /// Adds the files that the campaign's subject and model program name by relative paths.
+    pub(crate) fn add_programs(&mut self, campaign: &Campaign) -> Result<(), Error> {
+        if let Some(subject) = &campaign.subject {
+            let mut settings =
+                serde_json::to_value(subject.filled_in().map_err(Error::input)?).map_err(Error::input)?;
+            for description in ["subject", "about", "install"] {
+                settings[description].take();
+            }
+            self.add_directory(&subject.folder)?;
+            self.add_named(&settings, &subject.folder)?;
+        }
+        match &campaign.workload {
+            WorkloadSpec::Custom(custom) => self.add_named(&json!(custom.model), &custom.directory),
+            _ => Ok(()),
+        }
+    }
+
+    fn add_named(&mut self, value: &Value, directory: &Path) -> Result<(), Error> {
+        match value {
+            Value::Object(map) => map.values().try_for_each(|value| self.add_named(value, directory)),
+            Value::Array(items) => {
+                // A program without a slash comes from the PATH.
+                let is_installed = items.first().and_then(Value::as_str).is_some_and(|word| !word.contains('/'));
+                items.iter().skip(is_installed.into()).try_for_each(|item| self.add_named(item, directory))
+            }
+            Value::String(text) => {
+                // A path can be part of an option such as `--config=FILE`, or of a shell script.
+                let words = text.split(|c: char| c.is_whitespace() || "=:,;'\"<>()&|".contains(c));
+                let names = words.chain(text.split(['=', '\'', '"'])).chain([text.as_str()]);
+                let paths = names.filter(|name| !name.starts_with('/')).map(|name| directory.join(name));
+                paths.filter(|path| path.is_file()).try_for_each(|path| self.add_file(&path))
+            }
+            _ => Ok(()),
+        }
+    }
+
+    /// Adds a file, or a directory with its contents. Links are followed.
+    pub(crate) fn add_tree(&mut self, root: &Path) -> Result<(), Error> {
+        for entry in WalkDir::new(root).follow_links(true) {
+            let entry = entry.map_err(|error| unreadable(root, error))?;
+            match entry.file_type() {
+                kind if kind.is_dir() => self.add_directory(entry.path())?,
+                kind if kind.is_file() => self.add_file(entry.path())?,
+                _ => return Err(unreadable(entry.path(), "it is not a regular file")),
+            }
+            if self.directories.len() + self.sources.len() > ENTRIES_MAX {
+                let root = root.display();
+                return Err(Error::Input(format!("with {root}, there are over {ENTRIES_MAX} files\n{SIZE_HELP}")));
+            }
+        }
+        Ok(())
+    }
+
+    /// Adds a file to the pod's store.
+    pub(crate) fn add_to_store(&mut self, path: &Path) {
+        self.sources.insert(Path::new(STORE).join(path.file_name().unwrap_or_default()), path.to_owned());
+    }
+
+    /// Adds an empty directory.
+    pub(crate) fn add_directory(&mut self, path: &Path) -> Result<(), Error> {
+        let in_pod = self.locate(path)?;
+        self.directories.insert(in_pod);
+        Ok(())
+    }
+
+    fn add_file(&mut self, path: &Path) -> Result<(), Error> {
+        let in_pod = self.locate(path)?;
+        match self.sources.insert(in_pod, path.to_owned()) {
+            Some(other) if other.canonicalize().ok() != path.canonicalize().ok() => Err(Error::Input(format!(
+                "{} and {} would be the same file in a pod\nhelp: do not use `..` after a symbolic link",
+                other.display(),
+                path.display()
+            ))),
+            _ => Ok(()),
+        }
+    }
+
+    /// Returns the path in the pod, and adds the directories that `path` leaves with `..`.
+    fn locate(&mut self, path: &Path) -> Result<PathBuf, Error> {
+        let absolute = std::path::absolute(Path::new(".").join(path)).map_err(|error| unreadable(path, error))?;
+        let mut in_pod = PathBuf::from(FILES);
+        for component in absolute.components() {
+            match component {
+                Component::Normal(name) => in_pod.push(name),
+                Component::ParentDir if in_pod != Path::new(FILES) => {
+                    self.directories.insert(in_pod.clone());
+                    in_pod.pop();
+                }
+                _ => {}
+            }
+        }
+        Ok(in_pod)
+    }
+
+    /// Returns the archive with the request and the files.
+    pub(crate) fn pack(&self, request: &Request) -> Result<Vec<u8>, Error> {
+        if self.sources.values().map(|path| size_of_file(path)).sum::<u64>() > UNPACKED_BYTES_MAX {
+            return Err(self.too_large());
+        }
+
+        let mut archive = archive::Writer::new(Vec::new());
+        let request = serde_json::to_vec(request).map_err(Error::input)?;
+        archive.file(Path::new(REQUEST), 0o600, request.len() as u64, &*request)?;
+        self.directories.iter().try_for_each(|directory| archive.directory(directory))?;
+        for (in_pod, source) in &self.sources {
+            append(&mut archive, in_pod, source).map_err(|error| unreadable(source, error))?;
+        }
+        Some(archive.finish()?).filter(|packed| packed.len() <= PACKED_BYTES_MAX).ok_or_else(|| self.too_large())
+    }
+
+    fn too_large(&self) -> Error {
+        let sizes: BTreeSet<_> = self.sources.values().map(|path| (size_of_file(path).div_ceil(1024), path)).collect();
+        let largest = sizes.iter().rev().take(3).map(|(kib, path)| format!("  {} ({kib} KiB)\n", path.display()));
+        Error::Input(format!(
+            "the files are too large for a Secret: the limit is {} MiB after compression and {} MiB before it. \
+             The largest files are:\n{}{SIZE_HELP}",
+            PACKED_BYTES_MAX >> 20,
+            UNPACKED_BYTES_MAX >> 20,
+            largest.collect::<String>()
+        ))
+    }
+}
+
+/// Appends a file. A campaign or subject file has the contents that were validated.
+fn append(archive: &mut archive::Writer<Vec<u8>>, in_pod: &Path, source: &Path) -> io::Result<()> {
+    if let Some(text) = Inputs::text_of(source) {
+        return archive.file(in_pod, 0o644, text.len() as u64, text.as_bytes());
+    }
+    let file = File::open(source)?;
+    let metadata = file.metadata()?;
+    archive.file(in_pod, metadata.mode(), metadata.len(), file)
+}
+
+fn size_of_file(path: &Path) -> u64 {
+    fs::metadata(path).map_or(0, |metadata| metadata.len())
+}
+
+fn unreadable(path: &Path, error: impl std::fmt::Display) -> Error {
+    Error::Input(format!("cannot send {}: {error}\nhelp: check the path and its permissions", path.display()))
+}

@@ -1,0 +1,118 @@
+//! `hearsay kubernetes`: runs a batch or an exploration in shards on a Kubernetes cluster.
+
+mod args;
+mod task;
+
+use std::process::ExitCode;
+use std::sync::Arc;
+
+use hearsay_batch::reports::{Outputs, ResultsFile};
+use hearsay_batch::{BatchError, freeze_inputs, watch_signals};
+use hearsay_engine::exit::{EXIT_USAGE, Outcome};
+use hearsay_kubernetes::{Error, Event, Finished, Job, pod};
+use hearsay_report::batch::Night;
+use hearsay_report::batch::matrix::Matrix;
+use hearsay_report::counted;
+
+use super::batch::show;
+use super::heartbeat::Heartbeat;
+use super::merge::report_merged;
+use crate::cli::output::{
+    announce_wrapped, failed, print_error, print_verbatim, progress_bar, report_usage_error, usage_error, warn,
+};
+pub(crate) use args::KubernetesArgs;
+use task::Task;
+
+/// The number of files that the heading names.
+const LISTED_FILES_MAX: usize = 10;
+
+/// Runs `hearsay kubernetes`.
+pub(crate) fn run(args: &KubernetesArgs) -> ExitCode {
+    if let Some(action) = &args.in_pod {
+        return pod::act(action).map_or_else(|error| failed(&error), |()| ExitCode::SUCCESS);
+    }
+    if let Err(error) = freeze_inputs() {
+        return failed(&error);
+    }
+    let task = match task::parse(&args.command).map(|matches| Task::new(args, &matches)) {
+        Ok(Ok(task)) => task,
+        Ok(Err(error)) => return report_usage_error(&error),
+        Err(error) => return usage_error(&error),
+    };
+    let job = match Job::new(&task.batch, args.settings()) {
+        Ok(job) => job,
+        Err(error) => return report_error(&error),
+    };
+
+    if args.print {
+        for manifest in job.manifests() {
+            print_verbatim(&format!("---\n{}", serde_yaml::to_string(manifest).expect("a manifest always serializes")));
+        }
+        return ExitCode::SUCCESS;
+    }
+    let outputs = match open_outputs(&task) {
+        Ok(outputs) => outputs,
+        Err(error) => return report_usage_error(&error),
+    };
+    match run_job(&task, &job) {
+        Ok(finished) => report(&task, finished, outputs),
+        Err(error) => report_error(&error),
+    }
+}
+
+/// Opens the report files and marks them as unfinished, so that an earlier pass does not remain.
+fn open_outputs(task: &Task) -> Result<Outputs, BatchError> {
+    let outputs = Outputs::open(&task.outputs, task.json, false)?;
+    let create = |directory| ResultsFile::create(directory, None, None, &task.batch.chosen, None);
+    let mut outputs = outputs.with_results(task.results.as_deref().map(create).transpose()?);
+
+    let problem = ("the batch did not end".to_owned(), "its Job was not created, or the command was killed".to_owned());
+    outputs.write_files(&Night { problems: [problem].into(), ..Night::default() }, &Matrix::default())?;
+    Ok(outputs)
+}
+
+fn run_job(task: &Task, job: &Job<'_>) -> Result<Finished, Error> {
+    let interrupted = watch_signals(Arc::default()).map_err(|error| Error::Cluster(error.to_string()))?;
+    let (shards, commit) = (counted(task.batch.shards, "shard"), hearsay_engine::COMMIT);
+    announce_wrapped(&format!("hearsay kubernetes, {}, {shards}, commit {commit}\n", task.seeds));
+    if let files @ [_, ..] = job.files() {
+        let names: Vec<_> = files.iter().take(LISTED_FILES_MAX).map(|path| path.to_string_lossy()).collect();
+        let more = if files.len() > names.len() { ", ..." } else { "" };
+        announce_wrapped(&format!("sending {}: {}{more}\n", counted(files.len() as u64, "file"), names.join(", ")));
+    }
+
+    let (bar, heartbeat) = (progress_bar(None), Heartbeat::new("the Job"));
+    let finished = job.run(&interrupted, &|event| match event {
+        Event::Progress(runs, shards) => {
+            heartbeat.set(format!("{}, {shards}", counted(runs, "run")));
+            bar.set_position(runs);
+            bar.set_message(shards);
+        }
+        Event::Message(line) => bar.suspend(|| announce_wrapped(&format!("{line}\n"))),
+        Event::Warning(warning) => bar.suspend(|| warn(&warning)),
+        _ => unreachable!("unexpected event: {event:?}"),
+    });
+    bar.finish_and_clear();
+    finished
+}
+
+fn report(task: &Task, Finished { batch, matrix, error, .. }: Finished, mut outputs: Outputs) -> ExitCode {
+    let is_violated = batch.outcome() == Outcome::Violation;
+    match &error {
+        // Without any result, a list of missing shards would only bury the error.
+        Some(error) if batch.runs() == 0 && !is_violated => {
+            outputs.end(&batch, &matrix, show).unwrap_or_else(|error| print_error(&error));
+            return report_error(error);
+        }
+        Some(error) => print_error(error),
+        None => {}
+    }
+
+    let page = task.outputs.html.as_ref().filter(|_| !matrix.is_empty()).map(|page| page.to_string_lossy());
+    let code = report_merged(batch, &matrix, page.as_deref(), outputs, task.json);
+    if matches!(error, Some(Error::Input(_))) && !is_violated { ExitCode::from(EXIT_USAGE) } else { code }
+}
+
+fn report_error(error: &Error) -> ExitCode {
+    if matches!(error, Error::Input(_)) { report_usage_error(error) } else { failed(error) }
+}

@@ -1,0 +1,78 @@
+#!/usr/bin/env python3
+"""Replaces kubectl in the tests that have no cluster.
+
+Each pod is a directory next to this script, in which the Job's real command runs. Only one pod fits
+at a time. The variable MISHAP selects what happens to the first pod.
+"""
+
+import base64
+import io
+import json
+import os
+import subprocess
+import sys
+import tarfile
+from pathlib import Path
+from typing import Any
+
+CLUSTER = Path(__file__).parent
+MISHAP = os.environ.get("MISHAP")
+
+
+def load(kind: str) -> Any:
+    return json.loads((CLUSTER / kind).read_text())
+
+
+def start(pod: Path, index: int) -> None:
+    (pod / "input").mkdir(parents=True)
+    for name, content in load("Secret")["data"].items():
+        (pod / "input" / name).write_bytes(base64.b64decode(content))
+    command = load("Job")["spec"]["template"]["spec"]["containers"][0]["command"]
+    environment = {"PATH": os.environ["PATH"], "JOB_COMPLETION_INDEX": str(index)}
+    subprocess.Popen(["timeout", "300", *command], cwd=pod, env=environment, stdout=subprocess.DEVNULL)
+
+
+def list_pods() -> list[Any]:
+    for index in range(load("Job")["spec"]["completions"]):
+        pod = CLUSTER / f"pod-{index}"
+        if not pod.exists():
+            start(pod, index)
+        if not (pod / "released").exists():
+            metadata = {"name": pod.name, "annotations": {"batch.kubernetes.io/job-completion-index": str(index)}}
+            return [{"metadata": metadata, "status": {"containerStatuses": [{"name": "hearsay", "state": {"running": {}}}]}}]
+    return []
+
+
+def damage(archive: bytes) -> bytes:
+    if MISHAP == "truncated":
+        return archive[:-4]
+    entry = tarfile.TarInfo("../../../outside" if MISHAP == "parent" else "store")
+    if MISHAP == "link":
+        entry.type, entry.linkname = tarfile.SYMTYPE, str(CLUSTER)
+    output = io.BytesIO()
+    with tarfile.open(fileobj=output, mode="w:gz") as damaged:
+        damaged.addfile(entry)
+    return output.getvalue()
+
+
+match [word for word in sys.argv[1:] if not word.startswith("-")]:
+    case ["config", "view"]:
+        print(json.dumps({"current-context": "test", "contexts": [{"name": "test"}]}))
+    case ["create"]:
+        manifest = json.load(sys.stdin)
+        manifest["metadata"]["uid"] = "the-uid"
+        (CLUSTER / manifest["kind"]).write_text(json.dumps(manifest))
+        print(json.dumps(manifest))
+    case ["get", "pods"]:
+        print(json.dumps({"items": list_pods()}))
+    case ["get", "events"] | ["get" | "patch", "job", *_]:
+        print("{}")
+    case ["exec", name, *_]:
+        printed = subprocess.check_output(sys.argv[sys.argv.index("--") + 1 :], cwd=CLUSTER / name)
+        sys.stdout.buffer.write(damage(printed) if MISHAP and name == "pod-0" and sys.argv[-1].endswith("send") else printed)
+    case ["delete", "job", _]:
+        (CLUSTER / "Job").unlink()
+        for directory in CLUSTER.glob("pod-*"):
+            (directory / "released").touch()
+    case words:
+        sys.exit(f"unexpected command: {words}")

@@ -1,0 +1,202 @@
+//! Tests `hearsay kubernetes` without a cluster. `kubectl.py` runs the pods' commands as local
+//! processes. `.ci/kubernetes` tests the behavior that depends on Kubernetes.
+
+use std::fs;
+use std::hash::{BuildHasher, RandomState};
+use std::os::unix::fs::{PermissionsExt, symlink};
+use std::process::{Command, Stdio};
+
+use hearsay_tests::{ProcessOutput, TestDirectory, processes_using_path, program, small_campaign, wait_for};
+use nix::sys::signal::{Signal, kill};
+use nix::unistd::Pid;
+use serde_json::Value;
+
+use crate::conventions::{files, read, top};
+
+/// Makes every run of `calm.yaml` fail.
+const FAILING: &str = "--set expect.convergence=violated";
+
+/// A user's directory with the campaign `calm.yaml`, and the directory of the pods.
+struct Fixture {
+    user: TestDirectory,
+    cluster: TestDirectory,
+}
+
+impl Fixture {
+    fn new() -> Fixture {
+        let (user, cluster) = (TestDirectory::new(), TestDirectory::new());
+        user.file("calm.yaml", &small_campaign("", "{warmup: 1s, converge_within: 30s}"));
+        symlink(program(), cluster.path().join("hearsay")).unwrap();
+        symlink(top().join("tests/tests/kubectl.py"), cluster.path().join("kubectl")).unwrap();
+        Fixture { user, cluster }
+    }
+
+    fn command(&self, arguments: &str) -> Command {
+        let mut command = self.user.hearsay(&["kubernetes", "--image", "hearsay:1"]);
+        command.args(arguments.split(' ')).env("KUBECONFIG", self.cluster.file("kubeconfig", ""));
+        command.env("PATH", format!("{}:/usr/bin:/usr/sbin", self.cluster.path().display()));
+        command
+    }
+
+    fn run(&self, arguments: &str) -> ProcessOutput {
+        output(&mut self.command(arguments))
+    }
+
+    fn read(&self, name: &str) -> String {
+        read(&self.user.path().join(name))
+    }
+
+    fn assert_no_path_of_a_pod_remains(&self) {
+        for file in files(self.user.path(), "").iter() {
+            let text = String::from_utf8_lossy(&fs::read(file).unwrap()).into_owned();
+            assert!(!text.contains(self.cluster.path().to_str().unwrap()), "{}", file.display());
+        }
+    }
+}
+
+fn output(command: &mut Command) -> ProcessOutput {
+    command.output().expect("the program starts").into()
+}
+
+fn parse(text: &str) -> Value {
+    serde_json::from_str(text).unwrap_or_else(|error| panic!("{error}: {text}"))
+}
+
+#[test]
+fn failed_runs_are_retrieved_and_replay_locally() {
+    let (test, store) = (Fixture::new(), "Bob's \"<runs>\"");
+    let options = "--sim --seeds 3 --at-least 3 --json --junit junit.xml --html all.html --known known.json";
+    let mut command = test.command(&format!("--shards 2 -- run {options} {FAILING}"));
+    let ran = output(command.arg(test.user.path().join("calm.yaml")).args(["--store", store]));
+    let merged = parse(&ran.expect_code(1).stdout);
+    assert!(merged["problems"].is_null() && !ran.stdout.contains("too few runs"), "{merged}");
+
+    let finding = &merged["campaigns"][0]["checkers"]["convergence"]["findings"]["not violated, though expected"];
+    let first = finding["seeds"][0].as_u64().unwrap();
+    assert_eq!(finding["seeds"], serde_json::json!([first, first + 1, first + 2]));
+    assert_eq!(fs::read_dir(test.user.path().join(store).join("small")).unwrap().count(), 3);
+    assert!(test.read("junit.xml").contains("<failure") && test.read("known.json").contains("convergence"));
+    assert!(test.read("all.html").contains("Open the report of this run"));
+    test.assert_no_path_of_a_pod_remains();
+
+    let run = finding["example"]["directory"].as_str().unwrap();
+    assert!(!test.read(&format!("{run}/report.html")).contains("<runs>"));
+    for replay in [&finding["example"]["replay"], &parse(&test.read(&format!("{run}/verdict.json")))["replay"]] {
+        let mut shell = Command::new("/bin/sh");
+        shell.args(["-c", replay.as_str().unwrap()]).current_dir(test.user.path());
+        output(shell.env_clear().env("PATH", test.cluster.path())).expect_code(1).expect_output("VIOLATION");
+    }
+}
+
+#[test]
+fn a_subject_travels_with_its_programs_and_variables() {
+    let test = Fixture::new();
+    test.user.run(&["init", "system"]).expect_code(0);
+    fs::create_dir(test.user.path().join("bin")).unwrap();
+    let script = test.user.file("bin/my server", "#!/bin/sh\nexec \"$INTERPRETER\" server.py \"$@\"\n");
+    fs::set_permissions(script, fs::Permissions::from_mode(0o755)).unwrap();
+    let subject = test.read("system/subject.yaml").replace("python3, server.py", "../bin/my server");
+    test.user.file("system/subject.yaml", &subject);
+    test.user.file("system/unrelated.txt", "");
+
+    let mut command = test.command(
+        "--shards 1 --file system/server.py --env INTERPRETER -- run system/campaign.yaml --seeds 1 --keep-data \
+         --store runs --set faults=null --set phases.faults=null",
+    );
+    output(command.env("INTERPRETER", "python3")).expect_code(0).expect_output("sending 5 files");
+    test.assert_no_path_of_a_pod_remains();
+    output(test.user.hearsay(&["run", "runs/latest"]).env("INTERPRETER", "python3")).expect_code(0);
+}
+
+#[test]
+fn a_matrix_is_merged_and_at_least_counts_all_shards() {
+    let ran = Fixture::new().run("--shards 2 -- run calm.yaml --sim --seeds 2 --matrix rate=50,100 --at-least 3");
+    ran.expect_code(4).expect_output("small [rate=50]").expect_output("2 reached a verdict, but --at-least requires 3");
+    ran.expect_output("page with the counterexamples: store/matrix-");
+}
+
+#[test]
+fn a_damaged_download_is_never_a_pass() {
+    for (mishap, reason) in [("truncated", "end of file"), ("parent", "forbidden entry"), ("link", "forbidden entry")] {
+        let test = Fixture::new();
+        let mut command = test.command("--shards 2 -- run calm.yaml --sim --seeds 2 --results results");
+        output(command.env("MISHAP", mishap))
+            .expect_code(2)
+            .expect_output("shard 1/2 is missing")
+            .expect_output(reason);
+        assert!(!test.user.path().join("outside").exists());
+        test.user.run(&["merge", "results"]).expect_code(2);
+    }
+}
+
+#[test]
+fn a_violation_counts_even_if_its_run_is_lost() {
+    let test = Fixture::new();
+    let mut command = test.command(&format!("--shards 1 -- run calm.yaml --sim --seeds 1 {FAILING}"));
+    output(command.env("MISHAP", "truncated")).expect_code(1).expect_output("its runs were not retrieved");
+}
+
+#[test]
+fn a_signal_removes_the_job_which_owns_the_secret() {
+    let test = Fixture::new();
+    let cluster = test.cluster.path();
+    let client = test.command("--shards 1 -- run calm.yaml --sim --for 1h").stdout(Stdio::piped()).spawn().unwrap();
+    wait_for("the shard starts", || cluster.join("pod-0/output.log").exists().then_some(()));
+
+    kill(Pid::from_raw(client.id() as i32), Signal::SIGINT).unwrap();
+    ProcessOutput::from(client.wait_with_output().unwrap()).expect_code(2).expect_output("interrupted");
+    assert!(!cluster.join("Job").exists());
+    assert_eq!(parse(&read(&cluster.join("Secret")))["metadata"]["ownerReferences"][0]["uid"], "the-uid");
+    assert_eq!(fs::read_dir(test.user.path().join("store")).unwrap().count(), 0);
+    wait_for("the pod ends", || processes_using_path(cluster).is_empty().then_some(()));
+}
+
+#[test]
+fn the_printed_job_has_no_settings_and_only_the_privileges_that_it_needs() {
+    let test = Fixture::new();
+    for (command, is_privileged) in [("run --sim --seeds 2", false), ("run --seeds 2", true), ("explore", true)] {
+        let ran = test.run(&format!("--shards 2 --print -- {command} quickstart --set about=s3cret --junit junit.xml"));
+        ran.expect_code(0).expect_output("completions: 2").expect_output("kind: Secret");
+        assert_eq!(ran.stdout.contains("privileged: true"), is_privileged);
+        assert!(!ran.stdout.contains("s3cret"));
+    }
+    assert_eq!(fs::read_dir(test.user.path()).unwrap().count(), 1);
+    assert!(!test.cluster.path().join("Secret").exists());
+}
+
+#[test]
+fn bad_input_is_refused_before_anything_is_submitted() {
+    let (test, random) = (Fixture::new(), RandomState::new());
+    let noise: Vec<u8> = (0..140_000).flat_map(|number| random.hash_one(number).to_le_bytes()).collect();
+    fs::write(test.user.path().join("noise"), noise).unwrap();
+    test.user.file("explore-quickstart-2-of-2.json", "{");
+    test.user.file("locked.yaml", "subject: s\nstart: [s]\nclient: {name: redis, password_env: UNSET_PASSWORD}\n");
+
+    for (arguments, expected) in [
+        ("-- list", "put `run` or `explore`"),
+        ("-- run calm.yaml", "add --seeds or --for"),
+        ("-- run calm.yaml --seeds 1", "more shards than seeds"),
+        ("-- run calm.yaml --sead 2", "--sead"),
+        ("-- run calm.yaml --seeds 2 --set rait=1", "rait"),
+        ("-- run calm.yaml --seeds 2 --seed 1 --shard 1/2", "use --shards"),
+        ("-- run calm.yaml --seeds 2 --sim --require-marks", "coverage of shards"),
+        ("-- run calm.yaml --seeds 2 -q", "before `--`"),
+        ("-- run calm.yaml --seeds 2 --junit calm.yaml/x", "--junit"),
+        ("-- run etcd --seeds 2 --sim", "remove --sim"),
+        ("-- run locked.yaml --seeds 2", "UNSET_PASSWORD"),
+        ("-- explore calm.yaml", "has no fault"),
+        ("-- explore quickstart --state s.json", "its own state"),
+        ("-- explore quickstart --store .", "./explore-quickstart-2-of-2.json"),
+        ("--file noise -- run calm.yaml --seeds 2", "noise (1094 KiB)"),
+        ("--file absent -- run calm.yaml --seeds 2", "cannot send absent"),
+        ("--env A=b -- run calm.yaml --seeds 2", "takes no value"),
+        ("--memory 2GB -- run calm.yaml --seeds 2", "such as 512Mi"),
+        ("--context other -- run calm.yaml --seeds 2", "no context `other`"),
+    ] {
+        test.run(&format!("--shards 2 {arguments}")).expect_code(64).expect_output(expected);
+    }
+    assert!(!test.cluster.path().join("Secret").exists());
+
+    let mut command = test.command("--shards 1 -- run calm.yaml --seeds 1");
+    output(command.env("PATH", test.user.path())).expect_code(70).expect_output("install kubectl");
+}
