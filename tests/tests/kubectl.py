@@ -2,7 +2,8 @@
 """Replaces kubectl in the tests that have no cluster.
 
 Each pod is a directory next to this script, in which the Job's real command runs. Only one pod fits
-at a time. The variable MISHAP selects what happens to the first pod.
+at a time. The variable MISHAP selects how the download from the first pod is damaged.
+OCCUPIED_STORE names a store in which the names of the pods' runs are already taken.
 """
 
 import base64
@@ -69,6 +70,9 @@ match [word for word in sys.argv[1:] if not word.startswith("-")]:
         print("{}")
     case ["exec", name, *_]:
         printed = subprocess.check_output(sys.argv[sys.argv.index("--") + 1 :], cwd=CLUSTER / name)
+        if store := os.environ.get("OCCUPIED_STORE"):
+            for run in (CLUSTER / name).glob("store/small/*"):
+                Path(store, "small", run.name).mkdir(parents=True, exist_ok=True)
         sys.stdout.buffer.write(damage(printed) if MISHAP and name == "pod-0" and sys.argv[-1].endswith("send") else printed)
     case ["delete", "job", _]:
         (CLUSTER / "Job").unlink()

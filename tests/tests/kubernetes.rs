@@ -54,6 +54,15 @@ impl Fixture {
     }
 }
 
+impl Drop for Fixture {
+    /// A released pod needs its directory until it has noticed the release.
+    fn drop(&mut self) {
+        if !std::thread::panicking() {
+            wait_for("the pods end", || processes_using_path(self.cluster.path()).is_empty().then_some(()));
+        }
+    }
+}
+
 fn output(command: &mut Command) -> ProcessOutput {
     command.output().expect("the program starts").into()
 }
@@ -67,6 +76,7 @@ fn failed_runs_are_retrieved_and_replay_locally() {
     let (test, store) = (Fixture::new(), "Bob's \"<runs>\"");
     let options = "--sim --seeds 3 --at-least 3 --json --junit junit.xml --html all.html --known known.json";
     let mut command = test.command(&format!("--shards 2 -- run {options} {FAILING}"));
+    command.env("OCCUPIED_STORE", store);
     let ran = output(command.arg(test.user.path().join("calm.yaml")).args(["--store", store]));
     let merged = parse(&ran.expect_code(1).stdout);
     assert!(merged["problems"].is_null() && !ran.stdout.contains("too few runs"), "{merged}");
@@ -74,12 +84,13 @@ fn failed_runs_are_retrieved_and_replay_locally() {
     let finding = &merged["campaigns"][0]["checkers"]["convergence"]["findings"]["not violated, though expected"];
     let first = finding["seeds"][0].as_u64().unwrap();
     assert_eq!(finding["seeds"], serde_json::json!([first, first + 1, first + 2]));
-    assert_eq!(fs::read_dir(test.user.path().join(store).join("small")).unwrap().count(), 3);
+    assert_eq!(files(&test.user.path().join(store).join("small"), "verdict.json").len(), 3);
     assert!(test.read("junit.xml").contains("<failure") && test.read("known.json").contains("convergence"));
     assert!(test.read("all.html").contains("Open the report of this run"));
     test.assert_no_path_of_a_pod_remains();
 
     let run = finding["example"]["directory"].as_str().unwrap();
+    assert!(run.ends_with(&format!("-{first}-2")), "{run}");
     assert!(!test.read(&format!("{run}/report.html")).contains("<runs>"));
     for replay in [&finding["example"]["replay"], &parse(&test.read(&format!("{run}/verdict.json")))["replay"]] {
         let mut shell = Command::new("/bin/sh");
@@ -99,6 +110,13 @@ fn a_subject_travels_with_its_programs_and_variables() {
     test.user.file("system/subject.yaml", &subject);
     test.user.file("system/unrelated.txt", "");
 
+    let mut incomplete = test.command("--shards 1 --env INTERPRETER -- run system/campaign.yaml --seeds 1");
+    let ran = output(incomplete.env("INTERPRETER", "python3"));
+    ran.expect_code(1).expect_output("send that with --file").expect_output("evidence: store/my-campaign/");
+
+    let pod = test.cluster.path().join("pod-0");
+    wait_for("the pod ends", || processes_using_path(&pod).is_empty().then_some(()));
+    fs::remove_dir_all(pod).unwrap();
     let mut command = test.command(
         "--shards 1 --file system/server.py --env INTERPRETER -- run system/campaign.yaml --seeds 1 --keep-data \
          --store runs --set faults=null --set phases.faults=null",
@@ -148,7 +166,6 @@ fn a_signal_removes_the_job_which_owns_the_secret() {
     assert!(!cluster.join("Job").exists());
     assert_eq!(parse(&read(&cluster.join("Secret")))["metadata"]["ownerReferences"][0]["uid"], "the-uid");
     assert_eq!(fs::read_dir(test.user.path().join("store")).unwrap().count(), 0);
-    wait_for("the pod ends", || processes_using_path(cluster).is_empty().then_some(()));
 }
 
 #[test]

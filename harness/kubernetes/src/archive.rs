@@ -31,7 +31,7 @@ impl<W: Write> Writer<W> {
 fn header(kind: EntryType, mode: u32, size: u64) -> Header {
     let mut header = Header::new_gnu();
     header.set_entry_type(kind);
-    header.set_mode(mode & 0o755 | 0o600);
+    header.set_mode((mode & 0o755) | 0o600);
     header.set_size(size);
     header
 }

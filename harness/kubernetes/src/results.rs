@@ -7,8 +7,9 @@ use std::{fs, io};
 use hearsay_batch::reports::merge;
 use hearsay_engine::COMMIT;
 use hearsay_engine::exit::{EXIT_USAGE, Outcome};
+use hearsay_engine::report::ProblemKind;
 use hearsay_report::batch::matrix::Matrix;
-use hearsay_report::batch::{CampaignTally, Night};
+use hearsay_report::batch::{CampaignTally, Night, problem_name};
 use tempfile::TempDir;
 
 use crate::pod::{RESULTS, STORE, Status};
@@ -121,6 +122,11 @@ impl<'a> Results<'a> {
             }
         }
 
+        let has_subject = self.batch.chosen.iter().flat_map(|chosen| &chosen.campaign).any(|it| it.subject.is_some());
+        if has_subject && batch.campaigns.iter().any(has_exit_in_every_run) {
+            batch.notes.push("A node exited in every run. If it lacks a local file, send that with --file.".to_owned());
+        }
+
         batch.notes.extend(self.notes);
         matrix.update_outcomes(&batch);
         Finished { batch, matrix, error: self.error }
@@ -156,4 +162,9 @@ impl<'a> Results<'a> {
             }
         }
     }
+}
+
+fn has_exit_in_every_run(tally: &CampaignTally) -> bool {
+    let exits = tally.problems.get(problem_name(ProblemKind::NodeDied));
+    exits.is_some_and(|exits| exits.findings.values().any(|finding| finding.runs == tally.runs()))
 }

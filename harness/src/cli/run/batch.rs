@@ -4,6 +4,7 @@
 
 use std::collections::BTreeSet;
 use std::io::IsTerminal;
+use std::path::Path;
 use std::process::{Command, ExitCode, Stdio};
 use std::time::Duration;
 
@@ -226,7 +227,10 @@ fn finding_text(row: &Row<'_>) -> String {
     let seeds = Some(row.seeds()).filter(|seeds| !seeds.is_empty()).map_or(String::new(), |seeds| format!("; {seeds}"));
     let explanation = row.gist();
     let replay = if row.replay().is_empty() { String::new() } else { format!("    replay: {}\n", row.replay()) };
-    format!("\n{}: {}{seeds}\n    {explanation}\n{replay}", row.outcome.words(), row.title())
+    // Merged results can name runs that are on other machines.
+    let stored = row.finding.map(|finding| &finding.example.directory).filter(|run| Path::new(run).is_dir());
+    let evidence = stored.map_or(String::new(), |run| format!("    evidence: {run}\n"));
+    format!("\n{}: {}{seeds}\n    {explanation}\n{evidence}{replay}", row.outcome.words(), row.title())
 }
 
 /// Renders one line per campaign, followed by the verdict.
