@@ -214,6 +214,7 @@ fn a_simulated_run_can_be_shown_and_filtered() {
     for command in ["show", "logs", "report"] {
         place.run(&[command, "latest", "--store", "other store"]).expect_code(0);
     }
+    place.run(&["show", "other store/latest"]).expect_output("evidence: other store/stale-reads/");
 }
 
 #[test]

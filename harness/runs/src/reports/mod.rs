@@ -14,7 +14,7 @@ use hearsay_checkers::{Judgement, Phase, Verdict};
 use hearsay_engine::RunOutcome;
 use hearsay_engine::exit::Outcome;
 use hearsay_engine::gossip::{curves, load_observations};
-use hearsay_engine::judge::report_of;
+use hearsay_engine::judge::{report_of, shell_word};
 use hearsay_engine::load::Load;
 use hearsay_engine::report::{JudgedVerdict, Problem, ProblemKind, RunReport};
 use hearsay_engine::store::{Observed, RunDirectory, StoreError, load_case, load_json, write_atomically, write_json};
@@ -77,11 +77,24 @@ fn write_violation_diagram(run: &RunDirectory, report: &RunReport) {
 /// Returns an error if the run's files are unreadable or damaged.
 pub fn stored_report(run: &RunDirectory) -> Result<RunReport, RunsError> {
     if let Some(report) = load_json(&run.verdict())? {
-        return Ok(report);
+        return Ok(with_current_paths(report, run));
     }
 
     let plan = run.plan().exists().then(|| Plan::load(&run.plan())).transpose()?;
     Ok(unfinished_report(run, plan.as_ref())?)
+}
+
+/// Corrects the paths in the report of a run that has moved, such as an artifact of a nightly job.
+fn with_current_paths(mut report: RunReport, run: &RunDirectory) -> RunReport {
+    let stored = RunDirectory::open(Path::new(&report.directory));
+    if stored.path().canonicalize().ok() != run.path().canonicalize().ok() {
+        // The target of `latest` changes with the next run.
+        let target = run.path().read_link().map_or(run.path().to_owned(), |target| run.path().with_file_name(target));
+        let current = RunDirectory::open(&target);
+        report.replay = report.replay.replacen(&shell_word(&stored.plan()), &shell_word(&current.plan()), 1);
+        report.directory = target.display().to_string();
+    }
+    report
 }
 
 /// Renders the HTML page of a stored run.
