@@ -127,6 +127,7 @@ const HARNESS: &[(&str, &str, &[&str])] = &[
             "error",
             "archive",
             "pod",
+            "scripts",
             "files",
             "batch",
             "manifests",

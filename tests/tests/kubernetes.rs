@@ -104,24 +104,31 @@ fn a_subject_travels_with_its_programs_and_variables() {
     let test = Fixture::new();
     test.user.run(&["init", "system"]).expect_code(0);
     fs::create_dir(test.user.path().join("bin")).unwrap();
-    let script = test.user.file("bin/my server", "#!/bin/sh\nexec \"$INTERPRETER\" server.py \"$@\"\n");
+    let script =
+        test.user.file("bin/my server", "#!/bin/sh\ncat settings.ini && exec \"$INTERPRETER\" server.py \"$@\"\n");
     fs::set_permissions(script, fs::Permissions::from_mode(0o755)).unwrap();
     let subject = test.read("system/subject.yaml").replace("python3, server.py", "../bin/my server");
     test.user.file("system/subject.yaml", &subject);
-    test.user.file("system/unrelated.txt", "");
+    fs::create_dir_all(test.user.path().join("system/package/inner")).unwrap();
+    let imports = "import json, common\nfrom package.inner import part";
+    test.user.file("system/server.py", &test.read("system/server.py").replace("import json", imports));
+    for name in ["common", "unrelated", "package/__init__", "package/inner/__init__", "package/inner/part"] {
+        test.user.file(&format!("system/{name}.py"), "import common");
+    }
+    test.user.file("system/settings.ini", "");
 
     let mut incomplete = test.command("--shards 1 --env INTERPRETER -- run system/campaign.yaml --seeds 1");
     let ran = output(incomplete.env("INTERPRETER", "python3"));
-    ran.expect_code(1).expect_output("send that with --file").expect_output("evidence: store/my-campaign/");
+    ran.expect_code(70).expect_output("send it with --file").expect_output("evidence: store/my-campaign/");
 
     let pod = test.cluster.path().join("pod-0");
     wait_for("the pod ends", || processes_using_path(&pod).is_empty().then_some(()));
     fs::remove_dir_all(pod).unwrap();
     let mut command = test.command(
-        "--shards 1 --file system/server.py --env INTERPRETER -- run system/campaign.yaml --seeds 1 --keep-data \
+        "--shards 1 --file system/settings.ini --env INTERPRETER -- run system/campaign.yaml --seeds 1 --keep-data \
          --store runs --set faults=null --set phases.faults=null",
     );
-    output(command.env("INTERPRETER", "python3")).expect_code(0).expect_output("sending 5 files");
+    output(command.env("INTERPRETER", "python3")).expect_code(0).expect_output("sending 10 files");
     test.assert_no_path_of_a_pod_remains();
     output(test.user.hearsay(&["run", "runs/latest"]).env("INTERPRETER", "python3")).expect_code(0);
 }
@@ -197,6 +204,7 @@ fn bad_input_is_refused_before_anything_is_submitted() {
         ("-- run calm.yaml --seeds 2 --set rait=1", "rait"),
         ("-- run calm.yaml --seeds 2 --seed 1 --shard 1/2", "use --shards"),
         ("-- run calm.yaml --seeds 2 --sim --require-marks", "coverage of shards"),
+        ("-- run calm.yaml --json", "bad-usage"),
         ("-- run calm.yaml --seeds 2 -q", "before `--`"),
         ("-- run calm.yaml --seeds 2 --junit calm.yaml/x", "--junit"),
         ("-- run etcd --seeds 2 --sim", "remove --sim"),

@@ -16,7 +16,7 @@ use serde_json::{Value, json};
 use walkdir::WalkDir;
 
 use crate::pod::{FILES, REQUEST, Request, STORE};
-use crate::{Error, archive};
+use crate::{Error, archive, scripts};
 
 /// The capacity of a Secret.
 const PACKED_BYTES_MAX: usize = 1 << 20;
@@ -71,10 +71,23 @@ impl Files {
                 let words = text.split(|c: char| c.is_whitespace() || "=:,;'\"<>()&|".contains(c));
                 let names = words.chain(text.split(['=', '\'', '"'])).chain([text.as_str()]);
                 let paths = names.filter(|name| !name.starts_with('/')).map(|name| directory.join(name));
-                paths.filter(|path| path.is_file()).try_for_each(|path| self.add_file(&path))
+                paths.filter(|path| path.is_file()).try_for_each(|path| self.add_program(path, directory))
             }
             _ => Ok(()),
         }
+    }
+
+    /// Adds a file, and the scripts that it needs if it runs in `directory`.
+    fn add_program(&mut self, path: PathBuf, directory: &Path) -> Result<(), Error> {
+        let (mut pending, mut searched) = (vec![path], BTreeSet::new());
+        while let Some(path) = pending.pop() {
+            self.add_file(&path)?;
+            let failed = |error| unreadable(&path, error);
+            if searched.insert(path.canonicalize().map_err(failed)?) {
+                pending.extend(scripts::named_by(&path, directory).map_err(failed)?);
+            }
+        }
+        Ok(())
     }
 
     /// Adds a file, or a directory with its contents. Links are followed.

@@ -24,6 +24,7 @@ mod manifests;
 pub mod pod;
 mod relocation;
 mod results;
+mod scripts;
 mod watch;
 
 pub use batch::Batch;

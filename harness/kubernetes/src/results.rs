@@ -8,13 +8,17 @@ use hearsay_batch::reports::merge;
 use hearsay_engine::COMMIT;
 use hearsay_engine::exit::{EXIT_USAGE, Outcome};
 use hearsay_engine::report::ProblemKind;
+use hearsay_engine::store::{RunDirectory, plain_or_compressed};
 use hearsay_report::batch::matrix::Matrix;
-use hearsay_report::batch::{CampaignTally, Night, problem_name};
+use hearsay_report::batch::{CampaignTally, Finding, Night, problem_name};
 use tempfile::TempDir;
 
 use crate::pod::{RESULTS, STORE, Status};
 use crate::relocation::Relocation;
 use crate::{Batch, Error};
+
+const FAILED_START_NOTE: &str =
+    "The nodes did not start in any pod. If they lack a file or a library, send it with --file or add it to the image.";
 
 /// The merged results of a Job, however it ended.
 #[derive(Debug)]
@@ -107,6 +111,9 @@ impl<'a> Results<'a> {
         }
 
         for tally in &mut batch.campaigns {
+            if !self.batch.is_simulated && reclassify_failed_starts(tally) {
+                self.notes.insert(FAILED_START_NOTE.to_owned());
+            }
             self.keep_unretrieved_findings(tally);
             if let Some(error) = &self.error {
                 let message = error.to_string().replace('\n', "; ");
@@ -120,11 +127,6 @@ impl<'a> Results<'a> {
                 let message = format!("too few runs: {finished} reached a verdict, but --at-least requires {minimum}");
                 tally.record_missing_runs("nothing ran", Outcome::NothingRan, &message);
             }
-        }
-
-        let has_subject = self.batch.chosen.iter().flat_map(|chosen| &chosen.campaign).any(|it| it.subject.is_some());
-        if has_subject && batch.campaigns.iter().any(has_exit_in_every_run) {
-            batch.notes.push("A node exited in every run. If it lacks a local file, send that with --file.".to_owned());
         }
 
         batch.notes.extend(self.notes);
@@ -164,7 +166,23 @@ impl<'a> Results<'a> {
     }
 }
 
-fn has_exit_in_every_run(tally: &CampaignTally) -> bool {
-    let exits = tally.problems.get(problem_name(ProblemKind::NodeDied));
-    exits.is_some_and(|exits| exits.findings.values().any(|finding| finding.runs == tally.runs()))
+/// Makes a campaign a failure of the harness if its nodes only ever exited before the workload began.
+/// The pods may lack a file or a library that the user's machine has. Returns whether that applies.
+fn reclassify_failed_starts(tally: &mut CampaignTally) -> bool {
+    let has_only_exits = tally.by_outcome.keys().eq([&Outcome::Violation])
+        && tally.checkers.values().all(|check| check.outcome != Outcome::Violation);
+    let exits = tally.problems.get_mut(problem_name(ProblemKind::NodeDied)).filter(|_| has_only_exits);
+    let never_began = |finding: &Finding| {
+        let run = RunDirectory::open(Path::new(&finding.example.directory));
+        run.verdict().exists() && !plain_or_compressed(&run.history()).exists()
+    };
+    let Some(exits) = exits.filter(|exits| !exits.findings.is_empty() && exits.findings.values().all(never_began))
+    else {
+        return false;
+    };
+
+    exits.findings.values_mut().for_each(|finding| finding.outcome = Outcome::HarnessFailed);
+    (exits.outcome, tally.outcome) = (Outcome::HarnessFailed, Outcome::HarnessFailed);
+    tally.by_outcome = [(Outcome::HarnessFailed, tally.runs())].into();
+    true
 }

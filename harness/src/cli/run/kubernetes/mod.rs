@@ -18,7 +18,8 @@ use super::batch::show;
 use super::heartbeat::Heartbeat;
 use super::merge::report_merged;
 use crate::cli::output::{
-    announce_wrapped, failed, print_error, print_verbatim, progress_bar, report_usage_error, usage_error, warn,
+    announce_wrapped, failed, print_error, print_verbatim, progress_bar, report_usage_error, set_json, usage_error,
+    warn,
 };
 pub(crate) use args::KubernetesArgs;
 use task::Task;
@@ -31,6 +32,7 @@ pub(crate) fn run(args: &KubernetesArgs) -> ExitCode {
     if let Some(action) = &args.in_pod {
         return pod::act(action).map_or_else(|error| failed(&error), |()| ExitCode::SUCCESS);
     }
+    set_json(args.command.iter().any(|argument| argument == "--json"));
     if let Err(error) = freeze_inputs() {
         return failed(&error);
     }
