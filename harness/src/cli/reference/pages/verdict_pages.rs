@@ -95,9 +95,11 @@ pub(super) fn exit_codes_page() -> String {
 {}If several outcomes apply, for example in a batch of runs, the exit code is the first of these that
 applies: {}.
 
+`show`, `logs` and `report` exit with 0 whatever the verdict of the run was.
+
 ## Commands that operate a cluster
 
-These commands have their own exit codes.
+These commands have their own exit codes, and so do [`shell` and `fault`](../guides/open-a-shell.md).
 
 {}",
         table(["Code", "`outcome` in JSON", "Meaning"], rows),
