@@ -8,7 +8,6 @@ use std::{env, fs};
 use hearsay_batch::campaigns::Chosen;
 use hearsay_batch::explore::{Options, Search};
 use hearsay_batch::{BatchError, Shard};
-use serde_json::json;
 
 use crate::Error;
 use crate::files::Files;
@@ -97,7 +96,7 @@ impl Batch {
     /// Returns the requested variables, and those that hold the passwords of built-in clients.
     fn environment(&self) -> Result<BTreeMap<String, String>, Error> {
         let subjects = self.chosen.iter().filter_map(|chosen| chosen.campaign.as_ref()?.subject.as_ref());
-        let passwords = subjects.filter_map(|subject| json!(subject.client)["password_env"].as_str().map(String::from));
+        let passwords = subjects.filter_map(|subject| subject.client.password_variable().map(String::from));
 
         let look_up = |name: String| match (name.split_once('='), env::var(&name)) {
             (None, Ok(value)) => Ok((name, value)),

@@ -36,9 +36,7 @@ pub(crate) struct Files {
 impl Files {
     /// Adds the campaign and subject files that this process has read.
     pub(crate) fn add_inputs(&mut self) -> Result<(), Error> {
-        let inputs = json!(Inputs::current());
-        let by_path = inputs["by_path"].as_object().expect("the inputs are a map from paths to contents");
-        by_path.keys().try_for_each(|path| self.add_file(Path::new(path)))
+        Inputs::current().paths().try_for_each(|path| self.add_file(path))
     }
 
     /// Adds the files that the campaign's subject and model program name by relative paths.

@@ -34,6 +34,11 @@ impl Inputs {
         frozen().clone().unwrap_or_default()
     }
 
+    /// Returns the absolute paths of the files.
+    pub fn paths(&self) -> impl Iterator<Item = &Path> {
+        self.by_path.keys().map(Path::new)
+    }
+
     /// Returns the frozen contents of a file.
     pub fn text_of(path: &Path) -> Option<String> {
         frozen().as_ref()?.by_path.get(&key_of(path)).cloned()

@@ -80,6 +80,14 @@ impl Client {
         }
     }
 
+    /// Returns the environment variable that `password_env` names.
+    pub fn password_variable(&self) -> Option<&str> {
+        match self {
+            Client::Configured(ConfiguredClient { password: Some(PasswordSource::Variable(name)), .. }) => Some(name),
+            _ => None,
+        }
+    }
+
     /// Returns the name of a built-in client, with or without options.
     pub fn built_in(&self) -> Option<&str> {
         match self {
