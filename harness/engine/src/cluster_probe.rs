@@ -91,6 +91,12 @@ impl<'a> ClusterProbe<'a> {
         self.nodes.difference(self.non_members.borrow().nodes()).copied().collect()
     }
 
+    /// Forgets the earlier polls. The clock restarts with the workload, so their times would lie in the future.
+    pub(crate) async fn restart_clock(&self) {
+        self.latest_poll.set(0);
+        self.latest_requests.lock().await.clear();
+    }
+
     /// Applies the ring change of an injected fault, if it has one. Returns whether the members changed.
     pub fn note_injection(&self, fault: &Fault, evidence: &Evidence) -> bool {
         // A subject's nodes are stopped and started even if its `leave` commands fail.

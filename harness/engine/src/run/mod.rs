@@ -97,6 +97,7 @@ impl Run<'_> {
     /// Starts the workload and runs all phases, while sampling the nodes' counters.
     async fn execute(&self, outcome: &mut RunOutcome) -> HarnessResult<()> {
         self.environment.begin_load()?;
+        self.probe.restart_clock().await;
         match select(pin!(self.run_phases(outcome)), pin!(self.sample_counters())).await {
             Either::Left((result, _)) => result,
             Either::Right((never, _)) => match never {},

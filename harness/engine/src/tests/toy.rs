@@ -28,6 +28,10 @@ use crate::{Environment, FaultLine, RunOutcome, UnstartedOperations, run};
 pub(super) struct Toy {
     /// Whether a killed node never serves again.
     pub(super) never_heals: bool,
+    /// The time that passes before the nodes are first polled, in nanoseconds.
+    pub(super) startup: u64,
+    /// Whether the workload has begun.
+    pub(super) has_begun: Cell<bool>,
     /// Whether requests to nodes never complete.
     pub(super) hangs: bool,
     /// The time that killing a node takes, in nanoseconds.
@@ -95,7 +99,7 @@ impl Primitives for Toy {
     async fn reach(&self, node: NodeId) -> Result<(), String> {
         if self.hangs { pending::<()>().await }
         let _held = self.connection.lock().await;
-        self.sleep_until(self.now() + self.connect_delay).await;
+        self.sleep_until(self.now.get() + self.connect_delay).await;
         let unavailable = if self.never_heals { &self.killed } else { &self.down };
         if unavailable.borrow().contains(&node) { Err("it is away".to_owned()) } else { Ok(()) }
     }
@@ -115,7 +119,7 @@ impl Primitives for Toy {
         (node, Event::Log("ready".to_owned()))
     }
     async fn leader(&self) -> Option<NodeId> { [3, 2].map(NodeId).into_iter().find(|node| !self.down.borrow().contains(node)) }
-    fn now(&self) -> u64 { self.now.get() }
+    fn now(&self) -> u64 { self.now.get() + if self.has_begun.get() { 0 } else { self.startup } }
     fn nodes_tell(&self) -> bool { false }
     fn runs(&self, node: NodeId) -> bool { !self.down.borrow().contains(&node) }
     fn may_end(&self, _: NodeId, _: bool) -> HarnessResult<()> { Ok(()) }
@@ -148,7 +152,7 @@ impl Environment for Toy {
     fn look_interval(&self) -> Duration { Duration::from_millis(100) }
     fn sample_interval(&self) -> Duration { Duration::from_secs(1) }
     async fn ended_early(&self) { if let Some(time) = self.ended_at { self.sleep_until(time).await } else { pending().await } }
-    fn begin_load(&self) -> HarnessResult<()> { Ok(()) }
+    fn begin_load(&self) -> HarnessResult<()> { self.has_begun.set(true); Ok(()) }
     async fn clients(&self) -> HarnessResult<UnstartedOperations> { Ok(UnstartedOperations::default()) }
     fn end_load(&self) {}
     async fn final_reads(&self) -> HarnessResult<()> { Ok(()) }

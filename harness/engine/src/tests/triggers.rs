@@ -18,6 +18,12 @@ fn plan(keys: &str) -> Plan {
 }
 
 #[test]
+fn a_response_from_a_slow_start_does_not_prove_a_later_recovery() {
+    let outcome = Toy { never_heals: true, startup: 600_000 * MILLISECOND, ..Toy::default() }.run(&plan("at_least: 1"));
+    assert!(outcome.faults[0].bit && !outcome.faults[0].healed, "{:?}", outcome.faults);
+}
+
+#[test]
 fn a_fault_moves_to_its_event_and_delays_the_later_faults() {
     let plan = plan("at_least: 2, when: {log: ready}");
     for node in [1, 2, 3].map(NodeId) {
