@@ -23,7 +23,7 @@ use super::limits::judge_limits;
 use super::load::availability;
 use super::metrics::{sampled_counters, sampled_marks};
 use super::restarts::judge_restarts;
-use super::unexercised::{unexercised_faults, unexercised_operations, unexercised_upgrades};
+use super::unexercised::{stuck_node, unexercised_faults, unexercised_operations, unexercised_upgrades};
 use super::{RunOutcome, tombstones_collected};
 
 /// Runs the checkers in `expect` and compares each verdict with its expectation.
@@ -212,6 +212,13 @@ fn build_report(
                 problems.extend(unexercised_operations(plan, case));
                 problems.extend(unexercised_upgrades(plan, case));
                 problems.extend(unexercised_faults(plan, case));
+                // Only a paced plan gives the cluster time to recover after each fault.
+                match stuck_node(plan, case) {
+                    Some(message) if plan.is_paced() => {
+                        problems.push(Problem { kind: ProblemKind::OperationNeverSucceeded, message });
+                    }
+                    note => run_outcome.notes.extend(note),
+                }
             }
         }
         Some(Err(message)) => problems.push(Problem { kind: ProblemKind::Harness, message: message.clone() }),

@@ -23,6 +23,8 @@ const SUCCESS_PERCENT_MIN: u64 = 5;
 const MULTI_STEP: &str = "multi-step txn";
 /// This many failures without a success show that an upgrade made a node refuse an operation.
 const REFUSALS_MIN: usize = 4;
+/// A node that refuses writes for this long is not merely rejoining its cluster.
+const STUCK_NS: u64 = 10_000_000_000;
 /// The operations that have no condition, so that a refusal tests nothing.
 const UNCONDITIONAL: [&str; 11] =
     ["read", "poll", MULTI_STEP, "write", "add", "append", "w", "transfer", "enqueue", "send", "generate"];
@@ -132,6 +134,42 @@ pub(crate) fn unexercised_faults(plan: &Plan, case: &Case) -> Option<Problem> {
             "no write succeeded after {:.1} s, which is before {moment}; the history has their errors",
             last_success as f64 / 1e9
         ),
+    })
+}
+
+/// Describes a node that stopped accepting writes for good, although every node accepted them before the
+/// first fault. Reads verify a recovery, so they do not reveal such a node.
+pub(crate) fn stuck_node(plan: &Plan, case: &Case) -> Option<String> {
+    let first = case.faults.iter().map(|fault| fault.from).min()?;
+    let healed = case.phases.iter().find(|phase| phase.name == "healed")?;
+    let mut writes = spans(case);
+    writes.retain(|span| is_write(plan, span) && (span.f == "txn" || UNCONDITIONAL.contains(&span.f)));
+
+    let (node, last_success) = find_stuck_node(&writes, first..healed.from)?;
+    Some(format!(
+        "no write through {node} succeeded after {:.1} s, although other nodes accepted writes; the history has \
+         the errors",
+        last_success as f64 / 1e9
+    ))
+}
+
+/// Returns a node that still refuses writes after the period of the `faults`, with the time of its last success.
+fn find_stuck_node<'a>(writes: &[Span<'a>], faults: Range<u64>) -> Option<(&'a str, u64)> {
+    let mut nodes: BTreeMap<&str, Vec<&Span<'_>>> = BTreeMap::new();
+    for span in writes {
+        nodes.entry(span.node?).or_default().push(span);
+    }
+
+    // If only some nodes accept writes, another node may have taken over.
+    let accepted_early = |spans: &Vec<&Span<'_>>| spans.iter().any(|span| span.is_ok && span.time.end < faults.start);
+    if !nodes.values().all(accepted_early) || !writes.iter().any(|span| span.is_ok && span.time.start >= faults.end) {
+        return None;
+    }
+
+    nodes.into_iter().find_map(|(node, spans)| {
+        let last_success = spans.iter().filter(|span| span.is_ok).map(|span| span.time.end).max()?;
+        let refusals = spans.iter().filter(|span| span.time.start >= faults.end.max(last_success + STUCK_NS));
+        (refusals.count() >= REFUSALS_MIN).then_some((node, last_success))
     })
 }
 
@@ -275,6 +313,29 @@ mod tests {
         assert_eq!(refused(|is_old, node| is_old == (node == "n1")), "", "the leader changed");
         assert_eq!(refused(|is_old, _| is_old), "`write` operations");
         assert_eq!(refused(|is_old, node| is_old || node == "n1"), "`write` operations through n2");
+    }
+
+    #[test]
+    fn a_node_is_stuck_only_if_it_alone_refuses_writes_for_a_long_time() {
+        const STEP_NS: u64 = STUCK_NS / 100;
+        let stuck = |succeeds: fn(u64, &str) -> bool| {
+            let span = |step: u64| {
+                let (node, time) = (["n1", "n2"][step as usize % 2], step * STEP_NS..step * STEP_NS);
+                Span {
+                    index: hearsay_checkers::OpIndex(0),
+                    f: "write",
+                    time,
+                    node: Some(node),
+                    is_ok: succeeds(step, node),
+                }
+            };
+            find_stuck_node(&Vec::from_iter((0..300).map(span)), 10 * STEP_NS..280 * STEP_NS).map(|(node, _)| node)
+        };
+
+        assert_eq!(stuck(|step, node| step < 50 || node == "n1"), Some("n2"));
+        assert_eq!(stuck(|step, node| step < 250 || node == "n1"), None, "n2 may still be rejoining");
+        assert_eq!(stuck(|step, node| !(50..295).contains(&step) || node == "n1"), None, "n2 recovered");
+        assert_eq!(stuck(|step, node| (step < 50) == (node == "n1")), None, "the leader changed");
     }
 
     #[test]

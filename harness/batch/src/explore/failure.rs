@@ -167,7 +167,8 @@ pub(super) fn failures(script: &Script, report: &RunReport, played: &[Played]) -
     let problems = report.problems.iter().filter(|problem| problem.kind != ProblemKind::FaultDidNotBite);
     let verdicts = unexpected().map(|it| format!("{}: {}", it.verdict.checker, it.verdict.explanation.join("\n")));
     let reason = problems.map(|problem| problem.message.clone()).chain(verdicts).next();
-    let effect = "the run has no verdict".to_owned();
+    let have_writes_stopped = reason.as_ref().is_some_and(|reason| reason.starts_with("no write "));
+    let effect = if have_writes_stopped { "writes stop succeeding" } else { "the run has no verdict" }.to_owned();
     Vec::from_iter(reason.map(|reason| failure(Symptom::Undecided, Outcome::Unknown, effect, reason, &[])))
 }
 
