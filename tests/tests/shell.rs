@@ -62,6 +62,18 @@ fn a_command_keeps_its_streams_directory_environment_and_arguments() {
 }
 
 #[test]
+fn neither_the_nodes_nor_the_command_inherit_a_proxy() {
+    let place = example("");
+    let server = read(&place, "server.py").replace("import os", "import os\nprint(dict(os.environ), flush=True)");
+    place.file("server.py", &server);
+
+    let mut command = place.hearsay(&["shell", "subject.yaml", "--", "sh", "-c", "env; cat $HEARSAY_LOGS/n1.log"]);
+    command.envs(["http_proxy", "HTTPS_PROXY"].map(|name| (name, "http://proxy.invalid"))).env("COLOR", "red");
+    let output = ProcessOutput::from(command.output().unwrap());
+    assert!(!output.expect_output("COLOR=red").expect_output("'COLOR': 'red'").stdout.contains("proxy.invalid"));
+}
+
+#[test]
 fn faults_take_effect_and_heal_before_the_command_returns() {
     let place = example("faults: {mark: {inject: [touch, marked], heal: [rm, marked]}, broken: {inject: ['false']}}");
     let script = "

@@ -245,12 +245,20 @@ impl Init {
         // Init gets its own process group, so Ctrl-C reaches only the supervisor, which forwards it
         // once.
         command.env(MARKER, format!("init:{lifeline}:{next}")).process_group(0);
+        remove_proxies(&mut command);
         let child = command.spawn().map_err(|e| SandboxError::setup("re-executing this program", e))?;
         Ok(Init { child, signals, _lifeline: writer })
     }
 
     fn pid(&self) -> Pid {
         Pid::from_raw(self.child.id() as i32)
+    }
+}
+
+/// Keeps a command in the sandbox from using the host's proxies, which it cannot reach.
+pub(super) fn remove_proxies(command: &mut Command) {
+    for variable in ["all_proxy", "grpc_proxy", "http_proxy", "https_proxy"] {
+        command.env_remove(variable).env_remove(variable.to_uppercase());
     }
 }
 

@@ -22,7 +22,7 @@ use nix::unistd::Pid;
 
 use super::protocol::{PROGRAMS, SESSION, Session};
 use super::terminal::Terminal;
-use crate::enter::{Init, outer_code};
+use crate::enter::{Init, outer_code, remove_proxies};
 use crate::host::names;
 
 /// The time that the command gets to exit after SIGTERM or SIGHUP.
@@ -154,6 +154,7 @@ impl Supervisor<'_> {
 fn enter(session: &Session, command: &mut Command) -> io::Result<()> {
     setns(File::open(&session.network_namespace)?, CloneFlags::CLONE_NEWNET)?;
     names::set_host_name(names::CLIENTS, command)?;
+    remove_proxies(command);
 
     let mut path = OsString::from(format!("{PROGRAMS}:"));
     path.push(std::env::var_os("PATH").unwrap_or_else(|| "/usr/bin:/bin".into()));
