@@ -118,8 +118,10 @@ fn restarts_appear_in_order_even_if_the_run_did_not_finish() {
 
     // A killed harness leaves no verdict, and may leave half of a line.
     let times = place.latest().join("logs/n2.times");
-    fs::remove_file(place.latest().join("verdict.json")).unwrap();
     fs::write(&times, read(&times) + "{\"time\":1").unwrap();
+    fs::remove_file(place.latest().join("logs/n3.log")).unwrap();
+    run(&place, "logs latest").expect_output("? n2 |").expect_output("are missing: store/latest/logs/n3.log");
+    fs::remove_file(place.latest().join("verdict.json")).unwrap();
     assert_eq!(logs(&place, lifecycle), entries);
     run(&place, "show latest").expect_code(0).expect_output("the run did not finish");
 
@@ -146,6 +148,10 @@ fn an_exit_after_the_size_limit_is_shown_with_the_last_output() {
     assert!(text(exit).starts_with("exited unexpectedly (signal: 6") && exit["violation"] == true, "{exit}");
     run(&place, "logs latest --since 0").expect_output("| last \u{fffd}\\x08 words");
     assert!(read(&place.latest().join("report.html")).contains("| last \u{fffd}\\x08 words"));
+
+    run(&place, "show latest").expect_output("logs: hearsay logs store/logs/");
+    fs::remove_file(place.latest().join("verdict.json")).unwrap();
+    run(&place, "show latest").expect_output("n1 exited unexpectedly").expect_output("verdict: unknown");
 
     // A reader that stops early is not an error.
     let mut child = place.hearsay(&["logs", "latest"]).stdout(Stdio::piped()).stderr(Stdio::piped()).spawn().unwrap();

@@ -271,13 +271,13 @@ fn empty_verdict() -> Verdict {
 
 /// Removes a terminal's escape sequences (ECMA-48), such as colors and hyperlinks, from a line.
 pub fn visible_text(line: &str) -> String {
-    let mut pieces = line.split(ESCAPE);
+    let mut pieces = line.split(ESCAPE).peekable();
     let mut text = pieces.next().unwrap_or_default().to_owned();
-    for piece in pieces {
+    while let Some(piece) = pieces.next() {
         let sequence_and_rest = match piece.split_at_checked(1) {
             Some(("[", rest)) => rest.split_once(|letter| ('@'..='~').contains(&letter)),
-            // A command ends with a bell, or at the next escape character.
-            Some(("]", rest)) => rest.split_once('\x07'),
+            // A command ends with a bell, or at the next escape character. Without an end, it is text.
+            Some(("]", rest)) => rest.split_once('\x07').or(pieces.peek().is_none().then_some(("", rest))),
             _ => piece.split_once(|letter| !(' '..='/').contains(&letter)),
         };
         text.extend(sequence_and_rest.map(|(_, rest)| rest));

@@ -91,7 +91,7 @@ fn record_readings(evidence: &mut Evidence, clocks: &[ClockSkew], elapsed_ns: u6
                 evidence.number(format!("{node}_off_us"), moved_ns.unsigned_abs() / 1_000);
                 evidence.number(format!("{node}_off_known_to_us"), uncertainty_ns / 1_000);
                 evidence.say(format!(
-                    "The clock of {node} had an offset of {} before the fault and has {}; {} was the planned skew; \
+                    "The clock of {node} had an offset of {} before the fault and {} during it; {} was the planned skew; \
                      the measurement error is {}.",
                     format_milliseconds(before.ahead_ns),
                     format_milliseconds(now.ahead_ns),

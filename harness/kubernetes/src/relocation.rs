@@ -74,7 +74,7 @@ impl<'a> Relocation<'a> {
         let mut parts = text.split(&remote_store);
         let mut result = parts.next().unwrap_or_default().to_owned();
         for part in parts {
-            let is_argument = ["--plan ", "--store "].iter().any(|option| result.ends_with(option));
+            let is_argument = ["--plan ", "--store ", "hearsay logs "].iter().any(|option| result.ends_with(option));
             result += &escape(&if is_argument { shell_word(&store) } else { store.display().to_string() });
             result += &part.strip_prefix('/').map_or_else(|| part.to_owned(), |run| format!("/{}", self.rename(run)));
         }

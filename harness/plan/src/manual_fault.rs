@@ -228,7 +228,8 @@ impl<'a> ManualFault<'a> {
         let counts_targets = !self.targets.is_empty() && self.parameter("nodes").is_some();
         let note = if counts_targets { "\nnote: `nodes` counts only within the targets" } else { "" };
         let allowed = error.allowed.map_or_else(String::new, |allowed| format!("\nallowed: {allowed}"));
-        let help = error.mend.unwrap_or_else(|| format!("see `{name}` in docs/reference/faults.md"));
+        let help = error.mend.filter(|help| !(counts_targets && help.contains("cluster.nodes")));
+        let help = help.unwrap_or_else(|| format!("see `{name}` in docs/reference/faults.md"));
         format!("{}{allowed}{note}\nhelp: {help}", error.what)
     }
 }

@@ -6,8 +6,9 @@ mod table;
 
 use hearsay_checkers::{Judgement, Verdict};
 use hearsay_engine::exit::Outcome;
+use hearsay_engine::judge::shell_word;
 use hearsay_engine::report::marks::{marks_count, marks_line};
-use hearsay_engine::report::{FaultReport, JudgedVerdict, Problem, RunReport, Simulation, VersionSpan};
+use hearsay_engine::report::{FaultReport, JudgedVerdict, Problem, ProblemKind, RunReport, Simulation, VersionSpan};
 use hearsay_workloads::Expectation;
 
 use self::table::Table;
@@ -199,6 +200,12 @@ impl ReportWriter {
         if let Some(Simulation { run_hash, events, virtual_ns }) = &report.simulation {
             self.line(&format!("simulated: {events} events in {} s of virtual time", seconds(*virtual_ns)));
             self.line(&format!("run hash: {run_hash}"));
+        }
+        if report.simulation.is_none() && report.outcome != Outcome::AsExpected {
+            let has_violation = report.problems.iter().any(|problem| problem.kind == ProblemKind::NodeDied)
+                || report.verdicts.iter().any(|judged| judged.verdict.judgement == Judgement::Violated);
+            let option = if has_violation { " --violation" } else { "" };
+            self.line(&format!("logs: hearsay logs {}{option}", shell_word(report.directory.as_ref())));
         }
         self.line(&format!("evidence: {}", report.directory));
         self.line(&format!("replay: {}", report.replay));

@@ -3,7 +3,7 @@
 use std::io::{self, BufRead, ErrorKind};
 use std::path::{Path, PathBuf};
 
-use hearsay_engine::store::{StoreError, open_lines};
+use hearsay_engine::store::{StoreError, open_lines, plain_or_compressed};
 use serde::de::DeserializeOwned;
 
 /// Values that are read on demand. A caller must stop at the first error.
@@ -12,7 +12,7 @@ pub(crate) type Stream<'a, T> = Box<dyn Iterator<Item = Result<T, StoreError>> +
 /// Reads a file or its compressed form. A missing file counts as empty.
 pub(crate) fn read<T: DeserializeOwned + 'static>(path: &Path) -> Result<Stream<'static, T>, StoreError> {
     match open_lines(path) {
-        Ok(file) => Ok(parse(file, path.to_owned())),
+        Ok(file) => Ok(parse(file, plain_or_compressed(path))),
         Err(error) if error.kind() == ErrorKind::NotFound => Ok(Box::new(std::iter::empty())),
         Err(error) => Err(unreadable(path, error)),
     }

@@ -51,11 +51,16 @@ impl RunLookup {
             return Ok(run);
         }
 
+        let reason = match path.metadata() {
+            Ok(metadata) if metadata.is_dir() => "it has no history.jsonl",
+            Ok(_) => "it is a file",
+            Err(_) => "it does not exist",
+        };
         let help =
             "name a run's directory or `latest`; `hearsay runs` lists the runs, and --store selects another store";
         Err(match path.join("latest").exists() {
             true => format!("{}: {}", path.display(), not_a_run_error(&path)),
-            false => format!("{} is not a stored run, because it has no history.jsonl\nhelp: {help}", path.display()),
+            false => format!("{} is not a stored run, because {reason}\nhelp: {help}", path.display()),
         })
     }
 }

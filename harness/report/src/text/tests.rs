@@ -136,6 +136,7 @@ Problems
 
 note: the run was interrupted, so only the operations recorded until then were checked
 
+logs: hearsay logs store/quickstart/20260102T030405-42 --violation
 evidence: store/quickstart/20260102T030405-42
 replay: hearsay run --plan store/quickstart/20260102T030405-42/plan.yaml
 verdict: VIOLATION (exit code 1)
@@ -183,7 +184,7 @@ fn every_report_fits_every_width_and_loses_no_word() {
     let words = |text: &str| text.split_whitespace().filter(|word| *word != "evidence").collect::<Vec<_>>().join(" ");
     for width in 40..=160 {
         for (text, unwrapped) in reports(width).iter().zip(reports(10_000)) {
-            let is_copyable = |line: &str| line.starts_with("replay: ") || line.starts_with("evidence: ");
+            let is_copyable = |line: &str| ["logs: ", "replay: ", "evidence: "].iter().any(|it| line.starts_with(it));
             assert!(text.lines().all(|line| line.len() <= width || is_copyable(line)), "{width}:\n{text}");
             assert_eq!(words(text), words(&unwrapped), "{width}");
             assert!(text.lines().last().is_some_and(|line| line.starts_with("verdict: ")), "{text}");

@@ -69,6 +69,9 @@ impl OperationEvent {
                 other => text.extend([separator, &other.to_string()]),
             }
         }
+        if self.kind == "ok" && self.value.is_null() && self.f.as_str().is_some_and(|f| f.contains("read")) {
+            text += " null";
+        }
 
         let mut entry = LogEntry::new(self.time, EntryKind::Operation, self.node.clone().unwrap_or_default(), text);
         entry.violation = is_in_violation;

@@ -20,6 +20,8 @@ const EXCERPTS_MAX: usize = 3;
 const ENTRIES_MAX: usize = 600;
 const SHARE_MAX: usize = 100;
 const CHARACTERS_MAX: usize = 400;
+/// The text that makes a line forbidden can be far from its start.
+const FORBIDDEN_CHARACTERS_MAX: usize = 16 << 10;
 
 /// The best entries of one source and kind.
 #[derive(Default)]
@@ -67,7 +69,8 @@ fn fill(
     let mut shares: BTreeMap<(EntryKind, String), Share> = BTreeMap::new();
     for (position, entry) in log.entries()?.enumerate() {
         let mut entry = entry?;
-        entry.shorten(CHARACTERS_MAX);
+        let is_forbidden = entry.violation && entry.kind == EntryKind::Log;
+        entry.shorten(if is_forbidden { FORBIDDEN_CHARACTERS_MAX } else { CHARACTERS_MAX });
         let distance = filter.violation.as_ref().and_then(|violation| distance(violation, &entry));
 
         let share = shares.entry((entry.kind, entry.source.clone())).or_default();

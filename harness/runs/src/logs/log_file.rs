@@ -40,7 +40,7 @@ impl LogFile {
         let describe = |entry: &fs::DirEntry| {
             let (name, path) = (entry.file_name().to_string_lossy().strip_suffix(".log")?.to_owned(), entry.path());
             let is_empty = path.metadata().ok().filter(fs::Metadata::is_file)?.len() == 0;
-            let origin = origin.filter(|_| is_simulated || times_path(&path).is_file());
+            let origin = origin.filter(|_| is_simulated || has_usable_times(run, &path));
             Some(LogFile { name, is_empty, path, origin, is_simulated })
         };
         let mut logs: Vec<LogFile> = entries.iter().filter_map(describe).collect();
@@ -71,6 +71,15 @@ impl LogFile {
         let mut reader = Reader { log: self, file, stamps, offset: 0, line: 1, time: None };
         iter::from_fn(move || reader.read().transpose())
     }
+}
+
+/// Returns whether a log has times. In a run that finished, a partial last record means that records were lost.
+fn has_usable_times(run: &RunDirectory, log: &Path) -> bool {
+    let last_byte = File::open(times_path(log)).and_then(|file| {
+        let mut byte = [0];
+        file.read_at(&mut byte, file.metadata()?.len().saturating_sub(1)).map(|_| byte[0])
+    });
+    last_byte.is_ok_and(|byte| byte == b'\n' || !run.verdict().exists())
 }
 
 struct Reader<'a> {

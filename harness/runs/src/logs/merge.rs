@@ -1,10 +1,11 @@
 //! Selects the entries of a run and merges them in order of time.
 
 use std::collections::BTreeMap;
-use std::iter;
+use std::{fs, iter};
 
 use hearsay_engine::non_members::all_nodes;
 use hearsay_engine::report::{FaultReport, RunReport};
+use hearsay_engine::store::log_times::{LogClock, times_path};
 use hearsay_engine::store::{RunDirectory, StoreError, load_json, plain_or_compressed};
 use hearsay_plan::Plan;
 use hearsay_report::logs::LogEntry;
@@ -109,10 +110,29 @@ impl<'a> MergedLog<'a> {
             notes.push(format!("this run stored no times for its logs ({}), so {consequence}", list(&untimed)));
         } else if !self.run.logs().exists() {
             notes.push("this run has no logs directory".to_owned());
-        } else if !plain_or_compressed(&self.run.history()).exists() {
+        } else if !self.has_clock() && !plain_or_compressed(&self.run.history()).exists() {
             notes.push("the workload never began, so times count from the start of the cluster".to_owned());
         }
+
+        let missing = self.missing_files();
+        notes.extend((!missing.is_empty()).then(|| format!("files of this run are missing: {}", list(&missing))));
         notes
+    }
+
+    fn has_clock(&self) -> bool {
+        matches!(LogClock::load(self.run), Ok(Some(_)))
+    }
+
+    /// Returns the names of the absent files that the run must have written.
+    fn missing_files(&self) -> Vec<String> {
+        let files = fs::read_dir(self.run.logs()).into_iter().flatten().flatten().map(|entry| entry.path());
+        let logs = files.filter(|path| *path == times_path(path)).map(|times| times.with_extension("log"));
+        let has_faults = self.faults.values().any(|fault| fault.from.is_some());
+        let others = [has_faults.then(|| self.run.faults()), self.has_clock().then(|| self.run.history())];
+
+        let mut paths = Vec::from_iter(logs.chain(others.iter().flatten().map(|path| plain_or_compressed(path))));
+        paths.sort();
+        paths.iter().filter(|path| !path.exists()).map(|path| path.display().to_string()).collect()
     }
 
     /// Returns the width of a column for the names of the logs and the faults.

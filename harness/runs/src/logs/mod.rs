@@ -20,3 +20,4 @@ mod violation;
 pub(crate) use excerpt::excerpts;
 pub use merge::{LogFilter, MergedLog};
 pub use violation::Violation;
+pub(crate) use violation::unjudged_exits;

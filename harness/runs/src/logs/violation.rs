@@ -5,7 +5,7 @@ use std::ops::RangeInclusive;
 
 use hearsay_checkers::Verdict;
 use hearsay_engine::forbidden_logs::{first_match_line, first_match_time};
-use hearsay_engine::report::{ProblemKind, RunReport};
+use hearsay_engine::report::{Problem, ProblemKind, RunReport};
 use hearsay_engine::store::log_times::{OMISSION_NOTICE, ProcessEvent};
 use hearsay_engine::store::{RunDirectory, StoreError};
 use hearsay_plan::FORBIDDEN_LOGS;
@@ -16,6 +16,8 @@ use hearsay_workloads::RESTARTS;
 use super::events::OperationEvent;
 use super::log_file::LogFile;
 use crate::RunsError;
+
+const EXITED: &str = " exited unexpectedly";
 
 /// The part of a report that states a violation.
 #[derive(Clone, Copy)]
@@ -28,7 +30,8 @@ pub(super) enum Finding<'a> {
 impl<'a> Finding<'a> {
     /// Lists the findings of a report, with the unexpected ones first.
     pub(super) fn all(report: &'a RunReport) -> impl Iterator<Item = Finding<'a>> {
-        let exit = report.problems.iter().find(|problem| problem.kind == ProblemKind::NodeDied);
+        let is_unjudged_exit = |it: &Problem| it.kind == ProblemKind::DidNotEnd && it.message.contains(EXITED);
+        let exit = report.problems.iter().find(|it| it.kind == ProblemKind::NodeDied || is_unjudged_exit(it));
         exit.map(|problem| Finding::Exit(&problem.message)).into_iter().chain(violations(report).map(Finding::Model))
     }
 
@@ -109,6 +112,17 @@ impl Violation {
         let to_next = after.first().map_or(u64::MAX, |time| time.max(period.end()).abs_diff(*period.end()));
         to_previous.min(to_next)
     }
+}
+
+/// Returns the first unexpected exit of each node of an unfinished run. They do not count as violations,
+/// because the event that ended the run may have caused them.
+pub(crate) fn unjudged_exits(run: &RunDirectory) -> Vec<Problem> {
+    let exit_in = |log: &LogFile| {
+        let mut events = log.stamps().map_while(Result::ok).filter_map(|stamp| stamp.process);
+        let exit = events.find(|event| matches!(event, ProcessEvent::ExitedUnexpectedly(_)))?;
+        Some(Problem { kind: ProblemKind::DidNotEnd, message: format!("{} {exit}", log.name) })
+    };
+    LogFile::all(run, false).unwrap_or_default().iter().filter_map(exit_in).collect()
 }
 
 fn find_operations(run: &RunDirectory, indexes: &BTreeSet<u64>) -> Result<Vec<LogEntry>, StoreError> {

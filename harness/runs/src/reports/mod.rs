@@ -25,7 +25,7 @@ use hearsay_workloads::Expectation;
 
 use crate::RunsError;
 use crate::fault_log::unfinished_faults;
-use crate::logs::excerpts;
+use crate::logs::{excerpts, unjudged_exits};
 
 /// The longest run that gets a diagram. A diagram needs two more simulations, which take about a
 /// second at this length.
@@ -131,7 +131,8 @@ fn unfinished_report(run: &RunDirectory, plan: Option<&Plan>) -> Result<RunRepor
     let observed: Observed = load_json(&run.phases())?.unwrap_or_default();
     let faults = unfinished_faults(run)?;
     let message = "the run did not finish: it has no verdict.json".to_owned();
-    let problems = vec![Problem { kind: ProblemKind::DidNotEnd, message }];
+    let mut problems = vec![Problem { kind: ProblemKind::DidNotEnd, message }];
+    problems.extend(unjudged_exits(run));
     let phases: Vec<Phase> = observed.phases;
     if let Some(plan) = plan {
         return Ok(report_of(plan, run, "", RunOutcome { phases, faults, problems, ..RunOutcome::default() }));

@@ -22,6 +22,7 @@ use hearsay_sandbox::doctor::examine_for;
 use hearsay_sandbox::{FirewallKind, Sandbox, shell};
 
 use crate::cli::output::{Verbosity, failed, print_error, print_stderr, report_usage_error, verbosity, warn};
+use crate::cli::paths::plan_of_stored_run;
 
 /// The programs that are interactive shells unless they get a script.
 const SHELLS: [&str; 8] = ["ash", "bash", "dash", "fish", "ksh", "sh", "tcsh", "zsh"];
@@ -54,6 +55,9 @@ pub(crate) struct ShellArgs {
 }
 
 pub(crate) fn run(args: &ShellArgs, inside: Option<Sandbox>) -> ExitCode {
+    if plan_of_stored_run(&args.name).is_some() {
+        return report_usage_error(&format!("{} is a stored run\nhelp: name its campaign or its subject", args.name));
+    }
     let campaign = match load_with(&args.name, &args.set, false) {
         Ok(campaign) => campaign,
         Err(error) => return report_usage_error(&error),

@@ -34,7 +34,7 @@ pub(crate) struct LogsArgs {
     /// Start at this time of the run, such as 12.5s. Times before the workload are negative
     #[arg(long, value_name = "TIME", value_parser = parse_run_time, allow_hyphen_values = true)]
     since: Option<i64>,
-    /// Stop after this millisecond of the run
+    /// Stop at this time of the run
     #[arg(long, value_name = "TIME", value_parser = parse_run_time, allow_hyphen_values = true)]
     until: Option<i64>,
     /// Show only the seconds around the violation, and mark its operations, exit or forbidden line
@@ -83,7 +83,12 @@ fn print_entries(args: &LogsArgs, run: &RunDirectory) -> Result<(), RunsError> {
     log.notes().iter().for_each(|note| warn(note));
 
     let (mut out, width) = (BufWriter::new(std::io::stdout().lock()), log.source_width());
-    for entry in log.entries()? {
+    let mut entries = log.entries()?.peekable();
+    if entries.peek().is_none() {
+        warn(&"no line matches these options");
+    }
+
+    for entry in entries {
         let mut entry = entry?;
         let line = if args.json {
             escape::json(&serde_json::to_string(&entry).expect("entries always serialize"))
