@@ -70,6 +70,9 @@ match [word for word in sys.argv[1:] if not word.startswith("-")]:
         print("{}")
     case ["exec", name, *_]:
         printed = subprocess.check_output(sys.argv[sys.argv.index("--") + 1 :], cwd=CLUSTER / name)
+        if sys.argv[-1].endswith("status"):
+            with open(CLUSTER / "responses", "ab") as responses:
+                responses.write(printed + b"\n")
         if store := os.environ.get("OCCUPIED_STORE"):
             for run in (CLUSTER / name).glob("store/small/*"):
                 Path(store, "small", run.name).mkdir(parents=True, exist_ok=True)

@@ -105,7 +105,7 @@ fn a_subject_travels_with_its_programs_and_variables() {
     test.user.run(&["init", "system"]).expect_code(0);
     fs::create_dir(test.user.path().join("bin")).unwrap();
     let script =
-        test.user.file("bin/my server", "#!/bin/sh\ncat settings.ini && exec \"$INTERPRETER\" server.py \"$@\"\n");
+        test.user.file("bin/my server", "#!/bin/sh\nHERE=${0%/*}\n. \"$HERE/env.sh\"\ncat *.ini conf/$MODE.ini && exec \"$INTERPRETER\" -m server \"$@\"\n");
     fs::set_permissions(script, fs::Permissions::from_mode(0o755)).unwrap();
     let subject = test.read("system/subject.yaml").replace("python3, server.py", "../bin/my server");
     test.user.file("system/subject.yaml", &subject);
@@ -115,10 +115,14 @@ fn a_subject_travels_with_its_programs_and_variables() {
     for name in ["common", "unrelated", "package/__init__", "package/inner/__init__", "package/inner/part"] {
         test.user.file(&format!("system/{name}.py"), "import common");
     }
-    test.user.file("system/settings.ini", "");
+    fs::create_dir(test.user.path().join("system/conf")).unwrap();
+    for name in ["system/settings.ini", "system/conf/fast.ini", "bin/env.sh"] {
+        test.user.file(name, "MODE=fast");
+    }
 
     let mut incomplete = test.command("--shards 1 --env INTERPRETER -- run system/campaign.yaml --seeds 1");
-    let ran = output(incomplete.env("INTERPRETER", "python3"));
+    let ran = output(incomplete.env("INTERPRETER", "python3").env("MODE", "slow"));
+    ran.expect_output("files are not sent: system/settings.ini").expect_output("variables are not sent: MODE");
     ran.expect_code(70).expect_output("send it with --file").expect_output("evidence: store/my-campaign/");
 
     let pod = test.cluster.path().join("pod-0");
@@ -128,7 +132,7 @@ fn a_subject_travels_with_its_programs_and_variables() {
         "--shards 1 --file system/settings.ini --env INTERPRETER -- run system/campaign.yaml --seeds 1 --keep-data \
          --store runs --set faults=null --set phases.faults=null",
     );
-    output(command.env("INTERPRETER", "python3")).expect_code(0).expect_output("sending 10 files");
+    output(command.env("INTERPRETER", "python3")).expect_code(0).expect_output("sending 12 files");
     test.assert_no_path_of_a_pod_remains();
     output(test.user.hearsay(&["run", "runs/latest"]).env("INTERPRETER", "python3")).expect_code(0);
 }
@@ -172,7 +176,23 @@ fn a_signal_removes_the_job_which_owns_the_secret() {
     ProcessOutput::from(client.wait_with_output().unwrap()).expect_code(2).expect_output("interrupted");
     assert!(!cluster.join("Job").exists());
     assert_eq!(parse(&read(&cluster.join("Secret")))["metadata"]["ownerReferences"][0]["uid"], "the-uid");
-    assert_eq!(fs::read_dir(test.user.path().join("store")).unwrap().count(), 0);
+    let mut stored = fs::read_dir(test.user.path().join("store")).unwrap().flatten();
+    assert!(stored.all(|entry| !entry.file_name().to_string_lossy().starts_with(".kubernetes")));
+}
+
+#[test]
+fn a_signal_retrieves_the_runs_that_have_failed_so_far() {
+    let test = Fixture::new();
+    let mut command = test.command(&format!("--shards 1 -- run calm.yaml --sim --for 1h {FAILING}"));
+    let client = command.stdout(Stdio::piped()).spawn().unwrap();
+    // The second response shows that the command has received the first.
+    let responses = || fs::read_to_string(test.cluster.path().join("responses")).unwrap_or_default();
+    wait_for("a failure is reported", || responses().lines().filter(|it| it.contains("not violated")).nth(1).map(drop));
+
+    kill(Pid::from_raw(client.id() as i32), Signal::SIGINT).unwrap();
+    ProcessOutput::from(client.wait_with_output().unwrap()).expect_code(1).expect_output("evidence: store/small/");
+    test.user.run(&["show", "latest"]).expect_output("VIOLATION");
+    assert!(!test.cluster.path().join("Job").exists());
 }
 
 #[test]

@@ -41,6 +41,18 @@ pub struct Batch {
     pub(crate) states: BTreeMap<u64, PathBuf>,
 }
 
+/// The local inputs that the pods get, and those that they may miss.
+#[derive(Debug)]
+#[non_exhaustive]
+pub struct Inventory {
+    /// The files in the Secret.
+    pub sent: Vec<String>,
+    /// The other files in the directories of the user's programs.
+    pub unsent_files: Vec<String>,
+    /// The variables that the user's scripts name, and that are set here but not sent.
+    pub unsent_variables: Vec<String>,
+}
+
 impl Batch {
     /// Makes each shard continue its search from the state in the store.
     ///
@@ -71,26 +83,36 @@ impl Batch {
         Ok(())
     }
 
-    /// Returns the archive for the Secret, and the local paths of the files in it.
-    pub(crate) fn pack(&self) -> Result<(Vec<u8>, Vec<PathBuf>), Error> {
+    /// Returns the archive for the Secret, and its inventory.
+    pub(crate) fn pack(&self) -> Result<(Vec<u8>, Inventory), Error> {
         let directory = env::current_dir()?;
-        let mut files = Files::default();
+        let mut files = Files::new(&self.store);
         files.add_directory(&directory)?;
         self.chosen.iter().flat_map(|chosen| &chosen.campaign).try_for_each(|it| files.add_programs(it))?;
         self.files.iter().try_for_each(|path| files.add_tree(path))?;
         self.states.values().filter(|state| state.exists()).for_each(|state| files.add_to_store(state));
         files.add_inputs()?;
 
-        let sent = files.sources.values().map(|path| path.strip_prefix(&directory).unwrap_or(path).into()).collect();
+        let name = |path: &PathBuf| {
+            let path = path.canonicalize().unwrap_or_else(|_| path.clone());
+            path.strip_prefix(&directory).unwrap_or(&path).display().to_string()
+        };
+        let environment = self.environment()?;
+        let inventory = Inventory {
+            sent: files.sources.values().map(name).collect(),
+            unsent_files: files.unsent().iter().map(name).collect(),
+            unsent_variables: files.variables.iter().filter(|it| !environment.contains_key(*it)).cloned().collect(),
+        };
+
         let request = Request {
             arguments: self.arguments.clone(),
             campaigns: self.campaigns.clone(),
             directory,
-            environment: self.environment()?,
+            environment,
             shards: self.shards,
             retrieves_all: self.retrieves_all,
         };
-        Ok((files.pack(&request)?, sent))
+        Ok((files.pack(&request)?, inventory))
     }
 
     /// Returns the requested variables, and those that hold the passwords of built-in clients.

@@ -13,7 +13,7 @@ use hearsay_plan::Inputs;
 use hearsay_plan::campaign::Campaign;
 use hearsay_workloads::WorkloadSpec;
 use serde_json::{Value, json};
-use walkdir::WalkDir;
+use walkdir::{DirEntry, WalkDir};
 
 use crate::pod::{FILES, REQUEST, Request, STORE};
 use crate::{Error, archive, scripts};
@@ -23,6 +23,10 @@ const PACKED_BYTES_MAX: usize = 1 << 20;
 /// Larger files are refused without an attempt to compress them.
 const UNPACKED_BYTES_MAX: u64 = 16 << 20;
 const ENTRIES_MAX: usize = 10_000;
+/// The space for the data files that scripts name. A wrong guess must not make the Secret too large.
+const GUESSED_BYTES_MAX: u64 = 256 << 10;
+/// The directories that hold only build products.
+const GENERATED: [&str; 4] = ["__pycache__", "node_modules", "target", "venv"];
 const SIZE_HELP: &str = "help: put large files into the image, and name them by their absolute paths there";
 
 /// The contents of the Secret, by their paths in the pod.
@@ -31,9 +35,43 @@ pub(crate) struct Files {
     directories: BTreeSet<PathBuf>,
     /// The local path of each file.
     pub(crate) sources: BTreeMap<PathBuf, PathBuf>,
+    /// The environment variables of this process that the scripts name.
+    pub(crate) variables: BTreeSet<String>,
+    /// The working directories of the user's programs.
+    program_directories: BTreeSet<PathBuf>,
+    /// The canonical path of the local store, which is never an input.
+    store: Option<PathBuf>,
+    guessed_bytes: u64,
 }
 
 impl Files {
+    pub(crate) fn new(store: &Path) -> Files {
+        // With `--store .`, the inputs are in the store.
+        let is_separate = |store: &PathBuf| std::env::current_dir().is_ok_and(|current| !current.starts_with(store));
+        Files { store: store.canonicalize().ok().filter(is_separate), ..Files::default() }
+    }
+
+    /// Returns the files in the programs' directories that the pods will lack. The nearest files come first.
+    pub(crate) fn unsent(&self) -> Vec<PathBuf> {
+        let is_relevant = |entry: &DirEntry| {
+            let name = entry.file_name().to_string_lossy();
+            entry.depth() == 0
+                || !(name.starts_with('.') || GENERATED.contains(&&*name) || self.is_in_store(entry.path()))
+        };
+        let directories = self.program_directories.iter().flat_map(|path| Path::new(".").join(path).canonicalize());
+        let entries = directories.flat_map(|root| WalkDir::new(root).into_iter().filter_entry(is_relevant));
+        let files = entries.take(ENTRIES_MAX).flatten().filter(|entry| entry.file_type().is_file());
+
+        let sent: BTreeSet<PathBuf> = self.sources.values().flat_map(|path| path.canonicalize()).collect();
+        let mut unsent = Vec::from_iter(&files.map(DirEntry::into_path).collect::<BTreeSet<_>>() - &sent);
+        unsent.sort_by_key(|path| path.components().count());
+        unsent
+    }
+
+    fn is_in_store(&self, path: &Path) -> bool {
+        self.store.as_ref().is_some_and(|store| path.canonicalize().is_ok_and(|path| path.starts_with(store)))
+    }
+
     /// Adds the campaign and subject files that this process has read.
     pub(crate) fn add_inputs(&mut self) -> Result<(), Error> {
         Inputs::current().paths().try_for_each(|path| self.add_file(path))
@@ -60,6 +98,11 @@ impl Files {
         match value {
             Value::Object(map) => map.values().try_for_each(|value| self.add_named(value, directory)),
             Value::Array(items) => {
+                let modules = items.windows(2).filter(|pair| pair[0] == "-m").filter_map(|pair| pair[1].as_str());
+                for name in modules.flat_map(|module| scripts::module_files(module, "py")) {
+                    self.add_named(&Value::String(name), directory)?;
+                }
+
                 // A program without a slash comes from the PATH.
                 let is_installed = items.first().and_then(Value::as_str).is_some_and(|word| !word.contains('/'));
                 items.iter().skip(is_installed.into()).try_for_each(|item| self.add_named(item, directory))
@@ -75,22 +118,45 @@ impl Files {
         }
     }
 
-    /// Adds a file, and the scripts that it needs if it runs in `directory`.
+    /// Adds a file, and the files that it needs if it is a script that runs in `directory`.
     fn add_program(&mut self, path: PathBuf, directory: &Path) -> Result<(), Error> {
+        self.program_directories.insert(directory.to_owned());
         let (mut pending, mut searched) = (vec![path], BTreeSet::new());
         while let Some(path) = pending.pop() {
             self.add_file(&path)?;
             let failed = |error| unreadable(&path, error);
-            if searched.insert(path.canonicalize().map_err(failed)?) {
-                pending.extend(scripts::named_by(&path, directory).map_err(failed)?);
+            if searched.insert(path.canonicalize().map_err(failed)?)
+                && let Some(text) = scripts::read(&path).map_err(failed)?
+            {
+                self.variables.extend(scripts::named_variables(&text).map(str::to_owned));
+                for named in scripts::named_files(&path, &text, directory) {
+                    pending.extend(self.add_guess(&named)?.then_some(named));
+                }
             }
         }
         Ok(())
     }
 
-    /// Adds a file, or a directory with its contents. Links are followed.
+    /// Adds a file that a script may need, unless it is unreadable or too large. Returns whether it is sent.
+    fn add_guess(&mut self, path: &Path) -> Result<bool, Error> {
+        let in_pod = self.locate(path)?;
+        let is_free = scripts::has_script_extension(path) || self.sources.contains_key(&in_pod);
+        let total = self.guessed_bytes + if is_free { 0 } else { size_of_file(path) };
+        if total > GUESSED_BYTES_MAX || self.is_in_store(path) || File::open(path).is_err() {
+            return Ok(false);
+        }
+
+        self.guessed_bytes = total;
+        self.add_file(path).map(|()| true)
+    }
+
+    /// Adds a file, or a directory with its contents except for the store. Links are followed.
     pub(crate) fn add_tree(&mut self, root: &Path) -> Result<(), Error> {
-        for entry in WalkDir::new(root).follow_links(true) {
+        let store = self.store.clone();
+        let is_store = |entry: &DirEntry| store.is_some() && entry.path().canonicalize().ok() == store;
+        for entry in
+            WalkDir::new(root).follow_links(true).into_iter().filter_entry(|it| it.depth() == 0 || !is_store(it))
+        {
             let entry = entry.map_err(|error| unreadable(root, error))?;
             match entry.file_type() {
                 kind if kind.is_dir() => self.add_directory(entry.path())?,

@@ -74,7 +74,7 @@ fn state_of(pod: &Value) -> State {
     } else if let Some(condition) = scheduling {
         State::Unscheduled(format!(
             "cannot schedule the pods: {}\n\
-             help: lower --cpu or --memory, or raise --start-timeout if the cluster adds nodes on demand",
+             help: check --cpu, --memory and --patch, or raise --start-timeout if the cluster adds nodes on demand",
             text(&condition["message"])
         ))
     } else {

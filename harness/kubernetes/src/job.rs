@@ -1,7 +1,6 @@
 //! Creates the Job and its Secret, keeps them alive, and removes them.
 
 use std::hash::{BuildHasher, RandomState};
-use std::path::PathBuf;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::mpsc::{self, RecvTimeoutError};
@@ -13,9 +12,11 @@ use tempfile::tempfile;
 
 use crate::kubectl::Kubectl;
 use crate::watch::{ACCESS_HELP, Watch};
-use crate::{Batch, Error, Event, Finished, Settings, manifests};
+use crate::{Batch, Error, Event, Finished, Inventory, Settings, manifests};
 
 const RENEWAL_INTERVAL_MAX: Duration = Duration::from_secs(60);
+/// The time that the shards get to stop and to send their results after a signal.
+const STOP_TIMEOUT: Duration = Duration::from_secs(20);
 
 /// A Job that is ready to be submitted.
 pub struct Job<'a> {
@@ -24,7 +25,7 @@ pub struct Job<'a> {
     settings: Settings,
     job: Value,
     secret: Value,
-    files: Vec<PathBuf>,
+    inventory: Inventory,
 }
 
 impl<'a> Job<'a> {
@@ -34,7 +35,7 @@ impl<'a> Job<'a> {
     /// Returns an error if the files cannot be read or are too large, or if the patch is invalid.
     pub fn new(batch: &'a Batch, settings: Settings) -> Result<Job<'a>, Error> {
         let name = format!("hearsay-{:012x}", RandomState::new().hash_one(()) >> 16);
-        let (archive, files) = batch.pack()?;
+        let (archive, inventory) = batch.pack()?;
         let secret = manifests::secret(&name, &settings, &archive);
         let mut job = manifests::job(&name, &settings, batch);
 
@@ -49,7 +50,7 @@ impl<'a> Job<'a> {
             }
             job = patched;
         }
-        Ok(Job { name, batch, settings, job, secret, files })
+        Ok(Job { name, batch, settings, job, secret, inventory })
     }
 
     /// Returns the manifests of the Job and the Secret.
@@ -57,9 +58,9 @@ impl<'a> Job<'a> {
         [&self.job, &self.secret]
     }
 
-    /// Returns the local paths of the files in the Secret.
-    pub fn files(&self) -> &[PathBuf] {
-        &self.files
+    /// Returns the inputs that the pods get, and those that they may miss.
+    pub fn inventory(&self) -> &Inventory {
+        &self.inventory
     }
 
     /// Runs the Job until it ends or `interrupted` is set, and then removes it.
@@ -72,14 +73,22 @@ impl<'a> Job<'a> {
 
         // A signal does not cancel this call, because the Job could then appear after its removal.
         let began = SystemTime::now();
-        let job = kubectl.json(&["create", "--filename=-"], Some(&self.job)).map_err(cannot_submit)?;
+        let job = kubectl.json(&["create", "--filename=-"], Some(&self.job)).map_err(|it| self.rejection(it))?;
         show(Event::Message(format!("created the Job {} with {}", self.name, kubectl.target.join(" "))));
 
         // The first extension reveals a missing permission before any work is lost.
         let prepared = self.create_secret(&kubectl, &job).and_then(|()| self.extend_deadline(&kubectl, began));
-        let watched = prepared
+        let mut watched = prepared
             .map_err(cannot_submit)
             .and_then(|()| self.keep_alive_during(&kubectl.until(interrupted), began, || watch.run()));
+
+        let is_interrupted = interrupted.load(Ordering::Relaxed) && !watch.is_complete();
+        if is_interrupted && watched.is_ok() && watch.has_unretrieved_runs() {
+            // A second signal ends this process at once, and Kubernetes must then remove the Job soon.
+            let hurried = kubectl.within(STOP_TIMEOUT);
+            let _ = self.set_deadline(&hurried, began, STOP_TIMEOUT);
+            watched = watch.stop_shards(hurried);
+        }
         if let Err(error) = self.remove(&kubectl) {
             show(Event::Warning(format!(
                 "cannot remove the Job: {error}\nhelp: run `kubectl delete job {}`, or wait for --abandon-after",
@@ -90,8 +99,15 @@ impl<'a> Job<'a> {
         if let Err(error) = watched {
             watch.results.error = Some(error);
         }
-        let is_interrupted = interrupted.load(Ordering::Relaxed) && !watch.is_complete();
         Ok(watch.results.finish(is_interrupted))
+    }
+
+    fn rejection(&self, error: io::Error) -> Error {
+        let is_invalid = ["BadRequest", "is invalid"].iter().any(|words| error.to_string().contains(words));
+        match self.settings.patch.as_ref().filter(|_| is_invalid) {
+            Some(patch) => Error::Input(format!("the Job is invalid: {error}\nhelp: correct {}", patch.display())),
+            None => cannot_submit(error),
+        }
     }
 
     /// The Secret is created after the Job, so that it never exists without its owner.
@@ -116,9 +132,13 @@ impl<'a> Job<'a> {
         })
     }
 
-    /// Uses the wall clock, which keeps running while a laptop sleeps.
     fn extend_deadline(&self, kubectl: &Kubectl, began: SystemTime) -> io::Result<()> {
-        let deadline = began.elapsed().unwrap_or_default() + self.settings.abandon_after;
+        self.set_deadline(kubectl, began, self.settings.abandon_after)
+    }
+
+    /// Uses the wall clock, which keeps running while a laptop sleeps.
+    fn set_deadline(&self, kubectl: &Kubectl, began: SystemTime, remaining: Duration) -> io::Result<()> {
+        let deadline = began.elapsed().unwrap_or_default() + remaining;
         let patch = json!({"spec": {"activeDeadlineSeconds": deadline.as_secs()}}).to_string();
         kubectl.json(&["patch", "job", &self.name, "--type=merge", "--patch", &patch], None).map(drop)
     }

@@ -25,6 +25,7 @@ pub(crate) struct Kubectl {
     pub(crate) target: Vec<String>,
     /// Ends the current call.
     cancelled: Arc<AtomicBool>,
+    deadline: Option<Instant>,
 }
 
 impl Kubectl {
@@ -52,11 +53,16 @@ impl Kubectl {
 
     /// Returns a copy whose calls fail as soon as the flag is set.
     pub(crate) fn until(&self, cancelled: &Arc<AtomicBool>) -> Kubectl {
-        Kubectl { target: self.target.clone(), cancelled: Arc::clone(cancelled) }
+        Kubectl { cancelled: Arc::clone(cancelled), ..self.clone() }
+    }
+
+    /// Returns a copy whose calls fail after this time.
+    pub(crate) fn within(&self, time: Duration) -> Kubectl {
+        Kubectl { deadline: Some(Instant::now() + time), ..self.clone() }
     }
 
     pub(crate) fn is_cancelled(&self) -> bool {
-        self.cancelled.load(Ordering::Relaxed)
+        self.cancelled.load(Ordering::Relaxed) || self.deadline.is_some_and(|deadline| Instant::now() > deadline)
     }
 
     /// Waits between two calls. Returns false if the calls were cancelled.

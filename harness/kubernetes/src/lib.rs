@@ -27,7 +27,7 @@ mod results;
 mod scripts;
 mod watch;
 
-pub use batch::Batch;
+pub use batch::{Batch, Inventory};
 pub use error::Error;
 pub use job::Job;
 pub use manifests::Settings;

@@ -19,6 +19,8 @@ use hearsay_engine::exit::Outcome;
 use hearsay_engine::report::RunReport;
 use hearsay_engine::store::{RunDirectory, load_json, write_json};
 use hearsay_report::batch::CampaignTally;
+use nix::sys::signal::{Signal, kill};
+use nix::unistd::Pid;
 use serde::{Deserialize, Serialize};
 use walkdir::WalkDir;
 
@@ -38,6 +40,7 @@ pub(crate) const RESULTS: &str = "results";
 const OUTPUT: &str = "output.log";
 const ERRORS: &str = "errors.log";
 const EXIT_CODE: &str = "exit-code";
+const STOP: &str = "stop";
 const RELEASED: &str = "released";
 
 const POLL_INTERVAL: Duration = Duration::from_millis(100);
@@ -85,12 +88,13 @@ pub(crate) fn command(action: &str) -> [String; 3] {
 }
 
 /// Executes `run`, which is the pod's main process, or one of the client's requests: `status`,
-/// `send` or `release`.
+/// `stop`, `send` or `release`.
 pub fn act(action: &str) -> io::Result<()> {
     let root = env::current_dir()?;
     match action {
         "run" => run(&root),
         "status" => Ok(serde_json::to_writer(io::stdout(), &status(&root)?)?),
+        "stop" => fs::write(STOP, ""),
         "send" => send(),
         "release" => fs::write(RELEASED, ""),
         _ => Err(io::Error::other(format!("unknown action `{action}`"))),
@@ -108,6 +112,9 @@ fn run(root: &Path) -> io::Result<()> {
         if terminated.load(Ordering::Relaxed) {
             shard.kill()?;
             return Err(io::Error::other("the pod was terminated before its results were retrieved"));
+        }
+        if fs::remove_file(STOP).is_ok() && shard.try_wait()?.is_none() {
+            kill(Pid::from_raw(shard.id() as i32), Signal::SIGINT)?;
         }
         if let Some(status) = shard.try_wait()?.filter(|_| !Path::new(EXIT_CODE).exists()) {
             let code = status.code().or(status.signal().map(|signal| 128 + signal));

@@ -17,8 +17,9 @@ use crate::pod::{RESULTS, STORE, Status};
 use crate::relocation::Relocation;
 use crate::{Batch, Error};
 
-const FAILED_START_NOTE: &str =
-    "The nodes did not start in any pod. If they lack a file or a library, send it with --file or add it to the image.";
+/// The exit code of a process that SIGKILL has ended.
+const KILLED: i32 = 137;
+const FAILED_START_HELP: &str = "If they lack a file or a library, send it with --file or add it to the image.";
 
 /// The merged results of a Job, however it ended.
 #[derive(Debug)]
@@ -92,6 +93,9 @@ impl<'a> Results<'a> {
                 return Err(error);
             }
             self.error = Some(error);
+        } else if code == KILLED {
+            let help = "the pod may have run out of memory; raise --memory, or lower --jobs";
+            self.problems.insert(format!("{shard} was killed by SIGKILL"), help.to_owned());
         } else if code != i32::from(status.outcome().exit_code()) {
             self.problems.insert(format!("{shard} exited with code {code}"), errors.replace('\n', "; "));
         }
@@ -112,7 +116,8 @@ impl<'a> Results<'a> {
 
         for tally in &mut batch.campaigns {
             if !self.batch.is_simulated && reclassify_failed_starts(tally) {
-                self.notes.insert(FAILED_START_NOTE.to_owned());
+                self.notes
+                    .insert(format!("The nodes of {} did not start in any pod. {FAILED_START_HELP}", tally.campaign));
             }
             self.keep_unretrieved_findings(tally);
             if let Some(error) = &self.error {
@@ -181,7 +186,9 @@ fn reclassify_failed_starts(tally: &mut CampaignTally) -> bool {
         return false;
     };
 
-    exits.findings.values_mut().for_each(|finding| finding.outcome = Outcome::HarnessFailed);
+    // Under its own name, the finding cannot make a later crash look known.
+    let renamed = |finding| ("before the workload".to_owned(), Finding { outcome: Outcome::HarnessFailed, ..finding });
+    exits.findings = std::mem::take(&mut exits.findings).into_values().map(renamed).collect();
     (exits.outcome, tally.outcome) = (Outcome::HarnessFailed, Outcome::HarnessFailed);
     tally.by_outcome = [(Outcome::HarnessFailed, tally.runs())].into();
     true

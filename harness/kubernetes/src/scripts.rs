@@ -1,64 +1,93 @@
-//! Guesses which other scripts a script runs or imports.
+//! Guesses which files and environment variables a script needs.
 //!
-//! The guess is textual, so it can include a script that is not needed. It never includes a data file.
+//! The guess is textual, so it can include too much, and it misses names that the script computes.
 
 use std::collections::BTreeSet;
 use std::fs::{self, File};
 use std::io::{self, Read};
-use std::path::{Path, PathBuf};
+use std::path::{Component, Path, PathBuf};
 
 const EXTENSIONS: [&str; 11] = ["bash", "cjs", "js", "lua", "mjs", "php", "pl", "py", "rb", "sh", "ts"];
 /// Only this many bytes at the start of a script are searched.
 const SEARCHED_BYTES_MAX: u64 = 1 << 20;
-const PYTHON_PACKAGE: &str = "__init__.py";
+/// The files that make a directory a Python package.
+const PACKAGE_FILES: [&str; 2] = ["__init__.py", "__main__.py"];
+/// The variables that describe a machine or a shell, and must therefore differ in a pod.
+const LOCAL_VARIABLES: [&str; 10] =
+    ["CI", "HOME", "HOSTNAME", "LANG", "PATH", "PWD", "SHELL", "TERM", "TMPDIR", "USER"];
 
-/// Returns the scripts that `script` names relative to its own directory or its working `directory`.
-pub(crate) fn named_by(script: &Path, directory: &Path) -> io::Result<Vec<PathBuf>> {
+/// Returns the text of a script, or `None` if the file is not a script.
+pub(crate) fn read(path: &Path) -> io::Result<Option<String>> {
     let mut bytes = Vec::new();
-    File::open(script)?.take(SEARCHED_BYTES_MAX).read_to_end(&mut bytes)?;
-    if !has_script_extension(script) && !bytes.starts_with(b"#!") {
-        return Ok(Vec::new());
-    }
+    File::open(path)?.take(SEARCHED_BYTES_MAX).read_to_end(&mut bytes)?;
+    Ok((has_script_extension(path) || bytes.starts_with(b"#!")).then(|| String::from_utf8_lossy(&bytes).into_owned()))
+}
 
-    let extension = script.extension().and_then(|extension| extension.to_str()).unwrap_or("py");
-    let names = possible_names(&String::from_utf8_lossy(&bytes), extension);
+/// Returns the files that the `text` of a script names relative to its own directory or its working
+/// `directory`. A directory stands for the files directly in it.
+pub(crate) fn named_files(script: &Path, text: &str, directory: &Path) -> Vec<PathBuf> {
+    let extension = script.extension().and_then(|it| it.to_str()).filter(|it| !it.ends_with("sh")).unwrap_or("py");
     let parent = script.parent().unwrap_or(directory);
-    let mut paths: Vec<PathBuf> = names.iter().flat_map(|name| [parent.join(name), directory.join(name)]).collect();
 
-    // A Python package travels with all of its modules and subpackages.
-    if script.ends_with(PYTHON_PACKAGE) {
-        for entry in fs::read_dir(Path::new(".").join(parent))? {
-            let path = parent.join(entry?.file_name());
-            paths.extend([path.join(PYTHON_PACKAGE), path]);
+    let mut paths = Vec::new();
+    for name in possible_names(text, extension) {
+        for path in [parent.join(&name), directory.join(&name)] {
+            paths.extend(if name.ends_with('/') { entries(&path) } else { vec![path] });
         }
     }
 
-    paths.retain(|path| has_script_extension(path) && path.is_file());
-    Ok(paths)
+    // A Python package travels with all of its modules and subpackages.
+    if PACKAGE_FILES.iter().any(|name| script.ends_with(name)) {
+        let modules = entries(parent).into_iter().flat_map(|path| [path.join(PACKAGE_FILES[0]), path]);
+        paths.extend(modules.filter(|path| has_script_extension(path)));
+    }
+    paths.retain(|path| path.is_file());
+    paths
 }
 
-/// Returns the words of a script, and the file names of the modules that it may import.
+/// Returns the variables of this process that a script names.
+pub(crate) fn named_variables(text: &str) -> impl Iterator<Item = &str> {
+    let words = text.split(|letter: char| !letter.is_ascii_alphanumeric() && letter != '_');
+    words.filter(|word| word.len() > 1 && !LOCAL_VARIABLES.contains(word) && std::env::var_os(word).is_some())
+}
+
+/// Returns the relative paths at which a module such as `a.b` may be.
+pub(crate) fn module_files(module: &str, extension: &str) -> Vec<String> {
+    let path = module.replace('.', "/");
+    let packages = Path::new(path.trim_start_matches('/')).ancestors().filter(|it| *it != Path::new(""));
+    let packages = packages.flat_map(|package| PACKAGE_FILES.map(|name| package.join(name).display().to_string()));
+    packages.chain([module, path.trim_start_matches('/')].map(|stem| format!("{stem}.{extension}"))).collect()
+}
+
+pub(crate) fn has_script_extension(path: &Path) -> bool {
+    path.extension().is_some_and(|extension| EXTENSIONS.iter().any(|known| extension == *known))
+}
+
+/// Returns the relative paths that a script may mean. Those of directories end with a slash.
 fn possible_names(text: &str, extension: &str) -> BTreeSet<String> {
     let mut names = BTreeSet::new();
     for line in text.lines() {
-        let is_import = ["import", "require"].iter().any(|keyword| line.contains(keyword));
-        let words = line.split(|letter: char| !letter.is_alphanumeric() && !"._-/".contains(letter));
-
-        // In `"$(dirname "$0")/start.sh"`, the name begins with a slash.
-        for word in words.map(|word| word.trim_start_matches('/')).filter(|word| !word.is_empty()) {
-            names.insert(word.to_owned());
+        let is_import = ["import", "require", " -m "].iter().any(|keyword| line.contains(keyword));
+        for word in line.split(|letter: char| !letter.is_alphanumeric() && !"._-/".contains(letter)) {
+            // In `$HERE/start.sh`, the path follows the first slash.
+            names.extend(word.split_once('/').map(|(_, rest)| rest).into_iter().chain([word]).map(str::to_owned));
             if is_import {
-                let module = word.replace('.', "/");
-                let module = module.trim_start_matches('/');
-                let package = Path::new(module.split('/').next().unwrap_or_default()).join(PYTHON_PACKAGE);
-                names.extend([format!("{word}.{extension}"), format!("{module}.{extension}")]);
-                names.insert(package.display().to_string());
+                names.extend(module_files(word, extension));
             }
         }
+        // A string can be one part of a path, as in `join("conf", name)`.
+        names.extend(line.split(['"', '\'']).skip(1).step_by(2).map(|quoted| format!("{quoted}/")));
     }
+
+    names.retain(|name| {
+        !name.starts_with('/') && matches!(Path::new(name).components().next_back(), Some(Component::Normal(_)))
+    });
     names
 }
 
-fn has_script_extension(path: &Path) -> bool {
-    path.extension().is_some_and(|extension| EXTENSIONS.iter().any(|known| extension == *known))
+fn entries(directory: &Path) -> Vec<PathBuf> {
+    let entries = fs::read_dir(Path::new(".").join(directory)).into_iter().flatten().flatten();
+    let mut paths = Vec::from_iter(entries.map(|entry| directory.join(entry.file_name())));
+    paths.sort();
+    paths
 }

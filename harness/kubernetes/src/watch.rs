@@ -96,12 +96,7 @@ impl<'a> Watch<'a> {
         let (shortest, longest) = POLL_INTERVAL;
         while !self.is_complete() && self.kubectl.pause((self.began.elapsed() / 20).clamp(shortest, longest)) {
             self.check_timeouts()?;
-            let Some(pods) = self.get(&["pods", &format!("--selector=batch.kubernetes.io/job-name={}", self.job)])?
-            else {
-                continue;
-            };
-            let mut pods: Vec<Pod> = items(&pods["items"]).iter().filter_map(Pod::parse).collect();
-            pods.retain(|pod| self.shards.contains_key(&pod.shard));
+            let Some(mut pods) = self.pods()? else { continue };
             self.report_lost_pods(&pods);
             pods.iter().try_for_each(|pod| self.visit(pod))?;
 
@@ -121,6 +116,32 @@ impl<'a> Watch<'a> {
             self.find_obstacle(&pods)?;
         }
         Ok(())
+    }
+
+    pub(crate) fn has_unretrieved_runs(&self) -> bool {
+        self.shards.values().any(|shard| !shard.is_done && shard.runs > 0)
+    }
+
+    /// Interrupts the shards that have completed runs, and retrieves them until `kubectl` is cancelled.
+    pub(crate) fn stop_shards(&mut self, kubectl: Kubectl) -> Result<(), Error> {
+        (self.show)(Event::Message("stopping the shards to retrieve their runs".to_owned()));
+        self.kubectl = kubectl;
+        let mut pods = self.pods()?.unwrap_or_default();
+        pods.retain(|pod| pod.state == State::Running && self.shards[&pod.shard].runs > 0);
+        pods.sort_by_key(|pod| self.shards[&pod.shard].unexpected_runs == 0);
+        pods.retain(|pod| tempfile().and_then(|output| self.kubectl.exec(&pod.name, "stop", output)).is_ok());
+
+        while !pods.is_empty() && self.kubectl.pause(POLL_INTERVAL.0) {
+            pods.iter().try_for_each(|pod| self.poll_shard(pod))?;
+            pods.retain(|pod| !self.shards[&pod.shard].is_done);
+        }
+        Ok(())
+    }
+
+    fn pods(&mut self) -> Result<Option<Vec<Pod>>, Error> {
+        let list = self.get(&["pods", &format!("--selector=batch.kubernetes.io/job-name={}", self.job)])?;
+        let has_shard = |pod: &Pod| self.shards.contains_key(&pod.shard);
+        Ok(list.map(|list| items(&list["items"]).iter().filter_map(Pod::parse).filter(has_shard).collect()))
     }
 
     fn get(&mut self, arguments: &[&str]) -> Result<Option<Value>, Error> {
@@ -145,9 +166,7 @@ impl<'a> Watch<'a> {
             State::Running if !self.kubectl.is_cancelled() => {}
             _ => return Ok(()),
         }
-        if !self.shards[&pod.shard].is_done {
-            self.poll_shard(pod)?;
-        }
+        self.poll_shard(pod)?;
         if self.shards[&pod.shard].is_done {
             // If this fails, the next poll finds the pod again.
             let _ = self.kubectl.exec(&pod.name, "release", tempfile()?);
@@ -156,6 +175,10 @@ impl<'a> Watch<'a> {
     }
 
     fn poll_shard(&mut self, pod: &Pod) -> Result<(), Error> {
+        if self.shards[&pod.shard].is_done {
+            return Ok(());
+        }
+
         let output = self.kubectl.exec(&pod.name, "status", tempfile()?);
         let status = output.and_then(|output| Ok(serde_json::from_reader::<_, Status>(output)?));
         let Some(status) = self.tolerate(status)? else { return Ok(()) };

@@ -17,7 +17,7 @@ pub(crate) struct KubernetesArgs {
     /// The number of shards. Each shard runs in its own pod
     #[arg(long, value_name = "N", value_parser = clap::value_parser!(u64).range(1..=SHARDS_MAX), required = true)]
     pub(super) shards: Option<u64>,
-    /// Also send this file or directory, such as a configuration file that a script reads. Can be repeated
+    /// Also send this file or directory, if a program reads it but no script names it. Can be repeated
     #[arg(long, value_name = "PATH")]
     pub(super) file: Vec<PathBuf>,
     /// Also send this environment variable. Can be repeated

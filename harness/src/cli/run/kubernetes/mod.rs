@@ -9,7 +9,7 @@ use std::sync::Arc;
 use hearsay_batch::reports::{Outputs, ResultsFile};
 use hearsay_batch::{BatchError, freeze_inputs, watch_signals};
 use hearsay_engine::exit::{EXIT_USAGE, Outcome};
-use hearsay_kubernetes::{Error, Event, Finished, Job, pod};
+use hearsay_kubernetes::{Error, Event, Finished, Inventory, Job, pod};
 use hearsay_report::batch::Night;
 use hearsay_report::batch::matrix::Matrix;
 use hearsay_report::counted;
@@ -18,8 +18,8 @@ use super::batch::show;
 use super::heartbeat::Heartbeat;
 use super::merge::report_merged;
 use crate::cli::output::{
-    announce_wrapped, failed, print_error, print_verbatim, progress_bar, report_usage_error, set_json, usage_error,
-    warn,
+    Verbosity, announce_wrapped, failed, print_error, print_verbatim, progress_bar, report_usage_error, set_json,
+    usage_error, verbosity, warn,
 };
 pub(crate) use args::KubernetesArgs;
 use task::Task;
@@ -77,11 +77,7 @@ fn run_job(task: &Task, job: &Job<'_>) -> Result<Finished, Error> {
     let interrupted = watch_signals(Arc::default()).map_err(|error| Error::Cluster(error.to_string()))?;
     let (shards, commit) = (counted(task.batch.shards, "shard"), hearsay_engine::COMMIT);
     announce_wrapped(&format!("hearsay kubernetes, {}, {shards}, commit {commit}\n", task.seeds));
-    if let files @ [_, ..] = job.files() {
-        let names: Vec<_> = files.iter().take(LISTED_FILES_MAX).map(|path| path.to_string_lossy()).collect();
-        let more = if files.len() > names.len() { ", ..." } else { "" };
-        announce_wrapped(&format!("sending {}: {}{more}\n", counted(files.len() as u64, "file"), names.join(", ")));
-    }
+    show_inventory(job.inventory());
 
     let (bar, heartbeat) = (progress_bar(None), Heartbeat::new("the Job"));
     let finished = job.run(&interrupted, &|event| match event {
@@ -96,6 +92,25 @@ fn run_job(task: &Task, job: &Job<'_>) -> Result<Finished, Error> {
     });
     bar.finish_and_clear();
     finished
+}
+
+/// Lists the inputs of the pods. A program that lacks an input may silently use its defaults.
+fn show_inventory(Inventory { sent, unsent_files, unsent_variables, .. }: &Inventory) {
+    let list = |names: &[String]| match names.split_at_checked(LISTED_FILES_MAX) {
+        Some((first, rest @ [_, ..])) if verbosity() != Verbosity::Verbose => {
+            format!("{} and {} more (see --verbose)", first.join(", "), rest.len())
+        }
+        _ => names.join(", "),
+    };
+
+    if !sent.is_empty() {
+        announce_wrapped(&format!("sending {}: {}\n", counted(sent.len() as u64, "file"), list(sent)));
+    }
+    for (names, noun, option) in [(unsent_files, "files", "--file"), (unsent_variables, "variables", "--env")] {
+        if !names.is_empty() {
+            warn(&format!("these {noun} are not sent: {}\nhelp: if a program reads any, add {option}", list(names)));
+        }
+    }
 }
 
 fn report(task: &Task, Finished { batch, matrix, error, .. }: Finished, mut outputs: Outputs) -> ExitCode {

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use clap::parser::ValueSource;
 use clap::{ArgMatches, CommandFactory, FromArgMatches};
-use hearsay_batch::campaigns::{self, Variation};
+use hearsay_batch::campaigns::{self, Chosen, Variation};
 use hearsay_batch::reports::OutputPaths;
 use hearsay_kubernetes::Batch;
 use hearsay_plan::campaign::Campaign;
@@ -14,7 +14,7 @@ use hearsay_plan::{Plan, make_plan};
 use super::KubernetesArgs;
 use crate::cli::output::warn;
 use crate::cli::run::explore::ExploreArgs;
-use crate::cli::run::{RunArgs, check_simulated, pooled, random_seed};
+use crate::cli::run::{RunArgs, check_simulated, pooled, random_seed, warn_about_unchecked_guarantees};
 use crate::cli::{Cli, Command, paths};
 
 /// The options that this process applies. The shards get all others.
@@ -48,6 +48,7 @@ pub(super) struct Task {
 }
 
 pub(super) fn parse(command: &[String]) -> Result<ArgMatches, clap::Error> {
+    let command = command.strip_prefix(&["hearsay".to_owned()]).unwrap_or(command);
     Cli::command().try_get_matches_from(["hearsay"].into_iter().chain(command.iter().map(String::as_str)))
 }
 
@@ -94,7 +95,14 @@ impl Task {
             self.outputs.html.get_or_insert_with(|| pooled::default_page(run));
         }
         self.seeds = run.describe_seeds(seed);
-        self.load(Variation::new(&run.set, &run.matrix, run.swarm), |campaign| run.plan_of(campaign, seed))
+        self.load(Variation::new(&run.set, &run.matrix, run.swarm), |campaign| run.plan_of(campaign, seed))?;
+
+        if let ([name], [Chosen { campaign: Some(campaign), .. }]) = (&self.batch.campaigns[..], &self.batch.chosen[..])
+            && hearsay_workloads::campaign(name).is_none()
+        {
+            warn_about_unchecked_guarantees(name, campaign);
+        }
+        Ok(())
     }
 
     fn prepare_exploration(&mut self, explore: &ExploreArgs) -> Result<(), String> {
