@@ -23,6 +23,8 @@ const CAUSE_WORDS: [&str; 6] = ["panic", "fatal", "assert", "exception", "error"
 const HARMLESS_LEVELS: [&str; 3] = ["WARN", "INFO", "DEBUG"];
 /// The number of episodes that are tried alone as the cause of a failure.
 const SUSPECTS_MAX: usize = 3;
+/// The last successful write can precede the fault that stopped the writes by about this time.
+const WRITE_INTERVAL_MS: u64 = 300;
 
 /// An episode that a run began.
 #[derive(Clone, Debug)]
@@ -167,9 +169,17 @@ pub(super) fn failures(script: &Script, report: &RunReport, played: &[Played]) -
     let problems = report.problems.iter().filter(|problem| problem.kind != ProblemKind::FaultDidNotBite);
     let verdicts = unexpected().map(|it| format!("{}: {}", it.verdict.checker, it.verdict.explanation.join("\n")));
     let reason = problems.map(|problem| problem.message.clone()).chain(verdicts).next();
-    let have_writes_stopped = reason.as_ref().is_some_and(|reason| reason.starts_with("no write "));
-    let effect = if have_writes_stopped { "writes stop succeeding" } else { "the run has no verdict" }.to_owned();
-    Vec::from_iter(reason.map(|reason| failure(Symptom::Undecided, Outcome::Unknown, effect, reason, &[])))
+    let (effect, times_ms) = match reason.as_deref().and_then(last_write_ms) {
+        Some(time_ms) => ("writes stop succeeding".to_owned(), vec![time_ms + WRITE_INTERVAL_MS, time_ms]),
+        None => ("the run has no verdict".to_owned(), Vec::new()),
+    };
+    Vec::from_iter(reason.map(|reason| failure(Symptom::Undecided, Outcome::Unknown, effect, reason, &times_ms)))
+}
+
+/// Returns the time of the last successful write, if the message of a problem says that writes have stopped.
+fn last_write_ms(message: &str) -> Option<u64> {
+    let (_, rest) = message.strip_prefix("no write ")?.split_once("succeeded after ")?;
+    Some((rest.split(' ').next()?.parse::<f64>().ok()? * 1e3) as u64)
 }
 
 fn describe_exit(report: &RunReport, message: &str) -> String {
