@@ -3,16 +3,19 @@
 
 Each pod is a directory next to this script, in which the Job's real command runs. Only one pod fits
 at a time. The variable MISHAP selects how the download from the first pod is damaged.
-OCCUPIED_STORE names a store in which the names of the pods' runs are already taken.
+OCCUPIED_STORE names a store in which the names of the pods' runs are already taken. With EVICT,
+the first pod is terminated after its first run, before the client has seen the pod.
 """
 
 import base64
 import io
 import json
 import os
+import signal
 import subprocess
 import sys
 import tarfile
+import time
 from pathlib import Path
 from typing import Any
 
@@ -24,23 +27,49 @@ def load(kind: str) -> Any:
     return json.loads((CLUSTER / kind).read_text())
 
 
-def start(pod: Path, index: int) -> None:
+def start(pod: Path, index: int) -> subprocess.Popen[bytes]:
     (pod / "input").mkdir(parents=True)
     for name, content in load("Secret")["data"].items():
         (pod / "input" / name).write_bytes(base64.b64decode(content))
     command = load("Job")["spec"]["template"]["spec"]["containers"][0]["command"]
     environment = {"PATH": os.environ["PATH"], "JOB_COMPLETION_INDEX": str(index)}
-    subprocess.Popen(["timeout", "300", *command], cwd=pod, env=environment, stdout=subprocess.DEVNULL)
+    return subprocess.Popen(["timeout", "--foreground", "300", *command], cwd=pod, env=environment, stdout=subprocess.DEVNULL)
+
+
+def evict_after_first_run(pod: Path) -> None:
+    # The pod would inherit the signals that the client has blocked.
+    signal.pthread_sigmask(signal.SIG_SETMASK, [])
+    process = start(pod, 0)
+    for _ in range(2000):
+        if len(list(pod.glob("store/*/*/plan.yaml"))) > 1:
+            break
+        time.sleep(0.05)
+    process.terminate()
+    try:
+        process.wait(1)
+        (pod / "released").touch()
+    except subprocess.TimeoutExpired:
+        pass
+
+
+def describe(pod: Path, index: int, **fields: str) -> Any:
+    metadata = {"name": pod.name, "annotations": {"batch.kubernetes.io/job-completion-index": str(index)}, **fields}
+    return {"metadata": metadata, "status": {"containerStatuses": [{"name": "hearsay", "state": {"running": {}}}]}}
 
 
 def list_pods() -> list[Any]:
+    evicted = CLUSTER / "pod-evicted"
+    if "EVICT" in os.environ and not evicted.exists():
+        evict_after_first_run(evicted)
+    if evicted.exists() and not (evicted / "released").exists():
+        return [describe(evicted, 0, deletionTimestamp="now")]
+
     for index in range(load("Job")["spec"]["completions"]):
         pod = CLUSTER / f"pod-{index}"
         if not pod.exists():
             start(pod, index)
         if not (pod / "released").exists():
-            metadata = {"name": pod.name, "annotations": {"batch.kubernetes.io/job-completion-index": str(index)}}
-            return [{"metadata": metadata, "status": {"containerStatuses": [{"name": "hearsay", "state": {"running": {}}}]}}]
+            return [describe(pod, index)]
     return []
 
 

@@ -15,6 +15,7 @@ use crate::conventions::{files, read, top};
 
 /// Makes every run of `calm.yaml` fail.
 const FAILING: &str = "--set expect.convergence=violated";
+const WITHOUT_FAULTS: &str = "system/campaign.yaml --set faults=null --set phases.faults=null";
 
 /// A user's directory with the campaign `calm.yaml`, and the directory of the pods.
 struct Fixture {
@@ -44,6 +45,19 @@ impl Fixture {
 
     fn read(&self, name: &str) -> String {
         read(&self.user.path().join(name))
+    }
+
+    fn remove_first_pod(&self) {
+        let pod = self.cluster.path().join("pod-0");
+        wait_for("the pod ends", || processes_using_path(&pod).is_empty().then_some(()));
+        fs::remove_dir_all(pod).unwrap();
+    }
+
+    /// Creates a correct subject whose server first executes a line of Python.
+    fn create_subject(&self, line: &str) {
+        self.user.run(&["init", "system"]).expect_code(0);
+        let server = self.read("system/server.py").replace("import json", &format!("import json, os\n{line}"));
+        self.user.file("system/server.py", &server);
     }
 
     fn assert_no_path_of_a_pod_remains(&self) {
@@ -120,14 +134,16 @@ fn a_subject_travels_with_its_programs_and_variables() {
         test.user.file(name, "MODE=fast");
     }
 
-    let mut incomplete = test.command("--shards 1 --env INTERPRETER -- run system/campaign.yaml --seeds 1");
-    let ran = output(incomplete.env("INTERPRETER", "python3").env("MODE", "slow"));
-    ran.expect_output("files are not sent: system/settings.ini").expect_output("variables are not sent: MODE");
+    let mut incomplete = test.command("--shards 1 --ignore-env MODE -- run system/campaign.yaml --seeds 1");
+    output(incomplete.env("INTERPRETER", "python3").env("MODE", "slow"))
+        .expect_code(64)
+        .expect_output("not in the pods: INTERPRETER\n");
+
+    let ran = test.run("--shards 1 --file system/settings.ini -- run system/campaign.yaml --seeds 1");
+    ran.expect_output("files are not sent: system/unrelated.py");
     ran.expect_code(70).expect_output("send it with --file").expect_output("evidence: store/my-campaign/");
 
-    let pod = test.cluster.path().join("pod-0");
-    wait_for("the pod ends", || processes_using_path(&pod).is_empty().then_some(()));
-    fs::remove_dir_all(pod).unwrap();
+    test.remove_first_pod();
     let mut command = test.command(
         "--shards 1 --file system/settings.ini --env INTERPRETER -- run system/campaign.yaml --seeds 1 --keep-data \
          --store runs --set faults=null --set phases.faults=null",
@@ -135,6 +151,52 @@ fn a_subject_travels_with_its_programs_and_variables() {
     output(command.env("INTERPRETER", "python3")).expect_code(0).expect_output("sending 12 files");
     test.assert_no_path_of_a_pod_remains();
     output(test.user.hearsay(&["run", "runs/latest"]).env("INTERPRETER", "python3")).expect_code(0);
+}
+
+#[test]
+fn reading_an_unsent_file_is_an_error_unless_the_program_wrote_it() {
+    let test = Fixture::new();
+    test.create_subject(
+        "open('out' + '.log', 'w').close(); [open(n).read() for n in ['out' + '.log', '.e' + 'nv'] if os.path.isfile(n)]",
+    );
+    for name in ["system/.env", "system/out.log"] {
+        test.user.file(name, "SYNC=no");
+    }
+
+    let ran = test.run(&format!("--shards 1 -- run {WITHOUT_FAULTS} --seeds 1"));
+    ran.expect_code(64).expect_output("system/.env, which was not sent");
+    test.remove_first_pod();
+    test.run(&format!("--shards 1 --file system/.env -- run {WITHOUT_FAULTS} --seeds 1")).expect_code(0);
+}
+
+#[test]
+fn only_variables_that_a_program_inherits_need_an_option() {
+    let test = Fixture::new();
+    let subject = "subject: s\nstart: [sh, -c, 'server WORD $OWN ${INHERITED:-1} $HOME']\nenvironment: {OWN: a}\n\
+                   client: redis\npromises: {register: linearizable}\n";
+    test.user.file("s.yaml", subject);
+    for (option, code) in [("--cpu 1", 64), ("--env INHERITED", 0), ("--ignore-env INHERITED", 0)] {
+        let mut command = test.command(&format!("--shards 1 --print {option} -- run s.yaml --seeds 1"));
+        output(command.envs(["WORD", "OWN", "INHERITED", "HOME"].map(|name| (name, "1")))).expect_code(code);
+    }
+}
+
+#[test]
+fn an_evicted_pod_delivers_a_violation_that_its_replacement_does_not_find() {
+    let test = Fixture::new();
+    // In the first pod, the first run fails and the second run hangs.
+    test.create_subject(
+        "import glob, time\n\
+         pod = os.getcwd().split('/files/')[0]\n\
+         if pod.endswith('evicted'): print('broken invariant', flush=True)\n\
+         if pod.endswith('evicted') and glob.glob(pod + '/store/*/*/verdict.json'): time.sleep(100)",
+    );
+    let mut command = test.command(&format!("--shards 1 -- run {WITHOUT_FAULTS} --seeds 2 --jobs 1"));
+
+    let ran = output(command.args(["--set", "forbidden_logs=[broken invariant]"]).env("EVICT", "1"));
+    ran.expect_code(1).expect_output("shard 1/1: as expected; 2 runs").expect_output("although it was evicted");
+    ran.expect_output("evidence: store/my-campaign/");
+    test.assert_no_path_of_a_pod_remains();
 }
 
 #[test]
@@ -235,6 +297,7 @@ fn bad_input_is_refused_before_anything_is_submitted() {
         ("--file noise -- run calm.yaml --seeds 2", "noise (1094 KiB)"),
         ("--file absent -- run calm.yaml --seeds 2", "cannot send absent"),
         ("--env A=b -- run calm.yaml --seeds 2", "takes no value"),
+        ("--env PATH --ignore-env PATH -- run calm.yaml --seeds 2", "remove either option"),
         ("--memory 2GB -- run calm.yaml --seeds 2", "such as 512Mi"),
         ("--context other -- run calm.yaml --seeds 2", "no context `other`"),
     ] {

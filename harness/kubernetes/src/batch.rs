@@ -13,6 +13,9 @@ use crate::Error;
 use crate::files::Files;
 use crate::pod::Request;
 
+/// The number of unsent files that a pod watches. Their names take space in the Secret.
+const PLACEHOLDERS_MAX: usize = 1000;
+
 /// A validated `hearsay run` or `hearsay explore`.
 #[derive(Default)]
 #[non_exhaustive]
@@ -29,6 +32,8 @@ pub struct Batch {
     pub files: Vec<PathBuf>,
     /// The names of the environment variables that the shards need.
     pub variables: Vec<String>,
+    /// The names of the environment variables that the shards do not need, although a script names them.
+    pub ignored_variables: Vec<String>,
     /// The local store.
     pub store: PathBuf,
     /// Whether the runs are simulated, and therefore need no privileges.
@@ -49,8 +54,6 @@ pub struct Inventory {
     pub sent: Vec<String>,
     /// The other files in the directories of the user's programs.
     pub unsent_files: Vec<String>,
-    /// The variables that the user's scripts name, and that are set here but not sent.
-    pub unsent_variables: Vec<String>,
 }
 
 impl Batch {
@@ -98,10 +101,12 @@ impl Batch {
             path.strip_prefix(&directory).unwrap_or(&path).display().to_string()
         };
         let environment = self.environment()?;
+        self.check_variables(files.variables.iter().filter(|name| !environment.contains_key(*name)))?;
+        let (mut unsent, local): (Vec<_>, Vec<_>) = files.unsent()?.into_iter().unzip();
+        unsent.truncate(PLACEHOLDERS_MAX);
         let inventory = Inventory {
             sent: files.sources.values().map(name).collect(),
-            unsent_files: files.unsent().iter().map(name).collect(),
-            unsent_variables: files.variables.iter().filter(|it| !environment.contains_key(*it)).cloned().collect(),
+            unsent_files: local.iter().map(name).collect(),
         };
 
         let request = Request {
@@ -111,8 +116,25 @@ impl Batch {
             environment,
             shards: self.shards,
             retrieves_all: self.retrieves_all,
+            unsent,
         };
         Ok((files.pack(&request)?, inventory))
+    }
+
+    /// Refuses `unsent` variables, without which the pods could test another configuration. They are
+    /// not sent automatically, because they may hold credentials.
+    fn check_variables<'a>(&self, unsent: impl Iterator<Item = &'a String>) -> Result<(), Error> {
+        if let Some(name) = self.variables.iter().find(|name| self.ignored_variables.contains(name)) {
+            return Err(Error::Input(format!("both --env and --ignore-env name {name}\nhelp: remove either option")));
+        }
+
+        let names: Vec<&str> = unsent.filter(|it| !self.ignored_variables.contains(it)).map(String::as_str).collect();
+        let Some(first) = names.first() else { return Ok(()) };
+        Err(Error::Input(format!(
+            "the campaign's programs name variables that are set here, but not in the pods: {}\n\
+             help: pass --env {first} to send a variable, or --ignore-env {first} to run without it",
+            names.join(", ")
+        )))
     }
 
     /// Returns the requested variables, and those that hold the passwords of built-in clients.

@@ -35,7 +35,7 @@ pub(crate) struct Files {
     directories: BTreeSet<PathBuf>,
     /// The local path of each file.
     pub(crate) sources: BTreeMap<PathBuf, PathBuf>,
-    /// The environment variables of this process that the scripts name.
+    /// The environment variables of this process that the commands and scripts name.
     pub(crate) variables: BTreeSet<String>,
     /// The working directories of the user's programs.
     program_directories: BTreeSet<PathBuf>,
@@ -51,21 +51,26 @@ impl Files {
         Files { store: store.canonicalize().ok().filter(is_separate), ..Files::default() }
     }
 
-    /// Returns the files in the programs' directories that the pods will lack. The nearest files come first.
-    pub(crate) fn unsent(&self) -> Vec<PathBuf> {
+    /// Returns the files in the programs' directories that the pods will lack, each with its path in
+    /// the pod and its local path. The nearest files come first.
+    pub(crate) fn unsent(&mut self) -> Result<Vec<(PathBuf, PathBuf)>, Error> {
         let is_relevant = |entry: &DirEntry| {
             let name = entry.file_name().to_string_lossy();
+            let is_hidden_directory = entry.file_type().is_dir() && name.starts_with('.');
             entry.depth() == 0
-                || !(name.starts_with('.') || GENERATED.contains(&&*name) || self.is_in_store(entry.path()))
+                || !(is_hidden_directory || GENERATED.contains(&&*name) || self.is_in_store(entry.path()))
         };
-        let directories = self.program_directories.iter().flat_map(|path| Path::new(".").join(path).canonicalize());
-        let entries = directories.flat_map(|root| WalkDir::new(root).into_iter().filter_entry(is_relevant));
-        let files = entries.take(ENTRIES_MAX).flatten().filter(|entry| entry.file_type().is_file());
+        let walk = |root| WalkDir::new(Path::new(".").join(root)).sort_by_key(|entry| entry.file_type().is_dir());
+        let entries = self.program_directories.iter().flat_map(|root| walk(root).into_iter().filter_entry(is_relevant));
+        let paths = Vec::from_iter(entries.take(ENTRIES_MAX).flatten().map(DirEntry::into_path));
 
-        let sent: BTreeSet<PathBuf> = self.sources.values().flat_map(|path| path.canonicalize()).collect();
-        let mut unsent = Vec::from_iter(&files.map(DirEntry::into_path).collect::<BTreeSet<_>>() - &sent);
-        unsent.sort_by_key(|path| path.components().count());
-        unsent
+        let mut unsent = BTreeMap::new();
+        for path in paths.into_iter().filter(|path| path.is_file() && path.to_str().is_some()) {
+            unsent.insert(self.locate(&path)?, path);
+        }
+        let mut unsent = Vec::from_iter(unsent.into_iter().filter(|(in_pod, _)| !self.sources.contains_key(in_pod)));
+        unsent.sort_by_key(|(in_pod, _)| in_pod.components().count());
+        Ok(unsent)
     }
 
     fn is_in_store(&self, path: &Path) -> bool {
@@ -86,7 +91,11 @@ impl Files {
                 settings[description].take();
             }
             self.add_directory(&subject.folder)?;
+
+            let mut others = std::mem::take(&mut self.variables);
             self.add_named(&settings, &subject.folder)?;
+            self.variables.retain(|name| !sets_variable(&settings, name));
+            self.variables.append(&mut others);
         }
         match &campaign.workload {
             WorkloadSpec::Custom(custom) => self.add_named(&json!(custom.model), &custom.directory),
@@ -108,6 +117,8 @@ impl Files {
                 items.iter().skip(is_installed.into()).try_for_each(|item| self.add_named(item, directory))
             }
             Value::String(text) => {
+                self.variables.extend(scripts::named_variables(text).map(str::to_owned));
+
                 // A path can be part of an option such as `--config=FILE`, or of a shell script.
                 let words = text.split(|c: char| c.is_whitespace() || "=:,;'\"<>()&|".contains(c));
                 let names = words.chain(text.split(['=', '\'', '"'])).chain([text.as_str()]);
@@ -239,6 +250,12 @@ impl Files {
             largest.collect::<String>()
         ))
     }
+}
+
+/// Whether the settings of a subject give a variable its value.
+fn sets_variable(settings: &Value, name: &str) -> bool {
+    let mut sections = settings.as_object().into_iter().flat_map(|map| map.values());
+    !settings["environment"][name].is_null() || sections.any(|section| sets_variable(section, name))
 }
 
 /// Appends a file. A campaign or subject file has the contents that were validated.

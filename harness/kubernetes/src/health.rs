@@ -11,6 +11,8 @@ pub(crate) struct Pod {
     /// The number of its shard, counted from 1.
     pub(crate) shard: u64,
     pub(crate) state: State,
+    /// Whether the pod is being deleted, and therefore has little time to deliver its failures.
+    pub(crate) is_terminating: bool,
 }
 
 #[derive(PartialEq, Eq)]
@@ -22,8 +24,9 @@ pub(crate) enum State {
     Blocked(String),
     /// The image cannot run a shard, for this reason.
     Unusable(String),
+    /// The container runs, even if the pod is terminating.
     Running,
-    /// The pod has ended or is being deleted, for this reason.
+    /// The pod has ended or was deleted, for this reason.
     Ended(String),
 }
 
@@ -31,7 +34,8 @@ impl Pod {
     pub(crate) fn parse(pod: &Value) -> Option<Pod> {
         let metadata = &pod["metadata"];
         let index: u64 = text(&metadata["annotations"]["batch.kubernetes.io/job-completion-index"]).parse().ok()?;
-        Some(Pod { name: text(&metadata["name"]).to_owned(), shard: index + 1, state: state_of(pod) })
+        let (name, is_terminating) = (text(&metadata["name"]).to_owned(), !metadata["deletionTimestamp"].is_null());
+        Some(Pod { name, shard: index + 1, state: state_of(pod), is_terminating })
     }
 }
 
@@ -43,7 +47,7 @@ fn state_of(pod: &Value) -> State {
     let (waiting, terminated) = (&state["waiting"], &state["terminated"]);
     let scheduling = items(&status["conditions"]).iter().find(|condition| condition["reason"] == "Unschedulable");
 
-    if !pod["metadata"]["deletionTimestamp"].is_null() {
+    if !pod["metadata"]["deletionTimestamp"].is_null() && state["running"].is_null() {
         State::Ended("it was deleted".to_owned())
     } else if status["phase"] == "Failed" && !status["reason"].is_null() {
         State::Ended(explain(status))

@@ -21,10 +21,14 @@ mod health;
 mod job;
 mod kubectl;
 mod manifests;
+#[cfg(target_os = "linux")]
+mod placeholders;
 pub mod pod;
 mod relocation;
 mod results;
 mod scripts;
+#[cfg(target_os = "linux")]
+mod supervisor;
 mod watch;
 
 pub use batch::{Batch, Inventory};

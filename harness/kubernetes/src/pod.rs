@@ -1,26 +1,17 @@
 //! The commands that run in a pod. They communicate through files in its working directory.
-//!
-//! The shard's output stays out of the container's log, because it quotes the user's settings.
 
 use std::collections::BTreeMap;
+use std::env;
 use std::fs::{self, File};
 use std::io::{self, Write};
 use std::os::unix::fs::MetadataExt;
-use std::os::unix::process::ExitStatusExt;
 use std::path::{Path, PathBuf};
-use std::process::{Child, Command, Stdio};
-use std::sync::Arc;
-use std::sync::atomic::Ordering;
-use std::time::Duration;
-use std::{env, thread};
 
 use hearsay_batch::reports::merge;
-use hearsay_engine::exit::Outcome;
+use hearsay_engine::exit::{EXIT_USAGE, Outcome};
 use hearsay_engine::report::RunReport;
-use hearsay_engine::store::{RunDirectory, load_json, write_json};
+use hearsay_engine::store::{RunDirectory, load_json};
 use hearsay_report::batch::CampaignTally;
-use nix::sys::signal::{Signal, kill};
-use nix::unistd::Pid;
 use serde::{Deserialize, Serialize};
 use walkdir::WalkDir;
 
@@ -37,13 +28,14 @@ pub(crate) const REQUEST: &str = "request.json";
 pub(crate) const FILES: &str = "files";
 pub(crate) const STORE: &str = "store";
 pub(crate) const RESULTS: &str = "results";
-const OUTPUT: &str = "output.log";
-const ERRORS: &str = "errors.log";
-const EXIT_CODE: &str = "exit-code";
-const STOP: &str = "stop";
-const RELEASED: &str = "released";
+pub(crate) const ERRORS: &str = "errors.log";
+pub(crate) const EXIT_CODE: &str = "exit-code";
+pub(crate) const STOP: &str = "stop";
+pub(crate) const RELEASED: &str = "released";
+pub(crate) const EVICTED: &str = "evicted";
+/// Contains the path of an unsent file that a program has read.
+pub(crate) const MISSING_INPUT: &str = "missing-input";
 
-const POLL_INTERVAL: Duration = Duration::from_millis(100);
 const ERROR_LINES_MAX: usize = 20;
 
 /// The work of all shards.
@@ -57,6 +49,8 @@ pub(crate) struct Request {
     pub(crate) environment: BTreeMap<String, String>,
     pub(crate) shards: u64,
     pub(crate) retrieves_all: bool,
+    /// The paths in the pod of the files that the client has but did not send.
+    pub(crate) unsent: Vec<PathBuf>,
 }
 
 /// The progress of one shard.
@@ -68,6 +62,8 @@ pub(crate) struct Status {
     pub(crate) tallies: Vec<CampaignTally>,
     /// The exit code, once the shard has ended.
     pub(crate) exit_code: Option<i32>,
+    /// Whether Kubernetes terminated the pod before the shard was complete.
+    pub(crate) is_evicted: bool,
     /// An excerpt of the shard's standard error.
     pub(crate) errors: String,
 }
@@ -80,6 +76,15 @@ impl Status {
     pub(crate) fn outcome(&self) -> Outcome {
         self.tallies.iter().map(|tally| tally.outcome).max().unwrap_or(Outcome::NothingRan)
     }
+
+    pub(crate) fn has_failure(&self) -> bool {
+        self.tallies.iter().flat_map(|tally| tally.by_outcome.keys().chain([&tally.outcome])).copied().any(is_failure)
+    }
+}
+
+/// Whether an outcome counts even if its pod is replaced.
+pub(crate) fn is_failure(outcome: Outcome) -> bool {
+    matches!(outcome, Outcome::Violation | Outcome::NotConverged)
 }
 
 /// Returns the command line that calls [`act`].
@@ -92,7 +97,8 @@ pub(crate) fn command(action: &str) -> [String; 3] {
 pub fn act(action: &str) -> io::Result<()> {
     let root = env::current_dir()?;
     match action {
-        "run" => run(&root),
+        #[cfg(target_os = "linux")]
+        "run" => crate::supervisor::run(&root),
         "status" => Ok(serde_json::to_writer(io::stdout(), &status(&root)?)?),
         "stop" => fs::write(STOP, ""),
         "send" => send(),
@@ -101,49 +107,11 @@ pub fn act(action: &str) -> io::Result<()> {
     }
 }
 
-/// Runs the shard, and waits until the client releases the pod or Kubernetes terminates it.
-fn run(root: &Path) -> io::Result<()> {
-    let terminated = hearsay_batch::watch_signals(Arc::default()).map_err(io::Error::other)?;
-    archive::unpack(File::open(Path::new(INPUT.0).join(INPUT.1))?, root)?;
-    [STORE, RESULTS].iter().try_for_each(fs::create_dir_all)?;
-    let mut shard = start_shard(root)?;
-
-    while !Path::new(RELEASED).exists() {
-        if terminated.load(Ordering::Relaxed) {
-            shard.kill()?;
-            return Err(io::Error::other("the pod was terminated before its results were retrieved"));
-        }
-        if fs::remove_file(STOP).is_ok() && shard.try_wait()?.is_none() {
-            kill(Pid::from_raw(shard.id() as i32), Signal::SIGINT)?;
-        }
-        if let Some(status) = shard.try_wait()?.filter(|_| !Path::new(EXIT_CODE).exists()) {
-            let code = status.code().or(status.signal().map(|signal| 128 + signal));
-            write_json(Path::new(EXIT_CODE), &code).map_err(io::Error::other)?;
-        }
-        thread::sleep(POLL_INTERVAL);
-    }
-    shard.kill()
-}
-
-fn request() -> io::Result<Request> {
+pub(crate) fn request() -> io::Result<Request> {
     Ok(serde_json::from_slice(&fs::read(REQUEST)?)?)
 }
 
-fn start_shard(root: &Path) -> io::Result<Child> {
-    let Request { arguments, campaigns, directory, environment, shards, .. } = request()?;
-    let index = env::var("JOB_COMPLETION_INDEX").ok().and_then(|index| index.parse::<u64>().ok());
-    let index = index.ok_or_else(|| io::Error::other("the pod does not belong to an indexed Job"))?;
-    let in_pod = |path: &Path| path.strip_prefix("/").map_or(path.to_owned(), |path| root.join(FILES).join(path));
-
-    let mut command = Command::new(env::current_exe()?);
-    command.args(arguments).arg(format!("--shard={}/{shards}", index + 1));
-    command.arg("--store").arg(root.join(STORE)).arg("--results").arg(root.join(RESULTS));
-    command.arg("--").args(campaigns.iter().map(|campaign| in_pod(Path::new(campaign))));
-    command.current_dir(in_pod(&directory)).envs(environment);
-    command.stdin(Stdio::null()).stdout(File::create(OUTPUT)?).stderr(File::create(ERRORS)?).spawn()
-}
-
-fn status(root: &Path) -> io::Result<Status> {
+pub(crate) fn status(root: &Path) -> io::Result<Status> {
     // The exit code is read first, so that the tallies of an ended shard are final.
     let exit_code = load_json(Path::new(EXIT_CODE)).map_err(io::Error::other)?;
     let tallies = merge(&[RESULTS.into()], None).0.campaigns;
@@ -155,7 +123,15 @@ fn status(root: &Path) -> io::Result<Status> {
     let errors = lines[first..lines.len().min(first + ERROR_LINES_MAX)].join("\n");
 
     let (commit, root) = (hearsay_engine::COMMIT.to_owned(), root.display().to_string());
-    Ok(Status { commit, root, tallies, exit_code, errors })
+    let mut status = Status { commit, root, tallies, exit_code, is_evicted: Path::new(EVICTED).exists(), errors };
+
+    // The verdicts of such a shard are about another system than the user's.
+    if let Some(path) = load_json::<String>(Path::new(MISSING_INPUT)).map_err(io::Error::other)? {
+        status.tallies.clear();
+        status.exit_code = exit_code.and(Some(EXIT_USAGE.into()));
+        status.errors = format!("a program read {}/{path}, which was not sent", status.root);
+    }
+    Ok(status)
 }
 
 /// Writes the store and the results to standard output. A run that passed is omitted, unless the

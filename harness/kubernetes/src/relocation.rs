@@ -50,7 +50,7 @@ impl<'a> Relocation<'a> {
         }
         let text = fs::read_to_string(source)?;
         let text = match source.extension().and_then(|extension| extension.to_str()) {
-            Some("json") => self.replace(&text, escape_json),
+            Some("json") => self.json(&text),
             Some("html") => {
                 let parts: Vec<String> = text.split(LINK).map(|part| self.rename(part)).collect();
                 self.replace(&parts.join(LINK), escape_html)
@@ -64,6 +64,11 @@ impl<'a> Relocation<'a> {
     /// Replaces the paths in plain text.
     pub(crate) fn text(&self, text: &str) -> String {
         self.replace(text, str::to_owned)
+    }
+
+    /// Replaces the paths in a JSON document.
+    pub(crate) fn json(&self, text: &str) -> String {
+        self.replace(text, escape_json)
     }
 
     fn replace(&self, text: &str, escape: fn(&str) -> String) -> String {

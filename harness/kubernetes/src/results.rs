@@ -13,7 +13,7 @@ use hearsay_report::batch::matrix::Matrix;
 use hearsay_report::batch::{CampaignTally, Finding, Night, problem_name};
 use tempfile::TempDir;
 
-use crate::pod::{RESULTS, STORE, Status};
+use crate::pod::{RESULTS, STORE, Status, is_failure};
 use crate::relocation::Relocation;
 use crate::{Batch, Error};
 
@@ -40,6 +40,8 @@ pub(crate) struct Results<'a> {
     files: Vec<PathBuf>,
     /// The last status of each pod whose results have not been retrieved.
     pub(crate) unretrieved: BTreeMap<String, Status>,
+    /// The pods of `unretrieved` that delivered their failed runs while they were terminating.
+    pub(crate) evicted: BTreeSet<String>,
     pub(crate) problems: BTreeMap<String, String>,
     pub(crate) notes: BTreeSet<String>,
     pub(crate) error: Option<Error>,
@@ -49,8 +51,8 @@ impl<'a> Results<'a> {
     pub(crate) fn new(batch: &'a Batch) -> io::Result<Results<'a>> {
         fs::create_dir_all(&batch.store)?;
         let scratch = TempDir::with_prefix_in(".kubernetes-", &batch.store)?;
-        let (files, unretrieved, problems, notes) = Default::default();
-        Ok(Results { batch, scratch, files, unretrieved, problems, notes, error: None })
+        let (files, unretrieved, evicted, problems, notes) = Default::default();
+        Ok(Results { batch, scratch, files, unretrieved, evicted, problems, notes, error: None })
     }
 
     /// Stores the unpacked archive of a shard that has ended, and returns the number of its runs.
@@ -77,6 +79,16 @@ impl<'a> Results<'a> {
             self.notes.insert(format!("The image has commit {commit}, so a replay with commit {COMMIT} may differ."));
         }
         Ok(runs)
+    }
+
+    /// Stores the runs of an evicted pod. The results of its shard will come from its replacement.
+    pub(crate) fn add_evicted(&mut self, pod: &str, status: &Status, unpacked: &Path) -> io::Result<()> {
+        let mut relocation = Relocation::new(&status.root, &self.batch.store);
+        relocation.move_runs(&unpacked.join(STORE))?;
+        let status = serde_json::from_str(&relocation.json(&serde_json::to_string(status)?))?;
+        self.unretrieved.insert(pod.to_owned(), status);
+        self.evicted.insert(pod.to_owned());
+        Ok(())
     }
 
     /// Records a failure that the shard's results may not show. Returns an error if the other shards
@@ -145,26 +157,30 @@ impl<'a> Results<'a> {
         for (pod, status) in &self.unretrieved {
             let Some(lost) = status.tallies.iter().find(|lost| lost.campaign == tally.campaign) else { continue };
             let relocation = Relocation::new(&status.root, &self.batch.store);
+            let has_runs = self.evicted.contains(pod);
+            let remark = if has_runs { "although it was evicted" } else { "but its runs were not retrieved" };
 
             for (checks, lost) in [(&mut tally.checkers, &lost.checkers), (&mut tally.problems, &lost.problems)] {
                 let findings = lost.iter().flat_map(|(name, check)| check.findings.iter().map(move |it| (name, it)));
                 for (name, (kind, finding)) in findings {
-                    let is_failure = matches!(finding.outcome, Outcome::Violation | Outcome::NotConverged);
-                    if !is_failure || checks.get(name).is_some_and(|check| check.findings.contains_key(kind)) {
+                    let is_repeated = checks.get(name).is_some_and(|check| check.findings.contains_key(kind));
+                    if is_repeated || !is_failure(finding.outcome) {
                         continue;
                     }
 
                     let mut finding = finding.clone();
-                    let example = &mut finding.example;
-                    let needs_run = example.replay.contains(" --plan ");
-                    example.replay = if needs_run { String::new() } else { relocation.text(&example.replay) };
-                    example.directory.clear();
+                    if !has_runs {
+                        let example = &mut finding.example;
+                        let needs_run = example.replay.contains(" --plan ");
+                        example.replay = if needs_run { String::new() } else { relocation.text(&example.replay) };
+                        example.directory.clear();
+                    }
 
                     let check = checks.entry(name.clone()).or_default();
                     (check.outcome, check.runs) = (check.outcome.max(finding.outcome), check.runs + finding.runs);
                     tally.outcome = tally.outcome.max(finding.outcome);
                     check.findings.insert(kind.clone(), finding);
-                    self.notes.insert(format!("The findings of the pod {pod} count, but its runs were not retrieved."));
+                    self.notes.insert(format!("The findings of the pod {pod} count, {remark}."));
                 }
             }
         }

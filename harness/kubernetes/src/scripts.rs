@@ -13,8 +13,10 @@ const SEARCHED_BYTES_MAX: u64 = 1 << 20;
 /// The files that make a directory a Python package.
 const PACKAGE_FILES: [&str; 2] = ["__init__.py", "__main__.py"];
 /// The variables that describe a machine or a shell, and must therefore differ in a pod.
-const LOCAL_VARIABLES: [&str; 10] =
-    ["CI", "HOME", "HOSTNAME", "LANG", "PATH", "PWD", "SHELL", "TERM", "TMPDIR", "USER"];
+const LOCAL_VARIABLES: &str = "CI HOME HOSTNAME JAVA_HOME KUBECONFIG LANG LC_ALL LD_LIBRARY_PATH LOGNAME OLDPWD PATH PWD \
+                               SHELL SHLVL TERM TMPDIR USER VIRTUAL_ENV _";
+/// The text before the name of a variable, as in `$A`, `${A}`, `getenv("A")` and `process.env.A`.
+const VARIABLE_PREFIXES: [&str; 6] = ["$", "{", "\"", "'", "env.", "printenv "];
 
 /// Returns the text of a script, or `None` if the file is not a script.
 pub(crate) fn read(path: &Path) -> io::Result<Option<String>> {
@@ -47,8 +49,9 @@ pub(crate) fn named_files(script: &Path, text: &str, directory: &Path) -> Vec<Pa
 
 /// Returns the variables of this process that a script names.
 pub(crate) fn named_variables(text: &str) -> impl Iterator<Item = &str> {
-    let words = text.split(|letter: char| !letter.is_ascii_alphanumeric() && letter != '_');
-    words.filter(|word| word.len() > 1 && !LOCAL_VARIABLES.contains(word) && std::env::var_os(word).is_some())
+    let starts = VARIABLE_PREFIXES.iter().flat_map(|prefix| text.split(prefix).skip(1));
+    let names = starts.filter_map(|rest| rest.split(|it: char| !it.is_ascii_alphanumeric() && it != '_').next());
+    names.filter(|name| std::env::var_os(name).is_some() && !LOCAL_VARIABLES.split(' ').any(|local| local == *name))
 }
 
 /// Returns the relative paths at which a module such as `a.b` may be.

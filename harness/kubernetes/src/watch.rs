@@ -98,6 +98,7 @@ impl<'a> Watch<'a> {
             self.check_timeouts()?;
             let Some(mut pods) = self.pods()? else { continue };
             self.report_lost_pods(&pods);
+            pods.sort_by_key(|pod| !pod.is_terminating);
             pods.iter().try_for_each(|pod| self.visit(pod))?;
 
             pods.retain(|pod| !self.shards[&pod.shard].is_done && !matches!(pod.state, State::Ended(_)));
@@ -132,8 +133,8 @@ impl<'a> Watch<'a> {
         pods.retain(|pod| tempfile().and_then(|output| self.kubectl.exec(&pod.name, "stop", output)).is_ok());
 
         while !pods.is_empty() && self.kubectl.pause(POLL_INTERVAL.0) {
-            pods.iter().try_for_each(|pod| self.poll_shard(pod))?;
-            pods.retain(|pod| !self.shards[&pod.shard].is_done);
+            pods.iter().try_for_each(|pod| self.visit(pod))?;
+            pods.retain(|pod| !self.has_delivered(pod));
         }
         Ok(())
     }
@@ -166,19 +167,21 @@ impl<'a> Watch<'a> {
             State::Running if !self.kubectl.is_cancelled() => {}
             _ => return Ok(()),
         }
-        self.poll_shard(pod)?;
-        if self.shards[&pod.shard].is_done {
+        if !self.has_delivered(pod) {
+            self.poll_shard(pod)?;
+        }
+        if self.has_delivered(pod) {
             // If this fails, the next poll finds the pod again.
             let _ = self.kubectl.exec(&pod.name, "release", tempfile()?);
         }
         Ok(())
     }
 
-    fn poll_shard(&mut self, pod: &Pod) -> Result<(), Error> {
-        if self.shards[&pod.shard].is_done {
-            return Ok(());
-        }
+    fn has_delivered(&self, pod: &Pod) -> bool {
+        self.shards[&pod.shard].is_done || self.results.evicted.contains(&pod.name)
+    }
 
+    fn poll_shard(&mut self, pod: &Pod) -> Result<(), Error> {
         let output = self.kubectl.exec(&pod.name, "status", tempfile()?);
         let status = output.and_then(|output| Ok(serde_json::from_reader::<_, Status>(output)?));
         let Some(status) = self.tolerate(status)? else { return Ok(()) };
@@ -188,7 +191,7 @@ impl<'a> Watch<'a> {
         (shard.runs, shard.unexpected_runs) = (status.runs(), status.runs() - expected);
         self.results.unretrieved.insert(pod.name.clone(), status.clone());
 
-        if status.exit_code.is_some() {
+        if status.exit_code.is_some() && (!status.is_evicted || status.has_failure()) {
             self.retrieve(pod, &status)?;
         }
         (self.last_response, self.obstacle) = (Some(Instant::now()), None);
@@ -201,12 +204,16 @@ impl<'a> Watch<'a> {
         let unpacked = TempDir::new_in(&self.results.scratch)?;
         let download = self.kubectl.exec(&pod.name, "send", tempfile_in(&self.results.scratch)?);
         if let Err(error) = download.and_then(|download| archive::unpack(download, unpacked.path())) {
-            shard.failed_downloads += 1;
+            shard.failed_downloads += u32::from(!status.is_evicted);
             if shard.failed_downloads == DOWNLOADS_MAX {
                 shard.is_done = true;
                 self.results.problems.insert(format!("{name} could not be retrieved"), error.to_string());
             }
             return Ok(());
+        }
+
+        if status.is_evicted {
+            return Ok(self.results.add_evicted(&pod.name, status, unpacked.path())?);
         }
 
         let stored = self.results.add(pod.shard, status, unpacked.path())?;

@@ -23,6 +23,9 @@ pub(crate) struct KubernetesArgs {
     /// Also send this environment variable. Can be repeated
     #[arg(long, value_name = "NAME")]
     pub(super) env: Vec<String>,
+    /// Run without this environment variable, although it is set and a script names it. Can be repeated
+    #[arg(long, value_name = "NAME")]
+    pub(super) ignore_env: Vec<String>,
     /// The context of kubectl. The default is the current context
     #[arg(long, value_name = "NAME", value_parser = clap::builder::NonEmptyStringValueParser::new())]
     context: Option<String>,

@@ -95,7 +95,7 @@ fn run_job(task: &Task, job: &Job<'_>) -> Result<Finished, Error> {
 }
 
 /// Lists the inputs of the pods. A program that lacks an input may silently use its defaults.
-fn show_inventory(Inventory { sent, unsent_files, unsent_variables, .. }: &Inventory) {
+fn show_inventory(Inventory { sent, unsent_files, .. }: &Inventory) {
     let list = |names: &[String]| match names.split_at_checked(LISTED_FILES_MAX) {
         Some((first, rest @ [_, ..])) if verbosity() != Verbosity::Verbose => {
             format!("{} and {} more (see --verbose)", first.join(", "), rest.len())
@@ -106,10 +106,8 @@ fn show_inventory(Inventory { sent, unsent_files, unsent_variables, .. }: &Inven
     if !sent.is_empty() {
         announce_wrapped(&format!("sending {}: {}\n", counted(sent.len() as u64, "file"), list(sent)));
     }
-    for (names, noun, option) in [(unsent_files, "files", "--file"), (unsent_variables, "variables", "--env")] {
-        if !names.is_empty() {
-            warn(&format!("these {noun} are not sent: {}\nhelp: if a program reads any, add {option}", list(names)));
-        }
+    if !unsent_files.is_empty() {
+        warn(&format!("these files are not sent: {}\nhelp: if a program reads any, add --file", list(unsent_files)));
     }
 }
 

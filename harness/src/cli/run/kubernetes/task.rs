@@ -61,6 +61,7 @@ impl Task {
         task.batch.arguments = shard_arguments(matches)?;
         task.batch.shards = args.shards.expect("clap requires the shards");
         (task.batch.files, task.batch.variables) = (args.file.clone(), args.env.clone());
+        task.batch.ignored_variables.clone_from(&args.ignore_env);
 
         match Cli::from_arg_matches(matches).map_err(|error| error.to_string())?.command {
             Command::Run(run) => task.prepare_run(&run, args.millicores.div_ceil(1_000))?,
