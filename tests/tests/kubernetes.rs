@@ -186,10 +186,10 @@ fn an_evicted_pod_delivers_a_violation_that_its_replacement_does_not_find() {
     let test = Fixture::new();
     // In the first pod, the first run fails and the second run hangs.
     test.create_subject(
-        "import glob, time\n\
+        "import glob, signal\n\
          pod = os.getcwd().split('/files/')[0]\n\
          if pod.endswith('evicted'): print('broken invariant', flush=True)\n\
-         if pod.endswith('evicted') and glob.glob(pod + '/store/*/*/verdict.json'): time.sleep(100)",
+         if pod.endswith('evicted') and glob.glob(pod + '/store/*/*/verdict.json'): signal.pause()",
     );
     let mut command = test.command(&format!("--shards 1 -- run {WITHOUT_FAULTS} --seeds 2 --jobs 1"));
 

@@ -13,6 +13,7 @@
 //! - The client keeps extending the Job's deadline, and the Job owns the Secret. Kubernetes
 //!   therefore removes both if the client dies.
 
+mod actions;
 mod archive;
 mod batch;
 mod error;
@@ -31,6 +32,7 @@ mod scripts;
 mod supervisor;
 mod watch;
 
+pub use actions::act_in_pod;
 pub use batch::{Batch, Inventory};
 pub use error::Error;
 pub use job::Job;

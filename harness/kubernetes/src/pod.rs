@@ -1,7 +1,6 @@
-//! The commands that run in a pod. They communicate through files in its working directory.
+//! The files through which the commands in a pod communicate, and the pod's responses to the client.
 
 use std::collections::BTreeMap;
-use std::env;
 use std::fs::{self, File};
 use std::io::{self, Write};
 use std::os::unix::fs::MetadataExt;
@@ -17,8 +16,8 @@ use walkdir::WalkDir;
 
 use crate::archive;
 
-/// The option of `hearsay kubernetes` that calls [`act`]. Its number increases with every
-/// incompatible change to this module, so that an unsuitable image fails at once.
+/// The option of `hearsay kubernetes` that selects an action in a pod. Its number increases with
+/// every incompatible change to this module, so that an unsuitable image fails at once.
 pub const OPTION: &str = "in-pod-v1";
 
 /// The mount point of the Secret, and its only key.
@@ -87,24 +86,9 @@ pub(crate) fn is_failure(outcome: Outcome) -> bool {
     matches!(outcome, Outcome::Violation | Outcome::NotConverged)
 }
 
-/// Returns the command line that calls [`act`].
+/// Returns the command line of an action in a pod.
 pub(crate) fn command(action: &str) -> [String; 3] {
     ["hearsay".to_owned(), "kubernetes".to_owned(), format!("--{OPTION}={action}")]
-}
-
-/// Executes `run`, which is the pod's main process, or one of the client's requests: `status`,
-/// `stop`, `send` or `release`.
-pub fn act(action: &str) -> io::Result<()> {
-    let root = env::current_dir()?;
-    match action {
-        #[cfg(target_os = "linux")]
-        "run" => crate::supervisor::run(&root),
-        "status" => Ok(serde_json::to_writer(io::stdout(), &status(&root)?)?),
-        "stop" => fs::write(STOP, ""),
-        "send" => send(),
-        "release" => fs::write(RELEASED, ""),
-        _ => Err(io::Error::other(format!("unknown action `{action}`"))),
-    }
 }
 
 pub(crate) fn request() -> io::Result<Request> {
@@ -136,7 +120,7 @@ pub(crate) fn status(root: &Path) -> io::Result<Status> {
 
 /// Writes the store and the results to standard output. A run that passed is omitted, unless the
 /// results refer to it.
-fn send() -> io::Result<()> {
+pub(crate) fn send() -> io::Result<()> {
     let retrieves_all = request()?.retrieves_all;
     let results = serde_json::to_string(&merge(&[RESULTS.into()], None))?;
     let is_omitted = |run: &Path| match load_json::<RunReport>(&RunDirectory::open(run).verdict()) {

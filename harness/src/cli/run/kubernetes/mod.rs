@@ -9,7 +9,7 @@ use std::sync::Arc;
 use hearsay_batch::reports::{Outputs, ResultsFile};
 use hearsay_batch::{BatchError, freeze_inputs, watch_signals};
 use hearsay_engine::exit::{EXIT_USAGE, Outcome};
-use hearsay_kubernetes::{Error, Event, Finished, Inventory, Job, pod};
+use hearsay_kubernetes::{Error, Event, Finished, Inventory, Job, act_in_pod};
 use hearsay_report::batch::Night;
 use hearsay_report::batch::matrix::Matrix;
 use hearsay_report::counted;
@@ -30,7 +30,7 @@ const LISTED_FILES_MAX: usize = 10;
 /// Runs `hearsay kubernetes`.
 pub(crate) fn run(args: &KubernetesArgs) -> ExitCode {
     if let Some(action) = &args.in_pod {
-        return pod::act(action).map_or_else(|error| failed(&error), |()| ExitCode::SUCCESS);
+        return act_in_pod(action).map_or_else(|error| failed(&error), |()| ExitCode::SUCCESS);
     }
     set_json(args.command.iter().any(|argument| argument == "--json"));
     if let Err(error) = freeze_inputs() {
