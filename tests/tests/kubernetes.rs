@@ -200,6 +200,28 @@ fn an_evicted_pod_delivers_a_violation_that_its_replacement_does_not_find() {
 }
 
 #[test]
+fn an_eviction_does_not_turn_a_failed_start_into_a_violation() {
+    let test = Fixture::new();
+    test.create_subject(
+        "import glob, signal\n\
+         pod = os.getcwd().split('/files/')[0]\n\
+         if pod.endswith('evicted') and glob.glob(pod + '/store/*/*/verdict.json'): signal.pause()\n\
+         import absent_library",
+    );
+    let mut command = test.command(&format!("--shards 1 -- run {WITHOUT_FAULTS} --seeds 2 --jobs 1"));
+    output(command.env("EVICT", "1")).expect_code(70).expect_output("did not start in any pod");
+}
+
+#[test]
+fn unsent_files_are_watched_for_an_installed_program() {
+    let test = Fixture::new();
+    test.user.file("a.ini", "SYNC=no");
+    let subject = "subject: s\nstart: [sh, -c, 'cat *.ini']\nclient: redis\npromises: {register: linearizable}\n";
+    test.user.file("s.yaml", subject);
+    test.run("--shards 1 -- run s.yaml --seeds 1").expect_code(64).expect_output("a.ini, which was not sent");
+}
+
+#[test]
 fn a_matrix_is_merged_and_at_least_counts_all_shards() {
     let ran = Fixture::new().run("--shards 2 -- run calm.yaml --sim --seeds 2 --matrix rate=50,100 --at-least 3");
     ran.expect_code(4).expect_output("small [rate=50]").expect_output("2 reached a verdict, but --at-least requires 3");

@@ -91,6 +91,10 @@ impl Files {
                 settings[description].take();
             }
             self.add_directory(&subject.folder)?;
+            // An installed program may also read its working directory, unless the campaign is built in.
+            if Inputs::current().paths().next().is_some() {
+                self.program_directories.insert(subject.folder.clone());
+            }
 
             let mut others = std::mem::take(&mut self.variables);
             self.add_named(&settings, &subject.folder)?;

@@ -18,7 +18,7 @@ use crate::archive;
 
 /// The option of `hearsay kubernetes` that selects an action in a pod. Its number increases with
 /// every incompatible change to this module, so that an unsuitable image fails at once.
-pub const OPTION: &str = "in-pod-v1";
+pub const OPTION: &str = "in-pod-v2";
 
 /// The mount point of the Secret, and its only key.
 pub(crate) const INPUT: (&str, &str) = ("input", "batch.tar.gz");

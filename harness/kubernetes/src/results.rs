@@ -130,6 +130,12 @@ impl<'a> Results<'a> {
             if !self.batch.is_simulated && reclassify_failed_starts(tally) {
                 self.notes
                     .insert(format!("The nodes of {} did not start in any pod. {FAILED_START_HELP}", tally.campaign));
+
+                // The lost pods had the same image and files, so their exits are not violations either.
+                let lost = self.unretrieved.values_mut().flat_map(|status| &mut status.tallies);
+                for lost in lost.filter(|lost| lost.campaign == tally.campaign) {
+                    lost.problems.remove(problem_name(ProblemKind::NodeDied));
+                }
             }
             self.keep_unretrieved_findings(tally);
             if let Some(error) = &self.error {
