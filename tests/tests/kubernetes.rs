@@ -213,6 +213,14 @@ fn an_eviction_does_not_turn_a_failed_start_into_a_violation() {
 }
 
 #[test]
+fn a_failed_start_is_unknown_if_no_shard_delivers_results() {
+    let test = Fixture::new();
+    test.create_subject("import absent_library");
+    let mut command = test.command(&format!("--shards 1 -- run {WITHOUT_FAULTS} --seeds 1"));
+    output(command.env("MISHAP", "truncated")).expect_code(2).expect_output("may never have started");
+}
+
+#[test]
 fn unsent_files_are_watched_for_an_installed_program() {
     let test = Fixture::new();
     test.user.file("a.ini", "SYNC=no");

@@ -127,15 +127,13 @@ impl<'a> Results<'a> {
         }
 
         for tally in &mut batch.campaigns {
-            if !self.batch.is_simulated && reclassify_failed_starts(tally) {
+            let never_started = !self.batch.is_simulated && reclassify_failed_starts(tally);
+            if never_started {
                 self.notes
                     .insert(format!("The nodes of {} did not start in any pod. {FAILED_START_HELP}", tally.campaign));
-
-                // The lost pods had the same image and files, so their exits are not violations either.
-                let lost = self.unretrieved.values_mut().flat_map(|status| &mut status.tallies);
-                for lost in lost.filter(|lost| lost.campaign == tally.campaign) {
-                    lost.problems.remove(problem_name(ProblemKind::NodeDied));
-                }
+            }
+            if never_started || (!self.batch.is_simulated && tally.runs() == 0) {
+                self.discard_unretrieved_exits(&tally.campaign);
             }
             self.keep_unretrieved_findings(tally);
             if let Some(error) = &self.error {
@@ -155,6 +153,17 @@ impl<'a> Results<'a> {
         batch.notes.extend(self.notes);
         matrix.update_outcomes(&batch);
         Finished { batch, matrix, error: self.error }
+    }
+
+    /// Turns the exits of nodes in lost pods into notes, for a campaign whose nodes did not start in
+    /// any retrieved shard. Such a campaign cannot pass, and the cause may be the image.
+    fn discard_unretrieved_exits(&mut self, campaign: &str) {
+        for (pod, status) in &mut self.unretrieved {
+            let lost = status.tallies.iter_mut().find(|lost| lost.campaign == campaign);
+            if lost.and_then(|lost| lost.problems.remove(problem_name(ProblemKind::NodeDied))).is_some() {
+                self.notes.insert(format!("Nodes exited in the pod {pod}. They may never have started."));
+            }
+        }
     }
 
     /// Adds the failures that only a lost pod has seen. Real runs are not deterministic, so the
