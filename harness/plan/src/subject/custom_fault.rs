@@ -2,8 +2,8 @@
 
 use std::time::Duration;
 
+use hearsay_faults::FaultName;
 use hearsay_faults::reading::{DURATION_MAX_MS, Node, Reader, join, show_ms};
-use hearsay_faults::{FaultName, KINDS};
 use serde::de::Error;
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
@@ -11,6 +11,28 @@ use super::{Command, Subject};
 
 /// The smallest value of `timeout`.
 pub(super) const TIMEOUT_MIN_MS: u64 = 100;
+
+/// The built-in faults whose names a custom fault cannot have. This list never grows, because existing
+/// subjects may use any other name. In a campaign, a custom fault hides a newer built-in fault.
+const RESERVED_NAMES: [&str; 17] = [
+    "partition",
+    "crash",
+    "pause",
+    "wipe",
+    "power-cut",
+    "slow-disk",
+    "failing-disk",
+    "full-disk",
+    "bit-rot",
+    "links",
+    "clock",
+    "leave",
+    "join",
+    "retire",
+    "replace",
+    "custom",
+    "upgrade",
+];
 
 /// A fault that commands inject and heal.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -80,8 +102,8 @@ impl Subject {
     /// Returns the problems with the custom faults of a subject that has no roles.
     pub(super) fn fault_problems(&self) -> Vec<String> {
         let mut problems: Vec<String> = self.faults.keys().filter_map(|name| name.parse::<FaultName>().err()).collect();
-        for kind in KINDS.iter().filter(|kind| self.faults.contains_key(kind.name)) {
-            problems.push(format!("the fault `{}` has the name of a built-in fault\nhelp: rename it", kind.name));
+        for name in RESERVED_NAMES.into_iter().filter(|name| self.faults.contains_key(*name)) {
+            problems.push(format!("the fault `{name}` has the name of a built-in fault\nhelp: rename it"));
         }
         let placeholders = self.placeholders();
         let is_misplaced = |(key, name): &&(String, String)| name == "pid" && key != "faults" && key != "files";

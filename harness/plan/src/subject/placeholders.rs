@@ -8,6 +8,25 @@ use hearsay_faults::reading::join;
 use super::place::node_named;
 use super::{PLACEHOLDERS, PasswordError, Place, Subject};
 
+/// The placeholders whose names a parameter cannot have. This list never grows, because existing
+/// subjects may use any other name. A parameter hides a newer placeholder, as it is filled in first.
+const RESERVED_NAMES: [&str; 14] = [
+    "node",
+    "number",
+    "address",
+    "data",
+    "files",
+    "members",
+    "others",
+    "addresses",
+    "role",
+    "scripts",
+    "first",
+    "password",
+    "pid",
+    "in_image",
+];
+
 impl Subject {
     /// Returns a copy in which the parameters and the password are filled in, for starting
     /// processes. The copy must not be stored or printed.
@@ -130,7 +149,7 @@ fn parameter_problem(name: &str, used: &[(String, String)]) -> Option<String> {
         Some(format!(
             "invalid parameter name {name:?}\nhelp: use lowercase letters, digits and `_`, and start with a letter"
         ))
-    } else if PLACEHOLDERS.iter().any(|(known, _)| *known == name) || node_named(name).is_some() {
+    } else if RESERVED_NAMES.contains(&name) || node_named(name).is_some() {
         Some(format!("the parameter `{name}` has the name of a built-in placeholder\nhelp: rename the parameter"))
     } else if !used.iter().any(|(_, placeholder)| placeholder == name) {
         Some(format!(

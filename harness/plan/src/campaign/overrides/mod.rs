@@ -5,14 +5,15 @@
 //! such a line is reported at the command-line option instead.
 
 mod arguments;
+mod key_history;
 mod paths;
 #[cfg(test)]
 mod tests;
 
 use hearsay_faults::reading::{Key, Mistake, Mistakes, Node, Place, Value};
 
+use self::key_history::{FIRST_RELEASE, added_in};
 use self::paths::{Paths, Step, assign, dotted, entry, switched_workload};
-use super::keys::CAMPAIGN_KEYS;
 use super::load::{Source, find};
 use super::parse::parse_tree;
 use super::{Campaign, CampaignError};
@@ -53,7 +54,8 @@ pub fn load_with(name_or_path: &str, overrides: &[Override], is_swarm: bool) -> 
     };
     let mut editor = Editor { source, overrides, is_swarm, root, applied: Vec::new() };
     // The top-level keys, such as `workload` and `subject`, determine which other keys exist.
-    let is_top_level = |index: &usize| CAMPAIGN_KEYS.iter().any(|spec| spec.name == overrides[*index].key());
+    // Those of later releases wait for the second pass, because a parameter may have their name.
+    let is_top_level = |index: &usize| added_in("", overrides[*index].key()) == FIRST_RELEASE;
     let (top_level, nested): (Vec<usize>, Vec<usize>) = (0..overrides.len()).partition(is_top_level);
     for (index, path) in editor.resolve(&top_level, &[])? {
         editor.apply(index, &path)?;

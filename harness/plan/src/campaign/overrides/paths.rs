@@ -2,9 +2,16 @@
 //!
 //! The possible paths come from the key tables and from the file. Only the workload and the kinds of
 //! faults that the file uses contribute keys.
+//!
+//! A name is resolved among the keys of each release in turn, oldest first. It therefore keeps the
+//! meaning that it had when it first worked, whatever keys were added later.
+
+#[cfg(test)]
+mod tests;
 
 use hearsay_faults::reading::{Key, KeySpec, Node, Omitted, Place, Shape, Value, join};
 
+use super::key_history::{FIRST_RELEASE, HISTORY, Release, added_in};
 use crate::campaign::keys::CAMPAIGN_KEYS;
 use crate::campaign::keys::cluster::{CLUSTER_KEYS, SUBJECT_CLUSTER_KEYS};
 use crate::campaign::keys::workload::WORKLOAD_KEYS;
@@ -96,22 +103,68 @@ impl Paths {
     pub(super) fn resolve(&self, key: &str, may_add: bool) -> Result<Vec<Step>, String> {
         let names: Vec<&str> = key.split('.').collect();
         let (last, parents) = names.split_last().expect("splitting gives at least one part");
-        match (self.best_matches(&names).as_slice(), self.best_matches(parents).as_slice()) {
-            ([path], _) => Ok(path.to_vec()),
-            ([], [parent]) if may_add && has_open_keys(parent) => Ok([*parent, &[Step::named(last)]].concat()),
-            ([], _) => Err(self.describe_unknown(key, last)),
-            (several, _) => {
-                let paths: Vec<String> = several.iter().map(|path| format!("`{}`", dotted(path))).collect();
-                Err(format!("the key `{key}` is ambiguous\nhelp: write one of {}", paths.join(", ")))
+        let mut matches = Vec::new();
+        for release in self.first_release_for(&names)..=HISTORY.releases.len() {
+            matches = self.best_matches(&names, release);
+            match (matches.as_slice(), self.best_matches(parents, release).as_slice()) {
+                ([path], _) => return Ok(path.to_vec()),
+                ([], [parent]) if may_add && has_open_keys(parent) => {
+                    return Ok([*parent, &[Step::named(last)]].concat());
+                }
+                _ => {}
             }
         }
+
+        if matches.is_empty() {
+            return Err(self.describe_unknown(key, last));
+        }
+        let paths: Vec<String> = matches.iter().map(|path| format!("`{}`", dotted(path))).collect();
+        Err(format!("the key `{key}` is ambiguous\nhelp: write one of {}", paths.join(", ")))
     }
 
-    /// Returns the paths that match `names` and have the highest precedence.
-    fn best_matches(&self, names: &[&str]) -> Vec<&[Step]> {
-        let ranked = || self.all.iter().filter_map(|path| Some((precedence(path, names)?, path.as_slice())));
-        let best = ranked().map(|(rank, _)| rank).min();
-        ranked().filter(|(rank, _)| Some(*rank) == best).map(|(_, path)| path).collect()
+    /// Returns the oldest release in which to look for `names`. A release that lacks a matching
+    /// workload or kind of fault could not load the campaign, and is skipped. Otherwise `for` would
+    /// silently select the older of two faults. Nothing is skipped for a subject's parameter.
+    fn first_release_for(&self, names: &[&str]) -> Release {
+        let mut first = FIRST_RELEASE;
+        for path in self.all.iter().filter(|path| precedence(path, names).is_some()) {
+            let length = match Vec::from_iter(path.iter().map(|step| step.name.as_str()))[..] {
+                ["parameters", _] => return FIRST_RELEASE,
+                ["workload", _, ..] => 2,
+                ["faults", "kinds", _, ..] => 3,
+                _ => continue,
+            };
+            first = first.max(self.release_of(&path[..length], names));
+        }
+        first
+    }
+
+    /// Returns the first release that had a path, with the aliases that `names` uses. A name that
+    /// the user chose is as old as the map that contains it.
+    fn release_of(&self, path: &[Step], names: &[&str]) -> Release {
+        let releases = path.iter().enumerate().filter_map(|(index, step)| {
+            let name = step.spec?.alias.filter(|alias| names.contains(alias)).unwrap_or(&step.name);
+            Some(added_in(&self.map_name(&path[..index]), name))
+        });
+        releases.max().unwrap_or(FIRST_RELEASE)
+    }
+
+    /// Returns the name that `key_history.txt` has for the map at `path`.
+    fn map_name(&self, path: &[Step]) -> String {
+        let names = path.iter().map(|step| match step.name.as_str() {
+            _ if step.spec.is_none() => "*",
+            "cluster" if self.has_subject => "subject-cluster",
+            name => name,
+        });
+        Vec::from_iter(names).join(".")
+    }
+
+    /// Returns the paths of a release that match `names` and have the highest precedence.
+    fn best_matches(&self, names: &[&str], release: Release) -> Vec<&[Step]> {
+        let ranked = self.all.iter().filter_map(|path| Some((precedence(path, names)?, path.as_slice())));
+        let ranked = Vec::from_iter(ranked.filter(|(_, path)| self.release_of(path, names) <= release));
+        let best = ranked.iter().map(|(rank, _)| *rank).min();
+        ranked.into_iter().filter(|(rank, _)| Some(*rank) == best).map(|(_, path)| path).collect()
     }
 
     fn describe_unknown(&self, key: &str, last: &str) -> String {
@@ -125,7 +178,9 @@ impl Paths {
             settable().filter(|path| path.len() == 2 && path[0].name == "parameters").map(name_of).collect();
         let help = match hearsay_checkers::nearest(last, names.iter().map(String::as_str)) {
             Some(name) => {
-                let path = self.best_matches(&[name]).first().map_or(format!("swarm.{name}"), |path| dotted(path));
+                let first_match = || self.best_matches(&[name], Release::MAX).first().map(|path| path.to_vec());
+                let path = self.resolve(name, false).ok().or_else(first_match);
+                let path = path.map_or(format!("swarm.{name}"), |path| dotted(&path));
                 format!("did you mean `{path}`?")
             }
             None if parameters.is_empty() => "docs/reference/campaign-keys.md lists the keys".to_owned(),

@@ -120,6 +120,14 @@ fn the_standard_campaign_of_a_subject_takes_overrides() {
 }
 
 #[test]
+fn a_subject_keeps_the_names_that_later_releases_also_use() {
+    let subject = "subject: db\nparameters: {bursts: few}\nstart: [db, '{bursts}']\nclient: etcd\n\
+                   promises: {register: linearizable}\nfaults: {replace-and-return: {inject: [a]}}\n";
+    let campaign = load_text(subject, &["bursts=many"], false).unwrap();
+    assert_eq!(campaign.subject.unwrap().parameters["bursts"], "many");
+}
+
+#[test]
 fn a_matrix_has_every_combination_up_to_a_limit() {
     let expand = |axes: &[&str]| -> Result<Vec<String>, String> {
         let axes: Vec<Axis> = axes.iter().map(|axis| axis.parse()).collect::<Result<_, _>>()?;
