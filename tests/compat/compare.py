@@ -1,6 +1,9 @@
 """Compares the public Rust API of two checkouts. `.ci/compat` documents both and runs this script.
 
-Usage: compare.py RELEASE_CHECKOUT RELEASE_DOCS CURRENT_CHECKOUT CURRENT_DOCS [CRATE...]
+Usage: compare.py RELEASE RELEASE_DOCS CURRENT_DOCS [CRATE...]
+
+Each directory contains the rustdoc JSON of a workspace, and the output of `cargo metadata` in
+`metadata.json`.
 
 cargo-semver-checks reads one crate at a time and does not follow re-exports into other crates. It
 reports an item that moved to another crate as removed, even if its released path still works. This
@@ -24,16 +27,15 @@ Json = dict[str, Any]
 ID_FIELDS = {"id", "parent", "items", "fields", "variants", "impls", "implementations", "tuple"}
 # The exit code of cargo-semver-checks when it completed and a lint failed.
 LINT_FAILED = 100
+# The lints that may fail for a release, because `de60aa7` and `cc3977e` added fields and variants to
+# its types. CHANGELOG.md lists them. The comparison with `cc3977e` allows no further additions.
+ADDITIONS = {"constructible_struct_adds_field", "enum_variant_added"}
+ALLOWED = {"72e3c52": ADDITIONS, "de60aa7": ADDITIONS}
 
 
-def metadata(checkout: str) -> Json:
-    command = ["cargo", "metadata", "--no-deps", "--format-version=1", f"--manifest-path={checkout}/Cargo.toml"]
-    result: Json = json.loads(subprocess.check_output(command))
-    return result
-
-
-def libraries(workspace: Json) -> dict[str, Json]:
+def libraries(docs: str) -> dict[str, Json]:
     """Returns the packages that contain a published library, by the name of the library."""
+    workspace = json.loads(Path(docs, "metadata.json").read_bytes())
     published = [package for package in workspace["packages"] if package["publish"] != []]
     return {target["name"]: package for package in published for target in package["targets"] if "lib" in target["kind"]}
 
@@ -112,40 +114,38 @@ def broken_features(release: Json, current: Json) -> list[str]:
 
 def broken_items(release: Path, current: Path, allowed: set[str]) -> list[str]:
     """Runs cargo-semver-checks and returns the report of each failed lint that is not `allowed`."""
-    # Both sides have the same version number, so the kind of release must be stated. A minor release
-    # may add items but not break them.
+    # A minor release may add items but not break them. Without this option, the tool would derive the
+    # kind of release from the version numbers, and skip every check after a step from 0.1 to 0.2.
     options = ["--color=never", "--release-type=minor", f"--baseline-rustdoc={release}", f"--current-rustdoc={current}"]
     result = subprocess.run(["cargo", "semver-checks", *options], capture_output=True, text=True, check=False)
     reports = list(re.finditer(r"^--- (failure|warning) (\w+):.*?(?=^--- |\Z)", result.stdout, re.MULTILINE | re.DOTALL))
     if result.returncode != (LINT_FAILED if any(report[1] == "failure" for report in reports) else 0):
         sys.exit(f"{result.stdout}{result.stderr}error: cargo-semver-checks did not complete the comparison")
     print(*(report[0] for report in reports if report[1] == "warning"), sep="", end="")
-    # The tool does not read the lint levels in Cargo.toml when its inputs are JSON files.
     return [report[0] for report in reports if report[1] == "failure" and report[2] not in allowed]
 
 
-def main(release_checkout: str, release_docs: str, current_checkout: str, current_docs: str, *names: str) -> None:
-    workspace = metadata(current_checkout)
-    release, current = libraries(metadata(release_checkout)), libraries(workspace)
+def main(commit: str, release_docs: str, current_docs: str, *names: str) -> None:
+    release, current = libraries(release_docs), libraries(current_docs)
     released = {package["name"]: crate for crate, package in release.items()}
     for name in names:
         if name not in released:
-            sys.exit(f"error: the release has no library `{name}`\nhelp: use one of {', '.join(sorted(released))}")
+            sys.exit(f"error: {commit} has no library `{name}`\nhelp: use one of {', '.join(sorted(released))}")
     selected = [released[name] for name in names or released]
-    lints = workspace["metadata"]["cargo-semver-checks"]["lints"]
 
     with tempfile.TemporaryDirectory() as directory:
         old, new = Path(directory, "release.json"), Path(directory, "current.json")
         for merged, docs, crates in [(old, release_docs, release), (new, current_docs, current)]:
             documents = {crate: json.loads(Path(docs, f"{crate}.json").read_bytes()) for crate in crates}
             merged.write_text(json.dumps(merge(documents, selected)))
-        problems = broken_items(old, new, {lint for lint, level in lints.items() if level == "allow"})
+        problems = broken_items(old, new, ALLOWED.get(commit, set()))
     problems += [problem for crate in selected if crate in current for problem in broken_features(release[crate], current[crate])]
 
     if problems:
         print(*problems, sep="\n")
-        sys.exit("error: the public API is not compatible with the release\nhelp: restore the items above, or re-export them")
-    print(f"compatible with the release: {', '.join(names or sorted(released))}")
+        advice = 'restore or re-export the items above; see "Extend a released type" in docs/contributing.md'
+        sys.exit(f"error: the public API is not compatible with {commit}\nhelp: {advice}")
+    print(f"compatible with {commit}: {', '.join(names or sorted(released))}")
 
 
 if __name__ == "__main__":
