@@ -184,6 +184,7 @@ impl Cluster {
             log,
             nodes: nodes.clone(),
             known_versions: Default::default(),
+            has_found_leader: false.into(),
         });
 
         let within = Duration::from_millis(plan.phases.converge_within_ms);

@@ -4,10 +4,13 @@
 //! therefore the node that most nodes name.
 
 use std::collections::BTreeMap;
+use std::future::ready;
+use std::time::Duration;
 
 use futures::StreamExt;
 use futures::stream::FuturesUnordered;
 use hearsay_core::NodeId;
+use tokio::time::{Instant, sleep_until, timeout_at};
 
 /// Asks every member, and returns the node with the most votes.
 ///
@@ -27,6 +30,22 @@ where
         }
     }
     votes.into_iter().max_by_key(|(_, count)| *count).map(|(leader, _)| leader)
+}
+
+/// Returns the node that claims to lead in the highest term, among the answers that arrive `within`
+/// the given time. If there is none, returns the first node that does so before `timeout`.
+pub(crate) async fn highest_term<F>(answers: FuturesUnordered<F>, within: Duration, timeout: Duration) -> Option<NodeId>
+where
+    F: Future<Output = Option<(u64, NodeId)>>,
+{
+    let (began, mut claims) = (Instant::now(), answers.filter_map(ready));
+    let prompt: Vec<_> = claims.by_ref().take_until(sleep_until(began + within)).collect().await;
+
+    let (_, leader) = match prompt.into_iter().max() {
+        Some(claim) => claim,
+        None => timeout_at(began + timeout, claims.next()).await.ok()??,
+    };
+    Some(leader)
 }
 
 /// Returns the first member whose name or address occurs in `answer` as a complete word.
@@ -53,6 +72,19 @@ mod tests {
         }
         for answer in ["", "null", "n3", "10.0.0.120", "nn1"] {
             assert_eq!(named_member(&members(), answer), None, "{answer}");
+        }
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn a_slow_leader_is_awaited_only_if_no_other_node_claims_to_lead() {
+        // A node's term is its number.
+        for (delays, expected) in [([1, 2], Some(2)), ([1, 5], Some(1)), ([20, 5], Some(2)), ([20, 20], None)] {
+            let answers = (1_u16..).zip(delays).map(|(node, seconds)| {
+                sleep_until(Instant::now() + Duration::from_secs(seconds))
+                    .map(move |()| Some((u64::from(node), NodeId(node))))
+            });
+            let leader = highest_term(answers.collect(), Duration::from_secs(3), Duration::from_secs(10)).await;
+            assert_eq!(leader, expected.map(NodeId), "{delays:?}");
         }
     }
 

@@ -6,11 +6,12 @@ use std::os::unix::process::CommandExt;
 use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use anyhow::Context;
 use futures::FutureExt;
-use futures::future::{BoxFuture, join_all};
+use futures::future::BoxFuture;
 use hearsay_core::NodeId;
 use hearsay_faults::Step;
 use hearsay_plan::Subject;
@@ -128,6 +129,7 @@ pub(crate) struct SubjectOperator {
     pub(crate) log: PathBuf,
     pub(crate) nodes: Nodes,
     pub(crate) known_versions: KnownVersions,
+    pub(crate) has_found_leader: AtomicBool,
 }
 
 impl Operator for SubjectOperator {
@@ -144,10 +146,14 @@ impl Operator for SubjectOperator {
             return leader::elect(self.places.members.current(), move |node| self.leader_seen_by(node)).boxed();
         }
         let asked = self.places.servers().map(move |node| async move {
-            let term = tokio::time::timeout(LEADER_WITHIN, (self.clients)().leads(node)).await.ok()??;
+            let term = (self.clients)().leads(node).await?;
             Some((term, node))
         });
-        join_all(asked).map(|terms| terms.into_iter().flatten().max().map(|(_, node)| node)).boxed()
+
+        // Until a leader has answered once, silence more likely means a slow server than an election.
+        let timeout = if self.has_found_leader.load(Ordering::Relaxed) { LEADER_WITHIN } else { LEADER_QUERY_TIMEOUT };
+        let found = leader::highest_term(asked.collect(), LEADER_WITHIN, timeout);
+        found.map(|leader| leader.inspect(|_| self.has_found_leader.store(true, Ordering::Relaxed))).boxed()
     }
 
     fn decommission(&self, node: NodeId) -> Option<BoxFuture<'_, Result<(), String>>> {
