@@ -120,9 +120,7 @@ async fn a_graceful_shutdown_leaves_no_request_indeterminate() {
             assert!(writer.await.unwrap() > 0, "round {round}: nothing was written");
         }
 
-        let ended = std::time::Instant::now();
         assert_eq!(cluster.wait_async(1).await.code(), Some(0), "{}", cluster.log(1));
-        assert!(ended.elapsed() < TIMEOUT, "shutdown took {:?} with no client to wait for", ended.elapsed());
 
         // An idle client was notified too.
         let rejection = watched.request(&put("later", "v", Level::One), TIMEOUT).await.unwrap_err();

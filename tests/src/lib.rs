@@ -1,10 +1,12 @@
 //! Helpers for the end-to-end tests. They run the `hearsay` binary in a temporary directory, check
 //! its output, generate small campaigns and poll for conditions.
 
-use std::io::Write;
 use std::path::{Path, PathBuf};
 use std::process::{Command, Output, Stdio};
 use std::time::{Duration, Instant};
+
+pub use hearsay_soak::require;
+pub use hearsay_soak::skip::{self, report_skipped, require_tool};
 
 /// The timeout for any wait in a test.
 pub const WAIT_TIMEOUT: Duration = Duration::from_secs(120);
@@ -40,9 +42,7 @@ impl TestDirectory {
         command.args(arguments).current_dir(self.path()).stdin(Stdio::null());
         // When the tests run in GitHub Actions, the binary must not write annotations or summaries.
         command.env_remove("GITHUB_ACTIONS").env_remove("GITHUB_STEP_SUMMARY");
-        // Prefer the system's Python. Tests start hundreds of clients, and a version manager's
-        // Python takes several times as long to start.
-        command.env("PATH", format!("/usr/bin:{}", std::env::var("PATH").unwrap_or_default()));
+        command.env("PATH", skip::search_path());
         command
     }
 
@@ -109,29 +109,6 @@ impl ProcessOutput {
 /// Replaces every run of whitespace with one space, which undoes line wrapping and column padding.
 pub fn unwrapped(text: &str) -> String {
     text.split_whitespace().collect::<Vec<_>>().join(" ")
-}
-
-/// Reports that the current test is skipped, or only partly run, because this user lacks a
-/// privilege.
-pub fn report_skipped(reason: &str) {
-    let thread = std::thread::current();
-    let line = format!("SKIPPED {}: {reason}\n", thread.name().unwrap_or("a test"));
-    // libtest hides the `eprintln!` output of a passing test, but not direct writes to standard
-    // error.
-    std::io::stderr().write_all(line.as_bytes()).expect("standard error is writable");
-}
-
-/// Returns true if `program` can be started. Otherwise, reports that the current test is skipped.
-///
-/// # Panics
-/// Panics if the program is missing and the environment variable `CI` is set.
-#[track_caller]
-pub fn require_tool(program: &str, debian_package: &str) -> bool {
-    let Err(error) = Command::new(program).arg("--version").stdin(Stdio::null()).output() else { return true };
-    let reason = format!("cannot start {program} ({error}); install the package {debian_package}");
-    assert!(std::env::var_os("CI").is_none(), "{reason}");
-    report_skipped(&reason);
-    false
 }
 
 /// Polls `probe` until it returns a value. On timeout, fails the test with `description`.

@@ -7,7 +7,7 @@ use std::process::Command;
 
 use hearsay::plan::{Endpoint, Fault, PartitionShape, Phases, Plan, PlannedFault};
 use hearsay_core::NodeId;
-use hearsay_tests::program;
+use hearsay_tests::{program, require};
 use serde_json::Value;
 
 use crate::{soak, subjects};
@@ -164,6 +164,8 @@ fn shrinking_on_real_processes_removes_irrelevant_faults_and_operations() {
 
 #[test]
 fn a_server_that_forgets_to_sync_is_found_by_power_cuts_and_shrunk() {
+    require!(python, fuse);
+
     let workdir = subjects::examples();
     let run = workdir.run(&["run", "unsynced.yaml", "--seed", "3"]);
     assert_eq!(run.code, Some(0), "{}{}", run.stdout, run.stderr);

@@ -4,7 +4,7 @@ use std::fs;
 use std::process::Stdio;
 use std::time::Duration;
 
-use hearsay_tests::{ProcessOutput, TestDirectory, processes_using_path, wait_for};
+use hearsay_tests::{ProcessOutput, TestDirectory, processes_using_path, require, wait_for};
 
 use crate::matrix::signal;
 
@@ -45,6 +45,8 @@ fn workspace(subject: &str, campaign: &str) -> TestDirectory {
 
 #[test]
 fn a_crash_in_the_final_shutdown_counts_but_an_error_code_does_not() {
+    require!(python);
+
     let run = |start: &str, handler: &str| {
         let place = workspace(start, "phases: {warmup: 1s}");
         place.file("node.sh", &format!("trap '{handler}' TERM\nsleep 600 &\nwait\n"));
@@ -59,6 +61,8 @@ fn a_crash_in_the_final_shutdown_counts_but_an_error_code_does_not() {
 
 #[test]
 fn an_uncaught_exception_in_the_final_shutdown_counts_but_an_earlier_traceback_does_not() {
+    require!(python);
+
     let run = |handler: &str| {
         let place = workspace("start: [python3, node.py]", "phases: {warmup: 3s}");
         let program = format!(
@@ -75,6 +79,8 @@ fn an_uncaught_exception_in_the_final_shutdown_counts_but_an_earlier_traceback_d
 
 #[test]
 fn a_corrupt_reply_to_a_readiness_check_counts() {
+    require!(python);
+
     for reply in [r#"{"corrupt": "12#x"}"#, r#"{"ok": "12#x"}"#] {
         let place = workspace(IDLE, "phases: {warmup: 1s}");
         place.file("reply", reply);
@@ -85,6 +91,8 @@ fn a_corrupt_reply_to_a_readiness_check_counts() {
 
 #[test]
 fn a_version_that_starts_after_the_workload_is_not_tested() {
+    require!(python);
+
     let subject = format!("{IDLE}\nupgrade: {{start: [sleep, 601]}}");
     let campaign =
         "phases: {warmup: 1s, faults: 1s}\nfaults: {between: 100ms, kinds: [upgrade: {for: 500ms, gap: 1500ms}]}";
@@ -93,6 +101,8 @@ fn a_version_that_starts_after_the_workload_is_not_tested() {
 
 #[test]
 fn a_stall_across_the_deadline_extends_it() {
+    require!(python);
+
     for catches_up in [true, false] {
         let place = workspace(IDLE, "phases: {warmup: 1s, converge_within: 2s}");
         let deaf = place.file("deaf", "");
@@ -121,6 +131,8 @@ fn a_stall_across_the_deadline_extends_it() {
 
 #[test]
 fn after_the_deadline_only_a_node_that_responds_is_read_completely() {
+    require!(python);
+
     let final_reads = |hangs: bool| {
         let place = workspace(IDLE, "phases: {warmup: 1s, converge_within: 0s}");
         place.file(if hangs { "hangs" } else { "responds" }, "");

@@ -1,6 +1,6 @@
 //! Membership changes and silent partitions on real processes.
 
-use hearsay_tests::TestDirectory;
+use hearsay_tests::{TestDirectory, require};
 
 #[test]
 fn every_initial_member_can_be_replaced_and_one_of_them_returns() {
@@ -14,6 +14,8 @@ fn every_initial_member_can_be_replaced_and_one_of_them_returns() {
 
 #[test]
 fn probes_confirm_a_partition_between_nodes_that_never_communicate() {
+    require!(python);
+
     let place = TestDirectory::new();
     place.file("client.py", include_str!("list_store.py"));
     let client = "client: {program: [python3, client.py, correct], shared: true}";

@@ -90,13 +90,7 @@ fn run_and_pause_leader(place: &TestDirectory, subject: &str, workload: &str, ch
          faults: {{between: 500ms, target: leader, kinds: [pause: {{nodes: one, for: 200ms}}]}}\n\
          expect: {{{checker}: holds}}"
     );
-    let mut ended = run(place, subject, &keys);
-    // An overloaded machine can miss the timeout of every leader query in a run.
-    for _ in 0..3 {
-        if hearsay_tests::unwrapped(&ended.stdout).contains("never named a leader") {
-            ended = run(place, subject, &keys);
-        }
-    }
+    let ended = run(place, subject, &keys);
     assert_password_is_hidden(place, ended.expect_code(0));
     let verdict: Value = serde_json::from_str(&stored(place, "verdict.json")).expect("the verdict is JSON");
     // On a loaded machine, a leader may answer too late. A note then names the fault.
@@ -117,16 +111,12 @@ fn assert_all_are(nodes: &[String], leader: &str) {
 
 /// Runs a workload on one node and without faults, and returns the history. The run must meet the
 /// expectations in `keys`, and no operation may be indeterminate.
+///
+/// A run is `unknown` if too few of its planned operations succeed. A new server can take seconds for
+/// its first responses, so workloads use a low rate and `overdue_skip`, which lets clients catch up.
 fn run_without_faults(subject: &str, seconds: u32, keys: &str) -> String {
     let place = TestDirectory::new();
-    let run_for =
-        |seconds| run(&place, subject, &format!("cluster: {{nodes: 1}}\nphases: {{warmup: {seconds}s}}\n{keys}"));
-    let mut ended = run_for(seconds);
-    // On an overloaded machine, a short run can end before every kind of operation has succeeded.
-    if ended.code == Some(2) {
-        ended = run_for(30);
-    }
-    ended.expect_code(0);
+    run(&place, subject, &format!("cluster: {{nodes: 1}}\nphases: {{warmup: {seconds}s}}\n{keys}")).expect_code(0);
     let history = stored(&place, "history.jsonl");
     assert_eq!(history.lines().find(|line| line.contains(r#""info""#)), None, "{keys}");
     history
@@ -137,8 +127,9 @@ fn run_all_workloads(name: &str, replacements: &[(&str, &str)]) {
     let subject = hearsay::plan::subject::load(name, Path::new("")).expect("the subject is shipped");
     for workload in subject.promises.keys() {
         let key_count = if workload == "unique-ids" { "" } else { "keys: 2, " };
-        let keys = format!("workload: {{{workload}: {{{key_count}clients: 3, rate: 60, client_timeout: 30s}}}}");
-        run_without_faults(&shipped(name, replacements), 2, &keys);
+        let load = "clients: 3, rate: 20, client_timeout: 30s, overdue_skip: 60s";
+        let keys = format!("workload: {{{workload}: {{{key_count}{load}}}}}");
+        run_without_faults(&shipped(name, replacements), 6, &keys);
     }
 }
 
@@ -152,9 +143,10 @@ fn redis_runs_all_workloads() {
 #[test]
 fn redis_removes_large_elements() {
     if has_redis() {
-        let keys = "workload: {set: {mix: {read: 2, add: 2, remove: 1}, value_bytes: 3000, client_timeout: 30s}}\n\
+        let keys = "workload: {set: {mix: {read: 2, add: 2, remove: 1}, value_bytes: 3000, rate: 30, \
+                    client_timeout: 30s, overdue_skip: 60s}}\n\
                     expect: {removals: holds}";
-        run_without_faults(&shipped("redis", &[]), 2, keys);
+        run_without_faults(&shipped("redis", &[]), 6, keys);
     }
 }
 
@@ -175,7 +167,7 @@ fn postgres_has_write_skew_at_repeatable_read() {
     if postgres_programs().is_some() {
         let keys = "workload: {list-append: {isolation: repeatable-read, rate: 500, client_timeout: 30s, overdue_skip: 60s}}\n\
                     expect: {snapshot-isolation: holds, serializable: violated}";
-        run_without_faults(&shipped("postgres", WITHOUT_DISK), 4, keys);
+        run_without_faults(&shipped("postgres", WITHOUT_DISK), 8, keys);
     }
 }
 
@@ -184,15 +176,16 @@ fn an_etcd_lock_outlives_its_lease_while_it_is_renewed() {
     if has_etcd() {
         let keys = "workload: {lock: {keys: 1, rate: 20, lease: 3s, hold: 5s, writes_per_key: 0, client_timeout: 30s}}\n\
                     expect: {mutex: holds, fenced-lock: holds}";
-        run_without_faults(&shipped("etcd", &[]), 7, keys);
+        run_without_faults(&shipped("etcd", &[]), 12, keys);
     }
 }
 
 #[test]
 fn etcd_watches_report_deletes() {
     if has_etcd() {
-        let keys = "workload: {watch: {keys: 2, mix: {write: 2, delete: 1, watch: 2}, client_timeout: 30s}}";
-        let history = run_without_faults(&shipped("etcd", &[]), 2, keys);
+        let keys = "workload: {watch: {keys: 2, mix: {write: 2, delete: 1, watch: 2}, rate: 30, \
+                    client_timeout: 30s, overdue_skip: 60s}}";
+        let history = run_without_faults(&shipped("etcd", &[]), 6, keys);
         assert!(history.lines().any(|line| line.contains("final-watch") && line.contains("null]")), "{history}");
     }
 }

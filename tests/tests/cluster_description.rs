@@ -2,7 +2,7 @@
 
 use std::fs;
 
-use hearsay_tests::TestDirectory;
+use hearsay_tests::{TestDirectory, require};
 
 /// A node that logs its arguments and listens on a port. It never syncs its identity file, and it
 /// refuses to restart without that file.
@@ -79,6 +79,8 @@ fn read(directory: &TestDirectory, name: &str) -> String {
 
 #[test]
 fn a_run_sets_up_the_cluster_and_aims_faults_at_roles_and_at_the_leader() {
+    require!(python, fuse);
+
     let rest = "parameters: {color: blue}\nphases: {faults: 8s}\nfaults: {between: 1s, kinds: [\
                 power-cut: {target: witness, nodes: all, for: 300ms, weight: 0}, \
                 crash: {target: leader, nodes: one, for: 300ms, weight: 0}]}";
@@ -100,6 +102,8 @@ fn a_run_sets_up_the_cluster_and_aims_faults_at_roles_and_at_the_leader() {
 
 #[test]
 fn a_violation_fails_the_run_only_at_levels_that_promise_the_model() {
+    require!(python);
+
     let phases = "phases: {warmup: 2s, converge_within: 500ms}";
     let run = |subject: &str| directory(subject, "write_level: fast", phases).run(&["run", "campaign.yaml"]);
     run(SUBJECT).expect_code(0).expect_output("write level fast").expect_output("set: violated");
@@ -108,6 +112,8 @@ fn a_violation_fails_the_run_only_at_levels_that_promise_the_model() {
 
 #[test]
 fn a_failing_setup_and_a_missing_requirement_are_explained() {
+    require!(python);
+
     let failing = SUBJECT.replace("test $(wc -l <setup) = 3", "echo no quorum; false") + "setup_within: 3s\n";
     let directory = directory(&failing, "", "phases: {warmup: 1s}");
     let run = directory.run(&["run", "campaign.yaml"]);

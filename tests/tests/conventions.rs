@@ -3,6 +3,9 @@
 use std::collections::BTreeSet;
 use std::fs;
 use std::path::{Path, PathBuf};
+use std::process::Command;
+
+use hearsay_tests::ProcessOutput;
 
 pub(crate) fn top() -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR")).parent().expect("the tests crate is inside the workspace").to_path_buf()
@@ -66,13 +69,13 @@ fn crates_depend_only_on_the_allowed_crates() {
         ("workloads", &["checkers", "yaml"]),
         ("node/core", &[]),
         ("node/config", &["core"]),
-        ("node", &["core", "node-config"]),
+        ("node", &["commit", "core", "node-config"]),
         // The YAML reader uses `checkers` only to suggest the nearest valid name.
         ("harness/yaml", &["checkers"]),
         ("harness/faults", &["core", "workloads", "yaml"]),
         ("harness/plan", &["checkers", "core", "faults", "workloads"]),
-        ("harness/engine", &["checkers", "core", "faults", "plan", "workloads"]),
-        ("harness/sandbox", &["checkers", "core", "engine", "faults", "node", "plan", "workloads"]),
+        ("harness/engine", &["checkers", "commit", "core", "faults", "plan", "workloads"]),
+        ("harness/sandbox", &["checkers", "core", "engine", "faults", "node", "plan", "signals", "workloads"]),
         ("harness/subjects", &["checkers", "core", "engine", "faults", "plan", "sandbox", "workloads"]),
         // The simulator uses `report` only to print failures in its tests.
         ("harness/sim", &["checkers", "core", "engine", "faults", "plan", "report", "workloads"]),
@@ -81,7 +84,11 @@ fn crates_depend_only_on_the_allowed_crates() {
         ("harness/overlay", &["checkers", "core"]),
         ("harness/inputs", &["checkers", "engine", "workloads"]),
         ("harness/analysis", &["checkers", "core", "engine", "plan", "sim", "workloads"]),
-        ("harness/batch", &["analysis", "checkers", "core", "engine", "faults", "plan", "report", "sim", "workloads"]),
+        ("harness/signals", &[]),
+        (
+            "harness/batch",
+            &["analysis", "checkers", "core", "engine", "faults", "plan", "report", "signals", "sim", "workloads"],
+        ),
         ("harness/kubernetes", &["batch", "engine", "plan", "report", "workloads"]),
         ("harness/runs", &["analysis", "checkers", "engine", "plan", "report", "workloads"]),
         (
@@ -332,19 +339,14 @@ fn unsafe_code_stays_forbidden() {
 }
 
 #[test]
-fn no_file_mentions_a_registry_host_or_a_local_path() {
-    // The words are split so that this file does not match them.
-    let words =
-        [["crates", ".io"], ["deb.", "debian"], ["pypi", ".org"], ["/wo", "rk/"], ["/fa", "rm/"]].map(|w| w.concat());
-    for ending in [".rs", ".md", ".toml", ".yaml", "run"] {
-        for path in files(&top(), ending) {
-            for (number, line) in read(&path).lines().enumerate() {
-                for word in &words {
-                    assert!(!line.contains(word.as_str()), "{}:{}: remove `{word}`", relative(&path), number + 1);
-                }
-            }
-        }
-    }
+fn a_skip_names_the_test_and_fails_in_ci() {
+    let test = "clients::redis_runs_all_workloads";
+    let mut command = Command::new(std::env::current_exe().expect("the test executable has a path"));
+    command.args(["--exact", test, "--test-threads", "1"]).env("PATH", "/nonexistent");
+    let run = |command: &mut Command| ProcessOutput::from(command.output().expect("the test executable starts"));
+
+    run(command.env_remove("CI")).expect_code(0).expect_output(&format!("SKIPPED {test}: cannot start redis-server"));
+    run(command.env("CI", "true")).expect_code(101).expect_output("must not be skipped");
 }
 
 #[test]

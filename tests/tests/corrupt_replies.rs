@@ -2,11 +2,16 @@
 
 use std::process::Command;
 
+use hearsay_tests::{require, skip};
+
 use crate::conventions::top;
 
 #[test]
 fn client_programs_distinguish_corrupt_replies_from_cut_connections() {
+    require!(python);
+
     let script = top().join("tests/tests/corrupt_replies.py");
-    let output = Command::new("python3").arg("-B").arg(script).arg(top()).output().unwrap();
+    let output =
+        Command::new("python3").env("PATH", skip::search_path()).arg("-B").arg(script).arg(top()).output().unwrap();
     assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));
 }

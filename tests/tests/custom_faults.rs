@@ -2,7 +2,7 @@
 
 use std::fs;
 
-use hearsay_tests::{TestDirectory, small_campaign};
+use hearsay_tests::{TestDirectory, require, small_campaign};
 use serde_json::Value;
 
 use crate::subjects::examples;
@@ -36,6 +36,8 @@ fn report(place: &TestDirectory) -> Value {
 
 #[test]
 fn custom_faults_run_on_the_leader_or_the_clients_and_report_their_output() {
+    require!(python);
+
     let subject = "nodes: 2\nleader: [echo, n2]\nfaults:\n\
         \x20 reload: {run_on: node, inject: [sh, -c, 'kill -0 {pid} && ls /tmp/started && uname -n'], heal: [echo, undone]}\n\
         \x20 ask: {inject: [sh, -c, 'echo $(uname -n) asks {node}']}\n\
@@ -63,6 +65,8 @@ fn custom_faults_run_on_the_leader_or_the_clients_and_report_their_output() {
 
 #[test]
 fn an_upgrade_restarts_the_nodes_in_turn_and_lasts() {
+    require!(python);
+
     let subject = "nodes: 2\nversion: [echo, db 1.0]\nupgrade:\n  version: [echo, 'db <2.0>']\n\
                    \x20 start: [sh, start.sh, '{address}', '{data}', new]\n  before: [[echo, migrating]]";
     let kinds = "upgrade: {for: 2s, gap: 300ms}, crash: {nodes: all, for: 200ms, weight: 0}";
@@ -87,6 +91,8 @@ fn an_upgrade_restarts_the_nodes_in_turn_and_lasts() {
 
 #[test]
 fn a_forbidden_line_is_a_violation_that_survives_checking() {
+    require!(python);
+
     let subject = r#"nodes: 1
 forbidden_logs: [FATAL, '^panic']
 allowed_logs: [expected]

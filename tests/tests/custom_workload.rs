@@ -2,7 +2,7 @@
 
 use std::fs;
 
-use hearsay_tests::TestDirectory;
+use hearsay_tests::{TestDirectory, require};
 
 use crate::conventions::{read, top};
 
@@ -49,6 +49,8 @@ const RUN: [&str; 4] = ["run", "stack/campaign.yaml", "--seed", "1"];
 
 #[test]
 fn the_model_program_checks_the_run_and_its_replay() {
+    require!(python);
+
     prepare_directory(-1, "python3, model.py").run(&RUN).expect_code(0).expect_output("model-program");
     let broken = prepare_directory(0, "python3, model.py");
     broken.run(&RUN).expect_code(1).expect_output("model-program: violated");
@@ -59,6 +61,8 @@ fn the_model_program_checks_the_run_and_its_replay() {
 
 #[test]
 fn a_missing_or_broken_model_program_is_found_before_the_cluster_starts() {
+    require!(python);
+
     for (model, expected) in [
         ("./absent", "cannot start the model program `./absent`"),
         ("python3, absent.py", "absent.py"),

@@ -1,8 +1,6 @@
 //! Tests disk faults and disk settings in complete runs of real processes.
 
-use std::fs::OpenOptions;
-
-use hearsay_tests::{ProcessOutput, TestDirectory, small_campaign};
+use hearsay_tests::{ProcessOutput, TestDirectory, require, skip, small_campaign};
 
 const PHASES: &str = "{warmup: 1s, faults: 6s, healed: 1s, converge_within: 30s}";
 const POWER_CUTS: &str = "  between: [300ms, 500ms]\n  kinds:\n    - power-cut: {nodes: [one, all], for: 1s}";
@@ -11,11 +9,7 @@ const SYNCS: &str = "  between: [300ms, 500ms]\n  kinds:\n    - slow-disk: {node
 
 /// Returns true if this user can use FUSE disks. Otherwise, the tests check only the fallback to plain disks.
 fn can_serve() -> bool {
-    let Err(error) = OpenOptions::new().read(true).write(true).open("/dev/fuse") else { return true };
-    let reason = format!("cannot open /dev/fuse ({error}), so only the fallback to plain disks is tested");
-    assert!(std::env::var_os("CI").is_none() || !nix::unistd::geteuid().is_root(), "{reason}");
-    hearsay_tests::report_skipped(&reason);
-    false
+    skip::has(skip::fuse)
 }
 
 fn run(faults: &str, arguments: &[&str]) -> ProcessOutput {
@@ -52,7 +46,7 @@ fn slow_and_failing_disks_take_effect_on_served_disks() {
             ended.expect_code(0).expect_output("syncs took").expect_output("1 of 1 nodes exited");
         }
         false => {
-            ended.expect_code(2).expect_output("disk faults cannot be injected");
+            ended.expect_code(70).expect_output("nothing was started").expect_output("/dev/fuse");
         }
     }
 }
@@ -76,10 +70,7 @@ fn the_simulator_rejects_disk_settings() {
 
 /// Runs the example server under one fault. `on_error` is the Python statement that handles a
 /// failed `fsync`, and `settings` are additional lines of the campaign.
-fn run_example_server(on_error: &str, fault: &str, settings: &str) -> Option<ProcessOutput> {
-    if !can_serve() || !hearsay_tests::require_tool("python3", "python3") {
-        return None;
-    }
+fn run_example_server(on_error: &str, fault: &str, settings: &str) -> ProcessOutput {
     let sync =
         format!("def sync_log() -> None:\n    try: os.fsync(log)\n    except OSError: {on_error}\n\n\nclass Client");
     let server = include_str!("../../harness/subjects/examples/node.py");
@@ -93,32 +84,40 @@ fn run_example_server(on_error: &str, fault: &str, settings: &str) -> Option<Pro
          write_level: one}}\nfaults: {{between: 500ms, kinds: [{fault}]}}\n"
     );
     place.file("disk.yaml", &campaign);
-    Some(place.run(&["run", "disk.yaml", "--seed", "1"]))
+    place.run(&["run", "disk.yaml", "--seed", "1"])
 }
 
 #[test]
 fn a_server_that_retries_a_failed_sync_loses_writes() {
-    let Some(ended) = run_example_server("os.fsync(log)", "failing-disk: {nodes: one, for: 1s}", "") else { return };
+    require!(python, fuse);
+
+    let ended = run_example_server("os.fsync(log)", "failing-disk: {nodes: one, for: 1s}", "");
     ended.expect_code(1).expect_output("0 of 1 nodes exited");
 }
 
 #[test]
 fn a_server_that_exits_after_a_failed_sync_loses_nothing() {
+    require!(python, fuse);
+
     let fault = "failing-disk: {nodes: one, for: 1s, mode: transient}";
-    let Some(ended) = run_example_server("os._exit(1)", fault, "") else { return };
+    let ended = run_example_server("os._exit(1)", fault, "");
     ended.expect_code(0).expect_output("1 of 1 nodes exited");
 }
 
 #[test]
 fn a_server_keeps_running_through_a_transient_failure() {
+    require!(python, fuse);
+
     let fault = "failing-disk: {nodes: one, for: 1s, mode: transient}";
-    let Some(ended) = run_example_server("pass", fault, "") else { return };
+    let ended = run_example_server("pass", fault, "");
     ended.expect_code(0).expect_output("1 of 1 nodes kept running");
 }
 
 #[test]
 fn posix_semantics_expose_a_missing_directory_sync() {
+    require!(python, fuse);
+
     let fault = "power-cut: {nodes: one, for: 300ms, torn: false}";
-    let Some(ended) = run_example_server("raise", fault, "disk: {semantics: posix}") else { return };
+    let ended = run_example_server("raise", fault, "disk: {semantics: posix}");
     ended.expect_code(1);
 }

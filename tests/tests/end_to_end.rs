@@ -10,7 +10,7 @@ use std::path::Path;
 use std::process::{Child, Stdio};
 
 use hearsay::store::open_lines;
-use hearsay_tests::{ProcessOutput, TestDirectory, processes_using_path, small_campaign, unwrapped, wait_for};
+use hearsay_tests::{ProcessOutput, TestDirectory, processes_using_path, skip, small_campaign, unwrapped, wait_for};
 use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;
 
@@ -61,12 +61,8 @@ fn a_short_run_with_faults_passes_and_can_be_checked_and_replayed() {
     let ended = workdir.run(&["run", "small.yaml", "--seed", "7"]);
     ended.expect_code(0);
     // Without the TUN device, the run skips the `links` fault and reports why.
-    let links = ["packets delayed, p50 ", "/dev/net/tun"];
-    assert!(
-        links.iter().any(|expected| unwrapped(&ended.stdout).contains(expected)),
-        "the output does not mention degraded links:\n{}",
-        ended.stdout
-    );
+    let links = if skip::has(skip::tun) { "packets delayed, p50 " } else { "/dev/net/tun" };
+    assert!(unwrapped(&ended.stdout).contains(links), "the output lacks `{links}`:\n{}", ended.stdout);
     let store = workdir.latest();
     for file in [
         "plan.yaml",

@@ -2,7 +2,7 @@
 
 use std::fs;
 
-use hearsay_tests::{TestDirectory, report_skipped};
+use hearsay_tests::{TestDirectory, require};
 use serde_json::Value;
 
 use crate::subjects::examples;
@@ -16,12 +16,7 @@ for number in 1 2 3; do echo $number >> $2/starts || echo "lost $number"; done
 exec python3 node.py $1 $2
 "#;
 
-fn workspace(kinds: &str) -> Option<TestDirectory> {
-    if fs::File::options().read(true).write(true).open("/dev/fuse").is_err() {
-        report_skipped("triggers need access to /dev/fuse");
-        return None;
-    }
-
+fn workspace(kinds: &str) -> TestDirectory {
     let place = examples();
     place.file("start.sh", START);
     place.file(
@@ -32,11 +27,13 @@ fn workspace(kinds: &str) -> Option<TestDirectory> {
     let campaign = "campaign: aimed\nsubject: subject.yaml\nworkload: {register: {keys: 2, clients: 2, rate: 40}}\n\
                     phases: {warmup: 1s, faults: 12s, healed: 1s}\n";
     place.file("campaign.yaml", &format!("{campaign}faults: {{between: 500ms, kinds: [{kinds}]}}\n"));
-    Some(place)
+    place
 }
 
 #[test]
 fn faults_take_effect_at_their_events_and_an_unfired_trigger_is_untested() {
+    require!(python, fuse);
+
     let kinds = [
         ("crash", "after: write, path: epoch, provoke: restart"),
         ("full-disk", "before: write, path: starts, occurrence: 2, provoke: restart"),
@@ -44,7 +41,7 @@ fn faults_take_effect_at_their_events_and_an_unfired_trigger_is_untested() {
         ("crash", "before: rename, within: 50ms"),
     ];
     let kinds = kinds.map(|(kind, when)| format!("{kind}: {{nodes: one, for: 500ms, weight: 0, when: {{{when}}}}}"));
-    let Some(place) = workspace(&kinds.join(", ")) else { return };
+    let place = workspace(&kinds.join(", "));
 
     place
         .run(&["run", "campaign.yaml", "--seed", "1"])
@@ -60,7 +57,9 @@ fn faults_take_effect_at_their_events_and_an_unfired_trigger_is_untested() {
 
 #[test]
 fn the_search_finds_a_crash_between_two_operations() {
-    let Some(place) = workspace("crash: {nodes: one, for: 100ms}") else { return };
+    require!(python, fuse);
+
+    let place = workspace("crash: {nodes: one, for: 100ms}");
     let read = |name: &str| fs::read_to_string(place.path().join(name)).unwrap();
 
     let command = "explore campaign.yaml --for 3m --stop-after 1 --seed 1 --json --junit junit.xml --known known.json";

@@ -4,7 +4,7 @@
 use std::fs;
 use std::os::unix::fs::{PermissionsExt, symlink};
 
-use hearsay_tests::{ProcessOutput, TestDirectory, require_tool};
+use hearsay_tests::{ProcessOutput, TestDirectory, require};
 use serde_json::Value;
 
 const INIT_FILES: [&str; 4] = ["campaign.yaml", "client.py", "server.py", "subject.yaml"];
@@ -28,9 +28,8 @@ fn json(ended: &ProcessOutput) -> Value {
 
 #[test]
 fn the_files_of_init_pass_as_written() {
-    if !require_tool("python3", "python3") {
-        return;
-    }
+    require!(python, fuse);
+
     let workdir = TestDirectory::new();
     let init = workdir.run(&["init", "new/my test"]);
     init.expect_code(0).expect_output("cd 'new/my test'\n").expect_output("hearsay run campaign.yaml\n");
@@ -42,9 +41,8 @@ fn the_files_of_init_pass_as_written() {
 
 #[test]
 fn without_its_fsync_the_server_of_init_fails_and_the_failure_shrinks() {
-    if !require_tool("python3", "python3") {
-        return;
-    }
+    require!(python, fuse);
+
     let workdir = TestDirectory::new();
     workdir.run(&["init"]).expect_code(0).expect_output("delete the line `os.fsync(self.log)`");
     let server = read(&workdir, "server.py");
@@ -130,9 +128,8 @@ fn assert_harmless(ended: &ProcessOutput) {
 
 #[test]
 fn a_node_log_cannot_control_the_terminal_or_github() {
-    if !require_tool("python3", "python3") {
-        return;
-    }
+    require!(python);
+
     let workdir = TestDirectory::new();
     let node = workdir.file("node.sh", "#!/bin/sh\nprintf '\\033[31mred\\n::error::x\\n##[error]y\\n' >&2\nexit 1\n");
     fs::set_permissions(node, fs::Permissions::from_mode(0o755)).expect("the script can be made executable");

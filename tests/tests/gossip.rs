@@ -2,7 +2,7 @@
 
 use std::fs;
 
-use hearsay_tests::{ProcessOutput, TestDirectory};
+use hearsay_tests::{ProcessOutput, TestDirectory, require};
 use serde_json::Value;
 
 use crate::conventions::top;
@@ -37,6 +37,8 @@ fn assert_page_has(place: &TestDirectory, text: &str) {
 
 #[test]
 fn views_must_recover_after_a_partition() {
+    require!(python);
+
     let (place, correct) = run_example("membership: {}", "", true);
     correct.expect_code(0).expect_output("time to detect a failure").expect_output("false suspicions");
     assert!(verdict(&place, "membership")["evidence"]["recover_max_ms"].is_number());
@@ -48,6 +50,8 @@ fn views_must_recover_after_a_partition() {
 
 #[test]
 fn broadcasts_must_reach_every_node() {
+    require!(python);
+
     let workload = "broadcast: {clients: 2, rate: 20, client_timeout: 10s}";
     let (place, correct) = run_example(workload, "expect: {broadcast: holds, convergence: holds}", true);
     correct.expect_code(0).expect_output("time until all nodes deliver: median");
@@ -57,6 +61,8 @@ fn broadcasts_must_reach_every_node() {
 
 #[test]
 fn replicas_must_converge() {
+    require!(python);
+
     let workload = "register: {keys: 1, key_life: 500ms, clients: 2, rate: 20, mix: {write: 1}, client_timeout: 10s}";
     let (place, correct) = run_example(workload, "expect: {convergence: holds}", true);
     correct.expect_code(0).expect_output("time until all nodes agree");

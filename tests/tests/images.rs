@@ -4,7 +4,7 @@ use std::fs;
 use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
 
-use hearsay_tests::{ProcessOutput, TestDirectory, program, report_skipped, require_tool};
+use hearsay_tests::{ProcessOutput, TestDirectory, program, require, require_tool};
 use serde_json::Value;
 
 /// The image has no shell, and its programs have names that the host lacks.
@@ -96,9 +96,8 @@ fn cached_images(cache: &Path) -> Vec<PathBuf> {
 
 #[test]
 fn faults_and_upgrades_apply_to_nodes_in_images() {
-    if let Some((reason, _)) = hearsay::sandbox::disk::unavailable() {
-        return report_skipped(&reason);
-    }
+    require!(fuse);
+
     let Some(place) = workspace() else { return };
     let clock = if cfg!(target_arch = "x86_64") { "clock: {nodes: one, offset: 60s, for: 1s, weight: 0}," } else { "" };
     let campaign = format!(

@@ -3,7 +3,7 @@
 use std::fs;
 use std::process::Command;
 
-use hearsay_tests::{ProcessOutput, TestDirectory, report_skipped};
+use hearsay_tests::{ProcessOutput, TestDirectory, report_skipped, require};
 
 use crate::subjects::examples;
 
@@ -49,6 +49,8 @@ fn run(place: &TestDirectory, fault: &str) -> ProcessOutput {
 
 #[test]
 fn only_an_exit_of_the_main_program_is_a_violation() {
+    require!(python);
+
     for (prelude, keys, code, text) in [
         (
             "",
@@ -65,9 +67,8 @@ fn only_an_exit_of_the_main_program_is_a_violation() {
 
 #[test]
 fn prepared_files_are_durable_but_those_of_the_server_are_not() {
-    if let Some((reason, _)) = hearsay::sandbox::disk::unavailable() {
-        return report_skipped(&reason);
-    }
+    require!(python, fuse);
+
     let prelude = "id = sys.argv[2] + '/id'\nos.path.exists(id) or open(id, 'w').write('1')\nassert open(id).read()";
 
     for (keys, code) in [("prepare: [[sh, -c, 'echo 1 >{data}/id']]", 0), ("prepare: [['true']]", 1)] {
@@ -77,6 +78,8 @@ fn prepared_files_are_durable_but_those_of_the_server_are_not() {
 
 #[test]
 fn variables_reach_the_server_unchanged() {
+    require!(python);
+
     let prelude = "assert (os.environ['a.b'], os.environ['IFS'], os.getuid()) == ('c=d', 'x', 65534)\n\
                    assert not any(name.startswith('HEARSAY_LAUNCHER') for name in os.environ)";
     check(&workspace(prelude, "environment: {a.b: c=d, IFS: x}\nprepare: [['true']]\nnot_root: true")).expect_code(0);
@@ -84,6 +87,8 @@ fn variables_reach_the_server_unchanged() {
 
 #[test]
 fn a_readiness_check_connects_to_the_node_that_it_names() {
+    require!(python);
+
     let roles = "roles: {main: {}, witness: {clients: false, start: [sleep, '600'], ready: {tcp: '{first}:7000'}}}";
     check(&workspace("", roles)).expect_code(0);
 
@@ -93,6 +98,8 @@ fn a_readiness_check_connects_to_the_node_that_it_names() {
 
 #[test]
 fn a_shutdown_may_last_until_the_stop_timeout() {
+    require!(python);
+
     // The stop signal ends the wrapper at once.
     let subject = "start: [sh, -c, 'python3 server.py {address} {data}; exit']\n\
                    upgrade: {start: [python3, node.py, '{address}', '{data}']}";
@@ -106,6 +113,8 @@ fn a_shutdown_may_last_until_the_stop_timeout() {
 
 #[test]
 fn signals_do_not_interrupt_syncfs() {
+    require!(python, fuse);
+
     if !cfg!(all(target_arch = "x86_64", target_env = "gnu")) {
         return report_skipped("only glibc on x86-64 is protected from signals");
     }
@@ -123,6 +132,8 @@ fn signals_do_not_interrupt_syncfs() {
 
 #[test]
 fn a_static_program_is_not_blamed_for_an_interrupted_syncfs() {
+    require!(python, fuse);
+
     let place = workspace("", "start: [./server]");
     let source = "#define _GNU_SOURCE\n#include <signal.h>\n#include <unistd.h>\nstatic void tick(int signal) {}\n\
                   int main(void) { sigaction(SIGALRM, &(struct sigaction){.sa_handler = tick}, 0); ualarm(50, 50);\n\
@@ -138,15 +149,16 @@ fn a_static_program_is_not_blamed_for_an_interrupted_syncfs() {
 
 #[test]
 fn a_failed_migration_is_not_a_violation() {
+    require!(python);
+
     let place = workspace("", "upgrade: {before: [['false']], start: [python3, node.py, '{address}', '{data}']}");
     run(&place, "upgrade: {for: 1s}").expect_code(70).expect_output("before`");
 }
 
 #[test]
 fn a_disk_fault_allows_an_abort_but_no_segmentation_fault() {
-    if let Some((reason, _)) = hearsay::sandbox::disk::unavailable() {
-        return report_skipped(&reason);
-    }
+    require!(python, fuse);
+
     for (signal, code) in [("SIGABRT", 0), ("SIGSEGV", 1)] {
         let prelude = format!(
             "import signal\ndef fsync(file, real=os.fsync):\n try: real(file)\n \

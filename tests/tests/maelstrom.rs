@@ -1,7 +1,7 @@
 //! Runs Maelstrom nodes as real processes: the example nodes with and without their bugs, and
 //! `maelstrom_node.py`, which exercises details of the protocol.
 
-use hearsay_tests::{ProcessOutput, TestDirectory};
+use hearsay_tests::{ProcessOutput, TestDirectory, require};
 
 /// Runs `hearsay maelstrom test` on a program, given relative to this crate.
 fn run_node(workload: &str, program: &str, flags: &str) -> ProcessOutput {
@@ -24,6 +24,8 @@ fn run_mode(workload: &str, mode: &str, flags: &str) -> ProcessOutput {
 
 #[test]
 fn broadcasts_survive_partitions_only_with_retries() {
+    require!(python);
+
     let flags = "--time-limit 4 --rate 50 --latency 5 --nemesis partition --nemesis-interval 1";
     let ended = run_example("broadcast", "broadcast.py", flags);
     ended.expect_code(0).expect_output("messages per operation").expect_output("eventual");
@@ -35,6 +37,8 @@ fn broadcasts_survive_partitions_only_with_retries() {
 
 #[test]
 fn ids_without_the_node_name_are_duplicates() {
+    require!(perl);
+
     let flags = "--time-limit 2 --rate 200 --nemesis partition --nemesis-interval 1 --availability total";
     run_example("unique-ids", "unique_ids.pl", flags).expect_code(0);
     let flags = format!("{flags} -- nameless");
@@ -43,6 +47,8 @@ fn ids_without_the_node_name_are_duplicates() {
 
 #[test]
 fn a_counter_without_compare_and_set_loses_adds() {
+    require!(python);
+
     let flags = "--time-limit 2 --rate 100 --concurrency 2n --latency 5";
     run_example("pn-counter", "counter.py", flags).expect_code(0);
     let flags = format!("{flags} -- overwriting");
@@ -51,6 +57,8 @@ fn a_counter_without_compare_and_set_loses_adds() {
 
 #[test]
 fn a_single_primary_passes_and_independent_nodes_fail() {
+    require!(python);
+
     let flags = "--time-limit 1 --rate 200 --node-count 3";
     // The runs are parallel, because each spends most of its time waiting.
     std::thread::scope(|scope| {
@@ -70,6 +78,8 @@ fn a_single_primary_passes_and_independent_nodes_fail() {
 
 #[test]
 fn invalid_output_and_an_unexpected_exit_are_reported() {
+    require!(python);
+
     let workdir = TestDirectory::new();
     let script = "#!/usr/bin/env python3\nprint('hello')\ninput()\nraise SystemExit('no more')\n";
     let bin = workdir.file("broken.py", script);
@@ -81,11 +91,15 @@ fn invalid_output_and_an_unexpected_exit_are_reported() {
 
 #[test]
 fn kafka_uses_decimal_keys_and_polls_from_offset_zero() {
+    require!(python);
+
     run_mode("kafka", "correct", "--node-count 1 --concurrency 2n").expect_code(0);
 }
 
 #[test]
 fn acknowledged_kafka_messages_that_are_never_polled_are_unseen() {
+    require!(python);
+
     for mode in ["stores-three", "stores-none"] {
         run_mode("kafka", mode, "--node-count 1 --key-count 1 --converge-within 0")
             .expect_code(3)
@@ -95,31 +109,43 @@ fn acknowledged_kafka_messages_that_are_never_polled_are_unseen() {
 
 #[test]
 fn forwarded_requests_reach_a_node_named_n0() {
+    require!(python);
+
     run_mode("g-counter", "needs-n0", "--nodes n0,n1,n2").expect_code(0).expect_output("n1 is `n0`");
 }
 
 #[test]
 fn a_message_to_a_missing_n0_suggests_the_nodes_flag() {
+    require!(python);
+
     run_mode("echo", "needs-n0", "--node-count 2").expect_code(2).expect_output("--nodes n0,n1");
 }
 
 #[test]
 fn one_reply_of_the_wrong_type_prevents_a_pass() {
+    require!(python);
+
     run_mode("echo", "wrong-type", "--node-count 1").expect_code(1).expect_output("wrong_ok");
     run_mode("g-counter", "wrong-type", "--node-count 1").expect_code(2).expect_output("wrong_ok");
 }
 
 #[test]
 fn one_failed_echo_prevents_a_pass() {
+    require!(python);
+
     run_mode("echo", "one-error", "--node-count 1").expect_code(2).expect_output("1 of the echo requests");
 }
 
 #[test]
 fn a_register_that_rejects_every_cas_does_not_pass() {
+    require!(python);
+
     run_mode("lin-kv", "no-cas", "--node-count 1").expect_code(2).expect_output("`cas`");
 }
 
 #[test]
 fn final_reads_wait_for_delayed_adds() {
+    require!(python);
+
     run_mode("g-counter", "delayed", "--node-count 2").expect_code(0);
 }

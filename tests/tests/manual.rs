@@ -8,7 +8,7 @@ use std::process::{Command, Stdio};
 
 use hearsay::plan::subject::PLACEHOLDERS;
 use hearsay::subjects::CLIENTS;
-use hearsay_tests::{ProcessOutput, TestDirectory, program, require_tool};
+use hearsay_tests::{ProcessOutput, TestDirectory, program, require, skip};
 use pulldown_cmark::{BrokenLink, CodeBlockKind, Event, LinkType, Options, Parser, Tag, TagEnd};
 
 use crate::conventions::{files, read, top};
@@ -212,13 +212,11 @@ fn every_placeholder_and_built_in_client_is_documented() {
 /// contain times and values that vary.
 #[test]
 fn tutorial_commands_work() {
-    if !require_tool("python3", "python3") {
-        return;
-    }
+    require!(python, fuse);
+
     let (workdir, bin) = (TestDirectory::new(), TestDirectory::new());
     std::os::unix::fs::symlink(program(), bin.path().join("hearsay")).unwrap();
-    // The system's Python starts much faster than a version manager's.
-    let search_path = format!("{}:/usr/bin:{}", bin.path().display(), std::env::var("PATH").unwrap_or_default());
+    let search_path = format!("{}:{}", bin.path().display(), skip::search_path());
     let collapse = |text: &str| text.split_whitespace().collect::<Vec<_>>().join(" ");
 
     let mut output = String::new();

@@ -4,7 +4,7 @@ use std::fs;
 use std::process::{Command, Stdio};
 use std::time::Duration;
 
-use hearsay_tests::{ProcessOutput, TestDirectory, processes_using_path, require_tool, small_campaign, wait_for};
+use hearsay_tests::{ProcessOutput, TestDirectory, processes_using_path, skip, small_campaign, wait_for};
 use serde_json::Value;
 
 /// A campaign without `expect`, in which reads at level `one` are stale.
@@ -130,7 +130,7 @@ fn invalid_settings_are_refused_before_anything_starts() {
 
 /// Writes the subject and its client. Returns `None` if Python is missing.
 fn cache_subject() -> Option<TestDirectory> {
-    let workdir = require_tool("python3", "python3").then(TestDirectory::new)?;
+    let workdir = skip::has(skip::python).then(TestDirectory::new)?;
     workdir.file("client.py", CLIENT);
     workdir.file("cache.yaml", SUBJECT);
     Some(workdir)

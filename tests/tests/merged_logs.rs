@@ -5,7 +5,7 @@ use std::io::{BufRead, BufReader};
 use std::path::Path;
 use std::process::Stdio;
 
-use hearsay_tests::{ProcessOutput, TestDirectory, small_campaign};
+use hearsay_tests::{ProcessOutput, TestDirectory, require, small_campaign};
 use serde_json::Value;
 
 use crate::conventions::{read, top};
@@ -70,6 +70,8 @@ pub(crate) fn subject(on_start: &str, on_write: &str, subject_keys: &str, campai
 
 #[test]
 fn lines_have_their_time_of_capture_although_the_clock_of_the_node_is_skewed() {
+    require!(x86_64, python);
+
     let place = subject(
         "echo booting",
         r"import time; os.write(1, f'write {key} {value} at {time.time_ns()}\n'.encode())",
@@ -131,6 +133,8 @@ fn restarts_appear_in_order_even_if_the_run_did_not_finish() {
 
 #[test]
 fn an_exit_after_the_size_limit_is_shown_with_the_last_output() {
+    require!(python);
+
     let place = subject(
         r#"yes "$(printf ' at %02000d' 0)" | head -n 20000; echo loaded"#,
         r"os.write(1, b'\x1b[31mlast\x1b[0m \xff\x08 words'); os.abort()",
@@ -161,6 +165,8 @@ fn an_exit_after_the_size_limit_is_shown_with_the_last_output() {
 
 #[test]
 fn a_cluster_that_never_became_ready_has_logs() {
+    require!(python);
+
     let place = subject("echo bad option; exit 3", "pass", "nodes: 1", &format!("phases: {SHORT_PHASES}"));
     run(&place, "run campaign.yaml").expect_output("verdict: ");
     run(&place, "logs latest").expect_code(0).expect_output("n1 | bad option").expect_output("workload never began");
@@ -168,6 +174,8 @@ fn a_cluster_that_never_became_ready_has_logs() {
 
 #[test]
 fn the_standard_error_of_maelstrom_nodes_is_merged() {
+    require!(python);
+
     let place = TestDirectory::new();
     let node = top().join("harness/subjects/examples/maelstrom/primary.py");
     let mut arguments =

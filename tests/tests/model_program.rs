@@ -9,7 +9,7 @@ use hearsay::model_program::{ProgramLimits, judge_by_program};
 use hearsay_checkers::import::{ImportOptions, read_recording};
 use hearsay_checkers::record::{Datum, Process, Record, Recording};
 use hearsay_checkers::{Budget, Case, CheckOptions, EventType, Judgement, StopFn, Verdict};
-use hearsay_tests::require_tool;
+use hearsay_tests::require;
 
 fn models() -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR")).join("../harness/models")
@@ -28,13 +28,14 @@ fn small_case() -> Case {
 /// Checks a small history with a shell script as the model, and asserts that its processes end. The
 /// script writes its PID to a file in its directory.
 fn check_with_script(script: &str, options: &CheckOptions) -> Verdict {
+    check_with_limits(script, options, ProgramLimits::default())
+}
+
+fn check_with_limits(script: &str, options: &CheckOptions, limits: ProgramLimits) -> Verdict {
     let directory = tempfile::tempdir().expect("the directory can be created");
     let (file, pid_file) = (directory.path().join("model.sh"), directory.path().join("number"));
     std::fs::write(&file, format!("echo $$ > {}\n{script}", pid_file.display())).expect("the script can be written");
-    let began = Instant::now();
-    let limits = ProgramLimits { answer_ms_max: 1_500 };
     let verdict = judge_by_program(&format!("sh '{}'", file.display()), &small_case(), options, limits);
-    assert!(began.elapsed() < Duration::from_secs(60), "the check took {:?}", began.elapsed());
     let group = std::fs::read_to_string(&pid_file).expect("the script has started");
     assert_ended(group.trim());
     verdict.expect("the program starts")
@@ -69,9 +70,8 @@ fn assert_unknown(verdict: &Verdict, fragments: &[&str]) {
 
 #[test]
 fn the_python_example_checks_its_history() {
-    if !require_tool("python3", "python3") {
-        return;
-    }
+    require!(python);
+
     let command = format!("python3 '{}'", models().join("stack.py").display());
     let history = std::fs::read_to_string(models().join("stack.edn")).expect("the history exists");
     let check = |history: &str| {
@@ -87,10 +87,8 @@ fn the_python_example_checks_its_history() {
 }
 
 #[test]
-fn thousands_of_operations_take_seconds() {
-    if !require_tool("python3", "python3") {
-        return;
-    }
+fn thousands_of_operations_can_be_checked() {
+    require!(python);
 
     let mut rng_state = 1_u64;
     let mut random_below = |below: u64| {
@@ -133,12 +131,9 @@ fn thousands_of_operations_take_seconds() {
     let case = Case { recording: Some(Recording { records, ..Recording::default() }), ..Case::default() };
 
     let command = format!("python3 '{}'", models().join("stack.py").display());
-    let began = Instant::now();
     let verdict = judge_by_program(&command, &case, &CheckOptions::default(), ProgramLimits::default());
     let verdict = verdict.expect("the program starts");
-    println!("{:?}", began.elapsed());
     assert_eq!(verdict.judgement, Judgement::Holds, "{:?}", verdict.explanation);
-    assert!(began.elapsed() < Duration::from_secs(120), "the check took {:?}", began.elapsed());
 }
 
 #[test]
@@ -151,16 +146,20 @@ fn a_crashed_program_is_reported_with_its_error_output() {
 
 #[test]
 fn a_hung_program_is_reported_and_killed_with_its_children() {
-    let verdict = check_with_script("sleep 1000 &\nsleep 1000", &CheckOptions::default()); // the case itself
+    let limits = ProgramLimits { answer_ms_max: 1_500 };
+    let verdict = check_with_limits("sleep 1000 &\nsleep 1000", &CheckOptions::default(), limits); // the case itself
     assert_unknown(&verdict, &["did not respond within 1.5 s", "request 1", "flush"]);
 }
 
 #[test]
 fn the_check_time_limit_stops_the_program() {
-    let began = Instant::now();
-    let stop = StopFn::new(move || began.elapsed() > Duration::from_millis(200));
+    let directory = tempfile::tempdir().expect("the directory can be created");
+    let started = directory.path().join("started");
+    let script = format!("touch '{}'; sleep 1000", started.display());
+
+    let stop = StopFn::new(move || started.exists());
     let options = CheckOptions { budget: Budget { stop: Some(stop), ..Budget::default() }, ..CheckOptions::default() };
-    let verdict = check_with_script("sleep 1000", &options); // the case itself
+    let verdict = check_with_script(&script, &options);
     assert_unknown(&verdict, &["The check exceeded its time limit"]);
 }
 

@@ -5,7 +5,7 @@ use std::os::unix::fs::{MetadataExt, PermissionsExt};
 use std::path::Path;
 use std::process::Command;
 
-use hearsay_tests::{ProcessOutput, TestDirectory, program, report_skipped};
+use hearsay_tests::{ProcessOutput, TestDirectory, program, require, skip};
 use seccompy::{Filter, FilterAction, FilterArgs, FilterFlags};
 use serde_json::Value;
 
@@ -84,6 +84,8 @@ fn unique_name(place: &TestDirectory) -> String {
 
 #[test]
 fn nodes_have_their_own_names_and_temporary_files() {
+    require!(python);
+
     let is_root = nix::unistd::Uid::effective().is_root();
     for is_unprivileged in [false, true].into_iter().filter(|&is_unprivileged| is_root || !is_unprivileged) {
         let place = examples();
@@ -131,14 +133,11 @@ fn nodes_have_their_own_names_and_temporary_files() {
     }
 }
 
-/// Returns true if power cuts can discard data here. Otherwise, reports that the test is skipped.
-fn has_fuse() -> bool {
-    hearsay::sandbox::disk::unavailable().inspect(|(reason, _)| report_skipped(reason)).is_none()
-}
-
 #[test]
 fn temporary_files_survive_a_crash_but_not_a_power_cut() {
-    let power_cut = has_fuse().then_some(("power-cut", "found False False False"));
+    require!(python);
+
+    let power_cut = skip::has(skip::fuse).then_some(("power-cut", "found False False False"));
     for (fault, after_restart) in [("crash", "found True True True")].into_iter().chain(power_cut) {
         let place = examples();
         place.file("traces.py", TRACES);
@@ -152,6 +151,8 @@ fn temporary_files_survive_a_crash_but_not_a_power_cut() {
 
 #[test]
 fn a_failed_sidecar_makes_the_run_unknown() {
+    require!(python);
+
     let place = examples();
     let sidecars = "sidecars: [['true'], [sleep, '1000'], [sh, -c, 'echo FATAL: no $0; exit 3', quorum]]";
     write_subject(&place, "exec python3 node.py $1 $2", sidecars);
@@ -165,6 +166,8 @@ fn a_failed_sidecar_makes_the_run_unknown() {
 
 #[test]
 fn a_sidecar_may_fail_when_it_is_asked_to_stop() {
+    require!(python);
+
     let place = examples();
     place.file("sidecar.py", "import os, signal\nsignal.signal(2, lambda *_: os._exit(1))\nsignal.pause()");
     // The main process outlives the sidecar.
@@ -175,6 +178,8 @@ fn a_sidecar_may_fail_when_it_is_asked_to_stop() {
 
 #[test]
 fn the_report_shows_why_a_node_died() {
+    require!(python);
+
     let place = examples();
     let start = "if mkdir $2/../../started 2>/dev/null; then echo 'panic: harmless'; exec python3 node.py $1 $2; fi\n\
                  echo 'panic: the log is corrupt'\nyes 'main.replay(0x1)' | head -5000\nexit 2";
@@ -220,18 +225,18 @@ fn mapped_server(sync: &str) -> TestDirectory {
 
 #[test]
 fn sync_and_syncfs_make_mapped_pages_durable() {
-    if has_fuse() {
-        for sync in ["libc.syncfs(file)", "subprocess.call('sync')"] {
-            run(&mut campaign(&mapped_server(sync), "power-cut")).expect_code(0);
-        }
+    require!(python, fuse);
+
+    for sync in ["libc.syncfs(file)", "subprocess.call('sync')"] {
+        run(&mut campaign(&mapped_server(sync), "power-cut")).expect_code(0);
     }
 }
 
 #[test]
 fn syncfs_of_another_file_system_makes_nothing_durable() {
-    if has_fuse() {
-        run(&mut campaign(&mapped_server("libc.syncfs(other)"), "power-cut")).expect_code(1);
-    }
+    require!(python, fuse);
+
+    run(&mut campaign(&mapped_server("libc.syncfs(other)"), "power-cut")).expect_code(1);
 }
 
 /// Runs a command for which the `seccomp` system call fails, as it does in some containers.
@@ -252,9 +257,8 @@ fn run_without_seccomp(mut command: Command) -> ProcessOutput {
 
 #[test]
 fn without_seccomp_a_violation_after_a_power_cut_is_unknown() {
-    if !has_fuse() {
-        return;
-    }
+    require!(python, fuse);
+
     let (place, reason) = (mapped_server("libc.syncfs(file)"), "the seccomp system call failed");
     run_without_seccomp(campaign(&place, "power-cut")).expect_code(2).expect_output(reason);
     assert_eq!(report_with(&place, reason)["verdicts"][0]["verdict"]["judgement"], "unknown");

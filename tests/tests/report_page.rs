@@ -8,7 +8,7 @@ use std::io::{BufRead, BufReader};
 use std::path::Path;
 use std::process::{Child, Command, Stdio};
 
-use hearsay_tests::{TestDirectory, small_campaign, wait_for};
+use hearsay_tests::{TestDirectory, require, small_campaign, wait_for};
 use serde_json::{Value, json};
 
 const DRIVER: &str = "chromedriver";
@@ -262,6 +262,8 @@ fn an_unwritable_page_does_not_affect_the_verdict() {
 
 #[test]
 fn the_logs_next_to_a_violation_are_text_and_include_the_quiet_nodes() {
+    require!(python);
+
     const LINE: &str = "BROKEN </span></pre><img src=x><script>window.injected = 1</script>";
     // The pipe makes n1 wait for the line of n2.
     let on_start = format!(

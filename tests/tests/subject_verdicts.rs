@@ -4,7 +4,7 @@ use std::fs;
 use std::io::{BufRead, BufReader};
 use std::process::Stdio;
 
-use hearsay_tests::{ProcessOutput, TestDirectory};
+use hearsay_tests::{ProcessOutput, TestDirectory, require};
 use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;
 
@@ -52,11 +52,15 @@ fn report(place: &TestDirectory) -> serde_json::Value {
 
 #[test]
 fn final_reads_wait_for_writes_that_are_applied_late() {
+    require!(python);
+
     run(&prepare_directory("late", "", "warmup: 2s, converge_within: 60s", "")).expect_code(0);
 }
 
 #[test]
 fn writes_that_are_missing_at_the_deadline_are_lost() {
+    require!(python);
+
     run(&prepare_directory("loses", "", "warmup: 2s, converge_within: 1s", ""))
         .expect_code(1)
         .expect_output("Permanently lost");
@@ -64,12 +68,16 @@ fn writes_that_are_missing_at_the_deadline_are_lost() {
 
 #[test]
 fn an_operation_that_never_succeeds_is_reported() {
+    require!(python);
+
     let ended = run(&prepare_directory("refuses-adds", "", "warmup: 2s", ""));
     ended.expect_code(2).expect_output("no `add` operation succeeded").expect_output("read-only");
 }
 
 #[test]
 fn faults_target_the_leader_that_a_command_or_the_client_names() {
+    require!(python);
+
     for key in ["leader: [echo, 'n2:7000']", "leader: client"] {
         let place = prepare_directory("correct", key, "faults: 5s, healed: 1s", AT_LEADER);
         run(&place).expect_code(0);
@@ -82,6 +90,8 @@ fn faults_target_the_leader_that_a_command_or_the_client_names() {
 
 #[test]
 fn target_leader_is_never_ignored() {
+    require!(python);
+
     let refused = run(&prepare_directory("correct", "", "faults: 3s", AT_LEADER));
     assert!(refused.expect_code(64).stderr.contains("add a `leader` key"), "{}", refused.stderr);
     let leaderless = run(&prepare_directory("leaderless", "leader: client", "faults: 3s, healed: 1s", AT_LEADER));
@@ -90,6 +100,8 @@ fn target_leader_is_never_ignored() {
 
 #[test]
 fn a_run_writes_its_reports_after_its_output_is_closed() {
+    require!(python);
+
     for (warmup, is_interrupted, code) in [("2s", false, 0), ("100s", true, 2)] {
         let place = prepare_directory("correct", "", &format!("warmup: {warmup}"), "");
         let (reader, writer) = std::io::pipe().unwrap();

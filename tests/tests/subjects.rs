@@ -4,7 +4,7 @@
 use std::fs;
 use std::path::Path;
 
-use hearsay_tests::{ProcessOutput, TestDirectory};
+use hearsay_tests::{ProcessOutput, TestDirectory, require};
 
 /// Returns a temporary directory with the example files and a campaign for the server that syncs.
 pub(crate) fn examples() -> TestDirectory {
@@ -26,6 +26,8 @@ pub(crate) fn examples() -> TestDirectory {
 
 #[test]
 fn a_server_that_syncs_passes() {
+    require!(python, fuse);
+
     let workdir = examples();
     let run = workdir.run(&["run", "synced.yaml", "--seed", "3"]);
     assert_eq!(run.code, Some(0), "{}{}", run.stdout, run.stderr);
@@ -34,6 +36,8 @@ fn a_server_that_syncs_passes() {
 
 #[test]
 fn subject_check_reports_errors_in_the_subject_file() {
+    require!(python);
+
     let workdir = examples();
     let checked = workdir.run(&["subject", "check", "python.yaml"]);
     assert_eq!(checked.code, Some(0), "{}{}", checked.stdout, checked.stderr);
@@ -58,6 +62,8 @@ fn subject_check_reports_errors_in_the_subject_file() {
 
 #[test]
 fn a_crashed_client_is_reported_with_its_error_output() {
+    require!(python);
+
     let workdir = examples();
     workdir.file("client.py", "import no_such_driver");
     let checked = workdir.run(&["subject", "check", "python.yaml", "--wait", "8s"]);
@@ -85,6 +91,8 @@ fn log(workdir: &TestDirectory, name: &str) -> String {
 
 #[test]
 fn all_clients_can_be_one_process() {
+    require!(python);
+
     let workdir = examples();
     let shared = "[sh, -c, 'echo started >&2; exec python3 shared.py'], shared: true";
     run_changed(&workdir, ("[python3, client.py]", shared), "crash: {nodes: one, for: 1s}").expect_code(0);
@@ -93,6 +101,8 @@ fn all_clients_can_be_one_process() {
 
 #[test]
 fn a_client_can_be_a_shell_script() {
+    require!(python);
+
     if !hearsay_tests::require_tool("jq", "jq") {
         return;
     }
@@ -101,6 +111,8 @@ fn a_client_can_be_a_shell_script() {
 
 #[test]
 fn the_example_server_starts_on_a_log_with_the_zeros_of_a_torn_power_cut() {
+    require!(python);
+
     let workdir = examples();
     let server = fs::read_to_string(workdir.path().join("node.py")).expect("the file was written");
     let torn = r#"import sys; open(sys.argv[2] + "/log", "ab").write(b'["k", \0\0\0\0]\n')"#;
@@ -110,6 +122,8 @@ fn the_example_server_starts_on_a_log_with_the_zeros_of_a_torn_power_cut() {
 
 #[test]
 fn a_node_is_stopped_with_its_configured_signal() {
+    require!(python);
+
     let workdir = examples();
     let server = fs::read_to_string(workdir.path().join("node.py")).expect("the file was written");
     let ignores_sigterm = "import os, signal\nsignal.signal(signal.SIGTERM, signal.SIG_IGN)\nsignal.signal(signal.SIGINT, lambda *_: os._exit(0))";
@@ -117,9 +131,10 @@ fn a_node_is_stopped_with_its_configured_signal() {
     run_changed(&workdir, ("nodes: 1", "nodes: 1\nstop_signal: SIGINT"), "leave: {nodes: one, for: 1s}").expect_code(0);
 }
 
-#[cfg(target_arch = "x86_64")]
 #[test]
 fn clock_skew_reaches_every_process_of_a_node() {
+    require!(x86_64, python);
+
     let workdir = examples();
     let clock_printer = "import select, time\nboot = time.time() - time.monotonic()\nfor _ in range(1200):\n    \
                 print(abs(round((time.time() - time.monotonic() - boot) / 60)), flush=True)\n    select.select([], [], [], 0.05)";
@@ -205,26 +220,36 @@ fn assert_checker_detects_broken_client(workload: &str, mix: &str, checker: &str
 
 #[test]
 fn the_bank_workload_is_checked() {
+    require!(python);
+
     assert_checker_detects_broken_client("bank", "{read: 50, transfer: 50}", "bank");
 }
 
 #[test]
 fn the_queue_workload_is_checked() {
+    require!(python);
+
     assert_checker_detects_broken_client("queue", "{enqueue: 50, dequeue: 50}", "queue");
 }
 
 #[test]
 fn the_lock_workload_is_checked() {
+    require!(python);
+
     assert_checker_detects_broken_client("lock", "{acquire: 100}", "mutex");
 }
 
 #[test]
 fn the_watch_workload_is_checked() {
+    require!(python);
+
     assert_checker_detects_broken_client("watch", "{write: 50, watch: 50}", "watch");
 }
 
 #[test]
 fn a_lagging_replica_is_awaited_and_reported_if_it_never_catches_up() {
+    require!(python);
+
     let workdir = TestDirectory::new();
     let client = r#"
 import json, sys, time

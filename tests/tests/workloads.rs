@@ -1,6 +1,6 @@
 //! Client programs get the strongest transactions that they support, and enough time to drain a queue.
 
-use hearsay_tests::{ProcessOutput, TestDirectory};
+use hearsay_tests::{ProcessOutput, TestDirectory, require};
 
 fn run(mode: &str, subject_keys: &str, workload: &str) -> ProcessOutput {
     let directory = TestDirectory::new();
@@ -18,6 +18,8 @@ fn run(mode: &str, subject_keys: &str, workload: &str) -> ProcessOutput {
 
 #[test]
 fn a_client_without_a_declaration_gets_every_shape() {
+    require!(python);
+
     let correct = run("correct", "", "list-append: {}");
     assert!(!correct.expect_code(0).stdout.contains("at most one append"), "{}", correct.stdout);
     run("drops", "", "list-append: {}").expect_code(1).expect_output("transactions: single-append");
@@ -25,6 +27,8 @@ fn a_client_without_a_declaration_gets_every_shape() {
 
 #[test]
 fn a_limited_client_gets_single_appends_and_the_report_says_so() {
+    require!(python);
+
     for (mode, keys) in [("refuses", ""), ("exits", ""), ("drops", "transactions: single-append")] {
         let output = run(mode, keys, "list-append: {}");
         output.expect_code(0).expect_output("at most one append").expect_output("Not tested: ");
@@ -33,5 +37,7 @@ fn a_limited_client_gets_single_appends_and_the_report_says_so() {
 
 #[test]
 fn a_drain_may_outlast_the_client_timeout_and_the_convergence_deadline() {
+    require!(python);
+
     run("correct", "", "queue: {keys: 1, rate: 15, mix: {enqueue: 1}, writes_per_key: 0}").expect_code(0);
 }

@@ -21,12 +21,21 @@ use serde::Deserialize;
 pub(crate) trait Environment {
     /// Executes a plan, stores its results in `directory` and returns the reports of its faults.
     fn run_plan(&self, plan: &Plan, directory: &RunDirectory) -> Vec<FaultReport>;
+
+    /// Returns true if the load of the machine cannot delay a run. Only then may a test limit a duration.
+    fn has_virtual_time(&self) -> bool {
+        false
+    }
 }
 
 /// The deterministic simulator.
 pub(crate) struct Simulated;
 
 impl Environment for Simulated {
+    fn has_virtual_time(&self) -> bool {
+        true
+    }
+
     fn run_plan(&self, plan: &Plan, directory: &RunDirectory) -> Vec<FaultReport> {
         let simulated = simulate(plan, Settings::default());
         simulated.write(directory).expect("a run can be written");
@@ -73,8 +82,6 @@ pub(crate) struct PlanOptions {
 pub(crate) const REQUEST_TIMEOUT_MS: u64 = 500;
 /// The earliest start of a fault. Operations before it establish the connections.
 pub(crate) const WARMUP_MS: u64 = 500;
-/// The delay that the tests tolerate on a busy machine.
-pub(crate) const LATE_MS: u64 = 1_000;
 
 impl Default for PlanOptions {
     fn default() -> PlanOptions {

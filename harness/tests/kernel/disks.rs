@@ -8,63 +8,58 @@ use std::process::{Child, ChildStdout, Command, Stdio};
 use std::sync::Arc;
 use std::time::Duration;
 
-use hearsay::disk::{Disk, DiskOptions, Loss, unavailable};
+use hearsay::disk::{Disk, DiskOptions, Loss};
 use hearsay::faults::DiskMode;
 use hearsay::plan::{FailureMode, Fault, PlannedFault};
 use hearsay::sandbox::process::Here;
 use hearsay::sandbox::{DiskPlace, FirewallKind, Machine, NodeDied, NodePlaces, Nodes};
 use hearsay_core::NodeId;
+use hearsay_soak::skip::{self, Need};
 
 use crate::disk_client::BLOCK;
-use crate::support::{Case, Context, Faults, Outcome, until};
+use crate::support::{Case, Context, Faults, until};
 
 const SEEDS: u64 = 4;
 const STEPS: u64 = 1500;
 
-pub(crate) fn cases() -> Vec<Case> {
-    vec![
-        ("a_disk_does_what_a_plain_directory_does", |context| with_disk(context, "same", same_as_plain)),
-        ("a_kill_keeps_and_a_power_cut_loses_what_was_not_synced", |context| {
-            with_disk(context, "loss", loses_unsynced_data)
-        }),
-        ("a_lock_ends_with_its_process", |context| with_disk(context, "lock", locks)),
-        ("a_power_cut_kills_a_node_that_waits_for_a_sync", |context| with_disk(context, "cut", power_cut)),
-        ("a_slow_disk_is_measured_and_healed", |context| with_disk(context, "slow", slow)),
-        ("a_node_whose_disk_fails_may_end", |context| with_disk(context, "fail", failing)),
-        ("a_wiped_disk_is_empty_and_can_be_used_again", |context| with_disk(context, "wipe", wiped)),
-        ("a_node_whose_disk_is_full_is_restarted", |context| with_disk(context, "full", full)),
-        ("a_corrupted_disk_is_not_hidden_by_the_cache", |context| with_disk(context, "rot", corrupted)),
-        ("a_disk_loses_mapped_pages_without_leaving_an_error", |context| with_disk(context, "map", mapped_pages)),
-        ("a_disk_makes_synchronous_writes_durable", |context| with_disk(context, "dsync", synchronous_writes)),
-        ("a_disk_drops_the_data_of_a_failed_sync", |context| {
-            with_options(context, "retry", |options| options.failure_mode = FailureMode::Transient, retried_sync)
-        }),
-        ("a_disk_writes_dirty_data_back", |context| {
-            with_options(context, "back", |options| options.writeback = Some(Duration::from_millis(50)), written_back)
-        }),
-        ("a_disk_has_its_size_and_reserves_space", |context| {
-            with_options(context, "size", |options| options.size = 1 << 20, reserved_space)
-        }),
-    ]
-}
+const FUSE: &[Need] = &[skip::fuse];
+const FUSE_AND_PYTHON: &[Need] = &[skip::fuse, skip::python];
 
-fn with_disk(context: &Context<'_>, name: &str, case: fn(&Arc<Disk>, &Path)) -> Outcome {
+pub(crate) const CASES: &[Case] = &[
+    ("a_disk_does_what_a_plain_directory_does", FUSE_AND_PYTHON, |context| with_disk(context, "same", same_as_plain)),
+    ("a_kill_keeps_and_a_power_cut_loses_what_was_not_synced", FUSE, |context| {
+        with_disk(context, "loss", loses_unsynced_data)
+    }),
+    ("a_lock_ends_with_its_process", FUSE, |context| with_disk(context, "lock", locks)),
+    ("a_power_cut_kills_a_node_that_waits_for_a_sync", FUSE, |context| with_disk(context, "cut", power_cut)),
+    ("a_slow_disk_is_measured_and_healed", FUSE, |context| with_disk(context, "slow", slow)),
+    ("a_node_whose_disk_fails_may_end", FUSE, |context| with_disk(context, "fail", failing)),
+    ("a_wiped_disk_is_empty_and_can_be_used_again", FUSE, |context| with_disk(context, "wipe", wiped)),
+    ("a_node_whose_disk_is_full_is_restarted", FUSE, |context| with_disk(context, "full", full)),
+    ("a_corrupted_disk_is_not_hidden_by_the_cache", FUSE_AND_PYTHON, |context| with_disk(context, "rot", corrupted)),
+    ("a_disk_loses_mapped_pages_without_leaving_an_error", &[skip::fuse, skip::python, small_pages], |context| {
+        with_disk(context, "map", mapped_pages)
+    }),
+    ("a_disk_makes_synchronous_writes_durable", FUSE_AND_PYTHON, |context| {
+        with_disk(context, "dsync", synchronous_writes)
+    }),
+    ("a_disk_drops_the_data_of_a_failed_sync", FUSE_AND_PYTHON, |context| {
+        with_options(context, "retry", |options| options.failure_mode = FailureMode::Transient, retried_sync)
+    }),
+    ("a_disk_writes_dirty_data_back", FUSE_AND_PYTHON, |context| {
+        with_options(context, "back", |options| options.writeback = Some(Duration::from_millis(50)), written_back)
+    }),
+    ("a_disk_has_its_size_and_reserves_space", FUSE_AND_PYTHON, |context| {
+        with_options(context, "size", |options| options.size = 1 << 20, reserved_space)
+    }),
+];
+
+fn with_disk(context: &Context<'_>, name: &str, case: fn(&Arc<Disk>, &Path)) {
     // Writeback would make the results depend on the speed of the machine.
     with_options(context, name, |options| options.writeback = None, case)
 }
 
-fn with_options(
-    context: &Context<'_>,
-    name: &str,
-    configure: fn(&mut DiskOptions),
-    case: fn(&Arc<Disk>, &Path),
-) -> Outcome {
-    if unavailable().is_some() {
-        if nix::unistd::Uid::effective().is_root() && crate::links::real_root() {
-            return Outcome::missing_tool("FUSE is not available (modprobe fuse)");
-        }
-        return Outcome::Skipped("this user may not open /dev/fuse (chmod 666 /dev/fuse)");
-    }
+fn with_options(context: &Context<'_>, name: &str, configure: fn(&mut DiskOptions), case: fn(&Arc<Disk>, &Path)) {
     let sandbox = context.sandbox.expect("this case runs inside of a sandbox");
     let mut options = DiskOptions::default();
     configure(&mut options);
@@ -72,7 +67,6 @@ fn with_options(
     let plain = sandbox.scratch().join("plain").join(name);
     fs::create_dir_all(&plain).expect("a plain directory");
     case(&disk, &plain);
-    Outcome::Passed
 }
 
 fn client(arguments: &[&str]) -> Command {
@@ -94,10 +88,9 @@ fn start(arguments: &[&str]) -> (Child, String, BufReader<ChildStdout>) {
     (child, line.trim().to_owned(), output)
 }
 
-/// Prefers the system's Python, which starts faster than that of a version manager.
 fn python_command() -> Command {
     let mut command = Command::new("python3");
-    command.env("PATH", format!("/usr/bin:{}", std::env::var("PATH").unwrap_or_default()));
+    command.env("PATH", skip::search_path());
     command
 }
 
@@ -143,13 +136,15 @@ fn same_as_plain(disk: &Arc<Disk>, plain: &Path) {
     }
 }
 
+/// With larger pages, the `msync` in [`mapped_pages`] would write both blocks.
+fn small_pages() -> Result<(), String> {
+    let size = nix::unistd::sysconf(nix::unistd::SysconfVar::PAGE_SIZE);
+    if size == Ok(Some(BLOCK as _)) { Ok(()) } else { Err("needs a page size of 4 KiB".to_owned()) }
+}
+
 fn mapped_pages(disk: &Arc<Disk>, _: &Path) {
     let write =
         "os.write(fd, b'a' * 8192); os.fsync(fd); m = mmap.mmap(fd, 8192); m[:] = b'b' * 8192; m.flush(0, 4096)";
-    // With pages larger than 4 KiB, msync would write both blocks.
-    if nix::unistd::sysconf(nix::unistd::SysconfVar::PAGE_SIZE) != Ok(Some(BLOCK as _)) {
-        return;
-    }
     assert_eq!(cut_power(disk, start_script(disk, write)).bytes_lost, BLOCK as u64);
     python(&script("os.fsync(fd); assert os.read(fd, 9000) == b'b' * 4096 + b'a' * 4096"), &[path(disk)]);
 }
@@ -304,14 +299,16 @@ fn power_cut(disk: &Arc<Disk>, plain: &Path) {
 fn slow(disk: &Arc<Disk>, plain: &Path) {
     let mut fixture = fixture(disk, plain);
     let fault = planned(Fault::SlowDisk { nodes: vec![NodeId(1)], sync_ms: 30 });
-    let made = fixture.injector.inject(&fault).expect("a slow disk");
+    fixture.injector.inject(&fault).expect("a slow disk");
     wait_for_syncs(disk);
     let healed = fixture.injector.heal(&fault).expect("healing the slow disk");
     assert_eq!((healed.bit, healed.healed), (Some(true), Some(true)), "{healed:?}");
     assert!(healed.numbers["sync_shortest_us"] >= 30_000, "{healed:?}");
-    assert!(made.numbers["sync_mean_us"] < 30_000, "{made:?}");
     wait_for_syncs(disk);
-    assert!(disk.syncs().shortest_ns < 30_000_000);
+    until("a sync without the delay", || match disk.syncs().shortest_ns {
+        ..30_000_000 => Ok(()),
+        shortest => Err(format!("the shortest took {shortest} ns")),
+    });
 }
 
 fn failing(disk: &Arc<Disk>, plain: &Path) {

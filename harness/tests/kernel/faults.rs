@@ -10,15 +10,13 @@ use hearsay::sandbox::process::Here;
 use hearsay::sandbox::{FirewallKind, Machine, Nodes};
 
 use crate::network::{node, socket};
-use crate::support::{Case, Context, Faults, Outcome, until};
+use crate::support::{Case, Context, Faults, until};
 
-pub(crate) fn cases() -> Vec<Case> {
-    vec![
-        ("a_partition_that_dropped_packets_took_effect", partition_takes_effect),
-        ("a_partition_without_traffic_did_not_take_effect", partition_without_traffic),
-        ("overlapping_partitions_heal_one_by_one", overlapping_partitions),
-    ]
-}
+pub(crate) const CASES: &[Case] = &[
+    ("a_partition_that_dropped_packets_took_effect", &[], partition_takes_effect),
+    ("a_partition_without_traffic_did_not_take_effect", &[], partition_without_traffic),
+    ("overlapping_partitions_heal_one_by_one", &[], overlapping_partitions),
+];
 
 fn injector() -> Faults {
     let firewall = FirewallKind::Nftables.open(1_000).expect("the firewall");
@@ -43,7 +41,7 @@ fn arrives(context: &Context, from: Endpoint, to: Endpoint) -> bool {
     target.recv(&mut [0; 8]).is_ok()
 }
 
-fn partition_takes_effect(context: &Context) -> Outcome {
+fn partition_takes_effect(context: &Context) {
     let mut injector = injector();
     let fault = partition("f1", &[(node(1), node(2)), (node(2), node(1)), (node(1), node(3))]);
     let injected = injector.inject(&fault).expect("injecting");
@@ -60,19 +58,17 @@ fn partition_takes_effect(context: &Context) -> Outcome {
     assert_eq!(healed.numbers["pairs_without_drops"], 1);
     assert!(healed.sentences.iter().any(|sentence| sentence.contains("n1 to n3")), "{:?}", healed.sentences);
     assert!(arrives(context, node(1), node(2)), "healed, yet blocked");
-    Outcome::Passed
 }
 
-fn partition_without_traffic(_context: &Context) -> Outcome {
+fn partition_without_traffic(_context: &Context) {
     let mut injector = injector();
-    let fault = partition("f1", &[(node(150), node(151))]);
+    let fault = partition("f1", &[(node(4), node(5))]);
     injector.inject(&fault).expect("injecting");
     let healed = injector.heal(&fault).expect("healing");
     assert_eq!((healed.bit, healed.healed), (Some(false), Some(true)), "{healed:?}");
-    Outcome::Passed
 }
 
-fn overlapping_partitions(context: &Context) -> Outcome {
+fn overlapping_partitions(context: &Context) {
     let mut injector = injector();
     let first = partition("f1", &[(node(1), node(2)), (node(1), node(3))]);
     let second = partition("f2", &[(node(1), node(2)), (Endpoint::Clients, node(1))]);
@@ -90,5 +86,4 @@ fn overlapping_partitions(context: &Context) -> Outcome {
     // n1 and one from n1 to n2.
     assert_eq!(healed.numbers["packets_dropped"], 2, "{healed:?}");
     assert!(arrives(context, node(1), node(2)) && arrives(context, Endpoint::Clients, node(1)));
-    Outcome::Passed
 }

@@ -4,7 +4,6 @@ use std::collections::BTreeSet;
 use std::io::ErrorKind;
 use std::net::{SocketAddr, UdpSocket};
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
-use std::time::{Duration, Instant};
 
 use hearsay::plan::Endpoint;
 use hearsay::sandbox::addresses;
@@ -14,23 +13,22 @@ use hearsay::sandbox::firewall::{AddressPair, Firewall, FirewallError, FirewallK
 
 use crate::NODES;
 use crate::network::{node, socket};
-use crate::support::{Case, Context, Outcome, until};
+use crate::support::{Case, Context, until};
 
 const CHANGES_UNDER_FLOOD: usize = 200;
 const PACKETS_UNDER_FLOOD: u64 = 30_000;
 
-pub(crate) fn cases() -> Vec<Case> {
-    vec![
-        ("firewall_conformance_nftables", |context| conforms(context, FirewallKind::Nftables)),
-        ("firewall_conformance_iptables", |context| match Iptables::installed() {
-            true => conforms(context, FirewallKind::Iptables),
-            false => Outcome::missing_tool("iptables is not installed (apt-get install iptables)"),
-        }),
-        ("nftables_counts_every_packet_over_changes", counts_every_packet),
-    ]
+pub(crate) const CASES: &[Case] = &[
+    ("firewall_conformance_nftables", &[], |context| conforms(context, FirewallKind::Nftables)),
+    ("firewall_conformance_iptables", &[iptables], |context| conforms(context, FirewallKind::Iptables)),
+    ("nftables_counts_every_packet_over_changes", &[], counts_every_packet),
+];
+
+fn iptables() -> Result<(), String> {
+    if Iptables::installed() { Ok(()) } else { Err("needs iptables-restore; install the package iptables".to_owned()) }
 }
 
-fn conforms(context: &Context, kind: FirewallKind) -> Outcome {
+fn conforms(context: &Context, kind: FirewallKind) {
     let mut firewall = kind.open(pairs_max(usize::from(NODES))).expect("opening the firewall");
     assert!(firewall.blocked().expect("reading it back").is_empty(), "an opened firewall blocks nothing");
     blocks_exactly(context, firewall.as_mut());
@@ -43,7 +41,6 @@ fn conforms(context: &Context, kind: FirewallKind) -> Outcome {
     firewall.apply(&BTreeSet::from([pair(1, 2)])).expect("blocking");
     let mut firewall = kind.open(16).expect("opening the firewall a third time");
     assert!(firewall.blocked().expect("reading it back").is_empty());
-    Outcome::Passed
 }
 
 fn pair(from: u16, to: u16) -> AddressPair {
@@ -170,13 +167,8 @@ fn takes_the_largest_partitions(firewall: &mut dyn Firewall) {
     let ring = majorities_ring(0);
     assert!(ring.len() > 19_000);
     for (label, set) in [("first ring", ring), ("another ring", majorities_ring(7)), ("heal", BTreeSet::new())] {
-        let began = Instant::now();
         firewall.apply(&set).expect("applying");
-        let took = began.elapsed();
         assert!(firewall.blocked().expect("reading it back") == set, "{label}: the kernel has another set");
-        println!("  {}: {label} of {} pairs in {:.1} ms", firewall.name(), set.len(), took.as_secs_f64() * 1e3);
-        // The bound is generous, because this is not a benchmark.
-        assert!(took < Duration::from_secs(5), "{label} took {took:?}");
     }
 }
 
@@ -225,7 +217,7 @@ fn refuses_too_many(kind: FirewallKind) {
 }
 
 /// Sends one packet per change. All must be counted, and the count must survive unblocking.
-fn counts_every_packet(context: &Context) -> Outcome {
+fn counts_every_packet(context: &Context) {
     let mut firewall = FirewallKind::Nftables.open(64).expect("opening the firewall");
     let (from, to) = (socket(context, node(1)), socket(context, node(2)));
     for change in 0..50 {
@@ -239,5 +231,4 @@ fn counts_every_packet(context: &Context) -> Outcome {
     });
     firewall.apply(&BTreeSet::new()).expect("unblocking");
     assert_eq!(firewall.drops().expect("counters")[&pair(1, 2)], 50);
-    Outcome::Passed
 }

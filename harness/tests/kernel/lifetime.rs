@@ -17,27 +17,24 @@ use hearsay::sandbox::{Network, Sandbox};
 use hearsay_core::NodeId;
 use nix::sys::signal::{SigSet, Signal, kill};
 use nix::unistd::Pid;
-use tokio::signal::unix::SignalKind;
 
-use crate::support::{Case, Outcome, scratch_directory, until};
+use crate::support::{Case, TIMEOUT, scratch_directory, until};
 
 const TAG: &str = "HEARSAY_TEST_TAG";
 const KILLS: u64 = 14;
 
-pub(crate) fn cases() -> Vec<Case> {
-    vec![
-        ("exit_codes_come_out_of_the_sandbox", |_| exit_codes()),
-        ("a_signal_reaches_the_harness_once_and_a_second_ends_it", |_| signals()),
-        ("nothing_is_left_after_kill_9_at_any_moment", |_| nothing_left(Signal::SIGKILL)),
-        ("nothing_is_left_after_an_interrupt_at_any_moment", |_| nothing_left(Signal::SIGINT)),
-        ("nothing_is_left_when_the_harness_dies", |_| harness_dies()),
-        ("orphans_are_reaped_and_no_status_is_stolen", |_| orphans()),
-        ("the_doctor_finds_this_machine_fit", |_| doctor_finds_no_problem()),
-        ("the_first_packets_of_a_new_network_arrive", |_| first_packets()),
-        ("a_marker_set_by_hand_is_refused", |_| stray_marker()),
-        ("a_sandbox_in_a_sandbox", |_| nested()),
-    ]
-}
+pub(crate) const CASES: &[Case] = &[
+    ("exit_codes_come_out_of_the_sandbox", &[], |_| exit_codes()),
+    ("a_signal_reaches_the_harness_once_and_a_second_ends_it", &[], |_| signals()),
+    ("nothing_is_left_after_kill_9_at_any_moment", &[], |_| nothing_left(Signal::SIGKILL)),
+    ("nothing_is_left_after_an_interrupt_at_any_moment", &[], |_| nothing_left(Signal::SIGINT)),
+    ("nothing_is_left_when_the_harness_dies", &[], |_| harness_dies()),
+    ("orphans_are_reaped_and_no_status_is_stolen", &[], |_| orphans()),
+    ("the_doctor_finds_this_machine_fit", &[], |_| doctor_finds_no_problem()),
+    ("the_first_packets_of_a_new_network_arrive", &[], |_| first_packets()),
+    ("a_marker_set_by_hand_is_refused", &[], |_| stray_marker()),
+    ("a_sandbox_in_a_sandbox", &[], |_| nested()),
+];
 
 /// The program that these cases run inside a sandbox.
 pub(crate) fn victim(sandbox: &Sandbox, arguments: &[String]) -> ExitCode {
@@ -90,7 +87,7 @@ pub(crate) fn victim(sandbox: &Sandbox, arguments: &[String]) -> ExitCode {
             let to = network.socket_at(Endpoint::Node(NodeId(1)), 0).expect("a socket");
             let from = UdpSocket::bind((network.harness_address(), 0)).expect("a socket");
             from.send_to(b"first", to.local_addr().expect("an address")).expect("sending");
-            to.set_read_timeout(Some(Duration::from_secs(2))).expect("a time-out");
+            to.set_read_timeout(Some(TIMEOUT)).expect("a time-out");
             to.recv(&mut [0; 8]).expect("the first packet");
             ExitCode::SUCCESS
         }
@@ -121,23 +118,6 @@ fn print_line(text: &str) {
     std::io::stdout().flush().expect("standard output");
 }
 
-/// Makes child processes start with the default action for SIGINT.
-///
-/// A shell starts background jobs with SIGINT ignored, and children inherit that across `exec`. A
-/// handler is not inherited, so if this process ignores SIGINT, it installs a handler that does
-/// nothing instead.
-fn stop_passing_on_ignored_sigint() {
-    let status = fs::read_to_string("/proc/self/status").expect("the process status can be read");
-    let mask = status.lines().find_map(|line| line.strip_prefix("SigIgn:")).expect("the status has SigIgn");
-    let ignored = u64::from_str_radix(mask.trim(), 16).expect("SigIgn is a hexadecimal mask");
-    if ignored & (1 << (Signal::SIGINT as u32 - 1)) != 0 {
-        let runtime = tokio::runtime::Builder::new_current_thread().enable_io().build().expect("a runtime");
-        let _context = runtime.enter();
-        // Tokio never removes a signal handler, even after the listener and the runtime are dropped.
-        drop(tokio::signal::unix::signal(SignalKind::interrupt()).expect("a handler for SIGINT"));
-    }
-}
-
 struct Victim {
     supervisor: Child,
     output: BufReader<ChildStdout>,
@@ -147,7 +127,7 @@ struct Victim {
 
 impl Victim {
     fn start(scenario: &str, number: u64) -> Victim {
-        stop_passing_on_ignored_sigint();
+        hearsay_signals::restore_defaults_for_children();
         let tag = format!("{}-{scenario}-{number}", std::process::id());
         let temporary = scratch_directory(&tag);
         let mut supervisor = Command::new("/proc/self/exe")
@@ -260,12 +240,11 @@ fn namespaces_of(pid: u32) -> BTreeSet<String> {
     links.map(|link| link.display().to_string()).collect()
 }
 
-fn exit_codes() -> Outcome {
+fn exit_codes() {
     assert_eq!(Victim::start("exit-3", 0).code(), Some(3));
-    Outcome::Passed
 }
 
-fn signals() -> Outcome {
+fn signals() {
     for (sent, got) in
         [(Signal::SIGTERM, "got SIGTERM"), (Signal::SIGINT, "got SIGINT"), (Signal::SIGHUP, "got SIGTERM")]
     {
@@ -296,11 +275,10 @@ fn signals() -> Outcome {
         assert_eq!(victim.code(), Some(70), "ended by force");
         victim.assert_nothing_left(&before);
     }
-    Outcome::Passed
 }
 
 /// Sends `signal` at various times during and after startup, and checks that nothing is left.
-fn nothing_left(signal: Signal) -> Outcome {
+fn nothing_left(signal: Signal) {
     let mut up = 0;
     for number in 0..KILLS {
         let mut victim = Victim::start("up", number);
@@ -321,10 +299,9 @@ fn nothing_left(signal: Signal) -> Outcome {
         victim.assert_nothing_left(&before);
     }
     assert_eq!(up, 4);
-    Outcome::Passed
 }
 
-fn harness_dies() -> Outcome {
+fn harness_dies() {
     let mut victim = Victim::start("up", 1000);
     assert_eq!(victim.line(), "up");
     let before = victim.holders();
@@ -334,12 +311,10 @@ fn harness_dies() -> Outcome {
     kill(Pid::from_raw(processes[2] as i32), Signal::SIGKILL).expect("killing the harness");
     assert_eq!(victim.code(), Some(70));
     victim.assert_nothing_left(&before);
-    Outcome::Passed
 }
 
-fn orphans() -> Outcome {
+fn orphans() {
     assert_eq!(Victim::start("orphans", 0).code(), Some(0));
-    Outcome::Passed
 }
 
 fn orphans_inside() -> ExitCode {
@@ -355,7 +330,7 @@ fn orphans_inside() -> ExitCode {
     ExitCode::SUCCESS
 }
 
-fn doctor_finds_no_problem() -> Outcome {
+fn doctor_finds_no_problem() {
     let checks = doctor::examine(Needs { nodes: 5, firewall: FirewallKind::Nftables, disks: DiskKind::Auto });
     let blocking: Vec<&Check> = checks.iter().filter(|check| check.is_blocking()).collect();
     assert!(blocking.is_empty(), "{blocking:#?}");
@@ -365,22 +340,19 @@ fn doctor_finds_no_problem() -> Outcome {
     for check in &checks {
         println!("  {check}");
     }
-    Outcome::Passed
 }
 
-fn nested() -> Outcome {
+fn nested() {
     assert_eq!(Victim::start("nested", 0).code(), Some(3));
-    Outcome::Passed
 }
 
-fn first_packets() -> Outcome {
+fn first_packets() {
     for number in 0..60 {
         assert_eq!(Victim::start("first-packets", number).code(), Some(0), "network {number}");
     }
-    Outcome::Passed
 }
 
-fn stray_marker() -> Outcome {
+fn stray_marker() {
     for marker in ["inside", "probe", "init:3:inside", "init:x:inside", "nonsense", ""] {
         let output = Command::new("/proc/self/exe")
             .args(["mode:victim", "exit-3"])
@@ -391,5 +363,4 @@ fn stray_marker() -> Outcome {
         assert_eq!(output.status.code(), Some(101), "{marker}: {stderr}");
         assert!(stderr.contains("unset HEARSAY_SANDBOX"), "{marker}: {stderr}");
     }
-    Outcome::Passed
 }

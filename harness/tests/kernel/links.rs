@@ -12,29 +12,26 @@ use hearsay::plan::{Endpoint, Fault, LinkConditions, LinkScope, PartitionShape, 
 use hearsay::sandbox::links::BadLinks;
 use hearsay::sandbox::process::Here;
 use hearsay::sandbox::{FirewallKind, Machine, Nodes};
+use hearsay_soak::skip::{tool, tun};
 
 use crate::network::{node, socket};
-use crate::support::{Case, Context, Faults, Outcome, TIMEOUT, until};
+use crate::support::{Case, Context, Faults, TIMEOUT, until};
 
-const NO_TUN_DEVICE: &str = "this user gets no TUN device (chmod 666 /dev/net/tun)";
-/// The latency that a healthy link may have on a busy machine.
-const QUICK: Duration = Duration::from_millis(25);
+/// A latency that no test outlasts. A packet that arrives was therefore released, or never held.
+const FOREVER_MS: u64 = 3_600_000;
 
-pub(crate) fn cases() -> Vec<Case> {
-    vec![
-        ("a_degraded_link_delays_one_direction_until_healed", |c| with_links(c, holds_one_way)),
-        ("a_degraded_link_drops_duplicates_and_reorders_as_planned", |c| with_links(c, drops_duplicates_and_reorders)),
-        ("limited_bandwidth_slows_packets", |c| with_links(c, narrow)),
-        ("a_held_packet_does_not_cross_a_new_partition", |c| with_links(c, held_packet_meets_partition)),
-        ("healing_releases_queued_packets_immediately", |c| with_links(c, heal_releases_queued_packets)),
-        ("client_links_can_be_degraded_and_idle_links_show_no_effect", |c| with_links(c, clients_and_idle_links)),
-        ("an_emulator_that_ended_is_an_error", |c| match Command::new("ip").arg("-V").output() {
-            Ok(_) => with_links(c, ended_emulator),
-            Err(_) => Outcome::missing_tool("ip is not installed (apt-get install iproute2)"),
-        }),
-        ("link_faults_are_skipped_without_a_tun_device", left_out),
-    ]
-}
+pub(crate) const CASES: &[Case] = &[
+    ("a_degraded_link_delays_one_direction_until_healed", &[tun], |c| with_links(c, holds_one_way)),
+    ("a_degraded_link_drops_duplicates_and_reorders_as_planned", &[tun], |c| {
+        with_links(c, drops_duplicates_and_reorders)
+    }),
+    ("limited_bandwidth_slows_packets", &[tun], |c| with_links(c, narrow)),
+    ("a_held_packet_does_not_cross_a_new_partition", &[tun], |c| with_links(c, held_packet_meets_partition)),
+    ("healing_releases_queued_packets_immediately", &[tun], |c| with_links(c, heal_releases_queued_packets)),
+    ("client_links_can_be_degraded_and_idle_links_show_no_effect", &[tun], |c| with_links(c, clients_and_idle_links)),
+    ("an_emulator_that_ended_is_an_error", &[tun, || tool("ip", "iproute2")], |c| with_links(c, ended_emulator)),
+    ("link_faults_are_skipped_without_a_tun_device", &[], left_out),
+];
 
 fn injector(links: Result<BadLinks, String>) -> Faults {
     let firewall = FirewallKind::Nftables.open(1_000).expect("the firewall");
@@ -42,23 +39,9 @@ fn injector(links: Result<BadLinks, String>) -> Faults {
     Faults::new(Machine::new(firewall, nodes).with_links(links))
 }
 
-fn with_links(context: &Context, test: fn(&Context, Faults)) -> Outcome {
-    match BadLinks::open(context.shared_network(), 7) {
-        Ok(links) => {
-            test(context, injector(Ok(links)));
-            Outcome::Passed
-        }
-        Err(reason) if nix::unistd::Uid::effective().is_root() && real_root() => panic!("{reason}"),
-        Err(reason) => {
-            assert!(reason.contains("/dev/net/tun") && reason.contains('`'), "the error suggests no fix: {reason}");
-            Outcome::Skipped(NO_TUN_DEVICE)
-        }
-    }
-}
-
-/// Returns whether this process is root on the host, not only in a user namespace.
-pub(crate) fn real_root() -> bool {
-    std::fs::read_to_string("/proc/self/uid_map").is_ok_and(|map| map.trim_end().ends_with("4294967295"))
+fn with_links(context: &Context, test: fn(&Context, Faults)) {
+    let links = BadLinks::open(context.shared_network(), 7).expect("the emulator starts");
+    test(context, injector(Ok(links)));
 }
 
 fn links_fault(id: &str, impaired: &[(Endpoint, Endpoint)], conditions: LinkConditions) -> PlannedFault {
@@ -98,19 +81,28 @@ impl Link {
         }
     }
 
-    /// Measures the latency of one packet.
-    fn measure_latency(&self) -> Duration {
+    /// Waits for the next packet.
+    fn receive(&self) -> u16 {
         self.to.set_read_timeout(Some(TIMEOUT)).expect("a read timeout");
-        let began = Instant::now();
-        self.send(0);
-        self.to.recv(&mut [0; 2]).expect("the packet");
-        began.elapsed()
+        let mut buffer = [0; 2];
+        self.to.recv(&mut buffer).expect("a packet");
+        u16::from_be_bytes(buffer)
     }
 
-    /// Returns whether any of several packets is fast, which tolerates a busy machine.
-    fn is_quick(&self) -> bool {
-        (0..20).any(|_| self.measure_latency() < QUICK)
+    /// Sends one packet, asserts that it is the next to arrive, and returns its latency.
+    fn transmit(&self) -> Duration {
+        let began = Instant::now();
+        self.send(u16::MAX);
+        assert_eq!(self.receive(), u16::MAX);
+        began.elapsed()
     }
+}
+
+/// Returns another degraded link. The emulator has one queue, so once a packet has crossed this link,
+/// the emulator has read all earlier packets and has delivered those with a shorter delay.
+fn barrier(context: &Context, injector: &mut Faults) -> Link {
+    injector.inject(&links_fault("barrier", &[(node(4), node(5))], latency(100))).expect("injecting");
+    Link::of(context, node(4), node(5))
 }
 
 fn holds_one_way(context: &Context, mut injector: Faults) {
@@ -119,17 +111,23 @@ fn holds_one_way(context: &Context, mut injector: Faults) {
     let fault = links_fault("f1", &[(node(1), node(2))], latency(60));
     let injected = injector.inject(&fault).expect("injecting");
     assert_eq!((injected.bit, injected.healed, injected.left_out.as_ref()), (None, None, None), "{injected:?}");
-    assert!(injected.numbers["probe_before_us"] < 25_000, "{injected:?}");
+    assert!(injected.numbers.contains_key("probe_before_us"), "{injected:?}");
+
+    let mut slowest = Duration::ZERO;
     for _ in 0..5 {
-        let took = there.measure_latency();
+        let took = there.transmit();
         assert!(took >= Duration::from_millis(60), "{took:?}");
+        slowest = slowest.max(took);
     }
-    assert!(back.is_quick() && other.is_quick(), "only one direction of one pair is bad");
+    // Only one direction of one pair is degraded, so the emulator must not count these packets.
+    back.transmit();
+    other.transmit();
+
     let healed = injector.heal(&fault).expect("healing");
     assert_eq!((healed.bit, healed.healed), (Some(true), Some(true)), "{healed:?}");
     assert_eq!((healed.numbers["packets"], healed.numbers["packets_held"]), (5, 5), "{healed:?}");
-    assert!((60_000..1_000_000).contains(&healed.numbers["delay_p50_us"]), "{healed:?}");
-    assert!(there.is_quick());
+    assert!((60_000..=slowest.as_micros() as u64 * 2).contains(&healed.numbers["delay_p50_us"]), "{healed:?}");
+    there.transmit();
 }
 
 fn drops_duplicates_and_reorders(context: &Context, mut injector: Faults) {
@@ -145,12 +143,14 @@ fn drops_duplicates_and_reorders(context: &Context, mut injector: Faults) {
     let fault = links_fault("f1", &[(node(1), node(2))], conditions);
     injector.inject(&fault).expect("injecting");
 
+    let barrier = barrier(context, &mut injector);
     let mut received = Vec::new();
     // Receive in batches, because the socket's buffer is small.
     for number in 0..COUNT {
         link.send(number);
         if number % 100 == 99 {
-            received.extend(link.received(Duration::from_millis(200)));
+            barrier.transmit();
+            received.extend(link.received(Duration::from_millis(50)));
         }
     }
 
@@ -178,44 +178,44 @@ fn narrow(context: &Context, mut injector: Faults) {
     injector.inject(&fault).expect("injecting");
     let began = Instant::now();
     (0..20).for_each(|number| link.send(number));
-    link.to.set_read_timeout(Some(TIMEOUT)).expect("a read timeout");
-    (0..20).for_each(|_| {
-        link.to.recv(&mut [0; 2]).expect("a packet");
-    });
+    (0..20).for_each(|number| assert_eq!(link.receive(), number));
     assert!(began.elapsed() >= Duration::from_millis(70), "{:?}", began.elapsed());
     assert_eq!(injector.heal(&fault).expect("healing").bit, Some(true));
 }
 
 fn held_packet_meets_partition(context: &Context, mut injector: Faults) {
     let link = Link::of(context, node(1), node(2));
-    let slow = links_fault("f1", &[(node(1), node(2))], latency(500));
+    let slow = links_fault("f1", &[(node(1), node(2))], latency(FOREVER_MS));
     let cut = Fault::Partition { shape: PartitionShape::OneWay, blocked: vec![(node(1), node(2))] };
     let cut = PlannedFault { id: "f2".to_string(), at_ms: 0, duration_ms: 1, fault: cut };
+    let barrier = barrier(context, &mut injector);
+
     injector.inject(&slow).expect("injecting");
-    let began = Instant::now();
     (0..10).for_each(|number| link.send(number));
+    barrier.transmit();
+
+    // Healing the slow link releases its packets into the partition.
     injector.inject(&cut).expect("injecting");
-    assert!(began.elapsed() < Duration::from_millis(450), "the partition came too late to prove anything");
-    assert_eq!(link.received(Duration::from_secs(1)), [] as [u16; 0], "a held packet crossed the partition");
-    let healed = injector.heal(&cut).expect("healing");
-    assert_eq!(healed.bit, Some(true));
-    assert_eq!(healed.numbers["packets_dropped"], 10, "{healed:?}");
-    link.send(11);
-    assert_eq!(link.received(Duration::from_secs(1)), [11]);
     let healed = injector.heal(&slow).expect("healing");
-    assert_eq!((healed.bit, healed.healed), (Some(true), Some(true)), "{healed:?}");
+    assert_eq!((healed.numbers["packets"], healed.healed), (10, Some(true)), "{healed:?}");
+    barrier.transmit();
+
+    let healed = injector.heal(&cut).expect("healing");
+    assert_eq!((healed.bit, healed.numbers["packets_dropped"]), (Some(true), 10), "{healed:?}");
+    link.transmit();
 }
 
 fn heal_releases_queued_packets(context: &Context, mut injector: Faults) {
     let link = Link::of(context, node(1), node(2));
-    let fault = links_fault("f1", &[(node(1), node(2)), (node(2), node(1))], latency(1_000));
+    let fault = links_fault("f1", &[(node(1), node(2)), (node(2), node(1))], latency(FOREVER_MS));
     injector.inject(&fault).expect("injecting");
-    let began = Instant::now();
     (0..10).for_each(|number| link.send(number));
+    barrier(context, &mut injector).transmit();
+
     let healed = injector.heal(&fault).expect("healing");
     assert_eq!(healed.healed, Some(true), "{healed:?}");
-    assert_eq!(link.received(Duration::from_millis(100)), (0..10).collect::<Vec<_>>(), "in their order");
-    assert!(began.elapsed() < Duration::from_millis(900), "{:?}", began.elapsed());
+    (0..10).for_each(|number| assert_eq!(link.receive(), number));
+    link.transmit();
 }
 
 fn clients_and_idle_links(context: &Context, mut injector: Faults) {
@@ -224,7 +224,7 @@ fn clients_and_idle_links(context: &Context, mut injector: Faults) {
     let idle = links_fault("f2", &[(node(4), node(5))], latency(40));
     injector.inject(&clients).expect("injecting");
     injector.inject(&idle).expect("injecting");
-    assert!(link.measure_latency() >= Duration::from_millis(40));
+    assert!(link.transmit() >= Duration::from_millis(40));
     assert_eq!(injector.heal(&clients).expect("healing").bit, Some(true));
     let healed = injector.heal(&idle).expect("healing");
     assert_eq!((healed.bit, healed.healed), (Some(false), Some(true)), "{healed:?}");
@@ -232,10 +232,11 @@ fn clients_and_idle_links(context: &Context, mut injector: Faults) {
 
 fn ended_emulator(context: &Context, mut injector: Faults) {
     let link = Link::of(context, node(1), node(2));
-    let fault = links_fault("f1", &[(node(1), node(2))], latency(40));
+    let fault = links_fault("f1", &[(node(1), node(2))], latency(FOREVER_MS));
     injector.inject(&fault).expect("injecting");
     assert!(Command::new("ip").args(["link", "delete", "bad-links"]).status().expect("ip starts").success());
-    assert!(link.is_quick(), "without its device the fault is gone");
+    // Without its device, the fault is gone.
+    link.transmit();
     let error = until("the end of the emulator", || {
         match injector.inject(&links_fault("f2", &[(node(3), node(4))], latency(1))) {
             Err(HarnessError(error)) => Ok(error),
@@ -249,12 +250,11 @@ fn ended_emulator(context: &Context, mut injector: Faults) {
     assert!(injector.heal(&fault).is_err());
 }
 
-fn left_out(context: &Context) -> Outcome {
+fn left_out(context: &Context) {
     let mut injector = injector(Err("no device: get one".to_string()));
-    let fault = links_fault("f1", &[(node(1), node(2))], latency(40));
+    let fault = links_fault("f1", &[(node(1), node(2))], latency(FOREVER_MS));
     let injected = injector.inject(&fault).expect("a fault that is left out is no error");
     assert_eq!((injected.left_out.as_deref(), injected.bit), (Some("no device: get one"), None));
     assert!(injector.active_faults().is_empty());
-    assert!(Link::of(context, node(1), node(2)).is_quick());
-    Outcome::Passed
+    Link::of(context, node(1), node(2)).transmit();
 }

@@ -9,16 +9,14 @@ use hearsay::sandbox::addresses;
 use hearsay_core::NodeId;
 
 use crate::NODES;
-use crate::support::{Case, Context, Outcome, TIMEOUT};
+use crate::support::{Case, Context, TIMEOUT};
 
-pub(crate) fn cases() -> Vec<Case> {
-    vec![
-        ("all_endpoints_reach_each_other_from_their_own_addresses", all_endpoints_reach_each_other),
-        ("the_harness_reaches_every_node_and_is_reached", the_harness_reaches_every_node),
-        ("processes_start_in_their_nodes_namespace", processes_start_in_their_namespace),
-        ("an_unknown_node_is_an_error", unknown_node),
-    ]
-}
+pub(crate) const CASES: &[Case] = &[
+    ("all_endpoints_reach_each_other_from_their_own_addresses", &[], all_endpoints_reach_each_other),
+    ("the_harness_reaches_every_node_and_is_reached", &[], the_harness_reaches_every_node),
+    ("processes_start_in_their_nodes_namespace", &[], processes_start_in_their_namespace),
+    ("an_unknown_node_is_an_error", &[], unknown_node),
+];
 
 pub(crate) fn node(number: u16) -> Endpoint {
     Endpoint::Node(NodeId(number))
@@ -38,7 +36,7 @@ fn reaches(from: &UdpSocket, to: &UdpSocket, text: &str) {
     assert_eq!(sender, from.local_addr().expect("an address"), "{text}: the sender's address");
 }
 
-fn all_endpoints_reach_each_other(context: &Context) -> Outcome {
+fn all_endpoints_reach_each_other(context: &Context) {
     let ends = [Endpoint::Clients, node(1), node(2), node(100), node(NODES)];
     let sockets = ends.map(|end| socket(context, end));
     for (from, a) in ends.iter().zip(&sockets) {
@@ -52,10 +50,9 @@ fn all_endpoints_reach_each_other(context: &Context) -> Outcome {
         context.network().clients_socket().expect("a socket").local_addr().expect("an address").ip(),
         addresses::CLIENTS
     );
-    Outcome::Passed
 }
 
-fn the_harness_reaches_every_node(context: &Context) -> Outcome {
+fn the_harness_reaches_every_node(context: &Context) {
     let harness = UdpSocket::bind((context.network().harness_address(), 0)).expect("the harness's address");
     harness.set_read_timeout(Some(TIMEOUT)).expect("a read timeout");
     // The socket has no fixed address, so the route determines its source address.
@@ -68,10 +65,9 @@ fn the_harness_reaches_every_node(context: &Context) -> Outcome {
         let (_, sender) = there.recv_from(&mut [0; 8]).expect("a packet from the harness");
         assert_eq!(sender.ip(), addresses::HARNESS);
     }
-    Outcome::Passed
 }
 
-fn processes_start_in_their_namespace(context: &Context) -> Outcome {
+fn processes_start_in_their_namespace(context: &Context) {
     let mut seen = BTreeSet::new();
     let own = std::fs::read_link("/proc/self/ns/net").expect("own namespace");
     seen.insert(own.display().to_string());
@@ -84,11 +80,9 @@ fn processes_start_in_their_namespace(context: &Context) -> Outcome {
     }
     // Only the thread that starts processes may change its namespace.
     assert_eq!(std::fs::read_link("/proc/thread-self/ns/net").expect("own namespace"), own);
-    Outcome::Passed
 }
 
-fn unknown_node(context: &Context) -> Outcome {
+fn unknown_node(context: &Context) {
     let error = context.network().socket_at(node(NODES + 1), 0).expect_err("no such node");
     assert!(error.to_string().contains("n201 is not part of this network"), "{error}");
-    Outcome::Passed
 }

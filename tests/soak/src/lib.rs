@@ -1,5 +1,9 @@
-//! Scales the long tests. With `HEARSAY_SOAK=1`, which CI sets, they run all of their seeds and cases. Without it they
-//! run 20% of them. Every test runs in both modes.
+//! Decides how much of the test suite runs.
+//!
+//! With `HEARSAY_SOAK=1`, which the nightly job sets, the long tests run all of their seeds and cases.
+//! Without it they run 20% of them. [`skip`] handles the tests that a machine cannot run.
+
+pub mod skip;
 
 /// Returns true unless this is a soak run. Assertions on how often each kind of case occurs need the full sample.
 pub fn is_quick() -> bool {
