@@ -85,9 +85,11 @@ impl Launcher {
             !name.starts_with(|letter: char| letter.is_ascii_digit())
                 && name.chars().all(|letter| letter.is_ascii_alphanumeric() || letter == '_')
         };
-        let inherited =
-            std::env::vars_os().filter(|(name, _)| self.root.is_none() && !name.to_str().is_some_and(survives_shell));
-        let all = inherited.chain(variables.into_iter().map(|(name, value)| (name.into(), value.into())));
+        let is_removed = |name: &OsStr| command.get_envs().any(|entry| entry == (name, None));
+        let inherited: Vec<_> = std::env::vars_os()
+            .filter(|(name, _)| self.root.is_none() && !name.to_str().is_some_and(survives_shell) && !is_removed(name))
+            .collect();
+        let all = inherited.into_iter().chain(variables.into_iter().map(|(name, value)| (name.into(), value.into())));
 
         for (index, (name, value)) in all.enumerate() {
             command.envs(carrier_variables(index).into_iter().zip([name, value]));

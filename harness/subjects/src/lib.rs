@@ -22,6 +22,7 @@ mod custom_faults;
 mod endpoints;
 mod group;
 mod http;
+mod inherited;
 mod inspect;
 mod installed;
 mod leader;

@@ -10,12 +10,17 @@ use hearsay_sandbox::image::{Image, ImageRoot};
 use hearsay_sandbox::launcher::{Action, Launcher, step_script};
 use hearsay_sandbox::process::sidecar_script;
 
+use crate::inherited::hidden_variables;
+
 /// The final arguments with which an image's default command only prints a text and exits.
 const INFORMATIONAL: [&str; 8] = ["--help", "-help", "-h", "help", "--version", "-version", "-V", "version"];
 
 /// Builds a command that runs in the subject's working directory.
 pub(crate) fn command(subject: &Subject, argv: &[String]) -> Command {
     let mut command = Command::new(&argv[0]);
+    for name in hidden_variables(subject) {
+        command.env_remove(name);
+    }
     // The marker would make a `hearsay` command believe that it is a stage of this run.
     command.args(&argv[1..]).env("PATH", search_path()).env_remove(hearsay_sandbox::enter::MARKER);
     if !subject.folder.as_os_str().is_empty() {
