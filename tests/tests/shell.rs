@@ -6,7 +6,8 @@ use std::os::unix::process::CommandExt;
 use std::process::{Command, Stdio};
 
 use hearsay_tests::{
-    ProcessOutput, TestDirectory, processes_using_path, program, report_skipped, require_tool, small_campaign, wait_for,
+    ProcessOutput, TestDirectory, processes_using_path, program, report_skipped, require, require_tool, small_campaign,
+    wait_for,
 };
 use nix::sys::signal::{Signal, kill};
 use nix::unistd::{Pid, Uid};
@@ -25,6 +26,8 @@ kv() { hearsay kv --config /run/hearsay/nodes/$1.yaml "${@:2}"; }
 
 /// Returns a directory with the example subject, which gets these additional `keys`.
 fn example(keys: &str) -> TestDirectory {
+    // The command of a shell inherits ignored signals, and the tests may run under `nohup`.
+    hearsay_signals::restore_defaults_for_children();
     let place = TestDirectory::new();
     place.run(&["init", "."]).expect_code(0);
     place.file("subject.yaml", &(read(&place, "subject.yaml") + keys));
@@ -46,6 +49,7 @@ fn run_script(place: &TestDirectory, cluster: &[&str], script: &str) -> ProcessO
 
 #[test]
 fn a_command_keeps_its_streams_directory_environment_and_arguments() {
+    require!(python);
     let place = example("");
     let script = r#"cat - input; echo "$COLOR $HEARSAY_NODES $*"; echo problem >&2; exit 7"#;
     let mut command = place.hearsay(&["shell", "subject.yaml", "--set", "nodes=2", "--set", "rate=7", "--"]);
@@ -63,6 +67,7 @@ fn a_command_keeps_its_streams_directory_environment_and_arguments() {
 
 #[test]
 fn neither_the_nodes_nor_the_command_inherit_a_proxy() {
+    require!(python);
     let place = example("");
     let server = read(&place, "server.py").replace("import os", "import os\nprint(dict(os.environ), flush=True)");
     place.file("server.py", &server);
@@ -75,6 +80,7 @@ fn neither_the_nodes_nor_the_command_inherit_a_proxy() {
 
 #[test]
 fn faults_take_effect_and_heal_before_the_command_returns() {
+    require!(python);
     let place = example("faults: {mark: {inject: [touch, marked], heal: [rm, marked]}, broken: {inject: ['false']}}");
     let script = "
         put 1
@@ -96,9 +102,7 @@ fn faults_take_effect_and_heal_before_the_command_returns() {
 
 #[test]
 fn disk_link_and_clock_faults_reach_the_server() {
-    if hearsay::sandbox::disk::unavailable().is_some() || File::open("/dev/net/tun").is_err() {
-        return report_skipped("these faults need /dev/fuse and /dev/net/tun");
-    }
+    require!(python, fuse, tun);
     let place = example("");
     let clock = "return __import__('time').time_ns() // 10**9 if key == 'time' else self.values";
     let server = read(&place, "server.py").replace("os.fsync(self.log)", "pass").replace("return self.values", clock);
@@ -145,6 +149,7 @@ fn our_own_nodes_lose_their_quorum_and_change_their_members() {
 
 #[test]
 fn invalid_faults_are_explained_and_change_nothing() {
+    require!(python);
     let cases = [
         ("crsh n1", "did you mean `crash`?"),
         ("crash", "needs a target"),
@@ -180,6 +185,7 @@ fn invalid_faults_are_explained_and_change_nothing() {
 
 #[test]
 fn an_exited_node_is_reported_and_can_be_restarted() {
+    require!(python);
     let place = example("");
     let script = "
         hearsay fault crash n1; mv server.py saved.py; echo 'exit(\"bad state\")' >server.py
@@ -191,6 +197,7 @@ fn an_exited_node_is_reported_and_can_be_restarted() {
 
 #[test]
 fn the_command_does_not_run_if_the_cluster_does_not_start() {
+    require!(python);
     for (server, wait, expected) in
         [("exit('bad flag')", "60s", "bad flag"), ("import signal; signal.pause()", "1s", "not ready")]
     {
@@ -203,6 +210,7 @@ fn the_command_does_not_run_if_the_cluster_does_not_start() {
 
 #[test]
 fn signals_leave_no_process_behind() {
+    require!(python);
     for (signal, code) in [(Signal::SIGTERM, Some(9)), (Signal::SIGHUP, Some(129)), (Signal::SIGKILL, None)] {
         let place = example("");
         let script =
@@ -218,6 +226,7 @@ fn signals_leave_no_process_behind() {
 
 #[test]
 fn an_interactive_shell_has_job_control_and_returns_the_terminal() {
+    require!(python);
     if !require_tool("script", "bsdutils") {
         return;
     }
@@ -246,10 +255,18 @@ fn an_interactive_shell_has_job_control_and_returns_the_terminal() {
 
 #[test]
 fn an_unprivileged_user_can_inject_faults() {
+    require!(python);
     const NOBODY: u32 = 65534;
     if !Uid::effective().is_root() {
         return report_skipped("only root can switch to another user");
     }
+    // Another program decides this, so that a wrong refusal by Hearsay fails the test.
+    let mut probe = Command::new("unshare");
+    probe.args(["--map-root-user", "--net", "--pid", "--fork", "--mount-proc", "true"]).env("PATH", "/usr/bin:/bin");
+    if !probe.uid(NOBODY).gid(NOBODY).status().expect("util-linux is installed").success() {
+        return report_skipped("this machine does not allow unprivileged user namespaces");
+    }
+
     let place = example("");
     std::os::unix::fs::chown(place.path(), Some(NOBODY), Some(NOBODY)).unwrap();
     // The build directory may be private. A copy by this process could fail to start with ETXTBSY.
@@ -260,8 +277,5 @@ fn an_unprivileged_user_can_inject_faults() {
     let mut command = Command::new(copy);
     command.args(["shell", "subject.yaml", "--", "bash", "-c", &script]).env("PATH", "/usr/bin:/bin");
     let output = ProcessOutput::from(command.current_dir(place.path()).uid(NOBODY).gid(NOBODY).output().unwrap());
-    if output.stderr.contains("this machine cannot run the cluster") {
-        return report_skipped(&output.stderr);
-    }
     output.expect_code(0);
 }

@@ -34,4 +34,4 @@ pub use error::{BatchError, FormatError};
 pub use parent::{freeze_inputs, record_failure, set_tally_file};
 pub use recorder::Recorder;
 pub use shard::{SHARDS_MAX, Seeds, Shard, ShardError};
-pub use signals::{block_signals, watch_signals};
+pub use signals::{block_signals, watch_signals, watch_signals_in_stages};

@@ -3,20 +3,15 @@
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::thread;
-use std::time::{Duration, Instant};
 
 use hearsay_engine::exit::Outcome;
-use nix::sys::signal::{SigSet, Signal};
+use nix::sys::signal::SigSet;
 
 use crate::BatchError;
 
-/// A second signal within this time is a duplicate of the first. The sandbox uses the same
-/// interval.
-const DUPLICATE_WITHIN: Duration = Duration::from_millis(500);
-
-/// Blocks the signals that end a run, for this thread and those it starts.
+/// Blocks the signals that end a run, for this thread and those it starts. An ignored SIGHUP stays ignored.
 pub fn block_signals() -> Result<SigSet, BatchError> {
-    let signals: SigSet = [Signal::SIGINT, Signal::SIGTERM, Signal::SIGHUP].into_iter().collect();
+    let signals = hearsay_signals::interrupts();
     signals.thread_block().map_err(BatchError::Signals)?;
     Ok(signals)
 }
@@ -25,24 +20,24 @@ pub fn block_signals() -> Result<SigSet, BatchError> {
 /// so that work in progress can finish. The second exits the process. Threads that already exist
 /// are not covered.
 pub fn watch_signals(stop: Arc<AtomicBool>) -> Result<Arc<AtomicBool>, BatchError> {
-    let signals = block_signals()?;
-    let interrupted = Arc::new(AtomicBool::new(false));
-    let was_interrupted = Arc::clone(&interrupted);
+    let interrupted = Arc::default();
+    watch_signals_in_stages(vec![vec![Arc::clone(&interrupted), stop]])?;
+    Ok(interrupted)
+}
+
+/// Like [`watch_signals`], but each signal sets the flags of the next stage. A signal after the last
+/// stage exits the process.
+pub fn watch_signals_in_stages(stages: Vec<Vec<Arc<AtomicBool>>>) -> Result<(), BatchError> {
+    let (signals, mut stages) = (block_signals()?, stages.into_iter());
     // Lives as long as the process; the other threads inherit the blocked signals.
     thread::spawn(move || {
-        let mut first: Option<Instant> = None;
-        while signals.wait().is_ok() {
-            // Ignore an immediate duplicate. `timeout`, for example, signals both the process and
-            // its group.
-            if first.is_some_and(|first| first.elapsed() < DUPLICATE_WITHIN) {
-                continue;
-            }
-            first.get_or_insert_with(Instant::now);
-            if was_interrupted.swap(true, Ordering::Relaxed) {
+        for _ in hearsay_signals::distinct(signals) {
+            let Some(flags) = stages.next() else {
+                hearsay_signals::propagate_ctrl_c();
                 std::process::exit(i32::from(Outcome::HarnessFailed.exit_code()));
-            }
-            stop.store(true, Ordering::Relaxed);
+            };
+            flags.iter().for_each(|flag| flag.store(true, Ordering::Relaxed));
         }
     });
-    Ok(interrupted)
+    Ok(())
 }

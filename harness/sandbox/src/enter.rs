@@ -22,6 +22,7 @@
 //!   for this reason: it adopts orphans, but not the harness's children.
 //! - Init's signals are blocked before it starts, so none is lost. A blocked signal reaches even
 //!   PID 1.
+//! - The harness and the nodes react to stop signals even if the caller ignores or blocks them.
 //!
 //! The sandbox uses no cgroup, because a cgroup is a directory on the host and would remain after
 //! `kill -9`.
@@ -62,7 +63,7 @@ const RUN: &str = "/run";
 /// The exit code for a failure of the harness itself.
 const HARNESS_FAILED: u8 = 70;
 /// A signal that follows the first signal within this time counts as a duplicate.
-pub const SAME_ORDER_WITHIN: Duration = Duration::from_millis(500);
+pub const SAME_ORDER_WITHIN: Duration = hearsay_signals::DUPLICATE_WITHIN;
 const EXECUTABLE: &str = "/proc/self/exe";
 
 /// The role of the current process.
@@ -140,7 +141,7 @@ pub fn resume() -> Result<Option<Sandbox>, SandboxError> {
             std::process::exit(code);
         }
         ["inside"] if getppid().as_raw() == 1 => {
-            unblock_signals();
+            hearsay_signals::unblock();
             Ok(Some(Sandbox::inside()))
         }
         ["outer-probe"] => {
@@ -149,7 +150,7 @@ pub fn resume() -> Result<Option<Sandbox>, SandboxError> {
             std::process::exit(i32::from(outer_code(status)));
         }
         ["probe"] if getppid().as_raw() == 1 => {
-            unblock_signals();
+            hearsay_signals::unblock();
             std::process::exit(doctor::probe());
         }
         _ => Err(invalid_marker()),
@@ -161,12 +162,12 @@ pub fn resume() -> Result<Option<Sandbox>, SandboxError> {
 ///
 /// The first SIGINT, SIGTERM or SIGHUP is forwarded to request a graceful shutdown. The next signal
 /// kills the sandbox. Signals within half a second of the first are ignored as duplicates, because
-/// `timeout` signals both the process and its group.
+/// `timeout` signals both the process and its group. An ignored SIGHUP stays ignored.
 pub fn supervise() -> Result<ExitCode, SandboxError> {
     let mut init = Init::with_harness()?;
     let mut interrupted: Option<Instant> = None;
     let status = loop {
-        match init.signals.wait() {
+        match hearsay_signals::wait(&init.signals) {
             Ok(Signal::SIGCHLD) => {}
             Ok(signal) => {
                 let signal = if signal == Signal::SIGHUP { Signal::SIGTERM } else { signal };
@@ -271,12 +272,7 @@ fn this_program() -> Command {
 }
 
 fn watched_signals() -> SigSet {
-    [Signal::SIGCHLD, Signal::SIGINT, Signal::SIGTERM, Signal::SIGHUP].into_iter().collect()
-}
-
-fn unblock_signals() {
-    // This cannot fail, because the set is a constant.
-    let _ = watched_signals().thread_unblock();
+    hearsay_signals::interrupts() | Signal::SIGCHLD
 }
 
 pub(super) fn outer_code(status: ExitStatus) -> u8 {
@@ -354,6 +350,7 @@ fn init(lifeline: i32, next: &str) -> Result<i32, SandboxError> {
     }
     without_ipv6();
     raise_limits();
+    hearsay_signals::restore_defaults_for_children();
     let child =
         this_program().env(MARKER, next).spawn().map_err(|e| SandboxError::setup("re-executing this program", e))?;
     reap_until_end(Pid::from_raw(child.id() as i32))

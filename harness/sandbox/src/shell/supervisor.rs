@@ -50,8 +50,13 @@ pub fn supervise(command: Command, job_control: bool, report: impl FnOnce(&str))
     let signals = SignalFd::with_flags(&watched, SfdFlags::SFD_CLOEXEC | SfdFlags::SFD_NONBLOCK)?;
 
     let lent_terminal = terminal.as_ref().filter(|_| job_control);
-    let mut supervisor = Supervisor { init, signals, original_mask, lent_terminal };
+    let mut supervisor = Supervisor { init, signals, original_mask, lent_terminal, has_seen_ctrl_c: false };
     let code = supervisor.run(command, report)?;
+    // The command may have exited before this process read the same signal.
+    while supervisor.pending_signal()?.is_some() {}
+    if supervisor.has_seen_ctrl_c && code == SIGNAL_BASE + Signal::SIGINT as u8 {
+        hearsay_signals::record_ctrl_c();
+    }
 
     // The nodes' data disappears with the sandbox, so a graceful shutdown would gain nothing.
     supervisor.init.child.kill()?;
@@ -67,6 +72,7 @@ struct Supervisor<'a> {
     original_mask: SigSet,
     /// The terminal, if the command is an interactive shell.
     lent_terminal: Option<&'a Terminal>,
+    has_seen_ctrl_c: bool,
 }
 
 impl Supervisor<'_> {
@@ -142,11 +148,17 @@ impl Supervisor<'_> {
     }
 
     /// Waits briefly for a signal. Also returns whether the terminal sent it.
-    fn next_signal(&self) -> nix::Result<Option<(Signal, bool)>> {
+    fn next_signal(&mut self) -> nix::Result<Option<(Signal, bool)>> {
         // If the call is interrupted, the caller repeats it.
         let _ = poll(&mut [PollFd::new(self.signals.as_fd(), PollFlags::POLLIN)], POLL_MS);
+        self.pending_signal()
+    }
+
+    fn pending_signal(&mut self) -> nix::Result<Option<(Signal, bool)>> {
         let Some(info) = self.signals.read_signal()? else { return Ok(None) };
-        Ok(Some((Signal::try_from(info.ssi_signo as i32)?, info.ssi_code == nix::libc::SI_KERNEL)))
+        let received = (Signal::try_from(info.ssi_signo as i32)?, info.ssi_code == nix::libc::SI_KERNEL);
+        self.has_seen_ctrl_c |= received == (Signal::SIGINT, true);
+        Ok(Some(received))
     }
 }
 

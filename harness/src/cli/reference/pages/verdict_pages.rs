@@ -97,6 +97,9 @@ applies: {}.
 
 `show`, `logs` and `report` exit with 0 whatever the verdict of the run was.
 
+After Ctrl-C at a terminal, the shell reports 130 instead. A signal from `kill` gives the codes above.
+See [Stop a run](../guides/run-a-campaign.md#stop-a-run).
+
 ## Commands that operate a cluster
 
 These commands have their own exit codes, and so do [`shell` and `fault`](../guides/open-a-shell.md).
