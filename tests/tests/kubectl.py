@@ -5,6 +5,8 @@ Each pod is a directory next to this script, in which the Job's real command run
 at a time. The variable MISHAP selects how the download from the first pod is damaged.
 OCCUPIED_STORE names a store in which the names of the pods' runs are already taken. With EVICT,
 the first pod is terminated after its first run, before the client has seen the pod.
+With LOGIN, the first call and each `create` prompt the user. HANG is the end of an argument whose
+call takes effect but does not return.
 """
 
 import base64
@@ -85,11 +87,28 @@ def damage(archive: bytes) -> bytes:
     return output.getvalue()
 
 
+def log_in() -> None:
+    print("user? ", end="", file=sys.stderr, flush=True)
+    assert input() == "alice"
+    Path("/dev/tty").write_text("code? ")
+    with open("/dev/tty") as terminal:
+        assert terminal.readline() == "1234\n"
+
+
+# Like any Go program, kubectl unblocks SIGINT. The pods keep it blocked until they can handle it.
+if "pods" not in sys.argv:
+    signal.pthread_sigmask(signal.SIG_UNBLOCK, [signal.SIGINT])
+if "LOGIN" in os.environ and "config" not in sys.argv and not (CLUSTER / "Secret").exists():
+    log_in()
+
 match [word for word in sys.argv[1:] if not word.startswith("-")]:
     case ["config", "view"]:
-        print(json.dumps({"current-context": "test", "contexts": [{"name": "test"}]}))
+        contexts = [{"name": "test", "context": {"user": "alice"}}]
+        users = [{"name": "alice", "user": {"exec": {"command": "login"}}}] if "LOGIN" in os.environ else []
+        print(json.dumps({"current-context": "test", "contexts": contexts, "users": users}))
     case ["create"]:
-        manifest = json.load(sys.stdin)
+        source = sys.argv[-1].removeprefix("--filename=")
+        manifest = json.loads(sys.stdin.read() if source == "-" else Path(source).read_text())
         manifest["metadata"]["uid"] = "the-uid"
         (CLUSTER / manifest["kind"]).write_text(json.dumps(manifest))
         print(json.dumps(manifest))
@@ -112,3 +131,9 @@ match [word for word in sys.argv[1:] if not word.startswith("-")]:
             (directory / "released").touch()
     case words:
         sys.exit(f"unexpected command: {words}")
+
+if "HANG" in os.environ and any(word.endswith(os.environ["HANG"]) for word in sys.argv):
+    # An earlier second signal would count as a duplicate.
+    time.sleep(1)
+    (CLUSTER / "hanging").touch()
+    time.sleep(300)

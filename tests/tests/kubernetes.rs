@@ -6,12 +6,13 @@ use std::hash::{BuildHasher, RandomState};
 use std::os::unix::fs::{PermissionsExt, symlink};
 use std::process::{Command, Stdio};
 
-use hearsay_tests::{ProcessOutput, TestDirectory, processes_using_path, program, small_campaign, wait_for};
+use hearsay_tests::{ProcessOutput, TestDirectory, processes_using_path, program, require, small_campaign, wait_for};
 use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;
 use serde_json::Value;
 
 use crate::conventions::{files, read, top};
+use crate::signals::Terminal;
 
 /// Makes every run of `calm.yaml` fail.
 const FAILING: &str = "--set expect.convergence=violated";
@@ -87,6 +88,7 @@ fn parse(text: &str) -> Value {
 
 #[test]
 fn failed_runs_are_retrieved_and_replay_locally() {
+    require!(python);
     let (test, store) = (Fixture::new(), "Bob's \"<runs>\"");
     let options = "--sim --seeds 3 --at-least 3 --json --junit junit.xml --html all.html --known known.json";
     let mut command = test.command(&format!("--shards 2 -- run {options} {FAILING}"));
@@ -115,6 +117,7 @@ fn failed_runs_are_retrieved_and_replay_locally() {
 
 #[test]
 fn a_subject_travels_with_its_programs_and_variables() {
+    require!(python);
     let test = Fixture::new();
     test.user.run(&["init", "system"]).expect_code(0);
     fs::create_dir(test.user.path().join("bin")).unwrap();
@@ -155,6 +158,7 @@ fn a_subject_travels_with_its_programs_and_variables() {
 
 #[test]
 fn reading_an_unsent_file_is_an_error_unless_the_program_wrote_it() {
+    require!(python);
     let test = Fixture::new();
     test.create_subject(
         "open('out' + '.log', 'w').close(); [open(n).read() for n in ['out' + '.log', '.e' + 'nv'] if os.path.isfile(n)]",
@@ -171,6 +175,7 @@ fn reading_an_unsent_file_is_an_error_unless_the_program_wrote_it() {
 
 #[test]
 fn only_variables_that_a_program_inherits_need_an_option() {
+    require!(python);
     let test = Fixture::new();
     let subject = "subject: s\nstart: [sh, -c, 'server WORD $OWN ${INHERITED:-1} $HOME']\nenvironment: {OWN: a}\n\
                    client: redis\npromises: {register: linearizable}\n";
@@ -183,6 +188,7 @@ fn only_variables_that_a_program_inherits_need_an_option() {
 
 #[test]
 fn an_evicted_pod_delivers_a_violation_that_its_replacement_does_not_find() {
+    require!(python);
     let test = Fixture::new();
     // In the first pod, the first run fails and the second run hangs.
     test.create_subject(
@@ -201,6 +207,7 @@ fn an_evicted_pod_delivers_a_violation_that_its_replacement_does_not_find() {
 
 #[test]
 fn an_eviction_does_not_turn_a_failed_start_into_a_violation() {
+    require!(python);
     let test = Fixture::new();
     test.create_subject(
         "import glob, signal\n\
@@ -214,6 +221,7 @@ fn an_eviction_does_not_turn_a_failed_start_into_a_violation() {
 
 #[test]
 fn a_failed_start_is_unknown_if_no_shard_delivers_results() {
+    require!(python);
     let test = Fixture::new();
     test.create_subject("import absent_library");
     let mut command = test.command(&format!("--shards 1 -- run {WITHOUT_FAULTS} --seeds 1"));
@@ -222,6 +230,7 @@ fn a_failed_start_is_unknown_if_no_shard_delivers_results() {
 
 #[test]
 fn unsent_files_are_watched_for_an_installed_program() {
+    require!(python);
     let test = Fixture::new();
     test.user.file("a.ini", "SYNC=no");
     let subject = "subject: s\nstart: [sh, -c, 'cat *.ini']\nclient: redis\npromises: {register: linearizable}\n";
@@ -231,6 +240,7 @@ fn unsent_files_are_watched_for_an_installed_program() {
 
 #[test]
 fn a_matrix_is_merged_and_at_least_counts_all_shards() {
+    require!(python);
     let ran = Fixture::new().run("--shards 2 -- run calm.yaml --sim --seeds 2 --matrix rate=50,100 --at-least 3");
     ran.expect_code(4).expect_output("small [rate=50]").expect_output("2 reached a verdict, but --at-least requires 3");
     ran.expect_output("page with the counterexamples: store/matrix-");
@@ -238,6 +248,7 @@ fn a_matrix_is_merged_and_at_least_counts_all_shards() {
 
 #[test]
 fn a_damaged_download_is_never_a_pass() {
+    require!(python);
     for (mishap, reason) in [("truncated", "end of file"), ("parent", "forbidden entry"), ("link", "forbidden entry")] {
         let test = Fixture::new();
         let mut command = test.command("--shards 2 -- run calm.yaml --sim --seeds 2 --results results");
@@ -252,6 +263,7 @@ fn a_damaged_download_is_never_a_pass() {
 
 #[test]
 fn a_violation_counts_even_if_its_run_is_lost() {
+    require!(python);
     let test = Fixture::new();
     let mut command = test.command(&format!("--shards 1 -- run calm.yaml --sim --seeds 1 {FAILING}"));
     output(command.env("MISHAP", "truncated")).expect_code(1).expect_output("its runs were not retrieved");
@@ -259,6 +271,7 @@ fn a_violation_counts_even_if_its_run_is_lost() {
 
 #[test]
 fn a_signal_removes_the_job_which_owns_the_secret() {
+    require!(python);
     let test = Fixture::new();
     let cluster = test.cluster.path();
     let client = test.command("--shards 1 -- run calm.yaml --sim --for 1h").stdout(Stdio::piped()).spawn().unwrap();
@@ -274,6 +287,7 @@ fn a_signal_removes_the_job_which_owns_the_secret() {
 
 #[test]
 fn a_signal_retrieves_the_runs_that_have_failed_so_far() {
+    require!(python);
     let test = Fixture::new();
     let mut command = test.command(&format!("--shards 1 -- run calm.yaml --sim --for 1h {FAILING}"));
     let client = command.stdout(Stdio::piped()).spawn().unwrap();
@@ -285,6 +299,55 @@ fn a_signal_retrieves_the_runs_that_have_failed_so_far() {
     ProcessOutput::from(client.wait_with_output().unwrap()).expect_code(1).expect_output("evidence: store/small/");
     test.user.run(&["show", "latest"]).expect_output("VIOLATION");
     assert!(!test.cluster.path().join("Job").exists());
+}
+
+#[test]
+fn a_second_signal_still_removes_the_job_and_writes_the_reports() {
+    require!(python);
+    let test = Fixture::new();
+    let cluster = test.cluster.path();
+    let mut command = test.command(&format!("--shards 1 -- run calm.yaml --sim --for 1h --junit junit.xml {FAILING}"));
+    let client = command.env("HANG", "stop").stdout(Stdio::piped()).spawn().unwrap();
+    let responses = || fs::read_to_string(cluster.join("responses")).unwrap_or_default();
+    wait_for("a failure is reported", || responses().lines().filter(|it| it.contains("not violated")).nth(1).map(drop));
+
+    let pid = Pid::from_raw(client.id() as i32);
+    kill(pid, Signal::SIGINT).unwrap();
+    wait_for("kubectl hangs", || cluster.join("hanging").exists().then_some(()));
+    kill(pid, Signal::SIGTERM).unwrap();
+    ProcessOutput::from(client.wait_with_output().unwrap()).expect_code(1);
+    assert!(test.read("junit.xml").contains("<failure") && !cluster.join("Job").exists());
+    assert_eq!(processes_using_path(test.user.path()), []);
+}
+
+#[test]
+fn ctrl_c_during_the_submission_removes_the_job() {
+    require!(python);
+    let test = Fixture::new();
+    let mut command = test.command("--shards 1 -- run calm.yaml --sim --seeds 1");
+    let Some(mut terminal) = Terminal::start(&test.user, command.env("HANG", "create")) else { return };
+    wait_for("kubectl hangs", || test.cluster.path().join("hanging").exists().then_some(()));
+
+    terminal.press("\x03");
+    let screen = terminal.finish();
+    assert!(screen.contains("interrupted") && !screen.contains("continued with"), "{screen}");
+    assert!(!test.cluster.path().join("Job").exists());
+}
+
+#[test]
+fn the_user_can_answer_login_prompts() {
+    require!(python);
+    let test = Fixture::new();
+    let mut command = test.command("--shards 1 -- run calm.yaml --sim --seeds 1");
+    let Some(mut terminal) = Terminal::start(&test.user, command.env("LOGIN", "")) else { return };
+    for call in 0..3 {
+        for (prompt, answer) in [("user? ", "alice\n"), ("code? ", "1234\n")] {
+            wait_for(prompt, || terminal.screen().matches(prompt).nth(call).map(drop));
+            terminal.press(answer);
+        }
+    }
+    let screen = terminal.finish();
+    assert!(screen.contains("continued with 0"), "{screen}");
 }
 
 #[test]
@@ -302,6 +365,7 @@ fn the_printed_job_has_no_settings_and_only_the_privileges_that_it_needs() {
 
 #[test]
 fn bad_input_is_refused_before_anything_is_submitted() {
+    require!(python);
     let (test, random) = (Fixture::new(), RandomState::new());
     let noise: Vec<u8> = (0..140_000).flat_map(|number| random.hash_one(number).to_le_bytes()).collect();
     fs::write(test.user.path().join("noise"), noise).unwrap();

@@ -17,6 +17,9 @@ use crate::{Batch, Error, Event, Finished, Inventory, Settings, manifests};
 const RENEWAL_INTERVAL_MAX: Duration = Duration::from_secs(60);
 /// The time that the shards get to stop and to send their results after a signal.
 const STOP_TIMEOUT: Duration = Duration::from_secs(20);
+/// The time for the last attempt to remove the Job. GitHub Actions kills a command 2.5 s after its second
+/// signal, and the reports must have been written by then.
+const LAST_REMOVAL_TIMEOUT: Duration = Duration::from_millis(1500);
 
 /// A Job that is ready to be submitted.
 pub struct Job<'a> {
@@ -26,6 +29,7 @@ pub struct Job<'a> {
     job: Value,
     secret: Value,
     inventory: Inventory,
+    aborted: Arc<AtomicBool>,
 }
 
 impl<'a> Job<'a> {
@@ -43,14 +47,14 @@ impl<'a> Job<'a> {
             let invalid = |reason: String| {
                 Error::Input(format!("--patch {path}: {reason}\nhelp: give a strategic merge patch for the Job"))
             };
-            let arguments = ["patch", "--local", "--filename=-", &format!("--patch-file={path}")];
+            let arguments = ["patch", "--local", &format!("--patch-file={path}")];
             let patched = Kubectl::default().json(&arguments, Some(&job)).map_err(|it| invalid(it.to_string()))?;
             if let Some(field) = manifests::FIXED_FIELDS.iter().find(|it| patched.pointer(it) != job.pointer(it)) {
                 return Err(invalid(format!("the field {field} cannot be changed")));
             }
             job = patched;
         }
-        Ok(Job { name, batch, settings, job, secret, inventory })
+        Ok(Job { name, batch, settings, job, secret, inventory, aborted: Arc::default() })
     }
 
     /// Returns the manifests of the Job and the Secret.
@@ -63,43 +67,67 @@ impl<'a> Job<'a> {
         &self.inventory
     }
 
+    /// Returns a flag that makes an interrupted [`Job::run`] stop waiting for the shards' results.
+    pub fn abort_flag(&self) -> Arc<AtomicBool> {
+        Arc::clone(&self.aborted)
+    }
+
     /// Runs the Job until it ends or `interrupted` is set, and then removes it.
     ///
     /// # Errors
     /// Returns an error if the Job cannot be created. Later errors are part of the results.
     pub fn run(&self, interrupted: &Arc<AtomicBool>, show: &dyn Fn(Event)) -> Result<Finished, Error> {
-        let kubectl = Kubectl::connect(&self.settings)?;
+        let kubectl = Kubectl::connect(&self.settings)?.until(&self.aborted);
         let mut watch = Watch::new(&self.name, self.batch, &self.settings, kubectl.until(interrupted), show)?;
 
-        // A signal does not cancel this call, because the Job could then appear after its removal.
+        let login = self.log_in(&kubectl.until(interrupted));
+        if interrupted.load(Ordering::Relaxed) {
+            return Ok(watch.results.finish(true));
+        }
+        login.map_err(cannot_submit)?;
+
+        // The first signal does not cancel this call, because the Job could then appear after its removal.
         let began = SystemTime::now();
-        let job = kubectl.json(&["create", "--filename=-"], Some(&self.job)).map_err(|it| self.rejection(it))?;
+        let job = match kubectl.json(&["create"], Some(&self.job)) {
+            Ok(job) => job,
+            // Ctrl-C has ended kubectl itself, possibly after it sent the request.
+            Err(_) if interrupted.load(Ordering::Relaxed) => {
+                self.remove(&kubectl, show);
+                return Ok(watch.results.finish(true));
+            }
+            Err(error) => return Err(self.rejection(error)),
+        };
         show(Event::Message(format!("created the Job {} with {}", self.name, kubectl.target.join(" "))));
 
         // The first extension reveals a missing permission before any work is lost.
         let prepared = self.create_secret(&kubectl, &job).and_then(|()| self.extend_deadline(&kubectl, began));
-        let mut watched = prepared
-            .map_err(cannot_submit)
-            .and_then(|()| self.keep_alive_during(&kubectl.until(interrupted), began, || watch.run()));
+        let mut watched = match prepared {
+            Ok(()) => self.keep_alive_during(&kubectl.until(interrupted), began, || watch.run()),
+            Err(_) if interrupted.load(Ordering::Relaxed) => Ok(()),
+            Err(error) => Err(cannot_submit(error)),
+        };
 
         let is_interrupted = interrupted.load(Ordering::Relaxed) && !watch.is_complete();
         if is_interrupted && watched.is_ok() && watch.has_unretrieved_runs() {
-            // A second signal ends this process at once, and Kubernetes must then remove the Job soon.
+            // If this process is killed next, Kubernetes must remove the Job soon.
             let hurried = kubectl.within(STOP_TIMEOUT);
             let _ = self.set_deadline(&hurried, began, STOP_TIMEOUT);
             watched = watch.stop_shards(hurried);
         }
-        if let Err(error) = self.remove(&kubectl) {
-            show(Event::Warning(format!(
-                "cannot remove the Job: {error}\nhelp: run `kubectl delete job {}`, or wait for --abandon-after",
-                self.name
-            )));
-        }
+        self.remove(&kubectl, show);
 
         if let Err(error) = watched {
             watch.results.error = Some(error);
         }
         Ok(watch.results.finish(is_interrupted))
+    }
+
+    /// Lets a credential plugin prompt the user while an interruption still leaves nothing to remove.
+    fn log_in(&self, kubectl: &Kubectl) -> io::Result<()> {
+        if kubectl.has_plugin {
+            kubectl.json(&["get", "job", &self.name, "--ignore-not-found"], None)?;
+        }
+        Ok(())
     }
 
     fn rejection(&self, error: io::Error) -> Error {
@@ -115,7 +143,7 @@ impl<'a> Job<'a> {
         let mut secret = self.secret.clone();
         secret["metadata"]["ownerReferences"] =
             json!([{"apiVersion": "batch/v1", "kind": "Job", "name": self.name, "uid": job["metadata"]["uid"]}]);
-        kubectl.json(&["create", "--filename=-"], Some(&secret)).map(drop)
+        kubectl.json(&["create"], Some(&secret)).map(drop)
     }
 
     fn keep_alive_during<T>(&self, kubectl: &Kubectl, began: SystemTime, work: impl FnOnce() -> T) -> T {
@@ -144,8 +172,19 @@ impl<'a> Job<'a> {
     }
 
     /// Deletes the Job. Kubernetes then deletes the pods and the Secret.
-    fn remove(&self, kubectl: &Kubectl) -> io::Result<()> {
-        kubectl.call(&["delete", "job", &self.name, "--ignore-not-found", "--wait=false"], None, tempfile()?).map(drop)
+    fn remove(&self, kubectl: &Kubectl, show: &dyn Fn(Event)) {
+        let arguments = ["delete", "job", &self.name, "--ignore-not-found", "--wait=false"];
+        let delete = |kubectl: &Kubectl| kubectl.call(&arguments, None, tempfile()?);
+
+        // A signal may end the first attempt.
+        if let Err(error) = delete(kubectl)
+            && delete(&kubectl.until(&Arc::default()).within(LAST_REMOVAL_TIMEOUT)).is_err()
+        {
+            show(Event::Warning(format!(
+                "cannot remove the Job: {error}\nhelp: run `kubectl delete job {}`, or wait for --abandon-after",
+                self.name
+            )));
+        }
     }
 }
 

@@ -1,14 +1,19 @@
 //! Runs `kubectl` with a timeout.
+//!
+//! Any call may start a credential plugin that asks the user to log in. Only the terminal's foreground
+//! job can read the answer, so `kubectl` stays in this process group, and Ctrl-C can end any call.
 
 use std::fs::File;
-use std::io::{self, BufReader, Seek, Write};
-use std::os::unix::process::CommandExt;
-use std::process::{Child, Command, ExitStatus};
+use std::io::{self, BufReader, IsTerminal, Seek, Write};
+use std::os::fd::AsRawFd;
+use std::os::unix::fs::FileExt;
+use std::process::{Child, Command, ExitStatus, Stdio};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::{Duration, Instant};
 use std::{env, thread};
 
+use nix::fcntl::{FcntlArg, FdFlag, fcntl};
 use serde_json::Value;
 use tempfile::tempfile;
 
@@ -17,12 +22,17 @@ use crate::{Error, Settings, pod};
 
 /// A call that prints nothing for this time has failed.
 const SILENCE_MAX: Duration = Duration::from_secs(120);
+/// Text on standard error is shown as a prompt if the call still runs after this time. An error message
+/// ends its call sooner, and the caller decides whether it matters.
+const PROMPT_AFTER: Duration = Duration::from_millis(300);
 const POLL_INTERVAL: Duration = Duration::from_millis(20);
 
 #[derive(Clone, Default)]
 pub(crate) struct Kubectl {
     /// The options that select the context and the namespace.
     pub(crate) target: Vec<String>,
+    /// Whether the context has a credential plugin.
+    pub(crate) has_plugin: bool,
     /// Ends the current call.
     cancelled: Arc<AtomicBool>,
     deadline: Option<Instant>,
@@ -48,7 +58,11 @@ impl Kubectl {
         let default = entry.map(|entry| entry["context"]["namespace"].as_str().unwrap_or("default"));
         let options = [("context", context), ("namespace", settings.namespace.as_deref().or(default))];
         let target = options.iter().filter_map(|(option, value)| Some(format!("--{option}={}", (*value)?))).collect();
-        Ok(Kubectl { target, ..Kubectl::default() })
+
+        let user =
+            entry.and_then(|entry| items(&config["users"]).iter().find(|it| it["name"] == entry["context"]["user"]));
+        let has_plugin = user.is_some_and(|user| user["user"]["exec"].is_object());
+        Ok(Kubectl { target, has_plugin, ..Kubectl::default() })
     }
 
     /// Returns a copy whose calls fail as soon as the flag is set.
@@ -89,24 +103,33 @@ impl Kubectl {
     }
 
     /// Runs a command that prints to the empty file `output`, and returns that file for reading.
+    /// The command gets `input` through `--filename`.
     pub(crate) fn call(
         &self,
         arguments: &[&str],
         input: Option<&Value>,
         mut output: File,
     ) -> io::Result<BufReader<File>> {
-        let (mut stdin, mut stderr) = (tempfile()?, tempfile()?);
-        stdin.write_all(input.map(Value::to_string).unwrap_or_default().as_bytes())?;
-        stdin.rewind()?;
+        let (mut manifest, mut stderr) = (tempfile()?, tempfile()?);
+        manifest.write_all(input.map(Value::to_string).unwrap_or_default().as_bytes())?;
+        manifest.rewind()?;
+
+        let (stdin, filename) = if self.has_plugin && io::stdin().is_terminal() {
+            // The plugin may need standard input. A named file could leave the Secret on the disk.
+            fcntl(&manifest, FcntlArg::F_SETFD(FdFlag::empty()))?;
+            (Stdio::inherit(), format!("/dev/fd/{}", manifest.as_raw_fd()))
+        } else {
+            (manifest.try_clone()?.into(), "-".to_owned())
+        };
 
         let mut command = Command::new("kubectl");
-        command.args(&self.target).args(arguments).stdin(stdin).stdout(output.try_clone()?).stderr(stderr.try_clone()?);
-        // In its own process group, kubectl does not get the terminal's Ctrl-C.
-        let child = command.process_group(0).spawn().map_err(|error| {
+        command.args(&self.target).args(arguments).args(input.map(|_| format!("--filename={filename}")));
+        command.stdin(stdin).stdout(output.try_clone()?).stderr(stderr.try_clone()?);
+        let child = command.spawn().map_err(|error| {
             io::Error::other(format!("cannot start kubectl: {error}\nhelp: install kubectl, and add it to the PATH"))
         })?;
 
-        let status = self.wait(child, &output)?;
+        let status = self.wait(child, &output, &stderr)?;
         if !status.success() {
             stderr.rewind()?;
             let errors = io::read_to_string(stderr)?;
@@ -117,8 +140,9 @@ impl Kubectl {
         Ok(BufReader::new(output))
     }
 
-    fn wait(&self, mut child: Child, output: &File) -> io::Result<ExitStatus> {
+    fn wait(&self, mut child: Child, output: &File, stderr: &File) -> io::Result<ExitStatus> {
         let (mut printed, mut last_output) = (0, Instant::now());
+        let (mut shown, mut first_text) = (0, None);
         while last_output.elapsed() < SILENCE_MAX && self.pause(POLL_INTERVAL) {
             if let Some(status) = child.try_wait()? {
                 return Ok(status);
@@ -126,6 +150,14 @@ impl Kubectl {
             let length = output.metadata()?.len();
             if length > printed {
                 (printed, last_output) = (length, Instant::now());
+            }
+
+            let mut text = [0; 4096];
+            let count = stderr.read_at(&mut text, shown)?;
+            if count > 0 && first_text.get_or_insert_with(Instant::now).elapsed() >= PROMPT_AFTER {
+                // The call may succeed even if the prompt cannot be shown.
+                let _ = io::stderr().write_all(&text[..count]);
+                shown += count as u64;
             }
         }
         child.kill()?;
