@@ -12,6 +12,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::net::Ipv4Addr;
 
 use rtnetlink::packet_route::RouteNetlinkMessage as Change;
+use rtnetlink::packet_route::link::LinkAttribute;
 use rtnetlink::packet_route::route::{RouteMessage, RouteScope};
 use rtnetlink::sys::protocols::NETLINK_ROUTE;
 use rtnetlink::{LinkMessageBuilder, LinkUnspec, RouteMessageBuilder};
@@ -37,10 +38,12 @@ const TABLE_BASE: u32 = 1_000;
 /// The maximum number of routes in a netlink batch.
 const BATCH_MAX: usize = 1_000;
 
-/// Brings an interface up.
-pub(super) fn bring_up(index: u32) -> Result<(), NetlinkError> {
+/// Brings an interface up and sets the length of its transmit queue. The ioctl for that length needs
+/// root on the host, whereas netlink also works in a user namespace.
+pub(super) fn bring_up(index: u32, queue_packets: u32) -> Result<(), NetlinkError> {
     let mut batch = Batch::default();
-    let up = LinkMessageBuilder::<LinkUnspec>::new().index(index).up().build();
+    let mut up = LinkMessageBuilder::<LinkUnspec>::new().index(index).up().build();
+    up.attributes.push(LinkAttribute::TxQueueLen(queue_packets));
     push(&mut batch, Change::SetLink(up), 0);
     Netlink::open(NETLINK_ROUTE)?.execute(batch, 0)
 }

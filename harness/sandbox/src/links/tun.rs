@@ -4,10 +4,11 @@
 //! Offloading is disabled. The kernel therefore segments large sends into single packets and
 //! completes their checksums, so that each packet can be treated separately.
 
+use std::fs::File;
 use std::io::{self, ErrorKind};
 use std::os::fd::{AsFd, BorrowedFd};
-use std::path::Path;
 
+use nix::errno::Errno;
 use nix::fcntl::{FcntlArg, OFlag, fcntl};
 use nix::net::if_::if_nametoindex;
 use tun_rs::{DeviceBuilder, SyncDevice};
@@ -33,23 +34,23 @@ impl Tun {
     /// # Errors
     /// Returns a message with a fix if this machine cannot provide the device.
     pub(super) fn open() -> Result<Tun, String> {
-        // `tun_rs` would create a missing device node and leave it on the host.
-        if !Path::new(NODE).exists() {
-            return Err(format!("{NODE} is missing (run `sudo modprobe tun`; in a container, pass `--device {NODE}`)"));
-        }
-        let failed = |error: io::Error| match error.kind() {
-            ErrorKind::PermissionDenied => {
-                format!("cannot open {NODE}: {error} (run `sudo chmod 666 {NODE}`, or run Hearsay with sudo)")
-            }
-            _ => format!("cannot create a device through {NODE}: {error} (run `sudo modprobe tun`)"),
-        };
+        // `tun_rs` would create a missing device node and leave it on the host, so test the node first.
+        File::options().read(true).write(true).open(NODE).map_err(|error| {
+            let help = match error.raw_os_error().map(Errno::from_raw) {
+                Some(Errno::EACCES) => format!("run `sudo chmod 666 {NODE}`, or run Hearsay with sudo"),
+                _ => format!("run `sudo modprobe tun`; in a container, pass `--device {NODE}`"),
+            };
+            format!("cannot open {NODE}: {error} ({help})")
+        })?;
+
+        let failed = |error: io::Error| format!("cannot create a device through {NODE}: {error}");
         let device = DeviceBuilder::new().name(NAME).offload(false).build_sync().map_err(failed)?;
-        device.set_tx_queue_len(QUEUE_PACKETS).map_err(failed)?;
         let flags = fcntl(device.as_fd(), FcntlArg::F_GETFL).map(OFlag::from_bits_retain);
         let nonblocking = flags.and_then(|flags| fcntl(device.as_fd(), FcntlArg::F_SETFL(flags | OFlag::O_NONBLOCK)));
         nonblocking.map_err(|errno| failed(errno.into()))?;
         let index = if_nametoindex(NAME).map_err(|errno| failed(errno.into()))?;
-        routes::bring_up(index).map_err(|error| format!("cannot use the device created through {NODE}: {error}"))?;
+        routes::bring_up(index, QUEUE_PACKETS)
+            .map_err(|error| format!("cannot use the device created through {NODE}: {error}"))?;
         Ok(Tun { device, index })
     }
 
@@ -73,7 +74,7 @@ impl Tun {
             Ok(_) => Ok(true),
             Err(error) if error.kind() == ErrorKind::WouldBlock => Ok(false),
             // ENOBUFS has no kind of its own.
-            Err(error) if error.raw_os_error() == Some(nix::errno::Errno::ENOBUFS as i32) => Ok(false),
+            Err(error) if error.raw_os_error() == Some(Errno::ENOBUFS as i32) => Ok(false),
             Err(error) => Err(error),
         }
     }
