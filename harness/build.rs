@@ -1,4 +1,4 @@
-//! Sets `cfg(sandbox)` and the linker options of the `hearsay` binary.
+//! Sets `cfg(sandbox)`.
 
 use std::env;
 
@@ -7,11 +7,6 @@ fn main() {
     println!("cargo::rustc-check-cfg=cfg(sandbox)");
     if is_linux && env::var_os("CARGO_FEATURE_SANDBOX").is_some() {
         println!("cargo::rustc-cfg=sandbox");
-    }
-    if is_linux {
-        // Every node process keeps all relocations in memory. Packing them reduces 650 kB to a few kB.
-        // A linker that does not know the option prints a warning and continues.
-        println!("cargo::rustc-link-arg-bins=-Wl,-z,pack-relative-relocs");
     }
     println!("cargo::rerun-if-changed=build.rs");
 }

@@ -1,10 +1,10 @@
 //! The `hearsay` program.
 
-/// The simulator allocates many small objects. With the system allocator, a run takes about 14%
-/// longer.
-#[global_allocator]
-static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
+use hearsay_allocator as _;
+
+hearsay_commit::rebuild_after_commit!();
 
 fn main() -> std::process::ExitCode {
+    hearsay_engine::set_commit(hearsay_commit::commit!());
     hearsay::cli::main()
 }

@@ -5,9 +5,13 @@ use std::process::ExitCode;
 use clap::{Parser, Subcommand};
 use hearsay_node::cli::{CertificatesArgs, EXIT_USAGE, KvArgs, NodeArgs, RepairArgs, RingArgs};
 
+hearsay_commit::rebuild_after_commit!();
+
+const VERSION: &str = concat!(env!("CARGO_PKG_VERSION"), " (", hearsay_commit::commit!(), ")");
+
 /// Run a node of a Hearsay cluster, or administer a running cluster.
 #[derive(Debug, Parser)]
-#[command(version, args_conflicts_with_subcommands = true, subcommand_negates_reqs = true)]
+#[command(version = VERSION, args_conflicts_with_subcommands = true, subcommand_negates_reqs = true)]
 struct Arguments {
     #[command(flatten)]
     node: Option<NodeArgs>,

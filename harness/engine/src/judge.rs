@@ -146,7 +146,15 @@ pub fn report_with(
         _ => {}
     }
 
-    build_report(plan, case, (directory.path().display().to_string(), replay), run_outcome, &given, &delays)
+    let unavailable = crate::unavailable::load_verdict(plan, directory).unwrap_or_else(|error| {
+        run_outcome.problem(ProblemKind::Harness, error.to_string());
+        None
+    });
+
+    let location = (directory.path().display().to_string(), replay);
+    let mut report = build_report(plan, case, location, run_outcome, &given, &delays);
+    report.verdicts.extend(unavailable);
+    report
 }
 
 /// Builds the report of a run from its case, or from the error of loading it. `directory` is the
@@ -244,7 +252,7 @@ fn build_report(
         exit_code: outcome.exit_code(),
         campaign: plan.campaign.clone(),
         seed: plan.seed,
-        commit: crate::COMMIT.to_owned(),
+        commit: crate::commit().to_owned(),
         planted: plan.planted.clone(),
         about: about(plan),
         directory,

@@ -51,7 +51,9 @@ pub mod sightings;
 mod spans;
 pub mod store;
 pub mod timeline;
+pub mod unavailable;
 mod unexercised;
+mod version;
 
 pub use blame::withhold_violations;
 pub use cluster_probe::ClusterProbe;
@@ -60,9 +62,7 @@ pub use evidence::require_evidence;
 pub use fault_line::FaultLine;
 pub use outcome::{RunOutcome, UnstartedOperations, tombstones_collected};
 pub use run::run;
-
-/// The commit this program was built from; `unknown` outside a checkout.
-pub const COMMIT: &str = env!("HEARSAY_COMMIT");
+pub use version::{COMMIT, commit, set_commit};
 
 #[cfg(test)]
 mod tests;

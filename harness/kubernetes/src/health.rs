@@ -54,7 +54,7 @@ fn state_of(pod: &Value) -> State {
     } else if terminated["exitCode"] == EXIT_USAGE {
         State::Unusable(format!(
             "the image {image} has an incompatible version of Hearsay\nhelp: build the image from commit {}",
-            hearsay_engine::COMMIT
+            hearsay_engine::commit()
         ))
     } else if cannot_execute(terminated) || cannot_execute(waiting) {
         State::Unusable(format!(

@@ -106,7 +106,7 @@ pub(crate) fn status(root: &Path) -> io::Result<Status> {
     let first = first_error.unwrap_or(lines.len().saturating_sub(ERROR_LINES_MAX));
     let errors = lines[first..lines.len().min(first + ERROR_LINES_MAX)].join("\n");
 
-    let (commit, root) = (hearsay_engine::COMMIT.to_owned(), root.display().to_string());
+    let (commit, root) = (hearsay_engine::commit().to_owned(), root.display().to_string());
     let mut status = Status { commit, root, tallies, exit_code, is_evicted: Path::new(EVICTED).exists(), errors };
 
     // The verdicts of such a shard are about another system than the user's.

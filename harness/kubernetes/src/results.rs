@@ -5,7 +5,6 @@ use std::path::{Path, PathBuf};
 use std::{fs, io};
 
 use hearsay_batch::reports::merge;
-use hearsay_engine::COMMIT;
 use hearsay_engine::exit::{EXIT_USAGE, Outcome};
 use hearsay_engine::report::ProblemKind;
 use hearsay_engine::store::{RunDirectory, plain_or_compressed};
@@ -74,9 +73,10 @@ impl<'a> Results<'a> {
             }
         }
 
-        if status.commit != COMMIT {
+        let local = hearsay_engine::commit();
+        if status.commit != local {
             let commit = &status.commit;
-            self.notes.insert(format!("The image has commit {commit}, so a replay with commit {COMMIT} may differ."));
+            self.notes.insert(format!("The image has commit {commit}, so a replay with commit {local} may differ."));
         }
         Ok(runs)
     }

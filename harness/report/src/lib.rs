@@ -17,6 +17,7 @@ pub mod logs;
 pub mod page;
 mod plural;
 mod text;
+mod unavailable;
 
 pub use compat::night;
 pub use digest::{render_digest, worst_of};

@@ -14,6 +14,7 @@ use hearsay_workloads::Expectation;
 use self::table::Table;
 use crate::figures::{self, gossip_figures};
 use crate::layout::Layout;
+use crate::unavailable::unavailable_in_run;
 
 /// The most characters of unverified evidence that a fault's row shows. The problems have all of
 /// it.
@@ -126,7 +127,8 @@ impl Layout {
         text.gossip(verdicts);
         text.add_verdict_table(verdicts);
         text.problems(problems);
-        text.end(&format!("\nverdict: {} (exit code {})", outcome.words(), outcome.exit_code()))
+        let unavailable = unavailable_in_run(verdicts);
+        text.end(&format!("\nverdict: {} (exit code {}){unavailable}", outcome.words(), outcome.exit_code()))
     }
 
     fn verdicts(self, title: &str, notes: &[String], verdicts: &[Verdict], found: Judgement, exit_code: u8) -> String {
@@ -331,7 +333,8 @@ impl ReportWriter {
 
 fn format_verdict(report: &RunReport) -> String {
     let planted = report.planted.as_ref().map_or(String::new(), |bug| format!(", with the planted bug {bug}"));
-    format!("verdict: {} (exit code {}){planted}", report.outcome.words(), report.exit_code)
+    let unavailable = unavailable_in_run(&report.verdicts);
+    format!("verdict: {} (exit code {}){planted}{unavailable}", report.outcome.words(), report.exit_code)
 }
 
 /// Returns the evidence that a fault took effect (`bit`) and, if it was injected, that it was

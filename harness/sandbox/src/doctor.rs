@@ -18,7 +18,7 @@ use super::firewall::{Firewall, FirewallKind, Iptables, Nftables};
 use super::links::Emulator;
 use super::network::Network;
 use crate::disk::{Disk, DiskKind, unavailable};
-use crate::{host, procfs};
+use crate::{host, process_clock, procfs};
 use hearsay_engine::non_members::all_nodes;
 use hearsay_faults::{Endpoint, Fault};
 use hearsay_plan::Plan;
@@ -116,6 +116,7 @@ struct Probe {
     tun: Option<String>,
     hosts: Option<String>,
     sync_calls: Option<String>,
+    clocks: Option<String>,
 }
 
 /// Checks every feature that a plan uses. A feature is required if all of the plan's faults need
@@ -126,7 +127,9 @@ pub fn examine_for(plan: &Plan, firewall: FirewallKind, disks: DiskKind) -> Vec<
         || plan.triggers.values().any(|trigger| trigger.event.file_operation().is_some());
     let has_only_link_faults = !plan.faults.is_empty() && faults().all(|fault| matches!(fault, Fault::Links { .. }));
     let disks = if needs_disks && disks == DiskKind::Auto { DiskKind::Served } else { disks };
-    let mut checks = examine_with(Needs { nodes: all_nodes(plan).len(), firewall, disks }, has_only_link_faults);
+    let needs_clocks = plan.subject.is_some() && faults().any(|fault| matches!(fault, Fault::Clock { .. }));
+    let needs = Needs { nodes: all_nodes(plan).len(), firewall, disks };
+    let mut checks = examine_with(needs, has_only_link_faults, needs_clocks);
     if needs_disks && disks == DiskKind::Plain {
         let check = Check::new("disks of the campaign", "slow, failing and full disks, and disk triggers", true);
         checks.push(check.verdict(
@@ -140,10 +143,10 @@ pub fn examine_for(plan: &Plan, firewall: FirewallKind, disks: DiskKind) -> Vec<
 
 /// Checks every feature that a run with these requirements uses.
 pub fn examine(needs: Needs) -> Vec<Check> {
-    examine_with(needs, false)
+    examine_with(needs, false, false)
 }
 
-fn examine_with(needs: Needs, needs_bad_links: bool) -> Vec<Check> {
+fn examine_with(needs: Needs, needs_bad_links: bool, needs_clocks: bool) -> Vec<Check> {
     let mut checks = vec![kernel()];
     let probed = run_probe().map_err(|error| error.to_string()).and_then(|printed| {
         serde_json::from_slice::<Probe>(&printed).map_err(|error| {
@@ -164,6 +167,7 @@ fn examine_with(needs: Needs, needs_bad_links: bool) -> Vec<Check> {
             ));
             checks.push(disk_check(probe.disks.clone(), needs.disks));
             checks.extend(host_checks(&probe));
+            checks.push(clock_check(probe.clocks.as_deref(), needs_clocks));
             checks.extend(network_checks(probe, needs.firewall, needs_bad_links));
         }
         Err(error) => checks.push(namespaces.verdict(false, error, namespace_help())),
@@ -234,6 +238,14 @@ fn host_checks(probe: &Probe) -> [Check; 2] {
     ]
 }
 
+fn clock_check(problem: Option<&str>, is_required: bool) -> Check {
+    Check::new("clock skew", "clock faults in third-party systems", is_required).verdict(
+        problem.is_none(),
+        problem.unwrap_or("works (tested in a sandbox)"),
+        "use an x86-64 machine whose kernel allows writes to /proc/PID/mem, or remove `clock` from the campaign",
+    )
+}
+
 fn disk_check(problem: Option<String>, disks: DiskKind) -> Check {
     let mend =
         unavailable().map_or_else(|| "use Linux 4.18 or newer, or run Hearsay with sudo".to_owned(), |(_, mend)| mend);
@@ -268,6 +280,7 @@ pub(super) fn probe() -> i32 {
     }
 
     probe.disks = Disk::serve(&Sandbox::inside(), "probe").err().map(|error| error.to_string());
+    probe.clocks = process_clock::probe().err().map(|error| format!("cannot patch the vDSO: {error}"));
     match host::probe(&Sandbox::inside()) {
         Ok(problem) => probe.sync_calls = problem,
         Err(error) => probe.hosts = Some(error.to_string()),

@@ -2,11 +2,13 @@
 //! its clients and the files of the run directory.
 
 use std::cell::{OnceCell, RefCell};
+use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use anyhow::Context;
 use async_trait::async_trait;
+use futures::future::LocalBoxFuture;
 use hearsay_checkers::{Case, FinalState};
 use hearsay_core::NodeId;
 use tokio::sync::{mpsc, watch};
@@ -47,6 +49,9 @@ pub(super) const POLL_INTERVAL: Duration = Duration::from_millis(100);
 const POLL_INTERVAL_PER_NODE: Duration = Duration::from_millis(5);
 /// The minimum interval between samples of the nodes' counters.
 const SAMPLE_INTERVAL: Duration = Duration::from_secs(1);
+/// The longest time that the nodes of an interrupted run get to shut down. GitHub Actions sends its
+/// second signal after 7.5 s, and the history must have been checked by then.
+const INTERRUPTED_STOP_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// A started system in a sandbox.
 struct ProcessEnvironment<'a, S> {
@@ -73,7 +78,21 @@ pub async fn execute(
     sandbox: &Sandbox,
     progress: &Progress,
 ) -> RunOutcome {
-    execute_on(plan, directory, firewall, progress, || Cluster::start(plan, directory, sandbox, disks)).await
+    boxed_run(plan, directory, firewall, disks, sandbox, progress).await
+}
+
+/// Boxes the run, so that it is compiled once, with this crate's optimization level instead of the
+/// caller's.
+#[inline(never)]
+fn boxed_run<'a>(
+    plan: &'a Plan,
+    directory: &'a RunDirectory,
+    firewall: FirewallKind,
+    disks: DiskKind,
+    sandbox: &'a Sandbox,
+    progress: &'a Progress,
+) -> LocalBoxFuture<'a, RunOutcome> {
+    Box::pin(execute_on(plan, directory, firewall, progress, move || Cluster::start(plan, directory, sandbox, disks)))
 }
 
 /// Executes a plan like [`execute`], on the system that `start` starts. The channel reports nodes
@@ -113,9 +132,17 @@ async fn start_run_and_stop<S: System>(
     let has_bad_links = plan.faults.iter().any(|planned| planned.fault.is_background());
     let stop_timeout = plan.subject.as_ref().map(hearsay_plan::Subject::stop_timeout);
     let mut machine = machine_for(plan, &system, firewall);
+    let mut unavailable = BTreeMap::new();
     if has_bad_links {
-        machine = machine.with_links(BadLinks::open(Arc::clone(system.network()), plan.seed));
+        let links = BadLinks::open(Arc::clone(system.network()), plan.seed);
+        unavailable.extend(links.as_ref().err().map(|reason| ("links", reason.clone())));
+        machine = machine.with_links(links);
     }
+    if let Some(reason) = plain_disks_reason(&system) {
+        let effect = format!("the disks are plain directories ({reason}), so the nodes were only killed");
+        unavailable.insert("power-cut", effect);
+    }
+    hearsay_engine::unavailable::save(plan, directory, unavailable)?;
     if plan.record_events || !plan.triggers.is_empty() {
         machine.events.attach(system.nodes()).context("cannot follow the logs of the nodes")?;
     }
@@ -165,7 +192,8 @@ async fn start_run_and_stop<S: System>(
     }
     let running = system.nodes().running();
     let (shutdown_began, ended) = (Instant::now(), processes.machine.now());
-    let stopped = system.nodes().end(stop_timeout.unwrap_or(STOP_TIMEOUT)).await;
+    let timeout_max = if outcome.interrupted { INTERRUPTED_STOP_TIMEOUT } else { Duration::MAX };
+    let stopped = system.nodes().end(stop_timeout.unwrap_or(STOP_TIMEOUT).min(timeout_max)).await;
     let load_began = processes.recording.get().map(|(recorder, _)| recorder.start());
     let measured = processes.monitor.delays(load_began, stopped_early.unwrap_or(shutdown_began)).save(directory);
     outcome.log_verdict = log_watch.and_then(|watch| watch.finish(load_began, shutdown_began));
@@ -339,13 +367,14 @@ fn harness_error<E: std::fmt::Display>(error: E) -> HarnessError {
     HarnessError(format!("{error:#}"))
 }
 
+/// Returns the reason why the nodes' disks cannot lose power, if they cannot.
+fn plain_disks_reason(system: &impl System) -> Option<&str> {
+    system.plain_disks().or_else(|| system.nodes().has_plain_disks().then_some("as requested"))
+}
+
 fn note_plain_disks(outcome: &mut RunOutcome, plan: &Plan, system: &impl System) {
     let has_power_cuts = plan.faults.iter().any(|planned| planned.fault.kind() == "power-cut");
-    let reason = match system.plain_disks() {
-        Some(reason) => reason.to_owned(),
-        None if system.nodes().has_plain_disks() => "as requested".to_owned(),
-        None => return,
-    };
+    let Some(reason) = plain_disks_reason(system) else { return };
     if !plan.disk.is_empty() {
         outcome
             .notes

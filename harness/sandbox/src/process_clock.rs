@@ -135,6 +135,19 @@ fn jump(from: usize, to: usize) -> [u8; JUMP_BYTES] {
     [JUMP, distance[0], distance[1], distance[2], distance[3]]
 }
 
+/// Tests whether this machine lets Hearsay patch a vDSO. It rewrites one unused byte of this
+/// process's vDSO with the same value.
+///
+/// # Errors
+/// Returns the reason why [`skew`] would fail.
+pub(crate) fn probe() -> io::Result<()> {
+    if !IS_SUPPORTED {
+        return Err(io::Error::other("this CPU is not x86-64"));
+    }
+    let vdso = Vdso::of(std::process::id())?;
+    vdso.write(vdso.free_space, &vdso.bytes[vdso.free_space..=vdso.free_space])
+}
+
 /// Skews the wall clock of a stopped process by `offset_ns`.
 ///
 /// # Errors
@@ -194,13 +207,12 @@ mod tests {
 
     #[test]
     fn the_clock_of_another_process_is_skewed_and_restored() {
-        if !IS_SUPPORTED {
-            return;
-        }
+        hearsay_soak::require!(x86_64, python);
 
         // The program prints the time in seconds for each line that it reads.
         let program = "import sys, time\nfor line in sys.stdin: print(time.time(), time.monotonic(), flush=True)";
         let mut child = Command::new("python3")
+            .env("PATH", hearsay_soak::skip::search_path())
             .args(["-c", program])
             .stdin(Stdio::piped())
             .stdout(Stdio::piped())
@@ -210,27 +222,30 @@ mod tests {
         let (mut stdin, stdout) =
             (child.stdin.take().expect("the stream is piped"), child.stdout.take().expect("the stream is piped"));
         let mut lines = BufReader::new(stdout).lines();
-        let mut off_by_s = || {
+        let now = || SystemTime::now().duration_since(UNIX_EPOCH).expect("the time is after 1970").as_secs_f64();
+        let mut assert_offset = |seconds: i64| {
+            let before = now();
             writeln!(stdin, "now").expect("the child reads its input");
             let line = lines.next().expect("the child responds").expect("the response is text");
             let reported: f64 =
                 line.split(' ').next().and_then(|word| word.parse().ok()).expect("the response starts with a time");
-            (reported - SystemTime::now().duration_since(UNIX_EPOCH).expect("the time is after 1970").as_secs_f64())
-                .round()
+            let expected = before - 0.5..now() + 0.5;
+            assert!(expected.contains(&(reported - seconds as f64)), "{reported} is not {seconds} s after {before}");
         };
-        assert_eq!(off_by_s(), 0.0);
+        assert_offset(0);
 
         // The process is blocked on its input, so it is safe to patch.
         let pid = child.id();
         for seconds in [3_600, -90] {
             skew(pid, seconds * SECOND_NS + 250).expect("the clock can be skewed");
             assert_eq!(offset_ns(pid).expect("the offset can be read"), seconds * SECOND_NS + 250);
-            assert_eq!(off_by_s(), seconds as f64);
+            assert_offset(seconds);
         }
 
         assert!(restore(pid).expect("the clock can be restored"));
         assert!(!restore(pid).expect("a correct clock can be restored"));
-        assert_eq!((off_by_s(), offset_ns(pid).expect("the offset can be read")), (0.0, 0));
+        assert_eq!(offset_ns(pid).expect("the offset can be read"), 0);
+        assert_offset(0);
         child.kill().and_then(|()| child.wait()).expect("the child exits");
     }
 }

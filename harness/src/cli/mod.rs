@@ -21,6 +21,7 @@ mod store;
 use std::ffi::OsString;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::process::ExitCode;
+use std::sync::LazyLock;
 
 use clap::{CommandFactory, FromArgMatches, Parser, Subcommand};
 use hearsay_engine::exit::Outcome;
@@ -35,10 +36,13 @@ use store::{report, runs, serve};
 
 const HELP_COLUMNS_MAX: usize = 100;
 
+static VERSION: LazyLock<String> =
+    LazyLock::new(|| format!("{} ({})", env!("CARGO_PKG_VERSION"), hearsay_engine::commit()));
+
 /// Hearsay is a Jepsen-style chaos testing harness. It runs a cluster, injects network, process,
 /// clock and disk faults, and checks the operations that clients observed.
 #[derive(Debug, Parser)]
-#[command(name = "hearsay", version, after_help = EXIT_CODES, max_term_width = HELP_COLUMNS_MAX)]
+#[command(name = "hearsay", version = VERSION.as_str(), after_help = EXIT_CODES, max_term_width = HELP_COLUMNS_MAX)]
 struct Cli {
     /// Print more detail, such as the verdict of every model and the coverage probes that were not
     /// hit
@@ -54,7 +58,7 @@ struct Cli {
 /// The command line of a node process. A cluster has up to 200 of these, and parsing the full
 /// command line would keep the code of every other command resident in each.
 #[derive(Debug, Parser)]
-#[command(name = "hearsay", version)]
+#[command(name = "hearsay")]
 struct NodeCli {
     #[command(subcommand)]
     command: NodeCommand,
@@ -199,8 +203,11 @@ enum Command {
 /// Runs the command line. This must be called before any thread starts, because the process may
 /// re-execute itself inside a sandbox.
 pub fn main() -> ExitCode {
+    let result = catch_unwind(AssertUnwindSafe(dispatch));
+    hearsay_signals::propagate_ctrl_c();
+
     // A panic is a harness failure, so it must not exit with the runtime's default code.
-    match catch_unwind(AssertUnwindSafe(dispatch)) {
+    match result {
         // A violation outranks a failure to print it.
         Ok(code) if code == ExitCode::from(Outcome::Violation.exit_code()) => code,
         Ok(_) if output::results_lost() => ExitCode::from(Outcome::HarnessFailed.exit_code()),

@@ -10,6 +10,7 @@ use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
 use anyhow::Context;
+use futures::future::LocalBoxFuture;
 use futures::future::join_all;
 use hearsay_core::NodeId;
 use hearsay_engine::RunOutcome;
@@ -57,11 +58,25 @@ pub async fn execute(
     sandbox: &Sandbox,
     progress: &Progress,
 ) -> RunOutcome {
+    boxed_run(plan, directory, firewall, disks, sandbox, progress).await
+}
+
+/// Boxes the run, so that it is compiled once, with this crate's optimization level instead of the
+/// caller's.
+#[inline(never)]
+fn boxed_run<'a>(
+    plan: &'a Plan,
+    directory: &'a RunDirectory,
+    firewall: FirewallKind,
+    disks: DiskKind,
+    sandbox: &'a Sandbox,
+    progress: &'a Progress,
+) -> LocalBoxFuture<'a, RunOutcome> {
     if plan.subject.as_ref().is_some_and(|subject| subject.maelstrom().is_some()) {
-        return maelstrom::execute(plan, directory, firewall, sandbox, progress).await;
+        return Box::pin(maelstrom::execute(plan, directory, firewall, sandbox, progress));
     }
-    let run = execute_on(plan, directory, firewall, progress, || Cluster::start(plan, directory, sandbox, disks));
-    crate::redaction::redacted_run(plan, run).await
+    let run = execute_on(plan, directory, firewall, progress, move || Cluster::start(plan, directory, sandbox, disks));
+    Box::pin(crate::redaction::redacted_run(plan, run))
 }
 
 /// Starts a subject's processes in their nodes' network namespaces. It also finds processes that

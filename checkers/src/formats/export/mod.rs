@@ -73,6 +73,11 @@ pub fn append_json_line(record: &Record, lines: &mut Vec<u8>) {
 /// # Errors
 /// Returns any I/O error from the writer.
 pub fn write_recording(recording: &Recording, format: ExportFormat, mut writer: impl Write) -> io::Result<()> {
+    write_records(recording, format, &mut writer)
+}
+
+/// Takes a trait object, so that it is compiled with this crate's optimization level.
+fn write_records(recording: &Recording, format: ExportFormat, writer: &mut dyn Write) -> io::Result<()> {
     let mut line = Vec::with_capacity(256);
     let mut hints = hints(recording).to_datum();
     let layout = Layout {

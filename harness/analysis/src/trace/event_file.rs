@@ -36,7 +36,7 @@ pub struct EventsHeader {
 impl EventsHeader {
     /// Creates the header for a run by this build.
     pub fn new(campaign: &str, seed: u64, plan: PathBuf) -> EventsHeader {
-        let (format, commit) = (FORMAT.to_owned(), hearsay_engine::COMMIT.to_owned());
+        let (format, commit) = (FORMAT.to_owned(), hearsay_engine::commit().to_owned());
         EventsHeader { format, campaign: campaign.to_owned(), seed, commit, plan }
     }
 }

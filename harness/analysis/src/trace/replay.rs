@@ -63,7 +63,7 @@ pub fn chart_of(
     };
 
     let mut lines = vec![
-        format!("hearsay trace {}, seed {}, simulated, commit {}", plan.campaign, plan.seed, hearsay_engine::COMMIT),
+        format!("hearsay trace {}, seed {}, simulated, commit {}", plan.campaign, plan.seed, hearsay_engine::commit()),
         about(plan),
     ];
     if let Some(real) = &recorded.real {
@@ -135,7 +135,7 @@ impl TraceInput {
         }
 
         // Another build may compute the hash differently, so its run is compared by its contents.
-        if report.commit != hearsay_engine::COMMIT
+        if report.commit != hearsay_engine::commit()
             && let (Some(Ok(case)), Some(replayed)) = (&simulated.case, &simulated.ran.simulation)
             && (replayed.events, replayed.virtual_ns) == (simulation.events, simulation.virtual_ns)
             && load_case(&self.path).map_err(input_error)?.history == case.history
@@ -144,7 +144,7 @@ impl TraceInput {
         }
 
         let path = self.path.display();
-        Err(match report.commit == hearsay_engine::COMMIT {
+        Err(match report.commit == hearsay_engine::commit() {
             true => ReplayError::Simulation(format!(
                 "{path} has run hash {stored}, but replaying its plan at the same commit ({}) gives \
                  {now}\n\
@@ -157,7 +157,7 @@ impl TraceInput {
                  help: build the recorded commit to trace that run, or trace {path}/plan.yaml with this \
                  build",
                 report.commit,
-                hearsay_engine::COMMIT
+                hearsay_engine::commit()
             )),
         })
     }

@@ -235,7 +235,7 @@ fn a_run_of_another_build_is_traced_only_if_its_history_repeats() {
         replay::chart_of(run.path(), Around::Operation(0), (None, None)).map(drop).map_err(|error| error.to_string())
     };
     assert_eq!(trace("older"), Ok(()));
-    assert!(trace(hearsay_engine::COMMIT).unwrap_err().contains("not deterministic"));
+    assert!(trace(hearsay_engine::commit()).unwrap_err().contains("not deterministic"));
 
     let history = std::fs::read_to_string(run.history()).unwrap();
     std::fs::write(run.history(), history.replace(r#""key":"k"#, r#""key":"other"#)).unwrap();

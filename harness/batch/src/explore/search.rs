@@ -9,8 +9,10 @@ use hearsay_checkers::Judgement;
 use hearsay_engine::exit::Outcome;
 use hearsay_engine::report::RunReport;
 use hearsay_engine::sightings::Sightings;
+use hearsay_engine::unavailable::{require_faults, unavailable_faults};
 use hearsay_plan::campaign::Campaign;
 use hearsay_plan::campaign::overrides::Override;
+use hearsay_report::batch::CampaignTally;
 use hearsay_report::batch::Retries;
 use hearsay_workloads::stream;
 use rand::Rng;
@@ -67,6 +69,8 @@ pub struct Options {
     pub state: PathBuf,
     /// The command line of the search, for reports.
     pub command: String,
+    /// Whether a kind of fault that the machine cannot inject makes the outcome `unknown`.
+    pub require_faults: bool,
 }
 
 impl Options {
@@ -96,6 +100,7 @@ impl Options {
             store: store.to_owned(),
             state,
             command: String::new(),
+            require_faults: false,
         }
     }
 }
@@ -118,6 +123,8 @@ pub(super) struct Ran {
 /// The counts of one search, without those of earlier searches.
 #[derive(Default)]
 pub(super) struct Counts {
+    /// The runs in which a kind of fault was unavailable.
+    pub(super) weakened_runs: Option<CampaignTally>,
     pub(super) runs: BTreeMap<Outcome, u64>,
     /// The number of runs in which each model held, or `None` if it was ever violated.
     pub(super) models: BTreeMap<String, Option<u64>>,
@@ -269,6 +276,17 @@ impl Search {
         let otherwise = if ran.report.interrupted { Outcome::Unknown } else { Outcome::AsExpected };
         *self.counts.runs.entry(outcome.unwrap_or(otherwise)).or_default() += 1;
         self.counts.consecutive_errors = 0;
+
+        if unavailable_faults(&ran.report.verdicts).next().is_some() {
+            let mut report = ran.report.clone();
+            if self.options.require_faults {
+                require_faults(&mut report);
+            }
+            self.counts
+                .weakened_runs
+                .get_or_insert_with(|| CampaignTally::new("", ""))
+                .add_run(&report, &report.replay);
+        }
 
         for judged in ran.report.verdicts.iter().filter(|_| !ran.report.interrupted) {
             let held = self.counts.models.entry(judged.verdict.checker.clone()).or_insert(Some(0));

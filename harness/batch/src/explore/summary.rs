@@ -4,6 +4,7 @@ use std::time::Duration;
 
 use hearsay_engine::exit::Outcome;
 use hearsay_engine::report::ProblemKind;
+use hearsay_engine::unavailable::FAULT_INJECTION;
 use hearsay_report::batch::sites::{PairStatus, SiteRow, SiteTable};
 use hearsay_report::batch::{self, CampaignTally, Example, Night, RUNS, Retries, problem_name};
 use hearsay_report::counted;
@@ -125,9 +126,17 @@ impl Search {
         }
 
         let (accidents, findings): (Vec<_>, Vec<_>) = self.findings.all().into_iter().partition(Finding::is_accident);
-        let (table, notes) = (self.table(&findings), self.notes(&accidents));
+        let (table, mut notes) = (self.table(&findings), self.notes(&accidents));
         let findings: Vec<_> = findings.iter().map(|finding| self.report(finding, &mut tally)).collect();
         tally.outcome = findings.iter().map(|finding| finding.outcome).max().unwrap_or(Outcome::AsExpected);
+
+        let mut problems = Vec::new();
+        if let Some(check) = self.counts.weakened_runs.as_ref().and_then(|runs| runs.checkers.get(FAULT_INJECTION)) {
+            let messages = if self.options.require_faults { &mut problems } else { &mut notes };
+            messages.extend(check.findings.values().map(|finding| finding.example.said.clone()));
+            tally.outcome = tally.outcome.max(check.outcome);
+            tally.checkers.insert(FAULT_INJECTION.to_owned(), check.clone());
+        }
 
         let failed = table.count(PairStatus::Failed);
         let tried = failed + table.count(PairStatus::Tried);
@@ -141,7 +150,7 @@ impl Search {
             runs: tally.finished,
             coverage: Coverage { sites: table.rows.len(), pairs, tried, failed, injected: self.counts.tries },
             findings,
-            problems: Vec::new(),
+            problems,
             table,
             batch: Night { campaigns: vec![tally], notes: notes.clone(), ..Night::default() },
             notes,

@@ -56,7 +56,7 @@ pub(super) struct Results {
 impl Results {
     /// Creates results without a seed description or campaign hashes.
     pub(super) fn of(shard: Shard, night: Night) -> Results {
-        let (format, commit) = (FORMAT.to_owned(), hearsay_engine::COMMIT.to_owned());
+        let (format, commit) = (FORMAT.to_owned(), hearsay_engine::commit().to_owned());
         let (campaigns, fingerprints, matrix) = (BTreeMap::new(), BTreeMap::new(), Matrix::default());
         Results { format, version: VERSION, commit, shard, seeds: None, campaigns, fingerprints, night, matrix }
     }

@@ -11,7 +11,7 @@ use hearsay_engine::report::RunReport;
 use hearsay_engine::store::{RunDirectory, StoreError};
 use hearsay_plan::Plan;
 use hearsay_report::batch::matrix::Configuration;
-use hearsay_report::batch::{CampaignTally, Retries};
+use hearsay_report::batch::{CampaignTally, Retries, unavailable_clause};
 use hearsay_report::counted;
 use serde::Serialize;
 
@@ -140,7 +140,7 @@ impl Series {
 
     /// Renders the summary as text.
     pub fn text(&self) -> String {
-        text(&self.summary, self.seed_loop.seeds.count(), &self.seed_loop.replay)
+        text(&self.summary, self.seed_loop.seeds.count(), &self.seed_loop.replay, &unavailable_clause(&[self.tally()]))
     }
 
     /// Sends the tally, if a parent process expects one.
@@ -279,8 +279,9 @@ fn record_findings(findings: &mut Findings, report: &RunReport, stop_on: Option<
     findings.add(report, &shortest, stop_on)
 }
 
-/// Renders the summary. `command` replays a run when a seed is appended to it.
-fn text(summary: &Summary, requested_runs: u64, command: &str) -> String {
+/// Renders the summary. `command` replays a run when a seed is appended to it. `unavailable` ends
+/// the verdict line.
+fn text(summary: &Summary, requested_runs: u64, command: &str, unavailable: &str) -> String {
     let counts: Vec<String> =
         summary.by_outcome.iter().map(|(outcome, count)| format!("{count} {}", outcome.words())).collect();
     let mut text = String::new();
@@ -306,7 +307,8 @@ fn text(summary: &Summary, requested_runs: u64, command: &str) -> String {
     let separator = if counts.is_empty() { "" } else { ": " };
     writeln!(text, "\n{}{separator}{}", counted(summary.finished, "run"), counts.join(", "))
         .expect("writing to a String cannot fail");
-    writeln!(text, "{replay_hint}verdict: {words} (exit code {code})").expect("writing to a String cannot fail");
+    writeln!(text, "{replay_hint}verdict: {words} (exit code {code}){unavailable}")
+        .expect("writing to a String cannot fail");
     text
 }
 
@@ -344,6 +346,6 @@ mod tests {
         assert_eq!((summary.finished, summary.failing.len()), (3, 2));
         let expected = "interrupted after 3 of 5 runs\n\n3 runs: 1 as expected, 1 unknown, 1 VIOLATION\n\
                         evidence: store/q/2\nreplay: hearsay run q --seed 2\nverdict: VIOLATION (exit code 1)\n";
-        assert_eq!(text(&summary, 5, "hearsay run q --seed"), expected);
+        assert_eq!(text(&summary, 5, "hearsay run q --seed", ""), expected);
     }
 }

@@ -2,7 +2,7 @@
 //! case per checker, covering all seeds. A finding is one kind of unexpected result.
 //!
 //! A violation or a failure to converge is a `failure`. Anything that prevents a verdict is an
-//! `error`.
+//! `error`. A kind of fault that the machine cannot inject is `skipped`, unless it is required.
 
 use std::time::Duration;
 
@@ -56,9 +56,11 @@ fn duration(seconds: f64) -> Duration {
 fn status(check: &Check) -> TestCaseStatus {
     let findings = check.worst_first();
     let Some((kind, worst)) = findings.first() else { return TestCaseStatus::success() };
-    let is_failure = matches!(worst.outcome, Outcome::Violation | Outcome::NotConverged);
-    let mut status =
-        TestCaseStatus::non_success(if is_failure { NonSuccessKind::Failure } else { NonSuccessKind::Error });
+    let mut status = match worst.outcome {
+        Outcome::AsExpected => TestCaseStatus::skipped(),
+        Outcome::Violation | Outcome::NotConverged => TestCaseStatus::non_success(NonSuccessKind::Failure),
+        _ => TestCaseStatus::non_success(NonSuccessKind::Error),
+    };
     let message: Vec<String> =
         findings.iter().map(|(kind, finding)| summarize_finding(kind, finding, check.runs)).collect();
     let details: Vec<String> = findings.iter().map(|(kind, finding)| details(kind, finding, check.runs)).collect();

@@ -7,6 +7,7 @@
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
 
+use hearsay_engine::unavailable::FAULT_INJECTION;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
@@ -98,15 +99,21 @@ impl KnownFindings {
     }
 }
 
+/// Returns whether the findings of a check concern the system under test, and not the batch or its
+/// machine.
+fn is_tracked(check: &str) -> bool {
+    ![RUNS, FAULT_INJECTION].contains(&check)
+}
+
 /// Returns each tracked finding of a campaign as (check name, kind, finding).
 fn findings(tally: &CampaignTally) -> impl Iterator<Item = (&str, &str, &Finding)> {
-    let checks = tally.checkers.iter().chain(&tally.problems).filter(|(name, _)| *name != RUNS);
+    let checks = tally.checkers.iter().chain(&tally.problems).filter(|(name, _)| is_tracked(name));
     checks
         .flat_map(|(name, check)| check.findings.iter().map(move |(kind, found)| (name.as_str(), kind.as_str(), found)))
 }
 
 fn findings_mut(tally: &mut CampaignTally) -> impl Iterator<Item = (&str, &str, &mut Finding)> {
-    let checks = tally.checkers.iter_mut().chain(&mut tally.problems).filter(|(name, _)| *name != RUNS);
+    let checks = tally.checkers.iter_mut().chain(&mut tally.problems).filter(|(name, _)| is_tracked(name));
     checks.flat_map(|(name, Check { findings, .. })| {
         findings.iter_mut().map(move |(kind, found)| (name.as_str(), kind.as_str(), found))
     })

@@ -17,4 +17,4 @@ pub use html::{html, html_with_matrix, html_with_sites};
 pub use junit::junit;
 pub use known::{KnownFinding, KnownFindings};
 pub use markdown::{markdown, markdown_with_matrix};
-pub use tally::{CampaignTally, Check, Example, Finding, Night, RUNS, Retries, Row, problem_name};
+pub use tally::{CampaignTally, Check, Example, Finding, Night, RUNS, Retries, Row, problem_name, unavailable_clause};

@@ -9,9 +9,11 @@ use std::collections::BTreeMap;
 use hearsay_checkers::Judgement;
 use hearsay_engine::exit::Outcome;
 use hearsay_engine::report::{ProblemKind, RunReport};
+use hearsay_engine::unavailable::{FAULT_INJECTION, unavailable_faults};
 use serde::{Deserialize, Serialize};
 
 use super::labels::label;
+use crate::unavailable::clause;
 
 /// The maximum number of seeds recorded per finding.
 const SEEDS_NAMED_MAX: usize = 20;
@@ -62,7 +64,8 @@ pub struct Check {
     pub outcome: Outcome,
     /// The number of runs that were checked.
     pub runs: u64,
-    /// The unexpected results, by kind, such as `stale-read`.
+    /// The unexpected results, by kind, such as `stale-read`. The check `fault-injection` lists the
+    /// unavailable kinds of faults here, even if they do not fail a run.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub findings: BTreeMap<String, Finding>,
 }
@@ -217,6 +220,12 @@ impl CampaignTally {
             let verdict = &judged.verdict;
             let check = self.checkers.entry(verdict.checker.clone()).or_default();
             check.runs += 1;
+            if verdict.checker == FAULT_INJECTION {
+                for (kind, explanation) in unavailable_faults(&report.verdicts) {
+                    check.record_finding(kind, judged.outcome, example(explanation));
+                }
+                continue;
+            }
             if judged.outcome == Outcome::AsExpected {
                 continue;
             }
@@ -360,7 +369,8 @@ impl Night {
     pub(super) fn headline(&self, noun: &str) -> String {
         let failing = self.campaigns.iter().filter(|tally| tally.outcome != Outcome::AsExpected).count();
         let verdict = if failing == 0 { String::new() } else { format!(" ({failing} not as expected)") };
-        format!("{}{verdict}, {}", count(self.campaigns.len() as u64, noun), count(self.runs(), "run"))
+        let (campaigns, runs) = (count(self.campaigns.len() as u64, noun), count(self.runs(), "run"));
+        format!("{campaigns}{verdict}, {runs}{}", unavailable_clause(&self.campaigns))
     }
 
     /// Returns the new findings, worst first, followed by the known findings, most frequent first.
@@ -386,6 +396,7 @@ impl Night {
             })
         });
         let mut rows: Vec<Row<'_>> = batch_problems.chain(campaign_findings).collect();
+        rows.retain(|row| row.outcome != Outcome::AsExpected);
         rows.sort_by_key(|row| {
             let runs = row.finding.map_or(u64::MAX, |finding| finding.runs);
             let is_known = row.known_since().is_some();
@@ -425,6 +436,13 @@ impl Row<'_> {
     pub fn seeds(&self) -> String {
         self.finding.map_or_else(String::new, Finding::seeds_words)
     }
+}
+
+/// Returns a clause such as `; could not inject: links, power-cut` for the verdict line of these
+/// campaigns. The result is empty if every kind of fault was available.
+pub fn unavailable_clause(campaigns: &[CampaignTally]) -> String {
+    let checks = campaigns.iter().filter_map(|tally| tally.checkers.get(FAULT_INJECTION));
+    clause(checks.flat_map(|check| check.findings.keys().map(String::as_str)).collect())
 }
 
 /// Formats a count with its noun, such as `1 run` or `2 runs`.

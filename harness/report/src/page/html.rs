@@ -20,6 +20,7 @@ use super::series::{Chart, longest_outage};
 use super::{Drawing, OPERATIONS_MAX, Page, SmallerPlan};
 use crate::figures::{self, gossip_figures};
 use crate::logs::LogExcerpt;
+use crate::unavailable::unavailable_in_run;
 use hearsay_engine::exit::Outcome;
 use hearsay_engine::gossip::Curve;
 use hearsay_engine::report::{FaultReport, JudgedVerdict, PhaseOperations, RunReport};
@@ -112,7 +113,7 @@ fn headline(report: &RunReport) -> String {
     let expected_violations: Vec<&str> =
         judged(Expectation::Violated).map(|judged| judged.verdict.checker.as_str()).collect();
     let holding_count = judged(Expectation::Holds).count();
-    match (expected_violations.as_slice(), holding_count) {
+    let headline = match (expected_violations.as_slice(), holding_count) {
         ([], 0) => match violations(report).next() {
             Some(verdict) => format!("{} is violated, which this campaign allows.", verdict.checker),
             None => "This run has no expectations to check.".to_owned(),
@@ -120,7 +121,8 @@ fn headline(report: &RunReport) -> String {
         ([], 1) => "The required check holds.".to_owned(),
         ([], holding_count) => format!("All {holding_count} required checks hold."),
         (expected_violations, _) => format!("Found the expected violation of {}.", expected_violations.join(" and ")),
-    }
+    };
+    format!("{}{}.", headline.trim_end_matches('.'), unavailable_in_run(&report.verdicts))
 }
 
 /// Returns a sentence that contrasts a checker's verdict with the expected verdict.

@@ -150,7 +150,7 @@ fn empty_report(name: String, about: String, outcome: Outcome) -> RunReport {
         directory: name.clone(),
         campaign: name,
         seed: 0,
-        commit: hearsay_engine::COMMIT.to_owned(),
+        commit: hearsay_engine::commit().to_owned(),
         planted: None,
         about,
         replay: String::new(),

@@ -75,11 +75,11 @@ pub(crate) fn run(first: &Path, second: &Path) -> ExitCode {
     let (_, replayed) = run_both((&first.plan, settings), (&second.plan, settings));
     match (recorded.flatten(), replayed) {
         (None, None) => {
-            print(&format!("at commit {}, both plans give identical runs\n", hearsay_engine::COMMIT));
+            print(&format!("at commit {}, both plans give identical runs\n", hearsay_engine::commit()));
             ExitCode::SUCCESS
         }
         (_, Some(replayed)) => {
-            print(&format!("Replayed at commit {}\n{}", hearsay_engine::COMMIT, replayed.render(names)));
+            print(&format!("Replayed at commit {}\n{}", hearsay_engine::commit(), replayed.render(names)));
             if first.plan == second.plan {
                 return failed(&"the simulator is not deterministic: two runs of the same plan differ");
             }
@@ -94,7 +94,7 @@ pub(crate) fn run(first: &Path, second: &Path) -> ExitCode {
 
 /// Describes which recording this build reproduces, when both plans give the same run.
 fn describe_replay(plan: &Plan, recorded: &Difference, names: [&str; 2]) -> String {
-    let commit = hearsay_engine::COMMIT;
+    let commit = hearsay_engine::commit();
     let Some(event) = words_at(plan, Settings::default(), recorded.position) else {
         return format!("at commit {commit}, both plans give the same run, which ends before that event\n");
     };

@@ -127,7 +127,7 @@ pub(crate) fn run(args: &ShrinkArgs) -> ExitCode {
 
     announce_wrapped(&format!(
         "hearsay shrink {name}, commit {}\nfailure to reproduce: {anomaly}\n",
-        hearsay_engine::COMMIT
+        hearsay_engine::commit()
     ));
     if is_real {
         return shrink_real::run(args, &target, &simulator, began);
@@ -332,7 +332,7 @@ fn write_result(directory: &RunDirectory, shrunk: &Shrunk, plan: &Plan) -> Resul
     let title = format!(
         "hearsay shrink {}, commit {}\nfailure to reproduce: {}\n",
         shrunk.run,
-        hearsay_engine::COMMIT,
+        hearsay_engine::commit(),
         shrunk.anomaly
     );
     let sim = if shrunk.world == "simulated" { " --sim" } else { "" };

@@ -14,6 +14,7 @@ use hearsay_engine::gossip;
 use hearsay_engine::judge::{judge_case_with, options_of};
 use hearsay_engine::report::{JudgedVerdict, Problem, ProblemKind, RunReport, outcome_of};
 use hearsay_engine::store::{RunDirectory, load_case, load_json};
+use hearsay_engine::unavailable::FAULT_INJECTION;
 use hearsay_inputs::model_program;
 use hearsay_plan::{FORBIDDEN_LOGS, Plan};
 use hearsay_report::render_judgement;
@@ -100,7 +101,7 @@ pub(crate) fn run(args: &CheckArgs) -> ExitCode {
     if args.models.strongest {
         return match load_case(path) {
             Ok(case) => {
-                let title = format!("hearsay check {}, commit {}", path.display(), hearsay_engine::COMMIT);
+                let title = format!("hearsay check {}, commit {}", path.display(), hearsay_engine::commit());
                 let (notes, options, svg) = (&case.history.notes, args.models.options(), args.models.svg.as_deref());
                 strongest::check(&title, notes, &case, &options, svg, args.json, progress)
             }
@@ -121,7 +122,7 @@ pub(crate) fn run(args: &CheckArgs) -> ExitCode {
     if args.json {
         print_json(&result);
     } else {
-        let title = format!("hearsay check {}, commit {}", result.path, hearsay_engine::COMMIT);
+        let title = format!("hearsay check {}, commit {}", result.path, hearsay_engine::commit());
         print_result(&render_judgement(&title, &result.notes, &result.verdicts, &result.problems, result.outcome));
     }
     ExitCode::from(result.exit_code)
@@ -232,14 +233,15 @@ fn stored_log_verdict(path: &Path) -> Result<Option<Verdict>, String> {
     Ok(verdicts.find(|verdict| verdict.checker == FORBIDDEN_LOGS))
 }
 
-/// Returns the run's stored problems and its verdicts on restarts and limits, which cannot be
-/// derived from the history.
+/// Returns the run's stored problems and its verdicts on restarts, limits and fault injection, which
+/// cannot be derived from the history.
 fn stored_results(path: &Path) -> Result<(Vec<Problem>, Vec<JudgedVerdict>), String> {
     let report: Option<RunReport> =
         load_json(&RunDirectory::open(path).verdict()).map_err(|error| error.to_string())?;
     Ok(match report {
         Some(report) => {
-            let is_reused = |judged: &JudgedVerdict| [RESTARTS, LIMITS].contains(&judged.verdict.checker.as_str());
+            let is_reused =
+                |judged: &JudgedVerdict| [RESTARTS, LIMITS, FAULT_INJECTION].contains(&judged.verdict.checker.as_str());
             (report.problems, report.verdicts.into_iter().filter(is_reused).collect())
         }
         None => {

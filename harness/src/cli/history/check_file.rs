@@ -156,7 +156,7 @@ impl CheckResult {
             print_json(self);
             return ExitCode::from(self.exit_code);
         }
-        let title = format!("hearsay check {}, commit {}", self.path, hearsay_engine::COMMIT);
+        let title = format!("hearsay check {}, commit {}", self.path, hearsay_engine::commit());
         let verdicts = self.plain_verdicts();
         let mut text = if verbosity() == Verbosity::Verbose {
             render_verdicts(&title, &self.notes, &verdicts, self.found, self.exit_code)
@@ -265,7 +265,7 @@ fn check_history(args: &CheckArgs, release: fn(Case)) -> Result<Finished, String
         if let Some(doubt) = doubt {
             return Err(input.error(&format!("{}\nhelp: {}", doubt.reason, Doubt::HELP.to_lowercase())));
         }
-        let title = format!("hearsay check {}, commit {}", input.name(), hearsay_engine::COMMIT);
+        let title = format!("hearsay check {}, commit {}", input.name(), hearsay_engine::commit());
         let (options, svg) = (args.models.options(), args.models.svg.as_deref());
         let code = strongest::check(&title, &loaded.notes, &loaded.case, &options, svg, args.json, progress);
         return Ok(Finished::Printed(code));

@@ -92,7 +92,7 @@ pub(super) fn run(args: &CheckArgs, listing: &Listing) -> ExitCode {
     announce(&format!(
         "hearsay check of {}, commit {}\n\n",
         counted(listing.tests.len() as u64, "test"),
-        hearsay_engine::COMMIT
+        hearsay_engine::commit()
     ));
     print_row(["verdict", "stored", "models", "test"]);
 

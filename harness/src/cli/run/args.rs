@@ -75,6 +75,10 @@ pub(crate) struct RunArgs {
     /// The kind of disk that holds the nodes' data
     #[arg(long, value_enum, default_value_t, help_heading = REAL)]
     pub(crate) disks: DiskKind,
+    /// Report `unknown` if this machine cannot inject a kind of fault that the campaign lists. The
+    /// simulator always meets this requirement
+    #[arg(long, help_heading = REAL)]
+    pub(crate) require_faults: bool,
     /// The directory in which runs are stored
     #[arg(long, value_name = "DIR", default_value = STORE, help_heading = OUTPUT)]
     pub(crate) store: PathBuf,
@@ -193,6 +197,7 @@ impl RunArgs {
             options.push_str(&format!(" --firewall {}", value.get_name()));
         }
         options.push_str(&self.disks_option());
+        options.push_str(self.require_faults_option());
         if self.store != Path::new(STORE) {
             options.push_str(&format!(" --store {}", shell_word(&self.store)));
         }
@@ -203,6 +208,11 @@ impl RunArgs {
     fn disks_option(&self) -> String {
         let value = self.disks.to_possible_value().expect("every kind of disk has a name");
         if self.disks == DiskKind::default() { String::new() } else { format!(" --disks {}", value.get_name()) }
+    }
+
+    /// Returns the `--require-faults` option with a leading space, if it can affect a replay.
+    fn require_faults_option(&self) -> &'static str {
+        if self.require_faults && !self.sim { " --require-faults" } else { "" }
     }
 
     /// Returns the name of the planted bug. It is always `None` without the feature `planted-bugs`.
@@ -274,9 +284,10 @@ impl RunArgs {
         let word = shell_word(Path::new(campaign));
         let (sim, swarm) = (if self.sim { " --sim" } else { "" }, if self.swarm { " --swarm" } else { "" });
         format!(
-            "hearsay run {word}{}{sim}{swarm}{}{} --seed",
+            "hearsay run {word}{}{sim}{swarm}{}{}{} --seed",
             self.set_options(),
             self.disks_option(),
+            self.require_faults_option(),
             self.plant_option()
         )
     }

@@ -14,7 +14,7 @@ use hearsay_batch::reports::{Notice, OutputPaths, Outputs, ResultsFile};
 use hearsay_batch::runner::{self, Finished, Frontend};
 use hearsay_engine::exit::{EXIT_USAGE, Outcome};
 use hearsay_report::batch::matrix::Matrix;
-use hearsay_report::batch::{Night, Row};
+use hearsay_report::batch::{Night, Row, unavailable_clause};
 use hearsay_report::{Layout, counted};
 use serde::Serialize;
 use serde_json::Value;
@@ -247,5 +247,10 @@ fn campaigns_text(batch: &Night) -> String {
 
 fn verdict_text(batch: &Night) -> String {
     let outcome = batch.outcome();
-    format!("verdict: {} (exit code {})\n", outcome.words(), outcome.exit_code())
+    format!(
+        "verdict: {} (exit code {}){}\n",
+        outcome.words(),
+        outcome.exit_code(),
+        unavailable_clause(&batch.campaigns)
+    )
 }

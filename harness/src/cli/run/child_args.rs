@@ -53,6 +53,7 @@ impl RunArgs {
             ("--swarm", self.swarm),
             ("--json", self.json),
             ("--keep-data", self.keep_data),
+            ("--require-faults", self.require_faults),
             ("--sim", self.sim),
             ("--store-all", self.store_all),
             ("--twice", self.twice),
@@ -82,6 +83,7 @@ impl RunArgs {
         let firewall = self.firewall.to_possible_value().expect("every kind of firewall has a name");
         command.args(["--firewall", firewall.get_name(), "--disks", &self.disks.to_string()]);
         command.args(self.keep_data.then_some("--keep-data"));
+        command.args(self.require_faults.then_some("--require-faults"));
         command.args(self.planted().map(|bug| format!("--plant={bug}")));
         command
     }
@@ -114,7 +116,7 @@ mod tests {
     fn child_arguments_parse_to_the_same_options() {
         for line in [
             "run q",
-            "run q --seed 7 --firewall iptables --disks plain --json --keep-data --store s",
+            "run q --seed 7 --firewall iptables --disks plain --json --keep-data --require-faults --store s",
             "run q --seed 7 --seeds 20 --for 1500ms --swarm --stop-after 2 --stop-on stale-read --retry 3",
             "run q --sim --seeds 20 --jobs 2 --store-all --require-marks",
             "run q --sim --seed 3 --seeds 20 --shard 2/3 --at-least 5",

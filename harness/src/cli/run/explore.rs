@@ -16,6 +16,7 @@ use hearsay_plan::campaign::overrides::Override;
 use hearsay_plan::make_plan;
 use hearsay_report::batch::Retries;
 use hearsay_report::batch::matrix::Matrix;
+use hearsay_report::batch::unavailable_clause;
 use hearsay_report::counted;
 use serde::Serialize;
 
@@ -61,6 +62,9 @@ pub(crate) struct ExploreArgs {
     /// The firewall that creates network partitions
     #[arg(long, value_enum, default_value_t)]
     firewall: FirewallKind,
+    /// Report `unknown` if this machine cannot inject a kind of fault that the search uses
+    #[arg(long)]
+    require_faults: bool,
     /// The directory in which runs are stored
     #[arg(long, value_name = "DIR", default_value = STORE, help_heading = OUTPUT)]
     pub(super) store: PathBuf,
@@ -97,7 +101,7 @@ pub(crate) fn run(args: &ExploreArgs) -> ExitCode {
         Err(error) => return failed(&error),
     };
 
-    let (Options { command, seed, jobs, .. }, commit) = (&options, hearsay_engine::COMMIT);
+    let (Options { command, seed, jobs, .. }, commit) = (&options, hearsay_engine::commit());
     let (seconds, shard) = (args.time.as_secs(), args.shard.map_or(String::new(), |shard| format!(", shard {shard}")));
     announce_wrapped(&format!(
         "{command}, seed {seed} for {seconds} s{shard}, {jobs} in parallel, commit {commit}\n\n"
@@ -143,6 +147,7 @@ impl ExploreArgs {
         let mut options = Options::new(&campaign, &self.set, self.shard, &self.store, self.time);
         options.seed = self.seed.unwrap_or_else(super::random_seed);
         (options.jobs, options.stop_after) = (self.jobs.into(), self.stop_after.map(usize::from));
+        options.require_faults = self.require_faults;
         options.state = self.state.clone().unwrap_or(options.state);
         options.command =
             format!("hearsay explore {}{}", shell_word(Path::new(&self.campaign)), set_options(&self.set));
@@ -196,9 +201,10 @@ fn summary_text(Printed { summary, page, state }: &Printed<'_>) -> String {
     text += &format!("this search: {runs}, {faults} at sites\n");
     text += &format!("all searches: {}, {} failed\n", coverage_text(summary), summary.coverage.failed);
     text + &format!(
-        "state: {state}\nevidence: {page}\nverdict: {} (exit code {})\n",
+        "state: {state}\nevidence: {page}\nverdict: {} (exit code {}){}\n",
         summary.outcome.words(),
-        summary.exit_code
+        summary.exit_code,
+        unavailable_clause(&summary.batch.campaigns)
     )
 }
 

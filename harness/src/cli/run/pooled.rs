@@ -63,7 +63,7 @@ fn run_with(
         counted(chosen.len() as u64, if args.matrix.is_empty() { "campaign" } else { "configuration" }),
         if args.runs_max().is_some() { args.describe_seeds(first) } else { format!("seed {first}") },
         pool.jobs,
-        hearsay_engine::COMMIT
+        hearsay_engine::commit()
     ));
 
     let names = chosen.iter().map(|chosen| chosen.name.clone()).collect();

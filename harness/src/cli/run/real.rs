@@ -11,11 +11,12 @@ use hearsay_engine::exit::Outcome;
 use hearsay_engine::judge::{about, report_with};
 use hearsay_engine::report::RunReport;
 use hearsay_engine::store::RunDirectory;
+use hearsay_engine::unavailable::require_faults;
 use hearsay_inputs::model_program;
 use hearsay_plan::Plan;
 use hearsay_report::header;
 use hearsay_runs::make_directory;
-use hearsay_sandbox::doctor::examine_for;
+use hearsay_sandbox::doctor::{Check, examine_for};
 use hearsay_sandbox::progress::Progress;
 use hearsay_sandbox::{Sandbox, execute};
 
@@ -53,11 +54,14 @@ pub(super) fn run(args: &RunArgs, plan: &Plan, inside: Option<Sandbox>) -> ExitC
     match inside {
         Some(sandbox) => run_inside(args, plan, &sandbox),
         None => {
-            let missing = examine_for(plan, args.firewall, args.disks);
-            let missing: Vec<_> = missing.iter().filter(|check| check.is_blocking()).map(ToString::to_string).collect();
+            let missing = examine_for(plan, args.firewall, args.disks).into_iter().filter(Check::is_blocking);
+            let (names, missing): (Vec<_>, Vec<_>) =
+                missing.map(|check| (check.name.clone(), check.to_string())).unzip();
             if !missing.is_empty() {
+                // The reports of a batch show only the first line.
                 return failed(&format!(
-                    "this machine cannot run the campaign, so nothing was started:\n{}",
+                    "this machine cannot run the campaign, so nothing was started; missing: {}\n{}",
+                    names.join(", "),
                     missing.join("\n")
                 ));
             }
@@ -72,7 +76,7 @@ pub(super) fn run(args: &RunArgs, plan: &Plan, inside: Option<Sandbox>) -> ExitC
 /// Executes the plan inside the sandbox, checks the history, and stores and prints the report.
 fn run_inside(args: &RunArgs, plan: &Plan, sandbox: &Sandbox) -> ExitCode {
     let about = args.with_settings(about(plan));
-    announce_wrapped(&format!("{}\n{about}\n", header(&plan.campaign, plan.seed, hearsay_engine::COMMIT)));
+    announce_wrapped(&format!("{}\n{about}\n", header(&plan.campaign, plan.seed, hearsay_engine::commit())));
 
     let directory = match make_directory(&args.store, plan) {
         Ok(directory) => directory,
@@ -109,6 +113,9 @@ fn run_inside(args: &RunArgs, plan: &Plan, sandbox: &Sandbox) -> ExitCode {
     let model = model_program::check_run(&plan.workload, &directory, &CheckOptions::default());
     let mut report = report_with(plan, &directory, &args.replay_options(), outcome, Vec::from_iter(model));
     report.about = about;
+    if args.require_faults {
+        require_faults(&mut report);
+    }
     progress.clear();
 
     let stored = store_results((args, plan), &directory, &mut report);
@@ -149,7 +156,7 @@ fn run_seeds(args: &RunArgs, first: u64) -> ExitCode {
         args.set_options(),
         args.describe_seeds(first),
         if is_parallel { format!(", {} in parallel", pool.jobs) } else { String::new() },
-        hearsay_engine::COMMIT
+        hearsay_engine::commit()
     ));
 
     let mut series = Series::new(args.seed_loop(campaign, first), args.recorder());

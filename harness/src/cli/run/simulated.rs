@@ -45,7 +45,7 @@ pub(crate) fn run(args: &RunArgs, plan: &Plan) -> ExitCode {
 fn run_one(args: &RunArgs, plan: &Plan) -> ExitCode {
     announce_wrapped(&format!(
         "{}\n{}\n",
-        simulated_header(&plan.campaign, plan.seed, hearsay_engine::COMMIT),
+        simulated_header(&plan.campaign, plan.seed, hearsay_engine::commit()),
         args.with_settings(about(plan))
     ));
     let directory = match create_run_directory(&args.store, plan) {
@@ -90,7 +90,7 @@ fn exit_on_signal(args: &RunArgs, plan: &Plan) -> Result<(), BatchError> {
     let (campaign, seed, json) = (plan.campaign.clone(), plan.seed, args.json);
 
     thread::spawn(move || {
-        if signals.wait().is_err() {
+        if hearsay_signals::wait(&signals).is_err() {
             return;
         }
         if json {
@@ -102,6 +102,7 @@ fn exit_on_signal(args: &RunArgs, plan: &Plan) -> Result<(), BatchError> {
                 outcome.words()
             ));
         }
+        hearsay_signals::propagate_ctrl_c();
         std::process::exit(i32::from(exit_code));
     });
     Ok(())
@@ -188,7 +189,7 @@ fn run_many(args: &RunArgs, name: &str, campaign: &Campaign, first: u64) -> Exit
     workers.store_all = args.store_all;
     workers.require_coverage = args.require_marks;
     workers.planted = args.planted();
-    let (commit, seed_text) = (hearsay_engine::COMMIT, args.describe_seeds(first));
+    let (commit, seed_text) = (hearsay_engine::commit(), args.describe_seeds(first));
     let settings = args.set_options();
     announce_wrapped(&format!(
         "hearsay run {name}{settings}, simulated, {seed_text}, {jobs} in parallel, commit {commit}\n"

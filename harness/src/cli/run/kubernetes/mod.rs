@@ -7,7 +7,7 @@ use std::process::ExitCode;
 use std::sync::Arc;
 
 use hearsay_batch::reports::{Outputs, ResultsFile};
-use hearsay_batch::{BatchError, freeze_inputs, watch_signals};
+use hearsay_batch::{BatchError, freeze_inputs, watch_signals_in_stages};
 use hearsay_engine::exit::{EXIT_USAGE, Outcome};
 use hearsay_kubernetes::{Error, Event, Finished, Inventory, Job, act_in_pod};
 use hearsay_report::batch::Night;
@@ -74,8 +74,10 @@ fn open_outputs(task: &Task) -> Result<Outputs, BatchError> {
 }
 
 fn run_job(task: &Task, job: &Job<'_>) -> Result<Finished, Error> {
-    let interrupted = watch_signals(Arc::default()).map_err(|error| Error::Cluster(error.to_string()))?;
-    let (shards, commit) = (counted(task.batch.shards, "shard"), hearsay_engine::COMMIT);
+    let interrupted = Arc::default();
+    watch_signals_in_stages(vec![vec![Arc::clone(&interrupted)], vec![job.abort_flag()]])
+        .map_err(|error| Error::Cluster(error.to_string()))?;
+    let (shards, commit) = (counted(task.batch.shards, "shard"), hearsay_engine::commit());
     announce_wrapped(&format!("hearsay kubernetes, {}, {shards}, commit {commit}\n", task.seeds));
     show_inventory(job.inventory());
 
