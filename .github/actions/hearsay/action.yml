@@ -1,11 +1,17 @@
 name: Hearsay
-description: Builds the hearsay binary, adds it to the PATH for later steps, and optionally runs it.
+description: Installs or builds the hearsay binary, adds it to the PATH for later steps, and optionally runs it.
 inputs:
   arguments:
     description: >-
       The arguments to pass to `hearsay`, such as `run quickstart --sim --seeds 100`. They are split
       at spaces and line breaks, and quotes have no special meaning. If this input is empty, the
-      action only builds the binary.
+      action only installs the binary.
+    required: false
+    default: ""
+  archive:
+    description: >-
+      The URL or path of a release archive, whose `.sha256` file must be next to it. If this input is
+      empty, the action builds Hearsay from source and caches the binary.
     required: false
     default: ""
   known:
@@ -17,7 +23,14 @@ inputs:
 runs:
   using: composite
   steps:
+    - name: Install the release archive
+      if: inputs.archive != ''
+      shell: bash
+      env:
+        ARCHIVE: ${{ inputs.archive }}
+      run: bash "$GITHUB_ACTION_PATH/install-archive" "$ARCHIVE" ~/.hearsay
     - name: Compute the cache key
+      if: inputs.archive == ''
       id: sources
       shell: bash
       # Only the inputs of the build are hashed. The checkout may also contain documentation, tests
@@ -25,8 +38,9 @@ runs:
       # the OS release because the binary depends on the version of the C library.
       run: |
         cd "$GITHUB_ACTION_PATH/../../.."
+        manifests=(*/Cargo.toml)
         hash=$(
-          find Cargo.toml Cargo.lock .cargo checkers harness node workloads \
+          find Cargo.toml Cargo.lock .cargo "${manifests[@]%/*}" \
             -type d \( -name tests -o -name benches -o -name fuzz -o -name target \) -prune \
             -o -type f ! -name README.md -print0 |
             LC_ALL=C sort -z | xargs -0 sha256sum | sha256sum
@@ -34,13 +48,14 @@ runs:
         source /etc/os-release
         echo "key=hearsay-$ID-${VERSION_ID:-rolling}-$RUNNER_ARCH-${hash%% *}" >> "$GITHUB_OUTPUT"
     - name: Restore the binary from the cache
+      if: inputs.archive == ''
       id: cache
       uses: actions/cache/restore@v4
       with:
         path: ~/.hearsay/bin
         key: ${{ steps.sources.outputs.key }}
     - name: Build the binary
-      if: steps.cache.outputs.cache-hit != 'true'
+      if: inputs.archive == '' && steps.cache.outputs.cache-hit != 'true'
       shell: bash
       run: |
         cd "$GITHUB_ACTION_PATH/../../.."
@@ -48,7 +63,7 @@ runs:
         install -D "$RUNNER_TEMP/hearsay-target/release/hearsay" ~/.hearsay/bin/hearsay
     # Saved here because `actions/cache` would not save it after a job that finds a violation.
     - name: Save the binary in the cache
-      if: steps.cache.outputs.cache-hit != 'true'
+      if: inputs.archive == '' && steps.cache.outputs.cache-hit != 'true'
       uses: actions/cache/save@v4
       with:
         path: ~/.hearsay/bin
@@ -80,9 +95,10 @@ runs:
       env:
         ARGUMENTS: ${{ inputs.arguments }}
         KNOWN: ${{ inputs.known }}
+      # The runner signals only the first process of a cancelled step, so Hearsay replaces the shell.
       run: |
         set -f
-        hearsay ${ARGUMENTS//$'\n'/ } ${KNOWN:+--known "$KNOWN"}
+        exec hearsay ${ARGUMENTS//$'\n'/ } ${KNOWN:+--known "$KNOWN"}
     - name: Save the known findings
       # A new finding fails the previous step, and must still be saved.
       if: always() && inputs.known != ''

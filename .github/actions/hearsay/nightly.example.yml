@@ -1,8 +1,8 @@
-# Runs a nightly batch of simulations on three machines and merges the results into one report.
+# Runs a nightly batch on three machines and merges the results into one report.
 #
 # Copy this file to .github/workflows/nightly.yml in your repository. Then replace
 # `./.github/actions/hearsay` with the location of the action, such as
-# OWNER/hearsay/.github/actions/hearsay@main.
+# OWNER/hearsay/.github/actions/hearsay@main. To skip its build, set its input `archive`.
 name: nightly
 on:
   schedule:
@@ -23,10 +23,11 @@ jobs:
       - uses: actions/checkout@v4
       - uses: ./.github/actions/hearsay
         with:
-          # The run ID gives every night a new seed that all shards share.
+          # The run ID gives every night a new seed that all shards share. Remove --sim and lower
+          # --at-least to test real processes.
           arguments: >-
             run quickstart stale-reads --sim --seed ${{ github.run_id }} --seeds 3000 --for 1h --at-least 100
-            --shard ${{ matrix.shard }}/3 --results results
+            --shard ${{ matrix.shard }}/3 --require-faults --results results
       - uses: actions/upload-artifact@v4
         if: always()
         with:
@@ -34,7 +35,7 @@ jobs:
           path: results
           overwrite: true
       - uses: actions/upload-artifact@v4
-        if: failure()
+        if: failure() || cancelled()
         with:
           name: evidence-${{ matrix.shard }}
           path: |

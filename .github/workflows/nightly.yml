@@ -1,0 +1,23 @@
+# Runs the checks that take too long for a pull request.
+name: nightly
+on:
+  schedule:
+    - cron: "43 2 * * *"
+  workflow_dispatch:
+permissions:
+  contents: read
+jobs:
+  nightly:
+    runs-on: ubuntu-24.04
+    timeout-minutes: 300
+    container:
+      image: rust:1.95-bookworm
+      # The tests create namespaces and mounts.
+      options: --privileged --init
+    steps:
+      - uses: actions/checkout@v4
+        with:
+          # The compatibility checks build earlier releases.
+          fetch-depth: 0
+      - run: bash .ci/prepare-runner
+      - run: bash .ci/nightly

@@ -1,0 +1,15 @@
+# Injects the faults that only a subject has, or that work differently for a subject. See .ci/faults.
+campaign: subject-faults
+subject: redis-subject.yaml
+workload:
+  register: {keys: 5, clients: 4, rate: 30, mix: {read: 50, write: 50}, client_timeout: 4s}
+phases: {warmup: 2s, faults: 24s, healed: 3s}
+faults:
+  between: 1s
+  kinds:
+    - custom: {name: sync, for: 1s, weight: 0}
+    - upgrade: {for: 4s}
+    - clock: {nodes: one, offset: 5s, for: 2s, weight: 0}
+    - power-cut: {nodes: one, for: 1s, weight: 0}
+    - partition: {shapes: clients, for: 2s, weight: 0}
+expect: {linearizable: holds}
