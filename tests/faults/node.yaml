@@ -4,7 +4,7 @@ campaign: node-faults
 cluster: {nodes: 3, replication: 3, request_timeout: 2s, merkle_interval: 500ms}
 workload:
   register: {keys: 20, clients: 12, rate: 40, mix: {read: 30, write: 70}, read_level: quorum, write_level: quorum, client_timeout: 4s}
-phases: {warmup: 2s, faults: 36s, healed: 3s}
+phases: {warmup: 2s, faults: 40s, healed: 3s}
 faults:
   between: 1s
   kinds:
@@ -17,7 +17,7 @@ faults:
     - failing-disk: {nodes: one, for: 3s}
     - full-disk: {nodes: one, for: 3s}
     - bit-rot: {for: 1s}
-    - links: {between: nodes, latency: 10ms, loss: 2%, duplicate: 2%, for: 8s, weight: 0}
+    - links: {between: nodes, latency: 10ms, loss: 2%, duplicate: 2%, for: 8s}
     - clock: {nodes: one, offset: 5s, for: 2s}
     - leave: {nodes: one, for: 1s}
 expect: {convergence: holds}

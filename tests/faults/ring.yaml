@@ -1,4 +1,5 @@
-# Injects every kind of fault that changes the members of the ring. See .ci/faults.
+# Injects every kind of fault that changes the members of the ring.
+# .ci/faults runs this campaign with iptables, so it also has a partition.
 campaign: ring-faults
 cluster: {nodes: 4, replication: 3, request_timeout: 2s}
 workload:
@@ -8,8 +9,9 @@ faults:
   between: 500ms
   spares: 3
   kinds:
-    - join: {for: 6s, weight: 0}
-    - retire: {for: 6s, weight: 0}
-    - replace: {for: 6s, weight: 0}
-    - replace-and-return: {for: 6s, weight: 0}
+    - partition: {shapes: isolate-one, for: 2s, weight: 0}
+    - join: {for: 6s}
+    - retire: {for: 6s}
+    - replace: {for: 6s}
+    - replace-and-return: {for: 6s}
 expect: {convergence: holds}
