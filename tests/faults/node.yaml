@@ -3,10 +3,10 @@
 campaign: node-faults
 cluster: {nodes: 3, replication: 3, request_timeout: 2s, merkle_interval: 500ms}
 workload:
-  register: {keys: 20, clients: 12, rate: 40, mix: {read: 30, write: 70}, read_level: quorum, write_level: quorum, client_timeout: 4s}
-phases: {warmup: 2s, faults: 40s, healed: 3s}
+  register: {keys: 20, clients: 12, rate: 25, mix: {read: 30, write: 70}, read_level: quorum, write_level: quorum, client_timeout: 4s}
+phases: {warmup: 2s, faults: 60s, healed: 3s}
 faults:
-  between: 1s
+  between: 2s
   kinds:
     - partition: {shapes: isolate-one, for: 2s}
     - crash: {nodes: one, for: 1s}
@@ -18,6 +18,6 @@ faults:
     - full-disk: {nodes: one, for: 3s}
     - bit-rot: {for: 1s}
     - links: {between: nodes, latency: 10ms, loss: 2%, duplicate: 2%, for: 8s}
-    - clock: {nodes: one, offset: 5s, for: 2s}
+    - clock: {nodes: one, offset: 5s, for: 4s, quiet: 4s}
     - leave: {nodes: one, for: 1s}
 expect: {convergence: holds}

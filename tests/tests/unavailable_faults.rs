@@ -15,7 +15,7 @@ fn run(place: &TestDirectory, faults: &str, options: &[&str]) -> ProcessOutput {
 #[track_caller]
 fn expect_junit(place: &TestDirectory, element: &str) {
     let xml = std::fs::read_to_string(place.path().join("junit.xml")).unwrap();
-    assert!(xml.contains(&format!("<{element} message=\"power-cut")), "{xml}");
+    assert!(xml.contains(&format!("<{element} message=\"could not inject power-cut")), "{xml}");
     assert!(xml.contains("`power-cut` could not be injected: the disks are plain directories"), "{xml}");
 }
 

@@ -146,6 +146,13 @@ pub fn examine(needs: Needs) -> Vec<Check> {
     examine_with(needs, false, false)
 }
 
+/// Returns the reason why a sandbox on this machine cannot have emulated disks. Returns `None` if it
+/// can, or if no sandbox can be created.
+pub fn disk_problem() -> Option<String> {
+    let problem = serde_json::from_slice::<Probe>(&run_probe().ok()?).ok()?.disks?;
+    Some(disk_check(Some(problem), DiskKind::Auto).found)
+}
+
 fn examine_with(needs: Needs, needs_bad_links: bool, needs_clocks: bool) -> Vec<Check> {
     let mut checks = vec![kernel()];
     let probed = run_probe().map_err(|error| error.to_string()).and_then(|printed| {

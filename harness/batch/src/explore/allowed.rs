@@ -29,6 +29,8 @@ pub(super) struct Allowed {
     pub(super) nodes: Vec<NodeId>,
     pub(super) has_leader: bool,
     pub(super) has_roles: bool,
+    /// The actions that the campaign allows but this machine cannot inject.
+    pub(super) unavailable: Vec<Action>,
     entries: Vec<Entry>,
     overlaps: bool,
     between_ms: u64,
@@ -64,12 +66,14 @@ impl Allowed {
             overlaps: schedule.is_some_and(|schedule| schedule.at_once > 1),
             between_ms: schedule.map_or(0, |schedule| schedule.between.min_ms),
             nodes,
+            unavailable: Vec::new(),
             entries,
         }
     }
 
     pub(super) fn actions(&self) -> Vec<Action> {
-        Action::ALL.into_iter().filter(|action| self.named(action.name()).next().is_some()).collect()
+        let available = Action::ALL.into_iter().filter(|action| !self.unavailable.contains(action));
+        available.filter(|action| self.named(action.name()).next().is_some()).collect()
     }
 
     /// Returns the names of the faults whose recovery is a route.

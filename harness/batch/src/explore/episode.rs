@@ -45,6 +45,11 @@ impl Action {
         matches!(self, Action::FullDisk | Action::FailingDisk)
     }
 
+    /// Returns whether the fault works only on emulated disks.
+    pub(super) fn needs_disks(self) -> bool {
+        self == Action::PowerCut || self.is_error()
+    }
+
     fn noun(self) -> &'static str {
         match self {
             Action::Crash => "a crash",

@@ -9,10 +9,8 @@ use hearsay_checkers::Judgement;
 use hearsay_engine::exit::Outcome;
 use hearsay_engine::report::RunReport;
 use hearsay_engine::sightings::Sightings;
-use hearsay_engine::unavailable::{require_faults, unavailable_faults};
 use hearsay_plan::campaign::Campaign;
 use hearsay_plan::campaign::overrides::Override;
-use hearsay_report::batch::CampaignTally;
 use hearsay_report::batch::Retries;
 use hearsay_workloads::stream;
 use rand::Rng;
@@ -69,6 +67,8 @@ pub struct Options {
     pub state: PathBuf,
     /// The command line of the search, for reports.
     pub command: String,
+    /// The reason why this machine has no emulated disks. The search then omits the faults that need them.
+    pub disk_problem: Option<String>,
     /// Whether a kind of fault that the machine cannot inject makes the outcome `unknown`.
     pub require_faults: bool,
 }
@@ -100,6 +100,7 @@ impl Options {
             store: store.to_owned(),
             state,
             command: String::new(),
+            disk_problem: None,
             require_faults: false,
         }
     }
@@ -123,8 +124,6 @@ pub(super) struct Ran {
 /// The counts of one search, without those of earlier searches.
 #[derive(Default)]
 pub(super) struct Counts {
-    /// The runs in which a kind of fault was unavailable.
-    pub(super) weakened_runs: Option<CampaignTally>,
     pub(super) runs: BTreeMap<Outcome, u64>,
     /// The number of runs in which each model held, or `None` if it was ever violated.
     pub(super) models: BTreeMap<String, Option<u64>>,
@@ -161,7 +160,7 @@ impl Search {
     /// # Errors
     /// Returns an error if the campaign has no fault to aim, or if the state cannot be read or written.
     pub fn open(campaign: Campaign, options: Options) -> Result<Search, BatchError> {
-        let allowed = Allowed::of(&campaign);
+        let mut allowed = Allowed::of(&campaign);
         if allowed.actions().is_empty() {
             return Err(BatchError::NothingToAim(campaign.name));
         }
@@ -170,6 +169,10 @@ impl Search {
         let mut state = State::open(&options.state, &campaign.name)?;
         state.failures.retain(|saved| saved.episodes.iter().all(|episode| allowed.permits(episode)));
         state.save(&options.state)?;
+
+        if options.disk_problem.is_some() {
+            allowed.unavailable = allowed.actions().into_iter().filter(|action| action.needs_disks()).collect();
+        }
 
         let (rechecks, findings, counts) = (state.failures.clone().into(), Findings::default(), Counts::default());
         Ok(Search {
@@ -276,17 +279,6 @@ impl Search {
         let otherwise = if ran.report.interrupted { Outcome::Unknown } else { Outcome::AsExpected };
         *self.counts.runs.entry(outcome.unwrap_or(otherwise)).or_default() += 1;
         self.counts.consecutive_errors = 0;
-
-        if unavailable_faults(&ran.report.verdicts).next().is_some() {
-            let mut report = ran.report.clone();
-            if self.options.require_faults {
-                require_faults(&mut report);
-            }
-            self.counts
-                .weakened_runs
-                .get_or_insert_with(|| CampaignTally::new("", ""))
-                .add_run(&report, &report.replay);
-        }
 
         for judged in ran.report.verdicts.iter().filter(|_| !ran.report.interrupted) {
             let held = self.counts.models.entry(judged.verdict.checker.clone()).or_insert(Some(0));

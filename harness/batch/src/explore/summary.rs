@@ -4,7 +4,6 @@ use std::time::Duration;
 
 use hearsay_engine::exit::Outcome;
 use hearsay_engine::report::ProblemKind;
-use hearsay_engine::unavailable::FAULT_INJECTION;
 use hearsay_report::batch::sites::{PairStatus, SiteRow, SiteTable};
 use hearsay_report::batch::{self, CampaignTally, Example, Night, RUNS, Retries, problem_name};
 use hearsay_report::counted;
@@ -20,6 +19,8 @@ use super::sites::{SITES_MAX, Site};
 
 /// The number of runs that a report names for each finding.
 const SEEDS_NAMED_MAX: usize = 5;
+/// The name under which a report lists the sites that need emulated disks.
+const DISK_SITES: &str = "faults at disk operations";
 
 /// The result of a search, as `--json` prints it.
 #[derive(Clone, Debug, Serialize)]
@@ -126,17 +127,9 @@ impl Search {
         }
 
         let (accidents, findings): (Vec<_>, Vec<_>) = self.findings.all().into_iter().partition(Finding::is_accident);
-        let (table, mut notes) = (self.table(&findings), self.notes(&accidents));
+        let (table, notes) = (self.table(&findings), self.notes(&accidents));
         let findings: Vec<_> = findings.iter().map(|finding| self.report(finding, &mut tally)).collect();
         tally.outcome = findings.iter().map(|finding| finding.outcome).max().unwrap_or(Outcome::AsExpected);
-
-        let mut problems = Vec::new();
-        if let Some(check) = self.counts.weakened_runs.as_ref().and_then(|runs| runs.checkers.get(FAULT_INJECTION)) {
-            let messages = if self.options.require_faults { &mut problems } else { &mut notes };
-            messages.extend(check.findings.values().map(|finding| finding.example.said.clone()));
-            tally.outcome = tally.outcome.max(check.outcome);
-            tally.checkers.insert(FAULT_INJECTION.to_owned(), check.clone());
-        }
 
         let failed = table.count(PairStatus::Failed);
         let tried = failed + table.count(PairStatus::Tried);
@@ -150,7 +143,7 @@ impl Search {
             runs: tally.finished,
             coverage: Coverage { sites: table.rows.len(), pairs, tried, failed, injected: self.counts.tries },
             findings,
-            problems,
+            problems: Vec::new(),
             table,
             batch: Night { campaigns: vec![tally], notes: notes.clone(), ..Night::default() },
             notes,
@@ -159,7 +152,26 @@ impl Search {
         if let Some((outcome, reason)) = &self.error {
             summary.add_problem(outcome.words(), *outcome, reason);
         }
+        self.report_unavailable_faults(&mut summary);
         summary
+    }
+
+    /// Reports the faults and the sites that the search lacks on a machine without emulated disks.
+    fn report_unavailable_faults(&self, summary: &mut Summary) {
+        let Some(reason) = &self.options.disk_problem else { return };
+        let (outcome, messages) = match self.options.require_faults {
+            true => (Outcome::Unknown, &mut summary.problems),
+            false => (Outcome::AsExpected, &mut summary.notes),
+        };
+
+        let kinds = Vec::from_iter(self.allowed.unavailable.iter().map(|action| action.name()).chain([DISK_SITES]));
+        let message = format!("The search could not inject {}: {reason}. Run `hearsay doctor`.", kinds.join(", "));
+        for kind in kinds {
+            summary.batch.campaigns[0].record_unavailable_fault(kind, outcome, &message);
+        }
+        messages.push(message);
+        summary.outcome = summary.outcome.max(outcome);
+        summary.exit_code = summary.outcome.exit_code();
     }
 
     /// Summarizes a search that has ended.
@@ -169,6 +181,7 @@ impl Search {
             summary.add_problem("interrupted", Outcome::Unknown, "the search was interrupted before its time limit");
         } else if summary.outcome == Outcome::AsExpected && self.counts.tries == 0 {
             let help = match summary.coverage.sites {
+                0 if self.options.disk_problem.is_some() => "without emulated disks, only log lines are sites",
                 0 if summary.runs > 0 => "the nodes must write to their data directories or to their logs",
                 _ => "raise --for or --jobs",
             };

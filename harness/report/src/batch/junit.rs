@@ -7,6 +7,7 @@
 use std::time::Duration;
 
 use hearsay_engine::exit::Outcome;
+use hearsay_engine::unavailable::FAULT_INJECTION;
 use quick_junit::{NonSuccessKind, Report, TestCase, TestCaseStatus, TestSuite};
 
 use super::labels::label;
@@ -25,7 +26,7 @@ pub fn junit(batch: &Night) -> String {
         suite.set_time(duration(tally.real_s));
         seconds += tally.real_s;
         for (name, check) in tally.checkers.iter().chain(&tally.problems) {
-            let mut case = TestCase::new(sanitize_xml(label(name)), status(check));
+            let mut case = TestCase::new(sanitize_xml(label(name)), status(name, check));
             case.set_classname(&campaign);
             suite.add_test_case(case);
         }
@@ -53,7 +54,7 @@ fn duration(seconds: f64) -> Duration {
 }
 
 /// Returns the status of a checker's test case, which its worst finding determines.
-fn status(check: &Check) -> TestCaseStatus {
+fn status(name: &str, check: &Check) -> TestCaseStatus {
     let findings = check.worst_first();
     let Some((kind, worst)) = findings.first() else { return TestCaseStatus::success() };
     let mut status = match worst.outcome {
@@ -64,9 +65,10 @@ fn status(check: &Check) -> TestCaseStatus {
     let message: Vec<String> =
         findings.iter().map(|(kind, finding)| summarize_finding(kind, finding, check.runs)).collect();
     let details: Vec<String> = findings.iter().map(|(kind, finding)| details(kind, finding, check.runs)).collect();
+    let prefix = if name == FAULT_INJECTION { "could not inject " } else { "" };
     status
         .set_type(sanitize_xml(kind))
-        .set_message(sanitize_xml(&message.join("; ")))
+        .set_message(sanitize_xml(&format!("{prefix}{}", message.join("; "))))
         .set_description(sanitize_xml(&details.join("\n\n")));
     status
 }

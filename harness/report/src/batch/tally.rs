@@ -115,6 +115,12 @@ pub struct Example {
     pub directory: String,
 }
 
+impl Example {
+    fn without_run(explanation: &str) -> Example {
+        Example { faults: 0, seed: None, said: explanation.to_owned(), replay: String::new(), directory: String::new() }
+    }
+}
+
 impl Default for Check {
     fn default() -> Check {
         Check { outcome: Outcome::AsExpected, runs: 0, findings: BTreeMap::new() }
@@ -299,9 +305,15 @@ impl CampaignTally {
     /// Records that the requested runs did not all take place. `kind` names the cause, such as
     /// `interrupted`, and `said` explains it.
     pub fn record_missing_runs(&mut self, kind: &str, outcome: Outcome, said: &str) {
-        let (said, replay, directory) = (said.to_owned(), String::new(), String::new());
-        let example = Example { faults: 0, seed: None, said, replay, directory };
+        let example = Example::without_run(said);
         self.problems.entry(RUNS.to_owned()).or_default().record_finding(kind, outcome, example);
+        self.outcome = self.outcome.max(outcome);
+    }
+
+    /// Records that no run could inject a kind of fault, and the explanation.
+    pub fn record_unavailable_fault(&mut self, kind: &str, outcome: Outcome, explanation: &str) {
+        let check = self.checkers.entry(FAULT_INJECTION.to_owned()).or_default();
+        check.record_finding(kind, outcome, Example::without_run(explanation));
         self.outcome = self.outcome.max(outcome);
     }
 

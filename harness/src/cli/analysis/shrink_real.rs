@@ -162,7 +162,8 @@ fn report_not_reproduced(target: &ShrinkTarget, real: &RealProcesses) -> ExitCod
     let alternative = if plan.can_be_simulated().is_ok() { ", or remove --real to use only the simulator" } else { "" };
     report_unknown(&format!(
         "the plan of {name} did not reproduce `{anomaly}` on real processes with --repeats {}\n\
-         help: raise --budget or --repeats{alternative}",
+         help: raise --budget or --repeats{alternative}; `hearsay doctor` shows whether this machine can inject \
+         every fault",
         real.repeats
     ))
 }

@@ -67,6 +67,10 @@ pub(crate) fn resume() -> Result<Option<Sandbox>, Infallible> {
     Ok(None)
 }
 
+pub(crate) fn disk_problem() -> Option<String> {
+    None
+}
+
 pub(crate) fn require_sandbox(task: &'static str) -> Result<(), NoSandbox> {
     Err(NoSandbox(task))
 }

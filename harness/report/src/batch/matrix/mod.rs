@@ -16,6 +16,7 @@ use hearsay_checkers::Judgement;
 use hearsay_engine::exit::Outcome;
 use hearsay_engine::overload::Overload;
 use hearsay_engine::report::{JudgedVerdict, RunReport};
+use hearsay_engine::unavailable::FAULT_INJECTION;
 use hearsay_workloads::Expectation;
 use serde::{Deserialize, Serialize};
 
@@ -155,7 +156,7 @@ impl Configuration {
         self.overloaded += u64::from(Overload::is_noted_in(report));
         self.operations.add(operations);
         let replay = format!("{} --seed {}", self.command, report.seed);
-        for judged in &report.verdicts {
+        for judged in report.verdicts.iter().filter(|judged| judged.verdict.checker != FAULT_INJECTION) {
             self.models.entry(judged.verdict.checker.clone()).or_default().add(Cell::of(judged, report, &replay));
         }
     }
