@@ -145,13 +145,13 @@ fn stored_runs_are_listed_named_and_pruned() {
 
 #[test]
 fn an_unexpected_result_is_retried_with_the_same_plan() {
+    // Plain disks never lose power, so every replay has the same finding even on an overloaded machine.
     let workdir = TestDirectory::new();
-    workdir.file(
-        "strict.yaml",
-        &small_campaign("", NO_FAULT_PHASES).replace("convergence: holds", "convergence: violated"),
-    );
-    let output = workdir.run(&["run", "strict.yaml", "--seeds", "1", "--retry", "2", "--json"]);
-    let result: Value = serde_json::from_str(&output.expect_code(1).stdout).expect("the output is one JSON object");
+    let faults = "  between: 100ms\n  kinds: [power-cut: {nodes: one, for: 500ms}]";
+    workdir.file("strict.yaml", &small_campaign(faults, "{warmup: 500ms, faults: 1s, healed: 1s}"));
+    let options = ["--seeds", "1", "--retry", "2", "--json", "--disks", "plain", "--require-faults"];
+    let output = workdir.run(&[&["run", "strict.yaml"][..], &options].concat());
+    let result: Value = serde_json::from_str(&output.expect_code(2).stdout).expect("the output is one JSON object");
     assert_eq!(result["runs"][0]["again"], serde_json::json!({"times": 2, "found": 2}), "{result}");
 }
 
