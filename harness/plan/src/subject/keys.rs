@@ -77,9 +77,22 @@ pub const SUBJECT_KEYS: &[KeySpec] = &[
         "How to find the leader for `target: leader`. A command runs once per node on the clients' network, and \
          prints the name or address of the leader as that node sees it. With `client`, the client program answers \
          `leader` requests."),
-    key!("promises", Shape::Dictionary("workload", &Shape::Text("model")), default "{}",
-        "The system's guarantee for each workload, such as `{register: linearizable}`. A campaign without `expect` \
-         requires it to hold."),
+    key!("promises", Shape::Dictionary("workload", &Shape::OneOrMore(&Shape::Text("model"))), default "{}",
+        "The system's guarantees for each workload, such as `{register: [convergence, monotonic-reads]}`. A campaign \
+         without `expect` requires them to hold."),
+    key!("session", Shape::Word(&["client", "connection"]), unset "until Hearsay restarts the client program",
+        "The lifetime of the session guarantees. With `client`, they survive even a restart of the client program. \
+         With `connection`, they last for one connection."),
+    key!("write_order", Shape::Word(&["causal", "real-time", "version"]), default "causal",
+        "The rule that decides which of two writes to a register is newer: the one that causally follows the other, \
+         the one that began after the other completed, or the one for which the client program reports the greater \
+         `version`."),
+    key!("deletes", Shape::Word(&["permanent", "reveal-conflicts", "unsupported"]),
+        unset "Hearsay probes the client program",
+        "The effect of deleting a register. A `permanent` delete is ordered like any other write. With \
+         `reveal-conflicts`, a delete may reveal a value that had lost a conflict, as in CouchDB."),
+    key!("survives", Shape::List(&Shape::Word(&["wipe", "join", "retire", "replace"])), default "[]",
+        "Additional faults under which the promises hold. The standard campaign injects them."),
     key!("levels", Shape::Map(LEVELS_KEYS), default "{}",
         "The system's own consistency levels and their guarantees. The client program receives their names."),
     key!("requires", COMMANDS, default "[]",

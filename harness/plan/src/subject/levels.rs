@@ -9,6 +9,7 @@ use hearsay_faults::reading::join;
 use hearsay_workloads::WorkloadSpec;
 use serde::{Deserialize, Serialize};
 
+use super::behavior::Behavior;
 use super::{OrderedMap, Subject};
 
 const NAME_LENGTH_MAX: usize = 64;
@@ -26,6 +27,8 @@ pub struct Levels {
     read_level: Option<String>,
     #[serde(skip_serializing_if = "Option::is_none")]
     write_level: Option<String>,
+    #[serde(skip)]
+    pub(super) behavior: Behavior,
 }
 
 /// The checkers that hold at a level, by workload.
@@ -44,6 +47,33 @@ impl Checkers {
             Checkers::One(name) => std::slice::from_ref(name),
             Checkers::Many(names) => names,
         }
+    }
+}
+
+/// Splits a value of [`Subject::promises`] into its models.
+fn split_models(models: &str) -> impl Iterator<Item = &str> {
+    models.split(',').map(str::trim)
+}
+
+/// Reads and writes the values of [`Subject::promises`] as one model or a list of models.
+pub(super) mod model_lists {
+    use serde::{Deserialize, Deserializer, Serializer};
+
+    use super::{BTreeMap, Checkers, Promises, split_models};
+
+    type Joined = BTreeMap<String, String>;
+
+    pub(in crate::subject) fn serialize<S: Serializer>(promises: &Joined, serializer: S) -> Result<S::Ok, S::Error> {
+        serializer.collect_map(promises.iter().map(|(workload, models)| {
+            let names: Vec<String> = split_models(models).map(str::to_owned).collect();
+            (workload, if names.len() == 1 { Checkers::One(models.clone()) } else { Checkers::Many(names) })
+        }))
+    }
+
+    pub(in crate::subject) fn deserialize<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Joined, D::Error> {
+        let mut promises = Promises::deserialize(deserializer)?;
+        promises.retain(|_, models| !models.names().is_empty());
+        Ok(promises.into_iter().map(|(workload, models)| (workload, models.names().join(", "))).collect())
     }
 }
 
@@ -78,7 +108,7 @@ impl Levels {
     }
 
     pub(crate) fn is_empty(&self) -> bool {
-        *self == Levels::default()
+        self.read.is_empty() && self.write.is_empty() && self.read_level.is_none() && self.write_level.is_none()
     }
 
     pub(crate) fn names(&self, direction: Direction) -> Vec<&str> {
@@ -133,13 +163,20 @@ impl Subject {
     /// Returns every checker that the subject names for a workload, and whether it must hold at the
     /// selected levels.
     pub(crate) fn promised_checkers(&self, workload: &str) -> BTreeMap<&str, bool> {
-        let always = self.promises.get(workload);
+        let always = || self.promises.get(workload).into_iter().flat_map(|models| split_models(models));
         let at_levels = self.levels.all().filter_map(|(_, promises)| promises.get(workload)).flat_map(Checkers::names);
         let must_hold = |checker: &str| {
-            always.is_some_and(|stronger| hearsay_checkers::implies(stronger, checker))
+            always().any(|stronger| hearsay_checkers::implies(stronger, checker))
                 || self.levels.promise(workload, checker)
         };
-        at_levels.chain(always).map(|checker| (checker.as_str(), must_hold(checker))).collect()
+        at_levels.map(String::as_str).chain(always()).map(|checker| (checker, must_hold(checker))).collect()
+    }
+
+    /// Returns the models that must hold for a workload at the selected levels. A model that they
+    /// imply is included only if the subject names it.
+    pub fn promised_models(&self, workload: &str) -> Vec<&str> {
+        let named = self.promised_checkers(workload);
+        named.into_iter().filter_map(|(model, must_hold)| must_hold.then_some(model)).collect()
     }
 
     /// Returns one message for each problem with the `levels` key.

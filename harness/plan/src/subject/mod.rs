@@ -6,6 +6,7 @@
 //!
 //! A loaded subject is validated, so its commands contain no unknown placeholders.
 
+mod behavior;
 mod client;
 mod custom_fault;
 mod image;
@@ -33,6 +34,7 @@ use std::path::{Path, PathBuf};
 
 use serde::{Deserialize, Serialize};
 
+pub use behavior::{Deletes, SessionScope, WriteOrder};
 pub use client::{Client, ConfiguredClient, TransactionShapes};
 pub use custom_fault::{CustomFault, RunOn};
 pub use image::IN_IMAGE;
@@ -56,7 +58,7 @@ pub type Command = Vec<String>;
 
 /// A third-party system that is tested without modification.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(deny_unknown_fields)]
+#[serde(remote = "Self", deny_unknown_fields)]
 pub struct Subject {
     /// The name, which consists of lowercase letters, digits and `-`.
     #[serde(rename = "subject")]
@@ -134,10 +136,11 @@ pub struct Subject {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub leader: Option<LeaderQuery>,
     /// The guarantee for each workload, such as `register: linearizable`. It is expected to hold
-    /// unless the campaign has its own expectations.
-    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    /// unless the campaign has its own expectations. Commas separate several models.
+    #[serde(default, with = "levels::model_lists", skip_serializing_if = "BTreeMap::is_empty")]
     pub promises: BTreeMap<String, String>,
-    /// The system's own consistency levels, with the guarantees of each.
+    /// The system's own consistency levels, with the guarantees of each. It also stores the keys that
+    /// qualify all guarantees, such as [`Subject::write_order`].
     #[serde(default, skip_serializing_if = "Levels::is_empty")]
     pub levels: Levels,
     /// The commands that succeed on the host if the system and its client are installed.

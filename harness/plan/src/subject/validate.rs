@@ -1,6 +1,6 @@
 //! Finds the problems that make a subject unusable.
 
-use super::{LeaderQuery, Subject, maelstrom};
+use super::{LeaderQuery, Subject, WriteOrder, maelstrom};
 use crate::bounds::{NAMES_ALLOWED, PROCESSES_MAX, is_campaign_name};
 
 impl Subject {
@@ -25,6 +25,13 @@ impl Subject {
         }
         if self.transactions.is_some() && self.client.program().is_none() {
             problems.push("`transactions` applies only to a client program\nhelp: remove `transactions`".to_owned());
+        }
+        if self.write_order() == WriteOrder::Version && self.client.program().is_none() {
+            problems.push(
+                "`write_order: version` needs a client program, which reports the versions\n\
+                 help: use `causal` or `real-time`"
+                    .to_owned(),
+            );
         }
         if self.maelstrom().is_some() && !self.disk.is_empty() {
             let (error, help) = crate::disk::MAELSTROM_HAS_NO_DISK;

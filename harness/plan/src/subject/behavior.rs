@@ -1,0 +1,154 @@
+//! The keys that qualify a subject's promises: `session`, `write_order`, `deletes` and `survives`.
+//!
+//! A new field would break code that builds a [`Subject`], so [`Levels`](super::Levels) stores them
+//! with the other guarantees. In a file, they are top-level keys.
+
+use serde::de::value::MapAccessDeserializer;
+use serde::de::{DeserializeSeed, IntoDeserializer, MapAccess, Visitor};
+use serde::{Deserialize, Deserializer, Serialize, Serializer};
+
+use super::Subject;
+
+/// The lifetime of a subject's session guarantees.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+#[non_exhaustive]
+pub enum SessionScope {
+    /// The guarantees survive even a restart of the client program.
+    Client,
+    /// The guarantees last for one connection.
+    Connection,
+}
+
+/// The rule that decides which of two writes to a key is newer.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+#[non_exhaustive]
+pub enum WriteOrder {
+    /// A write is newer than the writes that it causally follows.
+    #[default]
+    Causal,
+    /// A write is newer than every write that completed before it began.
+    RealTime,
+    /// The write with the greater version is newer. The client program reports the versions.
+    Version,
+}
+
+/// The effect of deleting a register.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+#[non_exhaustive]
+pub enum Deletes {
+    /// A delete is ordered like any other write.
+    Permanent,
+    /// A delete removes only the winning version, and so reveals a conflicting one, as in CouchDB.
+    RevealConflicts,
+    /// The system or its client cannot delete.
+    Unsupported,
+}
+
+/// A fault that the standard campaign injects only if the subject survives it.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub(super) enum Survived {
+    Wipe,
+    Join,
+    Retire,
+    Replace,
+}
+
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize)]
+pub(super) struct Behavior {
+    #[serde(skip_serializing_if = "Option::is_none")]
+    session: Option<SessionScope>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    write_order: Option<WriteOrder>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    deletes: Option<Deletes>,
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub(super) survives: Vec<Survived>,
+}
+
+impl Subject {
+    /// Returns the declared lifetime of the session guarantees. By default, they last until Hearsay
+    /// restarts the client program.
+    pub fn session_scope(&self) -> Option<SessionScope> {
+        self.levels.behavior.session
+    }
+
+    /// Returns the rule by which the subject orders the writes to a key.
+    pub fn write_order(&self) -> WriteOrder {
+        self.levels.behavior.write_order.unwrap_or_default()
+    }
+
+    /// Returns the declared effect of deleting a register.
+    pub fn deletes(&self) -> Option<Deletes> {
+        self.levels.behavior.deletes
+    }
+}
+
+// In both implementations, `Subject::serialize` and `Subject::deserialize` are the derived functions.
+impl Serialize for Subject {
+    fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
+        #[derive(Serialize)]
+        struct File<'a> {
+            #[serde(flatten, with = "Subject")]
+            subject: &'a Subject,
+            #[serde(flatten)]
+            behavior: &'a Behavior,
+        }
+        File { subject: self, behavior: &self.levels.behavior }.serialize(serializer)
+    }
+}
+
+// `flatten` would buffer the values, which loses their positions and turns a level named `off` into
+// a boolean.
+impl<'de> Deserialize<'de> for Subject {
+    fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Subject, D::Error> {
+        deserializer.deserialize_map(SubjectVisitor)
+    }
+}
+
+struct SubjectVisitor;
+
+impl<'de> Visitor<'de> for SubjectVisitor {
+    type Value = Subject;
+
+    fn expecting(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        f.write_str("a map with the keys of a subject")
+    }
+
+    fn visit_map<A: MapAccess<'de>>(self, map: A) -> Result<Subject, A::Error> {
+        let mut keys = OtherKeys { map, behavior: Behavior::default() };
+        let mut subject = Subject::deserialize(MapAccessDeserializer::new(&mut keys))?;
+        subject.levels.behavior = keys.behavior;
+        Ok(subject)
+    }
+}
+
+/// Reads the keys of [`Behavior`] from a map, and yields the others.
+struct OtherKeys<A> {
+    map: A,
+    behavior: Behavior,
+}
+
+impl<'de, A: MapAccess<'de>> MapAccess<'de> for OtherKeys<A> {
+    type Error = A::Error;
+
+    fn next_key_seed<K: DeserializeSeed<'de>>(&mut self, seed: K) -> Result<Option<K::Value>, A::Error> {
+        while let Some(key) = self.map.next_key::<String>()? {
+            match key.as_str() {
+                "session" => self.behavior.session = self.map.next_value()?,
+                "write_order" => self.behavior.write_order = self.map.next_value()?,
+                "deletes" => self.behavior.deletes = self.map.next_value()?,
+                "survives" => self.behavior.survives = self.map.next_value()?,
+                _ => return seed.deserialize(key.into_deserializer()).map(Some),
+            }
+        }
+        Ok(None)
+    }
+
+    fn next_value_seed<V: DeserializeSeed<'de>>(&mut self, seed: V) -> Result<V::Value, A::Error> {
+        self.map.next_value_seed(seed)
+    }
+}
