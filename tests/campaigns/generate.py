@@ -11,6 +11,8 @@ import argparse
 import json
 import pathlib
 import random
+from types import SimpleNamespace
+from typing import Any
 
 Section = dict[str, object]
 
@@ -52,17 +54,78 @@ LEVELS = ["one", "quorum", "quorum", "all"]
 
 # Short timeouts let a run of a few seconds detect failures, fall back and recover.
 PROMISE_TIMING: Section = {"request_timeout": "300ms", "repair_timeout": "60ms", "heartbeat_interval": "150ms", "heartbeat_timeout": "450ms"}
-PROMISE_SETTINGS = {name: SETTINGS[name] for name in ["read_repair", "reconciliation", "speculative_delay", "digest_reads"]}
-REGISTER_MIXES = [("register", {"read": 60, "write": 40}), ("register", {"read": 60, "write": 25, "delete": 15})]
-SCAN_MIX = ("scan", {"read": 15, "scan": 30, "write": 40, "delete": 15})
-MIXES = {
-    "lww": [*REGISTER_MIXES * 3, SCAN_MIX],
+PROMISE_SETTINGS = {name: SETTINGS[name] for name in ["reconciliation", "speculative_delay", "digest_reads"]}
+WRITES = ("register", {"read": 60, "write": 40})
+DELETES = ("register", {"read": 60, "write": 25, "delete": 15})
+SCANS = ("scan", {"read": 15, "scan": 30, "write": 40, "delete": 15})
+REMOVALS = ("set", {"read": 25, "add": 40, "remove": 35})
+COLLECTIONS = [(name, {"read": 40, "add": 30, "update": 30}) for name in ["set", "counter"]]
+# Hot keys expose races. Keys that go cold expose lost writes and deleted values that return.
+HOT, WARM, COLD = {"keys": 2, "key_life": "2s"}, {"keys": 20}, {"keys": 6, "key_life": "1s"}
+OUTAGES = ["crash", "pause", "power-cut"]
+CHURN = ["wipe", "join", "retire", "replace", "replace-and-return"]
+
+# The values from which a campaign of the profile `promises` chooses.
+CHOICES: dict[str, list[Any]] = {
+    "data": [("lww", mix) for mix in [WRITES, DELETES] * 4 + [SCANS]] + [("dcc", mix) for mix in [WRITES, DELETES, SCANS, REMOVALS, *COLLECTIONS]],
+    "keys": [HOT, WARM, COLD],
+    "replication": [1, 2, 3, 3, 3, 3, 4, 5],
+    "other_nodes": [0, 0, 1, 2],
+    "read": ["quorum", "random"],
+    # R + W - N. Most pairs of levels just overlap, or just fail to.
+    "overlap": [0, 1, 1, 1, 2],
+    "write_any": [True] + [False] * 9,
+    "sloppy": [True, False, False, False],
+    "primaries": [True, False],
+    "sticky": [0, 0, 6],
+    "read_repair": ["blocking"] * 4 + ["async", "none"],
+    "anti_entropy_ms": [0, 300, 300, 300, 300, 1000, 1000],
+    # Shorter than an outage, near the shortest safe value, or longer than the run.
+    "grace": ["short", "near", "long", "long"],
+    "skew_ms": [0] * 6 + [50, 2000, 600_000],
+    "shape": [shape for shape in SHAPES if shape != "clients"],
+    "partition_ms": [1000, 2000, 4000],
+    "fault": [None] * 4 + OUTAGES + CHURN,
+    "second_fault": [None] * 8 + OUTAGES + CHURN,
+    "max_concurrent": [1, 2, 3],
+    "jitter": [True, False],
+}
+REGISTERS = {"data": [("lww", WRITES), ("lww", DELETES)]}
+EXPIRY = {"keys": [COLD], "grace": ["short", "near"], "shape": ["halves", "isolate-one"], "partition_ms": [4000], "replication": [2, 3]}
+# A counterexample needs several choices to coincide, so each campaign narrows them to one boundary.
+BOUNDARIES: dict[str, dict[str, list[Any]]] = {
+    "anything": {},
+    "skew and sessions": REGISTERS | {"skew_ms": [50, 2000], "read": ["quorum"], "grace": ["near", "long"], "keys": [HOT]},
+    "skew and tombstones": {"data": [("lww", DELETES)], "skew_ms": [600_000], "read": ["quorum"], "grace": ["near", "long"], "keys": [WARM], "max_concurrent": [3]},
+    "outages and tombstones": EXPIRY | {"data": [("lww", DELETES), ("dcc", REMOVALS)]},
+    "expiring fallback copies": EXPIRY | {"data": [("lww", WRITES)], "sloppy": [True], "other_nodes": [1, 3, 3]},
+    "expiring hints": EXPIRY | {"data": [("lww", WRITES), ("dcc", WRITES)], "write_any": [True], "other_nodes": [0, 2, 2]},
+    "primary replicas": REGISTERS | {"sloppy": [True], "other_nodes": [1, 2], "overlap": [1, 2, 3], "keys": [HOT], "jitter": [True]},
+    "own copies": REGISTERS | {"sticky": [6], "other_nodes": [0], "read": ["random"], "overlap": [-1, 0], "read_repair": ["blocking", "async", "none"]},
+    "unrepaired reads": REGISTERS | {"read": ["all"], "read_repair": ["async", "none"], "fault": CHURN},
+    "lost disks": {"fault": ["wipe", "replace"], "replication": [2, 3, 3, 5]},
+    "ring changes": {"fault": ["join", "retire"], "other_nodes": [1, 2]},
+    "returning nodes": {"fault": ["replace-and-return"], "data": CHOICES["data"] + [("dcc", REMOVALS)] * 6, "replication": [2, 3, 3]},
+}
+
+ANOMALY_MODELS = [
+    "monotonic-reads", "monotonic-quorum-reads", "read-your-writes", "monotonic-writes", "writes-follow-reads",
+    "convergence", "acknowledged-writes",
+]
+# The planted bugs that can affect a few registers, by conflict policy.
+ANOMALY_BUGS = {
+    "both": [
+        "acknowledge-before-durable", "replica-counted-twice", "timeout-reported-as-failed", "digest-mismatch-ignored",
+        "downgraded-read", "empty-node-answers", "hint-removed-unsent", "leaves-too-early", "evicted-keeps-writes",
+    ],
+    "lww": [
+        "update-not-logged", "restart-forgets-tombstones", "restart-reuses-stamps", "retry-restamped",
+        "delete-keeps-stamp", "stale-digest", "oldest-wins", "merkle-misses-deletes", "exchange-merges-nothing",
+        "tombstone-dropped-early", "drops-too-early",
+    ],
     "dcc": [
-        *REGISTER_MIXES,
-        SCAN_MIX,
-        ("set", {"read": 40, "add": 30, "update": 30}),
-        ("set", {"read": 25, "add": 40, "remove": 35}),
-        ("counter", {"read": 50, "add": 20, "update": 30}),
+        "exchange-merges-all-entries", "dot-log-pruned-early", "strip-without-fill", "clock-before-fill",
+        "counter-reused", "siblings-dropped", "empty-container-removed-early", "context-ignored", "hint-without-context",
     ],
 }
 
@@ -121,73 +184,104 @@ def campaign(seed: int, nodes_max: int) -> Section:
     } | ({"expect": EXPECTATIONS[name]} if name in EXPECTATIONS else {})
 
 
-def promise_workload(rng: random.Random, conflict: str, replication: int, sloppy: bool) -> tuple[str, Section]:
-    name, mix = rng.choice(MIXES[conflict])
-    # Most pairs of levels just overlap, or just fail to.
-    read = rng.choice([replication // 2 + 1, rng.randint(1, replication)])
-    write = min(max(replication - read + rng.choice([0, 1, 1, 1, 2]), 1), replication)
-    section: Section = {"mix": mix, "clients": 6, "rate": 80, "sticky": rng.choice([0, 0, 6]), "read_level": read}
-    section["write_level"] = "any" if rng.random() < 1 / 8 else write
-    # Hot keys expose races. Keys that go cold expose lost writes and deleted values that return.
-    section |= rng.choice([{"keys": 2, "key_life": "2s"}, {"keys": 6, "key_life": "1s"}, {"keys": 20}])
+def promise_workload(rng: random.Random, choice: SimpleNamespace) -> Section:
+    (name, mix), replicas = choice.data[1], choice.replication
+    read = {"quorum": replicas // 2 + 1, "all": replicas, "random": rng.randint(1, replicas)}[choice.read]
+    write = min(max(replicas - read + choice.overlap, 1), replicas)
+    section: Section = {"mix": mix, **choice.keys, "clients": 6, "rate": 80, "sticky": choice.sticky}
+    section |= {"read_level": read, "write_level": "any" if choice.write_any else write}
     if name == "scan":
         section["groups"] = 2
-    if sloppy and name == "register" and rng.random() < 1 / 2:
-        section |= {key: rng.choice([level, level, rng.randint(1, replication)]) for key, level in [("read_primaries", read), ("write_primaries", write)]}
-    return name, section
+    if name == "register" and choice.sloppy and choice.primaries:
+        levels = {"read_primaries": read, "write_primaries": write}
+        section |= {key: rng.choice([level, level, rng.randint(1, replicas)]) for key, level in levels.items()}
+    return {name: section}
 
 
-def promise_faults(rng: random.Random, can_retire: bool, skew_ms: int) -> tuple[Section, int]:
-    """Returns a schedule, and the length of a phase that has room for each of its faults."""
-    kinds: dict[str, Section] = {name: {"nodes": rng.choice(SIZES)} for name in ["crash", "pause", "power-cut"]}
-    kinds |= {name: {} for name in ["join", "replace", "replace-and-return"] + ["retire"] * can_retire}
-    kinds["wipe"] = {"quiet": "200ms"}
-    chosen = {name: kinds[name] for name in rng.sample(sorted(kinds), rng.randint(0, 2))}
+def promise_faults(rng: random.Random, choice: SimpleNamespace, nodes: int) -> tuple[Section, int]:
+    """Returns a schedule, and the length of a phase in which each of its faults fits."""
+    kinds: dict[str, Section] = {name: {"nodes": rng.choice(SIZES)} for name in OUTAGES}
+    kinds |= {name: {} for name in CHURN} | {"wipe": {"quiet": "1s", "weight": 0}}
+    if nodes <= max(choice.replication, 3):
+        del kinds["retire"]
+    # Under `dcc`, a returning node waits for anti-entropy before it exits.
+    if choice.data[0] == "dcc" and not choice.anti_entropy_ms:
+        del kinds["replace-and-return"]
+    chosen = {name: kinds[name] for name in [choice.fault, choice.second_fault] if name in kinds}
     lengths = {name: 4000 if name == "replace-and-return" else rng.choice([500, 1500]) for name in chosen}
 
-    chosen["partition"] = {"shapes": rng.choice([shape for shape in SHAPES if shape != "clients"])}
-    lengths["partition"] = rng.choice([1000, 2000, 4000])
-    if skew_ms:
-        offset = rng.choice([f"{skew_ms}ms", f"-{skew_ms}ms", [f"-{skew_ms // 2}ms", f"{skew_ms // 2}ms"]])
+    chosen["partition"], lengths["partition"] = {"shapes": choice.shape}, choice.partition_ms
+    if skew := choice.skew_ms:
+        offset = rng.choice([f"{skew}ms", f"-{skew}ms", [f"-{skew // 2}ms", f"{skew // 2}ms"]])
         chosen["clock"], lengths["clock"] = {"nodes": rng.choice(["one", "majority"]), "offset": offset}, 2000
-    phase_ms = max(4000, sum(length + 200 for length in lengths.values()) + 200)
-    if rng.random() < 1 / 2:
+    phase_ms = max(4000, sum(length + 200 for length in lengths.values()) + 200 + 2000 * ("wipe" in chosen))
+    if choice.jitter:
         chosen["links"], lengths["links"] = {"jitter": "40ms", "loss": rng.choice(["0%", "3%"])}, phase_ms - 500
 
     listed = [{name: {**keys, "for": f"{lengths[name]}ms"}} for name, keys in chosen.items()]
     spares = sum(name == "join" or name.startswith("replace") for name in chosen)
-    return {"between": "200ms", "max_concurrent": rng.randint(1, 3), "spares": spares, "kinds": listed}, phase_ms
+    return {"between": "200ms", "max_concurrent": choice.max_concurrent, "spares": spares, "kinds": listed}, phase_ms
 
 
 def promise_campaign(seed: int, nodes_max: int) -> Section:
     rng = random.Random(seed)
-    replication = min(rng.choice([1, 2, 3, 3, 3, 3, 4, 5]), nodes_max)
-    sloppy = rng.random() < 1 / 3
-    nodes = max(3, min(replication + rng.choice([0, 1, 2, 3] if sloppy else [0, 0, 1, 2]), 6, nodes_max))
-    conflict = rng.choice(["lww", "lww", "dcc"])
-    name, load = promise_workload(rng, conflict, replication, sloppy)
-    skew_ms = rng.choice([0, 0, 0, 0, 50, 2000, 600_000])
-    schedule, phase_ms = promise_faults(rng, nodes > max(replication, 3), skew_ms)
+    boundary = list(BOUNDARIES)[seed % len(BOUNDARIES)]
+    choice = SimpleNamespace(**{name: rng.choice(values) for name, values in (CHOICES | BOUNDARIES[boundary]).items()})
+    nodes = max(3, min(choice.replication + choice.other_nodes, 6, nodes_max))
+    choice.replication = min(choice.replication, nodes)
+    schedule, phase_ms = promise_faults(rng, choice, nodes)
 
-    # The grace period is shorter than an outage, near the shortest safe value, or longer than the run.
-    grace_ms = rng.choice([1000, phase_ms + skew_ms + rng.randint(1000, 5000), 60_000])
-    interval = "0s" if rng.random() < 1 / 8 else "300ms"
-    settings: Section = {"nodes": nodes, "replication": replication, "conflict": conflict, "sloppy": sloppy}
-    settings |= {"tombstone_grace": f"{grace_ms}ms", "merkle_interval": interval, "exchange_interval": interval}
+    near_ms = phase_ms + choice.skew_ms + nodes * choice.anti_entropy_ms + rng.randint(300, 1000)
+    grace_ms, interval = {"short": 1000, "near": near_ms, "long": 60_000}[choice.grace], f"{choice.anti_entropy_ms}ms"
+    settings: Section = {"nodes": nodes, "replication": choice.replication, "conflict": choice.data[0], "sloppy": choice.sloppy}
+    settings |= {"read_repair": choice.read_repair, "tombstone_grace": f"{grace_ms}ms", "merkle_interval": interval, "exchange_interval": interval}
     settings |= PROMISE_TIMING | vary(rng, PROMISE_SETTINGS)
-    if load["write_level"] == "any" or rng.random() < 1 / 3:
+    if choice.write_any or rng.random() < 1 / 3:
         settings |= {"hints": "coordinator", **vary(rng, HINT_SETTINGS)}
     return {
         "campaign": f"promises-{seed}",
+        "about": f"Tests the boundary: {boundary}",
         "cluster": settings,
-        "workload": {name: load},
-        "phases": {"warmup": "500ms", "faults": f"{phase_ms}ms", "healed": "2s", "converge_within": "10s" if interval == "0s" else "30s"},
+        "workload": promise_workload(rng, choice),
+        "phases": {"warmup": "500ms", "faults": f"{phase_ms}ms", "healed": "2s", "converge_within": "90s" if choice.anti_entropy_ms else "10s"},
         "faults": schedule,
         "expect": "all-guarantees",
     }
 
 
-PROFILES = {"wide": campaign, "promises": promise_campaign}
+def anomaly_campaign(seed: int, nodes_max: int) -> Section:
+    """Returns a weak configuration with so few operations that most anomalies occur once or twice."""
+    rng = random.Random(seed)
+    conflict = rng.choice(["lww", "lww", "dcc"])
+    nodes, replication = min(rng.randint(3, 5), nodes_max), rng.choice([2, 3, 3])
+    schedule, phase_ms = promise_faults(rng, nodes > 3, rng.choice([0, 0, 0, 20, 300, 2000]))
+
+    interval = rng.choice(["0s"] + ["300ms", "1s"] * 5)
+    settings: Section = {"nodes": nodes, "replication": replication, "conflict": conflict, "sloppy": rng.random() < 1 / 4}
+    settings |= {"merkle_interval": interval, "exchange_interval": interval, "hints": rng.choice(["none", "coordinator"])}
+    settings |= {"tombstone_grace": rng.choice(["1s", "1h", "1h", "1h"])} | PROMISE_TIMING | vary(rng, PROMISE_SETTINGS)
+
+    clients = rng.randint(2, 5)
+    load: Section = {"clients": clients, "sticky": rng.choice([0, 0, 1, clients]), "rate": rng.choice([10, 20, 30])}
+    load |= rng.choice([{"keys": 2}, {"keys": 2, "key_life": "2s"}, {"keys": 3, "key_life": "1s"}, {"keys": 8}])
+    load["mix"] = {"read": 60, "write": 30, "delete": rng.choice([0, 5, 15])}
+    load["read_level"] = rng.choice(["one", "one", "quorum"])
+    load["write_level"] = rng.choice(["one", "one", "quorum", "one" if settings["hints"] == "none" else "any"])
+
+    # A campaign has no key for a planted bug, so its description names the option.
+    bug = rng.choice(ANOMALY_BUGS["both"] + ANOMALY_BUGS[conflict])
+    return {
+        "campaign": f"anomalies-{seed}",
+        "about": f"Run it with --plant {bug}." if rng.random() < 1 / 2 else "Run it without a planted bug.",
+        "cluster": settings,
+        "workload": {"register": load},
+        "phases": {"warmup": "300ms", "faults": f"{phase_ms}ms", "healed": "300ms", "converge_within": "8s"},
+        "faults": schedule,
+        "expect": dict.fromkeys(ANOMALY_MODELS, "holds"),
+    }
+
+
+PROFILES = {"wide": campaign, "promises": promise_campaign, "anomalies": anomaly_campaign}
 
 
 def main() -> None:
