@@ -5,6 +5,8 @@ one campaign within bounds that its author chose, whereas these campaigns have n
 
 The profile `wide` varies every setting in clusters of all sizes. The profile `promises` writes small
 campaigns on both sides of each condition of `hearsay promises`, which check every guaranteed model.
+The profile `anomalies` is the exception: its campaigns expect more than the node guarantees, so that
+tests/tests/oracle can count the violations that the checkers find.
 """
 
 import argparse
@@ -249,12 +251,31 @@ def promise_campaign(seed: int, nodes_max: int) -> Section:
     }
 
 
+def anomaly_faults(rng: random.Random, nodes: int) -> tuple[Section, int]:
+    """Returns a partition with up to four other faults, and the length of their phase."""
+    kinds: dict[str, Section] = {name: {"nodes": rng.choice(SIZES)} for name in ["crash", "pause", "power-cut"]}
+    kinds |= {name: {} for name in ["join", "replace", "replace-and-return"] + ["retire"] * (nodes > 3)}
+    kinds["wipe"] = {"quiet": "200ms"}
+    chosen = {name: kinds[name] for name in rng.sample(sorted(kinds), rng.randint(0, 2))}
+    chosen["partition"] = {"shapes": rng.choice(["random-halves", "isolate-one", "bridge", "one-way"])}
+    if rng.random() < 1 / 2:
+        chosen["clock"] = {"nodes": "one", "offset": rng.choice(["", "-"]) + rng.choice(["20ms", "300ms", "2s"])}
+    if rng.random() < 1 / 3:
+        chosen["links"] = {"between": rng.choice(["nodes", "all"]), "jitter": "80ms", "loss": "3%"}
+
+    lengths = {name: 4000 if name == "replace-and-return" else rng.choice([800, 2000]) for name in chosen}
+    listed = [{name: {**keys, "for": f"{lengths[name]}ms"}} for name, keys in chosen.items()]
+    spares = sum(name == "join" or name.startswith("replace") for name in chosen)
+    schedule: Section = {"between": "200ms", "max_concurrent": rng.randint(1, 3), "spares": spares, "kinds": listed}
+    return schedule, max(3000, sum(length + 200 for length in lengths.values()) + 200)
+
+
 def anomaly_campaign(seed: int, nodes_max: int) -> Section:
     """Returns a weak configuration with so few operations that most anomalies occur once or twice."""
     rng = random.Random(seed)
     conflict = rng.choice(["lww", "lww", "dcc"])
     nodes, replication = min(rng.randint(3, 5), nodes_max), rng.choice([2, 3, 3])
-    schedule, phase_ms = promise_faults(rng, nodes > 3, rng.choice([0, 0, 0, 20, 300, 2000]))
+    schedule, phase_ms = anomaly_faults(rng, nodes)
 
     interval = rng.choice(["0s"] + ["300ms", "1s"] * 5)
     settings: Section = {"nodes": nodes, "replication": replication, "conflict": conflict, "sloppy": rng.random() < 1 / 4}
