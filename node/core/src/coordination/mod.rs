@@ -148,7 +148,7 @@ pub(crate) struct Coordinator {
     /// The observed read latencies, which determine when to retry speculatively.
     latencies: Latencies,
     /// The newest timestamp that this coordinator has assigned to a write.
-    last_stamp: WallTime,
+    pub(crate) last_stamp: WallTime,
     /// Records and bytes that read repairs have sent to each replica, to this node included.
     repaired: NodeMap<(u64, u64)>,
     /// The random number generator that orders the replicas of a read.
@@ -306,6 +306,17 @@ impl Coordinator {
                     self.answer(cx, requester, key, ClientResponse::Failed(error));
                 }
             }
+        }
+    }
+
+    /// Ends the `dcc` writes in flight at an evicted node as indeterminate. The handover gives their
+    /// values new dots, so a value that was also sent with its first dot would survive its removal.
+    pub(crate) fn abandon_causal_writes(&mut self, cx: &mut Context<'_>) {
+        let writes = self.siblings.operations.iter().filter(|(_, operation)| matches!(operation.work, Work::Write(_)));
+        for id in writes.map(|(id, _)| *id).collect::<Vec<_>>() {
+            let message = "this node left the cluster during the write (it may still take effect)".into();
+            let error = ClientError { kind: ClientErrorKind::Timeout, message };
+            self.finish::<Siblings>(cx, id, ClientResponse::Failed(error));
         }
     }
 

@@ -13,6 +13,7 @@ use alloc::vec::Vec;
 use super::Replica;
 use crate::api::io::Event;
 use crate::common::types::{Key, NodeId};
+use crate::coordination::Coordinator;
 use crate::planted;
 use crate::ring::topology::Phase;
 use crate::storage::hints::content::{ContainerUpdate, HintContent};
@@ -27,6 +28,8 @@ impl Replica {
 
     /// Starts the handover. The view must have changed, and the store must still have its records.
     pub(super) fn on_evicted(&mut self) {
+        self.with_coordinator(Coordinator::abandon_causal_writes);
+
         let (identity, topology) = (self.node.identity, self.membership.topology());
         let hint = |key: &Key, content: HintContent| (topology.heirs(key), key.clone(), content);
         let hints = match self.causal_store() {
