@@ -234,6 +234,12 @@ impl<V: Joinable> ReadState<V> {
         self.nodes_where(|answer| matches!(answer, Answer::DigestAsked | Answer::FullAsked)).collect()
     }
 
+    /// Returns whether `holders` satisfy the read's level, including its primary replicas.
+    pub(in crate::coordination) fn is_quorum(&self, holders: &BTreeSet<NodeId>) -> bool {
+        let primaries = holders.iter().filter(|node| !self.fallbacks.contains_key(node));
+        holders.len() >= self.needed && primaries.count() >= self.primaries
+    }
+
     /// Returns the options with which to restart this read.
     pub(in crate::coordination) fn options(&self) -> ReadOptions {
         let primaries = (self.primaries > 0).then(|| Level::of(self.primaries));
@@ -316,6 +322,7 @@ mod tests {
             work
         };
         assert_eq!(with_fallback().options().primaries, Some(Level::of(2)));
+        assert!(with_fallback().is_quorum(&[A, C].into()) && !with_fallback().is_quorum(&[A, B].into()));
         let agreed = Step::Agreed(Some(version(5)));
         check(&mut with_fallback(), vec![(A, full(5), Step::Wait), (B, digest(5), Step::Wait), (C, digest(5), agreed)]);
         // After a mismatch, the read needs full values from two primaries.

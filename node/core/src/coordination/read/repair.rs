@@ -62,7 +62,7 @@ impl Coordinator {
                 let mut repair = Repair { joined, holders, sent: BTreeSet::new() };
                 self.repair_replicas(cx, id, &mut repair, lacking);
                 let (_, read) = self.read_in_flight::<P>(id).expect("the caller looked the read up");
-                if repair.holders.len() >= read.needed {
+                if read.is_quorum(&repair.holders) {
                     cx.node.counters.hit(CoverageProbe::RepairNeedsNoWait);
                     return self.answer_read(cx, id, repair.joined);
                 }
@@ -94,7 +94,7 @@ impl Coordinator {
     /// Answers a read once enough replicas hold the join.
     fn answer_repaired<P: Policy>(&mut self, cx: &mut Context<'_>, id: OperationId) {
         let (_, read) = self.read_in_flight::<P>(id).expect("the read is in flight");
-        let enough = read.repair.as_ref().filter(|repair| repair.holders.len() >= read.needed);
+        let enough = read.repair.as_ref().filter(|repair| read.is_quorum(&repair.holders));
         if let Some(joined) = enough.map(|repair| repair.joined.clone()) {
             self.answer_read(cx, id, joined);
         }
