@@ -13,13 +13,14 @@ use alloc::format;
 use alloc::sync::Arc;
 use alloc::vec::Vec;
 
-use super::dissemination::{Dissemination, DisseminationInput, Effects, Peers};
+use super::dissemination::{Dissemination, DisseminationInput, Effects, INBOX_MAX, Peers};
 use super::{Context, Gossip};
 use crate::api::client::{ClientResponse, Delivered};
 use crate::api::io::{Lane, Link};
 use crate::api::overlay::{BROADCASTS_MAX, OverlayBroadcast, OverlayPeer, OverlayReport};
 use crate::api::peer::PeerMessage;
 use crate::api::peer::dissemination::Payload;
+use crate::common::codec::FRAME_LENGTH_MAX;
 use crate::common::types::{NodeId, Now, Time, Value};
 use crate::config::ClusterConfig;
 use crate::context::NodeContext;
@@ -27,12 +28,12 @@ use crate::planted::Planted;
 use crate::ring::Ring;
 use crate::storage::metadata::map::{Name, Record};
 
-/// The maximum number of broadcasts in the inbox.
-const INBOX_MAX: usize = 4_096;
 /// The maximum number of payload bytes in the inbox.
 const INBOX_BYTES_MAX: usize = 4 << 20;
 /// The maximum number of payload bytes in one response.
 const PAGE_BYTES_MAX: usize = 256 << 10;
+/// The maximum encoded size of the deliveries in one response, which must fit into a frame.
+const PAGE_ENCODED_MAX: usize = FRAME_LENGTH_MAX - 1_024;
 
 /// The tag of an application payload.
 const APPLICATION: u8 = 0;
@@ -122,7 +123,7 @@ impl BroadcastService {
     fn fetch(&self, after: u64, limit: usize) -> ClientResponse {
         let first = self.count + 1 - self.inbox.len() as u64;
         let begin = (after.saturating_add(1)).clamp(first, self.count + 1);
-        let mut bytes = 0;
+        let (mut bytes, mut encoded) = (0, 0);
         let deliveries: Vec<Delivered> = self
             .inbox
             .iter()
@@ -130,7 +131,9 @@ impl BroadcastService {
             .take(limit)
             .take_while(|delivered| {
                 bytes += delivered.payload.0.len();
-                bytes <= PAGE_BYTES_MAX
+                encoded += postcard::serialize_with_flavor(delivered, postcard::ser_flavors::Size::default())
+                    .expect("messages of this crate always serialize");
+                bytes <= PAGE_BYTES_MAX && encoded <= PAGE_ENCODED_MAX
             })
             .cloned()
             .collect();

@@ -39,3 +39,7 @@ pub use counters::DisseminationCounters;
 pub use effects::{Delivery, Effects};
 pub use layer::{Dissemination, DisseminationInput};
 pub use peer_sampling::Peers;
+
+/// The maximum number of delivered broadcasts that a node retains for its clients. One response can
+/// hold them all if their payloads are short.
+pub const INBOX_MAX: usize = 32_768;

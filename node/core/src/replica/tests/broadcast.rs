@@ -161,7 +161,7 @@ fn a_node_reports_its_place_in_the_overlay() {
 #[test]
 fn the_inbox_is_bounded_and_reports_missed_broadcasts() {
     let mut network = Network::new(3, Some(DisseminationConfig::default()));
-    for number in 0..5_000 {
+    for number in 0..33_672 {
         network.ask(1, publish(&alloc::format!("{number}")));
     }
     let ClientResponse::Deliveries { deliveries, next, missed, .. } =
@@ -171,8 +171,13 @@ fn the_inbox_is_bounded_and_reports_missed_broadcasts() {
     };
     let numbers: Vec<u64> = deliveries.iter().map(|delivered| delivered.number).collect();
     assert_eq!((numbers, next, missed), (vec![905, 906, 907], 907, 894));
-    let last = network.ask(1, ClientRequest::Deliveries { after: 5_000, limit: 3 });
-    assert_eq!(last, ClientResponse::Deliveries { deliveries: vec![], next: 5_000, missed: 0, incarnation: 7 });
+    let last = network.ask(1, ClientRequest::Deliveries { after: 33_672, limit: 3 });
+    assert_eq!(last, ClientResponse::Deliveries { deliveries: vec![], next: 33_672, missed: 0, incarnation: 7 });
+    let all = network.ask(1, ClientRequest::Deliveries { after: 0, limit: u32::MAX });
+    assert!(
+        matches!(all, ClientResponse::Deliveries { next: 33_672, missed: 904, .. }),
+        "one response holds the inbox"
+    );
 }
 
 #[test]
