@@ -58,6 +58,11 @@ impl Settings {
         }
     }
 
+    /// Returns whether reads replace the deletes of a subject that cannot delete.
+    pub fn has_optional_deletes(&self) -> bool {
+        matches!(self.0.get("deletes"), Some(Setting::Word(word)) if word == "if-supported")
+    }
+
     /// Returns one message for each setting that `keys` does not allow.
     pub fn problems(&self, keys: &[KeySpec]) -> Vec<String> {
         let problem = |(name, value): (&String, &Setting)| {

@@ -110,7 +110,7 @@ impl Members {
 
 /// Assigns nodes to every ring change and retargets the other faults to current members. Drops the
 /// faults for which no node is available.
-pub(super) fn assign_members(faults: &mut Vec<PlannedFault>, founders: u16, spares: u16, seed: u64) {
+pub(super) fn assign_members(faults: &mut Vec<PlannedFault>, founders: u16, spares: u16, is_subject: bool, seed: u64) {
     let mut members = Members::at_start(founders, spares);
     let mut assigned: Vec<PlannedFault> = Vec::with_capacity(faults.len());
     for (index, mut planned) in (0..).zip(std::mem::take(faults)) {
@@ -159,6 +159,8 @@ pub(super) fn assign_members(faults: &mut Vec<PlannedFault>, founders: u16, spar
                 let Some(pairs) = partition_members(*shape, &members, &mut rng) else { continue };
                 *blocked = pairs;
             }
+            // The last member has no links to other nodes.
+            fault @ Fault::Links { .. } if is_subject && members.count() == 1 && !affects_clients(fault) => continue,
             fault @ Fault::Links { .. } => move_links_to_members(fault, &members.present),
             fault => {
                 let mut available: Vec<NodeId> =
@@ -242,6 +244,10 @@ fn move_links_to_members(fault: &mut Fault, members: &BTreeSet<NodeId>) {
     for (gone, member) in first.difference(members).zip(members.difference(&first)) {
         fault.exchange(*gone, *member);
     }
+}
+
+fn affects_clients(fault: &Fault) -> bool {
+    fault.pairs().is_some_and(|affected| affected.pairs.iter().any(|(from, _)| *from == Endpoint::Clients))
 }
 
 fn first_spare(spares: &BTreeSet<NodeId>) -> NodeId {
@@ -358,7 +364,9 @@ pub(super) fn problems(plan: &Plan) -> Vec<String> {
                     planned.fault.name()
                 ));
             }
-            if members.count() < usize::from(plan.cluster.replication) {
+            if members.count() == 0
+                || (plan.subject.is_none() && members.count() < usize::from(plan.cluster.replication))
+            {
                 problems.push(format!(
                     "{id} leaves only {} members for {} replicas",
                     members.count(),

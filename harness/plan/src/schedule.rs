@@ -11,7 +11,8 @@
 //! - An upgrade or a `replace-and-return` overlaps no other fault.
 //! - A fault with a trigger overlaps only the crash that provokes its event.
 //! - No partition lies entirely inside a fault that stops all of its senders.
-//! - Background faults run concurrently with all others ([`background`]).
+//! - Background faults run concurrently with all others ([`background`]), unless they have a quiet
+//!   time. They then overlap no other fault.
 //!
 //! The length, gap, targets and order of a fault come from random streams that are keyed by its
 //! variant and occurrence number. Removing a kind from the campaign therefore leaves the other
@@ -80,7 +81,7 @@ pub(super) fn generate_faults(
     let mut planned: Vec<PlannedFault> = planned.collect();
 
     if schedule.spares > 0 || planned.iter().any(|planned| planned.fault.changes_ring()) {
-        assign_members(&mut planned, nodes, schedule.spares, seed);
+        assign_members(&mut planned, nodes, schedule.spares, is_subject, seed);
     }
     Generated { faults: planned, leader_faults, triggers }
 }
@@ -293,6 +294,8 @@ impl Timeline {
         let near: Vec<&Placed> = self.placed.iter().filter(|placed| clear_ms(placed) > from_ms).collect();
         let excluded = near.iter().filter(|placed| {
             exclude_each_other(&placed.fault, &sampled.fault)
+                || placed.fault.is_background()
+                || sampled.fault.is_background()
                 || placed.triggered.is_some()
                 || sampled.triggered.is_some()
                 || (sampled.isolates_changes && (placed.fault.changes_ring() || sampled.fault.changes_ring()))

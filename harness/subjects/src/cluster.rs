@@ -7,7 +7,7 @@ use std::io;
 use std::path::Path;
 use std::process::{Child, Command};
 use std::sync::{Arc, Mutex, PoisonError};
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use anyhow::Context;
 use futures::future::LocalBoxFuture;
@@ -27,7 +27,7 @@ use hearsay_sandbox::firewall::{Firewall, FirewallKind};
 use hearsay_sandbox::progress::Progress;
 use hearsay_sandbox::recorder::Line;
 use hearsay_sandbox::{
-    CommandFactory, DiskPlace, Machine, Network, NodeDied, NodePlaces, Nodes, Sandbox, System, execute_on,
+    CommandFactory, DiskPlace, Machine, Network, NodeDied, NodePlaces, Nodes, Operator, Sandbox, System, execute_on,
 };
 use nix::sys::signal::Signal;
 use tokio::sync::mpsc;
@@ -46,6 +46,7 @@ use crate::versions::has_upgrade;
 /// The startup timeout. A system that is not tuned for tests can take more than a minute to start
 /// on a busy machine.
 const READY_TIMEOUT: Duration = Duration::from_secs(180);
+const READY_INTERVAL: Duration = Duration::from_millis(100);
 /// Replicas count as converged when they have been equal and unchanged for this long.
 const SETTLED_FOR: Duration = Duration::from_secs(1);
 
@@ -119,6 +120,7 @@ pub struct Cluster {
     inspector: Inspector,
     factory: ClientFactory,
     plain_disks: Option<String>,
+    untested_faults: Vec<String>,
     /// The keys on which all nodes must converge at the end, and the timeout for convergence.
     convergence: Option<(BTreeSet<String>, Duration)>,
 }
@@ -205,7 +207,8 @@ impl Cluster {
         let within = Duration::from_millis(plan.phases.converge_within_ms);
         let convergence = plan.expect.contains_key("eventual").then(|| (keys_of(plan), within));
         let (inspector, factory) = (Inspector::default(), ClientFactory::new(plan));
-        Ok((Cluster { network, nodes, operator, inspector, factory, plain_disks, convergence }, died))
+        let untested_faults = plan.untested_faults();
+        Ok((Cluster { network, nodes, operator, inspector, factory, plain_disks, untested_faults, convergence }, died))
     }
 }
 
@@ -225,6 +228,34 @@ impl Cluster {
         // In production, the setup has reached the disk long before the first power cut. Some systems
         // rely on that, and never sync their identity or their layout.
         self.nodes.sync_disks().map_err(|error| format!("could not sync the disks after the setup: {error}"))
+    }
+
+    /// Probes deletes without harming the run. The probe has its own process, because a shared program
+    /// may hang. A server that exits at the unknown request is restarted.
+    async fn probe_deletes(&self, servers: &[NodeId]) {
+        let SubjectOperator { places, endpoints, log, .. } = &*self.operator;
+        let first = places.of(places.members.initial()[0].0);
+        let clients = clients::of(places.subject_of(first.node), &first, endpoints.clone(), log.clone());
+        let open = clients.expect("the same clients were created at the start");
+
+        let running = self.nodes.running();
+        let allow_exits = |may| running.iter().for_each(|&node| drop(self.nodes.may_end(node, may)));
+        allow_exits(true);
+        self.factory.probe_deletes(open(), servers).await;
+        allow_exits(false);
+
+        let exited: Vec<_> = running.iter().filter(|node| self.nodes.pid(**node).is_none()).collect();
+        for &&node in &exited {
+            self.factory.disable_deletes(&format!("{node} exited after a test delete"));
+            // The run reports a node that does not come back.
+            let _ = self.nodes.start(node);
+        }
+        let deadline = Instant::now() + READY_TIMEOUT;
+        for &node in exited {
+            while self.operator.serves(node).await.is_err() && Instant::now() < deadline {
+                tokio::time::sleep(READY_INTERVAL).await;
+            }
+        }
     }
 }
 
@@ -289,6 +320,9 @@ impl System for Cluster {
     async fn prepare_clients(&self) {
         let nodes: Vec<NodeId> = self.operator.places.servers().collect();
         self.factory.probe_shapes(|| self.operator.probe_session(), &nodes).await;
+        if self.factory.needs_delete_probe {
+            self.probe_deletes(&nodes).await;
+        }
     }
 
     async fn settle(&self) {
@@ -306,7 +340,8 @@ impl System for Cluster {
     }
 
     async fn notes(&self) -> Vec<String> {
-        self.operator.image_notes().await
+        let untested = self.factory.untested_deletes().into_iter().chain(self.untested_faults.clone());
+        self.operator.image_notes().await.into_iter().chain(untested).collect()
     }
 
     fn plain_disks(&self) -> Option<&str> {

@@ -76,6 +76,8 @@ const PARAMETERS: &[KeySpec] = &[
         "Packets sent to a paused node arrive up to this long after it resumes. Each link gets its own delay."),
     TARGET,
     FOR,
+    key!("quiet", Shape::duration_from(0), default "0s",
+        "If it is above 0, no other fault is active during this one, or for this long before and after it."),
     key!("at_least", COUNT, derived "one for each value of `between`",
         "The number of these faults in every run. They are spread over the fault phase."),
 ];

@@ -61,12 +61,16 @@ pub(super) enum Survived {
 pub(super) struct Behavior {
     #[serde(skip_serializing_if = "Option::is_none")]
     session: Option<SessionScope>,
-    #[serde(skip_serializing_if = "Option::is_none")]
-    write_order: Option<WriteOrder>,
+    #[serde(skip_serializing_if = "is_causal")]
+    write_order: WriteOrder,
     #[serde(skip_serializing_if = "Option::is_none")]
     deletes: Option<Deletes>,
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub(super) survives: Vec<Survived>,
+}
+
+fn is_causal(order: &WriteOrder) -> bool {
+    *order == WriteOrder::Causal
 }
 
 impl Subject {
@@ -78,7 +82,7 @@ impl Subject {
 
     /// Returns the rule by which the subject orders the writes to a key.
     pub fn write_order(&self) -> WriteOrder {
-        self.levels.behavior.write_order.unwrap_or_default()
+        self.levels.behavior.write_order
     }
 
     /// Returns the declared effect of deleting a register.

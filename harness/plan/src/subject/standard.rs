@@ -1,8 +1,19 @@
-//! Generates the standard campaign for a subject. It checks one of the subject's guarantees under
-//! faults that apply to any program.
+//! Derives the standard campaign of a subject from its promises.
+
+use hearsay_checkers::depends_on_sessions;
 
 use super::Subject;
+use super::behavior::Survived;
 use super::load::has_key;
+use crate::Plan;
+
+/// Keys retire during faults, so that only anti-entropy can repair them. A key lives long enough to
+/// reach every replica before a partition. The hot key provokes races, and the others change so
+/// rarely that one side of a partition often has the only change.
+const RETIRING_KEYS: &str = "keys: 12, key_life: 4s, hot: {keys: 1, share: 55}, clients: 6, rate: 100";
+
+/// Loss and a long tail of delays leave a write on few replicas, where only some reads see it.
+const LOSSY_LINKS: &str = "loss: 25%, jitter: 100ms, distribution: pareto, for: [10s, 14s]";
 
 /// Returns whether `text` is a subject file rather than a campaign file.
 pub(crate) fn is_subject(text: &str) -> bool {
@@ -22,38 +33,180 @@ pub(crate) fn standard_campaign(subject: &Subject, path: &str) -> String {
     // most commonly intended model.
     let expect = if promised.is_empty() { "expect: {linearizable: holds}\n" } else { "" };
 
-    // A failure detector needs several seconds to notice a failure.
-    let (fault_phase, [partition, pause, crash]) = match workload {
-        "membership" => ("70s", ["[10s, 12s]"; 3]),
-        _ => ("40s", ["[3s, 6s]", "[1s, 4s]", "[1s, 3s]"]),
-    };
-    let multi_node_faults = if subject.nodes > 1 {
-        format!(
-            "    - partition: {{shapes: [isolate-one, halves], for: {partition}}}\n\
-             \x20   - pause: {{nodes: one, for: {pause}}}\n"
-        )
-    } else {
-        String::new()
-    };
-
     // A gossip layer may write nothing to its disk, and a power cut would then have no effect.
-    let (parameters, last_faults, last_fault) = match workload {
-        "membership" => ("{}", "graceful restarts", "leave: {nodes: one"),
-        "broadcast" => ("{clients: 3, rate: 10}", "graceful restarts", "leave: {nodes: one"),
-        "unique-ids" => ("{clients: 6, rate: 100}", "power cuts", "power-cut: {nodes: [one, all]"),
-        _ => ("{keys: 5, clients: 6, rate: 100}", "power cuts", "power-cut: {nodes: [one, all]"),
+    let (last_faults, last_fault) = match workload {
+        "membership" | "broadcast" => ("graceful restarts", "leave: {nodes: one"),
+        _ => ("power cuts", "power-cut: {nodes: [one, all]"),
     };
+    let needs = Needs::of(subject, workload);
+    let survived: Vec<Survived> = Survived::ALL.into_iter().filter(|fault| fault.applies_to(subject)).collect();
+    let mut faults = match subject.nodes > 1 && needs.stale_replicas() {
+        true => Faults::for_stale_replicas(needs, !survived.is_empty()),
+        false => Faults::general(subject.nodes, workload, last_fault),
+    };
+    faults.add(&survived, workload);
 
-    let path = format!("{path:?}");
     format!(
         "campaign: {name}\n\
          about: checks the guarantees of {name} under partitions, crashes, pauses and {last_faults}\n\
-         subject: {path}\n\
-         workload:\n  {workload}: {parameters}\n\
-         phases: {{warmup: 3s, faults: {fault_phase}, healed: 5s}}\n\
-         faults:\n  between: [1s, 3s]\n  kinds:\n{multi_node_faults}\
-         \x20   - crash: {{nodes: [one, all], for: {crash}}}\n\
-         \x20   - {last_fault}, for: [1s, 3s]}}\n{expect}",
+         subject: {path:?}\n\
+         workload:\n  {workload}: {{{load}}}\n\
+         phases: {{warmup: 3s, faults: {seconds}s, healed: 5s}}\n\
+         faults:\n  {settings}\n  kinds:\n    - {kinds}\n{expect}",
         name = subject.name,
+        load = load(subject, workload, needs),
+        seconds = faults.seconds,
+        settings = faults.settings.join("\n  "),
+        kinds = faults.kinds.join("\n    - "),
     )
+}
+
+/// The kinds of guarantee that need more than the general campaign. The promises of all levels
+/// count, so that runs at different levels are comparable.
+#[derive(Clone, Copy)]
+struct Needs {
+    convergence: bool,
+    sessions: bool,
+}
+
+impl Needs {
+    fn of(subject: &Subject, workload: &str) -> Needs {
+        let models = subject.promised_checkers(workload);
+        let orders_reads = |model: &&str| depends_on_sessions(model) || *model == "monotonic-quorum-reads";
+        Needs {
+            convergence: workload == "register" && models.contains_key("convergence"),
+            sessions: subject.maelstrom().is_none() && models.keys().any(orders_reads),
+        }
+    }
+
+    fn stale_replicas(self) -> bool {
+        self.convergence || self.sessions
+    }
+}
+
+/// Returns the settings of the workload.
+fn load(subject: &Subject, workload: &str, needs: Needs) -> String {
+    match workload {
+        "membership" => String::new(),
+        "broadcast" => "clients: 3, rate: 10".to_owned(),
+        "unique-ids" => "clients: 6, rate: 100".to_owned(),
+        "register" if needs.convergence || (needs.sessions && subject.deletes().is_some()) => {
+            format!("{RETIRING_KEYS}, mix: {{read: 65, write: 25, delete: 10}}, deletes: if-supported")
+        }
+        "register" if needs.sessions => format!("{RETIRING_KEYS}, mix: {{read: 70, write: 30}}"),
+        _ => "keys: 5, clients: 6, rate: 100".to_owned(),
+    }
+}
+
+/// The length of the fault phase, and the lines of the `faults` section.
+struct Faults {
+    seconds: u32,
+    settings: Vec<String>,
+    kinds: Vec<String>,
+}
+
+impl Faults {
+    fn general(nodes: u16, workload: &str, last_fault: &str) -> Faults {
+        // A failure detector needs several seconds to notice a failure.
+        let (seconds, [partition, pause, crash]) = match workload {
+            "membership" => (70, ["[10s, 12s]"; 3]),
+            _ => (40, ["[3s, 6s]", "[1s, 4s]", "[1s, 3s]"]),
+        };
+        let mut kinds = Vec::new();
+        if nodes > 1 {
+            kinds.push(format!("partition: {{shapes: [isolate-one, halves], for: {partition}}}"));
+            kinds.push(format!("pause: {{nodes: one, for: {pause}}}"));
+        }
+        kinds.push(format!("crash: {{nodes: [one, all], for: {crash}}}"));
+        kinds.push(format!("{last_fault}, for: [1s, 3s]}}"));
+        Faults { seconds, settings: vec!["between: [1s, 3s]".to_owned()], kinds }
+    }
+
+    /// Returns faults that keep replicas stale for most of the time.
+    fn for_stale_replicas(needs: Needs, changes_replicas: bool) -> Faults {
+        // A pause or a crash during a partition makes clients time out and fail over to a stale replica.
+        let concurrent = if needs.sessions { 2 } else { 1 };
+        // A write that lossy links have kept on one replica cannot survive the loss of that replica.
+        let (seconds, quiet) = if changes_replicas { (50, ", quiet: 500ms") } else { (40, "") };
+        let kinds = [
+            "partition: {shapes: [isolate-one, halves], for: [3s, 7s], at_least: 3, weight: 4}",
+            "pause: {nodes: one, for: [700ms, 3s], at_least: 2, weight: 2}",
+            "crash: {nodes: [one, all], for: [500ms, 2s], weight: 0}",
+            "power-cut: {nodes: [one, all], for: [1s, 2s], weight: 0}",
+            &format!("links: {{{LOSSY_LINKS}{quiet}}}"),
+        ];
+        let settings = vec!["between: [500ms, 1500ms]".to_owned(), format!("max_concurrent: {concurrent}")];
+        Faults { seconds, settings, kinds: kinds.map(str::to_owned).into() }
+    }
+
+    /// Adds the faults that the subject survives, and the time that they need.
+    fn add(&mut self, survived: &[Survived], workload: &str) {
+        let change_seconds = if workload == "membership" { 10 } else { 2 };
+        for fault in survived {
+            let (seconds, parameters) = match fault {
+                // The node returns while clients still use the keys that it has lost.
+                Survived::Wipe => (14, "for: [100ms, 500ms], at_least: 2, weight: 0".to_owned()),
+                _ => (change_seconds + 6, format!("for: {change_seconds}s, quiet: 3s")),
+            };
+            self.seconds += seconds;
+            self.kinds.push(format!("{}: {{{parameters}}}", fault.name()));
+        }
+
+        let spares = survived.iter().filter(|fault| matches!(fault, Survived::Join | Survived::Replace)).count();
+        self.settings.extend((spares > 0).then(|| format!("spares: {spares}")));
+    }
+}
+
+impl Survived {
+    const ALL: [Survived; 4] = [Survived::Wipe, Survived::Join, Survived::Retire, Survived::Replace];
+
+    fn name(self) -> &'static str {
+        match self {
+            Survived::Wipe => "wipe",
+            Survived::Join => "join",
+            Survived::Retire => "retire",
+            Survived::Replace => "replace",
+        }
+    }
+
+    /// A lost disk needs a second copy, and the faults after a retirement need two members.
+    fn nodes_min(self) -> u16 {
+        match self {
+            Survived::Join => 1,
+            Survived::Wipe | Survived::Replace => 2,
+            Survived::Retire => 3,
+        }
+    }
+
+    fn applies_to(self, subject: &Subject) -> bool {
+        subject.levels.behavior.survives.contains(&self) && subject.nodes >= self.nodes_min()
+    }
+}
+
+impl Plan {
+    /// Returns notes on the faults that a subject's standard campaign omits. A plan counts as
+    /// standard if it has the name of its subject.
+    pub fn untested_faults(&self) -> Vec<String> {
+        let Some(subject) = self.subject.as_ref().filter(|subject| subject.name == self.campaign) else {
+            return Vec::new();
+        };
+        let is_absent = |fault: &Survived| self.faults.iter().all(|planned| planned.fault.kind() != fault.name());
+
+        let (mut notes, mut undeclared) = (Vec::new(), Vec::new());
+        for fault in Survived::ALL.into_iter().filter(is_absent) {
+            let (name, nodes) = (fault.name(), fault.nodes_min());
+            match (subject.levels.behavior.survives.contains(&fault), self.cluster.members.len() >= nodes.into()) {
+                (true, false) => notes.push(format!("Not tested: `{name}`, which needs at least {nodes} nodes.")),
+                (false, true) => undeclared.push(format!("`{name}`")),
+                _ => {}
+            }
+        }
+        if !undeclared.is_empty() && Needs::of(subject, self.workload.name()).stale_replicas() {
+            notes.push(format!(
+                "Not tested: {}. The standard campaign injects such a fault if the subject lists it under `survives`.",
+                undeclared.join(", ")
+            ));
+        }
+        notes
+    }
 }

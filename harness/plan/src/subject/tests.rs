@@ -172,3 +172,71 @@ fn named_levels_give_a_valid_plan_with_every_workload() {
         assert_eq!(make_plan(&campaign, 1).validate(), [] as [String; 0], "{workload}");
     }
 }
+
+const EVENTUAL: &str = "subject: mine\nstart: [a]\nrejoin: {start: [b]}\nleave: [[c]]\nclient: {program: [d]}\n\
+                        promises: {register: [convergence, monotonic-reads]}\n";
+
+fn standard(subject: &str) -> Campaign {
+    let directory = tempfile::tempdir().unwrap();
+    let file = directory.path().join("mine.yaml");
+    std::fs::write(&file, subject).unwrap();
+    campaign::load(file.to_str().unwrap()).unwrap_or_else(|error| panic!("{error}"))
+}
+
+#[test]
+fn the_standard_campaign_follows_the_promises() {
+    for (models, deletes, concurrent, kinds) in
+        [("linearizable", false, 1, 4), ("convergence", true, 1, 5), ("read-your-writes", false, 2, 5)]
+    {
+        let campaign = standard(&EVENTUAL.replace("convergence, monotonic-reads", models));
+        assert_eq!(make_plan(&campaign, 1).untested_faults().is_empty(), models == "linearizable");
+        let faults = campaign.faults.unwrap();
+        assert_eq!(
+            (campaign.workload.load().mix.delete > 0, faults.at_once, faults.kinds.len()),
+            (deletes, concurrent, kinds)
+        );
+    }
+}
+
+#[test]
+fn the_standard_campaign_injects_or_names_each_survived_fault() {
+    let keys = "survives: [wipe, join, retire, replace]\nsession: client\nwrite_order: version\ndeletes: permanent";
+    for nodes in [1, 2, 3, 5, 9] {
+        let mut campaign = standard(&format!("{EVENTUAL}nodes: {nodes}\n{keys}"));
+        assert_eq!(campaign.expect.len(), 2);
+        campaign.workload.load_mut().rate_per_s = 1;
+        for seed in 0..10 {
+            let plan = make_plan(&campaign, seed);
+            assert_eq!(Plan::from_yaml(Path::new("plan.yaml"), &plan.to_yaml()).unwrap(), plan);
+            let of_kind = |kind| plan.faults.iter().find(|planned| planned.fault.kind() == kind);
+            for kind in ["wipe", "join", "retire", "replace"] {
+                assert_ne!(
+                    of_kind(kind).is_some(),
+                    plan.untested_faults().concat().contains(kind),
+                    "{nodes} {seed} {kind}"
+                );
+            }
+
+            assert_eq!(of_kind("links").is_some(), nodes > 1);
+            let Some(links) = of_kind("links") else { continue };
+            let concurrent =
+                plan.faults.iter().filter(|other| other.at_ms < links.until_ms() && links.at_ms < other.until_ms());
+            assert_eq!(concurrent.count(), 1, "{nodes} {seed}");
+        }
+    }
+}
+
+#[test]
+fn a_subject_may_retire_all_members_but_one() {
+    let retire = |count| {
+        load(EVENTUAL, "", &format!("faults: {{between: 1s, kinds: [retire: {{for: 1s, at_least: {count}}}]}}"))
+    };
+    assert_eq!(crate::members_at_end(&make_plan(&retire(2).unwrap(), 1)).len(), 1);
+    assert!(retire(3).unwrap_err().contains("leaves no member"));
+}
+
+#[test]
+fn a_campaign_cannot_require_unsupported_deletes() {
+    let error = load(&format!("{EVENTUAL}deletes: unsupported"), "mix: {write: 1, delete: 1}", "").unwrap_err();
+    assert!(error.contains("remove `delete` from `mix`"), "{error}");
+}

@@ -1,8 +1,8 @@
 //! Creates the clients of a run, and holds the state that they share.
 
 use std::collections::{BTreeMap, VecDeque};
-use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
 use hearsay_core::NodeId;
@@ -12,9 +12,10 @@ use hearsay_plan::{Plan, PlannedOperation};
 use hearsay_sandbox::recorder::Line;
 use hearsay_workloads::{Action, DataType, WorkloadSpec, single_append_steps};
 
+use super::deletes;
 use super::log::{FinalPoller, LogSession, Logs};
 use super::padding::padded;
-use super::planned::PlannedClient;
+use super::planned::{ExtraTime, PlannedClient};
 use super::results::ResultRules;
 use super::shapes::needs_single_appends;
 use crate::{Request, Session};
@@ -22,6 +23,8 @@ use crate::{Request, Session};
 /// The time that the process of a client gets to start. A timeout kills the process, so without this
 /// time, the clients on a busy machine could spend the entire run starting.
 const STARTUP_TIME: Duration = Duration::from_secs(5);
+/// The time after a timeout for which a process that may hold session tokens is not killed.
+const LATE_RESPONSE_TIME: Duration = Duration::from_secs(5);
 /// The time that a drain gets for each element that the queue may hold.
 const DRAIN_TIME_PER_ELEMENT: Duration = Duration::from_millis(250);
 /// The maximum time that a drain gets for all of its elements.
@@ -32,12 +35,15 @@ pub(crate) struct ClientFactory {
     workload: Arc<WorkloadSpec>,
     logs: Logs,
     rules: ResultRules,
-    /// The time that a drain gets in addition to `client_timeout`.
-    drain_time: Duration,
-    startup_time: Duration,
+    extra_time: ExtraTime,
     /// Whether the client is a program that does not declare the transactions that it supports.
     needs_probe: bool,
     uses_single_appends: AtomicBool,
+    pub(crate) needs_delete_probe: bool,
+    /// Whether the run sends `read-local`.
+    reads_replicas: bool,
+    /// The reason why reads replace the planned deletes.
+    delete_obstacle: OnceLock<String>,
 }
 
 impl ClientFactory {
@@ -49,15 +55,24 @@ impl ClientFactory {
         let declared = program.and_then(|subject| subject.transactions);
         let client = plan.subject.as_ref().map(|subject| &subject.client);
         let has_process_per_client = matches!(client, Some(Client::Program { shared: false, .. }));
+        let process_holds_session = has_process_per_client
+            && plan.subject.as_ref().is_some_and(|subject| subject.session_scope().is_none())
+            && plan.expect.keys().any(|model| hearsay_checkers::depends_on_sessions(model));
 
         ClientFactory {
             workload: Arc::new(plan.workload.clone()),
             logs: Logs::default(),
             rules: ResultRules::of(plan),
-            drain_time: drain_time(plan),
-            startup_time: if has_process_per_client { STARTUP_TIME } else { Duration::ZERO },
+            extra_time: ExtraTime {
+                drain: drain_time(plan),
+                startup: if has_process_per_client { STARTUP_TIME } else { Duration::ZERO },
+                late_response: if process_holds_session { LATE_RESPONSE_TIME } else { Duration::ZERO },
+            },
             needs_probe: program.is_some() && declared.is_none(),
             uses_single_appends: AtomicBool::new(declared == Some(TransactionShapes::SingleAppend)),
+            needs_delete_probe: deletes::needs_probe(plan),
+            reads_replicas: plan.expect.contains_key("convergence"),
+            delete_obstacle: deletes::declared_obstacle(plan).map(OnceLock::from).unwrap_or_default(),
         }
     }
 
@@ -69,6 +84,24 @@ impl ClientFactory {
         }
     }
 
+    /// Replaces the planned deletes with reads if the client program cannot delete.
+    pub(crate) async fn probe_deletes(&self, session: Box<dyn Session>, nodes: &[NodeId]) {
+        let mut session = padded(session, self.workload.load().value_bytes);
+        if let Err(reason) = deletes::probe(session.as_mut(), nodes, &self.workload, self.reads_replicas).await {
+            self.disable_deletes(&reason);
+        }
+    }
+
+    pub(crate) fn disable_deletes(&self, reason: &str) {
+        let help = "If deletes should work, set `deletes: permanent` in the subject file";
+        self.delete_obstacle.get_or_init(|| format!("{reason}. {help}"));
+    }
+
+    /// Returns a note for the report if the clients omit the planned deletes.
+    pub(crate) fn untested_deletes(&self) -> Option<String> {
+        self.delete_obstacle.get().map(|reason| format!("Not tested: deletes, because {reason}."))
+    }
+
     /// Creates a client that sends its requests through `session`. `slot` is its index and the number
     /// of slots.
     pub(crate) fn client(
@@ -78,10 +111,10 @@ impl ClientFactory {
         mut operations: VecDeque<PlannedOperation>,
         session: Box<dyn Session>,
     ) -> SubjectClient {
+        let is_final_reader = slot.0 >= u64::from(self.workload.clients());
         let mut session = self.rules.enforce(padded(session, self.workload.load().value_bytes));
         if self.workload.data_type() == Some(DataType::Log) {
             let log = LogSession::new(session, self.logs.clone(), self.workload.name() == "maelstrom");
-            let is_final_reader = slot.0 >= u64::from(self.workload.clients());
             if let Some(first) = operations.front().filter(|_| is_final_reader) {
                 let poll = Request::of(first.action.clone(), &self.workload);
                 return SubjectClient::FinalPolls(Box::new(FinalPoller::new(log, poll, first.node, slot.0)));
@@ -98,13 +131,21 @@ impl ClientFactory {
             }
         }
 
+        if self.delete_obstacle.get().is_some() {
+            for operation in &mut operations {
+                if let Action::Delete { key } = &mut operation.action {
+                    operation.action = Action::Read { key: std::mem::take(key) };
+                }
+            }
+        }
+
+        let late_response = if is_final_reader { Duration::ZERO } else { self.extra_time.late_response };
         let schedule = Schedule::new(slot, settings.overdue_skip_ms, operations);
         SubjectClient::Planned(Box::new(PlannedClient::new(
             schedule,
             Arc::clone(&self.workload),
             session,
-            self.drain_time,
-            self.startup_time,
+            ExtraTime { late_response, ..self.extra_time },
         )))
     }
 }

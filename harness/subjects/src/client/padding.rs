@@ -49,6 +49,10 @@ impl Session for Padded {
         .boxed()
     }
 
+    fn version(&self) -> Option<u64> {
+        self.session.version()
+    }
+
     fn forget(&mut self, node: NodeId) {
         self.session.forget(node);
     }

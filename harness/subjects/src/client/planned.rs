@@ -7,17 +7,29 @@ use std::time::Duration;
 use hearsay_checkers::record::{Datum, Process, Record};
 use hearsay_checkers::{EventType, ProcessId};
 use hearsay_core::NodeId;
-use hearsay_engine::client::{Due, Next, Schedule};
+use hearsay_engine::client::{Due, NO_RESPONSE_MARK, Next, Schedule};
 use hearsay_plan::PlannedOperation;
 use hearsay_sandbox::recorder::Line;
 use hearsay_workloads::{Action, WorkloadSpec};
 use serde_json::Value;
+use tokio::time::Instant;
 
 use super::results::record_corruption;
 use crate::clients::Session;
 use crate::replies::corruption;
 use crate::request::datum;
 use crate::{Answer, Request};
+
+/// The times that a client gets in addition to `client_timeout`.
+#[derive(Clone, Copy)]
+pub(super) struct ExtraTime {
+    /// For a drain.
+    pub(super) drain: Duration,
+    /// For the first operation.
+    pub(super) startup: Duration,
+    /// For a late response, which keeps the session alive. The operation is still indeterminate.
+    pub(super) late_response: Duration,
+}
 
 /// A sequential client.
 pub struct PlannedClient {
@@ -31,10 +43,7 @@ pub struct PlannedClient {
     holds_until: Option<u64>,
     /// The key and the elements of the set that the previous operation read.
     last_read: Option<(String, Vec<Value>)>,
-    /// The time that a drain gets in addition to the timeout of other operations.
-    drain_time: Duration,
-    /// The additional time for the first operation.
-    startup_time: Duration,
+    extra_time: ExtraTime,
     /// The process number of this client's watches. It stays the same after an indeterminate write,
     /// so that the checker compares the events seen before and after that write.
     watcher: Option<ProcessId>,
@@ -46,8 +55,7 @@ impl PlannedClient {
         schedule: Schedule,
         workload: Arc<WorkloadSpec>,
         session: Box<dyn Session>,
-        drain_time: Duration,
-        startup_time: Duration,
+        extra_time: ExtraTime,
     ) -> PlannedClient {
         PlannedClient {
             schedule,
@@ -57,8 +65,7 @@ impl PlannedClient {
             release: None,
             holds_until: None,
             last_read: None,
-            drain_time,
-            startup_time,
+            extra_time,
             watcher: None,
         }
     }
@@ -118,6 +125,8 @@ impl PlannedClient {
             }
             Answer::Ok(value) => {
                 record.kind = EventType::Ok;
+                // The models of other workloads would take the version for a revision of the store.
+                record.version = self.session.version().filter(|_| matches!(*self.workload, WorkloadSpec::Register(_)));
                 // A write keeps the value from its invocation, because systems return arbitrary
                 // responses to writes.
                 let returns_value = matches!(record.f.as_ref(), "txn" | "echo" | "send" | "poll" | "read");
@@ -177,16 +186,21 @@ impl hearsay_sandbox::Client for PlannedClient {
     }
 
     async fn call(&mut self, (node, request): Self::Call, timeout: Duration) -> Line {
-        let timeout = timeout + std::mem::take(&mut self.startup_time);
-        let timeout = if request.f == "drain" { timeout + self.drain_time } else { timeout };
-        let answer = match tokio::time::timeout(timeout, self.session.ask(node, &request)).await {
+        let timeout = timeout + std::mem::take(&mut self.extra_time.startup);
+        let timeout = if request.f == "drain" { timeout + self.extra_time.drain } else { timeout };
+        let (sent, limit) = (Instant::now(), timeout + self.extra_time.late_response);
+        let answer = match tokio::time::timeout(limit, self.session.ask(node, &request)).await {
+            // An `Unknown` keeps its reason, which may report a corrupt reply or the end of the program.
+            Ok(Answer::Ok(_) | Answer::Fail(_)) if limit > timeout && sent.elapsed() > timeout => {
+                Answer::Unknown(format!("the response took more than {} ms", timeout.as_millis()))
+            }
             Ok(Answer::Ok(id)) if request.data == "ids" && is_rounded(&id) => {
                 Answer::Unknown("the ID has a number of more than 64 bits; return it as a string".to_owned())
             }
             Ok(answer) => answer,
             Err(_) => {
                 self.session.forget(node);
-                Answer::Unknown(format!("no response within {} ms", timeout.as_millis()))
+                Answer::Unknown(format!("{NO_RESPONSE_MARK}{} ms", limit.as_millis()))
             }
         };
         if request.data == "lock" && request.f == "acquire" && matches!(answer, Answer::Ok(_)) {

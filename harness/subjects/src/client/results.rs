@@ -202,6 +202,10 @@ impl Session for Checked {
         self.session.ask(node, request).map(move |answer| rules.reject(request, &answer).unwrap_or(answer)).boxed()
     }
 
+    fn version(&self) -> Option<u64> {
+        self.session.version()
+    }
+
     fn forget(&mut self, node: NodeId) {
         self.session.forget(node);
     }

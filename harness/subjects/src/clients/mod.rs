@@ -37,6 +37,12 @@ pub trait Session: Send {
         std::future::ready(None).boxed()
     }
 
+    /// Returns the version of the register in the last successful response, if the system reported
+    /// one. A greater version is newer.
+    fn version(&self) -> Option<u64> {
+        None
+    }
+
     /// Abandons the last request to a node, so that a late response is not taken for the response
     /// to the next request.
     fn forget(&mut self, node: NodeId);

@@ -23,12 +23,14 @@ use futures::FutureExt;
 use futures::future::BoxFuture;
 use hearsay_core::NodeId;
 use hearsay_plan::Subject;
+use hearsay_plan::subject::WriteOrder;
 use serde_json::json;
 use tokio::sync::Mutex;
 
-use super::program_process::Process;
+use super::program_process::{Process, Response};
 use super::{Clients, Session};
 use crate::node_command::command;
+use crate::replies::{excerpt, malformed};
 use crate::{Answer, Endpoints, Request};
 
 /// The configuration of a client program.
@@ -50,7 +52,7 @@ impl Program {
         Box::new(move || {
             let process = if program.shared { Arc::clone(&shared_process) } else { Arc::default() };
             let number = opened.fetch_add(1, Ordering::Relaxed);
-            Box::new(ProgramClient { program: Arc::clone(&program), process, number })
+            Box::new(ProgramClient { program: Arc::clone(&program), process, number, version: None })
         })
     }
 
@@ -66,10 +68,11 @@ struct ProgramClient {
     program: Arc<Program>,
     process: Arc<Mutex<Option<Process>>>,
     number: u64,
+    version: Option<u64>,
 }
 
 impl ProgramClient {
-    async fn answer(&self, node: NodeId, request: &Request) -> Answer {
+    async fn answer(&mut self, node: NodeId, request: &Request) -> Answer {
         let levels = &self.program.subject.levels;
         let named_level = if request.is_read() { levels.read_level() } else { levels.write_level() };
         let mut line = json!({
@@ -95,7 +98,7 @@ impl ProgramClient {
             line["lease_ms"] = json!(lease.as_millis());
         }
 
-        let answer = match &mut *self.process.lock().await {
+        let response = match &mut *self.process.lock().await {
             Some(process) if !process.has_ended() => process.ask(line),
             slot => match self.program.start() {
                 Ok(process) => slot.insert(process).ask(line),
@@ -104,13 +107,29 @@ impl ProgramClient {
                 }
             },
         };
-        answer.await
+
+        let Response { answer, version } = response.await;
+        self.version = version.as_u64();
+        // A client that does not report versions may have its own field of that name. Probes use no
+        // versions, and a readiness check that failed for this reason would blame the node.
+        let needs_version = self.program.subject.write_order() == WriteOrder::Version
+            && !request.key.starts_with("hearsay-")
+            && matches!((request.data, request.f, &answer), ("register", "read" | "write" | "delete", Answer::Ok(_)));
+        if needs_version && self.version.is_none() && !version.is_null() {
+            let version = excerpt(&version.to_string());
+            return malformed(format!("`version` is {version}, but it must be an integer from 0 to {}", u64::MAX));
+        }
+        answer
     }
 }
 
 impl Session for ProgramClient {
     fn ask<'a>(&'a mut self, node: NodeId, request: &'a Request) -> BoxFuture<'a, Answer> {
         self.answer(node, request).boxed()
+    }
+
+    fn version(&self) -> Option<u64> {
+        self.version
     }
 
     fn forget(&mut self, _node: NodeId) {

@@ -8,7 +8,7 @@ use std::collections::BTreeMap;
 use std::io;
 use std::process::Child;
 
-use hearsay_engine::client::MALFORMED_MARK;
+use hearsay_engine::client::{MALFORMED_MARK, PROGRAM_ENDED_MARK};
 use serde_json::Value;
 use tokio::io::{AsyncBufReadExt, AsyncReadExt, AsyncWriteExt, BufReader};
 use tokio::process::{ChildStdin, ChildStdout};
@@ -22,10 +22,23 @@ use crate::replies::corrupt;
 const LINE_BYTES_MAX: usize = 64 << 20;
 /// The maximum number of request bytes buffered for a process that is not reading.
 const UNSENT_BYTES_MAX: usize = 16 << 20;
-const ENDED: &str = "the client program exited; see logs/clients.log for its output";
 
-type PendingRequest = (Value, oneshot::Sender<Answer>);
-type Waiting = BTreeMap<u64, oneshot::Sender<Answer>>;
+type PendingRequest = (Value, oneshot::Sender<Response>);
+type Waiting = BTreeMap<u64, oneshot::Sender<Response>>;
+
+/// The result of a request, and the `version` field of the response, which is null if it is absent.
+pub(super) struct Response {
+    pub(super) answer: Answer,
+    pub(super) version: Value,
+}
+
+fn indeterminate(reason: String) -> Response {
+    Response { answer: Answer::Unknown(reason), version: Value::Null }
+}
+
+fn exited() -> String {
+    format!("{PROGRAM_ENDED_MARK}exited; see logs/clients.log for its output")
+}
 
 /// A running client program. Dropping this value kills it.
 pub(super) struct Process(mpsc::UnboundedSender<PendingRequest>);
@@ -44,7 +57,7 @@ impl Process {
             // Close the channel before responding, so that the next request starts a new process.
             drop((requests, group));
             if let Err(reason) = ended {
-                waiting.into_values().for_each(|client| drop(client.send(Answer::Unknown(reason.clone()))));
+                waiting.into_values().for_each(|client| drop(client.send(indeterminate(reason.clone()))));
             }
         });
         Ok(Process(sender))
@@ -55,11 +68,11 @@ impl Process {
     }
 
     /// Adds an `id` to the JSON object `request`, sends it and returns the future response.
-    pub(super) fn ask(&self, request: Value) -> impl Future<Output = Answer> + use<> {
+    pub(super) fn ask(&self, request: Value) -> impl Future<Output = Response> + use<> {
         let (sender, answer) = oneshot::channel();
         // If the send fails, `sender` is dropped and the receiver reports the exit.
         let _ = self.0.send((request, sender));
-        async { answer.await.unwrap_or_else(|_| Answer::Unknown(ENDED.to_owned())) }
+        async { answer.await.unwrap_or_else(|_| indeterminate(exited())) }
     }
 }
 
@@ -81,16 +94,18 @@ async fn exchange(
             biased;
             length = output.read_until(b'\n', &mut line) => {
                 if output.limit() == 0 {
-                    return Err(format!("the client program wrote a line of more than {LINE_BYTES_MAX} bytes"));
+                    return Err(format!("{PROGRAM_ENDED_MARK}wrote a line of more than {LINE_BYTES_MAX} bytes"));
                 }
-                length.ok().filter(|length| *length > 0).ok_or(ENDED)?;
+                length.ok().filter(|length| *length > 0).ok_or_else(exited)?;
                 if !line.trim_ascii().is_empty() {
                     deliver(&line, waiting, latest, shared)?;
                 }
                 line.clear();
                 output.set_limit(LINE_BYTES_MAX as u64);
             }
-            written = input.write(&unsent), if !unsent.is_empty() => drop(unsent.drain(..written.map_err(|_| ENDED)?)),
+            written = input.write(&unsent), if !unsent.is_empty() => {
+                unsent.drain(..written.map_err(|_| exited())?);
+            }
             received = requests.recv() => {
                 let Some((mut request, client)) = received else { return Ok(()) };
                 latest += 1;
@@ -103,14 +118,14 @@ async fn exchange(
             }
         }
     }
-    Err("the client program is not reading its standard input".to_owned())
+    Err(format!("{PROGRAM_ENDED_MARK}is not reading its standard input"))
 }
 
 /// Parses a response and passes it to its client, if that is still waiting.
 fn deliver(line: &[u8], waiting: &mut Waiting, latest: u64, shared: bool) -> Result<(), String> {
     let protocol_error = |help: &str| {
         let excerpt: String = String::from_utf8_lossy(line).trim().chars().take(100).collect();
-        format!("the client program printed `{excerpt}`; {help}")
+        format!("{PROGRAM_ENDED_MARK}printed `{excerpt}`; {help}")
     };
     let malformed = || {
         protocol_error(
@@ -140,7 +155,7 @@ fn deliver(line: &[u8], waiting: &mut Waiting, latest: u64, shared: bool) -> Res
     };
     let id = id.ok_or_else(|| protocol_error("each response must include the `id` of its request"))?;
     if let Some(client) = waiting.remove(&id) {
-        let _ = client.send(answer);
+        let _ = client.send(Response { answer, version: response.remove("version").unwrap_or_default() });
     }
     Ok(())
 }
@@ -168,15 +183,15 @@ mod tests {
         let process = scripted_process(4, lines, true);
         let [abandoned, second, third, never] = [(); 4].map(|()| process.ask(json!({})));
         drop(abandoned);
-        assert_eq!(second.await, Answer::Fail("full".to_owned()));
-        assert_eq!(third.await, Answer::Ok(json!(3)));
-        assert_eq!(never.await, Answer::Unknown(ENDED.to_owned()));
+        assert_eq!(second.await.answer, Answer::Fail("full".to_owned()));
+        assert_eq!(third.await.answer, Answer::Ok(json!(3)));
+        assert_eq!(never.await.answer, Answer::Unknown(exited()));
         assert!(process.has_ended());
     }
 
     #[tokio::test]
     async fn invalid_responses_are_indeterminate() {
-        assert_eq!(scripted_process(1, r#"{"ok": [1]}"#, false).ask(json!({})).await, Answer::Ok(json!([1])));
+        assert_eq!(scripted_process(1, r#"{"ok": [1]}"#, false).ask(json!({})).await.answer, Answer::Ok(json!([1])));
         for (line, shared, expected) in [
             ("ok", false, "exactly one of"),
             (r#"{"ok": 12#x}"#, false, MALFORMED_MARK),
@@ -187,7 +202,7 @@ mod tests {
             (r#"{"id": 9, "fail": "not asked"}"#, false, "the `id` of its request"),
             ("", false, "exited"),
         ] {
-            let answer = scripted_process(1, line, shared).ask(json!({})).await;
+            let answer = scripted_process(1, line, shared).ask(json!({})).await.answer;
             assert!(matches!(&answer, Answer::Unknown(reason) if reason.contains(expected)), "{line}: {answer:?}");
         }
     }

@@ -189,9 +189,9 @@ pub struct FaultKind {
 }
 
 impl FaultKind {
-    /// Whether these faults may overlap with all others ([`Kind::IS_BACKGROUND`]).
+    /// Whether these faults may overlap with all others ([`Kind::IS_BACKGROUND`]). A quiet time forbids that.
     pub fn is_background(&self) -> bool {
-        self.variants.iter().any(Variant::is_background)
+        self.quiet_ms == 0 && self.variants.iter().any(Variant::is_background)
     }
 }
 

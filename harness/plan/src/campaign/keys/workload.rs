@@ -90,6 +90,13 @@ pub(in crate::campaign) const REGISTER_KEYS: &[KeySpec] = workload_keys![
         "With `cluster.sloppy`, how many of the replicas that answer a read must be primary replicas (PR)."),
     key!("write_primaries", READ_LEVELS, unset "no minimum",
         "With `cluster.sloppy`, how many of the replicas that acknowledge a write must be primary replicas (PW)."),
+    key!("cold_keys", Shape::Integer(0, 10_000),
+        derived "50 if a subject promises `convergence` and the campaign has faults but no `expect` or `key_life`, \
+         otherwise 0",
+        "Additional keys that clients write once and never read, so that only anti-entropy can repair them. If `mix` \
+         has deletes, half of them are deleted later."),
+    key!("deletes", Shape::Word(&["required", "if-supported"]), unset "`required`",
+        "With `if-supported`, reads replace the deletes in `mix` if the subject cannot delete, and the report says so."),
     SUCCESS_IN_FAULTS,
 ];
 

@@ -52,6 +52,11 @@ pub(super) fn read_faults(
         let error = Mistake::new(node.place, "a fault cannot name its `target` if the ring's members change");
         reader.note(error.help("remove `target`, or remove `spares` and the `join`, `retire` and `replace` faults"));
     }
+    let is_quiet_link = |kind: &FaultKind| !kind.is_background() && kind.variants.iter().any(Variant::is_background);
+    if schedule.kinds.iter().any(is_quiet_link) && schedule.kinds.iter().any(FaultKind::is_background) {
+        let error = Mistake::new(node.place, "only some of the `links` faults have `quiet`");
+        reader.note(error.help("set `quiet` in all of them or in none"));
+    }
     if reader.mistakes.len() > errors_before {
         return None;
     }

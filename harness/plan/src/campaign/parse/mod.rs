@@ -35,7 +35,7 @@ use self::subject_settings::{read_parameters, take_named_levels, use_default_lev
 use self::swarm::{SwarmContext, read_swarm};
 use self::workload::read_workload;
 use crate::bounds::{NAMES_ALLOWED, is_campaign_name};
-use crate::campaign::expectations::expected;
+use crate::campaign::expectations::{ALL_GUARANTEES, all_guarantees, expected};
 use crate::campaign::keys::{CAMPAIGN_KEYS, PHASES_KEYS};
 use crate::campaign::types::{Campaign, FaultSchedule, Phases, Swarm};
 use crate::campaign::unused_keys::{audit, refuse_node_keys};
@@ -104,16 +104,18 @@ fn read_campaign(root: &Node, text: &str, directory: &Path, reader: &mut Reader)
     let by_promise =
         subject.is_none() && fields.get("expect").is_none() && workload_spec.is_some_and(has_derived_expectations);
     let main_checker = workload_spec.and_then(WorkloadSpec::main_checker);
+    let is_derivable = workload_spec.is_none_or(has_derived_expectations);
+    let derive = |rule: fn(&ClusterConfig, &WorkloadSpec, Option<&FaultSchedule>, &Phases) -> _| {
+        Some(rule(config?, workload_spec?, faults.as_ref()?.as_ref(), &phases.as_ref()?.0))
+    };
     let mut expect = match (&subject, fields.get("expect")) {
         (Some(subject), None) => {
             subject_expectations(subject.as_ref()?, workload_spec.zip(fields.get("workload"))?, reader)
         }
-        (None, None) if by_promise => match (config, workload_spec, &faults, &phases) {
-            (Some(cluster), Some(workload), Some(faults), Some((phases, _))) => {
-                Some(expected(cluster, workload, faults.as_ref(), phases))
-            }
-            _ => None,
-        },
+        (None, None) if by_promise => derive(expected),
+        (None, Some(Node { value: Value::Text(word), .. })) if word == ALL_GUARANTEES && is_derivable => {
+            derive(all_guarantees)
+        }
         (None, None) if main_checker.is_some() => Some(BTreeMap::new()),
         (subject, _) => fields
             .need("expect", reader)
@@ -127,10 +129,13 @@ fn read_campaign(root: &Node, text: &str, directory: &Path, reader: &mut Reader)
     let given_workload = workload_spec.zip(fields.get("workload"));
     let given_faults = faults.as_ref().and_then(Option::as_ref).zip(fields.get("faults"));
     if subject.is_some() {
-        check_subject(given_workload, given_faults, reader);
+        check_subject(loaded_subject, given_workload, given_faults, reader);
         check_maelstrom(loaded_subject, given_workload, given_faults, reader);
     } else {
         check_own_node(given_workload, given_faults, reader);
+        if let (Some(workload), Some((phases, _)), Some(expect)) = (&workload, &phases, &expect) {
+            check_broadcast_count(&workload.spec, workload.rate_place, phases, expect, reader);
+        }
     }
 
     let swarm = match (fields.get("swarm"), &cluster, &workload, &phases, &expect) {
@@ -158,6 +163,11 @@ fn read_campaign(root: &Node, text: &str, directory: &Path, reader: &mut Reader)
     let disk_failure = crate::disk::read_failure_mode(fields.get("faults"), reader);
     let log_patterns = LogPatterns::read(&fields, reader);
 
+    let mut workload = workload?.spec;
+    if subject.is_some() && fields.get("faults").is_some() && fields.get("expect").is_none() {
+        workload_settings::default_cold_keys(&mut workload, expect.as_ref()?);
+    }
+
     Some(Campaign {
         name: name?,
         about: about?,
@@ -168,7 +178,7 @@ fn read_campaign(root: &Node, text: &str, directory: &Path, reader: &mut Reader)
         cluster: cluster?,
         disk,
         disk_failure,
-        workload: workload?.spec,
+        workload,
         phases: phases?.0,
         faults: faults?,
         swarm: swarm?,
@@ -226,7 +236,7 @@ fn read_schedule(
     let nodes = cluster.and_then(|cluster| u16::try_from(cluster.members.len()).ok());
     let schedule = read_faults(node, nodes, subject, phase, reader)?;
     if let Some(cluster) = cluster {
-        check_ring(&schedule, cluster, fields.get("swarm"), node, reader);
+        check_ring(&schedule, (cluster, subject.is_some()), fields.get("swarm"), node, reader);
     }
     Some(Some(schedule))
 }
@@ -252,6 +262,28 @@ fn check_own_node(
 fn has_derived_expectations(workload: &WorkloadSpec) -> bool {
     let has_own_checker = matches!(workload, WorkloadSpec::Data(_)) || workload.main_checker().is_some();
     !workload.kind().is_fully_replicated() && !has_own_checker
+}
+
+/// Checks that Hearsay's own node can report all deliveries, if an expectation depends on them.
+fn check_broadcast_count(
+    workload: &WorkloadSpec,
+    rate: Place,
+    phases: &Phases,
+    expect: &BTreeMap<String, Expectation>,
+    reader: &mut Reader,
+) {
+    // The seed varies the number of broadcasts around its mean.
+    const BROADCASTS_MAX: u64 = 30_000;
+    const { assert!(BROADCASTS_MAX + 2_000 < hearsay_core::dissemination::INBOX_MAX as u64) };
+
+    let is_expected = |model: &str| expect.get(model).is_some_and(|verdict| *verdict != Expectation::Any);
+    let is_checked = is_expected("broadcast") || is_expected("convergence");
+    let count = phases.load_ms() * u64::from(workload.rate_per_s()) / 1000;
+    if matches!(workload, WorkloadSpec::Broadcast(_)) && is_checked && count > BROADCASTS_MAX {
+        let message = format!("a node cannot report all {count} broadcasts of this run, so they cannot be checked");
+        let diagnostic = Mistake::new(rate, message).allowed(format!("up to {BROADCASTS_MAX} broadcasts per run"));
+        reader.note(diagnostic.help("lower `rate`, or shorten the phases"));
+    }
 }
 
 fn read_name(node: &Node, reader: &mut Reader) -> Option<String> {

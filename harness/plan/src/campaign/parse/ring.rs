@@ -29,7 +29,7 @@ pub(super) fn check_spares(schedule: &FaultSchedule, node: &Node, reader: &mut R
 /// and the mix while the ring changes.
 pub(super) fn check_ring(
     schedule: &FaultSchedule,
-    config: &ClusterConfig,
+    (config, is_subject): (&ClusterConfig, bool),
     swarm: Option<&Node>,
     node: &Node,
     reader: &mut Reader,
@@ -41,10 +41,13 @@ pub(super) fn check_ring(
         return;
     }
     let retired = count_required(schedule, |variant| matches!(variant, Variant::Retire));
-    let (members, replication) = (config.members.len() as u64, u64::from(config.replication));
+    // Only the subject knows how many replicas it needs.
+    let (members, replication) =
+        (config.members.len() as u64, if is_subject { 1 } else { u64::from(config.replication) });
     if members < replication + retired {
-        let message =
-            format!("retiring {retired} of {members} nodes leaves too few for {replication} replicas of each key");
+        let rest =
+            if is_subject { "no member".to_owned() } else { format!("too few for {replication} replicas of each key") };
+        let message = format!("retiring {retired} of {members} nodes leaves {rest}");
         let help = format!("raise `cluster.nodes` to {}, or lower `at_least` of `retire`", replication + retired);
         reader.note(Mistake::new(node.place, message).help(help));
     }

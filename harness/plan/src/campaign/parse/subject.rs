@@ -11,7 +11,7 @@ use super::subject_settings::read_role_sizes;
 use crate::campaign::keys::cluster::SUBJECT_CLUSTER_KEYS;
 use crate::campaign::types::FaultSchedule;
 use crate::diagnostic::Diagnostic;
-use crate::subject::{self, Subject};
+use crate::subject::{self, Deletes, Subject};
 use hearsay_faults::reading::{Fields, Mistake, Node, Reader, Value, join};
 use hearsay_faults::{FaultKind, Variant};
 
@@ -123,8 +123,9 @@ pub(super) fn subject_expectations(
     Some(promised.into_iter().map(|(model, must_hold)| (model.to_owned(), expectation(must_hold))).collect())
 }
 
-/// Reports the workloads and faults that only Hearsay's own node supports.
+/// Reports the workloads and faults that the subject does not support.
 pub(super) fn check_subject(
+    subject: Option<&Subject>,
     workload: Option<(&WorkloadSpec, &Node)>,
     faults: Option<(&FaultSchedule, &Node)>,
     reader: &mut Reader,
@@ -137,6 +138,16 @@ pub(super) fn check_subject(
         let names = names.filter(|name| !["options", "scan", "maelstrom"].contains(name));
         reader.note(Mistake::new(node.place, message).allowed(join(names)));
     }
+    if let Some((WorkloadSpec::Register(load), node)) = workload
+        && load.mix.delete > 0
+        && !load.settings.has_optional_deletes()
+        && subject.and_then(Subject::deletes) == Some(Deletes::Unsupported)
+    {
+        let error =
+            Mistake::new(node.place, "the workload deletes registers, but the subject has `deletes: unsupported`");
+        reader.note(error.help("remove `delete` from `mix`, or add `deletes: if-supported` to the workload"));
+    }
+
     let Some((schedule, node)) = faults else { return };
     let unsupported = |variant: &Variant| match variant {
         Variant::Clock { drift_ppb, .. } if *drift_ppb != (0, 0) => {

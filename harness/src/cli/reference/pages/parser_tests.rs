@@ -285,7 +285,8 @@ fn subject_fields(document: &Value) -> BTreeSet<String> {
     let text = format!("{:#?}", serde_json::from_value::<Subject>(valid).unwrap());
     let fields = text.lines().filter_map(|line| Some(line.strip_prefix("    ")?.split_once(':')?.0));
     let keys = fields.filter(|field| !field.starts_with(' ') && *field != "name");
-    keys.chain(["subject", "sidecars", "directory", "stop_timeout"]).map(str::to_owned).collect()
+    let others = ["subject", "sidecars", "directory", "stop_timeout", "session", "write_order", "deletes", "survives"];
+    keys.chain(others).map(str::to_owned).collect()
 }
 
 fn campaign_fields(document: &Value) -> BTreeSet<String> {
