@@ -29,6 +29,8 @@
 mod boot;
 pub(crate) mod cluster;
 mod eviction;
+#[cfg(feature = "planted-bugs")]
+mod inspect;
 mod routing;
 mod status;
 #[cfg(test)]
