@@ -10,7 +10,7 @@ use hearsay_faults::PartitionShape;
 use hearsay_workloads::Expectation;
 
 use crate::campaign::{Campaign, parse};
-use crate::promises::{Configuration, Standing, promises};
+use crate::promises::{Configuration, Scenario, Standing};
 
 /// The names and settings of the workloads that check the models of last-write-wins.
 const LWW_WORKLOADS: &[(&str, &str)] = &[
@@ -42,20 +42,33 @@ pub struct PromiseTrial {
 /// # Panics
 /// Panics if the configuration is invalid ([`Configuration::problem`]).
 pub fn trials(configuration: &Configuration) -> Vec<PromiseTrial> {
+    scenario_trials(&configuration.clone().into())
+}
+
+/// Returns the campaigns like [`trials`], with the further faults of a scenario.
+///
+/// # Panics
+/// Panics if the configuration is invalid ([`Configuration::problem`]).
+pub fn scenario_trials(scenario: &Scenario) -> Vec<PromiseTrial> {
+    let configuration = &scenario.configuration;
     let workloads = match configuration.conflict {
         Conflict::Lww => LWW_WORKLOADS,
         Conflict::Dcc => DCC_WORKLOADS,
     };
-    let unskewed = workloads.iter().map(|workload| trial(configuration, *workload, false));
-    let skewed = (configuration.conflict == Conflict::Lww).then(|| trial(configuration, LWW_WORKLOADS[0], true));
+    // Only the clients of registers can ask for primary replicas.
+    let has_primaries =
+        configuration.sloppy && configuration.read_primaries.or(configuration.write_primaries).is_some();
+    let workloads = workloads.iter().filter(|(name, _)| *name == "register" || !has_primaries);
+    let unskewed = workloads.map(|workload| trial(scenario, *workload, false));
+    let skewed = (configuration.conflict == Conflict::Lww).then(|| trial(scenario, LWW_WORKLOADS[0], true));
     unskewed.chain(skewed).collect()
 }
 
-fn trial(configuration: &Configuration, workload: (&str, &str), clocks_off: bool) -> PromiseTrial {
-    let text = text(configuration, workload, clocks_off);
+fn trial(scenario: &Scenario, workload: (&str, &str), clocks_off: bool) -> PromiseTrial {
+    let text = text(scenario, workload, clocks_off);
     let mut campaign = parse("promises.yaml", &text).unwrap_or_else(|mistakes| panic!("{mistakes}\n{text}"));
     let checkers = [campaign.workload.checkers(), &campaign.workload.checkers_on_demand()].concat();
-    let promises = promises(configuration).into_iter().filter(|promise| checkers.contains(&promise.model));
+    let promises = scenario.promises().into_iter().filter(|promise| checkers.contains(&promise.model));
     campaign.expect = promises
         .map(|promise| {
             let holds = match promise.standing {
@@ -70,7 +83,12 @@ fn trial(configuration: &Configuration, workload: (&str, &str), clocks_off: bool
 }
 
 /// Returns the YAML text of the campaign, without expectations.
-fn text(configuration: &Configuration, (workload, keys): (&str, &str), clocks_off: bool) -> String {
+fn text(scenario: &Scenario, (workload, keys): (&str, &str), clocks_off: bool) -> String {
+    let configuration = &scenario.configuration;
+    let keys = match keys.split_once(", delete") {
+        Some((others, _)) if !scenario.deletes => format!("{others}}}"),
+        _ => keys.to_owned(),
+    };
     let Configuration { nodes, replication, read, write, sloppy, .. } = configuration;
     // Campaign files use the variant names in lowercase.
     let repair = format!("{:?}", configuration.read_repair).to_lowercase();
@@ -78,11 +96,14 @@ fn text(configuration: &Configuration, (workload, keys): (&str, &str), clocks_of
     let hints = format!("{:?}", configuration.hints).to_lowercase();
     let interval = if configuration.compares { "1s" } else { "0s" };
 
-    // To test outages longer than the tombstone grace period, scale both down to seconds,
+    // To test outages or skew beyond the tombstone grace period, scale both down to seconds,
     // regardless of the configured values.
-    let tombstones_expire = configuration.outage_ms >= configuration.tombstone_grace_ms;
-    let (grace, outage, faults) =
-        if tombstones_expire { ("1s", "[4s, 5s]", "20s") } else { ("10d", "[500ms, 2s]", "14s") };
+    let (grace, outage, faults_s) =
+        if scenario.exceeds_grace() { ("1s", "[4s, 5s]", 20) } else { ("10d", "[500ms, 2s]", 14) };
+    // A replacement copies its data from another replica.
+    let returns = scenario.returning_nodes && *replication > 1;
+    let spares = u8::from(scenario.ring_changes) + u8::from(returns);
+    let faults_s = faults_s + 5 * spares;
 
     let primaries =
         [("read_primaries", configuration.read_primaries), ("write_primaries", configuration.write_primaries)];
@@ -108,6 +129,15 @@ fn text(configuration: &Configuration, (workload, keys): (&str, &str), clocks_of
     if configuration.lost_disks {
         kind("wipe: {for: [300ms, 600ms], quiet: 1s, at_least: 2}".to_owned());
     }
+    if scenario.ring_changes {
+        kind("join: {for: 1s}".to_owned());
+        if *nodes > u16::from(*replication).max(3) {
+            kind("retire: {for: 1s}".to_owned());
+        }
+    }
+    if returns {
+        kind("replace-and-return: {for: 4s}".to_owned());
+    }
     if clocks_off {
         kind("clock: {nodes: one, offset: [-2s, 2s], for: [1s, 2s], at_least: 2}".to_owned());
     }
@@ -130,10 +160,11 @@ cluster:
   heartbeat_timeout: 400ms
 workload:
   {workload}: {{{keys}, clients: 10, rate: 250, read_level: {read}, write_level: {write}, sticky: {sticky}{primaries}}}
-phases: {{warmup: 1s, faults: {faults}, healed: 1s, converge_within: 1m}}
+phases: {{warmup: 1s, faults: {faults_s}s, healed: 1s, converge_within: 1m}}
 faults:
   between: [200ms, 600ms]
   max_concurrent: 2
+  spares: {spares}
   kinds:
 {kinds}"
     )

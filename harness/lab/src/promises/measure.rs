@@ -1,7 +1,7 @@
 //! Tests a configuration's guarantees in the simulator. Guaranteed models must hold for all seeds.
 //! For the other models, the runs search for a counterexample.
 //!
-//! The campaigns are derived from the configuration ([`trials`]). One of them skews wall clocks,
+//! The campaigns are derived from the configuration ([`scenario_trials`]). One of them skews wall clocks,
 //! for guarantees that need synchronized clocks.
 
 use std::ops::Add;
@@ -10,8 +10,8 @@ use hearsay_analysis::shrink::{Anomaly, Budget, Search, Simulator};
 use hearsay_checkers::Judgement;
 use hearsay_engine::exit::Outcome;
 use hearsay_engine::report::{Problem, RunReport};
-use hearsay_plan::promise_trials::{PromiseTrial, trials};
-use hearsay_plan::promises::{Configuration, Promise, Standing, promises};
+use hearsay_plan::promise_trials::{PromiseTrial, scenario_trials};
+use hearsay_plan::promises::{Configuration, Promise, Scenario, Standing};
 use hearsay_plan::{Plan, make_plan};
 use hearsay_sim::{Settings, simulate};
 use hearsay_workloads::Expectation;
@@ -143,14 +143,27 @@ impl Measurement {
 pub fn measure(
     configuration: &Configuration,
     workload: Option<&str>,
+    seeds: (u64, u64),
+    on_run: &(dyn Fn() + Sync),
+) -> Result<Measurement, String> {
+    measure_scenario(&configuration.clone().into(), workload, seeds, on_run)
+}
+
+/// Runs the campaigns like [`measure`], with the further faults of a scenario.
+///
+/// # Errors
+/// Returns an error if the configuration is invalid.
+pub fn measure_scenario(
+    scenario: &Scenario,
+    workload: Option<&str>,
     (first, count): (u64, u64),
     on_run: &(dyn Fn() + Sync),
 ) -> Result<Measurement, String> {
-    if let Some(problem) = configuration.problem() {
+    if let Some(problem) = scenario.configuration.problem() {
         return Err(problem);
     }
 
-    let mut trials = trials(configuration);
+    let mut trials = scenario_trials(scenario);
     trials.retain(|trial| workload.is_none_or(|name| trial.campaign.workload.name() == name));
     let seeds = first..first.saturating_add(count);
     let runs: Vec<(&PromiseTrial, u64)> =
@@ -165,7 +178,7 @@ pub fn measure(
 
     let measured =
         |promise| Measured { promise, clocks_agree: Tally::default(), clocks_off: Tally::default(), example: None };
-    let mut models: Vec<Measured> = promises(configuration).into_iter().map(measured).collect();
+    let mut models: Vec<Measured> = scenario.promises().into_iter().map(measured).collect();
     let mut problems = Vec::new();
     for ((trial, seed), (plan, report)) in runs.iter().zip(&reports) {
         let with_context = |message: &str| format!("{}, seed {seed}: {message}", plan.workload.name());

@@ -4,5 +4,5 @@
 mod measure;
 mod page;
 
-pub use measure::{Example, Measured, Measurement, Tally, measure, shrink};
+pub use measure::{Example, Measured, Measurement, Tally, measure, measure_scenario, shrink};
 pub use page::{all_cells, page};

@@ -77,7 +77,8 @@ fn write_tables(out: &mut String) -> std::fmt::Result {
          This page lists the consistency models that the Hearsay node guarantees for each combination of\n\
          read level and write level. It covers registers with last-write-wins conflict resolution. The\n\
          guarantees hold while nodes are partitioned, killed or paused, or lose power. They assume that\n\
-         nodes keep their disks and that sloppy quorums are off.\n\n\
+         nodes keep their disks, that the ring does not change, that sloppy quorums are off, and that outages\n\
+         and clock skew together stay below the tombstone grace period.\n\n\
          To list the guarantees of one configuration with the reason for each, run\n\
          `hearsay promises --read quorum --write quorum`. Add `--measure` to test them in the simulator.\n\n\
          ## How to read the tables\n\n\

@@ -4,15 +4,18 @@
 use std::collections::BTreeMap;
 
 use hearsay_core::ClusterConfig;
-use hearsay_faults::{ActiveFaults, Fault, RingChange};
+use hearsay_core::dissemination::log::{HELD_MAX, HELD_MS};
+use hearsay_faults::{Fault, RingChange, Variant};
 use hearsay_workloads::{Expectation, WorkloadSpec, stream};
 
 use super::types::{Campaign, FaultSchedule, Phases};
-use crate::promises::{Configuration, Promise, Standing, promises};
+use crate::promises::{Configuration, Promise, Scenario, Standing};
 
 /// A checker that runs only on request. It checks the strongest model that remains when reads see
 /// all acknowledged writes but may go backward.
 const REGULAR: &str = "regular";
+/// The value of `expect` that selects [`all_guarantees`].
+pub(super) const ALL_GUARANTEES: &str = "all-guarantees";
 
 /// Returns the default expectation for each checker of the workload. A model must hold if the
 /// cluster guarantees it under these faults.
@@ -32,6 +35,19 @@ pub fn expected(
         expect.insert(REGULAR.to_owned(), Expectation::Holds);
     }
     expect
+}
+
+/// Returns the default expectations, and also expects each guaranteed model that runs only on request.
+pub(super) fn all_guarantees(
+    cluster: &ClusterConfig,
+    workload: &WorkloadSpec,
+    faults: Option<&FaultSchedule>,
+    phases: &Phases,
+) -> BTreeMap<String, Expectation> {
+    let on_demand = workload.checkers_on_demand();
+    let models = promised(cluster, workload, faults, phases).into_iter().map(|promise| promise.model);
+    let further = models.filter(|model| on_demand.contains(model)).map(|model| (model.to_owned(), Expectation::Holds));
+    expected(cluster, workload, faults, phases).into_iter().chain(further).collect()
 }
 
 /// Returns the models that the cluster guarantees but the campaign does not expect to hold. Models
@@ -62,40 +78,52 @@ fn promised(
     faults: Option<&FaultSchedule>,
     phases: &Phases,
 ) -> Vec<Promise> {
-    let mut configuration = Configuration::of_load(cluster, workload.load());
+    let configuration = Configuration::of_load(cluster, workload.load());
+    let mut scenario = match faults {
+        Some(schedule) => with_faults(Scenario::new(cluster, configuration), schedule, phases),
+        None => configuration.into(),
+    };
+    scenario.deletes = workload.load().mix.delete > 0;
+
     if workload.kind() == hearsay_workloads::DataKind::Broadcast && faults.is_some() {
-        configuration.compares &= cluster.dissemination.as_ref().is_some_and(|layer| layer.exchange.interval_ms > 0);
+        // The digest exchange repairs only the broadcasts that the nodes still retain.
+        let count = phases.load_ms() * u64::from(workload.rate_per_s()) / 1000;
+        let exchanges = cluster.dissemination.as_ref().is_some_and(|layer| layer.exchange.interval_ms > 0);
+        scenario.configuration.compares &= exchanges && phases.load_ms() < HELD_MS && count < HELD_MAX as u64;
     }
+    scenario.promises().into_iter().filter(|promise| promise.standing != Standing::NotPromised).collect()
+}
 
+/// Adds the worst effects that the schedule can have with any seed.
+fn with_faults(mut scenario: Scenario, schedule: &FaultSchedule, phases: &Phases) -> Scenario {
     // One sample of each fault variant is enough to learn its effects.
-    let variants = faults.iter().flat_map(|schedule| &schedule.kinds).flat_map(|kind| &kind.variants);
-    let samples: Vec<_> =
-        variants.map(|variant| variant.draw(configuration.nodes, &mut stream(0, "fault-sample", 0))).collect();
-    let is_replaced = |change| matches!(change, Some(RingChange::Replace { .. }));
-    configuration.lost_disks =
-        samples.iter().any(|fault| !fault.empties().is_empty() || is_replaced(fault.ring_change()));
-    configuration.sticky &= faults.is_none_or(|schedule| schedule.spares == 0);
-    if workload.load().mix.delete > 0 && !samples.is_empty() {
-        // A replica may lack a delete from the first fault to the last, and then until it has run
-        // anti-entropy with every other node.
-        let round_ms = cluster.merkle_interval_ms.saturating_mul(u64::from(configuration.nodes));
-        configuration.outage_ms = phases.faults_ms.saturating_add(round_ms);
+    for variant in schedule.kinds.iter().flat_map(|kind| &kind.variants) {
+        let fault = variant.draw(scenario.configuration.nodes, &mut stream(0, "fault-sample", 0));
+        let is_replaced = matches!(fault.ring_change(), Some(RingChange::Replace { .. }));
+        scenario.configuration.lost_disks |= is_replaced || !fault.empties().is_empty();
+        scenario.ring_changes |= fault.changes_ring();
+        scenario.returning_nodes |= matches!(fault, Fault::ReplaceAndReturn { .. });
     }
-    // If every node was a replica of every key, a joining node is the first possible fallback
-    // replica.
-    configuration.nodes = configuration.nodes.saturating_add(faults.map_or(0, |schedule| schedule.spares));
-    let clocks_agree = ActiveFaults::of(&samples).skewed.is_empty();
-    let mut promises = promises(&configuration);
-    promises.retain(|promise| match promise.standing {
-        Standing::Promised => true,
-        Standing::WhileClocksAgree => clocks_agree,
-        Standing::NotPromised => false,
-    });
 
-    // A replaced node that returns answers alone from its old data, until it learns that it has left.
-    let has_returning_node = samples.iter().any(|fault| matches!(fault, Fault::ReplaceAndReturn { .. }));
-    if has_returning_node && workload.load().read_level.needed(cluster.replication) == 1 {
-        promises.retain(|promise| matches!(promise.model, "convergence" | "acknowledged-writes" | "set"));
+    // A replica may lack a write from the first fault to the last. Without anti-entropy, it may lack
+    // the write until the run ends.
+    let unrepaired_ms = if scenario.configuration.compares { 0 } else { phases.healed_ms + phases.converge_within_ms };
+    scenario.configuration.outage_ms = phases.faults_ms.saturating_add(unrepaired_ms);
+    scenario.skew_ms = largest_skew_ms(schedule);
+    scenario
+}
+
+/// Returns the difference between the fastest and the slowest wall clock that the schedule allows.
+fn largest_skew_ms(schedule: &FaultSchedule) -> u64 {
+    let (mut slowest_ns, mut fastest_ns) = (0, 0);
+    for kind in &schedule.kinds {
+        let drift_ns = |ppb: i64| ppb.saturating_mul(kind.duration.max_ms as i64) / 1000;
+        for variant in &kind.variants {
+            if let Variant::Clock { offset_ns, drift_ppb, .. } = variant {
+                slowest_ns = i64::min(slowest_ns, offset_ns.0 + drift_ns(drift_ppb.0.min(0)));
+                fastest_ns = i64::max(fastest_ns, offset_ns.1 + drift_ns(drift_ppb.1.max(0)));
+            }
+        }
     }
-    promises
+    fastest_ns.abs_diff(slowest_ns).div_ceil(1_000_000)
 }

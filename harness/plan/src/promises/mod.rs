@@ -1,12 +1,12 @@
 //! Derives the guarantees of a cluster configuration from its replication, level and repair
 //! settings.
 //!
-//! Two properties of a [`Configuration`] determine most guarantees:
+//! Two properties of a [`Scenario`] determine most guarantees:
 //!
 //! - *Overlap*: every read contacts a replica that has each acknowledged write (R + W > N).
 //! - *Agreement*: every read contacts a replica that has the value returned by an earlier read.
 //!
-//! [`promises`] lists the consistency models that follow, with reasons.
+//! [`Scenario::promises`] lists the consistency models that follow, with reasons.
 //! [`expected`](crate::campaign::expected) turns them into the expectations of a campaign.
 //!
 //! Sources: Gifford, *Weighted voting for replicated data*, 1979; Attiya, Bar-Noy and Dolev,
@@ -15,8 +15,10 @@
 
 mod configuration;
 mod models;
+mod scenario;
 #[cfg(test)]
 mod tests;
 
 pub use configuration::Configuration;
 pub use models::{Promise, Standing, promises};
+pub use scenario::Scenario;

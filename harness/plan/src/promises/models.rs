@@ -7,7 +7,8 @@ use std::fmt;
 use hearsay_core::Conflict;
 use serde::Serialize;
 
-use super::configuration::{Answer, Configuration};
+use super::Configuration;
+use super::scenario::{Answer, Scenario};
 
 /// Whether a configuration guarantees a model.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize)]
@@ -52,6 +53,8 @@ enum Requirement {
     Sessions,
     /// Every read sees each acknowledged write.
     Overlap,
+    /// Every scan sees each acknowledged write.
+    ScanOverlap,
     /// No read returns an older value than an earlier read.
     Agreement,
     /// Overlap, or clients that read their own copy.
@@ -62,6 +65,8 @@ enum Requirement {
     Durability,
     /// Acknowledged writes are never lost and reach all replicas.
     Convergence,
+    /// Convergence, and no read is answered by a former member alone.
+    ConvergentReads,
 }
 
 /// A model's name, its requirement, whether clock skew can violate it, and the conflict policy that
@@ -84,58 +89,65 @@ const MODELS: &[Model] = &[
     ("regular", Requirement::Overlap, true, Some(Conflict::Lww)),
     ("safe", Requirement::Overlap, true, Some(Conflict::Lww)),
     ("read-your-writes", Requirement::OwnWrites, true, Some(Conflict::Lww)),
-    ("writes-follow-reads", Requirement::Agreement, false, Some(Conflict::Lww)),
+    ("writes-follow-reads", Requirement::Agreement, true, Some(Conflict::Lww)),
     ("monotonic-quorum-reads", Requirement::Agreement, false, Some(Conflict::Lww)),
     ("monotonic-reads", Requirement::OwnReads, false, Some(Conflict::Lww)),
     ("acknowledged-writes", Requirement::Durability, true, None),
     ("removals", Requirement::Overlap, false, Some(Conflict::Dcc)),
     ("counter", Requirement::Overlap, false, Some(Conflict::Dcc)),
-    ("set-full", Requirement::Convergence, false, Some(Conflict::Dcc)),
+    ("set-full", Requirement::ConvergentReads, false, Some(Conflict::Dcc)),
     ("set", Requirement::Convergence, false, Some(Conflict::Dcc)),
-    ("scans", Requirement::Overlap, true, None),
+    ("scans", Requirement::ScanOverlap, true, None),
     ("convergence", Requirement::Convergence, false, None),
 ];
 
-/// Returns the status of every model under the configuration. The models of its conflict policy
-/// come first, and stronger models precede weaker ones.
+/// Returns the [promises](Scenario::promises) of a configuration that suffers no further faults.
 pub fn promises(configuration: &Configuration) -> Vec<Promise> {
-    let conflict = configuration.conflict;
-    let applies = |(.., policy): &&Model| policy.is_none_or(|policy| policy == conflict);
-    let (applicable, others): (Vec<&Model>, Vec<&Model>) = MODELS.iter().partition(applies);
-    let applicable = applicable.into_iter().map(|&(model, needs, depends_on_clocks, _)| {
-        let (standing, reason) = match answer(configuration, needs) {
-            Ok(reason) if depends_on_clocks && conflict == Conflict::Lww => (Standing::WhileClocksAgree, reason),
-            Ok(reason) => (Standing::Promised, reason),
-            Err(reason) => (Standing::NotPromised, reason),
+    Scenario::from(configuration.clone()).promises()
+}
+
+impl Scenario {
+    /// Returns the status of every model. The models of the conflict policy come first, and stronger
+    /// models precede weaker ones.
+    pub fn promises(&self) -> Vec<Promise> {
+        let conflict = self.configuration.conflict;
+        let applies = |(.., policy): &&Model| policy.is_none_or(|policy| policy == conflict);
+        let (applicable, others): (Vec<&Model>, Vec<&Model>) = MODELS.iter().partition(applies);
+        let applicable = applicable.into_iter().map(|&(model, needs, depends_on_clocks, _)| {
+            let (standing, reason) = match self.answer(needs) {
+                Ok(reason) if !depends_on_clocks || conflict == Conflict::Dcc => (Standing::Promised, reason),
+                Ok(reason) if self.skew_ms == 0 => (Standing::WhileClocksAgree, reason),
+                Ok(_) => (Standing::NotPromised, "clock skew can give a later write an older timestamp".to_owned()),
+                Err(reason) => (Standing::NotPromised, reason),
+            };
+            Promise { model, standing, reason }
+        });
+
+        let reason = match conflict {
+            Conflict::Lww => "last-write-wins discards one of two concurrent changes",
+            Conflict::Dcc => "concurrent writes are kept as siblings, so a key has no single value",
         };
-        Promise { model, standing, reason }
-    });
-    let reason = match conflict {
-        Conflict::Lww => "last-write-wins discards one of two concurrent changes",
-        Conflict::Dcc => "concurrent writes are kept as siblings, so a key has no single value",
-    };
-    let others = others.into_iter().map(|&(model, ..)| Promise {
-        model,
-        standing: Standing::NotPromised,
-        reason: reason.to_owned(),
-    });
-    applicable.chain(others).collect()
-}
-
-fn answer(configuration: &Configuration, needs: Requirement) -> Answer {
-    let or_own_copy = |answer: Answer| answer.or_else(|why| configuration.own_copy().ok_or(why));
-    match needs {
-        Requirement::OverlapAndAgreement => overlap_and_agreement(configuration),
-        Requirement::Sessions => or_own_copy(overlap_and_agreement(configuration)),
-        Requirement::Overlap => configuration.overlap(),
-        Requirement::Agreement => configuration.agreement(),
-        Requirement::OwnWrites => or_own_copy(configuration.overlap()),
-        Requirement::OwnReads => or_own_copy(configuration.agreement()),
-        Requirement::Durability => configuration.durability(),
-        Requirement::Convergence => configuration.convergence(),
+        let others = others.into_iter().map(|&(model, ..)| Promise {
+            model,
+            standing: Standing::NotPromised,
+            reason: reason.to_owned(),
+        });
+        applicable.chain(others).collect()
     }
-}
 
-fn overlap_and_agreement(configuration: &Configuration) -> Answer {
-    Ok(format!("{}; {}", configuration.overlap()?, configuration.agreement()?))
+    fn answer(&self, needs: Requirement) -> Answer {
+        let both = || Ok(format!("{}; {}", self.overlap()?, self.agreement()?));
+        match needs {
+            Requirement::OverlapAndAgreement => both(),
+            Requirement::Sessions => both().or_else(|why| self.own_copy_has_reads().ok_or(why)),
+            Requirement::Overlap => self.overlap(),
+            Requirement::ScanOverlap => self.scan_overlap(),
+            Requirement::Agreement => self.agreement(),
+            Requirement::OwnWrites => self.overlap().or_else(|why| self.own_copy().ok_or(why)),
+            Requirement::OwnReads => self.agreement().or_else(|why| self.own_copy_has_reads().ok_or(why)),
+            Requirement::Durability => self.durability(),
+            Requirement::Convergence => self.convergence(),
+            Requirement::ConvergentReads => self.reads_reach_a_member().and_then(|()| self.convergence()),
+        }
+    }
 }

@@ -6,7 +6,7 @@ use hearsay_workloads::{Expectation, Level};
 
 use super::*;
 use crate::campaign::{expected, expects_less, load, parse};
-use crate::promise_trials::trials;
+use crate::promise_trials::{scenario_trials, trials};
 
 fn configuration(nodes: u16, replication: u8, read: Level, write: Level) -> Configuration {
     let members = (1..=nodes).map(NodeId).collect();
@@ -156,7 +156,8 @@ fn trials_check_every_guaranteed_model() {
                 let is_checked = trials.iter().any(|trial| trial.campaign.expect.contains_key(promise.model));
                 assert!(is_checked || promise.standing == Standing::NotPromised, "{} is never judged", promise.model);
             }
-            for trial in trials {
+            let churn = Scenario { ring_changes: true, returning_nodes: true, deletes: false, ..configuration.into() };
+            for trial in trials.into_iter().chain(scenario_trials(&churn)) {
                 assert_eq!(crate::make_plan(&trial.campaign, 1).validate(), [""; 0]);
             }
         }
@@ -185,4 +186,31 @@ fn a_sloppy_quorum_is_strict_only_until_a_node_joins_that_is_no_replica() {
         let campaign = crate::campaign::parse("grows", &text).unwrap_or_else(|mistakes| panic!("{mistakes}"));
         assert_eq!(campaign.expect["linearizable"], expected, "{faults}");
     }
+}
+
+#[test]
+fn a_campaign_adds_its_outage_and_its_largest_skew() {
+    // The faults last for 10 s, and catching up takes 7.5 s.
+    for (clock, expected) in [
+        ("offset: 42s", Expectation::Holds),
+        ("offset: -43s", Expectation::Any),
+        ("offset: [-22s, 21s]", Expectation::Any),
+        ("offset: 42s, drift: 100000ppm", Expectation::Any),
+    ] {
+        let text = format!(
+            "campaign: skew\ncluster: {{nodes: 3, tombstone_grace: 1m}}\nphases: {{faults: 10s}}\n\
+             workload: {{register: {{mix: {{read: 1, write: 1, delete: 1}}}}}}\n\
+             faults: {{between: 1s, kinds: [clock: {{nodes: all, for: 6s, {clock}}}]}}\n"
+        );
+        let campaign = parse("skew", &text).unwrap_or_else(|mistakes| panic!("{mistakes}"));
+        assert_eq!(campaign.expect["monotonic-reads"], expected, "{clock}");
+    }
+}
+
+#[test]
+fn all_guarantees_include_the_models_that_run_only_on_request() {
+    let text = "campaign: all\ncluster: {nodes: 3}\nphases: {warmup: 1s}\nexpect: all-guarantees\n\
+                workload: {register: {read_level: one, write_level: all}}\n";
+    let expect = parse("all", text).unwrap_or_else(|mistakes| panic!("{mistakes}")).expect;
+    assert_eq!((expect.get("safe"), expect.get("causal")), (Some(&Expectation::Holds), None));
 }

@@ -14,10 +14,10 @@ use hearsay_checkers::Judgement;
 use hearsay_core::{ClusterConfig, Conflict, Hints, NodeId, ReadRepair};
 use hearsay_engine::exit::Outcome;
 use hearsay_engine::judge::shell_word;
-use hearsay_lab::promises::{Measured, Measurement, Tally, all_cells, measure, page, shrink};
+use hearsay_lab::promises::{Measured, Measurement, Tally, all_cells, measure, measure_scenario, page, shrink};
 use hearsay_node::cli::parse_time;
 use hearsay_plan::Plan;
-use hearsay_plan::promises::{Configuration, Promise, Standing, promises};
+use hearsay_plan::promises::{Configuration, Promise, Scenario, Standing};
 use hearsay_runs::make_directory;
 use hearsay_sim::{Settings, simulate};
 use hearsay_workloads::{LEVELS_ALLOWED, Level};
@@ -70,6 +70,19 @@ pub(crate) struct PromisesArgs {
     /// Assume that nodes can also lose their disks, one node at a time
     #[arg(long)]
     lost_disks: bool,
+    /// Assume that nodes can join and leave the ring
+    #[arg(long)]
+    ring_changes: bool,
+    /// Assume that a replaced node can restart with its old disk. Implies --lost-disks and
+    /// --ring-changes
+    #[arg(long)]
+    returning_nodes: bool,
+    /// Assume that clients never delete keys
+    #[arg(long)]
+    no_deletes: bool,
+    /// The largest difference between the wall clocks of two nodes, such as 500ms
+    #[arg(long, value_name = "TIME", default_value = "0s", value_parser = parse_time)]
+    skew: Duration,
     /// The longest time for which a replica can be unreachable, such as 3h
     #[arg(long, value_name = "TIME", default_value = "0s", value_parser = parse_time)]
     outage: Duration,
@@ -93,7 +106,7 @@ pub(crate) struct PromisesArgs {
     #[arg(long, value_name = "DIR", default_value = "store", requires = "measure")]
     store: PathBuf,
     /// Print a Markdown page that covers every pair of read and write levels
-    #[arg(long, conflicts_with_all = ["replication", "read", "write", "nodes", "read_repair", "conflict", "sloppy", "hints", "merkle_interval", "sticky", "lost_disks", "outage", "tombstone_grace", "budget", "store", "json"])]
+    #[arg(long, conflicts_with_all = ["replication", "read", "write", "nodes", "read_repair", "conflict", "sloppy", "hints", "merkle_interval", "sticky", "lost_disks", "ring_changes", "returning_nodes", "no_deletes", "skew", "outage", "tombstone_grace", "budget", "store", "json"])]
     all: bool,
     /// Print the result as one JSON object
     #[arg(long)]
@@ -115,8 +128,8 @@ fn read_level(text: &str) -> Result<Level, String> {
 }
 
 impl PromisesArgs {
-    fn configuration(&self) -> Configuration {
-        let ms = |time: Duration| u64::try_from(time.as_millis()).unwrap_or(u64::MAX);
+    fn scenario(&self) -> Scenario {
+        let ms = |time: Duration| u64::try_from(time.as_nanos().div_ceil(1_000_000)).unwrap_or(u64::MAX);
         let nodes = self.nodes.unwrap_or(u16::from(self.replication) + 1);
         let cluster = ClusterConfig {
             members: (1..=nodes).map(NodeId).collect(),
@@ -130,14 +143,21 @@ impl PromisesArgs {
             tombstone_grace_ms: ms(self.tombstone_grace),
             ..ClusterConfig::default()
         };
-        Configuration {
+        let configuration = Configuration {
             read_primaries: self.read_primaries,
             write_primaries: self.write_primaries,
             sticky: self.sticky,
-            lost_disks: self.lost_disks,
+            lost_disks: self.lost_disks || self.returning_nodes,
             outage_ms: ms(self.outage),
             ..Configuration::new(&cluster, self.read, self.write)
-        }
+        };
+
+        let mut scenario = Scenario::new(&cluster, configuration);
+        scenario.skew_ms = ms(self.skew);
+        scenario.deletes = !self.no_deletes;
+        scenario.ring_changes = self.ring_changes || self.returning_nodes;
+        scenario.returning_nodes = self.returning_nodes;
+        scenario
     }
 }
 
@@ -147,28 +167,30 @@ struct JsonOutput<'a, M: Serialize> {
     #[serde(skip_serializing_if = "Option::is_none")]
     outcome: Option<Outcome>,
     promises: &'a [M],
+    assumptions: Vec<String>,
 }
 
 pub(crate) fn run(args: &PromisesArgs) -> ExitCode {
     if args.all {
         return run_all(args);
     }
-    let configuration = args.configuration();
-    if let Some(problem) = configuration.problem() {
+    let scenario = args.scenario();
+    if let Some(problem) = scenario.configuration.problem() {
         return report_usage_error(&problem);
     }
-    announce(&describe_configuration(&configuration));
+    announce(&describe_configuration(&scenario.configuration));
     if args.measure {
-        return match run_measured(args, &configuration) {
+        return match run_measured(args, &scenario) {
             Ok(outcome) => ExitCode::from(outcome.exit_code()),
             Err(error) => failed(&error),
         };
     }
-    let promises = promises(&configuration);
+    let promises = scenario.promises();
     if args.json {
-        print_json(&JsonOutput { outcome: None, promises: &promises });
+        print_json(&JsonOutput { outcome: None, promises: &promises, assumptions: scenario.assumptions() });
     } else {
         print(&promises.iter().map(|promise| format_row(promise, &promise.reason)).collect::<String>());
+        announce(&format!("\nThe guarantees assume that:\n- {}\n", scenario.assumptions().join("\n- ")));
     }
     ExitCode::SUCCESS
 }
@@ -195,9 +217,9 @@ struct ModelJson<'a> {
 }
 
 /// Tests the guarantees ("promises") in the simulator, and prints the verdicts and counterexamples.
-fn run_measured(args: &PromisesArgs, configuration: &Configuration) -> Result<Outcome, String> {
+fn run_measured(args: &PromisesArgs, scenario: &Scenario) -> Result<Outcome, String> {
     let bar = progress_bar(None);
-    let measurement = measure(configuration, None, (args.seed, args.seeds), &|| bar.inc(1))?;
+    let measurement = measure_scenario(scenario, None, (args.seed, args.seeds), &|| bar.inc(1))?;
     bar.set_message("shrinking counterexamples");
     let counterexamples = counterexamples(args, &measurement.models)?;
     bar.finish_and_clear();
@@ -206,7 +228,7 @@ fn run_measured(args: &PromisesArgs, configuration: &Configuration) -> Result<Ou
     if args.json {
         let to_json = |measured| ModelJson { measured, counterexample: run_dir(measured) };
         let promises: Vec<ModelJson<'_>> = models.iter().map(to_json).collect();
-        print_json(&JsonOutput { outcome: Some(outcome), promises: &promises });
+        print_json(&JsonOutput { outcome: Some(outcome), promises: &promises, assumptions: scenario.assumptions() });
         return Ok(outcome);
     }
     // Models that no run checked belong to another conflict policy.

@@ -51,10 +51,15 @@ pub const CAMPAIGN_KEYS: &[KeySpec] = &[
         "The length of each phase of a run, such as `{warmup: 2s, faults: 20s, healed: 3s}`."
     ),
     key!("faults", Shape::Map(FAULTS_KEYS), unset "no faults", "The faults to inject, and their schedule."),
-    key!("expect", Shape::Dictionary("model", &Shape::Word(&["holds", "violated", "any"])),
+    key!("expect",
+        Shape::Either(&[
+            Shape::Dictionary("model", &Shape::Word(&["holds", "violated", "any"])),
+            Shape::Word(&[super::expectations::ALL_GUARANTEES]),
+        ]),
         unset "the guarantees of the cluster configuration, or the subject's `promises`",
         "The expected verdict of each model, such as `{convergence: holds}`. With Hearsay's own node, it is required \
-         for the `broadcast` and `options` workloads."),
+         for the `broadcast` and `options` workloads. For its key-value workloads, `all-guarantees` expects every \
+         guaranteed model, including those that do not run by default."),
     key!("limits", Shape::Dictionary("counter", &Shape::Range(&Shape::Integer(0, u64::MAX))), unset "no limits",
         "Bounds on the counters in `metrics.jsonl`, summed over all nodes. A single number is a maximum. Not \
          available for a subject."),

@@ -155,10 +155,10 @@ impl Editor<'_> {
         }
     }
 
-    /// Adds an `expect` section with the derived expectations if the campaign has none. An override
+    /// Adds an `expect` section with the derived expectations if the campaign lists none. An override
     /// of one expectation would otherwise discard all the others.
     fn write_derived_expectations(&mut self, index: usize) -> Result<(), OverrideError> {
-        if entry(&self.root, "expect").is_some() {
+        if entry(&self.root, "expect").is_some_and(|node| matches!(node.value, Value::Map(_))) {
             return Ok(());
         }
         // A campaign whose expectations cannot be derived is invalid until the override is applied.
@@ -176,6 +176,7 @@ impl Editor<'_> {
         let pair = |name: &str, value| (Key { place, name: name.to_owned() }, Node { place, value });
         let derived = campaign.expect.iter().map(|(checker, verdict)| pair(checker, Value::Text(verdict.to_string())));
         if let Value::Map(entries) = &mut self.root.value {
+            entries.retain(|(key, _)| key.name != "expect");
             entries.push(pair("expect", Value::Map(derived.collect())));
         }
         Ok(())

@@ -88,7 +88,9 @@ impl Paths {
         for step in steps {
             let child = given.iter().find(|(key, _)| step.matches(&key.name)).map(|(_, child)| child);
             let shape = match shape {
-                Some(Shape::Dictionary(_, values)) => Some(*values),
+                Some(Shape::Dictionary(_, values) | Shape::Either(&[Shape::Dictionary(_, values), ..])) => {
+                    Some(*values)
+                }
                 _ => step.spec.map(|spec| spec.shape),
             };
             let path = [prefix, &[step]].concat();
@@ -209,7 +211,11 @@ fn table_steps(shape: Shape, given: &[&(Key, Node)], steps: &mut Vec<Step>) {
 /// Whether the parser, rather than a table of this campaign, decides which keys can follow `path`.
 fn has_open_keys(path: &[Step]) -> bool {
     let shape = path.last().and_then(|step| step.spec).map(|spec| spec.shape);
-    path[0].name != "parameters" && matches!(shape, Some(Shape::Dictionary(..) | Shape::List(Shape::Choice(_))))
+    path[0].name != "parameters"
+        && matches!(
+            shape,
+            Some(Shape::Dictionary(..) | Shape::Either([Shape::Dictionary(..), ..]) | Shape::List(Shape::Choice(_)))
+        )
 }
 
 /// Returns how well `names` matches the path, or `None` if it does not. Lower is better: a complete

@@ -1,0 +1,241 @@
+//! A configuration with all the faults that it may suffer, and the quorum properties that follow.
+//! [`super::configuration`] defines the terms.
+
+use hearsay_core::{ClusterConfig, Conflict, Hints, ReadRepair};
+use hearsay_faults::reading::show_ms;
+use hearsay_workloads::Level;
+
+use super::Configuration;
+
+/// Everything that determines the guarantees of a cluster.
+#[derive(Clone, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct Scenario {
+    /// The settings, the lost disks and the longest outage.
+    pub configuration: Configuration,
+    /// The time after an outage until a replica has the writes that it missed, in milliseconds.
+    pub catch_up_ms: u64,
+    /// The largest difference between two wall clocks, in milliseconds.
+    pub skew_ms: u64,
+    /// Whether clients delete keys.
+    pub deletes: bool,
+    /// Whether nodes may join or leave the ring.
+    pub ring_changes: bool,
+    /// Whether a replaced node may restart with its old disk. A replacement also needs
+    /// `ring_changes` and [`Configuration::lost_disks`].
+    pub returning_nodes: bool,
+}
+
+/// `Ok` if a property holds and `Err` if it does not. Both contain the reason.
+pub(super) type Answer = Result<String, String>;
+
+impl From<Configuration> for Scenario {
+    fn from(configuration: Configuration) -> Scenario {
+        Scenario {
+            configuration,
+            catch_up_ms: 0,
+            skew_ms: 0,
+            deletes: true,
+            ring_changes: false,
+            returning_nodes: false,
+        }
+    }
+}
+
+impl Scenario {
+    /// Returns the scenario for a configuration of `cluster`, with deletes and no further faults.
+    pub fn new(cluster: &ClusterConfig, configuration: Configuration) -> Scenario {
+        // A replica must be noticed again, and then run anti-entropy with every other node.
+        let round_ms = cluster.merkle_interval_ms.saturating_mul(u64::from(configuration.nodes));
+        Scenario { catch_up_ms: round_ms.saturating_add(cluster.heartbeat_timeout_ms), ..configuration.into() }
+    }
+
+    /// Returns the conditions on which the guarantees rest, each with the option of
+    /// `hearsay promises` that changes it.
+    pub fn assumptions(&self) -> Vec<String> {
+        let Configuration { conflict, compares, lost_disks, .. } = self.configuration;
+        let needs_grace = conflict == Conflict::Lww && !self.exceeds_grace();
+        let grace = format!(
+            "an outage, {} to catch up and clock skew add up to less than the tombstone grace period \
+             (--outage, --skew)",
+            show_ms(self.catch_up_ms)
+        );
+        let assumptions = [
+            (needs_grace, grace.as_str()),
+            (needs_grace && !compares, "an operator repairs the replicas after every outage (--merkle-interval)"),
+            (!lost_disks, "no node loses its disk or is replaced (--lost-disks)"),
+            (lost_disks, "a node that lost its disk catches up before the next disk is lost"),
+            (!self.ring_changes, "no node joins or leaves the ring (--ring-changes)"),
+            (!self.returning_nodes, "no replaced node restarts with its old disk (--returning-nodes)"),
+            (self.returning_nodes, "replaced nodes that restart cannot reach each other"),
+            (true, "no node restarts from a backup"),
+        ];
+        assumptions.into_iter().filter(|(applies, _)| *applies).map(|(_, text)| text.to_owned()).collect()
+    }
+
+    /// Returns whether a tombstone, a hint or a fallback copy may expire before every replica has it.
+    /// Each node measures their age with its own wall clock. Nothing expires under `dcc`.
+    pub(crate) fn exceeds_grace(&self) -> bool {
+        let Configuration { conflict, outage_ms, tombstone_grace_ms, .. } = self.configuration;
+        let age_ms = outage_ms.saturating_add(self.catch_up_ms).saturating_add(self.skew_ms);
+        conflict == Conflict::Lww && age_ms >= tombstone_grace_ms
+    }
+
+    /// Returns the largest number of fallback replicas of a key.
+    fn fallback_count(&self) -> u8 {
+        let Configuration { nodes, replication, sloppy, .. } = self.configuration;
+        let others = if self.ring_changes { u16::MAX } else { nodes.saturating_sub(replication.into()) };
+        if sloppy { u8::try_from(others).unwrap_or(u8::MAX) } else { 0 }
+    }
+
+    /// Returns the number of nodes that are certain to take part in a request at this level.
+    fn node_count(&self, level: Level, primaries: Option<Level>) -> u8 {
+        let replication = self.configuration.replication;
+        level.needed(replication).max(primaries.map_or(1, |level| level.needed(replication)))
+    }
+
+    /// Returns how many of those nodes are certain to be primary replicas.
+    fn primary_count(&self, level: Level, primaries: Option<Level>) -> u8 {
+        let replication = self.configuration.replication;
+        let replicas = if self.may_be_hint(level) { 0 } else { level.needed(replication) };
+        replicas.saturating_sub(self.fallback_count()).max(primaries.map_or(0, |level| level.needed(replication)))
+    }
+
+    fn read_primaries(&self) -> u8 {
+        self.primary_count(self.configuration.read, self.configuration.read_primaries)
+    }
+
+    fn write_primaries(&self) -> u8 {
+        self.primary_count(self.configuration.write, self.configuration.write_primaries)
+    }
+
+    /// Returns whether a read may be answered by a single node.
+    fn reads_one_node(&self) -> bool {
+        self.node_count(self.configuration.read, self.configuration.read_primaries) == 1
+    }
+
+    /// Returns whether a write at this level may be acknowledged while it exists only as a hint.
+    fn may_be_hint(&self, level: Level) -> bool {
+        level == Level::Any && self.configuration.hints != Hints::None
+    }
+
+    /// Checks that every read contacts a replica that has each acknowledged write.
+    pub(super) fn overlap(&self) -> Answer {
+        self.overlap_with(self.read_primaries())
+    }
+
+    /// Checks the overlap of scans, which cannot ask for more primary replicas than their level.
+    pub(super) fn scan_overlap(&self) -> Answer {
+        self.overlap_with(self.read_primaries().min(self.node_count(self.configuration.read, None)))
+    }
+
+    fn overlap_with(&self, read: u8) -> Answer {
+        self.deletes_are_permanent()?;
+        self.reads_reach_a_member()?;
+        let (write, replicas) = (self.write_primaries(), self.configuration.replication);
+        if read + write <= replicas {
+            return Err(if self.fallback_count() > 0 {
+                "fallback replicas can replace unreachable ones, so a read may miss an acknowledged write".to_owned()
+            } else if self.may_be_hint(self.configuration.write) {
+                "a write at level any may exist only as a hint, and reads do not see hints".to_owned()
+            } else {
+                format!(
+                    "R + W = {read} + {write} does not exceed N = {replicas}, so a read may miss an acknowledged write"
+                )
+            });
+        }
+        self.survives_disk_loss(write)?;
+        Ok(format!("R + W = {read} + {write} exceeds N = {replicas}, so a read sees every acknowledged write"))
+    }
+
+    /// Checks that every read contacts a replica that has the value returned by an earlier read.
+    pub(super) fn agreement(&self) -> Answer {
+        self.deletes_are_permanent()?;
+        self.reads_reach_a_member()?;
+        let (read, replicas) = (self.read_primaries(), self.configuration.replication);
+        self.survives_disk_loss(read)?;
+        let is_repaired = self.configuration.read_repair == ReadRepair::Blocking;
+        if read == replicas && (is_repaired || !self.configuration.lost_disks) {
+            return Ok(format!("a read contacts all {replicas} replicas"));
+        }
+        if 2 * read <= replicas {
+            return Err(if self.fallback_count() > 0 {
+                "fallback replicas can replace unreachable ones, so two reads may contact different nodes".to_owned()
+            } else {
+                format!("a read contacts {read} of {replicas} replicas, so the next read may contact different ones")
+            });
+        }
+        if !is_repaired {
+            return Err("without blocking read repair, a read may return a value that most replicas lack".to_owned());
+        }
+        Ok(format!(
+            "{read} of {replicas} replicas store the value that a read returns, and the next read contacts one of them"
+        ))
+    }
+
+    /// Returns the reason if clients read the same copy that they write. This requires sticky
+    /// clients and that every node stores every key.
+    pub(super) fn own_copy(&self) -> Option<String> {
+        let Configuration { nodes, replication, sticky, lost_disks, .. } = self.configuration;
+        let stores_every_key = nodes == u16::from(replication) && !lost_disks && !self.ring_changes;
+        (sticky && stores_every_key && self.deletes_are_permanent().is_ok())
+            .then(|| "each client always uses the same node, and every node stores every key".to_owned())
+    }
+
+    /// Returns the reason if that copy also has every value that its clients have read. Only read
+    /// repair stores a value that came from another replica.
+    pub(super) fn own_copy_has_reads(&self) -> Option<String> {
+        self.own_copy().filter(|_| self.reads_one_node() || self.configuration.read_repair != ReadRepair::None)
+    }
+
+    /// Checks that acknowledged writes are never lost.
+    pub(super) fn durability(&self) -> Answer {
+        self.deletes_are_permanent()?;
+        self.survives_disk_loss(self.node_count(self.configuration.write, self.configuration.write_primaries))?;
+        if self.exceeds_grace() && self.write_primaries() <= u8::from(self.configuration.lost_disks) {
+            let cause = self.expiry_cause();
+            return Err(format!("a write may exist only as hints or fallback copies, which expire when {cause}"));
+        }
+        Ok("an acknowledged write is on two disks, or on one that is never lost".to_owned())
+    }
+
+    /// Checks that acknowledged writes eventually reach all replicas.
+    pub(super) fn convergence(&self) -> Answer {
+        self.durability()?;
+        match self.configuration.compares {
+            true => Ok("anti-entropy repairs the replicas until they are equal".to_owned()),
+            false => Err("anti-entropy is disabled, so a replica may miss a write permanently".to_owned()),
+        }
+    }
+
+    /// Checks that no read is answered by a former member alone.
+    pub(super) fn reads_reach_a_member(&self) -> Result<(), String> {
+        if self.returning_nodes && self.reads_one_node() {
+            return Err("a replaced node answers reads from its old data until it learns that it has left".to_owned());
+        }
+        Ok(())
+    }
+
+    /// Checks that a value on `copies` disks survives the disk losses that may occur.
+    fn survives_disk_loss(&self, copies: u8) -> Result<(), String> {
+        if copies > 1 || !self.configuration.lost_disks {
+            return Ok(());
+        }
+        Err("a value may be on only one disk, and that disk may be lost".to_owned())
+    }
+
+    /// Checks that deletion markers (tombstones) are kept until every replica has seen them.
+    fn deletes_are_permanent(&self) -> Result<(), String> {
+        if self.deletes && self.exceeds_grace() {
+            return Err(format!("a replica restores deleted keys when {}", self.expiry_cause()));
+        }
+        Ok(())
+    }
+
+    fn expiry_cause(&self) -> &'static str {
+        match self.skew_ms {
+            0 => "an outage and its repair take longer than the tombstone grace period",
+            _ => "clock skew, an outage and its repair add up to the tombstone grace period",
+        }
+    }
+}
