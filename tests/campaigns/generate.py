@@ -206,6 +206,9 @@ def promise_faults(rng: random.Random, choice: SimpleNamespace, nodes: int) -> t
     kinds |= {name: {} for name in CHURN} | {"wipe": {"quiet": "1s", "weight": 0}}
     if nodes <= max(choice.replication, 3):
         del kinds["retire"]
+    # A power cut can start late, and a clock fault cannot be verified on a node that is down.
+    if choice.skew_ms:
+        del kinds["power-cut"]
     # Under `dcc`, a returning node waits for anti-entropy before it exits.
     if choice.data[0] == "dcc" and not choice.anti_entropy_ms:
         del kinds["replace-and-return"]
