@@ -142,8 +142,31 @@ impl RegisterSpec {
 
         form_bursts(self, seed, &mut operations);
         self.retire_keys(&mut operations);
+        self.add_cold_keys(&mut operations);
         assign_write_values(&mut operations);
         operations
+    }
+
+    /// Adds `cold_keys` keys whose last changes are spread over the run. Each of their operations takes
+    /// the time, the client and the node of an existing one.
+    fn add_cold_keys(&self, operations: &mut Vec<GeneratedOperation>) {
+        let Some(count @ 1..) = self.settings.number("cold_keys") else { return };
+        let Some(last_key) = operations.iter().map(|operation| key_number(operation.action.key())).max() else {
+            return;
+        };
+        let (existing, mut added) = (by_time(operations), Vec::new());
+        for number in 0..count {
+            let (key, position) = (key_name(last_key + 1 + number), (number * existing.len() as u64 / count) as usize);
+            let mut add = |position: usize, action| added.push(GeneratedOperation { action, ..*existing[position] });
+            if self.mix.delete > 0 && number % 2 == 1 {
+                add(position / 2, Action::Write { key: key.clone(), value: 0 });
+                add(position, Action::Delete { key });
+            } else {
+                add(position, Action::Write { key, value: 0 });
+            }
+        }
+        operations.extend(added);
+        operations.sort_by_key(|operation| (operation.client, operation.at_ms));
     }
 
     /// Replaces each key with a fresh one after `writes_per_key` writes.

@@ -1,12 +1,16 @@
 //! Parses the [`Settings`] of a workload from the shapes and defaults in its table of keys.
 
+use std::collections::BTreeMap;
+
 use hearsay_faults::reading::{Fields, KeySpec, Reader, Shape};
-use hearsay_workloads::Settings;
+use hearsay_workloads::{Expectation, Settings, WorkloadSpec};
 
 use crate::campaign::keys::workload::is_setting;
 
 /// The default of `bursts` for a subject.
 const SUBJECT_BURSTS_PERCENT: u64 = 50;
+/// The default of `cold_keys` if a promise of convergence needs them.
+const COLD_KEYS: u64 = 50;
 
 pub(super) fn read_settings(
     table: &[KeySpec],
@@ -39,4 +43,15 @@ pub(super) fn read_settings(
         settings.set_number("writes_per_key", 0);
     }
     (reader.mistakes.len() == errors_before).then_some(settings)
+}
+
+/// Adds cold keys to a workload whose own keys stay in use, if its subject has `promised` convergence.
+pub(super) fn default_cold_keys(workload: &mut WorkloadSpec, promised: &BTreeMap<String, Expectation>) {
+    if let WorkloadSpec::Register(load) = workload
+        && promised.get("convergence") == Some(&Expectation::Holds)
+        && load.key_life_ms == 0
+        && load.settings.number("cold_keys").is_none()
+    {
+        load.settings.set_number("cold_keys", COLD_KEYS);
+    }
 }
