@@ -13,9 +13,12 @@
 
 use std::collections::BTreeMap;
 
-use super::final_state::{FinalKey, LostChange, final_keys, find_lost_changes};
+use super::facts::Facts;
+use super::final_state::{FinalKey, LostChange, final_keys, final_reads_start, find_lost_changes};
 use super::siblings;
-use crate::checker::case::Case;
+use super::write_order::WriteOrder;
+use crate::checker::case::{Case, FinalState};
+use crate::checker::semantics::Semantics;
 use crate::checker::{Checker, Domain, TimeOrder};
 use crate::history::by_key::by_key;
 use crate::history::event::{Function, OpIndex, Operation, Outcome};
@@ -32,7 +35,7 @@ pub(crate) const CHECKER: Checker = Checker {
     source: "Kingsbury, Jepsen: lost updates",
     domain: Domain::Run,
     order: TimeOrder::Needed,
-    check,
+    check: |case, options| check(case, options, &Facts::new(&Semantics::default())),
 };
 
 /// The values that the final state or a final read shows for a key.
@@ -45,7 +48,7 @@ struct Observation {
 }
 
 /// Compares the final values of every key with the key's acknowledged writes and deletes.
-fn check(case: &Case, options: &CheckOptions) -> Verdict {
+pub fn check(case: &Case, options: &CheckOptions, facts: &Facts<'_>) -> Verdict {
     let mut verdict = Verdict::new(CHECKER.name);
     verdict.assumptions.push(if options.real_time_writes {
         "A write that was acknowledged or read before another write began is the older of the two (node clocks \
@@ -65,7 +68,7 @@ fn check(case: &Case, options: &CheckOptions) -> Verdict {
     verdict.count("acknowledged_writes", writes);
     verdict.count("acknowledged_deletes", deletes);
 
-    let final_reads_start = case.phases.iter().find(|phase| phase.name == "final-reads").map(|phase| phase.from);
+    let final_reads_start = final_reads_start(case);
     let final_reads: Vec<&Operation> = case
         .history
         .operations
@@ -100,18 +103,34 @@ fn check(case: &Case, options: &CheckOptions) -> Verdict {
         return verdict.unknown(Reason::TooLittle, "No write was acknowledged, so none could have been lost.");
     }
 
-    let has_siblings = |entry| siblings::siblings(entry).is_some();
-    if let Some(state) = case.final_state.as_ref().filter(|state| state.entries.iter().any(has_siblings)) {
-        return siblings::check(case, state, verdict);
+    if let Some(state) = case.final_state.as_ref().filter(|state| siblings::are_listed(state, options)) {
+        return check_siblings(case, state, facts, verdict);
     }
 
-    check_keys(case, options, &final_reads_by_key, writes, deletes, verdict)
+    check_keys(case, (options, facts), &final_reads_by_key, writes, deletes, verdict)
+}
+
+/// Completes the verdict for a final state with siblings.
+fn check_siblings(case: &Case, state: &FinalState, facts: &Facts<'_>, mut verdict: Verdict) -> Verdict {
+    let (wrong, required) = siblings::find_wrong_siblings(&case.history, state, facts);
+    verdict.assumptions = vec![siblings::ASSUMPTION.to_owned()];
+    verdict.violations = wrong.len() as u64;
+    verdict.count("lost", verdict.violations);
+    wrong.iter().for_each(|sibling| verdict.found(sibling.kind, 1));
+
+    let Some(first) = wrong.into_iter().next() else {
+        let kept = counted(required, "write");
+        let message =
+            format!("No acknowledged write was lost: the final siblings include the {kept} that no client replaced.");
+        return verdict.because(Judgement::Holds, message);
+    };
+    Verdict { operations: first.operations, ..verdict }.because(Judgement::Violated, first.sentence)
 }
 
 /// Looks for lost changes under last-write-wins. `writes` and `deletes` count the acknowledged ones.
 fn check_keys(
     case: &Case,
-    options: &CheckOptions,
+    (options, facts): (&CheckOptions, &Facts<'_>),
     final_reads_by_key: &BTreeMap<&str, Vec<&Operation>>,
     writes: u64,
     deletes: u64,
@@ -130,7 +149,13 @@ fn check_keys(
         checked += u64::from(!observations.is_empty());
         let (mut lost_on_key, mut kinds_on_key) = (0, Vec::new());
         for (at, observation) in observations.into_iter().enumerate() {
-            let report = find_lost_changes(history, &observation.values, options.real_time_writes);
+            let order = WriteOrder {
+                requires_real_time: options.real_time_writes,
+                entries: &key.entries,
+                has_all_tombstones: at == 0 && case.final_state.is_some() && !options.tombstones_collected,
+                ..WriteOrder::new(facts.semantics)
+            };
+            let report = find_lost_changes(history, &observation.values, &order);
             if report.lost.len() as u64 > lost_on_key {
                 lost_on_key = report.lost.len() as u64;
                 kinds_on_key = report.lost.iter().map(|lost| lost.kind).collect();

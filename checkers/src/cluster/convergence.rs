@@ -3,15 +3,24 @@
 //! overwritten (strong eventual consistency; Shapiro et al., *Conflict-free replicated data types*,
 //! 2011).
 //!
-//! A key that is stored anywhere must be stored on exactly as many nodes as the replication factor
-//! requires. Replicas that differ violate liveness. A wrong value violates safety and takes
-//! precedence.
+//! A key that is stored anywhere must be stored on exactly the nodes that own it, and the final reads
+//! must return its value. Replicas that differ violate liveness. A wrong value violates safety and
+//! takes precedence.
 
-use super::final_state::{FinalKey, final_keys, find_lost_changes};
-use super::siblings::siblings;
-use crate::checker::case::{Case, FinalState};
+use std::collections::BTreeMap;
+
+use super::facts::{Facts, node_number};
+use super::final_state::{
+    FinalKey, READ_DIFFERS, final_keys, final_reads_start, find_differing_read, find_lost_changes,
+};
+use super::repairs::{Arrival, Repairs};
+use super::siblings::{self, siblings};
+use super::write_order::WriteOrder;
+use crate::checker::case::{Case, FinalEntry, FinalState};
+use crate::checker::semantics::Semantics;
 use crate::checker::{Checker, Domain, TimeOrder};
 use crate::history::by_key::{Origin, by_key};
+use crate::history::event::{OpIndex, Operation};
 use crate::util::text::{counted, format_seconds, listed};
 use crate::verdict::options::CheckOptions;
 use crate::verdict::reason::Reason;
@@ -25,14 +34,17 @@ pub(crate) const CHECKER: Checker = Checker {
     source: "Shapiro et al., Conflict-free replicated data types, 2011 (strong eventual consistency)",
     domain: Domain::Run,
     order: TimeOrder::Needed,
-    check,
+    check: |case, options| check(case, options, &Facts::new(&Semantics::of_history(options.real_time_writes))),
 };
 
 /// The maximum number of keys that an explanation lists. The rest are counted.
 const LISTED_KEYS_MAX: usize = 5;
 
+/// The kind, the explanation and the operations of a wrong value.
+type Wrong = (&'static str, Vec<String>, Vec<OpIndex>);
+
 /// Checks the stored values of every key, and then whether the replicas converged in time.
-fn check(case: &Case, options: &CheckOptions) -> Verdict {
+pub fn check(case: &Case, options: &CheckOptions, facts: &Facts<'_>) -> Verdict {
     let mut verdict = Verdict::new(CHECKER.name);
     let Some(state) = &case.final_state else {
         return verdict.unknown(Reason::NotObserved, "The final state of the nodes was not recorded.");
@@ -40,7 +52,21 @@ fn check(case: &Case, options: &CheckOptions) -> Verdict {
     if options.real_time_writes {
         let assumption = "A write that was acknowledged or read before another write began is the older of the two.";
         verdict.assumptions.push(assumption.to_owned());
+    } else if facts.semantics.real_time_writes {
+        verdict.assume(facts.semantics.assumption());
     }
+
+    let has_siblings = siblings::are_listed(state, options) && !case.history.has_collections;
+    let mut wrong_siblings = BTreeMap::new();
+    if has_siblings {
+        verdict.assumptions = vec![siblings::ASSUMPTION.to_owned()];
+        let (wrong, _) = siblings::find_wrong_siblings(&case.history, state, facts);
+        wrong_siblings
+            .extend(wrong.into_iter().map(|wrong| (wrong.key, (wrong.kind, vec![wrong.sentence], wrong.operations))));
+    }
+    let has_plain_values = !options.siblings && state.entries.iter().all(|entry| entry.content.is_none());
+    let reads_from =
+        agreed_at(case, state).filter(|_| has_siblings || (has_plain_values && !case.history.has_collections));
 
     let histories = by_key(&case.history);
     let keys = final_keys(case, &histories);
@@ -51,23 +77,22 @@ fn check(case: &Case, options: &CheckOptions) -> Verdict {
         if let Some(pair) = key.entries.windows(2).find(|pair| pair[0].node == pair[1].node) {
             duplicate_entry.get_or_insert_with(|| format!("{} is listed twice for key {}.", pair[0].node, key.key));
         }
-        let equal = replicas_agree(key, state, options);
+        let equal = replicas_agree(key, state, options, facts);
         if !equal {
-            differing.push(key);
+            differing.push(format!("Key {}: {}.", key.key, describe_replicas(key, state, facts)));
         }
 
         if let Some((kind, explanation)) = find_impossible_value(key) {
             wrong.push((kind, explanation, Vec::new()));
-        } else if let (true, true, Some(history)) =
-            (equal, all_reachable, key.history.filter(|key| key.duplicate.is_none()))
-        {
-            let stored_value = key.entries.first().and_then(|entry| entry.value);
-            let report = find_lost_changes(history, &[stored_value], options.real_time_writes);
-            if let Some(lost) = report.lost.first() {
-                let mut explanation = lost.explain_stored(&key.describe_holders());
-                explanation.push(format!("The replicas of {} therefore converged on an overwritten value.", key.key));
-                wrong.push((lost.kind, explanation, lost.operations.clone()));
-            }
+        } else if equal && all_reachable {
+            let found =
+                if has_siblings { wrong_siblings.remove(key.key) } else { find_overwritten_value(key, options, facts) };
+            wrong.extend(found.or_else(|| {
+                let agreed = key.entries.first().map(|entry| values(entry)).unwrap_or_default();
+                let history = key.history.filter(|history| !history.writes.is_empty())?;
+                let (read, sentence) = find_differing_read(history, (reads_from?, &agreed), true, |_| false)?;
+                Some((READ_DIFFERS, vec![sentence], vec![read]))
+            }));
         }
     }
 
@@ -98,21 +123,72 @@ fn check(case: &Case, options: &CheckOptions) -> Verdict {
         return verdict.unknown(Reason::Malformed, format!("The recorded final state is invalid: {message}"));
     }
 
-    check_agreement(state, &differing, stored, violations, verdict)
+    let mut verdict = check_agreement(state, &differing, stored, violations, verdict);
+    if verdict.judgement == Judgement::Holds {
+        verdict.explanation[0] += &find_repairs(case, state, facts).report(&mut verdict.evidence);
+    }
+    verdict
+}
+
+/// Returns the values of a register's entry.
+fn values(entry: &FinalEntry) -> Vec<u64> {
+    siblings(entry).unwrap_or_else(|| entry.value.into_iter().collect())
+}
+
+/// Returns the time from which the final reads must return the final state. If a replica changed
+/// after those reads, that state is newer than they are.
+fn agreed_at(case: &Case, state: &FinalState) -> Option<u64> {
+    let from = final_reads_start(case)?;
+    let load_ended = case.phases.iter().filter(|phase| phase.from < from).map(|phase| phase.to).max().unwrap_or(0);
+    Some(from.max(load_ended.saturating_add(state.converged_after?)))
+}
+
+/// Checks the value on which the replicas of a key agree.
+fn find_overwritten_value(key: &FinalKey<'_>, options: &CheckOptions, facts: &Facts<'_>) -> Option<Wrong> {
+    let history = key.history.filter(|history| history.duplicate.is_none())?;
+    let has_all_tombstones = !options.tombstones_collected;
+    let order = WriteOrder { entries: &key.entries, has_all_tombstones, ..WriteOrder::new(facts.semantics) };
+    let stored = key.entries.first().and_then(|entry| entry.value);
+    let lost = find_lost_changes(history, &[stored], &order).lost.into_iter().next()?;
+
+    let mut explanation = lost.explain_stored(&key.describe_holders());
+    explanation.push(format!("The replicas of {} therefore converged on an overwritten value.", key.key));
+    Some((lost.kind, explanation, lost.operations))
+}
+
+/// Finds the final values that a fault had kept from a replica until after the last use of their key.
+fn find_repairs<'a>(case: &'a Case, state: &FinalState, facts: &'a Facts<'a>) -> Repairs<'a> {
+    let mut repairs = Repairs::new(&case.history, facts);
+    let seen = final_reads_start(case).unwrap_or(u64::MAX);
+    let stored: BTreeMap<&String, &FinalEntry> = state.entries.iter().map(|entry| (&entry.key, entry)).collect();
+    for (key, owners) in &facts.owners {
+        let values = stored.get(key).map(|entry| values(entry)).unwrap_or_default();
+        let is_source = |change: &Operation| {
+            case.history.has_collections || change.value.map_or(values.is_empty(), |value| values.contains(&value))
+        };
+        let Some(change) = repairs.last_change(key, seen, is_source) else { continue };
+
+        // Without a tombstone, a delete shows a repair only if it had something to remove.
+        if stored.contains_key(key)
+            || repairs.last_change(key, change.invoked, |earlier| earlier.value.is_some()).is_some()
+        {
+            for &node in owners {
+                repairs.add(&Arrival { change, node, lacked_at: 0, seen }, |from, to| to - from);
+            }
+        }
+    }
+    repairs
 }
 
 /// Checks that the replicas converged in time and still agree. `stored` counts the stored keys.
 fn check_agreement(
     state: &FinalState,
-    differing: &[&FinalKey<'_>],
+    differing: &[String],
     stored: u64,
     violations: u64,
     mut verdict: Verdict,
 ) -> Verdict {
-    let differ = differing
-        .iter()
-        .take(LISTED_KEYS_MAX)
-        .map(|key| format!("Key {}: {}.", key.key, describe_replicas(key, state)));
+    let differ = differing.iter().take(LISTED_KEYS_MAX).cloned();
     let more = differing.len().saturating_sub(LISTED_KEYS_MAX) as u64;
     let more = (more > 0).then(|| format!("The replicas also differ on {}.", counted(more, "more key")));
 
@@ -149,7 +225,7 @@ fn check_agreement(
         Some(after) => {
             let keys = counted(stored, "key");
             // Other models check for lost updates in sets and counters.
-            let collections = state.entries.iter().any(|entry| entry.content.is_some());
+            let collections = state.entries.iter().any(|entry| entry.content.is_some() && siblings(entry).is_none());
             let end = if collections { "" } else { ", and none holds an overwritten value" };
             let message = format!(
                 "All {} replicas of {keys} converged {} after the workload stopped{end}.",
@@ -161,20 +237,30 @@ fn check_agreement(
     }
 }
 
-/// Whether the key has the required number of replicas and all have the same value. If tombstones
+/// Whether the key is stored on the required nodes and all have the same value. If tombstones
 /// are garbage-collected, a deleted key may have fewer replicas.
-fn replicas_agree(key: &FinalKey<'_>, state: &FinalState, options: &CheckOptions) -> bool {
+fn replicas_agree(key: &FinalKey<'_>, state: &FinalState, options: &CheckOptions, facts: &Facts<'_>) -> bool {
     let Some(first) = key.entries.first() else { return true };
-    let same = key.entries.iter().all(|entry| entry.value == first.value);
-    let enough = key.entries.len() as u64 == state.replication;
+    let same = key.entries.iter().all(|entry| entry.value == first.value && siblings(entry) == siblings(first));
+    let enough = key.entries.len() as u64 == state.replication && misplaced(key, facts).is_empty();
     let collected =
         options.tombstones_collected && first.value.is_none() && key.entries.len() as u64 <= state.replication;
     same && (enough || collected)
 }
 
-/// Describes the values of a key's replicas, and their number if it is wrong.
-fn describe_replicas(key: &FinalKey<'_>, state: &FinalState) -> String {
-    let holders = key.describe_holders();
+/// Returns the nodes that store a key without owning it.
+fn misplaced<'k>(key: &FinalKey<'k>, facts: &Facts<'_>) -> Vec<&'k str> {
+    let Some(owners) = facts.owners.get(key.key) else { return Vec::new() };
+    let holders = key.entries.iter().map(|entry| entry.node.as_str());
+    holders.filter(|node| node_number(node).is_none_or(|node| !owners.contains(&node))).collect()
+}
+
+/// Describes the values of a key's replicas, and their nodes and their number if those are wrong.
+fn describe_replicas(key: &FinalKey<'_>, state: &FinalState, facts: &Facts<'_>) -> String {
+    let (mut holders, misplaced) = (key.describe_holders(), misplaced(key, facts));
+    if !misplaced.is_empty() {
+        holders += &format!("; the key does not belong on {}", listed(&misplaced));
+    }
     if key.entries.len() as u64 == state.replication {
         return holders;
     }
@@ -184,8 +270,9 @@ fn describe_replicas(key: &FinalKey<'_>, state: &FinalState) -> String {
 /// Finds a stored value that no successful write can explain. Returns the kind of violation and its
 /// explanation.
 fn find_impossible_value(key: &FinalKey<'_>) -> Option<(&'static str, Vec<String>)> {
-    key.entries.iter().filter(|entry| entry.content.is_none() || siblings(entry).is_some()).find_map(|entry| {
-        let stored_value = entry.value?;
+    let registers = key.entries.iter().filter(|entry| entry.content.is_none() || siblings(entry).is_some());
+    let mut stored = registers.flat_map(|entry| values(entry).into_iter().map(move |value| (entry, value)));
+    stored.find_map(|(entry, stored_value)| {
         let claim = format!("Key {}: {} holds {stored_value} in the final state.", key.key, entry.node);
         let (kind, reason) =
             match key.history.map_or(Origin::Unwritten, |history| history.origin(stored_value, u64::MAX)) {

@@ -1,17 +1,17 @@
 //! Groups the final state (the entries that the nodes store at the end of a run) by key, and finds
 //! acknowledged changes that are definitely lost. A *change* is a write or a delete.
 //!
-//! The *visibility time* of a write is the time by which it had certainly taken effect: when it was
-//! first acknowledged or read. A change may be superseded by a concurrent or later change. It is
-//! lost if every stored value is definitely older, which means that the value's visibility time
-//! precedes the start of the change. This assumes that writes are ordered by real time. Without
-//! that assumption, a loss is definite only if a key is absent and was never deleted.
+//! A change may be superseded by a concurrent or later change. It is lost if it definitely
+//! [replaced](super::write_order) every stored value. These rules apply to the scans of Hearsay's
+//! nodes and to the polls of a subject.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
+use super::write_order::{Proof, Source, WriteOrder};
 use crate::checker::case::{Case, FinalEntry};
 use crate::history::by_key::{KeyHistory, Origin};
-use crate::history::event::{Function, OpIndex};
+use crate::history::event::{Function, OpIndex, Operation, Outcome};
+use crate::history::siblings::values_read;
 use crate::util::text::{self, format_seconds, format_value, listed};
 
 /// The number of characters of a set or counter that an explanation shows.
@@ -112,89 +112,121 @@ pub(crate) struct LossReport {
 }
 
 /// Finds acknowledged changes that are missing from `stored`, the distinct stored values. `None` in
-/// `stored` means that the key is absent. `real_time_writes` enables the assumption that writes are
-/// ordered by real time.
-pub(crate) fn find_lost_changes(key: &KeyHistory<'_>, stored: &[Option<u64>], real_time_writes: bool) -> LossReport {
-    // For each write: its visibility time, and the operation that acknowledged or read it then.
-    let write_visibility_times = key.write_visibility_times();
-    let writes = key.writes.iter().zip(&write_visibility_times).map(|(write, (visible_at, _))| (*write, *visible_at));
+/// `stored` means that the key is absent.
+pub(crate) fn find_lost_changes(key: &KeyHistory<'_>, stored: &[Option<u64>], order: &WriteOrder<'_>) -> LossReport {
+    // For each write: the time by which it had taken effect, and the operation that shows that.
+    let visibility = key.write_visibility_times();
+    let writes = key.writes.iter().zip(&visibility).map(|(write, (visible_at, _))| (*write, *visible_at));
     let deletes = key.deletes.iter().map(|delete| (*delete, key.operation(*delete).acknowledged().unwrap_or(u64::MAX)));
     let mut acknowledged: Vec<(u32, u64)> =
         writes.chain(deletes).filter(|(change, _)| key.operation(*change).acknowledged().is_some()).collect();
+    // Positions are in the order of invocation.
+    acknowledged.sort_unstable_by_key(|(change, _)| std::cmp::Reverse(*change));
     let latest_start = acknowledged.iter().map(|(change, _)| key.operation(*change).invoked).max().unwrap_or_default();
-    // Only the latest changes matter, because the earlier ones were legitimately overwritten.
-    acknowledged.retain(|(_, visible_at)| *visible_at >= latest_start);
-    acknowledged.sort_by_key(|(change, _)| std::cmp::Reverse((key.operation(*change).invoked, *change)));
 
-    let last_delete_end =
-        key.deletes.iter().map(|delete| key.operation(*delete).acknowledged().unwrap_or(u64::MAX)).max();
-    let visibility_of = |stored: u64| match key.origin(stored, u64::MAX) {
-        Origin::Written(at) => Some(write_visibility_times[at as usize]),
-        _ => None,
-    };
+    let sources: Option<Vec<_>> = stored.iter().rev().map(|value| order.sources(key, &visibility, *value)).collect();
+    let sources = sources.filter(|all| !all.is_empty() && !all.iter().flatten().any(|source| order.may_return(source)));
 
     let mut report = LossReport::default();
-    for (change, _) in acknowledged {
-        let operation = key.operation(change);
-        let is_delete = operation.f == Function::Delete;
-        let is_older = |stored: &Option<u64>| match stored {
-            Some(stored) => {
-                real_time_writes && visibility_of(*stored).is_some_and(|(visible_at, _)| visible_at < operation.invoked)
-            }
-            // A delete can explain an absent key, including the delete that is being checked.
-            None => last_delete_end.is_none_or(|end| real_time_writes && end < operation.invoked),
-        };
-        if stored.is_empty() || !stored.iter().all(is_older) {
-            let own_value = if is_delete { None } else { operation.value };
-            report.superseded += u64::from(!stored.contains(&own_value));
+    for (change, visible_at) in acknowledged {
+        let (change, is_latest) = (key.operation(change), visible_at >= latest_start);
+        // An earlier change matters only if the system does not order its writes by real time.
+        if !is_latest && !report.lost.is_empty() {
             continue;
         }
-
-        let when = format_seconds(operation.acknowledged().unwrap_or_default());
-        let (process, index) = (operation.process, operation.index);
-        let value_text = format_value(operation.value);
-        let action = if is_delete { "deleted the key".to_owned() } else { format!("wrote {value_text}") };
-        let change_description = format!("Key {}: {process} {action}, acknowledged at {when} ({index})", key.key);
-        let (kind, loss) = if is_delete {
-            ("resurrection", "a deleted value reappeared")
-        } else {
-            ("lost-write", "the write was lost")
-        };
-        let change_name = if is_delete { "the delete".to_owned() } else { format!("the write of {value_text}") };
-
-        let mut operations = vec![index];
-        let mut reasons = Vec::new();
-        for stored in stored.iter().rev() {
-            match stored.and_then(|stored| {
-                visibility_of(stored).map(|(visible_at, observer)| (stored, visible_at, key.operation(observer)))
-            }) {
-                Some((stored, visible_at, observer)) => {
-                    operations.push(observer.index);
-                    let action = if observer.f == Function::Read { "had read" } else { "had written" };
-                    let visible_at = format_seconds(visible_at);
-                    reasons.push(format!(
-                        "{stored} is older: {} {action} it by {visible_at} ({})",
-                        observer.process, observer.index
-                    ));
-                }
-                None => reasons.extend(
-                    last_delete_end
-                        .map(|end| format!("the last delete had been acknowledged by {}", format_seconds(end))),
-                ),
+        match &sources {
+            Some(sources) if sources.iter().flatten().all(|source| order.replaces(change, source).is_some()) => {
+                report.lost.push(describe_loss(change, sources, order));
             }
+            _ => report.superseded += u64::from(is_latest && !stored.contains(&change.value)),
         }
-
-        let mut justification = Vec::new();
-        if !reasons.is_empty() {
-            let reasons = text::capitalized(&listed(&reasons));
-            justification
-                .push(format!("{reasons}, before {change_name} began at {}.", format_seconds(operation.invoked)));
-        }
-        if stored.contains(&None) && last_delete_end.is_none() {
-            justification.push("The key was never deleted.".to_owned());
-        }
-
-        report.lost.push(LostChange { kind, change_description, loss, justification, operations });
     }
     report
+}
+
+/// Describes a change that replaced the `sources` of every stored value.
+fn describe_loss(change: &Operation, sources: &[Vec<Source<'_>>], order: &WriteOrder<'_>) -> LostChange {
+    let Operation { key, process, index, .. } = change;
+    let value = format_value(change.value);
+    let (kind, loss, action, name) = if change.f == Function::Delete {
+        ("resurrection", "a deleted value reappeared", "deleted the key".to_owned(), "the delete".to_owned())
+    } else {
+        ("lost-write", "the write was lost", format!("wrote {value}"), format!("the write of {value}"))
+    };
+    let when = format_seconds(change.acknowledged().unwrap_or_default());
+    let change_description = format!("Key {key}: {process} {action}, acknowledged at {when} ({index})");
+
+    let (mut operations, mut earlier, mut justification) = (vec![*index], Vec::new(), Vec::new());
+    for source in sources.iter().filter_map(|sources| sources.first()) {
+        operations.extend(source.observer.value.map(|_| source.observer.index));
+        match order.replaces(change, source) {
+            Some(proof @ Proof::Versions(..)) => justification.push(text::capitalized(&source.describe(&proof)) + "."),
+            proof => earlier.extend(proof.map(|proof| source.describe(&proof))),
+        }
+    }
+    if !earlier.is_empty() {
+        let reasons = text::capitalized(&listed(&earlier));
+        justification.push(format!("{reasons}, before {name} began at {}.", format_seconds(change.invoked)));
+    }
+    if sources.iter().any(Vec::is_empty) {
+        justification.push("The key was never deleted.".to_owned());
+    }
+    LostChange { kind, change_description, loss, justification, operations }
+}
+
+/// The kind of violation for a final read that contradicts the replicas.
+pub(crate) const READ_DIFFERS: &str = "final-read-differs";
+
+/// Returns the start of the final reads, if the run completed them.
+pub(crate) fn final_reads_start(case: &Case) -> Option<u64> {
+    case.phases.iter().find(|phase| phase.name == "final-reads").map(|phase| phase.from)
+}
+
+/// Finds a read that contradicts the values on which the replicas had `agreed` by the time `from`,
+/// and explains it. A read may resolve siblings unless `lists_siblings` is set.
+///
+/// An indeterminate change may take effect at any time, so it excuses a read, unless an earlier read
+/// returned its value or the value `was_stored`.
+pub(crate) fn find_differing_read(
+    key: &KeyHistory<'_>,
+    (from, agreed): (u64, &[u64]),
+    lists_siblings: bool,
+    was_stored: impl Fn(u64) -> bool,
+) -> Option<(OpIndex, String)> {
+    let (earlier, finals) = key.reads.split_at(key.reads.partition_point(|read| key.operation(*read).invoked < from));
+    let is_indeterminate = |change: &u32| key.operation(*change).outcome == Outcome::Info;
+    let may_be_late = |value: &u64| {
+        matches!(key.origin(*value, u64::MAX), Origin::Written(at) if is_indeterminate(&key.writes[at as usize]))
+            && !was_stored(*value)
+            && !earlier.iter().any(|read| values_read(key.operation(*read)).contains(value))
+    };
+
+    let read = finals.iter().map(|read| key.operation(*read)).find(|read| {
+        let (known, new): (BTreeSet<u64>, BTreeSet<u64>) =
+            values_read(read).iter().partition(|value| agreed.contains(value));
+        let lacks_value = known.len() < agreed.len() && (lists_siblings || known.is_empty());
+        if new.is_empty() {
+            lacks_value && !key.deletes.iter().any(is_indeterminate)
+        } else {
+            !new.iter().all(may_be_late)
+        }
+    })?;
+    let sentence = format!(
+        "The replicas of {} agreed on {}, but a final read at {} then returned {} ({}).",
+        key.key,
+        format_values(agreed),
+        read.node.as_deref().unwrap_or("a node"),
+        format_values(&values_read(read)),
+        read.index
+    );
+    Some((read.index, sentence))
+}
+
+/// Formats the values of one replica.
+pub(crate) fn format_values(values: &[u64]) -> String {
+    match values {
+        [] => "no value".to_owned(),
+        [value] => value.to_string(),
+        _ => format!("{values:?}"),
+    }
 }

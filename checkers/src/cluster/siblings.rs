@@ -1,92 +1,151 @@
-//! Checks `acknowledged-writes` for registers that keep concurrent values as *siblings*.
+//! Finds the wrong final values of registers that keep concurrent values as *siblings*.
 //!
-//! A write replaces only the siblings that its client has read. An acknowledged write must therefore be
-//! in the final state, unless a client read it before a later write, or a delete may have removed it.
-//! Reads and final entries list their siblings as `2 siblings: [285, 292]`.
+//! A write or delete replaces the siblings in its *context*: the result of its client's last read of
+//! the key, unless an earlier change has used that. A delete without a context removes the values that
+//! one replica has. Reads and final entries list their siblings as `2 siblings: [285, 292]`.
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use crate::checker::case::{Case, FinalEntry, FinalState};
-use crate::history::event::{Function, Operation, Outcome};
-use crate::util::text::counted;
-use crate::verdict::{Judgement, Verdict};
+use super::facts::Facts;
+use crate::checker::case::{FinalEntry, FinalState};
+use crate::history::event::{Function, History, OpIndex, Operation, Outcome};
+use crate::history::siblings::{parse, values_read};
+use crate::verdict::options::CheckOptions;
 
-fn parse(text: Option<&str>) -> Option<Vec<u64>> {
-    let list = text?.split_once(" siblings: [")?.1.strip_suffix(']')?;
-    list.split(", ").map(|number| number.parse().ok()).collect()
-}
+pub(super) const ASSUMPTION: &str = "A write replaces only the siblings that its client has read.";
 
-/// Returns the siblings of an entry, or `None` if it is not a register with siblings.
+/// Returns the sorted siblings of an entry, or `None` if it is not a register with siblings.
 pub(super) fn siblings(entry: &FinalEntry) -> Option<Vec<u64>> {
-    parse(entry.content.as_deref())
+    let values = BTreeSet::from_iter(parse(entry.content.as_deref())?);
+    Some(values.into_iter().collect())
 }
 
-/// The operations that may have removed values from one key.
+/// Returns whether a final state lists siblings. Early releases stored only the largest one.
+pub(super) fn are_listed(state: &FinalState, options: &CheckOptions) -> bool {
+    state.entries.iter().any(|entry| siblings(entry).is_some()) || (options.siblings && state.entries.is_empty())
+}
+
+/// A sibling that is lost, or that is stored although it was replaced.
+pub(super) struct WrongSibling<'h> {
+    pub(super) key: &'h str,
+    pub(super) kind: &'static str,
+    pub(super) sentence: String,
+    pub(super) operations: Vec<OpIndex>,
+}
+
+/// The changes of one key.
 #[derive(Default)]
-struct Removals {
+struct KeyChanges<'h> {
+    /// The changes that did not fail, each with the read that gave it its context.
+    changes: Vec<(&'h Operation, Option<&'h Operation>)>,
+    /// The latest successful read or attempted change of each client.
+    latest: BTreeMap<u64, &'h Operation>,
     /// The earliest completion of a read of each value.
     first_reads: BTreeMap<u64, u64>,
-    /// The latest start of a write.
-    last_write: Option<u64>,
-    /// The latest time at which a delete may have taken effect.
-    last_delete: Option<u64>,
+    /// A change may have replaced any value that was read by this time.
+    read_by: Option<u64>,
+    /// A change may have replaced any value whose write began by this time.
+    written_by: Option<u64>,
 }
 
-impl Removals {
-    fn add(&mut self, operation: &Operation) {
-        let ended = operation.acknowledged().unwrap_or(u64::MAX);
-        match operation.f {
-            Function::Write => self.last_write = self.last_write.max(Some(operation.invoked)),
-            Function::Delete => self.last_delete = self.last_delete.max(Some(ended)),
-            _ => {
-                for value in parse(operation.error.as_deref()).into_iter().flatten().chain(operation.value) {
-                    self.first_reads.entry(value).and_modify(|first| *first = ended.min(*first)).or_insert(ended);
+fn changes_by_key<'h>(history: &'h History, facts: &Facts<'_>) -> BTreeMap<&'h str, KeyChanges<'h>> {
+    let (mut keys, mut scans) = (BTreeMap::<&str, KeyChanges<'_>>::new(), BTreeMap::new());
+    for operation in
+        history.operations.iter().filter(|operation| !operation.f.is_read() || operation.outcome == Outcome::Ok)
+    {
+        let process = operation.process.0;
+        let client = facts.client_slots.and_then(|slots| process.checked_rem(slots)).unwrap_or(process);
+        let (name, ended) = (operation.key.as_str(), operation.acknowledged().unwrap_or(u64::MAX));
+        if operation.f == Function::Scan {
+            scans.insert(client, operation);
+            continue;
+        }
+
+        let key = keys.entry(name).or_default();
+        let previous = key.latest.insert(client, operation);
+        if operation.f == Function::Read {
+            for value in facts.client_slots.map_or_else(|| values_read(operation), |_| Vec::new()) {
+                key.first_reads.entry(value).and_modify(|first| *first = ended.min(*first)).or_insert(ended);
+            }
+        } else if operation.outcome != Outcome::Fail {
+            // A scan may replace the context, and it records only one sibling of each key.
+            let scan = scans.get(&client).filter(|scan| previous.is_none_or(|previous| previous.index < scan.index));
+            let context = previous.filter(|read| read.f == Function::Read && scan.is_none());
+            key.written_by = key.written_by.max(scan.and_then(|scan| scan.completed));
+            if operation.f == Function::Delete && context.is_none_or(|read| read.value.is_none()) {
+                key.written_by = key.written_by.max(Some(ended));
+            }
+            // The process may continue any client.
+            if previous.is_none() && facts.client_slots.is_none() {
+                key.read_by = Some(operation.invoked);
+                key.written_by = key.written_by.max((!scans.is_empty()).then_some(operation.invoked));
+            }
+            key.changes.push((operation, context));
+        }
+    }
+    keys
+}
+
+/// Returns the wrong siblings, and the number of acknowledged writes that had to survive.
+///
+/// A value is lost if no replica holds it, and it is back if every replica holds it.
+pub(super) fn find_wrong_siblings<'h>(
+    history: &'h History,
+    state: &FinalState,
+    facts: &Facts<'_>,
+) -> (Vec<WrongSibling<'h>>, u64) {
+    let mut copies: BTreeMap<(&str, u64), u64> = BTreeMap::new();
+    for entry in &state.entries {
+        siblings(entry).into_iter().flatten().for_each(|value| *copies.entry((&entry.key, value)).or_default() += 1);
+    }
+
+    let (mut wrong, mut required) = (Vec::new(), 0);
+    for (key, known) in changes_by_key(history, facts) {
+        let (mut maybe_replaced, mut replaced) = (BTreeSet::new(), BTreeMap::new());
+        // A value is replaced only by a change that began after its write.
+        for &(change, context) in known.changes.iter().rev() {
+            let copies = change.value.and_then(|value| copies.get(&(key, value))).copied().unwrap_or(0);
+            let replacement: Option<(&Operation, OpIndex)> =
+                change.value.and_then(|value| replaced.get(&value).copied());
+            if let Some(read) = context {
+                let values = values_read(read);
+                if change.outcome == Outcome::Ok || copies > 0 || replacement.is_some() {
+                    replaced.extend(values.iter().map(|value| (*value, (change, read.index))));
                 }
+                maybe_replaced.extend(values);
+            }
+
+            let Operation { process, index, value: Some(value), .. } = *change else { continue };
+            if let Some((later, read)) = replacement.filter(|_| copies >= state.replication) {
+                let action =
+                    later.value.map_or_else(|| "deleted it".to_owned(), |new| format!("replaced it with {new}"));
+                let sentence = format!(
+                    "Key {key}: the client of {} read {value} ({read}) and {action} ({}), but every replica holds {value}.",
+                    later.process, later.index
+                );
+                wrong.push(WrongSibling {
+                    key,
+                    kind: "resurrection",
+                    sentence,
+                    operations: vec![later.index, read, index],
+                });
+            }
+
+            let may_be_gone = maybe_replaced.contains(&value)
+                || known.written_by >= Some(change.invoked)
+                || known.first_reads.get(&value).is_some_and(|read| known.read_by >= Some(*read));
+            if change.outcome != Outcome::Ok || may_be_gone {
+                continue;
+            }
+            required += 1;
+            if copies == 0 {
+                let sentence = format!(
+                    "Key {key}: {process} wrote {value} ({index}), and the write was acknowledged. No client replaced or \
+                     deleted that value, but no replica holds it."
+                );
+                wrong.push(WrongSibling { key, kind: "lost-sibling", sentence, operations: vec![index] });
             }
         }
     }
-
-    /// A scan records only one sibling per key, so with `has_scans` any value may have been read.
-    fn may_remove(&self, write: &Operation, value: u64, has_scans: bool) -> bool {
-        let first_read = if has_scans { Some(write.invoked + 1) } else { self.first_reads.get(&value).copied() };
-        self.last_delete >= Some(write.invoked) || first_read.is_some_and(|read| self.last_write >= Some(read))
-    }
-}
-
-/// Completes the verdict for a final state with siblings.
-pub(super) fn check(case: &Case, state: &FinalState, mut verdict: Verdict) -> Verdict {
-    let operations = || case.history.operations.iter().filter(|operation| operation.outcome != Outcome::Fail);
-    let has_scans = operations().any(|operation| operation.f == Function::Scan);
-    let mut removals: BTreeMap<&str, Removals> = BTreeMap::new();
-    operations().for_each(|operation| removals.entry(&operation.key).or_default().add(operation));
-
-    let mut stored = BTreeSet::new();
-    for entry in &state.entries {
-        stored.extend(siblings(entry).into_iter().flatten().map(|value| (entry.key.as_str(), value)));
-    }
-
-    let writes = operations().filter(|operation| operation.f == Function::Write && operation.outcome == Outcome::Ok);
-    let (kept, lost): (Vec<_>, Vec<_>) = writes
-        .filter_map(|write| Some((write, write.value?)))
-        .filter(|(write, value)| !removals[write.key.as_str()].may_remove(write, *value, has_scans))
-        .partition(|(write, value)| stored.contains(&(write.key.as_str(), *value)));
-
-    verdict.assumptions = vec!["A write replaces only the siblings that a client has read.".to_owned()];
-    verdict.violations = lost.len() as u64;
-    verdict.count("lost", verdict.violations);
-    let Some((write, value)) = lost.first() else {
-        let kept = counted(kept.len() as u64, "write");
-        let message =
-            format!("No acknowledged write was lost: the final siblings include the {kept} that no client replaced.");
-        return verdict.because(Judgement::Holds, message);
-    };
-
-    verdict.found("lost-sibling", verdict.violations);
-    verdict.involve(write.index);
-    let message = format!(
-        "Key {}: {} wrote {value} ({}), and the write was acknowledged. No client replaced or deleted that value, but \
-         no replica holds it.",
-        write.key, write.process, write.index
-    );
-    verdict.because(Judgement::Violated, message)
+    (wrong, required)
 }

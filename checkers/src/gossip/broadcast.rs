@@ -23,7 +23,7 @@ use crate::verdict::Verdict;
 type Publishes<'a> = BTreeMap<u64, &'a Change>;
 
 fn publishes(changes: &Changes) -> Publishes<'_> {
-    changes.0.iter().filter_map(|change| Some((change.value?, change))).collect()
+    changes.all.iter().filter_map(|change| Some((change.value?, change))).collect()
 }
 
 /// Returns each message that a node has ever reported, with the time of the first report.

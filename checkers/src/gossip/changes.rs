@@ -1,14 +1,14 @@
 //! Extracts from a history the operations that may have changed the nodes' state.
 
 use crate::checker::case::Case;
-use crate::history::event::{OpIndex, Outcome};
+use crate::cluster::final_state::final_reads_start;
+use crate::history::event::{Function, History, OpIndex, Operation, Outcome};
 use crate::history::recording::datum::Datum;
 
 /// A publish, a write or a delete.
 #[derive(Debug)]
 pub(crate) struct Change {
     pub(crate) index: OpIndex,
-    pub(crate) key: String,
     /// The message or the written value, or `None` for a delete.
     pub(crate) value: Option<u64>,
     /// The name of the node that received the request.
@@ -21,38 +21,63 @@ pub(crate) struct Change {
 
 /// The changes of a history, in the order of their invocations.
 #[derive(Debug, Default)]
-pub struct Changes(pub(crate) Vec<Change>);
+pub struct Changes {
+    pub(crate) all: Vec<Change>,
+    /// All operations, including the reads.
+    pub(crate) history: History,
+    /// The start of the final reads.
+    pub(crate) final_reads: Option<u64>,
+}
+
+/// Returns the operations of a case, whichever form its history has.
+fn operations(case: &Case) -> Vec<Operation> {
+    let Some(recorded) = case.recording.as_ref().and_then(|recording| recording.operations().ok()) else {
+        return case.history.operations.clone();
+    };
+    let number = |datum: &Datum| u64::try_from(datum.as_int()?).ok();
+    let operations = recorded.all.iter().map(|operation| {
+        let (f, datum) = match operation.f() {
+            "read" => (Function::Read, operation.value()),
+            "delete" => (Function::Delete, operation.argument()),
+            _ => (Function::Write, operation.argument()),
+        };
+        let values: Vec<u64> = datum.items().unwrap_or(std::slice::from_ref(datum)).iter().filter_map(number).collect();
+        // A read at a node that is not a replica has no result.
+        let outcome = if f == Function::Read && datum.as_name().is_some() { Outcome::Fail } else { operation.outcome };
+        let invoked = operation.invoked_at().unwrap_or(0);
+        Operation {
+            index: operation.index(),
+            process: operation.client(),
+            f,
+            key: operation.key().and_then(Datum::as_name).unwrap_or_default().to_owned(),
+            value: values.iter().max().copied(),
+            invoked,
+            completed: (outcome != Outcome::Info).then(|| operation.ended_at().unwrap_or(invoked)),
+            outcome,
+            node: operation.invocation.node.as_ref().map(ToString::to_string),
+            error: (values.len() > 1).then(|| format!("{} siblings: {values:?}", values.len())),
+        }
+    });
+    operations.collect()
+}
 
 impl Changes {
-    /// Collects the changes of a case, whichever form its history has.
+    /// Collects the changes of a case.
     pub fn of(case: &Case) -> Changes {
-        let Some(recorded) = case.recording.as_ref().and_then(|recording| recording.operations().ok()) else {
-            let changes = case.history.operations.iter().filter(|operation| !operation.f.is_read());
-            let changes = changes.map(|operation| Change {
-                index: operation.index,
-                key: operation.key.clone(),
-                value: operation.value,
-                node: operation.node.clone().unwrap_or_default(),
-                invoked: operation.invoked,
-                ended: operation.completed.unwrap_or(operation.invoked),
-                outcome: operation.outcome,
-            });
-            return Changes(changes.collect());
-        };
-        let changes = recorded.all.iter().filter(|operation| operation.f() != "read").map(|operation| Change {
-            index: operation.index(),
-            key: operation.key().and_then(Datum::as_name).unwrap_or_default().to_owned(),
-            value: operation.argument().as_int().and_then(|value| u64::try_from(value).ok()),
-            node: operation.invocation.node.as_ref().map(ToString::to_string).unwrap_or_default(),
-            invoked: operation.invoked_at().unwrap_or(0),
-            ended: operation.ended_at().or(operation.invoked_at()).unwrap_or(0),
+        let history = History { operations: operations(case), ..History::default() };
+        let changes = history.operations.iter().filter(|operation| !operation.f.is_read()).map(|operation| Change {
+            index: operation.index,
+            value: operation.value,
+            node: operation.node.clone().unwrap_or_default(),
+            invoked: operation.invoked,
+            ended: operation.completed.unwrap_or(operation.invoked),
             outcome: operation.outcome,
         });
-        Changes(changes.collect())
+        Changes { all: changes.collect(), history, final_reads: final_reads_start(case) }
     }
 
     /// Returns the time at which the last change that may have taken effect ended.
     pub(crate) fn end(&self) -> u64 {
-        self.0.iter().filter(|change| change.outcome != Outcome::Fail).map(|change| change.ended).max().unwrap_or(0)
+        self.all.iter().filter(|change| change.outcome != Outcome::Fail).map(|change| change.ended).max().unwrap_or(0)
     }
 }

@@ -6,6 +6,7 @@ use std::collections::BTreeMap;
 use super::CORRUPT_KIND;
 use super::changes::Changes;
 use super::state::State;
+use crate::cluster::final_state::READ_DIFFERS;
 use crate::history::event::OpIndex;
 use crate::verdict::reason::Reason;
 use crate::verdict::{Judgement, KindCount, Verdict};
@@ -38,7 +39,8 @@ impl Findings {
 }
 
 /// The kinds of violation that a slow system can cause.
-const LIVENESS_KINDS: [&str; 5] = ["missing", "replicas-differ", "missing-member", "former-member", "undetected"];
+const LIVENESS_KINDS: [&str; 7] =
+    [READ_DIFFERS, "missing", "replicas-differ", "replicas-change", "missing-member", "former-member", "undetected"];
 
 /// The results of a checker, before they are weighed against missing answers.
 #[derive(Debug, Default)]
@@ -109,7 +111,7 @@ impl Conclusion {
             verdict.kinds.push(KindCount { kind: kind.to_owned(), count });
             verdict.explanation.push(sentence);
         }
-        if let Some(waited) = state.waited.filter(|_| is_overdue) {
+        if let Some(waited) = state.waited.filter(|waited| is_overdue && *waited >= state.setup.converge_within) {
             verdict.explanation.push(format!(
                 "The last poll began {} after the workload ended. If the system needs more time, raise \
                  `phases.converge_within`.",

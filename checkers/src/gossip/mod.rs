@@ -13,11 +13,15 @@ mod conclusion;
 pub mod membership;
 pub mod replicas;
 mod state;
+mod timeline;
 mod update;
 
 pub use self::changes::Changes;
 pub use self::state::{LostTime, Setup, State};
 pub use self::update::{Faults, Item, Node, Update};
+pub use crate::cluster::acknowledged_writes::check as check_acknowledged_writes;
+pub use crate::cluster::convergence::check as check_final_state;
+pub use crate::cluster::facts::{Facts, Outage};
 
 /// The name of the model of reliable broadcast.
 pub const BROADCAST: &str = "broadcast";

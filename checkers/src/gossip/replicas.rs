@@ -1,38 +1,35 @@
 //! Checks that the replicas of a subject's registers converge.
 //!
-//! All replicas of a key must end with the same values, and every value must have been written. The
-//! check does not prescribe which of two concurrent writes wins, because systems resolve conflicts in
-//! different ways. Writes are concurrent unless the system knew the first when the second began.
+//! All replicas of a key must end with the same values and keep them. The rules for the agreed value,
+//! for the final reads and for the evidence of repair are those of Hearsay's own node.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 
 use super::CONVERGENCE;
-use super::changes::{Change, Changes};
+use super::changes::Changes;
 use super::conclusion::{Conclusion, seconds};
 use super::state::{NodeState, State};
+use super::timeline::KeyPolls;
 use super::update::{Item, Node};
-use crate::history::event::Outcome;
+use crate::checker::semantics::{ClockFault, Semantics};
+use crate::cluster::facts::Facts;
+use crate::cluster::final_state::{READ_DIFFERS, find_differing_read, find_lost_changes, format_values};
+use crate::cluster::repairs::{Arrival, Repairs};
+use crate::cluster::write_order::WriteOrder;
+use crate::history::by_key::{KeyHistory, Origin, by_key};
+use crate::history::event::{Operation, Outcome};
 use crate::util::text::counted;
 use crate::verdict::Verdict;
 
 /// The maximum number of replicas that an explanation lists.
 const LISTED_MAX: usize = 8;
 
-/// Returns a node's values of a key in ascending order, or `None` if it is not a replica of the key.
-fn values(node: &NodeState, key: &str) -> Option<Vec<u64>> {
-    if node.contents.contains_key(&Item::NotStored(key.to_owned())) {
-        return None;
-    }
-    let items = node.contents.range(Item::Value(key.to_owned(), 0)..=Item::Value(key.to_owned(), u64::MAX));
-    Some(items.filter_map(|(item, _)| if let Item::Value(_, value) = item { Some(*value) } else { None }).collect())
-}
-
 /// Returns the values of a key at each of `nodes` that is a replica of it.
-fn replicas<'a>(nodes: impl Iterator<Item = (Node, &'a NodeState)>, key: &str) -> Vec<(Node, Vec<u64>)> {
-    nodes.filter_map(|(node, state)| Some((node, values(state, key)?))).collect()
+fn replicas<'a>(nodes: impl Iterator<Item = (Node, &'a NodeState)>, key: &str) -> Vec<(Node, &'a [u64])> {
+    nodes.filter_map(|(node, state)| Some((node, state.timelines.values(key, u64::MAX)?))).collect()
 }
 
-fn differ(replicas: &[(Node, Vec<u64>)]) -> bool {
+fn differ(replicas: &[(Node, &[u64])]) -> bool {
     replicas.iter().any(|(_, values)| *values != replicas[0].1)
 }
 
@@ -44,110 +41,124 @@ pub fn keys_differing(state: &State) -> usize {
     keys.into_iter().filter(|key| differ(&replicas(state.running(), key))).count()
 }
 
-fn describe(replicas: &[(Node, Vec<u64>)]) -> String {
-    let describe = |(node, values): &(Node, Vec<u64>)| match values[..] {
-        [] => format!("{node} has no value"),
-        [value] => format!("{node} has {value}"),
-        _ => format!("{node} has {values:?}"),
-    };
+fn describe(replicas: &[(Node, &[u64])]) -> String {
+    let describe = |(node, values): &(Node, &[u64])| format!("{node} has {}", format_values(values));
     let rest = if replicas.len() > LISTED_MAX { ", and so on" } else { "" };
     replicas.iter().take(LISTED_MAX).map(describe).collect::<Vec<_>>().join(", ") + rest
 }
 
-/// Returns an acknowledged change that replaced all of the values on which the replicas of a key
-/// agree. `changes` are the changes of that key.
-fn lost_change<'a>(state: &State, changes: &[&'a Change], replicas: &[(Node, Vec<u64>)]) -> Option<&'a Change> {
-    let (_, agreed) = replicas.first()?;
-    let sources = |value: Option<u64>| -> Vec<&Change> {
-        changes.iter().copied().filter(|change| change.value == value && change.outcome != Outcome::Fail).collect()
-    };
-    let deletes = sources(None);
-    let kept = if agreed.is_empty() {
-        deletes.clone()
-    } else {
-        agreed.iter().flat_map(|value| sources(Some(*value))).collect()
-    };
-    if kept.len() < agreed.len() {
-        return None;
-    }
-
-    let replaces = |later: &Change, earlier: &Change| {
-        let had_value = |node: Node| {
-            let Some(item) = earlier.value.map(|value| Item::Value(earlier.key.clone(), value)) else { return false };
-            let known = &state.polled[&node];
-            // Deleting the winner of a conflict brings the loser back in some systems, such as CouchDB.
-            known.first_seen.get(&item).is_some_and(|seen| *seen < later.invoked)
-                && (deletes.is_empty() || !known.removed.contains(&item))
-        };
-        let was_acknowledged = earlier.outcome == Outcome::Ok && earlier.ended < later.invoked;
-        let is_known_everywhere = match earlier.value {
-            Some(_) => replicas.iter().all(|(node, _)| had_value(*node)),
-            None => was_acknowledged && state.could_converge(earlier.ended, later.invoked),
-        };
-
-        // During and after a fault, a node may base a write on the stale copy of another replica.
-        let receiver = replicas.iter().find(|(node, _)| !state.setup.has_faults && node.to_string() == later.node);
-        let has_same_receiver = was_acknowledged && earlier.node == later.node && deletes.is_empty();
-        let is_known_to_receiver = receiver.is_some_and(|(node, _)| has_same_receiver || had_value(*node));
-
-        // With skewed clocks, last-write-wins may keep the earlier of two writes.
-        !state.setup.has_skew && (is_known_everywhere || is_known_to_receiver)
-    };
-    let mut acknowledged = changes.iter().copied().filter(|change| change.outcome == Outcome::Ok);
-    acknowledged.rfind(|later| kept.iter().rev().all(|earlier| replaces(later, earlier)))
-}
-
-fn describe_loss(lost: &Change, replicas: &[(Node, Vec<u64>)]) -> String {
-    let Change { key, index, node, .. } = lost;
-    if replicas.iter().all(|(_, values)| values.is_empty()) {
-        return format!("No replica of {key} has a value, although a write ({index}) was acknowledged.");
-    }
-
-    let change = lost.value.map_or_else(|| "delete".to_owned(), |value| format!("write of {value}"));
-    format!(
-        "The replicas of {key} lost the {change} ({index}) that {node} acknowledged at {}. They agree on an older \
-         value that it replaced: {}.",
-        seconds(lost.ended),
-        describe(replicas)
-    )
-}
-
-/// Evaluates `convergence` on the answers so far.
-fn convergence(state: &State, changes: &Changes) -> Conclusion {
-    let mut conclusion = Conclusion::default();
-    let mut by_key: BTreeMap<&str, Vec<&Change>> = BTreeMap::new();
-    let mut writes = BTreeMap::new();
-    for change in &changes.0 {
-        by_key.entry(&change.key).or_default().push(change);
-        writes.insert((change.key.as_str(), change.value), change);
-    }
+/// Finds the values that a replica had at any time although no successful write explains them.
+fn check_written(state: &State, keys: &[KeyHistory<'_>], conclusion: &mut Conclusion) {
     for (node, node_state) in state.members() {
         for (item, time) in &node_state.first_seen {
             let Item::Value(key, value) = item else { continue };
-            let write = writes.get(&(key.as_str(), Some(*value)));
-            let problem = match write {
-                None => "which no client wrote to that key",
-                Some(write) if write.outcome == Outcome::Fail => "although the write of that value failed",
+            let history = keys.binary_search_by_key(&key.as_str(), |history| history.key).ok().map(|at| &keys[at]);
+            let (write, problem) = match history.map(|history| (history, history.origin(*value, u64::MAX))) {
+                None | Some((_, Origin::Unwritten)) => (None, "which no client wrote to that key"),
+                Some((history, Origin::FailedWrite(write))) => {
+                    (Some(history.operation(write).index), "although the write of that value failed")
+                }
                 Some(_) => continue,
             };
-            conclusion.definite.add("unwritten-value", write.map(|write| write.index), || {
+            conclusion.definite.add("unwritten-value", write, || {
                 format!("At {}, the replica of {key} on {node} had the value {value}, {problem}.", seconds(*time))
             });
         }
     }
+}
+
+/// Finds a replica of a key that changed after the nodes had agreed at the deadline.
+fn check_stable(state: &State, key: &str, conclusion: &mut Conclusion) {
+    let Some(deadline) = state.deadline else { return };
+    let mut latest = state.members().filter_map(|(node, known)| Some((node, known.timelines.of(key).last()?)));
+    if let Some((node, step)) = latest.find(|(_, step)| step.seen > deadline && step.is_continuous) {
+        let [old, new] = [&step.old, &step.new].map(|values| format_values(values.as_deref().unwrap_or_default()));
+        conclusion.pending.add("replicas-change", None, || {
+            format!(
+                "The agreement did not last: at {}, {key} on {node} changed from {old} to {new}.",
+                seconds(step.seen)
+            )
+        });
+    }
+}
+
+/// Checks the values on which the replicas of a key agree against the history and its final reads.
+fn check_agreed(
+    (state, changes, facts): (&State, &Changes, &Facts<'_>),
+    key: &KeyHistory<'_>,
+    replicas: &[(Node, &[u64])],
+    conclusion: &mut Conclusion,
+) {
+    let Some((_, agreed)) = replicas.first().filter(|_| key.duplicate.is_none()) else { return };
+    let stored: Vec<_> = if agreed.is_empty() { vec![None] } else { agreed.iter().copied().map(Some).collect() };
+    let polls = KeyPolls::new(state, facts, key);
+    let order = WriteOrder { polls: Some(&polls), ..WriteOrder::new(facts.semantics) };
+    // A sibling may outlive later writes, but it may not return to a replica that has dropped it.
+    let returned =
+        stored.chunks(1).filter(|sibling| stored.len() > 1 && sibling[0].is_some_and(|value| polls.was_dropped(value)));
+    let mut losses =
+        [&stored[..]].into_iter().chain(returned).flat_map(|stored| find_lost_changes(key, stored, &order).lost);
+    if let Some(lost) = losses.next() {
+        let sentence = || lost.explain_stored(&describe(replicas)).join(" ");
+        conclusion.pending.add("lost-write", lost.operations.first().copied(), sentence);
+    }
+
+    let was_stored = |value| {
+        state.polled.values().any(|known| known.first_seen.contains_key(&Item::Value(key.key.to_owned(), value)))
+    };
+    if let Some((read, sentence)) =
+        changes.final_reads.and_then(|from| find_differing_read(key, (from, agreed), false, was_stored))
+    {
+        conclusion.pending.add(READ_DIFFERS, Some(read), || sentence);
+    }
+}
+
+/// Counts the keys whose replicas were repaired at any time of the run.
+fn find_repairs<'a>(state: &State, changes: &'a Changes, facts: &'a Facts<'a>, keys: &[KeyHistory<'_>]) -> Repairs<'a> {
+    let mut repairs = Repairs::new(&changes.history, facts);
+    for (&Node(node), known) in &state.polled {
+        for &KeyHistory { key, .. } in keys {
+            let mut add = |value: Option<u64>, lacked_at, seen| {
+                if let Some(change) = repairs.last_change(key, seen, |change| change.value == value) {
+                    repairs.add(&Arrival { change, node, lacked_at, seen }, |from, to| state.usable(from, to));
+                }
+            };
+            let wipes =
+                || facts.outages.iter().filter(|outage| outage.emptied.contains(&node)).map(|wipe| &wipe.period);
+            for step in known.timelines.of(key) {
+                let is_wiped = wipes().any(|wipe| wipe.start <= step.seen && step.after <= wipe.end);
+                let arrivals = step.arrivals().into_iter().filter(|value| value.is_some() || !is_wiped);
+                arrivals.for_each(|value| add(value, step.after, step.seen));
+            }
+            // A node that refills its disk before it answers shows no transition.
+            for &seen in &known.returns {
+                let values = known.timelines.values(key, seen + 1).unwrap_or_default();
+                values.iter().for_each(|value| add(Some(*value), 0, seen));
+            }
+        }
+    }
+    repairs
+}
+
+/// Compares the latest answers.
+fn compare(state: &State, changes: &Changes, facts: &Facts<'_>, keys: &[KeyHistory<'_>]) -> Conclusion {
+    let mut conclusion = Conclusion::default();
     let (mut compared, mut differing, mut has_key_without_replica) = (0, 0, false);
-    for (key, changes) in &by_key {
-        let replicas = replicas(state.members(), key);
-        let acknowledged = changes.iter().rfind(|change| change.outcome == Outcome::Ok && change.value.is_some());
+    for history in keys {
+        let (key, replicas) = (history.key, replicas(state.members(), history.key));
+        let acknowledged =
+            history.writes.iter().map(|write| history.operation(*write)).rfind(|write| write.outcome == Outcome::Ok);
         compared += usize::from(replicas.len() > 1 && acknowledged.is_some());
         has_key_without_replica |= replicas.is_empty() && acknowledged.is_some();
+
+        check_stable(state, key, &mut conclusion);
         if differ(&replicas) {
             differing += 1;
             conclusion.pending.add("replicas-differ", acknowledged.map(|write| write.index), || {
                 format!("The replicas of {key} did not converge: {}.", describe(&replicas))
             });
-        } else if let Some(lost) = lost_change(state, changes, &replicas) {
-            conclusion.pending.add("lost-write", Some(lost.index), || describe_loss(lost, &replicas));
+        } else {
+            check_agreed((state, changes, facts), history, &replicas, &mut conclusion);
         }
     }
 
@@ -161,18 +172,48 @@ fn convergence(state: &State, changes: &Changes) -> Conclusion {
     let after = conclusion.measure_convergence(state, changes);
     conclusion.summary =
         format!("The replicas of {} agreed {after} after the last write or fault.", counted(compared as u64, "key"));
-    if state.setup.has_skew {
-        conclusion.summary.push_str(" Lost overwrites were not checked, because the run skews clocks.");
-    }
     conclusion
 }
 
-/// Returns the verdict of `convergence`.
+/// Returns the verdict of `convergence` for a run.
+pub fn check_with(state: &State, changes: &Changes, facts: &Facts<'_>) -> Verdict {
+    let keys = by_key(&changes.history);
+    let mut conclusion = compare(state, changes, facts, &keys);
+    check_written(state, &keys, &mut conclusion);
+
+    let repairs = find_repairs(state, changes, facts, &keys);
+    conclusion.summary += &repairs.report(&mut conclusion.evidence);
+    if repairs.is_untested() {
+        conclusion.untested.get_or_insert_with(|| conclusion.summary.clone());
+    }
+    let has_success = |from| {
+        changes.history.operations.iter().any(|read: &Operation| read.invoked >= from && read.outcome == Outcome::Ok)
+    };
+    if changes.final_reads.is_some_and(|from| !has_success(from)) {
+        conclusion
+            .untested
+            .get_or_insert_with(|| "No final read succeeded, so clients may not see the agreed values.".to_owned());
+    }
+    conclusion.verdict(CONVERGENCE, state)
+}
+
+/// Returns whether the latest answers of a run satisfy `convergence`.
+pub fn has_converged_with(state: &State, changes: &Changes, facts: &Facts<'_>) -> bool {
+    compare(state, changes, facts, &by_key(&changes.history)).pending.is_empty()
+}
+
+/// Returns the order of writes if the size and the time of a clock fault are unknown.
+fn assumed_semantics(state: &State) -> Semantics {
+    let unbounded = ClockFault { from: 0, to: u64::MAX, ahead: u64::MAX, behind: u64::MAX };
+    Semantics { clock_faults: Vec::from_iter(state.setup.has_skew.then_some(unbounded)), ..Semantics::default() }
+}
+
+/// Returns the verdict of `convergence`. Unlike [`check_with`], it requires no evidence of repair.
 pub fn check(state: &State, changes: &Changes) -> Verdict {
-    convergence(state, changes).verdict(CONVERGENCE, state)
+    check_with(state, changes, &Facts::new(&assumed_semantics(state)))
 }
 
 /// Returns whether the latest answers satisfy `convergence`.
 pub fn has_converged(state: &State, changes: &Changes) -> bool {
-    convergence(state, changes).pending.is_empty()
+    has_converged_with(state, changes, &Facts::new(&assumed_semantics(state)))
 }

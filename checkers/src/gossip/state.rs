@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Debug;
 use std::ops::Range;
 
+use super::timeline::Timelines;
 use super::update::{Faults, Item, Node, Update};
 
 /// Measures the part of a period that the nodes could not use, because the machine was overloaded.
@@ -45,8 +46,8 @@ pub(crate) struct NodeState {
     pub(crate) contents: BTreeMap<Item, u32>,
     /// The time of the first answer that had each item.
     pub(crate) first_seen: BTreeMap<Item, u64>,
-    /// The items that an answer has lacked after an earlier answer had them.
-    pub(crate) removed: BTreeSet<Item>,
+    /// The successive values of each register.
+    pub(crate) timelines: Timelines,
     /// The items that occurred twice in one answer, before any restart.
     pub(crate) repeated: BTreeSet<Item>,
     /// The number of valid answers.
@@ -59,6 +60,8 @@ pub(crate) struct NodeState {
     pub(crate) restarted: Option<u64>,
     /// The time of the first answer after the latest restart.
     pub(crate) serving_since: Option<u64>,
+    /// The time of the first answer after each start.
+    pub(crate) returns: Vec<u64>,
 }
 
 impl NodeState {
@@ -82,9 +85,8 @@ impl NodeState {
         self.contents.contains_key(&Item::Number(number))
     }
 
-    fn apply_answer(&mut self, time: u64, added: &[Item], removed: &[Item]) {
+    fn apply_answer(&mut self, (asked, time): (u64, u64), added: &[Item], removed: &[Item]) {
         for item in removed {
-            self.removed.insert(item.clone());
             match self.contents.get_mut(item) {
                 Some(count @ 2..) => *count -= 1,
                 _ => drop(self.contents.remove(item)),
@@ -101,6 +103,8 @@ impl NodeState {
         if !added.is_empty() || !removed.is_empty() {
             self.changed = time;
         }
+        self.timelines.add_answer((asked, time), added.iter().chain(removed), &self.contents, self.restarted);
+        self.returns.extend(self.serving_since.is_none().then_some(time));
         self.serving_since.get_or_insert(time);
         self.answers += 1;
         self.error = None;
@@ -121,6 +125,8 @@ pub struct State {
     pub(crate) corrupt: Option<String>,
     /// The time between the end of the workload and the last round, once the polls have ended.
     pub(crate) waited: Option<u64>,
+    /// The time after which the replicas may not change.
+    pub(crate) deadline: Option<u64>,
 }
 
 impl State {
@@ -133,6 +139,7 @@ impl State {
             invalid: None,
             corrupt: None,
             waited: None,
+            deadline: None,
             setup,
         }
     }
@@ -140,6 +147,16 @@ impl State {
     /// Returns the effects of the active faults.
     pub fn faults(&self) -> &Faults {
         &self.faults
+    }
+
+    /// Returns whether a node has answered since it last started.
+    pub fn is_serving(&self, node: Node) -> bool {
+        self.polled.get(&node).is_some_and(|state| state.serving_since.is_some())
+    }
+
+    /// Returns whether a replica has gone back to an earlier value without a restart.
+    pub fn has_relapsed(&self) -> bool {
+        self.polled.values().any(|state| state.timelines.has_relapsed)
     }
 
     /// Returns whether any answer was malformed.
@@ -164,8 +181,8 @@ impl State {
                 }
                 (self.faults, self.healed) = (faults.clone(), *time);
             }
-            Update::Answer { time, node, added, removed, .. } => {
-                self.polled.entry(*node).and_modify(|state| state.apply_answer(*time, added, removed));
+            Update::Answer { time, asked, node, added, removed } => {
+                self.polled.entry(*node).and_modify(|state| state.apply_answer((*asked, *time), added, removed));
             }
             Update::Silent { node, reason, .. } | Update::Invalid { node, reason, .. } => {
                 self.polled.entry(*node).and_modify(|state| state.error = Some(reason.clone()));
@@ -173,6 +190,10 @@ impl State {
                     (self.invalid, self.corrupt) = (Some((*node, reason.clone())), corrupt.clone());
                 }
             }
+            Update::Scope { node, keys } => {
+                self.polled.entry(*node).and_modify(|state| state.timelines.scope = Some(keys.clone()));
+            }
+            Update::Deadline { time } => self.deadline = Some(*time),
             Update::End { waited, .. } => self.waited = Some(*waited),
         }
     }

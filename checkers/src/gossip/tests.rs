@@ -3,11 +3,11 @@
 use std::collections::BTreeSet;
 use std::ops::Range;
 
-use super::changes::Change;
 use super::*;
-use crate::history::event::{OpIndex, Outcome};
+use crate::history::event::{Function, OpIndex, Operation, Outcome, ProcessId};
 use crate::verdict::Judgement::{Holds, Unknown, Violated};
 use crate::verdict::{Judgement, Verdict};
+use crate::{Case, ClockFault, Semantics};
 
 #[derive(Clone, Copy, PartialEq)]
 enum Topic {
@@ -35,6 +35,9 @@ struct Script {
     state: State,
     updates: Vec<Update>,
     changes: Changes,
+    semantics: Semantics,
+    outages: Vec<Outage>,
+    deletes_reveal_conflicts: bool,
 }
 
 fn nodes(numbers: &[u16]) -> BTreeSet<Node> {
@@ -50,6 +53,9 @@ impl Script {
             state: State::new(setup()),
             updates: Vec::new(),
             changes: Changes::default(),
+            semantics: Semantics::default(),
+            outages: Vec::new(),
+            deletes_reveal_conflicts: false,
         }
     }
 
@@ -86,9 +92,26 @@ impl Script {
     }
 
     fn change(&mut self, ms: u64, node: u16, value: Option<u64>, outcome: Outcome) -> &mut Script {
-        let (index, time) = (OpIndex(ms), ms * NS_PER_MS);
-        let (key, node) = ("k".to_owned(), format!("n{node}"));
-        self.changes.0.push(Change { index, key, value, node, invoked: time, ended: time, outcome });
+        self.operation(ms, node, if value.is_some() { Function::Write } else { Function::Delete }, value, outcome)
+    }
+
+    fn operation(&mut self, ms: u64, node: u16, f: Function, value: Option<u64>, outcome: Outcome) -> &mut Script {
+        let (index, process, invoked) = (OpIndex(ms), ProcessId(ms), ms * NS_PER_MS);
+        let (key, node, completed) = ("k".to_owned(), Some(format!("n{node}")), Some(invoked));
+        let mut history = self.changes.history.clone();
+        history.operations.push(Operation {
+            index,
+            process,
+            f,
+            key,
+            value,
+            invoked,
+            completed,
+            outcome,
+            node,
+            error: None,
+        });
+        self.changes = Changes::of(&Case { history, ..Case::default() });
         self
     }
 
@@ -104,7 +127,11 @@ impl Script {
                 membership::check(setup, self.updates.iter().cloned())
             }
             Topic::Deliveries => broadcast::check_delivery(&self.state, &self.changes),
-            Topic::Replicas => replicas::check(&self.state, &self.changes),
+            Topic::Replicas => {
+                let (outages, deletes_reveal_conflicts) = (self.outages.clone(), self.deletes_reveal_conflicts);
+                let facts = Facts { outages, deletes_reveal_conflicts, ..Facts::new(&self.semantics) };
+                replicas::check_with(&self.state, &self.changes, &facts)
+            }
         }
     }
 
@@ -280,4 +307,114 @@ fn stale_and_missing_peers_are_counted_separately() {
     let mut script = views(None);
     script.down(1_000, &[3]).round(1_400, [&[3], ALL, &[]]);
     assert_eq!(membership::view_errors(&script.state, &membership::failed_pairs(&script.state)), [2, 1]);
+}
+
+/// Returns a script in which all replicas have 7 before a fault that lasts from 1 s to 2 s.
+fn before_outage(outage: Outage) -> Script {
+    let mut script = acknowledged(Topic::Replicas);
+    script.state.setup.has_faults = true;
+    script.outages.push(Outage { period: 1_000 * NS_PER_MS..2_000 * NS_PER_MS, ..outage });
+    script.round(200, [&[7]; 3]);
+    script
+}
+
+#[test]
+fn replicas_pass_after_a_fault_only_if_they_were_repaired_without_a_client() {
+    let diverged = |changed_ms, value: Option<u64>, polled_ms| {
+        let (mut script, new) = (before_outage(Outage::default()), value.as_slice());
+        script.change(changed_ms, 1, value, Outcome::Ok).round(polled_ms, [new, new, &[7]]);
+        script
+    };
+    for (value, deletes) in [(Some(8), 0.0), (None, 1.0)] {
+        let verdict = diverged(1_100, value, 1_900).round(3_000, [value.as_slice(); 3]).end().expect(Holds, &[]);
+        assert_eq!((verdict.evidence["keys_repaired"], verdict.evidence["deletes_repaired"]), (1.0, deletes));
+        assert_eq!(verdict.explanation[0].ends_with("but no delete."), value.is_some());
+    }
+
+    let untested = |script: &mut Script, value| {
+        assert!(script.round(3_000, [&[value]; 3]).end().expect(Unknown, &[]).explanation[0].contains("key_life"));
+    };
+    untested(diverged(1_100, Some(8), 1_900).change(2_100, 1, Some(9), Outcome::Ok), 9);
+    untested(diverged(1_100, Some(8), 1_900).operation(2_100, 1, Function::Read, None, Outcome::Fail), 8);
+    // Replication lag is no divergence, during a fault or after it.
+    untested(&mut diverged(1_100, Some(8), 1_110), 8);
+    untested(&mut diverged(2_100, Some(8), 2_900), 8);
+    // A poll of other keys does not show that the replica still lags.
+    let scope = Update::Scope { node: Node(3), keys: Vec::new() };
+    untested(diverged(1_100, Some(8), 1_110).push(scope).round(1_900, [&[8], &[8], &[7]]), 8);
+}
+
+#[test]
+fn replicas_that_catch_up_before_their_first_poll_were_repaired() {
+    let crash = || Outage { down: [3].into(), ..Outage::default() };
+    let restart = |script: &mut Script, value| {
+        script.down(1_000, &[3]).down(2_000, &[]).round(2_500, [&[value]; 3]).end().verdict().judgement
+    };
+    assert_eq!(restart(before_outage(crash()).change(1_100, 1, Some(8), Outcome::Ok), 8), Holds);
+    assert_eq!(restart(before_outage(crash()).change(900, 1, Some(8), Outcome::Ok), 8), Unknown);
+    assert_eq!(restart(&mut before_outage(Outage { emptied: [3].into(), ..crash() }), 7), Holds);
+    assert_eq!(restart(&mut before_outage(crash()), 7), Unknown);
+}
+
+#[test]
+fn replicas_keep_their_values_after_the_deadline_and_serve_them() {
+    let agreed = || {
+        let mut script = acknowledged(Topic::Replicas);
+        script.change(101, 2, Some(8), Outcome::Ok).change(102, 2, Some(9), Outcome::Info).round(200, [&[8]; 3]);
+        script.push(Update::Deadline { time: 200 * NS_PER_MS });
+        script
+    };
+    let mut flapping = agreed();
+    assert!(!flapping.round(300, [&[8], &[8], &[7]]).state.has_relapsed());
+    assert!(flapping.round(400, [&[8]; 3]).end().expect(Violated, &["replicas-change"]).liveness);
+    assert!(flapping.state.has_relapsed());
+
+    let read = |value, outcome| {
+        let mut script = agreed();
+        script.end().operation(500, 3, Function::Read, value, outcome).changes.final_reads = Some(400 * NS_PER_MS);
+        script.verdict().judgement
+    };
+    assert_eq!(
+        [Some(8), Some(9), Some(7), None].map(|value| read(value, Outcome::Ok)),
+        [Holds, Holds, Violated, Violated]
+    );
+    assert_eq!(read(None, Outcome::Fail), Unknown);
+}
+
+#[test]
+fn replicas_may_bring_back_only_the_declared_loser_of_a_conflict() {
+    let run = |deletes_reveal_conflicts, has_rival: bool| {
+        let mut script = Script { deletes_reveal_conflicts, ..acknowledged(Topic::Replicas) };
+        script.state.setup.has_faults = true;
+        script.change(110, 3, Some(8), if has_rival { Outcome::Info } else { Outcome::Fail });
+        script.round(200, [&[7], &[7], &[]]).change(300, 1, None, Outcome::Ok).round(400, [&[], &[7], &[]]);
+        script.round(900, [&[7]; 3]).end().verdict().judgement
+    };
+    assert_eq!([run(false, true), run(true, false), run(true, true)], [Violated, Violated, Holds]);
+
+    let mut sibling = acknowledged(Topic::Replicas);
+    sibling.round(200, [&[7]; 3]).change(300, 1, Some(8), Outcome::Ok).round(400, [&[8]; 3]);
+    sibling.round(900, [&[7, 8]; 3]).end().expect(Violated, &["lost-write"]);
+}
+
+#[test]
+fn replicas_follow_the_declared_order_of_writes() {
+    let run = |second_replica: &[u64], semantics| {
+        let mut script = Script { semantics, ..acknowledged(Topic::Replicas) };
+        script.round(200, [&[7], second_replica, &[7]]).change(300, 2, Some(8), Outcome::Ok);
+        script.round(900, [&[7]; 3]).end().verdict().judgement
+    };
+    assert_eq!([false, true].map(|real_time| run(&[], Semantics::of_history(real_time))), [Holds, Violated]);
+
+    let versions = |new| Semantics {
+        versions: [(OpIndex(100), 5), (OpIndex(300), new)].into_iter().collect(),
+        ..Semantics::default()
+    };
+    assert_eq!([run(&[], versions(6)), run(&[7], versions(4))], [Violated, Holds]);
+
+    let skew = |to_ms: u64, behind_ms: u64| {
+        let fault = ClockFault { from: 0, to: to_ms * NS_PER_MS, ahead: 0, behind: behind_ms * NS_PER_MS };
+        run(&[7], Semantics { clock_faults: vec![fault], ..Semantics::default() })
+    };
+    assert_eq!([skew(500, 250), skew(500, 10), skew(250, 250)], [Holds, Violated, Violated]);
 }

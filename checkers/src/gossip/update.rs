@@ -28,6 +28,16 @@ pub enum Item {
     NotStored(String),
 }
 
+impl Item {
+    /// Returns the key, if the item belongs to a register.
+    pub fn key(&self) -> Option<&str> {
+        match self {
+            Item::Number(_) => None,
+            Item::Value(key, _) | Item::NotStored(key) => Some(key),
+        }
+    }
+}
+
 /// The effects of the active faults on the nodes.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 #[non_exhaustive]
@@ -78,4 +88,8 @@ pub enum Update {
     Invalid { node: Node, reason: String, corrupt: Option<String> },
     /// The polls ended. The last round began `waited` after the end of the workload.
     End { waited: u64 },
+    /// The node's next answer covers only these keys.
+    Scope { node: Node, keys: Vec<String> },
+    /// The nodes agreed at the deadline, and their replicas may not change after `time`.
+    Deadline { time: u64 },
 }

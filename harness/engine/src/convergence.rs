@@ -6,6 +6,7 @@ use std::collections::BTreeMap;
 
 use hearsay_checkers::FinalEntry;
 use hearsay_core::{ClusterConfig, Hints, Key, LocalEntry, NodeId, StatusReport, Value};
+use hearsay_plan::Plan;
 use hearsay_workloads::DataKind;
 
 use super::client::{FOREIGN_VALUE, decode_value};
@@ -16,6 +17,18 @@ pub use crate::compat::{keeps, kept};
 
 /// The local entries of each node, or the reason why the scan failed.
 pub type Scans = BTreeMap<NodeId, Result<Vec<LocalEntry>, String>>;
+
+/// The longest time for which an agreement is watched, unless a replica has relapsed.
+const WATCH_MAX_MS: u64 = 6_000;
+/// The factor by which a relapse extends the watch.
+const RELAPSE_FACTOR: u64 = 3;
+
+/// Returns the nanoseconds for which equal replicas must stay unchanged. A short run gets a short
+/// watch. A subject gets a larger share of its run, because the periods of its timers are unknown.
+pub(crate) fn watch_time(plan: &Plan, has_relapsed: bool) -> u64 {
+    let share_ms = plan.phases.load_ms() / if plan.subject.is_some() { 2 } else { 5 };
+    share_ms.min(WATCH_MAX_MS) * 1_000_000 * if has_relapsed { RELAPSE_FACTOR } else { 1 }
+}
 
 /// Returns a message for each key whose replicas differ and each node that could not be scanned.
 ///

@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use async_trait::async_trait;
 use futures::future::{Either, select};
-use hearsay_checkers::{Case, FinalState};
+use hearsay_checkers::{Case, FinalState, ReportedVersions};
 use hearsay_core::NodeId;
 
 use super::metrics::Sample;
@@ -70,6 +70,11 @@ pub trait Environment {
     /// Returns the history recorded so far. It is needed only for a subject.
     async fn history(&self) -> HarnessResult<Case> {
         Ok(Case::default())
+    }
+
+    /// Returns the versions in the history that [`Environment::history`] last returned.
+    fn versions(&self) -> HarnessResult<ReportedVersions> {
+        Ok(ReportedVersions::default())
     }
 
     // Results, which are stored as the run proceeds.

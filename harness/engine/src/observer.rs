@@ -1,7 +1,6 @@
 //! Polls the nodes for their local state while the workload runs, and afterward until they agree.
 
 use std::cell::RefCell;
-use std::collections::BTreeMap;
 use std::convert::Infallible;
 use std::future::poll_fn;
 use std::pin::pin;
@@ -9,14 +8,18 @@ use std::task::Poll;
 use std::time::Duration;
 
 use futures::future::{Either, join_all, select, try_join, try_join_all};
-use hearsay_checkers::gossip::{CONVERGENCE, Changes, Node, State, broadcast, membership, replicas};
+use hearsay_checkers::Case;
+use hearsay_checkers::gossip::{CONVERGENCE, Changes, Facts, Node, State, broadcast, membership, replicas};
 use hearsay_core::metadata::MemberState;
 use hearsay_core::{ClientRequest, ClientResponse, NodeId};
 use hearsay_faults::{Endpoint, HarnessResult, Primitives};
 use hearsay_plan::Plan;
-use hearsay_workloads::{Action, WorkloadSpec};
+use hearsay_workloads::WorkloadSpec;
 
-use crate::gossip::{Faults, Item, NS_PER_MS, Observation, Reply, Topic, polled_nodes, setup};
+use crate::convergence::watch_time;
+use crate::gossip::{Faults, Item, NS_PER_MS, Observation, PolledKeys, Reply, Topic, facts_of, polled_nodes, setup};
+use crate::records::Records;
+use crate::semantics::semantics_of;
 use crate::{ClusterProbe, Environment};
 
 /// The pause between two polls of a node, unless the workload sets it.
@@ -35,8 +38,7 @@ pub(crate) struct Observer<'a> {
     probe: &'a ClusterProbe<'a>,
     topic: Topic,
     interval: Duration,
-    /// The registers that the plan changes, each with the time of its first change in nanoseconds.
-    keys: BTreeMap<&'a str, u64>,
+    keys: PolledKeys<'a>,
     state: RefCell<State>,
 }
 
@@ -52,13 +54,7 @@ impl<'a> Observer<'a> {
             WorkloadSpec::Membership(membership) => Duration::from_millis(membership.interval_ms.clamp(1, 60_000)),
             _ => INTERVAL,
         };
-        let mut keys = BTreeMap::new();
-        for operation in &plan.operations {
-            if let Action::Write { key, .. } | Action::Delete { key } = &operation.action {
-                let first = keys.entry(key.as_str()).or_insert(u64::MAX);
-                *first = (operation.at_ms * NS_PER_MS).min(*first);
-            }
-        }
+        let keys = PolledKeys::of(plan);
         Some(Observer { plan, environment, probe, topic, interval, keys, state: State::new(setup(plan)).into() })
     }
 
@@ -118,31 +114,51 @@ impl<'a> Observer<'a> {
     /// answer delays no other.
     async fn keep_polling(&self, node: NodeId) -> HarnessResult<Infallible> {
         let timeout = Duration::from_millis(self.plan.workload.client_timeout_ms());
+        let (mut previous, mut cursor) = (0, 0);
         loop {
             let began = self.primitives().now();
             let is_up = self.state.borrow().faults().is_up(Node(node.0));
-            let has_answered = is_up && self.poll(node, timeout, began).await?;
+            // A restart can change any key.
+            let is_serving = is_up && self.state.borrow().is_serving(Node(node.0));
+            let scope = is_serving.then(|| self.keys.some(previous, began, &mut cursor)).flatten();
+            let has_answered = is_up && self.poll(node, timeout, began, scope).await?;
+            previous = if has_answered { began } else { previous };
+
             // A large answer is slow, and the node must have time for its clients.
             let took = Duration::from_nanos(self.primitives().now().saturating_sub(began));
             self.primitives().sleep(if has_answered { self.interval.max(took) } else { self.interval }).await;
         }
     }
 
-    /// Polls a node once and returns whether it answered. Only the registers that the plan changes
-    /// until `horizon` are read.
-    async fn poll(&self, node: NodeId, timeout: Duration, horizon: u64) -> HarnessResult<bool> {
+    /// Polls a node once and returns whether it answered. It reads the registers in the sorted `scope`, or
+    /// else all that the plan changes until `horizon`.
+    async fn poll(
+        &self,
+        node: NodeId,
+        timeout: Duration,
+        horizon: u64,
+        scope: Option<Vec<&str>>,
+    ) -> HarnessResult<bool> {
         let asked = self.primitives().now();
         let reply = if self.primitives().nodes_tell() {
             self.view_of_own_node(node).await.map_or_else(Reply::Silent, Reply::Items)
         } else {
-            let keys: Vec<&str> =
-                self.keys.iter().filter(|(_, first)| **first <= horizon).map(|(key, _)| *key).collect();
+            let keys = scope.clone().unwrap_or_else(|| self.keys.all(horizon));
             self.environment.inspect(node, self.topic, &keys, timeout).await
         };
         let time = self.primitives().now();
         let observation = match reply {
+            Reply::Items(_) if scope.is_some() && !self.state.borrow().is_serving(Node(node.0)) => return Ok(false),
             Reply::Items(items) => {
-                let (added, removed) = self.state.borrow().difference(Node(node.0), items);
+                let (added, mut removed) = self.state.borrow().difference(Node(node.0), items);
+                if let Some(keys) = scope {
+                    removed.retain(|item| item.key().is_some_and(|key| keys.binary_search(&key).is_ok()));
+                    self.record(&Observation::Scope {
+                        time,
+                        node,
+                        keys: keys.into_iter().map(str::to_owned).collect(),
+                    })?;
+                }
                 Observation::Answer { time, asked, node, added, removed }
             }
             Reply::Silent(reason) => Observation::Silent { time, node, reason },
@@ -175,42 +191,62 @@ impl<'a> Observer<'a> {
         Ok(alive.into_iter().map(|peer| Item::Number(peer.0.into())).collect())
     }
 
-    /// Polls all nodes in rounds until they agree, or until a round has begun after the deadline.
+    /// Polls all nodes in rounds until their agreement has lasted, or until they disagree after the deadline.
     pub(crate) async fn await_agreement(&self) -> HarnessResult<()> {
         let began = self.primitives().now();
         let deadline = self.plan.phases.converge_within_ms * NS_PER_MS;
         self.environment.phase("waiting for the nodes to agree", Some(Duration::from_nanos(deadline)));
 
-        let changes = match self.topic {
-            Topic::Views => Changes::default(),
-            _ => Changes::of(&self.environment.history().await?),
+        let (case, versions) = match self.topic {
+            Topic::Views => (Case::default(), Default::default()),
+            _ => (self.environment.history().await?, self.environment.versions()?),
         };
+        let semantics = semantics_of(self.plan, &case, &Records { versions, ..Records::default() });
+        let (changes, facts) = (Changes::of(&case), facts_of(self.plan, &case, &semantics));
         let timeout = Duration::from_millis(self.plan.workload.client_timeout_ms()) + FINAL_TIMEOUT_MARGIN;
         let mut nodes = polled_nodes(self.plan);
         nodes.retain(|node| !self.state.borrow().faults().outside.contains(&Node(node.0)));
 
-        let (mut late_rounds, mut has_agreed) = (0, false);
+        let (mut silent_rounds, mut agreed_since, mut was_agreed, mut is_final) = (0, None, false, false);
+        let mut has_relapsed = false;
         let waited = loop {
             let round = self.primitives().now();
             let extension = self.environment.extension(began, deadline);
-            let answers = join_all(nodes.iter().map(|node| self.poll(*node, timeout, u64::MAX))).await;
+            let answers = join_all(nodes.iter().map(|node| self.poll(*node, timeout, began, None))).await;
             let all_answered = !answers.into_iter().collect::<HarnessResult<Vec<bool>>>()?.contains(&false);
-            let agree = all_answered && self.agree(&changes);
+            let (now, waited) = (self.primitives().now(), round.saturating_sub(began));
+            let is_late = is_final || waited >= deadline + extension;
+
+            let has_changed = self.state.borrow().last_change() >= round;
+            has_relapsed |= (was_agreed && has_changed) || self.state.borrow().has_relapsed();
+            let agree = all_answered && ((was_agreed && !has_changed) || self.agree(&changes, &facts));
+            was_agreed = agree;
+            // After the deadline, a change that matters ends the agreement for good.
+            agreed_since = agreed_since.filter(|_| is_final || !has_changed);
 
             // The nodes are not polled at the same instant, and an indeterminate write may still be
-            // in flight, so a second round without changes must confirm the agreement.
-            let is_confirmed = self.topic == Topic::Views || (has_agreed && self.state.borrow().last_change() < round);
-            let waited = round.saturating_sub(began);
-            late_rounds += u32::from(waited >= deadline + extension);
-            let is_over = late_rounds > LATE_ROUNDS_MAX || (late_rounds > 0 && all_answered);
-            if (agree && is_confirmed) || is_over || self.state.borrow().has_invalid_answer() {
+            // in flight, so at least one more round without changes must confirm the agreement.
+            let has_lasted = match self.topic {
+                Topic::Views => true,
+                Topic::Deliveries => is_late || agreed_since.is_some(),
+                Topic::Replicas => {
+                    agreed_since.is_some_and(|since| round >= since + watch_time(self.plan, has_relapsed))
+                }
+            };
+            silent_rounds = if is_late && !all_answered { silent_rounds + 1 } else { 0 };
+            let is_over = if agree { has_lasted } else { is_late && (all_answered || silent_rounds > LATE_ROUNDS_MAX) };
+            if is_over || self.state.borrow().has_invalid_answer() {
                 break waited;
             }
 
-            has_agreed = agree;
-            let next = self.primitives().now() + u64::try_from(self.interval.as_nanos()).unwrap_or(0);
+            agreed_since = agreed_since.or(agree.then_some(now));
+            if agree && is_late && !is_final {
+                is_final = true;
+                self.record(&Observation::Deadline { time: now })?;
+            }
+            let next = now + u64::try_from(self.interval.as_nanos()).unwrap_or(0);
             self.primitives()
-                .sleep_until(if late_rounds > 0 || extension > 0 { next } else { next.min(began + deadline) })
+                .sleep_until(if is_late || extension > 0 { next } else { next.min(began + deadline) })
                 .await;
         };
 
@@ -218,12 +254,12 @@ impl<'a> Observer<'a> {
     }
 
     /// Returns whether the latest answers satisfy every checker that the plan runs.
-    fn agree(&self, changes: &Changes) -> bool {
+    fn agree(&self, changes: &Changes, facts: &Facts<'_>) -> bool {
         let state = self.state.borrow();
         let runs = |checker: &str| self.plan.expect.contains_key(checker);
         match self.topic {
             Topic::Views => membership::has_converged(&state),
-            Topic::Replicas => replicas::has_converged(&state, changes),
+            Topic::Replicas => replicas::has_converged_with(&state, changes, facts),
             // `broadcast` is always awaited, because `hearsay check` may ask for it later.
             Topic::Deliveries => {
                 broadcast::is_delivered(&state, changes)

@@ -6,7 +6,7 @@ use hearsay_checkers::{FaultWindow, FinalState, Phase, Verdict};
 
 use crate::report::{FaultReport, Problem, ProblemKind, Simulation, VersionSpan};
 use crate::store::Observed;
-use hearsay_plan::{Phases, Plan};
+use hearsay_plan::{Fault, Phases, Plan};
 
 /// The results of a run, before its history is checked.
 #[derive(Clone, Debug, Default)]
@@ -108,6 +108,17 @@ pub(super) fn phases_until(planned: &Phases, healed: Option<u64>, ended: u64) ->
 }
 
 /// Returns whether tombstones may have been collected `at` nanoseconds after the start of the run.
+///
+/// A tombstone looks older than it is if a slow clock stamped it, or if a fast clock examines it.
 pub fn tombstones_collected(plan: &Plan, at: u64) -> bool {
-    plan.cluster.tombstone_grace_ms <= at / 1_000_000
+    let (mut behind, mut ahead) = (0, 0);
+    for planned in &plan.faults {
+        let Fault::Clock { clocks } = &planned.fault else { continue };
+        for clock in clocks {
+            let (offset, drift) =
+                (i128::from(clock.offset_ns), i128::from(clock.drift_ppb) * i128::from(at) / 1_000_000_000);
+            (behind, ahead) = (behind.min(offset + drift.min(0)), ahead.max(offset + drift.max(0)));
+        }
+    }
+    i128::from(plan.cluster.tombstone_grace_ms) * 1_000_000 <= i128::from(at) + ahead - behind
 }

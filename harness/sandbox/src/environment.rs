@@ -330,6 +330,10 @@ impl<S: System> Environment for ProcessEnvironment<'_, S> {
         load_case(self.directory.path()).map_err(harness_error)
     }
 
+    fn versions(&self) -> HarnessResult<hearsay_checkers::ReportedVersions> {
+        Ok(hearsay_engine::Records::load(self.directory).map_err(harness_error)?.versions)
+    }
+
     fn keep_observation(&self, observation: &Observation) -> HarnessResult<()> {
         self.observations.borrow_mut().iter_mut().try_for_each(|file| file.append(observation)).map_err(harness_error)
     }

@@ -17,8 +17,18 @@ const CLIENTS_WITHOUT_EXPIRY: [&str; 4] = ["etcd", "postgres", "redis", "redis-s
 /// The models for which a subject has until `converge_within` to apply its writes.
 const FINAL_READ_CHECKERS: [&str; 7] = ["convergence", "set", "set-full", "counter", "eventual", "total-queue", "log"];
 /// The kinds of violation that disappear if the system applies a write later.
-const MISSING_DATA: [&str; 8] =
-    ["lost", "lost-write", "missing", "replicas-differ", "resurrected", "unseen", "wrong-balance", "wrong-sum"];
+const MISSING_DATA: [&str; 10] = [
+    "final-read-differs",
+    "replicas-change",
+    "lost",
+    "lost-write",
+    "missing",
+    "replicas-differ",
+    "resurrected",
+    "unseen",
+    "wrong-balance",
+    "wrong-sum",
+];
 
 /// A reason why a run does not pass.
 #[derive(Clone, Copy, Debug)]

@@ -3,29 +3,38 @@
 //! ```text
 //! ../observer.rs  polls the nodes during the run, and afterward until they agree
 //! observation.rs  the answers and the active faults, as stored in observations.jsonl
+//! polled_keys.rs  the registers that each poll reads
+//! facts.rs        the outages and the owners of each key
 //! curves.rs       the figures over time, for the HTML report
 //! ```
 
 mod curves;
+mod facts;
 mod observation;
+mod polled_keys;
 
 use std::collections::BTreeSet;
 use std::ops::Range;
 
 use hearsay_checkers::gossip::{BROADCAST, CONVERGENCE, Changes, LostTime, Node, Setup, State};
-use hearsay_checkers::gossip::{broadcast, membership, replicas};
-use hearsay_checkers::{Case, Verdict};
+use hearsay_checkers::gossip::{broadcast, check_acknowledged_writes, check_final_state, membership, replicas};
+use hearsay_checkers::{Case, Semantics, Verdict};
 use hearsay_core::NodeId;
 use hearsay_faults::ActiveFaults;
 use hearsay_plan::Plan;
 use hearsay_workloads::{MEMBERSHIP, WorkloadSpec};
 
 pub use self::curves::{Curve, curves};
+pub(crate) use self::facts::facts_of;
 pub use self::observation::{Faults, Observation, Reply, load_observations};
+pub(crate) use self::polled_keys::PolledKeys;
 pub use hearsay_checkers::gossip::Item;
 
 use crate::blame::Delays;
+use crate::judge::options_of;
 use crate::non_members::{NonMembers, all_nodes};
+use crate::records::Records;
+use crate::semantics::semantics_of;
 
 pub(crate) const NS_PER_MS: u64 = 1_000_000;
 
@@ -109,7 +118,31 @@ pub fn verdicts(plan: &Plan, case: &Case, observations: &[Observation]) -> Vec<V
 
 /// Returns the verdicts like [`verdicts`], with every deadline extended by the delays that overlap it.
 pub fn verdicts_with(plan: &Plan, case: &Case, observations: &[Observation], delays: &Delays) -> Vec<Verdict> {
-    let Some(topic) = Topic::of(plan) else { return Vec::new() };
+    if Topic::of(plan).is_none() {
+        return Vec::new();
+    }
+    run_verdicts(plan, case, observations, delays, &semantics_of(plan, case, &Records::default()))
+}
+
+/// Returns the verdicts that rest on the polls or on the final state of a run.
+pub(crate) fn run_verdicts(
+    plan: &Plan,
+    case: &Case,
+    observations: &[Observation],
+    delays: &Delays,
+    semantics: &Semantics,
+) -> Vec<Verdict> {
+    let Some(topic) = Topic::of(plan) else {
+        if case.final_state.is_none() {
+            return Vec::new();
+        }
+        let facts = facts_of(plan, case, semantics);
+        let options = |model| options_of(plan, case.phases.last().map_or(0, |phase| phase.to), model);
+        return vec![
+            check_final_state(case, &options(CONVERGENCE), &facts),
+            check_acknowledged_writes(case, &options("acknowledged-writes"), &facts),
+        ];
+    };
     let mut setup = setup(plan);
     setup.delays = Some(Box::new(delays.clone()));
     let updates = observations.iter().map(Observation::for_checkers);
@@ -120,7 +153,7 @@ pub fn verdicts_with(plan: &Plan, case: &Case, observations: &[Observation], del
     let (mut state, changes) = (State::new(setup), Changes::of(case));
     updates.for_each(|update| state.apply(&update));
     match topic {
-        Topic::Replicas => vec![replicas::check(&state, &changes)],
+        Topic::Replicas => vec![replicas::check_with(&state, &changes, &facts_of(plan, case, semantics))],
         // A run waits for the nodes to have the same messages only if its plan checks that.
         _ if !plan.expect.contains_key(CONVERGENCE) => vec![broadcast::check_delivery(&state, &changes)],
         _ => vec![broadcast::check_delivery(&state, &changes), broadcast::check_convergence(&state, &changes)],

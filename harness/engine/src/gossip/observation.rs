@@ -117,6 +117,20 @@ pub enum Observation {
         /// The time between the end of the workload and the start of that round.
         waited: u64,
     },
+    /// The node's next answer covers only some keys.
+    Scope {
+        /// The time of that answer.
+        time: u64,
+        /// The node.
+        node: NodeId,
+        /// The keys that were read.
+        keys: Vec<String>,
+    },
+    /// The nodes agreed in the first round after the deadline, and the polls continue.
+    Deadline {
+        /// The time at which that round ended.
+        time: u64,
+    },
 }
 
 impl Observation {
@@ -127,6 +141,8 @@ impl Observation {
             | Observation::Answer { time, .. }
             | Observation::Silent { time, .. }
             | Observation::Invalid { time, .. }
+            | Observation::Scope { time, .. }
+            | Observation::Deadline { time }
             | Observation::End { time, .. } => *time,
         }
     }
@@ -144,6 +160,8 @@ impl Observation {
                 Update::Invalid { node: Node(node.0), reason, corrupt }
             }
             Observation::End { waited, .. } => Update::End { waited },
+            Observation::Scope { node, keys, .. } => Update::Scope { node: Node(node.0), keys },
+            Observation::Deadline { time } => Update::Deadline { time },
         }
     }
 }

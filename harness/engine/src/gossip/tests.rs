@@ -47,3 +47,27 @@ fn only_a_corrupt_answer_is_the_fault_of_the_node() {
         assert_eq!(verdicts(&plan(), &Case::default(), &[answer])[0].judgement, expected);
     }
 }
+
+#[test]
+fn a_poll_of_many_replicas_reads_the_keys_in_use_and_the_others_in_turn() {
+    let text = "campaign: c\ncluster: {nodes: 3}\nworkload: {register: {keys: 10, key_life: 1s, rate: 200}}\nphases: {warmup: 60s}";
+    let plan = make_plan(&campaign::parse("c.yaml", text).unwrap(), 1);
+    let (keys, now, mut cursor) = (PolledKeys::of(&plan), 60_000 * NS_PER_MS, 0);
+    assert_eq!(keys.some(0, 0, &mut cursor), None);
+
+    let polls: Vec<_> = (0..20).map(|_| keys.some(now, now, &mut cursor).unwrap()).collect();
+    assert!(polls.iter().all(|poll| poll.len() < 50 && poll.contains(&"k599")), "{polls:?}");
+    assert_eq!(BTreeSet::from_iter(polls.concat()), BTreeSet::from_iter(keys.all(now)));
+}
+
+#[test]
+fn replicas_may_collect_tombstones_early_if_a_clock_is_wrong() {
+    let collected = |offset: &str| {
+        let text = format!(
+            "campaign: c\ncluster: {{nodes: 3, tombstone_grace: 20s}}\nworkload: {{register: {{}}}}\nphases: {{faults: 3s}}\n\
+             faults: {{between: 100ms, kinds: [clock: {{nodes: one, offset: {offset}, for: 2s}}]}}\nexpect: {{convergence: any}}"
+        );
+        crate::tombstones_collected(&make_plan(&campaign::parse("c.yaml", &text).unwrap(), 1), 5_000 * NS_PER_MS)
+    };
+    assert_eq!(["1s", "18s", "-18s"].map(collected), [false, true, true]);
+}

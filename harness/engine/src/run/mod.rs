@@ -14,28 +14,24 @@
 //! - `nodes_tell` returns whether the nodes report their own status, as Hearsay's nodes do.
 //! - `ask` sends a request to a node.
 
+mod final_state;
 mod nemesis;
 
 use std::cell::RefCell;
-use std::collections::BTreeMap;
 use std::pin::pin;
 use std::time::Duration;
 
 use futures::channel::oneshot;
 use futures::future::{Either, LocalBoxFuture, join3, select};
-use hearsay_checkers::{FinalNode, FinalState, Phase};
-use hearsay_core::{ClientRequest, Conflict, NodeId};
-use hearsay_workloads::DataKind;
+use hearsay_checkers::{FinalState, Phase};
+use hearsay_core::NodeId;
 
 use crate::cluster_probe::ClusterProbe;
-use crate::convergence::{add_siblings, differing, final_entries, stores_hints, undelivered_hints};
-use crate::end_state::{self, Pruning};
 use crate::environment::{Environment, unless_ended};
 use crate::final_reads;
 use crate::metrics::Sample;
 use crate::observer::Observer;
-use crate::outcome::{RunOutcome, phases_until, tombstones_collected};
-use crate::pending::{LastPoll, pending};
+use crate::outcome::{RunOutcome, phases_until};
 use crate::report::ProblemKind;
 use hearsay_faults::{HarnessError, HarnessResult};
 use hearsay_plan::Plan;
@@ -99,9 +95,11 @@ impl Run<'_> {
         self.environment.begin_load()?;
         self.probe.restart_clock().await;
         match select(pin!(self.run_phases(outcome)), pin!(self.sample_counters())).await {
-            Either::Left((result, _)) => result,
+            Either::Left((result, _)) => result?,
             Either::Right((never, _)) => match never {},
         }
+        // The counters that a campaign limits do not include this idle time.
+        self.confirm_convergence(outcome).await
     }
 
     /// Runs the faults and the clients concurrently, waits for convergence and performs the final
@@ -149,7 +147,14 @@ impl Run<'_> {
         }
 
         if self.environment.primitives().nodes_tell() {
-            let Some((state, explanation)) = unless_ended(self.environment, self.await_convergence()).await else {
+            let final_state = async {
+                let (state, explanation) = self.await_convergence(self.now()).await;
+                (
+                    FinalState { nodes: self.collect_end_state(state.converged_after.is_some()).await, ..state },
+                    explanation,
+                )
+            };
+            let Some((state, explanation)) = unless_ended(self.environment, final_state).await else {
                 return Ok(());
             };
             self.environment.keep_final_state(&state)?;
@@ -239,81 +244,5 @@ impl Run<'_> {
             }
             self.environment.primitives().sleep(self.environment.sample_interval()).await;
         }
-    }
-
-    /// Scans all nodes until the replicas converge or the deadline passes. Returns the final state
-    /// and, if they did not converge, an explanation.
-    async fn await_convergence(&self) -> (FinalState, Vec<String>) {
-        let (cluster, kind) = (&self.plan.cluster, self.plan.workload.kind());
-        let deadline = self.plan.phases.converge_within_ms * NS_PER_MS;
-        self.environment.phase("waiting for convergence", Some(Duration::from_nanos(deadline)));
-        let members = self.probe.members();
-        let copies = if kind.is_fully_replicated() { members.len() } else { usize::from(cluster.replication) };
-        let statuses = || self.probe.statuses(members.iter().copied());
-
-        let (began, mut before) = (self.now(), None);
-        let (scans, converged_after) = loop {
-            let scans = self.probe.scans(members.iter().copied(), kind).await;
-            let (now, waited) = (self.now(), self.now() - began);
-            let collected = tombstones_collected(self.plan, now);
-            let equal = differing(&scans, copies, collected).is_empty();
-            // Data that nodes store for other nodes, such as hints, must also have been delivered.
-            if equal && (!stores_hints(cluster) || undelivered_hints(&statuses().await).is_empty()) {
-                break (scans, Some(waited));
-            }
-
-            if waited >= deadline + self.environment.extension(began, deadline) {
-                break (scans, None);
-            }
-            if before.is_none() && waited >= deadline / 2 {
-                before = Some((statuses().await, now));
-            }
-            self.environment.primitives().sleep(self.environment.look_interval()).await;
-        };
-
-        let mut explanation = Vec::new();
-        if converged_after.is_none() {
-            let (statuses, now) = (statuses().await, self.now());
-            let before = before.as_ref().map(|(statuses, at)| (statuses, now.saturating_sub(*at)));
-            let tombstones_collected = tombstones_collected(self.plan, now);
-            explanation =
-                pending(self.plan, &LastPoll { scans: &scans, tombstones_collected, statuses: &statuses, before });
-        }
-
-        let nodes = self.collect_end_state(converged_after.is_some()).await;
-        let (mut entries, unreachable) = final_entries(&scans, kind);
-        if cluster.conflict == Conflict::Dcc && kind == DataKind::Register {
-            add_siblings(&mut entries, &scans);
-        }
-        let replication = copies as u64;
-        (FinalState { replication, converged_after, deadline, entries, unreachable, nodes }, explanation)
-    }
-
-    /// Collects each node's end state if a checker needs it.
-    async fn collect_end_state(&self, has_converged: bool) -> Vec<FinalNode> {
-        if !end_state::is_needed(self.plan) {
-            return Vec::new();
-        }
-        let primitives = self.environment.primitives();
-        let members = self.probe.members();
-        // Run anti-entropy twice on each node. In a converged cluster, the second exchange should
-        // find nothing to repair.
-        let mut second_exchanges = BTreeMap::new();
-        for &node in members.iter().filter(|_| has_converged && end_state::needs_second_exchange(self.plan)) {
-            if primitives.ask(node, ClientRequest::Repair).await.is_ok()
-                && let Ok(answer) = primitives.ask(node, ClientRequest::Repair).await
-            {
-                second_exchanges
-                    .extend(end_state::second_exchange(&answer).map(|second_exchanges| (node, second_exchanges)));
-            }
-        }
-        // Wait for the nodes to prune their logs before reading their final statuses.
-        let mut pruning = Pruning::new(self.plan);
-        let statuses = loop {
-            let statuses = self.probe.statuses(members.iter().copied()).await;
-            let Some(round) = pruning.wait(&statuses) else { break statuses };
-            primitives.sleep(round).await;
-        };
-        end_state::final_nodes(self.plan, &statuses, &second_exchanges)
     }
 }

@@ -1,6 +1,7 @@
 //! Tests the engine against clusters that misreport, hang or never recover. Neither real nor
 //! simulated nodes do so on demand.
 
+mod flapping;
 mod toy;
 mod triggers;
 

@@ -10,7 +10,7 @@ use std::task::{Context, Poll, Wake, Waker};
 use std::time::Duration;
 
 use async_trait::async_trait;
-use hearsay_checkers::FinalState;
+use hearsay_checkers::{Case, FinalState};
 use hearsay_core::{ClientRequest, ClientResponse, NodeId};
 use hearsay_faults::link::LinkConditions;
 use hearsay_faults::{
@@ -19,6 +19,8 @@ use hearsay_faults::{
 };
 use hearsay_plan::Plan;
 
+use super::flapping::{self, Replicas};
+use crate::gossip::{Observation, Reply, Topic};
 use crate::metrics::Sample;
 use crate::store::Observed;
 use crate::{Environment, FaultLine, RunOutcome, UnstartedOperations, run};
@@ -45,6 +47,8 @@ pub(super) struct Toy {
     pub(super) fires: Option<(NodeId, u64)>,
     /// The number of nodes that were down when each trigger was armed.
     pub(super) down_when_armed: RefCell<Vec<usize>>,
+    pub(super) replicas: Replicas,
+    pub(super) observations: RefCell<Vec<Observation>>,
     pub(super) down: RefCell<BTreeSet<NodeId>>,
     pub(super) killed: RefCell<BTreeSet<NodeId>>,
     pub(super) now: Cell<u64>,
@@ -120,7 +124,7 @@ impl Primitives for Toy {
     }
     async fn leader(&self) -> Option<NodeId> { [3, 2].map(NodeId).into_iter().find(|node| !self.down.borrow().contains(node)) }
     fn now(&self) -> u64 { self.now.get() + if self.has_begun.get() { 0 } else { self.startup } }
-    fn nodes_tell(&self) -> bool { false }
+    fn nodes_tell(&self) -> bool { self.replicas.can_be_scanned(self.now()) }
     fn runs(&self, node: NodeId) -> bool { !self.down.borrow().contains(&node) }
     fn may_end(&self, _: NodeId, _: bool) -> HarnessResult<()> { Ok(()) }
     fn has_unsynced(&self, _: &[NodeId]) -> bool { false }
@@ -128,7 +132,7 @@ impl Primitives for Toy {
     async fn block(&self, _: &mut Evidence, _: &BTreeSet<Pair>) -> HarnessResult<bool> { Ok(true) }
     async fn dropped(&self) -> HarnessResult<BTreeMap<Pair, u64>> { Ok(BTreeMap::new()) }
     async fn damage_disk(&self, _: &mut Evidence, _: NodeId, _: u64) -> HarnessResult<u64> { Ok(1) }
-    async fn ask(&self, _: NodeId, _: ClientRequest) -> Result<ClientResponse, String> { Err("it tells nothing".to_owned()) }
+    async fn ask(&self, node: NodeId, request: ClientRequest) -> Result<ClientResponse, String> { self.replicas.answer(node, self.now(), &request) }
     async fn read_clock(&self, _: NodeId) -> Result<Reading, String> { Err("it tells nothing".to_owned()) }
     async fn terminate(&self, _: &mut Evidence, _: &[NodeId]) -> HarnessResult<bool> { unsupported() }
     async fn pause(&self, _: &mut Evidence, _: NodeId) -> HarnessResult<Option<PausedProcess>> { unsupported() }
@@ -156,6 +160,9 @@ impl Environment for Toy {
     async fn clients(&self) -> HarnessResult<UnstartedOperations> { Ok(UnstartedOperations::default()) }
     fn end_load(&self) {}
     async fn final_reads(&self) -> HarnessResult<()> { Ok(()) }
+    async fn inspect(&self, node: NodeId, _: Topic, _: &[&str], _: Duration) -> Reply { self.replicas.poll(node, self.now()) }
+    async fn history(&self) -> HarnessResult<Case> { Ok(flapping::case()) }
+    fn keep_observation(&self, observation: &Observation) -> HarnessResult<()> { self.observations.borrow_mut().push(observation.clone()); Ok(()) }
     fn keep_fault_line(&self, _: &FaultLine<'_>) -> HarnessResult<()> { Ok(()) }
     fn keep_sample(&self, _: &Sample<'_>) -> HarnessResult<()> { Ok(()) }
     fn keep_observed(&self, _: &Observed) -> HarnessResult<()> { Ok(()) }

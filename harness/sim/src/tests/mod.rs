@@ -1,6 +1,7 @@
 //! Tests of the simulated links, processes and complete runs, and their shared helpers.
 
 mod clocks_and_shutdown;
+mod convergence;
 mod coverage;
 mod datagrams;
 mod defaults;

@@ -1,0 +1,54 @@
+//! The facts about a run that the checks of its replicas need in addition to the history.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::ops::Range;
+
+use crate::checker::semantics::Semantics;
+
+/// The knowledge about the replicas of a run. Nodes are numbers, and times are in nanoseconds.
+#[derive(Debug)]
+#[non_exhaustive]
+pub struct Facts<'a> {
+    /// The order of writes.
+    pub semantics: &'a Semantics,
+    /// The injected faults. If there is none, a pass needs no evidence of repair.
+    pub outages: Vec<Outage>,
+    /// The time for which a client waits for a response.
+    pub client_timeout: u64,
+    /// A process belongs to the client with its number modulo `client_slots`.
+    pub client_slots: Option<u64>,
+    /// The nodes that must store each key at the end, if they are known.
+    pub owners: BTreeMap<String, BTreeSet<u16>>,
+    /// Whether deleting the winner of a conflict brings the loser back, as in CouchDB.
+    pub deletes_reveal_conflicts: bool,
+}
+
+impl<'a> Facts<'a> {
+    /// Returns the facts of a run of which only the order of writes is known.
+    pub fn new(semantics: &'a Semantics) -> Facts<'a> {
+        let (outages, client_timeout, client_slots, owners, deletes_reveal_conflicts) = Default::default();
+        Facts { semantics, outages, client_timeout, client_slots, owners, deletes_reveal_conflicts }
+    }
+}
+
+/// The ways in which one fault kept data from replicas.
+#[derive(Clone, Debug, Default)]
+#[non_exhaustive]
+pub struct Outage {
+    /// The time in which the fault was active.
+    pub period: Range<u64>,
+    /// The nodes that had no process.
+    pub down: BTreeSet<u16>,
+    /// The nodes that had no data at the end of the period.
+    pub emptied: BTreeSet<u16>,
+    /// The node that joined without data at the start of the period.
+    pub joined: Option<u16>,
+    /// The directed pairs whose packets were dropped. List them only if the node that the history
+    /// names for a request sends it directly to the replicas.
+    pub blocked: BTreeSet<(u16, u16)>,
+}
+
+/// Returns the number in a node's name, such as `n3`.
+pub(crate) fn node_number(name: &str) -> Option<u16> {
+    name.strip_prefix('n')?.parse().ok()
+}

@@ -1,0 +1,82 @@
+//! Derives the [`Facts`] about the replicas of a run from its plan and its faults.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use hearsay_checkers::gossip::{Facts, Outage};
+use hearsay_checkers::{Case, Semantics};
+use hearsay_core::Key;
+use hearsay_faults::{ActiveFaults, Endpoint, Fault};
+use hearsay_plan::subject::Deletes;
+use hearsay_plan::{Plan, Subject, topology_at_end};
+
+use super::NS_PER_MS;
+use crate::load::{Load, keys_of};
+
+/// The file of the shipped CouchDB client. Released subject files that run it have no `deletes` key.
+const COUCHDB_CLIENT: &str = "couchdb.py";
+
+pub(crate) fn facts_of<'a>(plan: &Plan, case: &Case, semantics: &'a Semantics) -> Facts<'a> {
+    let mut facts = Facts::new(semantics);
+    facts.client_timeout = plan.workload.client_timeout_ms().saturating_mul(NS_PER_MS);
+    facts.client_slots = Some(Load::of(plan).slots());
+    facts.deletes_reveal_conflicts = plan.subject.as_ref().is_some_and(reveals_conflicts);
+    if plan.workload.kind().is_fully_replicated() {
+        return facts;
+    }
+
+    let mut skipped: BTreeMap<_, _> = plan.faults.iter().map(|planned| (&planned.id, &planned.fault)).collect();
+    for window in &case.faults {
+        let Some(fault) = skipped.remove(&window.id) else { continue };
+        // A fault that was aimed at run time may have hit other nodes than the plan names.
+        let mut outage = if fault.name() == window.name { outage(plan, fault) } else { Outage::default() };
+        outage.period = window.from..window.to;
+        facts.outages.push(outage);
+    }
+    if plan.subject.is_none() && !skipped.values().any(|fault| fault.changes_ring()) {
+        facts.owners = owners(plan, case);
+    }
+    facts
+}
+
+fn reveals_conflicts(subject: &Subject) -> bool {
+    let mut arguments = subject.client.program().into_iter().flatten();
+    match subject.deletes() {
+        Some(deletes) => deletes == Deletes::RevealConflicts,
+        None => arguments.any(|argument| argument.rsplit('/').next() == Some(COUCHDB_CLIENT)),
+    }
+}
+
+fn outage(plan: &Plan, fault: &Fault) -> Outage {
+    let (mut outage, active) = (Outage::default(), ActiveFaults::of([fault]));
+    if matches!(fault, Fault::Crash { .. } | Fault::PowerCut { .. } | Fault::Leave { .. }) {
+        outage.down = active.down.iter().map(|node| node.0).collect();
+    }
+    if matches!(fault, Fault::Wipe { .. } | Fault::Leave { .. }) {
+        outage.emptied = fault.empties().iter().map(|node| node.0).collect();
+    }
+    outage.joined = fault.ring_change().and_then(|change| change.joining_node()).map(|node| node.0);
+    // A subject's client or node may route a request around a partition.
+    for pair in active.blocked.iter().filter(|_| plan.subject.is_none()) {
+        if let (Endpoint::Node(from), Endpoint::Node(to)) = pair {
+            outage.blocked.insert((from.0, to.0));
+        }
+    }
+    outage
+}
+
+/// Returns the replicas of each key after all ring changes, unless a node that should have left still
+/// stores data. The report then names the ring change that failed.
+fn owners(plan: &Plan, case: &Case) -> BTreeMap<String, BTreeSet<u16>> {
+    let changes = plan.faults.iter().filter_map(|planned| planned.fault.ring_change());
+    let former: BTreeSet<String> = changes.filter_map(|change| Some(change.leaving_node()?.to_string())).collect();
+    if case.final_state.iter().flat_map(|state| &state.entries).any(|entry| former.contains(&entry.node)) {
+        return BTreeMap::new();
+    }
+
+    let topology = topology_at_end(plan);
+    let with_owners = |key: String| {
+        let owners = topology.natural().replicas(&Key(key.as_bytes().to_vec())).iter().map(|node| node.0).collect();
+        (key, owners)
+    };
+    keys_of(plan).into_iter().map(with_owners).collect()
+}
