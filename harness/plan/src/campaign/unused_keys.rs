@@ -107,6 +107,9 @@ impl Audit<'_> {
     /// Checks the workload keys whose effect does not depend on the system under test.
     fn check_common_keys(&mut self) {
         let load = self.campaign.workload.load();
+        if self.campaign.subject.is_none() {
+            self.warn("deletes", "Hearsay's own node can always delete");
+        }
         if load.hot.is_some() {
             self.warn("key_choice", "`hot` determines the distribution of the keys");
         }

@@ -7,13 +7,13 @@ use super::behavior::Survived;
 use super::load::has_key;
 use crate::Plan;
 
-/// Keys retire during faults, so that only anti-entropy can repair them. A key lives long enough to
-/// reach every replica before a partition. The hot key provokes races, and the others change so
-/// rarely that one side of a partition often has the only change.
-const RETIRING_KEYS: &str = "keys: 12, key_life: 4s, hot: {keys: 1, share: 55}, clients: 6, rate: 100";
+/// Keys retire all the time, so every fault leaves some that only anti-entropy can repair. The popular
+/// keys provoke races. The others live for many seconds, so they reach every replica before a fault.
+const RETIRING_KEYS: &str = "keys: 10, key_choice: zipf, writes_per_key: 8, clients: 6, rate: 100";
 
-/// Loss and a long tail of delays leave a write on few replicas, where only some reads see it.
-const LOSSY_LINKS: &str = "loss: 25%, jitter: 100ms, distribution: pareto, for: [10s, 14s]";
+/// Lossy links leave a write on few replicas, where only some reads see it. They overlap no other
+/// fault, because those reads need a quorum, and the write could not survive a lost disk.
+const LOSSY_LINKS: &str = "loss: 40%, jitter: 20ms, distribution: pareto, for: [1500ms, 12s], quiet: 300ms";
 
 /// Returns whether `text` is a subject file rather than a campaign file.
 pub(crate) fn is_subject(text: &str) -> bool {
@@ -41,7 +41,7 @@ pub(crate) fn standard_campaign(subject: &Subject, path: &str) -> String {
     let needs = Needs::of(subject, workload);
     let survived: Vec<Survived> = Survived::ALL.into_iter().filter(|fault| fault.applies_to(subject)).collect();
     let mut faults = match subject.nodes > 1 && needs.stale_replicas() {
-        true => Faults::for_stale_replicas(needs, !survived.is_empty()),
+        true => Faults::for_stale_replicas(needs),
         false => Faults::general(subject.nodes, workload, last_fault),
     };
     faults.add(&survived, workload);
@@ -91,9 +91,9 @@ fn load(subject: &Subject, workload: &str, needs: Needs) -> String {
         "broadcast" => "clients: 3, rate: 10".to_owned(),
         "unique-ids" => "clients: 6, rate: 100".to_owned(),
         "register" if needs.convergence || (needs.sessions && subject.deletes().is_some()) => {
-            format!("{RETIRING_KEYS}, mix: {{read: 65, write: 25, delete: 10}}, deletes: if-supported")
+            format!("{RETIRING_KEYS}, mix: {{read: 70, write: 20, delete: 10}}, deletes: if-supported")
         }
-        "register" if needs.sessions => format!("{RETIRING_KEYS}, mix: {{read: 70, write: 30}}"),
+        "register" if needs.sessions => format!("{RETIRING_KEYS}, mix: {{read: 75, write: 25}}"),
         _ => "keys: 5, clients: 6, rate: 100".to_owned(),
     }
 }
@@ -123,20 +123,18 @@ impl Faults {
     }
 
     /// Returns faults that keep replicas stale for most of the time.
-    fn for_stale_replicas(needs: Needs, changes_replicas: bool) -> Faults {
+    fn for_stale_replicas(needs: Needs) -> Faults {
         // A pause or a crash during a partition makes clients time out and fail over to a stale replica.
-        let concurrent = if needs.sessions { 2 } else { 1 };
-        // A write that lossy links have kept on one replica cannot survive the loss of that replica.
-        let (seconds, quiet) = if changes_replicas { (50, ", quiet: 500ms") } else { (40, "") };
+        let (concurrent, pauses, links) = if needs.sessions { (2, 3, 3) } else { (1, 1, 2) };
         let kinds = [
-            "partition: {shapes: [isolate-one, halves], for: [3s, 7s], at_least: 3, weight: 4}",
-            "pause: {nodes: one, for: [700ms, 3s], at_least: 2, weight: 2}",
+            "partition: {shapes: [isolate-one, halves], for: [2s, 8s], at_least: 3, weight: 2}",
+            &format!("pause: {{nodes: one, for: [700ms, 3s], at_least: {pauses}}}"),
             "crash: {nodes: [one, all], for: [500ms, 2s], weight: 0}",
-            "power-cut: {nodes: [one, all], for: [1s, 2s], weight: 0}",
-            &format!("links: {{{LOSSY_LINKS}{quiet}}}"),
+            "power-cut: {nodes: [one, all], for: [500ms, 2s], weight: 0}",
+            &format!("links: {{{LOSSY_LINKS}, at_least: {links}}}"),
         ];
-        let settings = vec!["between: [500ms, 1500ms]".to_owned(), format!("max_concurrent: {concurrent}")];
-        Faults { seconds, settings, kinds: kinds.map(str::to_owned).into() }
+        let settings = vec!["between: [300ms, 1500ms]".to_owned(), format!("max_concurrent: {concurrent}")];
+        Faults { seconds: 65, settings, kinds: kinds.map(str::to_owned).into() }
     }
 
     /// Adds the faults that the subject survives, and the time that they need.

@@ -4,6 +4,7 @@ use std::time::Duration;
 
 use futures::FutureExt;
 use futures::future::BoxFuture;
+use hearsay_checkers::{Case, Outcome};
 use hearsay_core::NodeId;
 use hearsay_engine::client::Next;
 use hearsay_engine::load::{Load, operations_by_client};
@@ -31,8 +32,8 @@ fn plan(workload: &str, model: &str) -> Plan {
     make_plan(&campaign(workload, model, ""), 1)
 }
 
-/// Runs two operations with a timeout of one second, and returns whether each succeeded.
-async fn successes(plan: &Plan, system: Constant) -> Vec<bool> {
+/// Runs two operations with a timeout of one second.
+async fn run_twice(plan: &Plan, system: Constant) -> Case {
     let (directory, load) = (tempfile::tempdir().unwrap(), Load::of(plan));
     let history = History::new(directory.path());
     let (_, mut operations) = operations_by_client(plan).into_iter().next().unwrap();
@@ -45,7 +46,11 @@ async fn successes(plan: &Plan, system: Constant) -> Vec<bool> {
         history.record(client.call(call, Duration::from_secs(1)).await).unwrap();
     }
 
-    let recording = history.case().await.unwrap().recording.unwrap();
+    history.case().await.unwrap()
+}
+
+async fn successes(plan: &Plan, system: Constant) -> Vec<bool> {
+    let recording = run_twice(plan, system).await.recording.unwrap();
     recording.operations().unwrap().all.iter().map(|operation| operation.is_ok()).collect()
 }
 
@@ -80,5 +85,21 @@ fn locks_with_a_lease_retire_only_on_request() {
     for (settings, retires) in [("", true), ("lease: 2s", false), ("lease: 2s, writes_per_key: 50", true)] {
         let plan = plan(&format!("lock: {{keys: 1, {settings}}}"), "mutex");
         assert_eq!(plan.operations.iter().any(|operation| operation.action.key() != "k0"), retires, "{settings}");
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_process_that_may_hold_a_session_gets_time_for_a_late_response() {
+    for (model, keys, seconds, error) in [
+        ("monotonic-reads", "", 3, "the response took more than 1000 ms"),
+        ("monotonic-reads", "", 60, "no response within 6000 ms"),
+        ("monotonic-reads", "session: client", 3, "no response within 1000 ms"),
+        ("linearizable", "", 3, "no response within 1000 ms"),
+    ] {
+        let mut plan = make_plan(&campaign("register: {}", model, keys), 1);
+        plan.subject.as_mut().unwrap().client = subject::Client::Program { command: Vec::new(), shared: false };
+        let case = run_twice(&plan, Constant(Value::Null, Duration::from_secs(seconds))).await;
+        let second = &case.history.operations[1];
+        assert_eq!((second.outcome, second.error.as_deref()), (Outcome::Info, Some(error)), "{model} {keys}");
     }
 }

@@ -110,7 +110,7 @@ async fn execute(plan: &Plan, flaw: Option<Flaw>, directory: &Path, proxy: Proxy
 }
 
 /// Runs one client until the workload ends.
-async fn drive(mut client: impl Client, history: Arc<History>, timeout: Duration, load_ms: u64) {
+pub(super) async fn drive(mut client: impl Client, history: Arc<History>, timeout: Duration, load_ms: u64) {
     while history.start.elapsed() < Duration::from_millis(load_ms) {
         match client.next(history.now()) {
             Next::Done => return,

@@ -78,7 +78,7 @@ pub(super) struct Nemesis<'a> {
     has_found_leader: bool,
     /// The ids of the faults for which no leader was available.
     leader_misses: Vec<&'a str>,
-    /// The disk and link faults that were applied to Hearsay's nodes but had nothing to act on.
+    /// The link faults, and the disk faults of Hearsay's nodes, that had nothing to act on.
     idle_faults: Vec<usize>,
     /// The faults that were skipped because earlier faults ran late.
     late_faults: Vec<usize>,
@@ -396,7 +396,7 @@ impl<'a> Nemesis<'a> {
         report.bit_evidence = fault.effect_summary(&injected, Some(&evidence));
         report.heal_evidence = fault.heal_summary(&evidence);
 
-        if self.environment.primitives().nodes_tell()
+        if (self.environment.primitives().nodes_tell() || fault.is_background())
             && !report.bit
             && injected.bit != Some(false)
             && evidence.met_no_activity()

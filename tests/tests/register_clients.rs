@@ -1,0 +1,72 @@
+//! The optional parts of a register client: deletes and versions.
+
+use hearsay_tests::{ProcessOutput, TestDirectory, require};
+
+/// A client that stores each register in a file. Its arguments are its reaction to a delete, and its `version`.
+const CLIENT: &str = r#"
+import json, os, sys, time
+for line in sys.stdin:
+    request = json.loads(line)
+    path, op = "register-" + request["key"], sys.argv[1] if request["op"] == "delete" else request["op"]
+    answer = {"ok": None, "version": json.loads(sys.argv[2])}
+    if op in ("write", "erase"):
+        with open(path, "w") as file:
+            file.write(str(request["value"]) if op == "write" else "")
+    elif op == "read":
+        text = open(path).read() if os.path.exists(path) else ""
+        answer["ok"] = int(text) if text.isdigit() else text or None
+    elif op == "hang":
+        time.sleep(600)
+    elif op == "exit":
+        sys.exit(1)
+    else:
+        answer = {"fail": "unknown operation"}
+        if op == "kill-server" and os.path.exists("alive"):
+            os.remove("alive")
+    print(json.dumps({"id": request["id"], **answer}), flush=True)
+"#;
+
+fn run(arguments: &str, subject_keys: &str) -> ProcessOutput {
+    let place = TestDirectory::new();
+    place.file("client.py", CLIENT);
+    let start = "start: [sh, -c, 'touch alive; while test -e alive; do sleep 0.1; done; exit 1']";
+    let client = format!("client: {{program: [python3, client.py, {arguments}], shared: true}}");
+    place.file("subject.yaml", &format!("subject: files\nnodes: 1\n{start}\n{client}\n{subject_keys}\n"));
+    place.file(
+        "campaign.yaml",
+        "campaign: deletes\nsubject: subject.yaml\nphases: {warmup: 2s}\n\
+         workload: {register: {keys: 2, clients: 2, mix: {read: 2, write: 1, delete: 1}, deletes: if-supported}}\n\
+         expect: {linearizable: holds, read-your-writes: holds}\n",
+    );
+    place.run(&["run", "campaign.yaml", "--seed", "1"])
+}
+
+#[test]
+fn a_client_that_cannot_delete_passes_with_a_note() {
+    require!(python);
+
+    for reaction in ["erase", "fail", "exit", "hang", "read", "write", "kill-server"] {
+        let output = run(&format!("{reaction}, '7'"), "");
+        output.expect_code(0);
+        assert_eq!(output.stdout.contains("Not tested: deletes"), reaction != "erase", "{reaction}: {}", output.stdout);
+    }
+}
+
+#[test]
+fn declared_deletes_must_work() {
+    require!(python);
+
+    run("read, 'null'", "deletes: permanent").expect_code(1);
+    run("exit, 'null'", "deletes: unsupported").expect_code(0);
+}
+
+#[test]
+fn a_malformed_version_matters_only_if_versions_order_the_writes() {
+    require!(python);
+
+    run("erase, '1.5'", "").expect_code(0);
+    let output = run("erase, '1.5'", "write_order: version");
+    output.expect_code(2);
+    assert!(output.stdout.contains("`version` is 1.5"), "{}", output.stdout);
+    assert!(run("erase, '7'", "").stdout.contains("To use the client's versions"));
+}
