@@ -85,23 +85,28 @@ CHOICES: dict[str, list[Any]] = {
     # Shorter than an outage, near the shortest safe value, or longer than the run.
     "grace": ["short", "near", "long", "long"],
     "skew_ms": [0] * 6 + [50, 2000, 600_000],
+    "clocks": ["fast", "slow", "both"],
     "shape": [shape for shape in SHAPES if shape != "clients"],
     "partition_ms": [1000, 2000, 4000],
     "fault": [None] * 4 + OUTAGES + CHURN,
     "second_fault": [None] * 8 + OUTAGES + CHURN,
     "max_concurrent": [1, 2, 3],
     "jitter": [True, False],
+    "warmup": ["500ms"],
 }
 REGISTERS = {"data": [("lww", WRITES), ("lww", DELETES)]}
-EXPIRY = {"keys": [COLD], "grace": ["short", "near"], "shape": ["halves", "isolate-one"], "partition_ms": [4000], "replication": [2, 3]}
+EXPIRY = {"keys": [COLD], "grace": ["short", "near"], "shape": ["random-halves", "random-halves", "isolate-one"], "partition_ms": [4000], "replication": [2, 3]}
+SKEW = {"read": ["quorum"], "read_repair": ["blocking"], "grace": ["near", "long"], "fault": [None], "max_concurrent": [3]}
+# A value returns if a replica has it before an outage, misses its delete, and gets no later write.
+MISSED_DELETES = {"warmup": ["3s"], "keys": [{"keys": 50}], "shape": ["isolate-one"], "replication": [3], "other_nodes": [0]}
 # A counterexample needs several choices to coincide, so each campaign narrows them to one boundary.
 BOUNDARIES: dict[str, dict[str, list[Any]]] = {
     "anything": {},
-    "skew and sessions": REGISTERS | {"skew_ms": [50, 2000], "read": ["quorum"], "grace": ["near", "long"], "keys": [HOT]},
-    "skew and tombstones": {"data": [("lww", DELETES)], "skew_ms": [600_000], "read": ["quorum"], "grace": ["near", "long"], "keys": [WARM], "max_concurrent": [3]},
-    "outages and tombstones": EXPIRY | {"data": [("lww", DELETES), ("dcc", REMOVALS)]},
-    "expiring fallback copies": EXPIRY | {"data": [("lww", WRITES)], "sloppy": [True], "other_nodes": [1, 3, 3]},
-    "expiring hints": EXPIRY | {"data": [("lww", WRITES), ("dcc", WRITES)], "write_any": [True], "other_nodes": [0, 2, 2]},
+    "skew and sessions": SKEW | REGISTERS | {"skew_ms": [50, 2000], "keys": [HOT]},
+    "skew and tombstones": SKEW | MISSED_DELETES | {"data": [("lww", DELETES)], "skew_ms": [600_000], "clocks": ["fast"] * 4 + ["slow", "both"], "partition_ms": [2000, 4000]},
+    "outages and tombstones": EXPIRY | MISSED_DELETES | {"data": [("lww", DELETES), ("dcc", REMOVALS)]},
+    "expiring fallback copies": EXPIRY | {"data": [("lww", WRITES)], "sloppy": [True], "other_nodes": [1, 4, 4], "primaries": [True, False, False], "skew_ms": [0]},
+    "expiring hints": EXPIRY | {"data": [("lww", WRITES), ("dcc", WRITES)], "write_any": [True], "other_nodes": [0, 2, 2], "skew_ms": [0]},
     "primary replicas": REGISTERS | {"sloppy": [True], "other_nodes": [1, 2], "overlap": [1, 2, 3], "keys": [HOT], "jitter": [True]},
     "own copies": REGISTERS | {"sticky": [6], "other_nodes": [0], "read": ["random"], "overlap": [-1, 0], "read_repair": ["blocking", "async", "none"]},
     "unrepaired reads": REGISTERS | {"read": ["all"], "read_repair": ["async", "none"], "fault": CHURN},
@@ -217,8 +222,8 @@ def promise_faults(rng: random.Random, choice: SimpleNamespace, nodes: int) -> t
 
     chosen["partition"], lengths["partition"] = {"shapes": choice.shape}, choice.partition_ms
     if skew := choice.skew_ms:
-        offset = rng.choice([f"{skew}ms", f"-{skew}ms", [f"-{skew // 2}ms", f"{skew // 2}ms"]])
-        chosen["clock"], lengths["clock"] = {"nodes": rng.choice(["one", "majority"]), "offset": offset}, 2000
+        offset = {"fast": f"{skew}ms", "slow": f"-{skew}ms", "both": [f"-{skew // 2}ms", f"{skew // 2}ms"]}[choice.clocks]
+        chosen["clock"], lengths["clock"] = {"nodes": rng.choice(["one", "majority"]), "offset": offset}, 3000
     phase_ms = max(4000, sum(length + 200 for length in lengths.values()) + 200 + 2000 * ("wipe" in chosen))
     if choice.jitter:
         chosen["links"], lengths["links"] = {"jitter": "40ms", "loss": rng.choice(["0%", "3%"])}, phase_ms - 500
@@ -248,7 +253,7 @@ def promise_campaign(seed: int, nodes_max: int) -> Section:
         "about": f"Tests the boundary: {boundary}",
         "cluster": settings,
         "workload": promise_workload(rng, choice),
-        "phases": {"warmup": "500ms", "faults": f"{phase_ms}ms", "healed": "2s", "converge_within": "90s" if choice.anti_entropy_ms else "10s"},
+        "phases": {"warmup": choice.warmup, "faults": f"{phase_ms}ms", "healed": "2s", "converge_within": "90s" if choice.anti_entropy_ms else "10s"},
         "faults": schedule,
         "expect": "all-guarantees",
     }

@@ -93,7 +93,11 @@ fn assert_found_only_with_bug(bug: Bug) {
 
 fn a_replaced_node_hands_over_its_siblings() {
     let workdir = TestDirectory::new();
-    let run = ["run", "returning-nodes", "--sim", "--seed", "6", "--set", "conflict=dcc"];
+    // At level `one`, overwritten siblings may return, which does not harm a set.
+    let workload =
+        "workload={set: {keys: 20, key_life: 1s, clients: 12, rate: 200, read_level: one, write_level: one}}";
+    let settings = ["conflict=dcc", workload, "expect={set: holds, convergence: holds}"].map(|value| ["--set", value]);
+    let run = [&["run", "returning-nodes", "--sim", "--seed", "6"], settings.as_flattened()].concat();
     workdir.run(&run).expect_code(0);
     workdir.run(&[&run[..], &["--plant", "evicted-keeps-writes"]].concat()).expect_code(1);
 }

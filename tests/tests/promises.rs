@@ -47,8 +47,9 @@ fn skew_beyond_the_grace_period_breaks_monotonic_reads_of_deleted_keys() {
 
 #[test]
 fn expiring_fallback_copies_lose_acknowledged_writes() {
-    let (cluster, workload) = ("nodes: 6, sloppy: true, tombstone_grace: 2s", "register: {keys: 20, key_life: 1s}");
-    let faults = "kinds: [partition: {shapes: halves, for: 8s}]";
+    let (cluster, workload) =
+        ("nodes: 6, replication: 2, sloppy: true, tombstone_grace: 2s", "register: {keys: 20, key_life: 1s}");
+    let faults = "kinds: [partition: {shapes: random-halves, for: 8s}]";
     assert_not_guaranteed("acknowledged-writes", &campaign(cluster, workload, faults));
 }
 
@@ -108,6 +109,9 @@ fn the_command_expresses_each_condition() {
         ("--nodes 3 --sloppy --ring-changes", "monotonic-reads", "not-promised"),
         ("--read one --write all --lost-disks", "regular", "while-clocks-agree"),
         ("--read one --write all --returning-nodes", "regular", "not-promised"),
+        ("--read one --conflict dcc --returning-nodes", "convergence", "not-promised"),
+        ("--read one --conflict dcc --returning-nodes", "set", "promised"),
+        ("--conflict dcc --returning-nodes", "convergence", "promised"),
         ("--sloppy --read one --read-primaries two --write-primaries two", "scans", "not-promised"),
     ] {
         let output = Command::new(program()).args(["promises", "--json"]).args(arguments.split(' ')).output().unwrap();

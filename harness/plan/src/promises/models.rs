@@ -61,11 +61,13 @@ enum Requirement {
     OwnWrites,
     /// Agreement, or clients that read their own copy.
     OwnReads,
-    /// Acknowledged writes are never lost.
+    /// Acknowledged writes are never lost, and the values that they replaced never return.
     Durability,
     /// Acknowledged writes are never lost and reach all replicas.
+    Delivery,
+    /// Durability and delivery.
     Convergence,
-    /// Convergence, and no read is answered by a former member alone.
+    /// Delivery, and no read is answered by a former member alone.
     ConvergentReads,
 }
 
@@ -96,7 +98,7 @@ const MODELS: &[Model] = &[
     ("removals", Requirement::Overlap, false, Some(Conflict::Dcc)),
     ("counter", Requirement::Overlap, false, Some(Conflict::Dcc)),
     ("set-full", Requirement::ConvergentReads, false, Some(Conflict::Dcc)),
-    ("set", Requirement::Convergence, false, Some(Conflict::Dcc)),
+    ("set", Requirement::Delivery, false, Some(Conflict::Dcc)),
     ("scans", Requirement::ScanOverlap, true, None),
     ("convergence", Requirement::Convergence, false, None),
 ];
@@ -145,8 +147,9 @@ impl Scenario {
             Requirement::Agreement => self.agreement(),
             Requirement::OwnWrites => self.overlap().or_else(|why| self.own_copy().ok_or(why)),
             Requirement::OwnReads => self.agreement().or_else(|why| self.own_copy_has_reads().ok_or(why)),
-            Requirement::Durability => self.durability(),
-            Requirement::Convergence => self.convergence(),
+            Requirement::Durability => self.overwrites_are_permanent().and_then(|()| self.durability()),
+            Requirement::Delivery => self.convergence(),
+            Requirement::Convergence => self.overwrites_are_permanent().and_then(|()| self.convergence()),
             Requirement::ConvergentReads => self.reads_reach_a_member().and_then(|()| self.convergence()),
         }
     }

@@ -216,6 +216,15 @@ impl Scenario {
         Ok(())
     }
 
+    /// Checks that an overwritten sibling never returns. A former member hands over its own values as
+    /// new siblings, even if a client has read them there and replaced them through a member.
+    pub(super) fn overwrites_are_permanent(&self) -> Result<(), String> {
+        if self.configuration.conflict == Conflict::Dcc && self.reads_reach_a_member().is_err() {
+            return Err("a value that a client read from a replaced node and overwrote returns as a sibling".to_owned());
+        }
+        Ok(())
+    }
+
     /// Checks that a value on `copies` disks survives the disk losses that may occur.
     fn survives_disk_loss(&self, copies: u8) -> Result<(), String> {
         if copies > 1 || !self.configuration.lost_disks {
