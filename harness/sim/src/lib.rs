@@ -69,8 +69,12 @@ pub use cluster::SimulatedCluster;
 #[allow(deprecated)]
 pub use compat::{Hindrance, Parcel, Tape};
 pub use observe::event_log::{Events, LoggedEvent};
+#[doc(hidden)]
+pub use observe::inspector::Inspector;
 pub use observe::run_hash::Watch;
 pub use observe::trace::{DropReason, MessageRef, Note, Say, Trace, What};
+#[doc(hidden)]
+pub use run::simulate::simulate_inspected;
 pub use run::simulate::{Simulated, simulate, simulate_with};
 pub use settings::{ClockSettings, DiskSettings, LinkSettings, Settings};
 pub use world::event_queue::benchmark_queue;

@@ -4,5 +4,6 @@
 //! event log and trace. Observers never change a run.
 
 pub(crate) mod event_log;
+pub(crate) mod inspector;
 pub(crate) mod run_hash;
 pub(crate) mod trace;

@@ -23,6 +23,7 @@ use hearsay_checkers::FinalState;
 use hearsay_core::{ClientRequest, NodeId};
 
 use crate::connection::{ConnectionId, Party, Side};
+use crate::observe::inspector::inspect;
 use crate::run::clients::Clients;
 use crate::run::recording::Recording;
 use crate::settings::{MICROSECOND, MILLISECOND, SECOND};
@@ -411,6 +412,12 @@ impl Environment for Simulation<'_> {
     async fn final_reads(&self) -> HarnessResult<()> {
         {
             let State { world, clients, .. } = &mut *self.state.borrow_mut();
+            inspect(world.inspector.as_ref(), |inspector| {
+                for (id, node) in (1..).map(NodeId).zip(&world.nodes) {
+                    node.replica.iter().for_each(|replica| inspector.settled(id, replica));
+                }
+            });
+
             let keys = keys_of(self.plan);
             for (node, slot) in self.load.readers() {
                 let (settings, operations) = reads(slot, self.load.final_settings(), node, &keys);

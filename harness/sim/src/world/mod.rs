@@ -30,6 +30,7 @@ use hearsay_core::{
 };
 
 use crate::connection::{ConnectionId, Frame, Packet, Party, Side};
+use crate::observe::inspector::{SharedInspector, inspect};
 use crate::observe::run_hash::{RunHash, Watch};
 use crate::observe::trace::{DropReason, MessageRef};
 use crate::random::noise::Noise;
@@ -75,6 +76,7 @@ pub(crate) struct World {
     pub(crate) wire: Wire,
     /// The digest of all events so far. It also records the trace, if one was requested.
     pub(crate) hash: RunHash,
+    pub(crate) inspector: Option<SharedInspector>,
     /// The sequence number of the event that is being processed.
     pub(crate) sequence: u64,
     /// The number of events processed so far.
@@ -148,6 +150,7 @@ impl World {
             dialled: BTreeMap::new(),
             wire: Wire::new(settings.link),
             hash: RunHash::new(watch),
+            inspector: None,
             sequence: 0,
             events: 0,
             messages: 0,
@@ -280,14 +283,23 @@ impl World {
     fn handle(&mut self, id: NodeId, input: Input, number: u64) -> Box<Output> {
         let now = self.now();
         self.hash.input((now, self.sequence), id, &input, number);
-        let node = &mut self.nodes[node_index(id)];
+        let node = &mut *self.nodes[node_index(id)];
         node.handled += 1;
         let clocks = node.clock.now(now);
         let replica = node.replica.as_mut().expect("only a process takes inputs");
         let mut output = self.output.take().unwrap_or_default();
-        if let Err(message) = catch_panic(|| replica.handle_into(clocks, input, &mut output)) {
+        inspect(self.inspector.as_ref(), |inspector| {
+            let caller = match &input {
+                Input::Client { request_id, .. } => node.open_requests.get(request_id),
+                _ => None,
+            };
+            // The harness's probes have the call number 0.
+            inspector.input(replica, clocks, &input, caller.map(|&(_, call)| call).filter(|&call| call > 0));
+        });
+        match catch_panic(|| replica.handle_into(clocks, input, &mut output)) {
+            Ok(()) => inspect(self.inspector.as_ref(), |inspector| inspector.output(id, replica, &output)),
             // The partial output stays inside the replica, so `output` is empty.
-            self.record_panic(id, message);
+            Err(message) => self.record_panic(id, message),
         }
         output
     }
