@@ -105,6 +105,7 @@ use hearsay_soak as soak;
 pub use checker::Checker;
 pub use checker::case::{Case, DotLog, FaultWindow, FinalEntry, FinalNode, FinalState, Gossip, Phase, SecondExchange};
 pub use checker::per_key::has_nothing_to_judge;
+pub use checker::semantics::{ClockFault, Semantics};
 pub use checker::vocabulary::Misfit;
 pub use compat::*;
 pub use durability::{has_complete_final_polls, lost_writes};
@@ -114,6 +115,7 @@ pub use history::event::{Event, EventType, Function, History, Items, OpIndex, Op
 pub use history::jsonl::{ReadError, read_jsonl};
 pub use history::recording::interpretation::NilReads;
 pub use history::registers::jsonl::registers_from_jsonl;
+pub use history::versions::ReportedVersions;
 pub use opportunities::{Opportunities, Opportunity, opportunities};
 pub use render::timeline::{timeline_svg, verdicts_svg, violation_svg};
 pub use selection::aliases::model_aliases;
@@ -123,6 +125,7 @@ pub use selection::lattice::{Lattice, Standing, implies, strongest, strongest_by
 pub use selection::linearization::linearizations;
 pub use selection::register_models::{REGISTER_MODELS, RegisterModel};
 pub use selection::registry::{UnknownChecker, checkers, find};
+pub use selection::sessions::{depends_on_sessions, judge_with_semantics};
 pub use util::suggest::nearest;
 pub use verdict::budget::{Budget, Stop, StopFn};
 pub use verdict::edge::Edge;

@@ -11,6 +11,7 @@ pub(crate) mod guarantee;
 pub(crate) mod ignorable;
 pub(crate) mod per_key;
 pub(crate) mod read_results;
+pub(crate) mod semantics;
 pub(crate) mod shape;
 pub(crate) mod vocabulary;
 pub(crate) mod workload;

@@ -182,12 +182,13 @@ pub(crate) struct Line<'a> {
     pub(crate) value: Option<u64>,
     node: Option<&'a str>,
     error: Option<&'a str>,
+    pub(crate) version: Option<u64>,
 }
 
 /// Parses a line on the fast path. Returns `None` for any other line, whether valid or not.
 fn parse_fast(line: &[u8]) -> Option<Event> {
     let (line, rest) = parse_line(line)?;
-    let Line { index, time, kind, process, f, key, value, node, error } = line;
+    let Line { index, time, kind, process, f, key, value, node, error, .. } = line;
     let (node, error) = (node.map(str::to_owned), error.map(str::to_owned));
     let items = None;
     rest.is_empty().then(|| Event { index, time, kind, process, f, key: key.to_owned(), value, items, node, error })
@@ -224,8 +225,9 @@ pub(crate) fn parse_line(text: &[u8]) -> Option<(Line<'_>, &[u8])> {
     };
     let node = text(b",\"node\":")?;
     let error = text(b",\"error\":")?;
+    let version = if rest.literal(b",\"version\":").is_some() { Some(rest.number()?) } else { None };
     rest.literal(b"}")?;
-    Some((Line { index, time, kind, process, f, key, value, node, error }, rest.0))
+    Some((Line { index, time, kind, process, f, key, value, node, error, version }, rest.0))
 }
 
 /// The input that the fast path has not consumed yet.

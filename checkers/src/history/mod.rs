@@ -16,4 +16,6 @@ pub(crate) mod jsonl;
 pub(crate) mod nil_reads;
 pub mod recording;
 pub(crate) mod registers;
+pub(crate) mod siblings;
 pub(crate) mod transactions;
+pub(crate) mod versions;

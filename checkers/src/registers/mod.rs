@@ -8,6 +8,7 @@ pub(crate) mod atomicity;
 pub(crate) mod causality;
 pub(crate) mod fast_path;
 mod intervals;
+pub(crate) mod known_order;
 pub(crate) mod reads_from;
 pub(crate) mod sessions;
 pub(crate) mod versions;

@@ -15,6 +15,8 @@ pub(crate) mod promised;
 pub(crate) mod register_models;
 pub(crate) mod registry;
 pub(crate) mod relabel;
+mod reused_processes;
+pub(crate) mod sessions;
 pub(crate) mod uncertain_order;
 pub(crate) mod unrecognized;
 mod vocabularies;

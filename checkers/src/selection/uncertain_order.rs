@@ -18,6 +18,7 @@
 
 use super::registry::find;
 use super::relabel::Relabeler;
+use super::reused_processes;
 use crate::checker::case::Case;
 use crate::checker::clock_error::{
     clock_dependent_message, format_duration, no_timestamps_message, note_clock_error, undecided_order, with_bound,
@@ -50,7 +51,7 @@ fn orders_versions(checker: &Checker) -> bool {
 
 /// Checks a case against one model.
 pub(crate) fn check_model(checker: &Checker, case: &Case, options: &CheckOptions) -> Verdict {
-    check_model_with(checker, case, options, &|| (checker.check)(case, options))
+    check_model_with(checker, case, options, &|| reused_processes::check(checker, case, options))
 }
 
 /// Like [`check_model`], but calls `check_as_recorded` in place of the checker where the case and
@@ -144,7 +145,7 @@ fn check_with_missing_processes(
 fn check_sessions(checker: &Checker, case: &Case, options: &CheckOptions) -> Verdict {
     let untimed = without_times(case, checker);
     let options = CheckOptions { real_time_writes: false, ..options.clone() };
-    let mut verdict = (checker.check)(&untimed, &options);
+    let mut verdict = reused_processes::check(checker, &untimed, &options);
     Relabeler::new(&untimed, checker.name).with_removed_times(&case.history).verdict(&mut verdict);
     verdict
 }
@@ -249,7 +250,10 @@ fn without_times(case: &Case, checker: &Checker) -> Case {
 /// Runs the checker on a copy of the case that is adjusted to `bound`, and relabels the result.
 fn check_bounded(checker: &Checker, case: &Case, bound: Bound, options: &CheckOptions) -> Verdict {
     let bounded = with_bound(case, bound, options.clock_error);
-    let mut verdict = (checker.check)(&bounded, options);
+    let mut verdict = match bound {
+        Bound::Tight => reused_processes::check(checker, &bounded, options),
+        _ => (checker.check)(&bounded, options),
+    };
     Relabeler::new(&bounded, checker.name).with_widened_times(&case.history).verdict(&mut verdict);
     verdict
 }

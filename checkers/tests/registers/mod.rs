@@ -2,6 +2,7 @@
 
 mod definitions;
 mod duplicate_writes;
+mod semantics;
 mod sessions;
 mod stream;
 mod two_atomic;

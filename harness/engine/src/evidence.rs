@@ -70,7 +70,9 @@ fn require_subject_evidence(plan: &Plan, case: &Case, verdicts: &mut [JudgedVerd
             *verdict = require_every_key(case, verdict.clone());
         }
 
-        let is_vacuous = matches!(verdict.reason(), Some(Reason::NothingToJudge | Reason::TooLittle));
+        // A run without repairs needs colder keys, not busier ones.
+        let is_vacuous = matches!(verdict.reason(), Some(Reason::NothingToJudge | Reason::TooLittle))
+            && !verdict.evidence.contains_key("keys_repaired");
         if (verdict.judgement == Judgement::Holds || is_vacuous)
             && let Some(found) = opportunities(case, &verdict.checker)
         {
@@ -155,7 +157,7 @@ fn add_opportunities(verdict: &mut Verdict, counts: &[Opportunity], requires_ess
 
 /// Adds a sentence where every report shows it. A table has only the first paragraph of a pass, and
 /// only the last paragraph of an unknown verdict.
-fn add_note(verdict: &mut Verdict, note: &str) {
+pub(crate) fn add_note(verdict: &mut Verdict, note: &str) {
     match (verdict.judgement, verdict.explanation.as_mut_slice()) {
         (Judgement::Holds, [shown, ..]) | (Judgement::Unknown, [.., shown]) => *shown = format!("{shown} {note}"),
         _ => verdict.explanation.push(note.to_owned()),

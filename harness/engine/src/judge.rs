@@ -5,24 +5,27 @@ use std::collections::BTreeMap;
 use std::path::Path;
 
 use hearsay_checkers::{
-    Case, CheckOptions, Judgement, Operation, Outcome as OperationOutcome, Reason, UnknownChecker, Verdict, judge,
+    Case, CheckOptions, Judgement, Operation, Outcome as OperationOutcome, Reason, Semantics, UnknownChecker, Verdict,
+    judge, judge_with_semantics,
 };
 use hearsay_core::Conflict;
-use hearsay_workloads::{DataKind, Expectation, MEMBERSHIP, MODEL_PROGRAM, RESTARTS, WorkloadSpec};
+use hearsay_workloads::{Expectation, MEMBERSHIP, MODEL_PROGRAM, RESTARTS, WorkloadSpec};
 
 use crate::report::{JudgedVerdict, Problem, ProblemKind, RunReport, operations_of_case, outcome_of, required_outcome};
 use crate::store::{RunDirectory, load_case, open_lines, plain_or_compressed};
 use hearsay_faults::ActiveFaults;
 use hearsay_plan::{FORBIDDEN_LOGS, Plan};
 
-use super::blame::{Circumstances, Delays};
+use super::blame::Circumstances;
 use super::final_reads::require_final_reads;
 use super::forbidden_logs::judge_logs;
-use super::gossip::{self, Topic, load_observations};
+use super::gossip::{self, Topic};
 use super::limits::judge_limits;
 use super::load::availability;
 use super::metrics::{sampled_counters, sampled_marks};
+use super::records::Records;
 use super::restarts::judge_restarts;
+use super::semantics::{orders_writes_by_time, qualify_pass, semantics_of};
 use super::unexercised::{stuck_node, unexercised_faults, unexercised_operations, unexercised_upgrades};
 use super::{RunOutcome, tombstones_collected};
 
@@ -52,18 +55,49 @@ pub fn judge_case_with(
     options: impl Fn(&str) -> CheckOptions,
     given: &[Verdict],
 ) -> Result<Vec<JudgedVerdict>, UnknownChecker> {
+    judge_each(case, expect, given, |name| Ok(judge(case, &[name], &options(name))?.remove(0)))
+}
+
+/// Returns the verdicts of a run of `plan`. Unlike [`judge_case_with`], it uses the run's sessions,
+/// clock faults and records, and it requires evidence for a pass.
+///
+/// # Errors
+/// Returns an error if a name is not a checker.
+pub fn judge_run(
+    (plan, case, records): (&Plan, &Case, &Records),
+    expect: &BTreeMap<String, Expectation>,
+    options: &dyn Fn(&str) -> CheckOptions,
+    given: &[Verdict],
+) -> Result<Vec<JudgedVerdict>, UnknownChecker> {
+    let semantics = semantics_of(plan, case, records);
+    let polled = gossip::run_verdicts(plan, case, &records.observations, &records.delays, &semantics);
+    let mut verdicts = judge_each(case, expect, &[given, &polled].concat(), |name| {
+        let check = |semantics: &Semantics| judge_with_semantics(case, name, &options(name), semantics);
+        let mut verdict = check(&semantics)?;
+        qualify_pass((plan, case, records), &semantics, &mut verdict, |stricter| {
+            check(stricter).map_or(Judgement::Unknown, |verdict| verdict.judgement)
+        });
+        Ok(verdict)
+    })?;
+    crate::evidence::require_evidence(plan, case, &mut verdicts);
+    Ok(verdicts)
+}
+
+fn judge_each(
+    case: &Case,
+    expect: &BTreeMap<String, Expectation>,
+    given: &[Verdict],
+    check: impl Fn(&str) -> Result<Verdict, UnknownChecker>,
+) -> Result<Vec<JudgedVerdict>, UnknownChecker> {
     let mut judged = Vec::new();
     for (name, &expectation) in expect.iter().filter(|(name, _)| ![RESTARTS, FORBIDDEN_LOGS].contains(&name.as_str())) {
-        let verdicts = match given.iter().find(|verdict| verdict.checker == *name) {
-            Some(verdict) => vec![verdict.clone()],
-            None if [MEMBERSHIP, MODEL_PROGRAM].contains(&name.as_str()) => vec![not_checked(name)],
-            None => judge(case, &[name], &options(name))?,
+        let verdict = match given.iter().find(|verdict| verdict.checker == *name) {
+            Some(verdict) => verdict.clone(),
+            None if [MEMBERSHIP, MODEL_PROGRAM].contains(&name.as_str()) => not_checked(name),
+            None => check(name)?,
         };
-        for verdict in verdicts {
-            let verdict = require_final_reads(case, verdict);
-            let outcome = required_outcome(expectation, &verdict);
-            judged.push(JudgedVerdict { expectation, outcome, verdict });
-        }
+        let verdict = require_final_reads(case, verdict);
+        judged.push(JudgedVerdict { expectation, outcome: required_outcome(expectation, &verdict), verdict });
     }
     Ok(judged)
 }
@@ -91,12 +125,9 @@ pub fn needs_more_than_case(plan: &Plan, checker: &str) -> bool {
 ///
 /// If the plan skews clocks, last-write-wins may keep the earlier of two writes. The checkers of
 /// real-time guarantees (`ABOUT_REAL_TIME`) report that as a violation. No other checker may then
-/// rely on the real-time order of writes.
+/// rely on the real-time order of writes, unless [`judge_run`] tells it when the clocks were wrong.
 pub fn options_of(plan: &Plan, ended: u64, checker: &str) -> CheckOptions {
-    // Under `dcc`, a write replaces only the values that its client has read. Options are ordered
-    // by version, not by time.
-    let clocks_agree = plan.cluster.conflict == Conflict::Lww
-        && plan.workload.kind() != DataKind::Options
+    let clocks_agree = orders_writes_by_time(plan)
         && ActiveFaults::of(plan.faults.iter().map(|planned| &planned.fault)).skewed.is_empty();
     CheckOptions {
         real_time_writes: clocks_agree || ABOUT_REAL_TIME.contains(&checker),
@@ -124,7 +155,7 @@ pub fn report_with(
     directory: &RunDirectory,
     options: &str,
     mut run_outcome: RunOutcome,
-    mut given: Vec<Verdict>,
+    given: Vec<Verdict>,
 ) -> RunReport {
     run_outcome.marks = sampled_marks(&directory.metrics());
     if !plan.limits.is_empty() {
@@ -136,23 +167,17 @@ pub fn report_with(
     let case = case.as_ref().map(Result::as_ref);
     let replay = format!("hearsay run --plan {}{options}", shell_word(&directory.plan()));
 
-    let delays = Delays::load(directory).unwrap_or_else(|error| {
+    let records = Records::load(directory).unwrap_or_else(|error| {
         run_outcome.problem(ProblemKind::Harness, error.to_string());
-        Delays::default()
+        Records::default()
     });
-    match (case, load_observations(directory)) {
-        (Some(Ok(case)), Ok(observations)) => given.extend(gossip::verdicts_with(plan, case, &observations, &delays)),
-        (_, Err(error)) => run_outcome.problem(ProblemKind::Harness, error.to_string()),
-        _ => {}
-    }
-
     let unavailable = crate::unavailable::load_verdict(plan, directory).unwrap_or_else(|error| {
         run_outcome.problem(ProblemKind::Harness, error.to_string());
         None
     });
 
     let location = (directory.path().display().to_string(), replay);
-    let mut report = build_report(plan, case, location, run_outcome, &given, &delays);
+    let mut report = build_report(plan, case, location, run_outcome, &given, &records);
     report.verdicts.extend(unavailable);
     report
 }
@@ -176,16 +201,17 @@ pub fn judged_report_with(
     run_outcome: RunOutcome,
     given: &[Verdict],
 ) -> RunReport {
-    build_report(plan, case, (directory, replay), run_outcome, given, &Delays::default())
+    build_report(plan, case, (directory, replay), run_outcome, given, &Records::default())
 }
 
-fn build_report(
+/// Builds a report like [`judged_report_with`], with all records of the run.
+pub fn build_report(
     plan: &Plan,
     case: Option<Result<&Case, &String>>,
     (directory, replay): (String, String),
     mut run_outcome: RunOutcome,
     given: &[Verdict],
-    delays: &Delays,
+    records: &Records,
 ) -> RunReport {
     let mut problems = run_outcome.problems;
     // Restarts are checked only if a fault was injected. A node that never ran is not a finding.
@@ -207,11 +233,10 @@ fn build_report(
                 problems.push(Problem { kind: ProblemKind::NothingRan, message });
             }
             let ended = run_outcome.phases.last().map_or(0, |phase| phase.to);
-            match judge_case_with(case, &plan.expect, |checker| options_of(plan, ended, checker), given) {
+            match judge_run((plan, case, records), &plan.expect, &|checker| options_of(plan, ended, checker), given) {
                 Ok(judged) => verdicts = judged,
                 Err(error) => problems.push(Problem { kind: ProblemKind::Harness, message: error.to_string() }),
             }
-            crate::evidence::require_evidence(plan, case, &mut verdicts);
             // A counterexample is valid however many other operations failed.
             let is_violated = |judged: &JudgedVerdict| {
                 judged.expectation != Expectation::Any && judged.verdict.judgement == Judgement::Violated
@@ -242,7 +267,7 @@ fn build_report(
             .then(|| judge_limits(&plan.limits, &run_outcome.counted)),
     );
 
-    let mut circumstances = Circumstances::new(Some(plan), case.and_then(Result::ok), delays);
+    let mut circumstances = Circumstances::new(Some(plan), case.and_then(Result::ok), &records.delays);
     circumstances.interrupted = run_outcome.interrupted;
     run_outcome.notes.extend(circumstances.assign_blame(&mut verdicts, &mut problems));
 

@@ -39,7 +39,8 @@ impl Client for NodeClient {
 
     async fn call(&mut self, (node, request): Self::Call, timeout: Duration) -> Line {
         let result = self.connections.call(node, &request, timeout).await;
-        self.process.complete(result).into()
+        let event = self.process.complete(result);
+        Line::with_version(event, self.process.version())
     }
 
     fn skipped(&self) -> u64 {

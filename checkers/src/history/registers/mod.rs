@@ -8,6 +8,7 @@
 //! - Operations are in invocation order.
 //! - The operations of a session do not overlap.
 //! - An indeterminate operation ends its session. If the process continues, it starts a new one.
+//!   The session models join these parts again before they check them.
 
 pub(crate) mod events;
 pub(crate) mod from_recording;

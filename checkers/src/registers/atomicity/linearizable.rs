@@ -32,6 +32,7 @@ use super::sequential;
 use crate::checker::case::Case;
 use crate::checker::guarantee::{Guarantee, SessionGuarantee};
 use crate::checker::read_results::is_read;
+use crate::checker::semantics::Semantics;
 use crate::checker::shape::{Shape, is_acknowledgement, is_composite};
 use crate::checker::vocabulary::{Conflict, Signature, Vocabulary};
 use crate::checker::{Checker, Domain, RegisterProperties, TimeOrder};
@@ -248,7 +249,10 @@ fn confirm_null_reads(history: &History, options: &CheckOptions, verdict: Verdic
         };
         first.is_some()
             && key.reads.iter().any(may_follow_delete)
-            && !explains_reads_by_time_order(&VersionGraph::new(key, GUARANTEE, true), GUARANTEE, true)
+            && !explains_reads_by_time_order(
+                &VersionGraph::new(key, GUARANTEE, &Semantics::of_history(true)),
+                GUARANTEE,
+            )
     });
     let ambiguous_keys: BTreeSet<&str> = ambiguous_keys.map(|key| key.key).collect();
     if ambiguous_keys.is_empty() {

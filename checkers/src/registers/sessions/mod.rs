@@ -4,4 +4,5 @@ pub(crate) mod monotonic_quorum_reads;
 pub(crate) mod monotonic_reads;
 pub(crate) mod monotonic_writes;
 pub(crate) mod read_your_writes;
+pub(crate) mod siblings;
 pub(crate) mod writes_follow_reads;

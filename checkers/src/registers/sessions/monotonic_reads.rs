@@ -1,7 +1,7 @@
 //! Monotonic reads: no session reads a version older than one it has read before (Terry et al.,
 //! *Session guarantees for weakly consistent replicated data*, 1994).
 //!
-//! A *session* is the sequence of operations of one client process. A *version* is the state of a
+//! A *session* is the sequence of operations of one client. A *version* is the state of a
 //! key that one write or delete produced. All sessions must agree on the order of a key's versions.
 //! So two sessions that read two versions in opposite orders also violate the model. A read of a
 //! value that was never written is a violation too.
@@ -30,7 +30,7 @@ pub(crate) const CHECKER: Checker = Checker {
 };
 
 /// A read must reflect the earlier reads of its own session. Other sessions do not constrain it.
-const GUARANTEE: Guarantee = Guarantee { session: SessionGuarantee::Reads, real_time: false };
+pub(crate) const GUARANTEE: Guarantee = Guarantee { session: SessionGuarantee::Reads, real_time: false };
 
 fn check(case: &Case, options: &CheckOptions) -> Verdict {
     check_guarantee(CHECKER.name, GUARANTEE, case, options)

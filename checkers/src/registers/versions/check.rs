@@ -15,8 +15,10 @@ use hearsay_support::parallel;
 use super::deletes::{explains_reads_by_moving_deletes, explains_reads_by_time_order};
 use super::explanation::{Explanation, explain_cycle, explain_finding};
 use super::graph::{Node, Version, VersionGraph};
+use super::null_reads::{self, Decision};
 use crate::checker::case::{Case, FaultWindow};
 use crate::checker::guarantee::{Guarantee, SessionGuarantee};
+use crate::checker::semantics::Semantics;
 use crate::history::by_key::{KeyHistory, by_key};
 use crate::history::event::{History, Operation};
 use crate::registers::fast_path;
@@ -37,17 +39,23 @@ const CONTRADICTION: &str = "contradiction";
 
 /// Creates a verdict that contains only the assumptions of the guarantee.
 pub(crate) fn initial_verdict(checker: &str, guarantee: Guarantee, options: &CheckOptions) -> Verdict {
+    verdict_with_assumptions(checker, guarantee, options, &Semantics::of_history(options.real_time_writes))
+}
+
+fn verdict_with_assumptions(
+    checker: &str,
+    guarantee: Guarantee,
+    options: &CheckOptions,
+    semantics: &Semantics,
+) -> Verdict {
     let mut verdict = Verdict::new(checker);
     verdict.assumptions.push("Written values are unique per key.".to_owned());
     let is_linearizable = guarantee.session == SessionGuarantee::Everything && guarantee.real_time;
     if !is_linearizable {
-        verdict.assume(if options.real_time_writes {
-            "A write that was acknowledged or read before another write began is the older of the two (node \
-             clocks are synchronized)."
-        } else {
-            "Writes are not ordered by real time: the version order is inferred only from what the sessions \
-             observed."
-        });
+        verdict.assume(semantics.assumption());
+    }
+    if !semantics.versions.is_empty() {
+        verdict.assume("Of two values, the one with the greater reported version is the newer.");
     }
     if guarantee.real_time {
         verdict.assume_one_clock(options);
@@ -57,7 +65,18 @@ pub(crate) fn initial_verdict(checker: &str, guarantee: Guarantee, options: &Che
 
 /// Checks every key of a case against a guarantee.
 pub(crate) fn check_guarantee(checker: &str, guarantee: Guarantee, case: &Case, options: &CheckOptions) -> Verdict {
-    let mut verdict = initial_verdict(checker, guarantee, options);
+    check_guarantee_with(checker, guarantee, case, options, &Semantics::of_history(options.real_time_writes))
+}
+
+/// Checks a guarantee with the sessions and the order of writes that `semantics` describes.
+pub(crate) fn check_guarantee_with(
+    checker: &str,
+    guarantee: Guarantee,
+    case: &Case,
+    options: &CheckOptions,
+    semantics: &Semantics,
+) -> Verdict {
+    let mut verdict = verdict_with_assumptions(checker, guarantee, options, semantics);
     if let Some(registers) = &case.registers
         && case.history.operations.is_empty()
         && case.faults.is_empty()
@@ -78,7 +97,8 @@ pub(crate) fn check_guarantee(checker: &str, guarantee: Guarantee, case: &Case, 
         Err(unknown) => return unknown.verdict(checker),
     };
     let keys = by_key(&history);
-    let results = parallel::map(&keys, options.threads, |key| check_key(key, guarantee, options, &near_faults));
+    let results =
+        parallel::map(&keys, options.threads, |key| check_key(key, guarantee, options, semantics, &near_faults));
     for key in results {
         let KeyResult { counts: key_result, violations, kinds, best: violation, unproven } = match key {
             Ok(key_result) => key_result,
@@ -154,19 +174,20 @@ fn check_key(
     key: &KeyHistory<'_>,
     guarantee: Guarantee,
     options: &CheckOptions,
+    semantics: &Semantics,
     near_faults: &NearFaults,
 ) -> Result<KeyResult, String> {
-    let real_time_writes = options.real_time_writes;
     if let Some(message) = key.duplicate_message() {
         // The linearizability checker passes such keys to the search itself.
         let is_searched = guarantee.session == SessionGuarantee::Everything && guarantee.real_time;
         // For other guarantees, look for a violation among the values that are unique.
         let unique = if is_searched { History::default() } else { without_repeated_values(key) };
-        let unique_result = by_key(&unique).first().map(|key| check_key(key, guarantee, options, near_faults));
+        let unique_result =
+            by_key(&unique).first().map(|key| check_key(key, guarantee, options, semantics, near_faults));
         return unique_result.and_then(Result::ok).filter(|key_result| key_result.violations > 0).ok_or(message);
     }
 
-    let graph = VersionGraph::new(key, guarantee, real_time_writes);
+    let graph = VersionGraph::new(key, guarantee, semantics);
     let mut hints: Vec<u32> = graph.stale.iter().map(|(_, node)| *node).take(HINTS_MAX).collect();
     hints.dedup();
     let cycle = find_cycle(graph.nodes.len(), &graph.families, &hints);
@@ -175,14 +196,14 @@ fn check_key(
     // Count the reads that are wrong by themselves. A cycle counts as one more violation only if no
     // stale read accounts for it.
     let direct = graph.findings.len() + graph.stale.len();
-    let violations = if cycle.is_some() { direct.max(graph.findings.len() + 1) } else { direct } as u64;
+    let mut violations = if cycle.is_some() { direct.max(graph.findings.len() + 1) } else { direct } as u64;
     let mut kinds: Vec<(&'static str, u64)> = graph.findings.iter().map(|finding| (finding.kind(), 1)).collect();
     match (graph.stale.len() as u64, &cycle) {
         (0, Some(_)) => kinds.push((CONTRADICTION, 1)),
         (stale, _) => kinds.push((STALE_READ, stale)),
     }
 
-    let best = match (graph.findings.first(), &cycle) {
+    let mut best = match (graph.findings.first(), &cycle) {
         (Some(finding), _) => Some((1, finding.kind(), explain_finding(&graph, *finding))),
         (None, Some(cycle)) => {
             let kind = if graph.stale.is_empty() { CONTRADICTION } else { STALE_READ };
@@ -195,11 +216,24 @@ fn check_key(
     // For linearizability, the search resolves ambiguous reads later. For weaker guarantees, a
     // linearization is one way to prove them.
     let is_searched = guarantee.session == SessionGuarantee::Everything && guarantee.real_time;
-    let is_decided = best.is_some()
+    // `crate::registers::known_order` checks the `null` reads that reported versions identify.
+    let has_versions = key.reads.iter().any(|read| semantics.versions.get(key.operation(*read).index).is_some());
+    let is_identified = |read: u32| semantics.versions.get(key.operation(read).index) > Some(0);
+    let mut is_decided = best.is_some()
         || is_searched
-        || explains_reads_by_time_order(&graph, guarantee, real_time_writes)
+        || (has_versions && graph.inferred.iter().all(|(read, ..)| is_identified(*read)))
+        || explains_reads_by_time_order(&graph, guarantee)
         || is_linearizable(&key_history(key), &options.budget)
-        || explains_reads_by_moving_deletes(&graph, guarantee, real_time_writes);
+        || explains_reads_by_moving_deletes(&graph, guarantee);
+    if !is_decided {
+        let decision = null_reads::decide(&graph, guarantee);
+        is_decided = has_versions || !matches!(decision, Decision::Undecided);
+        if let Decision::Violated(explanation) = decision {
+            // Any plain cycle on another key is easier to follow.
+            (violations, best) = (1, Some((usize::MAX, CONTRADICTION, explanation)));
+            kinds.push((CONTRADICTION, 1));
+        }
+    }
     let unproven = (!is_decided).then(|| {
         format!(
             "Key {}: {} of null could have observed any of several deletes. No violation was found, but neither \

@@ -26,11 +26,7 @@ const MOVES_MAX: usize = 200;
 const MOVE_VISITS_MAX: usize = 2_000_000;
 
 /// Returns true if a time-based version order explains every read, or if no read is ambiguous.
-pub(crate) fn explains_reads_by_time_order(
-    graph: &VersionGraph<'_>,
-    guarantee: Guarantee,
-    real_time_writes: bool,
-) -> bool {
+pub(crate) fn explains_reads_by_time_order(graph: &VersionGraph<'_>, guarantee: Guarantee) -> bool {
     let is_some_delete = |node: &Node| matches!(node.version, Version::SomeDelete(_));
     if !graph.nodes.iter().any(is_some_delete) {
         return true;
@@ -43,23 +39,18 @@ pub(crate) fn explains_reads_by_time_order(
         }];
     priorities.iter().any(|priority| {
         let priority: Vec<u64> = graph.nodes.iter().map(priority).collect();
-        OrderedGraph::sort_by_priority(&priority, graph, guarantee, real_time_writes)
-            .is_some_and(|ordered| ordered.replay().is_ok())
+        OrderedGraph::sort_by_priority(&priority, graph, guarantee).is_some_and(|ordered| ordered.replay().is_ok())
     })
 }
 
 /// Returns true if moving deletes produces a version order that explains every read.
-pub(crate) fn explains_reads_by_moving_deletes(
-    graph: &VersionGraph<'_>,
-    guarantee: Guarantee,
-    real_time_writes: bool,
-) -> bool {
+pub(crate) fn explains_reads_by_moving_deletes(graph: &VersionGraph<'_>, guarantee: Guarantee) -> bool {
     let mut priority: Vec<u64> = graph.nodes.iter().map(visible_or_begun).collect();
     // Count the moves per read and delete. Rotating through the deletes stops two reads from
     // competing for the same one forever.
     let mut moves = BTreeMap::<(OpIndex, u32), u32>::new();
     for _ in 0..MOVES_MAX.min(MOVE_VISITS_MAX / graph.visits.len().max(1)) {
-        let Some(ordered) = OrderedGraph::sort_by_priority(&priority, graph, guarantee, real_time_writes) else {
+        let Some(ordered) = OrderedGraph::sort_by_priority(&priority, graph, guarantee) else {
             return false;
         };
         let MissingDelete { read, floor, seen } = match ordered.replay() {
@@ -85,13 +76,27 @@ pub(crate) fn explains_reads_by_moving_deletes(
     false
 }
 
+/// Returns the position of an ambiguous read that keeps the order by time from explaining an acyclic
+/// graph, or `None` if that order explains every read.
+pub(super) fn unexplained_read(graph: &VersionGraph<'_>, guarantee: Guarantee) -> Option<u32> {
+    let priority: Vec<u64> = graph.nodes.iter().map(visible_or_begun).collect();
+    let ordered = OrderedGraph::sort_by_priority(&priority, graph, guarantee).expect("the graph is acyclic");
+    let blamed = ordered.replay().err()?.map(|missing| missing.read.index);
+    graph.nodes.iter().find_map(|node| match node.version {
+        Version::SomeDelete(read) if blamed.is_none_or(|index| index == graph.history.operation(read).index) => {
+            Some(read)
+        }
+        _ => None,
+    })
+}
+
 /// Returns the time by which a version had taken effect, or its start if that time is unknown.
 fn visible_or_begun(node: &Node) -> u64 {
     if node.visible_at == u64::MAX { node.begun } else { node.visible_at }
 }
 
 /// Returns true if timing and session order allow a `null` read to have observed this delete.
-fn may_observe(read: &Operation, delete: &Operation) -> bool {
+pub(super) fn may_observe(read: &Operation, delete: &Operation) -> bool {
     let is_own_later = delete.process == read.process && delete.index > read.index;
     delete.invoked <= read.completed.expect("successful reads are complete") && !is_own_later
 }
@@ -120,7 +125,7 @@ struct OrderedGraph<'g> {
     position: Vec<u64>,
     /// The deletes, sorted by position.
     deletes: Vec<Delete<'g>>,
-    /// One entry for each write or delete, sorted by invocation time. An entry holds that time, and
+    /// One entry for each write or delete, sorted by its lowest timestamp. An entry holds that time, and
     /// the lowest position among this and all later entries. The list is empty if writes are not
     /// ordered by real time.
     begun: Vec<(u64, u64)>,
@@ -133,7 +138,6 @@ impl<'g> OrderedGraph<'g> {
         priority: &[u64],
         graph: &'g VersionGraph<'g>,
         guarantee: Guarantee,
-        real_time_writes: bool,
     ) -> Option<OrderedGraph<'g>> {
         let order = some_order(graph.nodes.len(), &graph.families, priority)?;
         let mut position = vec![0; graph.nodes.len()];
@@ -150,8 +154,8 @@ impl<'g> OrderedGraph<'g> {
                 }
                 Version::Written(_) | Version::SomeDelete(_) => {}
             }
-            if real_time_writes && matches!(node.version, Version::Written(_) | Version::Deleted(_)) {
-                begun.push((node.begun, *position));
+            if graph.semantics.real_time_writes && matches!(node.version, Version::Written(_) | Version::Deleted(_)) {
+                begun.push((node.earliest, *position));
             }
         }
 
@@ -191,7 +195,7 @@ impl<'g> OrderedGraph<'g> {
             while let Some(first) = ends.first_entry().filter(|first| *first.key() < op.invoked) {
                 completed_floor = completed_floor.max(first.remove());
             }
-            let session_floor = session_floors.entry(visit.process).or_insert(0);
+            let session_floor = session_floors.entry(visit.session).or_insert(0);
             let floor = completed_floor.max(*session_floor);
 
             let position = match self.graph.nodes[visit.node as usize].version {
@@ -209,7 +213,7 @@ impl<'g> OrderedGraph<'g> {
             if self.guarantee.session.is_bound(is_read) && position < floor {
                 return Err(first_observers.get(&floor).map(|blamed| missing(*blamed, &first_observers)));
             }
-            if self.guarantee.session.binds(is_read) {
+            if self.graph.binds(visit.operation) {
                 *session_floor = (*session_floor).max(position);
                 if let Some(end) = op.completed.filter(|_| self.guarantee.real_time) {
                     let newest = ends.entry(end).or_insert(0);
@@ -228,7 +232,7 @@ impl<'g> OrderedGraph<'g> {
         }
         let done = read.completed.expect("successful reads are complete");
         // An observed version is older than every change that started after the observation.
-        let later = self.begun.partition_point(|(begun, _)| *begun <= done);
+        let later = self.begun.partition_point(|(begun, _)| *begun <= self.graph.semantics.latest(done));
         let limit = self.begun.get(later).map_or(u64::MAX, |(_, position)| *position);
         let from = self.deletes.partition_point(|delete| delete.position < floor);
         let mut found = self.deletes[from..].iter().take_while(|delete| delete.position < limit);

@@ -5,6 +5,7 @@
 //! wrote a version.
 
 use super::graph::{EdgeReason, Finding, Version, VersionGraph};
+use super::observed::Confirmation;
 use crate::history::event::{Function, OpIndex, Operation, Outcome};
 use crate::util::partial_order::Edge;
 use crate::util::text::{self, capitalized, format_seconds, format_value};
@@ -130,6 +131,7 @@ fn explain_edge(graph: &VersionGraph<'_>, edge: &Edge) -> Explanation {
         }
         EdgeReason::Session { from, to } => explain_session_edge(graph, &mut explanation, edge, from, to),
         EdgeReason::RealTimeVisits => explain_real_time_visits(graph, &mut explanation, edge),
+        EdgeReason::Confirmed(confirmation) => explain_confirmed(graph, &mut explanation, edge, confirmation),
         EdgeReason::RealTimeWrites => explain_real_time_writes(graph, &mut explanation, edge),
     };
     explanation.sentences.push(text);
@@ -198,22 +200,55 @@ fn explain_session_edge(
     let mut before = None;
     for visit in &graph.visits[from..to] {
         let operation = graph.history.operation(visit.operation);
-        if visit.node == edge.from {
+        if visit.node == edge.from && graph.binds(visit.operation) {
             before = Some(operation);
         } else if let (true, true, Some(first)) =
             (visit.node == edge.to, graph.guarantee.is_bound(operation.f == Function::Read), before)
         {
             let (began, done) = (
                 format_seconds(first.completed.unwrap_or(first.invoked)),
-                format_seconds(operation.completed.unwrap_or_default()),
+                format_seconds(operation.completed.unwrap_or(operation.invoked)),
             );
             let (first_index, index) = (explanation.mention(first), explanation.mention(operation));
             let (first_did, did) = (describe(graph, first), describe(graph, operation));
-            let process = first.process;
-            return format!("{process} {first_did} at {began} ({first_index}), and later {did} at {done} ({index})");
+            let (process, later) = (first.process, later_in_session(first, operation));
+            return format!("{process} {first_did} at {began} ({first_index}), and {later} {did} at {done} ({index})");
         }
     }
     panic!("a session edge has two visits");
+}
+
+/// Returns the words that introduce the second of two operations of one session.
+fn later_in_session(first: &Operation, second: &Operation) -> String {
+    match first.process == second.process {
+        true => "later".to_owned(),
+        false => format!("the same client, now {}, later", second.process),
+    }
+}
+
+/// Explains an order of two writes that an observation confirms.
+fn explain_confirmed(
+    graph: &VersionGraph<'_>,
+    explanation: &mut Explanation,
+    edge: &Edge,
+    confirmation: Confirmation,
+) -> String {
+    let (history, older, newer) = (graph.history, version_name(graph, edge.from), version_name(graph, edge.to));
+    let observation = match confirmation {
+        Confirmation::Session { first, second } => {
+            let (first, second) = (history.operation(first), history.operation(second));
+            let [first_did, did] =
+                [first, second].map(|operation| describe_and_mention(explanation, operation, history.key));
+            return format!(
+                "{older} is older than {newer}: {} {first_did}, and {} {did}",
+                first.process,
+                later_in_session(first, second)
+            );
+        }
+        Confirmation::Replica => format!("a replica replaced {older} with {newer}"),
+        Confirmation::FinalValue => format!("all final reads returned {newer}"),
+    };
+    format!("{}, and {observation}", explain_real_time_writes(graph, explanation, edge))
 }
 
 /// Explains an edge that real time forces. The text names two operations: one on the older version,

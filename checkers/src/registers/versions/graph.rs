@@ -5,18 +5,19 @@
 //! with an unknown source also gets a node (see below). An edge means that one version must precede
 //! another.
 //!
-//! A *session* is the sequence of operations of one process, and a *visit* is an operation that
+//! A *session* is the sequence of operations of one client, and a *visit* is an operation that
 //! read or wrote a version. Edges are stored implicitly in *families*
 //! ([`crate::util::partial_order`]). Each member of a family has an `enter` and an `exit` value,
-//! and an edge leads from `a` to `b` if `a.enter < b.exit`. There are four kinds of family:
+//! and an edge leads from `a` to `b` if `a.enter < b.exit`. There are five kinds of family:
 //!
 //! - *Initial*: the initial version precedes all others. This holds for every system.
-//! - *Session*: a process read or wrote one version and later another. The guarantee determines
+//! - *Session*: a session read or wrote one version and later another. The guarantee determines
 //!   which operations count.
 //! - *Real-time visits*: an operation completed before another started, in any process. Monotonic
 //!   quorum reads require this for reads, and linearizability for all operations.
 //! - *Real-time writes*: a version was acknowledged or read before the write of another started.
-//!   This is an assumption about the system, which the caller can disable.
+//!   This is an assumption about the system, which the caller can disable. Clock faults weaken it.
+//! - *Confirmed*: without that assumption, two writes whose order was observed ([`super::observed`]).
 //!
 //! Without deletes, the guarantee holds if and only if the graph is acyclic.
 //!
@@ -34,7 +35,12 @@
 //! lost: a *some delete* node has only one operation, so the times of the other nodes already imply
 //! every path through it.
 
+use std::collections::BTreeMap;
+
+use super::indexes::{CompletedOperations, Delete, Deletes, Floor, earliest};
+use super::observed::{Confirmation, confirmed_pairs};
 use crate::checker::guarantee::{Guarantee, SessionGuarantee};
+use crate::checker::semantics::Semantics;
 use crate::history::by_key::{KeyHistory, Origin};
 use crate::history::event::{Function, ProcessId};
 use crate::util::partial_order::{Member, NEVER_ENTERS, NEVER_EXITS};
@@ -65,6 +71,8 @@ pub(crate) struct Node {
     pub(crate) version: Version,
     /// The earliest time at which the version can have existed, in nanoseconds.
     pub(crate) begun: u64,
+    /// The lowest timestamp that the version can have. It is `begun` unless a clock was behind.
+    pub(crate) earliest: u64,
     /// The time by which the version had taken effect, in nanoseconds, or `u64::MAX` if unknown.
     pub(crate) visible_at: u64,
     /// The operation that proves `visible_at`.
@@ -75,7 +83,7 @@ pub(crate) struct Node {
 /// delete.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Visit {
-    pub(crate) process: ProcessId,
+    pub(crate) session: ProcessId,
     pub(crate) operation: u32,
     pub(crate) node: u32,
 }
@@ -86,7 +94,8 @@ pub(crate) enum EdgeReason {
     Initial,
     RealTimeWrites,
     RealTimeVisits,
-    /// The session order of one process, whose visits are this range of [`VersionGraph::visits`].
+    Confirmed(Confirmation),
+    /// The order of one session, whose visits are this range of [`VersionGraph::visits`].
     Session {
         from: usize,
         to: usize,
@@ -122,10 +131,11 @@ impl Finding {
 #[derive(Debug)]
 pub(crate) struct VersionGraph<'k> {
     pub(crate) history: &'k KeyHistory<'k>,
+    pub(crate) semantics: &'k Semantics,
     /// The guarantee within a session.
     pub(crate) guarantee: SessionGuarantee,
     pub(crate) nodes: Vec<Node>,
-    /// The visits, sorted by process and then in session order.
+    /// The visits, sorted by session and then in session order.
     pub(crate) visits: Vec<Visit>,
     /// The edges, grouped into families as the module documentation describes.
     pub(crate) families: Vec<Vec<Member>>,
@@ -142,20 +152,28 @@ pub(crate) struct VersionGraph<'k> {
     /// The reads that could have been stale. The reader already had to know some version, and that
     /// version had overwritten an acknowledged write.
     pub(crate) possibly_stale: Vec<u32>,
+    has_assumptions: bool,
 }
 
-/// The newest version that a reader must know: the time at which its write started, and the
-/// operation that saw or wrote it.
-type Floor = Option<(u64, u32)>;
-
 impl<'k> VersionGraph<'k> {
-    /// Builds the graph of a key for the guarantee `required`. `real_time_writes` enables the
-    /// *real-time writes* family.
-    pub(crate) fn new(history: &'k KeyHistory<'k>, required: Guarantee, real_time_writes: bool) -> VersionGraph<'k> {
+    /// Builds the graph of a key for the guarantee `required`.
+    pub(crate) fn new(history: &'k KeyHistory<'k>, required: Guarantee, semantics: &'k Semantics) -> VersionGraph<'k> {
+        VersionGraph::assuming(history, required, semantics, &BTreeMap::new())
+    }
+
+    /// Builds the graph in which the `null` reads at some positions observed the given nodes.
+    pub(crate) fn assuming(
+        history: &'k KeyHistory<'k>,
+        required: Guarantee,
+        semantics: &'k Semantics,
+        assumed: &BTreeMap<u32, u32>,
+    ) -> VersionGraph<'k> {
+        let real_time_writes = semantics.real_time_writes;
         let mut graph = VersionGraph {
             history,
             guarantee: required.session,
-            nodes: create_nodes(history),
+            semantics,
+            nodes: create_nodes(history, semantics),
             visits: Vec::new(),
             families: Vec::new(),
             reasons: Vec::new(),
@@ -163,14 +181,15 @@ impl<'k> VersionGraph<'k> {
             inferred: Vec::new(),
             stale: Vec::new(),
             possibly_stale: Vec::new(),
+            has_assumptions: !assumed.is_empty(),
         };
 
         let finished = if required.real_time {
-            CompletedOperations::new(history, required.session)
+            CompletedOperations::new(history, required.session, semantics)
         } else {
             CompletedOperations::default()
         };
-        graph.add_visits(required, real_time_writes, &finished);
+        graph.add_visits(required, assumed, &finished);
 
         graph.add_initial_family();
         // Explanations use the first family that has an edge. If writes are visits, the visit
@@ -187,16 +206,19 @@ impl<'k> VersionGraph<'k> {
             graph.add_real_time_writes();
         }
 
-        graph.find_stale(required.session, real_time_writes, &finished);
+        if semantics.causal_writes && !real_time_writes {
+            graph.add_confirmed_pairs();
+        }
+        graph.find_stale(required.session, &finished);
         graph
     }
 
     /// Matches each relevant operation to the node of its version, session by session.
-    fn add_visits(&mut self, required: Guarantee, real_time_writes: bool, finished: &CompletedOperations) {
+    fn add_visits(&mut self, required: Guarantee, assumed: &BTreeMap<u32, u32>, finished: &CompletedOperations) {
         let history = self.history;
         let mut operations = history.reads.clone();
-        // An indeterminate change is still the last operation of its session, even if its time ties
-        // with the previous operation.
+        // An indeterminate change follows the earlier operations of its session, but it binds no
+        // later operation.
         let all_changes = required.session == SessionGuarantee::Everything;
         let required = required.session;
         if required != SessionGuarantee::Reads {
@@ -204,19 +226,20 @@ impl<'k> VersionGraph<'k> {
             let counts = |change: &&u32| all_changes || history.operation(**change).acknowledged().is_some();
             operations.extend(changes.filter(counts));
         }
-        operations.sort_by_cached_key(|position| (history.operation(*position).process, *position));
+        operations.sort_by_cached_key(|position| (self.semantics.session(history.operation(*position)), *position));
 
         let mut node_of_delete: Vec<(u32, u32)> = Vec::with_capacity(history.deletes.len());
         node_of_delete
             .extend(history.deletes.iter().zip(self.first_delete_node()..).map(|(delete, node)| (*delete, node)));
         node_of_delete.sort_unstable();
-        let deletes = Deletes::new(history);
+        let deletes = Deletes::new(history, self.semantics);
 
-        let mut process = None;
+        let mut previous_session = None;
         let mut session_floor: Floor = None;
         for position in operations {
             let operation = history.operation(position);
-            if process.replace(operation.process) != Some(operation.process) {
+            let session = self.semantics.session(operation);
+            if previous_session.replace(session) != Some(session) {
                 session_floor = None;
             }
 
@@ -238,19 +261,35 @@ impl<'k> VersionGraph<'k> {
                     Origin::FailedWrite(write) => self.record_finding(Finding::FailedWrite { read: position, write }),
                     Origin::Unwritten => self.record_finding(Finding::ThinAir { read: position }),
                 },
+                (_, None) if let Some(node) = assumed.get(&position) => Some(self.note_observed(*node, position)),
                 (_, None) => {
                     let floor = session_floor.max(finished.floor(operation.invoked));
-                    self.node_for_null_read(position, floor, real_time_writes, &deletes)
+                    self.node_for_null_read(position, floor, &deletes)
                 }
             };
 
             let Some(node) = node else { continue };
-            self.visits.push(Visit { process: operation.process, operation: position, node });
-            // `binds` is true if the guarantee requires later operations to reflect this one.
-            if required.binds(is_read) && (operation.value.is_some() || !is_read) {
-                session_floor = session_floor.max(Some((self.nodes[node as usize].begun, position)));
+            self.visits.push(Visit { session, operation: position, node });
+            if self.binds(position) && (operation.value.is_some() || !is_read) {
+                session_floor = session_floor.max(Some((self.nodes[node as usize].earliest, position)));
             }
         }
+    }
+
+    /// Returns whether later operations of the session must reflect the operation at this position.
+    pub(crate) fn binds(&self, position: u32) -> bool {
+        let operation = self.history.operation(position);
+        self.guarantee.binds(operation.f == Function::Read) && operation.completed.is_some()
+    }
+
+    /// Records that a node had taken effect when a `null` read completed, and returns the node.
+    fn note_observed(&mut self, node: u32, read: u32) -> u32 {
+        let done = self.history.operation(read).completed.expect("successful reads are complete");
+        let observed = &mut self.nodes[node as usize];
+        if done < observed.visible_at {
+            (observed.visible_at, observed.visible_by) = (done, read);
+        }
+        node
     }
 
     /// Records an invalid read. Returns `None`, because such a read has no version.
@@ -265,27 +304,27 @@ impl<'k> VersionGraph<'k> {
     }
 
     /// Returns the node that a `null` read observed, or records a finding if there is none.
-    fn node_for_null_read(
-        &mut self,
-        read: u32,
-        floor: Floor,
-        real_time_writes: bool,
-        deletes: &Deletes,
-    ) -> Option<u32> {
+    fn node_for_null_read(&mut self, read: u32, floor: Floor, deletes: &Deletes) -> Option<u32> {
         let done = self.history.operation(read).completed.expect("successful reads are complete");
         if deletes.first_begun > done {
             return Some(INITIAL);
         }
 
-        let some_delete =
-            |begun| Node { version: Version::SomeDelete(read), begun, visible_at: done, visible_by: read };
+        let some_delete = |begun, earliest| Node {
+            version: Version::SomeDelete(read),
+            begun,
+            earliest,
+            visible_at: done,
+            visible_by: read,
+        };
         let node = match floor {
-            None => some_delete(0),
+            None => some_delete(0, 0),
             Some((newest, seen)) => {
                 // A delete that completed before the newest known version started is older than
                 // that version.
-                let oldest_end = if real_time_writes { newest } else { 0 };
-                let from = deletes.by_end.partition_point(|delete| delete.visible_at < oldest_end);
+                let oldest_end = if self.semantics.real_time_writes { newest } else { 0 };
+                let from =
+                    deletes.by_end.partition_point(|delete| self.semantics.latest(delete.visible_at) < oldest_end);
                 let possible = &deletes.by_end[from..];
                 if possible.is_empty() || deletes.begun_min_from[from] > done {
                     return self.record_finding(Finding::Vanished { read, seen });
@@ -307,16 +346,12 @@ impl<'k> VersionGraph<'k> {
                 }
 
                 if let (Some(only), None, true) = (first, second, are_all) {
-                    let node = self.first_delete_node() + only.number;
-                    let delete_node = &mut self.nodes[node as usize];
-                    if done < delete_node.visible_at {
-                        (delete_node.visible_at, delete_node.visible_by) = (done, read);
-                    }
+                    let node = self.note_observed(self.first_delete_node() + only.number, read);
                     self.inferred.push((read, node, seen));
                     return Some(node);
                 }
                 self.inferred.push((read, self.nodes.len() as u32, seen));
-                some_delete(deletes.begun_min_from[from])
+                some_delete(deletes.begun_min_from[from], deletes.earliest_from[from])
             }
         };
 
@@ -348,8 +383,8 @@ impl<'k> VersionGraph<'k> {
     fn add_session_families(&mut self, required: SessionGuarantee) {
         let mut from = 0;
         while from < self.visits.len() {
-            let process = self.visits[from].process;
-            let to = from + self.visits[from..].partition_point(|visit| visit.process == process);
+            let session = self.visits[from].session;
+            let to = from + self.visits[from..].partition_point(|visit| visit.session == session);
             let visits = self.visits[from..to].iter().zip(1..);
             let members = visits.map(|(visit, position)| {
                 let is_read = self.history.operation(visit.operation).f == Function::Read;
@@ -357,7 +392,7 @@ impl<'k> VersionGraph<'k> {
                 // constrain it.
                 Member {
                     node: visit.node,
-                    enter: if required.binds(is_read) { position } else { NEVER_ENTERS },
+                    enter: if self.binds(visit.operation) { position } else { NEVER_ENTERS },
                     exit: if required.is_bound(is_read) { position } else { NEVER_EXITS },
                 }
             });
@@ -380,12 +415,14 @@ impl<'k> VersionGraph<'k> {
         self.add_visit_family(EdgeReason::RealTimeVisits, members, required);
     }
 
-    /// Adds a family of visits. If deletes are visits too, splits the family to separate *some
+    /// Adds a family of visits. If deletes are visits too or are assumed to be read, splits the family to separate *some
     /// delete* from the versions that it may equal.
     fn add_visit_family(&mut self, reason: EdgeReason, members: Vec<Member>, required: SessionGuarantee) {
         let version = |member: &Member| self.nodes[member.node as usize].version;
         let is_some_delete = |member: &&Member| matches!(version(member), Version::SomeDelete(_));
-        if required != SessionGuarantee::Everything || !members.iter().any(|member| is_some_delete(&member)) {
+        if (required != SessionGuarantee::Everything && !self.has_assumptions)
+            || !members.iter().any(|member| is_some_delete(&member))
+        {
             self.add_family(reason, members);
             return;
         }
@@ -399,13 +436,27 @@ impl<'k> VersionGraph<'k> {
     /// Adds the family that orders a version before every write that began after it took effect.
     fn add_real_time_writes(&mut self) {
         let nodes = self.nodes.iter().zip(0..).filter(|(node, _)| node.version != Version::Initial);
-        let members = nodes.map(|(node, number)| Member { node: number, enter: node.visible_at, exit: node.begun });
+        let members = nodes.map(|(node, number)| Member {
+            node: number,
+            enter: self.semantics.latest(node.visible_at),
+            exit: node.earliest,
+        });
         let members = members.collect();
         self.add_family(EdgeReason::RealTimeWrites, members);
     }
 
+    /// Adds a family of two for each pair of changes whose order was observed.
+    fn add_confirmed_pairs(&mut self) {
+        let node_of: BTreeMap<&u32, u32> = self.history.writes.iter().chain(&self.history.deletes).zip(1..).collect();
+        for ((older, newer), confirmation) in confirmed_pairs(self.history, self.guarantee, self.semantics) {
+            let older = Member { node: node_of[&older], enter: 0, exit: NEVER_EXITS };
+            let newer = Member { node: node_of[&newer], enter: NEVER_ENTERS, exit: 1 };
+            self.add_family(EdgeReason::Confirmed(confirmation), vec![older, newer]);
+        }
+    }
+
     /// Collects the reads that are definitely stale, and the reads that could have been stale.
-    fn find_stale(&mut self, required: SessionGuarantee, real_time_writes: bool, finished: &CompletedOperations) {
+    fn find_stale(&mut self, required: SessionGuarantee, finished: &CompletedOperations) {
         let history = self.history;
         let changes = history.writes.iter().chain(&history.deletes);
         let first_acknowledged = changes.filter_map(|change| history.operation(*change).acknowledged()).min();
@@ -414,14 +465,18 @@ impl<'k> VersionGraph<'k> {
         // nodes, and the newest version.
         let mut first_visit: Vec<(ProcessId, usize)> = vec![(ProcessId(0), usize::MAX); self.nodes.len()];
         let mut run_start = 0;
-        let mut session_newest = 0;
+        let (mut session_newest, mut session_begun) = (0, 0);
+        let mut previous: Option<Visit> = None;
         let mut session_seen = false;
         for at in 0..self.visits.len() {
             let visit = self.visits[at];
-            let before = at.checked_sub(1).map(|before| self.visits[before]);
-            let same_session = before.is_some_and(|before| before.process == visit.process);
+            if history.operation(visit.operation).completed.is_none() {
+                continue;
+            }
+            let before = previous.replace(visit);
+            let same_session = before.is_some_and(|before| before.session == visit.session);
             if !same_session {
-                (session_newest, session_seen) = (0, false);
+                (session_newest, session_begun, session_seen) = (0, 0, false);
             }
             if !same_session || before.is_some_and(|before| before.node != visit.node) {
                 run_start = at;
@@ -440,9 +495,9 @@ impl<'k> VersionGraph<'k> {
                 SessionGuarantee::Everything => !matches!(node.version, Version::Written(_)),
             };
             // Whether the session came back to a version that it had left, which proves a cycle.
-            let returned = !may_return && first.1 != usize::MAX && first.0 == visit.process && first.1 < run_start;
-            if first.1 == usize::MAX || first.0 != visit.process {
-                *first = (visit.process, at);
+            let returned = !may_return && first.1 != usize::MAX && first.0 == visit.session && first.1 < run_start;
+            if first.1 == usize::MAX || first.0 != visit.session {
+                *first = (visit.session, at);
             }
 
             if is_read {
@@ -450,16 +505,18 @@ impl<'k> VersionGraph<'k> {
                 let newest = session_newest.max(finished.map_or(0, |(begun, _)| begun));
                 let seen = session_seen || finished.is_some();
                 let is_stale_initial = seen && node.version == Version::Initial;
-                if returned || is_stale_initial || (real_time_writes && node.visible_at < newest) {
+                let is_older = self.semantics.real_time_writes && self.semantics.latest(node.visible_at) < newest;
+                if returned || is_stale_initial || is_older {
                     self.stale.push((visit.operation, visit.node));
                 }
-                if seen && first_acknowledged.is_some_and(|acknowledged| acknowledged < newest) {
+                if seen && first_acknowledged.is_some_and(|acknowledged| acknowledged < newest.max(session_begun)) {
                     self.possibly_stale.push(visit.operation);
                 }
             }
 
             if required.binds(is_read) && (operation.value.is_some() || !is_read) {
-                session_newest = session_newest.max(node.begun);
+                session_newest = session_newest.max(node.earliest);
+                session_begun = session_begun.max(node.begun);
                 session_seen = true;
             }
         }
@@ -467,18 +524,21 @@ impl<'k> VersionGraph<'k> {
 }
 
 /// Creates the nodes of the initial version, the writes and the deletes, in that order.
-fn create_nodes(history: &KeyHistory<'_>) -> Vec<Node> {
-    let mut nodes = vec![Node { version: Version::Initial, begun: 0, visible_at: 0, visible_by: u32::MAX }];
+fn create_nodes(history: &KeyHistory<'_>, semantics: &Semantics) -> Vec<Node> {
+    let mut nodes =
+        vec![Node { version: Version::Initial, begun: 0, earliest: 0, visible_at: 0, visible_by: u32::MAX }];
     let writes = history.writes.iter().zip(history.write_visibility_times());
     nodes.extend(writes.map(|(write, (visible_at, visible_by))| Node {
         version: Version::Written(*write),
         begun: history.operation(*write).invoked,
+        earliest: earliest(history, *write, semantics),
         visible_at,
         visible_by,
     }));
     nodes.extend(history.deletes.iter().map(|delete| Node {
         version: Version::Deleted(*delete),
         begun: history.operation(*delete).invoked,
+        earliest: earliest(history, *delete, semantics),
         visible_at: history.operation(*delete).acknowledged().unwrap_or(u64::MAX),
         visible_by: *delete,
     }));
@@ -497,89 +557,4 @@ fn merge_members(mut members: Vec<Member>) -> Vec<Member> {
         same
     });
     members
-}
-
-/// A delete, with its invocation time and its acknowledgment time (`u64::MAX` if it has none).
-#[derive(Clone, Copy, Debug)]
-struct Delete {
-    /// The index in [`KeyHistory::deletes`].
-    number: u32,
-    begun: u64,
-    visible_at: u64,
-}
-
-/// The deletes of a key, indexed to find the candidates for a `null` read.
-#[derive(Debug)]
-struct Deletes {
-    /// The deletes, sorted by acknowledgment time.
-    by_end: Vec<Delete>,
-    /// For each index in `by_end`, the earliest invocation time from that index on.
-    begun_min_from: Vec<u64>,
-    /// The earliest invocation time of any delete, or `u64::MAX` if there are no deletes.
-    first_begun: u64,
-}
-
-impl Deletes {
-    fn new(history: &KeyHistory<'_>) -> Deletes {
-        let deletes = history.deletes.iter().zip(0..).map(|(delete, number)| {
-            let delete = history.operation(*delete);
-            Delete { number, begun: delete.invoked, visible_at: delete.acknowledged().unwrap_or(u64::MAX) }
-        });
-        let mut by_end: Vec<Delete> = deletes.collect();
-        by_end.sort_by_cached_key(|delete| (delete.visible_at, delete.number));
-        let mut begun_min_from: Vec<u64> = by_end.iter().map(|delete| delete.begun).collect();
-        for at in (1..begun_min_from.len()).rev() {
-            begun_min_from[at - 1] = begun_min_from[at - 1].min(begun_min_from[at]);
-        }
-        let first_begun = begun_min_from.first().copied().unwrap_or(u64::MAX);
-        Deletes { by_end, begun_min_from, first_begun }
-    }
-}
-
-/// An index of the completed operations that later reads must reflect. It finds the newest version
-/// that any client had read or written by a given time.
-#[derive(Debug, Default)]
-struct CompletedOperations {
-    /// The completion times, sorted.
-    ends: Vec<u64>,
-    /// For each prefix of `ends`, the newest version: the start of its write, and the operation
-    /// that read or wrote it.
-    newest: Vec<(u64, u32)>,
-}
-
-impl CompletedOperations {
-    /// Indexes the reads, the acknowledged writes and deletes, or both, as the guarantee requires.
-    fn new(history: &KeyHistory<'_>, required: SessionGuarantee) -> CompletedOperations {
-        let mut finished: Vec<(u64, u64, u32)> = Vec::with_capacity(history.reads.len());
-        if required.binds(true) {
-            for read in &history.reads {
-                let operation = history.operation(*read);
-                let end = operation.completed.expect("successful reads are complete");
-                if let Some(value) = operation.value
-                    && let Origin::Written(at) = history.origin_for(operation, value)
-                {
-                    finished.push((end, history.operation(history.writes[at as usize]).invoked, *read));
-                }
-            }
-        }
-        if required.binds(false) {
-            finished.extend(history.writes.iter().chain(&history.deletes).filter_map(|change| {
-                let operation = history.operation(*change);
-                operation.acknowledged().map(|end| (end, operation.invoked, *change))
-            }));
-        }
-        finished.sort_unstable();
-        let mut newest = (0, 0);
-        let newest = finished.iter().map(|(_, begun, operation)| {
-            newest = newest.max((*begun, *operation));
-            newest
-        });
-        CompletedOperations { newest: newest.collect(), ends: finished.iter().map(|operation| operation.0).collect() }
-    }
-
-    /// Returns the newest version among the operations that completed before `begin`.
-    fn floor(&self, begin: u64) -> Floor {
-        let completed_count = self.ends.partition_point(|end| *end < begin);
-        completed_count.checked_sub(1).map(|last| self.newest[last])
-    }
 }

@@ -4,4 +4,7 @@ pub(crate) mod check;
 pub(crate) mod deletes;
 mod explanation;
 pub(crate) mod graph;
+mod indexes;
+mod null_reads;
+mod observed;
 pub(crate) mod witness;

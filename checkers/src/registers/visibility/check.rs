@@ -359,6 +359,9 @@ impl VisibilityCheck<'_, '_> {
             if self.options.budget.is_over() {
                 return Err(time_limit_reached());
             }
+            if chains[chain as usize].iter().all(|node| !graph.nodes[*node as usize].is_read) {
+                continue;
+            }
             let result = check_views(&views, &mut std::iter::once(chain), &mut steps_left);
             let found = result.map_err(|OutOfSteps| {
                 let message = format!(

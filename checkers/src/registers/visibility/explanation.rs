@@ -59,6 +59,7 @@ impl Explainer<'_, '_> {
     fn describe_path(&mut self, from: u32, path: &[Edge]) -> String {
         let first = self.graph.op(from);
         let mut text = format!("{} {}", first.process, self.describe(first));
+        let mut process = first.process;
         for (at, step) in path.iter().enumerate() {
             // Mention only the endpoints of a run of session edges.
             let continues =
@@ -67,7 +68,9 @@ impl Explainer<'_, '_> {
                 continue;
             }
             let op = self.graph.op(step.to);
+            let is_renumbered = std::mem::replace(&mut process, op.process) != op.process;
             text += &match step.kind {
+                EdgeKind::Session if is_renumbered => format!(", then, as {process}, {}", self.describe(op)),
                 EdgeKind::Session => format!(", then {}", self.describe(op)),
                 EdgeKind::ReadFrom => format!("; {} {}", op.process, self.describe(op)),
                 EdgeKind::Overwrite(_) => {

@@ -268,6 +268,8 @@ impl View<'_, '_, '_> {
             {
                 pending_edges.push((to, after));
             }
+            let branches = self.shared.session_order.branches.get(&to).into_iter().flatten();
+            pending_edges.extend(branches.filter(|node| self.row_of[**node as usize] != NONE).map(|node| (to, *node)));
             let mut reader = self.first_reader[to as usize];
             while reader != NONE {
                 pending_edges.push((to, reader));

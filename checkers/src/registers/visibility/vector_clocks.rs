@@ -7,6 +7,9 @@
 //! form a prefix, so one counter per chain describes them. Time and memory are proportional to
 //! nodes times chains, and the caller checks this against the budget.
 
+use std::collections::BTreeMap;
+
+use crate::history::event::Outcome;
 use crate::registers::reads_from::{Graph, INITIAL, NONE, UNKNOWN};
 
 /// The session edges that make versions visible, in addition to reads-from edges.
@@ -31,6 +34,9 @@ pub(crate) struct SessionOrder {
     pub(crate) position: Vec<u32>,
     /// The number of nodes in each chain.
     pub(crate) lengths: Vec<u32>,
+    /// The indeterminate changes that directly follow a node but are not in its chain, because the
+    /// session continued without waiting for them.
+    pub(crate) branches: BTreeMap<u32, Vec<u32>>,
 }
 
 impl SessionOrder {
@@ -43,14 +49,18 @@ impl SessionOrder {
             chain: vec![NONE; count],
             position: vec![0; count],
             lengths: Vec::new(),
+            branches: BTreeMap::new(),
         };
 
         // For each session, the chain and last node of its reads and of its writes.
         let mut reads = vec![(NONE, NONE); sessions];
         let mut writes = vec![(NONE, NONE); sessions];
+        let mut last = vec![0; sessions];
+        graph.nodes.iter().enumerate().for_each(|(at, node)| last[node.session as usize] = at);
         for (at, node) in graph.nodes.iter().enumerate() {
             let session = node.session as usize;
-            let tail = match (session_edges, node.is_read) {
+            let mut branch;
+            let mut tail = match (session_edges, node.is_read) {
                 (SessionEdges::Everything, _) | (_, true) => &mut reads[session],
                 (SessionEdges::WritesAndReads, false) => &mut writes[session],
                 (SessionEdges::AfterReads, false) => {
@@ -59,6 +69,11 @@ impl SessionOrder {
                 }
             };
 
+            if !node.is_read && at != last[session] && graph.op(at as u32).outcome == Outcome::Info {
+                session_order.branches.entry(tail.1).or_default().push(at as u32);
+                branch = (NONE, tail.1);
+                tail = &mut branch;
+            }
             if tail.0 == NONE {
                 tail.0 = session_order.lengths.len() as u32;
                 session_order.lengths.push(0);

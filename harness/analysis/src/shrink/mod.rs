@@ -48,4 +48,4 @@ pub use size::PlanSize;
 pub use sweep::sweep;
 pub use times::with_more_time;
 pub use trial::{Simulator, Trial};
-pub use witness::{Focus, Witness, witness_of};
+pub use witness::{Focus, Witness, witness_of, witness_with_records};

@@ -12,11 +12,12 @@ use std::sync::atomic::{AtomicBool, AtomicU32, Ordering};
 use std::time::{Duration, Instant};
 use std::{fs, thread};
 
+use hearsay_engine::Records;
 use hearsay_engine::report::{Problem, ProblemKind, RunReport};
 use hearsay_engine::store::{RunDirectory, load_case, load_json};
 use hearsay_plan::Plan;
 
-use super::witness::{needs_report, witness_from_report, witness_of};
+use super::witness::{needs_report, witness_from_report, witness_with_records};
 use super::{Anomaly, Trial, Witness};
 
 /// The interval at which a child is polled for its exit.
@@ -168,7 +169,14 @@ fn stored_witness(plan: &Plan, directory: &RunDirectory, report: &RunReport, ano
     }
     let case = load_case(directory.path()).ok();
     let ended = report.phases.last().map_or(0, |phase| phase.to);
-    witness_of(plan, case.as_ref(), ended, &report.problems, anomaly)
+    witness_with_records(
+        plan,
+        case.as_ref(),
+        &Records::load(directory).unwrap_or_default(),
+        ended,
+        &report.problems,
+        anomaly,
+    )
 }
 
 fn message_of(problem: &Problem) -> String {

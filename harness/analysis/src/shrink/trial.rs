@@ -3,7 +3,7 @@
 use hearsay_plan::Plan;
 use hearsay_sim::{Settings, simulate};
 
-use super::witness::{needs_report, witness_from_report, witness_of};
+use super::witness::{needs_report, witness_from_report, witness_with_records};
 use super::{Anomaly, Witness};
 
 /// An environment in which candidate plans run.
@@ -33,7 +33,7 @@ impl Trial for Simulator {
         let witness = if needs_report(plan, anomaly) {
             witness_from_report(plan, &simulated.report(plan, String::new(), String::new()), anomaly)?
         } else {
-            witness_of(plan, case, ended, &simulated.ran.problems, anomaly)?
+            witness_with_records(plan, case, &simulated.records(), ended, &simulated.ran.problems, anomaly)?
         };
         Some(Witness { events, ..witness })
     }

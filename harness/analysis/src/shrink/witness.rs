@@ -4,7 +4,8 @@
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
 use hearsay_checkers::{Case, FinalEntry, Function, Judgement, KindCount, Operation, Verdict};
-use hearsay_engine::judge::{judge_case, needs_more_than_case, options_of};
+use hearsay_engine::Records;
+use hearsay_engine::judge::{judge_run, needs_more_than_case, options_of};
 use hearsay_engine::load::Load;
 use hearsay_engine::report::{Problem, ProblemKind, RunReport};
 use hearsay_plan::{FORBIDDEN_LOGS, Plan, PlannedOperation};
@@ -61,6 +62,18 @@ pub fn witness_of(
     problems: &[Problem],
     anomaly: &Anomaly,
 ) -> Option<Witness> {
+    witness_with_records(plan, case, &Records::default(), ended, problems, anomaly)
+}
+
+/// Looks for the anomaly like [`witness_of`], and also in the run's other records.
+pub fn witness_with_records(
+    plan: &Plan,
+    case: Option<&Case>,
+    records: &Records,
+    ended: u64,
+    problems: &[Problem],
+    anomaly: &Anomaly,
+) -> Option<Witness> {
     let load_ms = plan.phases.load_ms();
     match anomaly {
         Anomaly::NodeDied { words } => {
@@ -86,9 +99,8 @@ pub fn witness_of(
 
             let case = case?;
             let expect = [(checker.clone(), Expectation::Holds)].into();
-            let mut verdicts = judge_case(case, &expect, |checker| options_of(plan, ended, checker)).ok()?;
-            hearsay_engine::require_evidence(plan, case, &mut verdicts);
-            let verdict = verdicts.pop()?.verdict;
+            let options = |checker: &str| options_of(plan, ended, checker);
+            let verdict = judge_run((plan, case, records), &expect, &options, &[]).ok()?.pop()?.verdict;
             let same = |found: &KindCount| found.kind == *kind;
             (verdict.judgement == Judgement::Violated && verdict.kinds.iter().any(same))
                 .then(|| witness_from_verdict(plan, case, &verdict))

@@ -3,12 +3,13 @@
 use std::ops::Range;
 use std::path::Path;
 
-use hearsay_analysis::shrink::{Anomaly, witness_of};
+use hearsay_analysis::shrink::{Anomaly, witness_with_records};
 use hearsay_checkers::{Judgement, Verdict};
 use hearsay_core::NodeId;
+use hearsay_engine::Records;
 use hearsay_engine::exit::Outcome;
 use hearsay_engine::report::{FaultReport, Problem, ProblemKind, RunReport};
-use hearsay_engine::store::load_case;
+use hearsay_engine::store::{RunDirectory, load_case};
 use hearsay_faults::{Endpoint, Event};
 use serde::{Deserialize, Serialize};
 
@@ -216,7 +217,8 @@ fn times_of_violation(script: &Script, report: &RunReport, verdict: &Verdict) ->
     let anomaly = Anomaly::Violation { checker: verdict.checker.clone(), kind };
     let (case, ended) = (load_case(Path::new(&report.directory)).ok(), report.phases.last().map_or(0, |it| it.to));
 
-    let witness = witness_of(&script.plan, case.as_ref(), ended, &[], &anomaly).unwrap_or_default();
+    let records = Records::load(&RunDirectory::open(Path::new(&report.directory))).unwrap_or_default();
+    let witness = witness_with_records(&script.plan, case.as_ref(), &records, ended, &[], &anomaly).unwrap_or_default();
     witness.focuses.first().map_or(Vec::new(), |focus| vec![focus.until_ms, focus.from_ms])
 }
 

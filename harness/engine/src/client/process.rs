@@ -92,6 +92,7 @@ pub struct ClientProcess {
     contexts: BTreeMap<String, Vec<u8>>,
     /// The last reads of sets and counters.
     collections: Collections,
+    version: Option<u64>,
 }
 
 impl ClientProcess {
@@ -109,6 +110,7 @@ impl ClientProcess {
             open: None,
             contexts: BTreeMap::new(),
             collections: Collections::default(),
+            version: None,
         }
     }
 
@@ -217,6 +219,11 @@ impl ClientProcess {
     pub fn complete(&mut self, result: Result<ClientResponse, CallError>) -> Event {
         let mut event = self.open.take().expect("only an open operation completes");
         let is_register = self.settings.kind == DataKind::Register;
+        self.version = match &result {
+            _ if !is_register || self.settings.causal => None,
+            Ok(ClientResponse::Written { stamp } | ClientResponse::Read { stamp: Some(stamp), .. }) => Some(stamp.0),
+            _ => None,
+        };
         let (kind, value, error) = match (event.f, result) {
             (Function::Read, Ok(ClientResponse::Siblings { values, context })) if is_register => {
                 self.contexts.insert(event.key.clone(), context);
@@ -350,6 +357,11 @@ impl ClientProcess {
         };
         event.items = Some(Items::Rows(rows.into_iter().map(row).collect()));
         (EventType::Ok, None, error)
+    }
+
+    /// Returns the timestamp of the register value that the last completed operation read or wrote.
+    pub fn version(&self) -> Option<u64> {
+        self.version
     }
 
     /// Cancels the open operation. This is valid only before it is recorded or sent.

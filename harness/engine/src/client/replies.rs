@@ -19,6 +19,11 @@ use crate::report::{JudgedVerdict, required_outcome};
 pub const CORRUPT_MARK: &str = "[corrupt-reply] ";
 /// The start of the error of an operation with a malformed result. A description follows it.
 pub const MALFORMED_MARK: &str = "[malformed-result] ";
+/// The start of the error of an operation that Hearsay abandoned, together with its connection or its
+/// client process.
+pub const NO_RESPONSE_MARK: &str = "no response within ";
+/// The start of the error of an operation during which the client program exited or was killed.
+pub const PROGRAM_ENDED_MARK: &str = "the client program ";
 /// The kind of violation that a corrupt reply is.
 pub(crate) const CORRUPT_KIND: &str = hearsay_checkers::gossip::CORRUPT_KIND;
 

@@ -16,6 +16,7 @@ use hearsay_engine::client::{CallError, ClientProcess, ClientSettings, Next};
 use hearsay_plan::PlannedOperation;
 
 use crate::connection::{ConnectionId, Party, Side};
+use crate::observe::inspector::inspect;
 use crate::run::recording::Recording;
 use crate::settings::SECOND;
 use crate::world::{ClientEvent, Event, Wake, World};
@@ -151,6 +152,9 @@ impl Clients {
                     let number = self.calls;
                     let began = world.now();
                     world.hash.trace(|trace| trace.call(began, number, slot, call.node));
+                    inspect(world.inspector.as_ref(), |inspector| {
+                        inspector.invoked(recording.time(began), slot, &call.request);
+                    });
 
                     let existing = client.connections.get(&call.node).copied();
                     let (connection, unsent) = match existing {
@@ -243,7 +247,11 @@ impl Clients {
         result: Result<ClientResponse, CallError>,
     ) {
         let Some(client) = self.clients.get_mut(&slot) else { return };
-        client.call = None;
+        if let Some(call) = client.call.take() {
+            inspect(world.inspector.as_ref(), |inspector| {
+                inspector.completed(recording.time(world.now()), call.number, &result);
+            });
+        }
         let completion = client.process.complete(result);
         if let Some(unanswered) = &mut client.unanswered
             && completion.kind == EventType::Ok
@@ -251,6 +259,9 @@ impl Clients {
             unanswered.remove(&completion.key);
         }
         recording.record(world, completion);
+if let Some(version) = client.process.version() {
+recording.add_version(version);
+}
         self.act(world, recording, slot);
     }
 }

@@ -4,6 +4,8 @@
 //! from the start of the workload. The *run hash* is a digest of all events, which shows whether
 //! two runs were identical.
 
+use std::io::Write;
+
 use hearsay_checkers::{Event as HistoryEvent, EventType, HistoryBuilder, HistoryError};
 
 use crate::world::World;
@@ -47,6 +49,12 @@ impl Recording {
     /// Converts a time since the start of the run to a world time.
     pub(crate) fn world_time(&self, time: u64) -> u64 {
         self.start.saturating_add(time)
+    }
+
+    /// Adds a version to the line of the latest event.
+    pub(crate) fn add_version(&mut self, version: u64) {
+        self.lines.truncate(self.lines.len() - "}\n".len());
+        writeln!(self.lines, ",\"version\":{version}}}").expect("the line is written to memory");
     }
 
     /// Assigns an index and a time to `event`, and adds it to the history and the run hash.

@@ -7,17 +7,18 @@
 use std::collections::BTreeMap;
 use std::fmt::Write as _;
 
-use hearsay_checkers::{Case, FinalState, HistoryBuilder};
+use hearsay_checkers::{Case, FinalState, HistoryBuilder, ReportedVersions};
 use hearsay_core::{Event as NodeEvent, Joining, NodeId};
 
+use crate::observe::inspector::SharedInspector;
 use crate::observe::run_hash::Watch;
 use crate::observe::trace::Trace;
 use crate::run::environment::{Simulation, State};
 use crate::settings::{SECOND, Settings};
 use crate::world::{LogLine, World};
-use hearsay_engine::RunOutcome;
-use hearsay_engine::gossip::{self, Observation};
-use hearsay_engine::judge::judged_report_with;
+use hearsay_engine::{Records, RunOutcome};
+use hearsay_engine::gossip::Observation;
+use hearsay_engine::judge::build_report;
 use hearsay_engine::metrics::sampled_counters;
 use hearsay_engine::report::marks::by_name;
 use hearsay_engine::report::{ProblemKind, RunReport, Simulation as Summary};
@@ -89,8 +90,15 @@ impl Simulated {
     /// and `replay` is the command that reproduces the run.
     pub fn report(&self, plan: &Plan, directory: String, replay: String) -> RunReport {
         let case = self.case.as_ref().map(Result::as_ref);
-        let given = case.and_then(Result::ok).map(|case| gossip::verdicts(plan, case, &self.observations));
-        judged_report_with(plan, case, (directory, replay), self.ran.clone(), &given.unwrap_or_default())
+        build_report(plan, case, (directory, replay), self.ran.clone(), &[], &self.records())
+    }
+
+    /// Returns the inputs of the checkers other than the case.
+    pub fn records(&self) -> Records {
+        let mut records = Records::default();
+        records.observations.clone_from(&self.observations);
+        records.versions = ReportedVersions::read(&mut &self.history[..]).expect("the history is in memory");
+        records
     }
 }
 
@@ -101,6 +109,15 @@ pub fn simulate(plan: &Plan, settings: Settings) -> Simulated {
 
 /// Runs a plan like [`simulate`], with observers. The observers do not change the run.
 pub fn simulate_with(plan: &Plan, settings: Settings, watch: Watch) -> Simulated {
+    run_plan(plan, settings, watch, None)
+}
+
+/// Runs a plan like [`simulate`], and shows its calls and replicas to `inspector`.
+pub fn simulate_inspected(plan: &Plan, settings: Settings, inspector: SharedInspector) -> Simulated {
+    run_plan(plan, settings, Watch::default(), Some(inspector))
+}
+
+fn run_plan(plan: &Plan, settings: Settings, watch: Watch, inspector: Option<SharedInspector>) -> Simulated {
     let mut world = match World::new(&plan.cluster, plan.seed, settings, watch) {
         Ok(world) => world.with(plan.planted_bug()).with_spares(plan.spares),
         Err(error) => {
@@ -121,6 +138,7 @@ pub fn simulate_with(plan: &Plan, settings: Settings, watch: Watch) -> Simulated
         }
     };
 
+    world.inspector = inspector;
     world.joining = join_configurations(plan);
     for &node in &plan.cluster.members {
         let started = world.start(node);

@@ -7,11 +7,11 @@ use std::process::ExitCode;
 
 use clap::Args;
 use hearsay_checkers::{Case, Verdict};
-use hearsay_engine::blame::{Circumstances, Delays, reports_data_loss};
+use hearsay_engine::Records;
+use hearsay_engine::blame::{Circumstances, reports_data_loss};
 use hearsay_engine::exit::Outcome;
 use hearsay_engine::forbidden_logs::judge_logs;
-use hearsay_engine::gossip;
-use hearsay_engine::judge::{judge_case_with, options_of};
+use hearsay_engine::judge::{judge_case, judge_run, options_of};
 use hearsay_engine::report::{JudgedVerdict, Problem, ProblemKind, RunReport, outcome_of};
 use hearsay_engine::store::{RunDirectory, load_case, load_json};
 use hearsay_engine::unavailable::FAULT_INJECTION;
@@ -138,20 +138,19 @@ fn check_run(path: &Path, args: &CheckArgs) -> Result<CheckResult, String> {
         None => args.models.options(),
     };
     let expect = expectations(args, &case, plan.as_ref());
-    let delays = Delays::load(&RunDirectory::open(path)).map_err(|error| error.to_string())?;
-    let mut given = Vec::new();
-    if let Some(plan) = &plan {
-        let run = RunDirectory::open(path);
-        let observations = gossip::load_observations(&run).map_err(|error| error.to_string())?;
-        given = gossip::verdicts_with(plan, &case, &observations, &delays);
-        if expect.contains_key(model_program::NAME) {
-            given.extend(model_program::check_run(&plan.workload, &run, &options(model_program::NAME)));
+    let run = RunDirectory::open(path);
+    let records = Records::load(&run).map_err(|error| error.to_string())?;
+    let verdicts = match &plan {
+        Some(plan) => {
+            let mut given = Vec::new();
+            if expect.contains_key(model_program::NAME) {
+                given.extend(model_program::check_run(&plan.workload, &run, &options(model_program::NAME)));
+            }
+            judge_run((plan, &case, &records), &expect, &options, &given)
         }
-    }
-    let mut verdicts = judge_case_with(&case, &expect, options, &given).map_err(|error| error.to_string())?;
-    if let Some(plan) = &plan {
-        hearsay_engine::require_evidence(plan, &case, &mut verdicts);
-    }
+        None => judge_case(&case, &expect, options),
+    };
+    let mut verdicts = verdicts.map_err(|error| error.to_string())?;
     if let Some(svg) = &args.models.svg {
         // Prefer an unexpected verdict for the diagram.
         let mut diagram_verdicts: Vec<&JudgedVerdict> = verdicts.iter().collect();
@@ -176,8 +175,8 @@ fn check_run(path: &Path, args: &CheckArgs) -> Result<CheckResult, String> {
         verdicts.push(judge_logs(expectation, stored_log_verdict(path)?));
     }
 
-    let report = load_json::<RunReport>(&RunDirectory::open(path).verdict()).ok().flatten();
-    let mut circumstances = Circumstances::new(plan.as_ref(), Some(&case), &delays);
+    let report = load_json::<RunReport>(&run.verdict()).ok().flatten();
+    let mut circumstances = Circumstances::new(plan.as_ref(), Some(&case), &records.delays);
     circumstances.interrupted = report.is_some_and(|report| report.interrupted);
     let overload = circumstances.assign_blame(&mut verdicts, &mut problems);
 

@@ -1,0 +1,100 @@
+//! The facts about a run that its history does not show: which operations form a session, and how
+//! the system orders the writes of a key.
+
+use std::collections::BTreeMap;
+
+use crate::history::event::{OpIndex, Operation, ProcessId};
+use crate::history::versions::ReportedVersions;
+
+/// The sessions of a run, and the knowledge about its order of writes. By default, each process is a
+/// session and nothing is known about the order. Times are nanoseconds since the start of the run.
+#[derive(Clone, Debug, Default)]
+#[non_exhaustive]
+pub struct Semantics {
+    /// The session of each operation. An operation without an entry is in the session of its process.
+    pub sessions: BTreeMap<OpIndex, ProcessId>,
+    /// Whether a write is older than every write that it [`precedes`](Semantics::precedes).
+    pub real_time_writes: bool,
+    /// Whether a write is older than a write that it precedes, if an observation confirms that order.
+    pub causal_writes: bool,
+    /// The periods in which a node's clock was wrong.
+    pub clock_faults: Vec<ClockFault>,
+    /// The versions that the system reported, if they define its order of writes.
+    pub versions: ReportedVersions,
+    /// Whether every read of a deleted key has a version, so that any other `null` is the initial value.
+    pub reports_deletes: bool,
+    /// The models that the system must satisfy. One order of writes has to explain all of them.
+    pub promised: Vec<String>,
+    /// For each key, the pairs of values of which a running replica replaced the first with the second.
+    pub replacements: BTreeMap<String, Vec<(u64, u64)>>,
+    /// For each key, the value that all of its final reads returned.
+    pub final_values: BTreeMap<String, u64>,
+}
+
+/// A period in which clocks were wrong by a bounded amount.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct ClockFault {
+    /// The earliest time at which a clock can have been wrong.
+    pub from: u64,
+    /// The time by which all clocks were correct again.
+    pub to: u64,
+    /// The largest amount by which a clock was ahead.
+    pub ahead: u64,
+    /// The largest amount by which a clock was behind.
+    pub behind: u64,
+}
+
+impl Semantics {
+    /// Returns the semantics of a history without a run, whose clocks are assumed to be correct.
+    pub(crate) fn of_history(real_time_writes: bool) -> Semantics {
+        Semantics { real_time_writes, ..Semantics::default() }
+    }
+
+    /// Returns the session of an operation.
+    pub fn session(&self, operation: &Operation) -> ProcessId {
+        self.sessions.get(&operation.index).copied().unwrap_or(operation.process)
+    }
+
+    /// Returns the lowest timestamp that a node can have given to a write or delete. `acknowledged`
+    /// is `None` for an indeterminate operation, which may take effect during any later fault.
+    pub fn earliest(&self, invoked: u64, acknowledged: Option<u64>) -> u64 {
+        let overlaps = |fault: &&ClockFault| invoked <= fault.to && acknowledged.is_none_or(|end| fault.from <= end);
+        let faults = self.clock_faults.iter().filter(overlaps);
+        faults.map(|fault| invoked.max(fault.from).saturating_sub(fault.behind)).fold(invoked, u64::min)
+    }
+
+    /// Returns the highest timestamp of a write that had taken effect by `visible_at`. A node may
+    /// refuse to lower its timestamps, so a fast clock counts until real time has caught up with it.
+    pub fn latest(&self, visible_at: u64) -> u64 {
+        let faults = self.clock_faults.iter().filter(|fault| fault.from <= visible_at);
+        faults.map(|fault| visible_at.min(fault.to).saturating_add(fault.ahead)).fold(visible_at, u64::max)
+    }
+
+    /// Returns whether every clock puts a write that had taken effect by `visible_at` before `change`.
+    pub fn precedes(&self, visible_at: u64, change: &Operation) -> bool {
+        self.latest(visible_at) < self.earliest(change.invoked, change.acknowledged())
+    }
+
+    /// Returns the assumption about the order of writes, as a verdict states it.
+    pub(crate) fn assumption(&self) -> &'static str {
+        match (self.real_time_writes, self.causal_writes) {
+            (true, _) if self.clock_faults.is_empty() => {
+                "A write that was acknowledged or read before another write began is the older of the two (node \
+                 clocks are synchronized)."
+            }
+            (true, _) => {
+                "A write that was acknowledged or read before another write began is the older of the two, unless \
+                 a clock fault can have reversed their timestamps."
+            }
+            (false, true) => {
+                "Concurrent writes are not ordered by real time: the version order is inferred from what the \
+                 sessions and the replicas observed."
+            }
+            (false, false) => {
+                "Writes are not ordered by real time: the version order is inferred only from what the sessions \
+                 observed."
+            }
+        }
+    }
+}

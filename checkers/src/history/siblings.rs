@@ -1,0 +1,14 @@
+//! The concurrent values of a register, which reads and final entries list as `2 siblings: [285, 292]`.
+
+use super::event::Operation;
+
+/// Parses a list of siblings. Returns `None` for any other text.
+pub(crate) fn parse(text: Option<&str>) -> Option<Vec<u64>> {
+    let list = text?.split_once(" siblings: [")?.1.strip_suffix(']')?;
+    list.split(", ").map(|number| number.parse().ok()).collect()
+}
+
+/// Returns all values that a successful read returned.
+pub(crate) fn values_read(read: &Operation) -> Vec<u64> {
+    parse(read.error.as_deref()).unwrap_or_else(|| read.value.into_iter().collect())
+}

@@ -1,0 +1,70 @@
+//! The versions that a system reported with the results of operations. In `history.jsonl`, they are
+//! the `version` fields of completions. Of two values of a key, the newer has the greater version.
+
+use std::collections::BTreeMap;
+use std::io::{self, BufRead};
+
+use serde::Deserialize;
+
+use super::event::{EventType, OpIndex, ProcessId};
+use super::jsonl::parse_line;
+
+/// The version that each successful operation read or wrote, where the system reported it.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct ReportedVersions(BTreeMap<OpIndex, u64>);
+
+#[derive(Deserialize)]
+struct Fields {
+    index: u64,
+    #[serde(rename = "type")]
+    kind: EventType,
+    process: ProcessId,
+    version: Option<u64>,
+}
+
+impl ReportedVersions {
+    /// Reads the versions in a run's history. Malformed lines are skipped, because the reader of the
+    /// operations reports them.
+    ///
+    /// # Errors
+    /// Returns an error if the input cannot be read.
+    pub fn read(history: &mut dyn BufRead) -> io::Result<ReportedVersions> {
+        let (mut invocations, mut versions, mut text) = (BTreeMap::new(), Vec::new(), Vec::new());
+        while history.read_until(b'\n', &mut text)? > 0 {
+            let fields = parse_line(&text).map(|(line, _)| Fields {
+                index: line.index,
+                kind: line.kind,
+                process: line.process,
+                version: line.version,
+            });
+            match fields.or_else(|| serde_json::from_slice(&text).ok()) {
+                Some(Fields { kind: EventType::Invoke, process, index, .. }) => {
+                    invocations.insert(process, OpIndex(index));
+                }
+                Some(Fields { kind: EventType::Ok, process, version, .. }) => {
+                    versions.extend(invocations.remove(&process).zip(version));
+                }
+                _ => {}
+            }
+            text.clear();
+        }
+        Ok(versions.into_iter().collect())
+    }
+
+    /// Returns the version of an operation.
+    pub fn get(&self, operation: OpIndex) -> Option<u64> {
+        self.0.get(&operation).copied()
+    }
+
+    /// Returns whether no operation has a version.
+    pub fn is_empty(&self) -> bool {
+        self.0.is_empty()
+    }
+}
+
+impl FromIterator<(OpIndex, u64)> for ReportedVersions {
+    fn from_iter<I: IntoIterator<Item = (OpIndex, u64)>>(versions: I) -> ReportedVersions {
+        ReportedVersions(versions.into_iter().collect())
+    }
+}

@@ -1,0 +1,241 @@
+//! Checks the sessions of a run against the order of writes that is known without inference: from
+//! the versions that the system reported, and from real time if the system orders writes by it.
+//!
+//! The other checks ask whether *some* order explains the reads, so they miss a read that goes back
+//! between two concurrent writes. This check can only add violations. Two results of `null` never
+//! conflict, because no client can tell them apart.
+
+use std::collections::BTreeMap;
+
+use super::reads_from::{Graph, INITIAL, UNKNOWN};
+use super::visibility::vector_clocks::{ByKey, Clocks, SessionEdges, SessionOrder, topological_order};
+use crate::checker::guarantee::Guarantee;
+use crate::checker::semantics::Semantics;
+use crate::history::event::Function;
+use crate::history::registers::{OPEN, Registers};
+use crate::util::text::{capitalized, format_seconds};
+use crate::verdict::{Judgement, Verdict};
+
+/// The bounds on the position of one operation's version in the order of its key.
+#[derive(Clone, Copy)]
+struct Bounds {
+    /// The lowest and the highest possible reported version.
+    version: (u64, u64),
+    /// The lowest and the highest possible timestamp.
+    time: (u64, u64),
+    /// Whether the version can only be the initial value.
+    is_initial: bool,
+}
+
+impl Bounds {
+    const INITIAL: Bounds = Bounds { version: (0, 0), time: (0, 0), is_initial: true };
+    const UNKNOWN: Bounds = Bounds { version: (0, u64::MAX), time: (0, u64::MAX), is_initial: false };
+}
+
+/// An operation whose version is older than that of an operation which it must reflect, as nodes.
+#[derive(Clone, Copy)]
+pub(crate) struct Inversion {
+    seen: u32,
+    later: u32,
+}
+
+/// The operations of a history, with the bounds of their versions.
+pub(crate) struct KnownOrder<'h> {
+    graph: Graph<'h>,
+    bounds: Vec<Bounds>,
+}
+
+impl<'h> KnownOrder<'h> {
+    /// Returns `None` if the reads cannot be matched to their writes.
+    pub(crate) fn new(registers: &'h Registers, semantics: &Semantics) -> Option<KnownOrder<'h>> {
+        let graph = Graph::new(registers);
+        if graph.duplicate_writes.is_some() || !graph.impossible.is_empty() {
+            return None;
+        }
+        let mut order = KnownOrder { bounds: vec![Bounds::UNKNOWN; graph.nodes.len()], graph };
+        order.bound_writes(semantics);
+        order.bound_null_reads(semantics);
+        Some(order)
+    }
+
+    /// Bounds each write and delete, and each read that returned a value.
+    fn bound_writes(&mut self, semantics: &Semantics) {
+        let matched = || (0..).zip(&self.graph.nodes).filter(|(_, node)| ![INITIAL, UNKNOWN].contains(&node.version));
+        let mut reported: Vec<Option<(u64, u64)>> = vec![None; self.bounds.len()];
+        let mut visible_at = vec![OPEN; self.bounds.len()];
+        for (at, node) in matched() {
+            let (op, write) = (self.graph.op(at), node.version as usize);
+            visible_at[write] = visible_at[write].min(op.completed);
+            // A write that the client retried can have several versions.
+            if let Some(version) = semantics.versions.get(op.index) {
+                let (lowest, highest) = reported[write].unwrap_or((version, version));
+                reported[write] = Some((lowest.min(version), highest.max(version)));
+            }
+        }
+        for (at, node) in matched() {
+            let (bounds, write) = (&mut self.bounds[at as usize], node.version as usize);
+            bounds.version = reported[write].unwrap_or(bounds.version);
+            if semantics.real_time_writes {
+                let earliest = semantics.earliest(self.graph.op(node.version).invoked, Some(visible_at[write]));
+                bounds.time = (earliest, semantics.latest(visible_at[write]));
+            }
+        }
+    }
+
+    /// Bounds each `null` read by its reported version, and by the deletes that began before it ended.
+    fn bound_null_reads(&mut self, semantics: &Semantics) {
+        // For each key, the start of each delete, with bounds that also cover the earlier deletes.
+        let mut deletes: Vec<Vec<(u64, Bounds)>> = vec![Vec::new(); self.graph.registers.keys.len()];
+        let mut by_version = BTreeMap::new();
+        for at in (0..self.bounds.len() as u32).filter(|at| self.graph.op(*at).f == Function::Delete) {
+            let (op, own) = (self.graph.op(at), self.bounds[at as usize]);
+            let earlier = deletes[op.key as usize].last().map_or(Bounds::INITIAL, |(_, bounds)| *bounds);
+            let (version, time) = ((0, own.version.1.max(earlier.version.1)), (0, own.time.1.max(earlier.time.1)));
+            deletes[op.key as usize].push((op.invoked, Bounds { version, time, is_initial: false }));
+            if let Some(version) = semantics.versions.get(op.index) {
+                by_version.entry((op.key, version)).and_modify(|only| *only = None).or_insert(Some(at));
+            }
+        }
+
+        for at in 0..self.bounds.len() {
+            let op = self.graph.op(at as u32);
+            if !op.is_read() || !op.absent {
+                continue;
+            }
+            let deletes = &deletes[op.key as usize];
+            let begun = &deletes[..deletes.partition_point(|(invoked, _)| *invoked <= op.completed)];
+            self.bounds[at] = begun.last().map_or(Bounds::INITIAL, |(_, bounds)| *bounds);
+            // Version 0 stands for a missing entry, which may be a tombstone that was collected.
+            if let Some(version) = semantics.versions.get(op.index).filter(|version| *version > 0 && !begun.is_empty())
+            {
+                self.bounds[at].version = (version, version);
+                let delete = by_version.get(&(op.key, version)).copied().flatten();
+                self.graph.nodes[at].version =
+                    delete.filter(|delete| self.graph.op(*delete).invoked < op.completed).unwrap_or(UNKNOWN);
+            } else if semantics.reports_deletes {
+                self.bounds[at].version = (0, 0);
+            }
+        }
+    }
+
+    /// Compares an operation with the operations that it must reflect.
+    fn inversion(&self, seen: impl Iterator<Item = u32> + Clone, later: u32) -> Option<Inversion> {
+        let (older, is_null) = (self.bounds[later as usize], |node: &u32| self.graph.op(*node).absent);
+        // A `null` is as good as the newest `null` that the session knows.
+        let nulls = seen.clone().filter(|seen| is_null(seen) && is_null(&later));
+        let version = nulls.map(|null| self.bounds[null as usize].version.0).fold(older.version.1, u64::max);
+        let is_newer = |newer: Bounds| older.is_initial || version < newer.version.0 || older.time.1 < newer.time.0;
+        let mut others = seen.filter(|seen| !is_null(seen) || !is_null(&later));
+        others.find(|seen| is_newer(self.bounds[*seen as usize])).map(|seen| Inversion { seen, later })
+    }
+
+    /// Finds the reads whose reported version violates a guarantee about single keys.
+    pub(crate) fn inversions_by_key(&self, guarantee: Guarantee) -> Vec<Inversion> {
+        // The binding operation with the highest version, by session, key and absence of a value. The
+        // session `None` stands for all completed operations.
+        let mut floors: BTreeMap<(Option<u32>, u32, bool), u32> = BTreeMap::new();
+        let raise = |floors: &mut BTreeMap<_, u32>, session, at: u32| {
+            let floor = floors.entry((session, self.graph.op(at).key, self.graph.op(at).absent)).or_insert(at);
+            *floor = std::cmp::max_by_key(*floor, at, |node| self.bounds[*node as usize].version.0);
+        };
+        let (mut in_flight, mut found) = (BTreeMap::<(u64, u32), u32>::new(), Vec::new());
+        for (at, node) in (0..).zip(&self.graph.nodes) {
+            let op = self.graph.op(at);
+            while let Some(completed) = in_flight.first_entry().filter(|entry| entry.key().0 < op.invoked) {
+                raise(&mut floors, None, completed.remove());
+            }
+            if node.is_read {
+                let keys =
+                    [Some(node.session), None].map(|session| [false, true].map(|absent| (session, node.key, absent)));
+                found.extend(self.inversion(keys.as_flattened().iter().filter_map(|key| floors.get(key).copied()), at));
+            }
+            if guarantee.session.binds(node.is_read) && op.completed != OPEN {
+                raise(&mut floors, Some(node.session), at);
+                in_flight.extend(guarantee.real_time.then_some(((op.completed, at), at)));
+            }
+        }
+        found
+    }
+
+    /// Finds the operations whose version is older than a version that is visible to them. Returns
+    /// `None` if the vector clocks would exceed the memory limit.
+    pub(crate) fn visible_inversions(&self, edges: SessionEdges, memory_bytes_max: u64) -> Option<Vec<Inversion>> {
+        let (graph, sessions) = (&self.graph, SessionOrder::new(&self.graph, edges));
+        if graph.nodes.len() as u64 * sessions.chains() as u64 * 4 > memory_bytes_max {
+            return None;
+        }
+        // The model's own check reports a causal cycle.
+        let Ok(sorted) = topological_order(graph, &sessions) else { return Some(Vec::new()) };
+        let clocks = Clocks::new(graph, &sessions, &sorted);
+        let is_identified = |node: u32| self.bounds[node as usize].version.0 > 0 || !graph.nodes[node as usize].is_read;
+        let indexes = [
+            ByKey::new(graph, &sessions, |node| !graph.op(node).absent),
+            ByKey::new(graph, &sessions, |node| graph.op(node).absent && is_identified(node)),
+        ];
+
+        let inversion = |at: u32| {
+            let groups =
+                indexes.iter().flat_map(|index| index.groups(graph.op(at).key).iter().map(move |group| (index, group)));
+            let last_visible = groups.filter_map(|(index, group)| match group.chain == sessions.chain[at as usize] {
+                true => index.last(group, sessions.position[at as usize]),
+                false => index.last(group, clocks.row(at)[group.chain as usize]),
+            });
+            self.inversion(last_visible, at)
+        };
+        Some((0..graph.nodes.len() as u32).filter_map(inversion).collect())
+    }
+
+    /// Makes the verdict a violation if there are inversions, and explains the first.
+    pub(crate) fn report(&self, inversions: &[Inversion], mut verdict: Verdict) -> Verdict {
+        let Some(&Inversion { seen, later }) = inversions.first() else { return verdict };
+        for inversion in inversions {
+            verdict.found(if self.graph.op(inversion.later).is_read() { "stale-read" } else { "contradiction" }, 1);
+        }
+        verdict.violations = inversions.len() as u64;
+        if let Some(stale) = verdict.evidence.get_mut("reads_stale") {
+            *stale = inversions.len() as f64;
+        }
+
+        let (first, second) = (self.graph.op(seen), self.graph.op(later));
+        verdict.operations = vec![first.index, second.index];
+        let relation = match first.session == second.session {
+            true => "in the same session",
+            false => "which this model orders after the first operation",
+        };
+        verdict.explanation = vec![
+            format!("Key {}: {}.", self.graph.registers.key_of(first), self.describe(seen)),
+            format!("{}, {relation}.", capitalized(&self.describe(later))),
+        ];
+        for write in [seen, later].map(|node| self.graph.nodes[node as usize].version) {
+            if ![INITIAL, UNKNOWN].contains(&write) {
+                verdict.involve(self.graph.op(write).index);
+            }
+        }
+
+        let (newer, older) = (self.bounds[seen as usize], self.bounds[later as usize]);
+        let reason = if older.is_initial {
+            "it is the initial value, because no delete had begun".to_owned()
+        } else if older.version.1 == 0 && second.absent {
+            "it is the initial value, because the system reported no tombstone".to_owned()
+        } else if older.version.1 < newer.version.0 {
+            let bound = if older.version.0 == older.version.1 { "" } else { "at most " };
+            format!(
+                "the system reported version {} for the first, and {bound}{} for the second",
+                newer.version.0, older.version.1
+            )
+        } else {
+            "it had taken effect before the write of the first value began".to_owned()
+        };
+        verdict.because(Judgement::Violated, format!("The second value is the older of the two: {reason}."))
+    }
+
+    fn describe(&self, node: u32) -> String {
+        let op = self.graph.op(node);
+        let action = match op.f {
+            Function::Read => format!("read {}", self.graph.registers.text_of(op.value())),
+            Function::Delete => "deleted the key".to_owned(),
+            _ => format!("wrote {}", self.graph.registers.text_of(op.value())),
+        };
+        format!("{} {action} at {} ({})", op.process, format_seconds(op.invoked), op.index)
+    }
+}

@@ -1,0 +1,168 @@
+//! Checks the models that depend on sessions, with the [`Semantics`] of a run.
+//!
+//! A history gives a client a new process number after each indeterminate operation, but the
+//! client's session continues. The indeterminate operation follows the earlier operations of its
+//! session, and no later operation has to reflect it.
+
+use std::collections::BTreeMap;
+
+use super::check::{judge, note_alias};
+use super::lattice::implies;
+use super::registry::{UnknownChecker, find};
+use crate::checker::case::Case;
+use crate::checker::guarantee::{Guarantee, SessionGuarantee};
+use crate::checker::semantics::Semantics;
+use crate::checker::{Checker, TimeOrder};
+use crate::history::recording::Process;
+use crate::history::recording::interpretation::NilReads;
+use crate::history::registers::{Registers, Sessions};
+use crate::registers::known_order::KnownOrder;
+use crate::registers::sessions::siblings::{self, Scope};
+use crate::registers::sessions::{
+    monotonic_quorum_reads, monotonic_reads, monotonic_writes, read_your_writes, writes_follow_reads,
+};
+use crate::registers::versions::check::check_guarantee_with;
+use crate::registers::visibility::vector_clocks::SessionEdges;
+use crate::verdict::options::CheckOptions;
+use crate::verdict::{Judgement, Verdict};
+
+/// The models that have a meaning for registers with siblings.
+const SIBLING_SCOPES: [(&str, Scope); 5] = [
+    (monotonic_reads::CHECKER.name, Scope::OwnReads),
+    (monotonic_quorum_reads::CHECKER.name, Scope::AllReads),
+    (read_your_writes::CHECKER.name, Scope::OwnWrites),
+    (monotonic_writes::CHECKER.name, Scope::WritesOfWriters),
+    (writes_follow_reads::CHECKER.name, Scope::ReadsOfWriters),
+];
+
+/// Returns whether the verdict of a model depends on which operations form a session.
+pub fn depends_on_sessions(model: &str) -> bool {
+    find(model).is_some_and(|checker| checker.order == TimeOrder::Sessions)
+}
+
+/// Checks a run against a model, like [`judge`]. The session models use `semantics`.
+///
+/// # Errors
+/// Returns an error if the name is unknown.
+pub fn judge_with_semantics(
+    case: &Case,
+    model: &str,
+    options: &CheckOptions,
+    semantics: &Semantics,
+) -> Result<Verdict, UnknownChecker> {
+    let plain = |case: &Case| Ok(judge(case, &[model], options)?.remove(0));
+    let applies =
+        |checker: &&Checker| depends_on_sessions(model) || checker.name == monotonic_quorum_reads::CHECKER.name;
+    // These options reinterpret the history, which only the general route can do.
+    let is_as_recorded = options.clock_error == 0 && options.nil_reads != Some(NilReads::Unknown);
+    let Some(checker) = find(model).filter(applies).filter(|_| is_as_recorded) else { return plain(case) };
+
+    let has_registers = !case.history.operations.is_empty() && !case.history.has_collections;
+    if has_registers && checker.register_properties().is_some() {
+        return Ok(note_alias(check_registers(checker, case, options, semantics), model));
+    }
+    match with_a_process_per_session(case, semantics) {
+        Some(renumbered) => {
+            let mut verdict = plain(&renumbered)?;
+            verdict.assume("Process numbers stand for sessions, so they can differ from those in the history.");
+            Ok(verdict)
+        }
+        None => plain(case),
+    }
+}
+
+fn check_registers(checker: &Checker, case: &Case, options: &CheckOptions, semantics: &Semantics) -> Verdict {
+    if let Some((name, scope)) = SIBLING_SCOPES.into_iter().find(|(name, _)| options.siblings && *name == checker.name)
+    {
+        return siblings::check(name, scope, &case.history, options, semantics);
+    }
+
+    // Sequential and causal consistency allow any order of writes that explains the reads.
+    let unordered = || Semantics { sessions: semantics.sessions.clone(), ..Semantics::default() };
+    if let Some(guarantee) = checker.register_properties().and_then(|properties| properties.guarantee) {
+        return match guarantee.session {
+            SessionGuarantee::Everything => check_guarantee_with(checker.name, guarantee, case, options, &unordered()),
+            _ => check_by_key(checker.name, guarantee, case, options, semantics),
+        };
+    }
+
+    let compact = Case { registers: Some(registers_by_session(case, semantics)), ..Case::default() };
+    let verdict = (checker.check)(&compact, options);
+    let edges = match checker.name {
+        _ if verdict.judgement == Judgement::Violated => return verdict,
+        name if name == monotonic_writes::CHECKER.name => SessionEdges::WritesAndReads,
+        name if name == writes_follow_reads::CHECKER.name => SessionEdges::AfterReads,
+        name if implies(name, "causal") => {
+            return check_visible(verdict, SessionEdges::Everything, &compact, options, &Semantics::default());
+        }
+        _ => return verdict,
+    };
+
+    // Both models include monotonic reads, whose check knows more about the order and about deletes.
+    let reads = check_guarantee_with(checker.name, monotonic_reads::GUARANTEE, case, options, semantics);
+    match reads.judgement {
+        Judgement::Violated => reads,
+        _ => check_visible(Verdict { assumptions: reads.assumptions, ..verdict }, edges, &compact, options, semantics),
+    }
+}
+
+fn check_by_key(
+    name: &str,
+    guarantee: Guarantee,
+    case: &Case,
+    options: &CheckOptions,
+    semantics: &Semantics,
+) -> Verdict {
+    let verdict = check_guarantee_with(name, guarantee, case, options, semantics);
+    if verdict.judgement == Judgement::Violated || semantics.versions.is_empty() {
+        return verdict;
+    }
+    match KnownOrder::new(&registers_by_session(case, semantics), semantics) {
+        Some(order) => order.report(&order.inversions_by_key(guarantee), verdict),
+        None => verdict,
+    }
+}
+
+fn check_visible(
+    mut verdict: Verdict,
+    edges: SessionEdges,
+    compact: &Case,
+    options: &CheckOptions,
+    semantics: &Semantics,
+) -> Verdict {
+    let Some(order) = compact.registers.as_ref().and_then(|registers| KnownOrder::new(registers, semantics)) else {
+        return verdict;
+    };
+    let Some(inversions) = order.visible_inversions(edges, options.budget.memory_bytes_max) else {
+        verdict.assume("Versions and reads of null were not compared across keys, because of the memory limit.");
+        return verdict;
+    };
+    order.report(&inversions, verdict)
+}
+
+fn registers_by_session(case: &Case, semantics: &Semantics) -> Registers {
+    let (mut registers, mut sessions) = (Registers::from_history(&case.history), Sessions::default());
+    for op in &mut registers.ops {
+        op.session = sessions.of(semantics.sessions.get(&op.index).copied().unwrap_or(op.process));
+    }
+    Registers { sessions: sessions.count, ..registers }
+}
+
+/// Renumbers the processes of a recording, for the models that take a process for a session. Returns
+/// `None` if every process already is a session.
+fn with_a_process_per_session(case: &Case, semantics: &Semantics) -> Option<Case> {
+    let original = case.recording.as_ref().filter(|_| !semantics.sessions.is_empty())?;
+    let mut numbers = BTreeMap::new();
+    for operation in original.operations().ok()?.all {
+        let Some(session) = semantics.sessions.get(&operation.index()) else { continue };
+        let records = [Some(operation.invocation), operation.completion].into_iter().flatten();
+        numbers.extend(records.map(|record| (record.index, session.0)));
+    }
+    let mut renumbered = case.clone();
+    for record in renumbered.recording.iter_mut().flat_map(|recording| &mut recording.records) {
+        if let Some(number) = numbers.get(&record.index) {
+            record.process = Process::Client(*number);
+        }
+    }
+    Some(renumbered)
+}

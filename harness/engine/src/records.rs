@@ -1,0 +1,35 @@
+//! The inputs of the checkers that a [`Case`](hearsay_checkers::Case) does not hold.
+
+use hearsay_checkers::ReportedVersions;
+
+use crate::blame::Delays;
+use crate::gossip::{Observation, load_observations};
+use crate::store::{RunDirectory, StoreError, open_lines, plain_or_compressed};
+
+/// The polls, the delays and the versions that a run recorded.
+#[derive(Clone, Debug, Default)]
+#[non_exhaustive]
+pub struct Records {
+    /// The answers of the nodes to polls.
+    pub observations: Vec<Observation>,
+    /// The periods in which the machine delayed the run.
+    pub delays: Delays,
+    /// The versions in the history.
+    pub versions: ReportedVersions,
+}
+
+impl Records {
+    /// Loads the records of a stored run. A missing file counts as empty.
+    ///
+    /// # Errors
+    /// Returns an error if a file is unreadable or malformed.
+    pub fn load(directory: &RunDirectory) -> Result<Records, StoreError> {
+        let path = directory.history();
+        let versions = match plain_or_compressed(&path).exists() {
+            true => open_lines(&path).and_then(|mut lines| ReportedVersions::read(&mut lines)),
+            false => Ok(ReportedVersions::default()),
+        };
+        let versions = versions.map_err(|source| StoreError::Io { action: "cannot read", path, source })?;
+        Ok(Records { observations: load_observations(directory)?, delays: Delays::load(directory)?, versions })
+    }
+}

@@ -1,0 +1,85 @@
+//! Derives the [`Semantics`] of a run from its plan and its records.
+
+mod sessions;
+#[cfg(test)]
+mod tests;
+mod write_order;
+
+use hearsay_checkers::{Case, Judgement, Reason, Semantics, Verdict, checkers, implies};
+use hearsay_plan::Plan;
+use hearsay_plan::subject::WriteOrder;
+
+pub(crate) use self::write_order::orders_writes_by_time;
+use crate::evidence::add_note;
+use crate::outcome::tombstones_collected;
+use crate::records::Records;
+
+/// The models that compare the versions of a key in the system's own order of writes.
+const USE_WRITE_ORDER: [&str; 5] =
+    ["monotonic-reads", "monotonic-quorum-reads", "read-your-writes", "monotonic-writes", "writes-follow-reads"];
+
+/// Returns the sessions of a run and the knowledge about its order of writes.
+pub fn semantics_of(plan: &Plan, case: &Case, records: &Records) -> Semantics {
+    let mut semantics = Semantics::default();
+    semantics.sessions = sessions::sessions(plan, case);
+    semantics.real_time_writes = orders_writes_by_time(plan);
+    semantics.clock_faults = write_order::clock_faults(plan, case);
+    if plan.subject.as_ref().is_none_or(|subject| subject.write_order() == WriteOrder::Version) {
+        semantics.versions = records.versions.clone();
+    }
+    let keeps_tombstones = case.phases.last().is_some_and(|last| !tombstones_collected(plan, last.to));
+    semantics.reports_deletes = plan.subject.is_none() && keeps_tombstones && !records.versions.is_empty();
+    if let Some(subject) = plan.subject.as_ref().filter(|_| !semantics.real_time_writes) {
+        let promised = subject.promised_models(plan.workload.name());
+        let implied = checkers().iter().filter(|checker| promised.iter().any(|model| implies(model, checker.name)));
+        semantics.promised = implied.map(|checker| checker.name.to_owned()).collect();
+        semantics.causal_writes = true;
+        semantics.replacements = write_order::replacements(&records.observations);
+        semantics.final_values = write_order::final_values(plan, case);
+    }
+    semantics
+}
+
+/// Qualifies the pass of a subject whose file does not say enough about it. `check` returns the
+/// model's judgement under other semantics.
+pub(crate) fn qualify_pass(
+    (plan, case, records): (&Plan, &Case, &Records),
+    semantics: &Semantics,
+    verdict: &mut Verdict,
+    check: impl Fn(&Semantics) -> Judgement,
+) {
+    let Some(subject) = plan.subject.as_ref().filter(|_| verdict.judgement == Judgement::Holds) else { return };
+    let fails_with = |change: &dyn Fn(&mut Semantics)| {
+        let mut stricter = semantics.clone();
+        change(&mut stricter);
+        check(&stricter) == Judgement::Violated
+    };
+
+    if hearsay_checkers::depends_on_sessions(&verdict.checker) && subject.session_scope().is_none() {
+        let clients = sessions::clients(plan, case);
+        if clients != semantics.sessions && fails_with(&|stricter| stricter.sessions.clone_from(&clients)) {
+            let note = "The model does not hold across restarts of the client. If it should, set `session: client` \
+                in the subject file.";
+            add_note(verdict, note);
+        }
+    }
+    if !USE_WRITE_ORDER.contains(&verdict.checker.as_str()) {
+        return;
+    }
+    match (subject.write_order() == WriteOrder::Version, records.versions.is_empty()) {
+        (true, true) => {
+            verdict.judgement = Judgement::Unknown;
+            verdict.evidence.insert(Reason::NotObserved.name().to_owned(), 1.0);
+            let reason = "The subject has `write_order: version`, but its client reported no version. Add `version` \
+                to the client's responses, or remove `write_order`.";
+            verdict.explanation = vec![reason.to_owned()];
+        }
+        (false, false) => add_note(verdict, "To use the client's versions, set `write_order: version`."),
+        (false, true) if semantics.causal_writes && fails_with(&|stricter| stricter.real_time_writes = true) => {
+            let note = "Some reads are stale if the later of two writes must win. If it must, set \
+                `write_order: real-time` in the subject file.";
+            add_note(verdict, note);
+        }
+        _ => {}
+    }
+}

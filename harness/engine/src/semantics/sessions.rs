@@ -1,0 +1,116 @@
+//! Groups the operations of a run into sessions.
+//!
+//! A session is a client. It ends early only if the subject limits its guarantees to a connection, or
+//! if the client's process or connection was discarded together with any session token in it.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use hearsay_checkers::record::{Datum, Process};
+use hearsay_checkers::{Case, OpIndex, Outcome, ProcessId};
+use hearsay_plan::Plan;
+use hearsay_plan::subject::{Client, SessionScope};
+
+use crate::client::{MALFORMED_MARK, NO_RESPONSE_MARK, PROGRAM_ENDED_MARK};
+use crate::load::Load;
+
+/// An operation, from either form of the history.
+struct Step<'c> {
+    index: OpIndex,
+    process: u64,
+    node: Option<&'c str>,
+    outcome: Outcome,
+    error: &'c str,
+}
+
+/// The sessions that an operation ends.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Ends {
+    Nothing,
+    OwnSession,
+    /// A shared client program ended at some time before this client's next operation.
+    AllSessions,
+}
+
+/// Returns the session of each operation that is not in the session of its process.
+pub(super) fn sessions(plan: &Plan, case: &Case) -> BTreeMap<OpIndex, ProcessId> {
+    let Some(subject) = &plan.subject else { return clients(plan, case) };
+    match subject.session_scope() {
+        None => group(plan, case, false, |step| lost_state(&subject.client, step)),
+        Some(SessionScope::Connection) => {
+            group(plan, case, true, |step| if step.outcome == Outcome::Ok { Ends::Nothing } else { Ends::OwnSession })
+        }
+        Some(_) => clients(plan, case),
+    }
+}
+
+/// Returns the sessions if nothing ends them.
+pub(super) fn clients(plan: &Plan, case: &Case) -> BTreeMap<OpIndex, ProcessId> {
+    group(plan, case, false, |_| Ends::Nothing)
+}
+
+fn lost_state(client: &Client, step: &Step<'_>) -> Ends {
+    let has_ended = step.error.trim_start_matches(MALFORMED_MARK).starts_with(PROGRAM_ENDED_MARK);
+    match client {
+        _ if step.outcome != Outcome::Info => Ends::Nothing,
+        Client::Program { shared: true, .. } if has_ended => Ends::AllSessions,
+        Client::Program { shared: false, .. } if has_ended || step.error.starts_with(NO_RESPONSE_MARK) => {
+            Ends::OwnSession
+        }
+        // Maelstrom defines a session as a process, and the ZooKeeper client opens a new session.
+        Client::Maelstrom(_) => Ends::OwnSession,
+        _ if client.built_in() == Some("zookeeper") => Ends::OwnSession,
+        _ => Ends::Nothing,
+    }
+}
+
+/// Numbers each session like its first process, unless an earlier session has that number.
+fn group(plan: &Plan, case: &Case, per_node: bool, ends: impl Fn(&Step<'_>) -> Ends) -> BTreeMap<OpIndex, ProcessId> {
+    let (steps, slots) = (steps(case), Load::of(plan).slots());
+    let mut highest = steps.iter().map(|step| step.process).max().unwrap_or(0);
+    let (mut open, mut used, mut sessions) = (BTreeMap::new(), BTreeSet::new(), BTreeMap::new());
+    // The clients that were waiting for a shared program when it ended, and have not continued yet.
+    let mut interrupted = BTreeSet::new();
+    for step in &steps {
+        // Each round of final reads has new clients.
+        let slot = step.process % slots;
+        let client = if slot < u64::from(plan.workload.load().clients) { slot } else { step.process };
+        if !interrupted.is_empty() {
+            open.clear();
+            interrupted.remove(&client);
+        }
+
+        let connection = (client, step.node.filter(|_| per_node));
+        let session = *open.entry(connection).or_insert_with(|| {
+            highest += u64::from(used.contains(&step.process));
+            if used.insert(step.process) { step.process } else { highest }
+        });
+        if session != step.process {
+            sessions.insert(step.index, ProcessId(session));
+        }
+        match ends(step) {
+            Ends::Nothing => {}
+            Ends::OwnSession => open.retain(|(owner, _), _| *owner != client),
+            Ends::AllSessions => drop(interrupted.insert(client)),
+        }
+    }
+    sessions
+}
+
+fn steps(case: &Case) -> Vec<Step<'_>> {
+    let recording = case.recording.as_ref().filter(|_| case.history.operations.is_empty());
+    let recorded = recording.and_then(|recording| recording.operations().ok()).unwrap_or_default().all;
+    let recorded = recorded.into_iter().filter_map(|operation| {
+        let Process::Client(process) = *operation.process() else { return None };
+        let error = operation.completion.and_then(|record| record.error.as_deref()).and_then(Datum::as_name);
+        let (index, node) = (operation.index(), operation.invocation.node.as_deref());
+        Some(Step { index, process, node, outcome: operation.outcome, error: error.unwrap_or_default() })
+    });
+    let registers = case.history.operations.iter().map(|operation| Step {
+        index: operation.index,
+        process: operation.process.0,
+        node: operation.node.as_deref(),
+        outcome: operation.outcome,
+        error: operation.error.as_deref().unwrap_or_default(),
+    });
+    recorded.chain(registers).collect()
+}

@@ -1,0 +1,114 @@
+//! Collects the facts of a run that show how its system ordered the writes of each key.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use hearsay_checkers::{Case, ClockFault, Function, Outcome, implies};
+use hearsay_core::Conflict;
+use hearsay_faults::{ActiveFaults, Fault};
+use hearsay_plan::subject::WriteOrder;
+use hearsay_plan::{Plan, PlannedFault};
+use hearsay_workloads::DataKind;
+
+use crate::final_reads;
+use crate::gossip::{Item, NS_PER_MS, Observation};
+
+/// The longest injection of a clock fault. The recorded fault begins once the skew is confirmed.
+const INJECTION_MAX: u64 = 10_000 * NS_PER_MS;
+/// The time that a running node on a busy machine may need to notice that its clock was restored.
+const RESTORED_WITHIN: u64 = 1_000 * NS_PER_MS;
+/// The amount by which a node's timestamps can pass its clock, because each exceeds the previous one.
+const INCREMENTS_MAX: u64 = NS_PER_MS;
+
+/// Returns whether the later of two writes wins while the clocks agree.
+pub(crate) fn orders_writes_by_time(plan: &Plan) -> bool {
+    match &plan.subject {
+        Some(subject) => {
+            let promised = subject.promised_models(plan.workload.name());
+            subject.write_order() == WriteOrder::RealTime || promised.iter().any(|model| implies(model, "safe"))
+        }
+        // Under `dcc`, a write replaces only the values that its client has read. Options are ordered
+        // by version, not by time.
+        None => plan.cluster.conflict == Conflict::Lww && plan.workload.kind() != DataKind::Options,
+    }
+}
+
+/// Returns the period and the size of each clock fault that was injected.
+pub(super) fn clock_faults(plan: &Plan, case: &Case) -> Vec<ClockFault> {
+    let windows: BTreeMap<&str, _> = case.faults.iter().map(|window| (window.id.as_str(), window)).collect();
+    let is_pause = |planned: &&PlannedFault| !ActiveFaults::of([&planned.fault]).paused.is_empty();
+    let pauses: Vec<_> =
+        plan.faults.iter().filter(is_pause).filter_map(|pause| windows.get(pause.id.as_str())).collect();
+
+    let clock_fault = |planned: &PlannedFault| {
+        let Fault::Clock { clocks } = &planned.fault else { return None };
+        let mut fault = ClockFault::default();
+        (fault.from, fault.to) = match windows.get(planned.id.as_str()) {
+            Some(window) => {
+                // Only a paced plan starts a fault before its planned time.
+                let planned_at = if plan.is_paced() { 0 } else { (planned.at_ms * NS_PER_MS).min(window.from) };
+                let begun = pauses.iter().filter(|pause| pause.from <= window.to.saturating_add(RESTORED_WITHIN));
+                let resumed = begun.map(|pause| pause.to).fold(window.to, u64::max);
+                (planned_at.max(window.from.saturating_sub(INJECTION_MAX)), resumed.saturating_add(RESTORED_WITHIN))
+            }
+            // A run that crashed has not stored the times of its faults.
+            None if case.phases.is_empty() => (0, u64::MAX),
+            None => return None,
+        };
+        for clock in clocks {
+            let drift = i128::from(clock.drift_ppb) * i128::from(fault.to.saturating_sub(fault.from)) / 1_000_000_000;
+            for offset in [0, drift].map(|drift| i128::from(clock.offset_ns) + drift) {
+                let size = if offset > 0 { &mut fault.ahead } else { &mut fault.behind };
+                *size = u64::try_from(offset.abs() + i128::from(INCREMENTS_MAX)).unwrap_or(u64::MAX).max(*size);
+            }
+        }
+        Some(fault)
+    };
+    plan.faults.iter().filter_map(clock_fault).collect()
+}
+
+/// Returns the values that a replica replaced between two polls. A node that restarted in between may
+/// have lost the first value instead.
+pub(super) fn replacements(observations: &[Observation]) -> BTreeMap<String, Vec<(u64, u64)>> {
+    fn values(items: &[Item]) -> impl Iterator<Item = (&String, u64)> {
+        items.iter().filter_map(|item| if let Item::Value(key, value) = item { Some((key, *value)) } else { None })
+    }
+
+    let (mut replacements, mut running) = (BTreeMap::<String, Vec<_>>::new(), BTreeSet::new());
+    let mut previous_faults = None;
+    for observation in observations {
+        match observation {
+            Observation::Faults { faults, .. } => {
+                for faults in [previous_faults.replace(faults), Some(faults)].into_iter().flatten() {
+                    running.retain(|node| {
+                        !faults.other && !faults.down.contains(node) && !faults.restarting.contains(node)
+                    });
+                }
+            }
+            Observation::Answer { node, added, removed, .. } if !running.insert(*node) => {
+                let removed: BTreeMap<_, _> = values(removed).collect();
+                for (key, newer) in values(added) {
+                    replacements.entry(key.clone()).or_default().extend(removed.get(key).map(|older| (*older, newer)));
+                }
+            }
+            _ => {}
+        }
+    }
+    replacements
+}
+
+/// Returns the value of each key whose final reads agree. After a lost disk, that value need not be
+/// the newest.
+pub(super) fn final_values(plan: &Plan, case: &Case) -> BTreeMap<String, u64> {
+    let keeps_disks =
+        plan.faults.iter().all(|planned| planned.fault.empties().is_empty() && !planned.fault.changes_ring());
+    let Some(phase) = case.phases.iter().find(|phase| phase.name == final_reads::PHASE).filter(|_| keeps_disks) else {
+        return BTreeMap::new();
+    };
+    let mut agreed = BTreeMap::new();
+    for read in &case.history.operations {
+        if read.invoked >= phase.from && read.f == Function::Read && read.outcome == Outcome::Ok {
+            agreed.entry(&read.key).or_insert(read.value).take_if(|value| Some(*value) != read.value);
+        }
+    }
+    agreed.into_iter().filter_map(|(key, value)| Some((key.clone(), value?))).collect()
+}
