@@ -59,7 +59,7 @@ PROMISE_TIMING: Section = {"request_timeout": "300ms", "repair_timeout": "60ms",
 PROMISE_SETTINGS = {name: SETTINGS[name] for name in ["reconciliation", "speculative_delay", "digest_reads"]}
 WRITES = ("register", {"read": 60, "write": 40})
 DELETES = ("register", {"read": 60, "write": 25, "delete": 15})
-SCANS = ("scan", {"read": 15, "scan": 30, "write": 40, "delete": 15})
+SCANS = ("scan", {"read": 40, "scan": 20, "write": 30, "delete": 10})
 REMOVALS = ("set", {"read": 25, "add": 40, "remove": 35})
 COLLECTIONS = [(name, {"read": 40, "add": 30, "update": 30}) for name in ["set", "counter"]]
 # Hot keys expose races. Keys that go cold expose lost writes and deleted values that return.
