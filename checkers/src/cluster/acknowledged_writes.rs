@@ -153,7 +153,7 @@ fn check_keys(
                 requires_real_time: options.real_time_writes,
                 entries: &key.entries,
                 has_all_tombstones: at == 0 && case.final_state.is_some() && !options.tombstones_collected,
-                ..WriteOrder::new(facts.semantics)
+                ..WriteOrder::new(facts)
             };
             let report = find_lost_changes(history, &observation.values, &order);
             if report.lost.len() as u64 > lost_on_key {

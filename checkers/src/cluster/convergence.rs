@@ -7,7 +7,7 @@
 //! must return its value. Replicas that differ violate liveness. A wrong value violates safety and
 //! takes precedence.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use super::facts::{Facts, node_number};
 use super::final_state::{
@@ -20,7 +20,7 @@ use crate::checker::case::{Case, FinalEntry, FinalState};
 use crate::checker::semantics::Semantics;
 use crate::checker::{Checker, Domain, TimeOrder};
 use crate::history::by_key::{Origin, by_key};
-use crate::history::event::{OpIndex, Operation};
+use crate::history::event::{Function, OpIndex, Operation};
 use crate::util::text::{counted, format_seconds, listed};
 use crate::verdict::options::CheckOptions;
 use crate::verdict::reason::Reason;
@@ -123,6 +123,16 @@ pub fn check(case: &Case, options: &CheckOptions, facts: &Facts<'_>) -> Verdict 
         return verdict.unknown(Reason::Malformed, format!("The recorded final state is invalid: {message}"));
     }
 
+    // Empty replicas agree on the keys that clients wrote and then deleted.
+    let acknowledged = |functions: [Function; 2]| -> BTreeSet<&String> {
+        let operations = case.history.operations.iter().filter(|operation| functions.contains(&operation.f));
+        operations.filter_map(|operation| operation.acknowledged().map(|_| &operation.key)).collect()
+    };
+    if stored == 0 {
+        stored = (&acknowledged([Function::Write, Function::Add]) & &acknowledged([Function::Delete, Function::Remove]))
+            .len() as u64;
+    }
+
     let mut verdict = check_agreement(state, &differing, stored, violations, verdict);
     if verdict.judgement == Judgement::Holds {
         verdict.explanation[0] += &find_repairs(case, state, facts).report(&mut verdict.evidence);
@@ -147,13 +157,27 @@ fn agreed_at(case: &Case, state: &FinalState) -> Option<u64> {
 fn find_overwritten_value(key: &FinalKey<'_>, options: &CheckOptions, facts: &Facts<'_>) -> Option<Wrong> {
     let history = key.history.filter(|history| history.duplicate.is_none())?;
     let has_all_tombstones = !options.tombstones_collected;
-    let order = WriteOrder { entries: &key.entries, has_all_tombstones, ..WriteOrder::new(facts.semantics) };
+    let order = WriteOrder { entries: &key.entries, has_all_tombstones, ..WriteOrder::new(facts) };
     let stored = key.entries.first().and_then(|entry| entry.value);
-    let lost = find_lost_changes(history, &[stored], &order).lost.into_iter().next()?;
+    let Some(lost) = find_lost_changes(history, &[stored], &order).lost.into_iter().next() else {
+        return find_impossible_tombstone(key, facts);
+    };
 
     let mut explanation = lost.explain_stored(&key.describe_holders());
     explanation.push(format!("The replicas of {} therefore converged on an overwritten value.", key.key));
     Some((lost.kind, explanation, lost.operations))
+}
+
+/// Finds a tombstone whose timestamp belongs to no delete that may have taken effect.
+fn find_impossible_tombstone(key: &FinalKey<'_>, facts: &Facts<'_>) -> Option<Wrong> {
+    let (history, versions) = (key.history?, &facts.semantics.versions);
+    let tombstone = key.entries.first().filter(|entry| entry.value.is_none() && !versions.is_empty())?;
+    let mut stamps = history.deletes.iter().map(|delete| versions.get(history.operation(*delete).index));
+    stamps.all(|stamp| stamp.is_some_and(|stamp| stamp != tombstone.stamp)).then(|| {
+        let sentence =
+            format!("Key {}: {}, but no successful delete has its timestamp.", key.key, key.describe_holders());
+        ("failed-write-kept", vec![sentence], Vec::new())
+    })
 }
 
 /// Finds the final values that a fault had kept from a replica until after the last use of their key.
@@ -173,7 +197,10 @@ fn find_repairs<'a>(case: &'a Case, state: &FinalState, facts: &'a Facts<'a>) ->
             || repairs.last_change(key, change.invoked, |earlier| earlier.value.is_some()).is_some()
         {
             for &node in owners {
-                repairs.add(&Arrival { change, node, lacked_at: 0, seen }, |from, to| to - from);
+                repairs.add(
+                    &Arrival { change, visible_at: change.acknowledged(), node, lacked_at: 0, seen },
+                    |from, to| to - from,
+                );
             }
         }
     }

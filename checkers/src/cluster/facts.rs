@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 
 use crate::checker::semantics::Semantics;
+use crate::history::event::Operation;
 
 /// The knowledge about the replicas of a run. Nodes are numbers, and times are in nanoseconds.
 #[derive(Debug)]
@@ -11,6 +12,8 @@ use crate::checker::semantics::Semantics;
 pub struct Facts<'a> {
     /// The order of writes.
     pub semantics: &'a Semantics,
+    /// The clock faults of each node that had any, if the node that receives a change stamps it.
+    pub clocks: Option<BTreeMap<u16, Semantics>>,
     /// The injected faults. If there is none, a pass needs no evidence of repair.
     pub outages: Vec<Outage>,
     /// The time for which a client waits for a response.
@@ -27,7 +30,17 @@ impl<'a> Facts<'a> {
     /// Returns the facts of a run of which only the order of writes is known.
     pub fn new(semantics: &'a Semantics) -> Facts<'a> {
         let (outages, client_timeout, client_slots, owners, deletes_reveal_conflicts) = Default::default();
-        Facts { semantics, outages, client_timeout, client_slots, owners, deletes_reveal_conflicts }
+        Facts { semantics, clocks: None, outages, client_timeout, client_slots, owners, deletes_reveal_conflicts }
+    }
+
+    /// Returns whether the clocks put `earlier`, which had taken effect by `visible_at`, before `later`.
+    pub(super) fn precedes(&self, earlier: &Operation, visible_at: u64, later: &Operation) -> bool {
+        let clock = |change: &Operation| match (&self.clocks, change.node.as_deref().and_then(node_number)) {
+            (Some(clocks), Some(node)) => clocks.get(&node),
+            _ => Some(self.semantics),
+        };
+        clock(earlier).map_or(visible_at, |clock| clock.latest(visible_at))
+            < clock(later).map_or(later.invoked, |clock| clock.earliest(later.invoked, later.acknowledged()))
     }
 }
 

@@ -12,9 +12,11 @@ use crate::util::text::counted;
 /// The time after an operation in which replication or read repair may be in flight.
 const REPLICATION_LAG: u64 = 200_000_000;
 
-/// The arrival of an acknowledged change at a replica.
+/// The arrival of a change at a replica.
 pub(crate) struct Arrival<'a> {
     pub(crate) change: &'a Operation,
+    /// The time by which the change had certainly taken effect on some node.
+    pub(crate) visible_at: Option<u64>,
     pub(crate) node: u16,
     /// The start of the last poll in which the replica lacked the change, or 0.
     pub(crate) lacked_at: u64,
@@ -74,9 +76,9 @@ impl<'a> Repairs<'a> {
         let Arrival { change, lacked_at, seen, .. } = *arrival;
         let key = change.key.as_str();
         let uses = self.uses_before(key, seen);
-        let Some((_, used_until)) = uses.last().filter(|_| change.outcome == Outcome::Ok) else { return };
+        let Some(((_, used_until), visible_at)) = uses.last().zip(arrival.visible_at) else { return };
         let scans = (0..=key.len()).filter_map(|length| self.scans.get(key.get(..length)?));
-        let unused_since = *scans.fold(used_until, Ord::max);
+        let unused_since = visible_at.max(*scans.fold(used_until, Ord::max));
 
         let proves_repair =
             |time: u64| (unused_since..=seen).contains(&time) && usable(unused_since, time) >= REPLICATION_LAG;

@@ -2,8 +2,8 @@
 //!
 //! Real time, versions and polls can each prove that. Other changes are concurrent, and either may win.
 
+use super::facts::Facts;
 use crate::checker::case::FinalEntry;
-use crate::checker::semantics::Semantics;
 use crate::history::by_key::{KeyHistory, Origin};
 use crate::history::event::{Function, Operation};
 use crate::util::text::format_seconds;
@@ -38,7 +38,7 @@ pub(crate) trait Polls {
 /// The knowledge about the order of the changes to one key.
 #[derive(Clone, Copy)]
 pub(crate) struct WriteOrder<'a> {
-    pub(crate) semantics: &'a Semantics,
+    pub(crate) facts: &'a Facts<'a>,
     /// Whether the later of two changes must win even if clocks are wrong.
     pub(crate) requires_real_time: bool,
     /// The stored entries, whose stamps are the versions of indeterminate changes.
@@ -49,8 +49,8 @@ pub(crate) struct WriteOrder<'a> {
 }
 
 impl<'a> WriteOrder<'a> {
-    pub(crate) fn new(semantics: &'a Semantics) -> WriteOrder<'a> {
-        WriteOrder { semantics, requires_real_time: false, entries: &[], has_all_tombstones: false, polls: None }
+    pub(crate) fn new(facts: &'a Facts<'a>) -> WriteOrder<'a> {
+        WriteOrder { facts, requires_real_time: false, entries: &[], has_all_tombstones: false, polls: None }
     }
 
     /// Returns the changes that can explain a value, newest first, or `None` if no client wrote it.
@@ -61,7 +61,7 @@ impl<'a> WriteOrder<'a> {
         visibility: &[(u64, u32)],
         value: Option<u64>,
     ) -> Option<Vec<Source<'h>>> {
-        let version = |operation: &Operation| self.semantics.versions.get(operation.index);
+        let version = |operation: &Operation| self.facts.semantics.versions.get(operation.index);
         let stamp = self.entries.iter().filter(|entry| entry.value == value).map(|entry| entry.stamp).max();
         if let Some(value) = value {
             let Origin::Written(at) = key.origin(value, u64::MAX) else { return None };
@@ -85,11 +85,17 @@ impl<'a> WriteOrder<'a> {
 
     /// Returns the proof that the acknowledged change `later` replaced `earlier`, if there is one.
     pub(super) fn replaces(&self, later: &Operation, earlier: &Source<'_>) -> Option<Proof> {
-        let semantics = self.semantics;
+        let semantics = self.facts.semantics;
+        let versions = earlier.version.zip(semantics.versions.get(later.index));
+        // Skew does not explain two timestamps that are exactly equal.
+        let clocks_agree = || {
+            versions.is_some_and(|(old, new)| old == new)
+                || self.facts.precedes(earlier.change, earlier.visible_at, later)
+        };
         let is_in_real_time = earlier.visible_at < later.invoked
-            && (self.requires_real_time
-                || (semantics.real_time_writes && semantics.precedes(earlier.visible_at, later)));
-        let proof = match earlier.version.zip(semantics.versions.get(later.index)) {
+            && (self.requires_real_time || (semantics.real_time_writes && clocks_agree()));
+
+        let proof = match versions {
             _ if later.value == earlier.change.value => return None,
             _ if is_in_real_time => Proof::RealTime,
             Some((old, new)) if old != new => (old < new).then_some(Proof::Versions(old, new))?,

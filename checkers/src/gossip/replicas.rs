@@ -29,6 +29,12 @@ fn replicas<'a>(nodes: impl Iterator<Item = (Node, &'a NodeState)>, key: &str) -
     nodes.filter_map(|(node, state)| Some((node, state.timelines.values(key, u64::MAX)?))).collect()
 }
 
+/// Returns the time of the first answer in which any node had a value.
+fn first_seen(state: &State, key: &str, value: u64) -> Option<u64> {
+    let item = Item::Value(key.to_owned(), value);
+    state.polled.values().filter_map(|known| known.first_seen.get(&item).copied()).min()
+}
+
 fn differ(replicas: &[(Node, &[u64])]) -> bool {
     replicas.iter().any(|(_, values)| *values != replicas[0].1)
 }
@@ -92,7 +98,7 @@ fn check_agreed(
     let Some((_, agreed)) = replicas.first().filter(|_| key.duplicate.is_none()) else { return };
     let stored: Vec<_> = if agreed.is_empty() { vec![None] } else { agreed.iter().copied().map(Some).collect() };
     let polls = KeyPolls::new(state, facts, key);
-    let order = WriteOrder { polls: Some(&polls), ..WriteOrder::new(facts.semantics) };
+    let order = WriteOrder { polls: Some(&polls), ..WriteOrder::new(facts) };
     // A sibling may outlive later writes, but it may not return to a replica that has dropped it.
     let returned =
         stored.chunks(1).filter(|sibling| stored.len() > 1 && sibling[0].is_some_and(|value| polls.was_dropped(value)));
@@ -103,9 +109,7 @@ fn check_agreed(
         conclusion.pending.add("lost-write", lost.operations.first().copied(), sentence);
     }
 
-    let was_stored = |value| {
-        state.polled.values().any(|known| known.first_seen.contains_key(&Item::Value(key.key.to_owned(), value)))
-    };
+    let was_stored = |value| first_seen(state, key.key, value).is_some();
     if let Some((read, sentence)) =
         changes.final_reads.and_then(|from| find_differing_read(key, (from, agreed), false, was_stored))
     {
@@ -120,7 +124,9 @@ fn find_repairs<'a>(state: &State, changes: &'a Changes, facts: &'a Facts<'a>, k
         for &KeyHistory { key, .. } in keys {
             let mut add = |value: Option<u64>, lacked_at, seen| {
                 if let Some(change) = repairs.last_change(key, seen, |change| change.value == value) {
-                    repairs.add(&Arrival { change, node, lacked_at, seen }, |from, to| state.usable(from, to));
+                    let visible_at = change.acknowledged().or_else(|| first_seen(state, key, value?));
+                    repairs
+                        .add(&Arrival { change, visible_at, node, lacked_at, seen }, |from, to| state.usable(from, to));
                 }
             };
             let wipes =

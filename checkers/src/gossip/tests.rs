@@ -336,6 +336,12 @@ fn replicas_pass_after_a_fault_only_if_they_were_repaired_without_a_client() {
     };
     untested(diverged(1_100, Some(8), 1_900).change(2_100, 1, Some(9), Outcome::Ok), 9);
     untested(diverged(1_100, Some(8), 1_900).operation(2_100, 1, Function::Read, None, Outcome::Fail), 8);
+    // An indeterminate write makes replicas diverge only once one of them has it.
+    for (first, expected) in [(8, Holds), (7, Unknown)] {
+        let (mut script, answers) = (before_outage(Outage::default()), [&[first][..], &[7], &[7]]);
+        script.change(1_100, 1, Some(8), Outcome::Info).round(1_200, answers).round(1_900, answers);
+        script.round(3_000, [&[8]; 3]).end().expect(expected, &[]);
+    }
     // Replication lag is no divergence, during a fault or after it.
     untested(&mut diverged(1_100, Some(8), 1_110), 8);
     untested(&mut diverged(2_100, Some(8), 2_900), 8);
@@ -417,4 +423,18 @@ fn replicas_follow_the_declared_order_of_writes() {
         run(&[7], Semantics { clock_faults: vec![fault], ..Semantics::default() })
     };
     assert_eq!([skew(500, 250), skew(500, 10), skew(250, 250)], [Holds, Violated, Violated]);
+}
+
+#[test]
+fn replicas_that_are_scanned_excuse_only_the_clock_of_a_coordinator() {
+    let history = "p1 w x=5 [0..10]\np1 d x [20..30]\nfinal replication=1 converged=1 deadline=9";
+    let fault = ClockFault { from: 0, to: u64::MAX, ahead: 0, behind: 50 * NS_PER_MS };
+    let semantics = Semantics { clock_faults: vec![fault], ..Semantics::of_history(true) };
+    let run = |entries: &str, skewed: u16| {
+        let mut case = crate::dsl::case(&format!("{history}\n{entries}")).unwrap();
+        case.history.operations.iter_mut().for_each(|operation| operation.node = Some("n1".to_owned()));
+        let facts = Facts { clocks: Some([(skewed, semantics.clone())].into()), ..Facts::new(&semantics) };
+        check_final_state(&case, &Default::default(), &facts).judgement
+    };
+    assert_eq!([run("final n1 x=5", 1), run("final n1 x=5", 2), run("", 2)], [Holds, Violated, Holds]);
 }

@@ -191,7 +191,7 @@ impl Polls for KeyPolls<'_> {
             steps.any(|step| step.seen > later.invoked && shows(step, later) && !shows(step, earlier))
         };
         if self.sightings(earlier).any(shows_overwrite) {
-            return Some("a replica was seen to replace it, and it had taken effect");
+            return Some("a replica later replaced it, and it had taken effect");
         }
 
         // A node that does not store the key cannot base a logical clock on its value. A node that

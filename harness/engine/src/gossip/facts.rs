@@ -28,12 +28,24 @@ pub(crate) fn facts_of<'a>(plan: &Plan, case: &Case, semantics: &'a Semantics) -
     for window in &case.faults {
         let Some(fault) = skipped.remove(&window.id) else { continue };
         // A fault that was aimed at run time may have hit other nodes than the plan names.
-        let mut outage = if fault.name() == window.name { outage(plan, fault) } else { Outage::default() };
+        let is_aimed =
+            plan.at_leader || plan.leader_faults.contains(&window.id) || plan.triggers.contains_key(&window.id);
+        let mut outage = if is_aimed { Outage::default() } else { outage(plan, fault) };
         outage.period = window.from..window.to;
         facts.outages.push(outage);
     }
     if plan.subject.is_none() && !skipped.values().any(|fault| fault.changes_ring()) {
         facts.owners = owners(plan, case);
+    }
+    if plan.subject.is_none() && !case.phases.is_empty() {
+        // `semantics` lists the injected clock faults in the order of the plan.
+        let injected = plan.faults.iter().filter(|planned| !skipped.contains_key(&planned.id));
+        let skews = injected
+            .filter_map(|planned| if let Fault::Clock { clocks } = &planned.fault { Some(clocks) } else { None });
+        let by_node = facts.clocks.insert(BTreeMap::new());
+        for (skews, fault) in skews.zip(&semantics.clock_faults) {
+            skews.iter().for_each(|skew| by_node.entry(skew.node.0).or_default().clock_faults.push(*fault));
+        }
     }
     facts
 }

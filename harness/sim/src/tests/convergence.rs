@@ -83,7 +83,7 @@ fn replicas_are_on_their_owners_after_a_ring_change() {
 
 #[test]
 fn replicas_and_final_reads_have_the_newest_version_under_any_skew() {
-    let plan = plan("nodes: 3", "", "kinds: [clock: {nodes: one, offset: -60s, for: 5500ms}]");
+    let plan = plan("nodes: 3", "", "kinds: [clock: {nodes: all, offset: -60s, for: 5500ms}]");
     assert_eq!(results(&plan, |_| ())[0], "holds");
 
     let revert = |case: &mut Case| {
@@ -100,4 +100,13 @@ fn replicas_and_final_reads_have_the_newest_version_under_any_skew() {
         reads.rfind(|read| read.value.is_some()).unwrap().value = None;
     };
     assert_eq!(results(&plan, misread)[0], "final-read-differs");
+}
+
+#[test]
+fn replicas_hold_only_the_tombstones_of_successful_deletes() {
+    let restamp = |case: &mut Case| {
+        let entries = case.final_state.iter_mut().flat_map(|state| &mut state.entries);
+        entries.filter(|entry| entry.value.is_none()).for_each(|entry| entry.stamp += 1);
+    };
+    assert_eq!(results(&plan("nodes: 3", "cold_keys: 20", PARTITION), restamp)[0], "failed-write-kept");
 }
