@@ -21,8 +21,10 @@ pub struct Semantics {
     pub clock_faults: Vec<ClockFault>,
     /// The versions that the system reported, if they define its order of writes.
     pub versions: ReportedVersions,
-    /// Whether every read of a deleted key has a version, so that any other `null` is the initial value.
-    pub reports_deletes: bool,
+    /// The least time after the start of a delete for which every read of it has a version.
+    pub tombstone_lifetime: u64,
+    /// Whether a delete is older than a value with the same version.
+    pub deletes_lose_ties: bool,
     /// The models that the system must satisfy. One order of writes has to explain all of them.
     pub promised: Vec<String>,
     /// For each key, the pairs of values of which a running replica replaced the first with the second.

@@ -8,6 +8,7 @@
 use std::collections::BTreeMap;
 
 use super::reads_from::{Graph, INITIAL, UNKNOWN};
+use super::visibility::cycles::{EdgeGraph, EdgeKind, Overwrite};
 use super::visibility::vector_clocks::{ByKey, Clocks, SessionEdges, SessionOrder, topological_order};
 use crate::checker::guarantee::Guarantee;
 use crate::checker::semantics::Semantics;
@@ -43,6 +44,7 @@ pub(crate) struct Inversion {
 pub(crate) struct KnownOrder<'h> {
     graph: Graph<'h>,
     bounds: Vec<Bounds>,
+    deletes_lose_ties: bool,
 }
 
 impl<'h> KnownOrder<'h> {
@@ -52,7 +54,11 @@ impl<'h> KnownOrder<'h> {
         if graph.duplicate_writes.is_some() || !graph.impossible.is_empty() {
             return None;
         }
-        let mut order = KnownOrder { bounds: vec![Bounds::UNKNOWN; graph.nodes.len()], graph };
+        let mut order = KnownOrder {
+            bounds: vec![Bounds::UNKNOWN; graph.nodes.len()],
+            graph,
+            deletes_lose_ties: semantics.deletes_lose_ties,
+        };
         order.bound_writes(semantics);
         order.bound_null_reads(semantics);
         Some(order)
@@ -112,8 +118,10 @@ impl<'h> KnownOrder<'h> {
                 let delete = by_version.get(&(op.key, version)).copied().flatten();
                 self.graph.nodes[at].version =
                     delete.filter(|delete| self.graph.op(*delete).invoked < op.completed).unwrap_or(UNKNOWN);
-            } else if semantics.reports_deletes {
-                self.bounds[at].version = (0, 0);
+            } else {
+                let expired =
+                    begun.partition_point(|(invoked, _)| op.completed - invoked >= semantics.tombstone_lifetime);
+                self.bounds[at].version = begun[..expired].last().map_or((0, 0), |(_, bounds)| bounds.version);
             }
         }
     }
@@ -124,6 +132,7 @@ impl<'h> KnownOrder<'h> {
         // A `null` is as good as the newest `null` that the session knows.
         let nulls = seen.clone().filter(|seen| is_null(seen) && is_null(&later));
         let version = nulls.map(|null| self.bounds[null as usize].version.0).fold(older.version.1, u64::max);
+        let version = version.saturating_sub(u64::from(self.deletes_lose_ties && is_null(&later)));
         let is_newer = |newer: Bounds| older.is_initial || version < newer.version.0 || older.time.1 < newer.time.0;
         let mut others = seen.filter(|seen| !is_null(seen) || !is_null(&later));
         others.find(|seen| is_newer(self.bounds[*seen as usize])).map(|seen| Inversion { seen, later })
@@ -185,6 +194,41 @@ impl<'h> KnownOrder<'h> {
         Some((0..graph.nodes.len() as u32).filter_map(inversion).collect())
     }
 
+    /// Makes the verdict a violation if the sessions and the versions of several keys form a cycle.
+    pub(crate) fn check_order_across_keys(&self, edges: SessionEdges, mut verdict: Verdict) -> Verdict {
+        let version = |node: u32| self.bounds[node as usize].version;
+        let is_versioned = |node: &u32| self.graph.op(*node).is_change() && version(*node).1 < u64::MAX;
+        let mut changes: Vec<u32> = (0..self.bounds.len() as u32).filter(is_versioned).collect();
+        changes.sort_by_cached_key(|node| (self.graph.op(*node).key, version(*node)));
+        let mut overwrites = Vec::new();
+        for key in changes.chunk_by(|a, b| self.graph.op(*a).key == self.graph.op(*b).key) {
+            // Each group is a value, or the deletes between two values.
+            let groups: Vec<_> = key.chunk_by(|a, b| self.graph.op(*a).absent && self.graph.op(*b).absent).collect();
+            for (&older, next) in groups.windows(2).flat_map(|pair| pair[0].iter().map(|older| (older, pair[1]))) {
+                let next = next.iter().filter(|newer| version(older).1 < version(**newer).0);
+                overwrites.extend(next.map(|&newer| Overwrite { older, newer, read: newer }));
+            }
+        }
+
+        let graph = EdgeGraph::new(&self.graph, &SessionOrder::new(&self.graph, edges), &overwrites);
+        let unsorted = graph.unsortable_nodes();
+        if unsorted.is_empty() {
+            return verdict;
+        }
+        let start = graph.some_cycle(&unsorted)[0].to;
+        verdict.explanation.clear();
+        for edge in graph.shortest(start, start).expect("the node is on a cycle") {
+            let EdgeKind::Overwrite(Overwrite { older, newer, .. }) = edge.kind else { continue };
+            let (key, first, second) =
+                (self.graph.registers.key_of(self.graph.op(older)), self.describe(older), self.describe(newer));
+            verdict.explanation.push(format!("Key {key}: {first}, and {second} with a greater version."));
+            [older, newer].into_iter().for_each(|node| verdict.involve(self.graph.op(node).index));
+        }
+        verdict.violations = 1;
+        verdict.found("contradiction", 1);
+        verdict.because(Judgement::Violated, "Together with the order of the sessions, these versions form a cycle.")
+    }
+
     /// Makes the verdict a violation if there are inversions, and explains the first.
     pub(crate) fn report(&self, inversions: &[Inversion], mut verdict: Verdict) -> Verdict {
         let Some(&Inversion { seen, later }) = inversions.first() else { return verdict };
@@ -217,7 +261,7 @@ impl<'h> KnownOrder<'h> {
             "it is the initial value, because no delete had begun".to_owned()
         } else if older.version.1 == 0 && second.absent {
             "it is the initial value, because the system reported no tombstone".to_owned()
-        } else if older.version.1 < newer.version.0 {
+        } else if older.time.1 >= newer.time.0 {
             let bound = if older.version.0 == older.version.1 { "" } else { "at most " };
             format!(
                 "the system reported version {} for the first, and {bound}{} for the second",

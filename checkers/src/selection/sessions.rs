@@ -137,7 +137,10 @@ fn check_visible(
         verdict.assume("Versions and reads of null were not compared across keys, because of the memory limit.");
         return verdict;
     };
-    order.report(&inversions, verdict)
+    match inversions.is_empty() && !semantics.versions.is_empty() {
+        true => order.check_order_across_keys(edges, verdict),
+        false => order.report(&inversions, verdict),
+    }
 }
 
 fn registers_by_session(case: &Case, semantics: &Semantics) -> Registers {

@@ -175,14 +175,21 @@ fn reported_versions_decide_the_order() {
         (OWN_WRITES, "p1 d x v5; p2 w x=2 vN; p1 r x=2"),
         ("monotonic-writes", "p0 w x=1 v5; p0 w x=2 vN"),
         ("monotonic-writes", "p2 w x=2 vN; p0 w x=1 v5; p0 d y v6; p1 r y=null v6; p1 r x=2"),
+        ("monotonic-writes", "p0 w x=1 v5; p0 w y=2 v1; p1 w y=3 v2; p1 w x=4 vN"),
         ("writes-follow-reads", "p0 w x=1 v5; p1 r x=1; p1 w x=2 vN"),
     ] {
         let violates = |version| Run::new(&steps.replace("vN", version)).violates(model);
         assert_eq!([violates("v3"), violates("v5"), violates("v9")], [true, false, false], "{model}: {steps}");
     }
     assert!(!Run::new("p0 d x v3; p0 w x=1 v4; p0 d x v5; p1 r x=1; p1 r x=null v5; p1 r x=null v3").violates(READS));
-    let absent = Run::new("p0 w x=1 v5; p2 d x v9; p1 r x=1; p1 r x=null");
-    assert!(!absent.violates(READS) && absent.with(|semantics| semantics.reports_deletes = true).violates(READS));
+    for (lifetime_ms, is_violated) in [(200, false), (300, true)] {
+        let absent = Run::new("p0 w x=1 v5; p2 d x v9; p1 r x=1; p1 r x=null");
+        assert_eq!(absent.with(|it| it.tombstone_lifetime = lifetime_ms * MS).violates(READS), is_violated);
+    }
+    let tie = Run::new("p0 w x=1 v5; p0 d x v5");
+    assert!(
+        !tie.violates("monotonic-writes") && tie.with(|it| it.deletes_lose_ties = true).violates("monotonic-writes")
+    );
 }
 
 #[test]
@@ -192,6 +199,7 @@ fn siblings_are_compared_by_their_contexts() {
         (READS, false, "p0 w x=5; p1 r x=5; p2 w x=9; p1 r x=9 +5; p2 r x=9; p2 d x; p1 r x=5"),
         (READS, true, "p0 w x=5; p0 r x=5; p0 w x=9; p1 r x=9; p1 r x=5"),
         (READS, true, "p0 w x=5; p1 r x=5; p0 d x; p1 r x=null; p1 r x=5"),
+        (READS, true, "p0 w x=5; p2 w x=9; p1 r x=9 +5; p1 d x ?; p11 r x=9"),
         (READS, false, "p0 w x=5; p2 w x=9; p3 r x=5; p1 r x=9"),
         ("monotonic-quorum-reads", true, "p0 w x=5; p2 w x=9; p3 r x=5; p1 r x=9"),
         (OWN_WRITES, true, "p1 w x=5; p2 w x=9; p1 r x=9"),

@@ -75,6 +75,8 @@ struct Replay<'h> {
     sessions: BTreeMap<ProcessId, Session>,
     /// The writes that a delete may have removed.
     deletable: FixedBitSet,
+    /// The writes that each delete removes if it takes effect.
+    deletes: Vec<Context>,
     all_reads: Knowledge,
     possibly_stale: u64,
     /// The kind, the operations and the explanation of each violation.
@@ -183,13 +185,17 @@ impl<'h> Replay<'h> {
                 knowledge.written.grow_and_insert(position);
                 self.begun.insert(value, (position, context.unwrap_or_default()));
             }
-            (None, Some(context)) => self.deletable.union_with(&context.possible),
-            // A delete without a context removes whatever its replica has.
-            (None, None) => {
-                let begun =
-                    self.writes.partition_point(|write| change.completed.is_none_or(|end| write.invoked <= end));
-                self.deletable.grow(begun);
-                self.deletable.insert_range(..begun);
+            (None, context) => {
+                // A delete without a context removes whatever its replica has.
+                let context = context.unwrap_or_else(|| {
+                    let begun =
+                        self.writes.partition_point(|write| change.completed.is_none_or(|end| write.invoked <= end));
+                    let mut possible = FixedBitSet::with_capacity(begun);
+                    possible.insert_range(..);
+                    Context { possible, ..Context::default() }
+                });
+                self.deletable.union_with(&context.possible);
+                self.deletes.push(context);
             }
         }
         if change.outcome == Outcome::Ok {
@@ -200,7 +206,7 @@ impl<'h> Replay<'h> {
     fn read(&mut self, read: &Operation, values: &[u64], scope: Scope, session: &mut Session) {
         let claim = || format!("Key {}: {} read {values:?} ({})", read.key, read.process, read.index);
         let mut returned = FixedBitSet::new();
-        let mut context = Context { certain: FixedBitSet::new(), possible: self.deletable.clone() };
+        let mut context = Context::default();
         for value in values {
             let Some((position, replaced)) = self.begun.get(value) else {
                 let sentence = format!("{}, but no write of {value} can have taken effect by then.", claim());
@@ -218,10 +224,14 @@ impl<'h> Replay<'h> {
         let known = if scope == Scope::OwnWrites { &session.from_writes } else { &session.from_reads };
         self.possibly_stale += u64::from(!known.written.is_clear());
         let back = returned.intersection(&known.replaced).next().map(|write| (write, "had been replaced or deleted"));
-        let missing = match known.written.is_subset(&context.possible) {
-            true => None,
-            false => known.written.difference(&context.possible).next_back(),
-        };
+        let mut missing = known.written.clone();
+        missing.difference_with(&context.possible);
+        // A read that returns a value has not seen the deletes of that value.
+        let mut deletes = self.deletes.iter().rev().filter(|delete| delete.certain.is_disjoint(&returned));
+        while let Some(delete) = (!missing.is_clear()).then(|| deletes.next()).flatten() {
+            missing.difference_with(&delete.possible);
+        }
+        let missing = missing.maximum();
         if let Some((write, fact)) = back.or(missing.map(|write| (write, "existed, and nothing can have replaced it")))
         {
             let (index, value) = (self.writes[write].index, self.writes[write].value.unwrap_or_default());
@@ -236,6 +246,7 @@ impl<'h> Replay<'h> {
             known.replaced.union_with(&replaced);
             self.all_reads.add(known);
         }
+        context.possible.union_with(&self.deletable);
         session.context = Some(context);
     }
 }

@@ -16,7 +16,7 @@
 //! and a *reads-from edge* leads from a write to a read that returned its value.
 
 pub(crate) mod check;
-mod cycles;
+pub(crate) mod cycles;
 mod explanation;
 mod saturation;
 pub(crate) mod vector_clocks;

@@ -11,7 +11,6 @@ use hearsay_plan::subject::WriteOrder;
 
 pub(crate) use self::write_order::orders_writes_by_time;
 use crate::evidence::add_note;
-use crate::outcome::tombstones_collected;
 use crate::records::Records;
 
 /// The models that compare the versions of a key in the system's own order of writes.
@@ -27,8 +26,14 @@ pub fn semantics_of(plan: &Plan, case: &Case, records: &Records) -> Semantics {
     if plan.subject.as_ref().is_none_or(|subject| subject.write_order() == WriteOrder::Version) {
         semantics.versions = records.versions.clone();
     }
-    let keeps_tombstones = case.phases.last().is_some_and(|last| !tombstones_collected(plan, last.to));
-    semantics.reports_deletes = plan.subject.is_none() && keeps_tombstones && !records.versions.is_empty();
+    if plan.subject.is_none() && !records.versions.is_empty() {
+        // A slow clock can stamp a tombstone whose age a fast clock then measures.
+        let faults = semantics.clock_faults.iter();
+        let (ahead, behind) = faults.fold((0, 0), |(ahead, behind), it| (it.ahead.max(ahead), it.behind.max(behind)));
+        let grace = plan.cluster.tombstone_grace_ms.saturating_mul(1_000_000);
+        semantics.tombstone_lifetime = grace.saturating_sub(ahead).saturating_sub(behind);
+        semantics.deletes_lose_ties = true;
+    }
     if let Some(subject) = plan.subject.as_ref().filter(|_| !semantics.real_time_writes) {
         let promised = subject.promised_models(plan.workload.name());
         let implied = checkers().iter().filter(|checker| promised.iter().any(|model| implies(model, checker.name)));
