@@ -1,9 +1,11 @@
 //! Runs the checkers on the results of a run and builds its report. `hearsay check` uses the same
 //! functions.
 
+use std::cell::LazyCell;
 use std::collections::BTreeMap;
 use std::path::Path;
 
+use hearsay_checkers::gossip::{check_acknowledged_writes, check_final_state};
 use hearsay_checkers::{
     Case, CheckOptions, Judgement, Operation, Outcome as OperationOutcome, Reason, Semantics, UnknownChecker, Verdict,
     judge, judge_with_semantics,
@@ -71,9 +73,17 @@ pub fn judge_run(
 ) -> Result<Vec<JudgedVerdict>, UnknownChecker> {
     let semantics = semantics_of(plan, case, records);
     let polled = gossip::run_verdicts(plan, case, &records.observations, &records.delays, &semantics);
+    let facts = LazyCell::new(|| gossip::facts_of(plan, case, &semantics));
     let mut verdicts = judge_each(case, expect, &[given, &polled].concat(), |name| {
-        let check = |semantics: &Semantics| judge_with_semantics(case, name, &options(name), semantics);
-        let mut verdict = check(&semantics)?;
+        let options = options(name);
+        let check = |semantics: &Semantics| judge_with_semantics(case, name, &options, semantics);
+        // Only the general route can apply a clock error.
+        let has_facts = case.final_state.is_some() && options.clock_error == 0;
+        let mut verdict = match name {
+            "convergence" if has_facts => check_final_state(case, &options, &facts),
+            "acknowledged-writes" if has_facts => check_acknowledged_writes(case, &options, &facts),
+            _ => check(&semantics)?,
+        };
         qualify_pass((plan, case, records), &semantics, &mut verdict, |stricter| {
             check(stricter).map_or(Judgement::Unknown, |verdict| verdict.judgement)
         });

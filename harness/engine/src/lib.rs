@@ -38,6 +38,7 @@ mod limits;
 pub mod load;
 pub mod metrics;
 pub mod non_members;
+mod observation;
 mod observer;
 mod outcome;
 pub mod overload;

@@ -3,7 +3,7 @@
 use hearsay_checkers::ReportedVersions;
 
 use crate::blame::Delays;
-use crate::gossip::{Observation, load_observations};
+use crate::observation::{Observation, load_observations};
 use crate::store::{RunDirectory, StoreError, open_lines, plain_or_compressed};
 
 /// The polls, the delays and the versions that a run recorded.

@@ -5,8 +5,8 @@ use std::collections::BTreeSet;
 use hearsay_checkers::gossip::{Node, State, broadcast, membership, replicas};
 use hearsay_plan::Plan;
 
-use super::observation::Observation;
 use super::{NS_PER_MS, Topic, setup};
+use crate::observation::Observation;
 
 /// The maximum number of points of a curve.
 const POINTS_MAX: u64 = 400;

@@ -2,7 +2,6 @@
 //!
 //! ```text
 //! ../observer.rs  polls the nodes during the run, and afterward until they agree
-//! observation.rs  the answers and the active faults, as stored in observations.jsonl
 //! polled_keys.rs  the registers that each poll reads
 //! facts.rs        the outages and the owners of each key
 //! curves.rs       the figures over time, for the HTML report
@@ -10,14 +9,13 @@
 
 mod curves;
 mod facts;
-mod observation;
 mod polled_keys;
 
 use std::collections::BTreeSet;
 use std::ops::Range;
 
-use hearsay_checkers::gossip::{BROADCAST, CONVERGENCE, Changes, LostTime, Node, Setup, State};
-use hearsay_checkers::gossip::{broadcast, check_acknowledged_writes, check_final_state, membership, replicas};
+use hearsay_checkers::gossip::{BROADCAST, CONVERGENCE, Changes, LostTime, Setup, State};
+use hearsay_checkers::gossip::{broadcast, membership, replicas};
 use hearsay_checkers::{Case, Semantics, Verdict};
 use hearsay_core::NodeId;
 use hearsay_faults::ActiveFaults;
@@ -26,13 +24,13 @@ use hearsay_workloads::{MEMBERSHIP, WorkloadSpec};
 
 pub use self::curves::{Curve, curves};
 pub(crate) use self::facts::facts_of;
-pub use self::observation::{Faults, Observation, Reply, load_observations};
 pub(crate) use self::polled_keys::PolledKeys;
+pub use crate::observation::{Faults, Observation, Reply, load_observations};
 pub use hearsay_checkers::gossip::Item;
 
 use crate::blame::Delays;
-use crate::judge::options_of;
 use crate::non_members::{NonMembers, all_nodes};
+use crate::observation::checked_nodes;
 use crate::records::Records;
 use crate::semantics::semantics_of;
 
@@ -78,11 +76,6 @@ pub(crate) fn polled_nodes(plan: &Plan) -> BTreeSet<NodeId> {
     all_nodes(plan).into_iter().filter(|node| plan.serves_clients(*node)).collect()
 }
 
-/// Converts node IDs for the checkers, which share no code with the node.
-fn checked_nodes(nodes: &BTreeSet<NodeId>) -> BTreeSet<Node> {
-    nodes.iter().map(|node| Node(node.0)).collect()
-}
-
 /// Returns the facts of a plan that the checkers need.
 pub(crate) fn setup(plan: &Plan) -> Setup {
     let faults = || plan.faults.iter().map(|planned| &planned.fault);
@@ -118,13 +111,10 @@ pub fn verdicts(plan: &Plan, case: &Case, observations: &[Observation]) -> Vec<V
 
 /// Returns the verdicts like [`verdicts`], with every deadline extended by the delays that overlap it.
 pub fn verdicts_with(plan: &Plan, case: &Case, observations: &[Observation], delays: &Delays) -> Vec<Verdict> {
-    if Topic::of(plan).is_none() {
-        return Vec::new();
-    }
     run_verdicts(plan, case, observations, delays, &semantics_of(plan, case, &Records::default()))
 }
 
-/// Returns the verdicts that rest on the polls or on the final state of a run.
+/// Returns the verdicts that rest on the polls of a run.
 pub(crate) fn run_verdicts(
     plan: &Plan,
     case: &Case,
@@ -132,17 +122,7 @@ pub(crate) fn run_verdicts(
     delays: &Delays,
     semantics: &Semantics,
 ) -> Vec<Verdict> {
-    let Some(topic) = Topic::of(plan) else {
-        if case.final_state.is_none() {
-            return Vec::new();
-        }
-        let facts = facts_of(plan, case, semantics);
-        let options = |model| options_of(plan, case.phases.last().map_or(0, |phase| phase.to), model);
-        return vec![
-            check_final_state(case, &options(CONVERGENCE), &facts),
-            check_acknowledged_writes(case, &options("acknowledged-writes"), &facts),
-        ];
-    };
+    let Some(topic) = Topic::of(plan) else { return Vec::new() };
     let mut setup = setup(plan);
     setup.delays = Some(Box::new(delays.clone()));
     let updates = observations.iter().map(Observation::for_checkers);

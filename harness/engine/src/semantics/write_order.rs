@@ -2,6 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use hearsay_checkers::gossip::Item;
 use hearsay_checkers::{Case, ClockFault, Function, Outcome, implies};
 use hearsay_core::Conflict;
 use hearsay_faults::{ActiveFaults, Fault};
@@ -10,8 +11,9 @@ use hearsay_plan::{Plan, PlannedFault};
 use hearsay_workloads::DataKind;
 
 use crate::final_reads;
-use crate::gossip::{Item, NS_PER_MS, Observation};
+use crate::observation::Observation;
 
+const NS_PER_MS: u64 = 1_000_000;
 /// The longest injection of a clock fault. The recorded fault begins once the skew is confirmed.
 const INJECTION_MAX: u64 = 10_000 * NS_PER_MS;
 /// The time that a running node on a busy machine may need to notice that its clock was restored.

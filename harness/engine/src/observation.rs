@@ -9,9 +9,13 @@ use hearsay_checkers::gossip::{self, Item, Node, Update};
 use hearsay_core::NodeId;
 use serde::{Deserialize, Serialize};
 
-use super::checked_nodes;
 use crate::client::CORRUPT_MARK;
 use crate::store::{RunDirectory, StoreError, open_lines};
+
+/// Converts node IDs for the checkers, which share no code with the node.
+pub(crate) fn checked_nodes(nodes: &BTreeSet<NodeId>) -> BTreeSet<Node> {
+    nodes.iter().map(|node| Node(node.0)).collect()
+}
 
 /// A node's reply to a poll.
 #[derive(Clone, Debug, PartialEq, Eq)]
