@@ -16,7 +16,7 @@ for line in sys.stdin:
         text = open(path).read() if os.path.exists(path) else ""
         answer["ok"] = int(text) if text.isdigit() else text or None
     elif op == "hang":
-        time.sleep(600)
+        time.sleep(600)  # // the case itself
     elif op == "exit":
         sys.exit(1)
     else:
