@@ -202,6 +202,7 @@ impl Cluster {
             nodes: nodes.clone(),
             known_versions: Default::default(),
             has_found_leader: false.into(),
+            health: all_nodes(plan).into_iter().map(|node| (node, Default::default())).collect(),
         });
 
         let within = Duration::from_millis(plan.phases.converge_within_ms);

@@ -37,6 +37,7 @@ mod replies;
 mod request;
 mod settle;
 mod setup;
+mod shared_check;
 mod versions;
 
 pub use check::{Trouble, check};

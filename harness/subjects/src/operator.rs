@@ -31,6 +31,7 @@ use crate::leader;
 use crate::member_lists::MemberLists;
 use crate::node_command::helper_command;
 use crate::replies::corruption;
+use crate::shared_check::SharedCheck;
 use crate::versions::{KnownVersions, NodeVersions};
 use crate::{Answer, Endpoints, Request, Session};
 
@@ -130,15 +131,16 @@ pub(crate) struct SubjectOperator {
     pub(crate) nodes: Nodes,
     pub(crate) known_versions: KnownVersions,
     pub(crate) has_found_leader: AtomicBool,
+    pub(crate) health: BTreeMap<NodeId, SharedCheck>,
 }
 
 impl Operator for SubjectOperator {
     fn serves(&self, node: NodeId) -> BoxFuture<'_, Result<(), String>> {
-        async move {
+        let check = async move {
             self.is_ready(node).await?;
             self.reads(node).await
-        }
-        .boxed()
+        };
+        self.health[&node].run(check).boxed()
     }
 
     fn leader(&self) -> BoxFuture<'_, Option<NodeId>> {

@@ -139,11 +139,12 @@ impl Faults {
 
     /// Adds the faults that the subject survives, and the time that they need.
     fn add(&mut self, survived: &[Survived], workload: &str) {
-        let change_seconds = if workload == "membership" { 10 } else { 2 };
+        let change_seconds = if workload == "membership" { 10 } else { 5 };
         for fault in survived {
             let (seconds, parameters) = match fault {
-                // The node returns while clients still use the keys that it has lost.
-                Survived::Wipe => (14, "for: [100ms, 500ms], at_least: 2, weight: 0".to_owned()),
+                // The node returns while clients still use the keys that it has lost. Refilling a
+                // disk can hide earlier divergence, so other faults need time after the last wipe.
+                Survived::Wipe => (35, "for: [100ms, 500ms], quiet: 4s, at_least: 2, weight: 0".to_owned()),
                 _ => (change_seconds + 6, format!("for: {change_seconds}s, quiet: 3s")),
             };
             self.seconds += seconds;

@@ -462,7 +462,11 @@ impl<'a> Nemesis<'a> {
         }
         let ready = self.probe.members().into_iter().filter(|&node| node != emptied).collect();
         let required = Requirements { ready, ..Requirements::default() };
-        let within = OTHERS_READY_WITHIN.min(Duration::from_millis(planned.duration_ms / 2));
+        // A subject's later faults are delayed by the wait, so it does not shorten this fault.
+        let within = match self.environment.primitives().nodes_tell() {
+            true => OTHERS_READY_WITHIN.min(Duration::from_millis(planned.duration_ms / 2)),
+            false => recovery_timeout(&planned.fault),
+        };
         match unless_ended(self.environment, self.probe.prove(&required, within)).await {
             Some(proof) => proof.map(drop),
             None => Err("the run was ended".to_owned()),
