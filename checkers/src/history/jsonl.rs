@@ -225,7 +225,7 @@ pub(crate) fn parse_line(text: &[u8]) -> Option<(Line<'_>, &[u8])> {
     };
     let node = text(b",\"node\":")?;
     let error = text(b",\"error\":")?;
-    let version = if rest.literal(b",\"version\":").is_some() { Some(rest.number()?) } else { None };
+    let version = if rest.literal(b",\"reported_version\":").is_some() { Some(rest.number()?) } else { None };
     rest.literal(b"}")?;
     Some((Line { index, time, kind, process, f, key, value, node, error, version }, rest.0))
 }

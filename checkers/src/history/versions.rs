@@ -1,5 +1,6 @@
 //! The versions that a system reported with the results of operations. In `history.jsonl`, they are
-//! the `version` fields of completions. Of two values of a key, the newer has the greater version.
+//! the `reported_version` fields of completions. Of two values of a key, the newer has the greater
+//! version. Unlike the revisions in the `version` field of an imported history, they need not be unique.
 
 use std::collections::BTreeMap;
 use std::io::{self, BufRead};
@@ -8,6 +9,8 @@ use serde::Deserialize;
 
 use super::event::{EventType, OpIndex, ProcessId};
 use super::jsonl::parse_line;
+use super::recording::Record;
+use super::recording::datum::Datum;
 
 /// The version that each successful operation read or wrote, where the system reported it.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -20,10 +23,20 @@ struct Fields {
     #[serde(rename = "type")]
     kind: EventType,
     process: ProcessId,
+    #[serde(rename = "reported_version")]
     version: Option<u64>,
 }
 
 impl ReportedVersions {
+    /// The name of the field in a history.
+    pub const FIELD: &str = "reported_version";
+
+    /// Adds the field to a record that has no other details.
+    pub fn attach(version: u64, record: &mut Record) {
+        let number = i64::try_from(version).map_or_else(|_| Datum::Exact(version.to_string().into()), Datum::Int);
+        record.details = Some(Box::new(Datum::Map(vec![(Datum::keyword(Self::FIELD), number)])));
+    }
+
     /// Reads the versions in a run's history. Malformed lines are skipped, because the reader of the
     /// operations reports them.
     ///

@@ -17,6 +17,17 @@ const GOOD: &str = r#"{"index":0,"time":1000,"type":"invoke","process":3,"f":"wr
 "#;
 
 #[test]
+fn an_import_does_not_take_reported_versions_for_revisions() {
+    let lines = r#"{"index":0,"time":1,"type":"invoke","process":0,"f":"write","key":"k","value":7}
+{"index":1,"time":2,"type":"ok","process":0,"f":"write","key":"k","value":7,"reported_version":9}
+"#;
+    let versions = hearsay_checkers::ReportedVersions::read(&mut lines.as_bytes()).unwrap();
+    assert_eq!(versions.get(hearsay_checkers::OpIndex(0)), Some(9));
+    let recording = hearsay_checkers::import::read_recording(lines.as_bytes(), &Default::default()).unwrap();
+    assert_eq!((recording.records[1].version, recording.notes.len()), (None, 0));
+}
+
+#[test]
 fn reads_events_into_operations() {
     let history = read_jsonl(GOOD.as_bytes()).unwrap();
     let [write, read, delete] = history.operations.as_slice() else { panic!("{history:?}") };

@@ -21,6 +21,7 @@ use super::syntax::jepsen_edn::{self, Piece};
 use super::syntax::json;
 use super::syntax::logfmt::Lines;
 use crate::history::recording::format::Format;
+use crate::history::versions::ReportedVersions;
 
 /// The number of rows from which the mapping is inferred, shared among all files.
 const SAMPLE_ROWS: usize = 10_000;
@@ -288,7 +289,10 @@ impl Rows {
 
     /// Whether the history has only the fields of Jepsen's and Hearsay's own histories.
     pub(crate) fn has_standard_fields(&self) -> bool {
-        self.fields.all.iter().all(|field| JEPSEN_FIELDS.contains(&&*field.name))
+        self.fields
+            .all
+            .iter()
+            .all(|field| JEPSEN_FIELDS.contains(&&*field.name) || &*field.name == ReportedVersions::FIELD)
     }
 
     /// Checks that the mapping is sufficient to decode the rows.

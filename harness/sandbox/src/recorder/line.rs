@@ -1,7 +1,7 @@
 //! The client events that the recorder writes to a run's history file, one JSON object per line.
 
 use hearsay_checkers::record::{Datum, Process, Record};
-use hearsay_checkers::{Event, EventType, export};
+use hearsay_checkers::{Event, EventType, ReportedVersions, export};
 
 /// A client's event, which becomes one line of the history.
 #[derive(Clone, Debug, PartialEq)]
@@ -27,16 +27,18 @@ impl From<Record> for Line {
 impl Line {
     /// Returns the line of a register event and its version, which only a record can hold.
     pub(crate) fn with_version(event: Event, version: Option<u64>) -> Line {
-        let (Some(_), None, Ok(value)) = (version, &event.error, event.value.map(i64::try_from).transpose()) else {
+        let (Some(version), None, Ok(value)) = (version, &event.error, event.value.map(i64::try_from).transpose())
+        else {
             return event.into();
         };
-        let record = Record::new(
+        let mut record = Record::new(
             event.kind,
             Process::Client(event.process.0),
             event.f.as_str(),
             value.map_or(Datum::Nil, Datum::Int),
         );
-        Record { key: Some(Datum::text(&event.key)), node: event.node.map(Into::into), version, ..record }.into()
+        ReportedVersions::attach(version, &mut record);
+        Record { key: Some(Datum::text(&event.key)), node: event.node.map(Into::into), ..record }.into()
     }
 
     /// Returns the type of the event.

@@ -259,9 +259,9 @@ impl Clients {
             unanswered.remove(&completion.key);
         }
         recording.record(world, completion);
-if let Some(version) = client.process.version() {
-recording.add_version(version);
-}
+        if let Some(version) = client.process.version() {
+            recording.add_version(version);
+        }
         self.act(world, recording, slot);
     }
 }

@@ -6,7 +6,7 @@
 
 use std::io::Write;
 
-use hearsay_checkers::{Event as HistoryEvent, EventType, HistoryBuilder, HistoryError};
+use hearsay_checkers::{Event as HistoryEvent, EventType, HistoryBuilder, HistoryError, ReportedVersions};
 
 use crate::world::World;
 
@@ -54,7 +54,7 @@ impl Recording {
     /// Adds a version to the line of the latest event.
     pub(crate) fn add_version(&mut self, version: u64) {
         self.lines.truncate(self.lines.len() - "}\n".len());
-        writeln!(self.lines, ",\"version\":{version}}}").expect("the line is written to memory");
+        writeln!(self.lines, ",\"{}\":{version}}}", ReportedVersions::FIELD).expect("the line is written to memory");
     }
 
     /// Assigns an index and a time to `event`, and adds it to the history and the run hash.

@@ -16,7 +16,6 @@ use crate::observe::trace::Trace;
 use crate::run::environment::{Simulation, State};
 use crate::settings::{SECOND, Settings};
 use crate::world::{LogLine, World};
-use hearsay_engine::{Records, RunOutcome};
 use hearsay_engine::gossip::Observation;
 use hearsay_engine::judge::build_report;
 use hearsay_engine::metrics::sampled_counters;
@@ -26,6 +25,7 @@ use hearsay_engine::store::log_times::LogClock;
 use hearsay_engine::store::{
     Observed, RunDirectory, StoreError, needs_recording, recording_of, write_atomically, write_json,
 };
+use hearsay_engine::{Records, RunOutcome};
 use hearsay_faults::RingChange;
 use hearsay_plan::Plan;
 

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use hearsay_checkers::record::{Datum, Process, Record};
-use hearsay_checkers::{EventType, ProcessId};
+use hearsay_checkers::{EventType, ProcessId, ReportedVersions};
 use hearsay_core::NodeId;
 use hearsay_engine::client::{Due, NO_RESPONSE_MARK, Next, Schedule};
 use hearsay_plan::PlannedOperation;
@@ -125,8 +125,9 @@ impl PlannedClient {
             }
             Answer::Ok(value) => {
                 record.kind = EventType::Ok;
-                // The models of other workloads would take the version for a revision of the store.
-                record.version = self.session.version().filter(|_| matches!(*self.workload, WorkloadSpec::Register(_)));
+                if let (Some(version), WorkloadSpec::Register(_)) = (self.session.version(), &*self.workload) {
+                    ReportedVersions::attach(version, &mut record);
+                }
                 // A write keeps the value from its invocation, because systems return arbitrary
                 // responses to writes.
                 let returns_value = matches!(record.f.as_ref(), "txn" | "echo" | "send" | "poll" | "read");

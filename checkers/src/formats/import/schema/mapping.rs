@@ -16,6 +16,7 @@ use crate::formats::import::fields::synonyms::{IN_LOGS, Synonyms, standard_name}
 use crate::formats::import::fields::time::{Basis, Scale, Stamp, TimeUnit};
 use crate::formats::import::metadata::HINTS_FIELD;
 use crate::history::recording::datum::Datum;
+use crate::history::versions::ReportedVersions;
 
 /// How the rows of a file relate to operations.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -69,6 +70,8 @@ pub(crate) enum Use {
     Detail,
     /// See [`HINTS_FIELD`].
     Hints,
+    /// See [`ReportedVersions`]. Only the check of a run reads this field.
+    ReportedVersion,
     Leftover,
 }
 
@@ -438,6 +441,7 @@ fn use_of(number: usize, fields: &Fields, sample: &Sample, map: &FieldMap) -> Us
     }
     match &*field.name {
         HINTS_FIELD => return Use::Hints,
+        ReportedVersions::FIELD => return Use::ReportedVersion,
         "rebalance-log" | "seek-to-beginning?" | "final?" | "final" | "is_final" => return Use::Detail,
         _ => {}
     }
