@@ -296,6 +296,10 @@ impl<'a> Nemesis<'a> {
             return Ok(());
         }
 
+        if fault.ring_change().and_then(|change| change.leaving_node()).is_some() {
+            self.await_new_members(index).await;
+        }
+
         // A node whose disk is held may not respond.
         if fault.restarts() && !is_triggered {
             let statuses = self.probe.brief_statuses(ActiveFaults::of([fault]).absent).await;
@@ -454,6 +458,19 @@ impl<'a> Nemesis<'a> {
         let rest = Duration::from_nanos(self.faults_end.saturating_sub(self.environment.primitives().now()));
         // A plan with waits starts no further group of faults until the cluster has recovered.
         within + if self.triggers.has_waits() { rest.min(within + self.converge_within) } else { rest }
+    }
+
+    /// Gives a subject's new members time to copy their data before a source of that data leaves. The
+    /// verification of each join reports a member that never becomes ready.
+    async fn await_new_members(&self, index: usize) {
+        let (members, earlier) = (self.probe.members(), self.faults[..index].iter());
+        let joined = earlier.filter_map(|planned| planned.fault.ring_change()?.joining_node());
+        let required =
+            Requirements { ready: joined.filter(|node| members.contains(node)).collect(), ..Requirements::default() };
+        if !required.ready.is_empty() && !self.environment.primitives().nodes_tell() {
+            let proof = self.probe.prove(&required, recovery_timeout(&self.faults[index].fault));
+            unless_ended(self.environment, proof).await;
+        }
     }
 
     async fn others_ready(&self, emptied: NodeId, planned: &PlannedFault) -> Result<(), String> {
