@@ -55,7 +55,12 @@ SIZES = ["one", "minority", "majority", "all"]
 LEVELS = ["one", "quorum", "quorum", "all"]
 
 # Short timeouts let a run of a few seconds detect failures, fall back and recover.
-PROMISE_TIMING: Section = {"request_timeout": "300ms", "repair_timeout": "60ms", "heartbeat_interval": "150ms", "heartbeat_timeout": "450ms"}
+PROMISE_TIMING: Section = {
+    "request_timeout": "300ms",
+    "repair_timeout": "60ms",
+    "heartbeat_interval": "150ms",
+    "heartbeat_timeout": "450ms",
+}
 PROMISE_SETTINGS = {name: SETTINGS[name] for name in ["reconciliation", "speculative_delay", "digest_reads"]}
 WRITES = ("register", {"read": 60, "write": 40})
 DELETES = ("register", {"read": 60, "write": 25, "delete": 15})
@@ -69,7 +74,8 @@ CHURN = ["wipe", "join", "retire", "replace", "replace-and-return"]
 
 # The values from which a campaign of the profile `promises` chooses.
 CHOICES: dict[str, list[Any]] = {
-    "data": [("lww", mix) for mix in [WRITES, DELETES] * 4 + [SCANS]] + [("dcc", mix) for mix in [WRITES, DELETES, SCANS, REMOVALS, *COLLECTIONS]],
+    "data": [("lww", mix) for mix in [WRITES, DELETES] * 4 + [SCANS]]
+    + [("dcc", mix) for mix in [WRITES, DELETES, SCANS, REMOVALS, *COLLECTIONS]],
     "keys": [HOT, WARM, COLD],
     "replication": [1, 2, 3, 3, 3, 3, 4, 5],
     "other_nodes": [0, 0, 1, 2],
@@ -94,21 +100,54 @@ CHOICES: dict[str, list[Any]] = {
     "jitter": [True, False],
     "warmup": ["500ms"],
 }
-REGISTERS = {"data": [("lww", WRITES), ("lww", DELETES)]}
-EXPIRY = {"keys": [COLD], "grace": ["short", "near"], "shape": ["random-halves", "random-halves", "isolate-one"], "partition_ms": [4000], "replication": [2, 3]}
-SKEW = {"read": ["quorum"], "read_repair": ["blocking"], "grace": ["near", "long"], "fault": [None], "max_concurrent": [3]}
+REGISTERS: dict[str, list[Any]] = {"data": [("lww", WRITES), ("lww", DELETES)]}
+EXPIRY: dict[str, list[Any]] = {
+    "keys": [COLD],
+    "grace": ["short", "near"],
+    "shape": ["random-halves", "random-halves", "isolate-one"],
+    "partition_ms": [4000],
+    "replication": [2, 3],
+}
+SKEW: dict[str, list[Any]] = {
+    "read": ["quorum"],
+    "read_repair": ["blocking"],
+    "grace": ["near", "long"],
+    "fault": [None],
+    "max_concurrent": [3],
+}
 # A value returns if a replica has it before an outage, misses its delete, and gets no later write.
-MISSED_DELETES = {"warmup": ["3s"], "keys": [{"keys": 50}], "shape": ["isolate-one"], "replication": [3], "other_nodes": [0]}
+MISSED_DELETES: dict[str, list[Any]] = {
+    "warmup": ["3s"],
+    "keys": [{"keys": 50}],
+    "shape": ["isolate-one"],
+    "replication": [3],
+    "other_nodes": [0],
+}
 # A counterexample needs several choices to coincide, so each campaign narrows them to one boundary.
 BOUNDARIES: dict[str, dict[str, list[Any]]] = {
     "anything": {},
     "skew and sessions": SKEW | REGISTERS | {"skew_ms": [50, 2000], "keys": [HOT]},
-    "skew and tombstones": SKEW | MISSED_DELETES | {"data": [("lww", DELETES)], "skew_ms": [600_000], "clocks": ["fast"] * 4 + ["slow", "both"], "partition_ms": [2000, 4000]},
+    "skew and tombstones": {
+        **SKEW,
+        **MISSED_DELETES,
+        "data": [("lww", DELETES)],
+        "skew_ms": [600_000],
+        "clocks": ["fast"] * 4 + ["slow", "both"],
+        "partition_ms": [2000, 4000],
+    },
     "outages and tombstones": EXPIRY | MISSED_DELETES | {"data": [("lww", DELETES), ("dcc", REMOVALS)]},
-    "expiring fallback copies": EXPIRY | {"data": [("lww", WRITES)], "sloppy": [True], "other_nodes": [1, 4, 4], "primaries": [True, False, False], "skew_ms": [0]},
-    "expiring hints": EXPIRY | {"data": [("lww", WRITES), ("dcc", WRITES)], "write_any": [True], "other_nodes": [0, 2, 2], "skew_ms": [0]},
+    "expiring fallback copies": {
+        **EXPIRY,
+        "data": [("lww", WRITES)],
+        "sloppy": [True],
+        "other_nodes": [1, 4, 4],
+        "primaries": [True, False, False],
+        "skew_ms": [0],
+    },
+    "expiring hints": {**EXPIRY, "data": [("lww", WRITES), ("dcc", WRITES)], "write_any": [True], "other_nodes": [0, 2, 2], "skew_ms": [0]},
     "primary replicas": REGISTERS | {"sloppy": [True], "other_nodes": [1, 2], "overlap": [1, 2, 3], "keys": [HOT], "jitter": [True]},
-    "own copies": REGISTERS | {"sticky": [6], "other_nodes": [0], "read": ["random"], "overlap": [-1, 0], "read_repair": ["blocking", "async", "none"]},
+    "own copies": REGISTERS
+    | {"sticky": [6], "other_nodes": [0], "read": ["random"], "overlap": [-1, 0], "read_repair": ["blocking", "async", "none"]},
     "unrepaired reads": REGISTERS | {"read": ["all"], "read_repair": ["async", "none"], "fault": CHURN},
     "lost disks": {"fault": ["wipe", "replace"], "replication": [2, 3, 3, 5]},
     "ring changes": {"fault": ["join", "retire"], "other_nodes": [1, 2]},
@@ -116,23 +155,50 @@ BOUNDARIES: dict[str, dict[str, list[Any]]] = {
 }
 
 ANOMALY_MODELS = [
-    "monotonic-reads", "monotonic-quorum-reads", "read-your-writes", "monotonic-writes", "writes-follow-reads",
-    "convergence", "acknowledged-writes",
+    "monotonic-reads",
+    "monotonic-quorum-reads",
+    "read-your-writes",
+    "monotonic-writes",
+    "writes-follow-reads",
+    "convergence",
+    "acknowledged-writes",
 ]
 # The planted bugs that can affect a few registers, by conflict policy.
 ANOMALY_BUGS = {
     "both": [
-        "acknowledge-before-durable", "replica-counted-twice", "timeout-reported-as-failed", "digest-mismatch-ignored",
-        "downgraded-read", "empty-node-answers", "hint-removed-unsent", "leaves-too-early", "evicted-keeps-writes",
+        "acknowledge-before-durable",
+        "replica-counted-twice",
+        "timeout-reported-as-failed",
+        "digest-mismatch-ignored",
+        "downgraded-read",
+        "empty-node-answers",
+        "hint-removed-unsent",
+        "leaves-too-early",
+        "evicted-keeps-writes",
     ],
     "lww": [
-        "update-not-logged", "restart-forgets-tombstones", "restart-reuses-stamps", "retry-restamped",
-        "delete-keeps-stamp", "stale-digest", "oldest-wins", "merkle-misses-deletes", "exchange-merges-nothing",
-        "tombstone-dropped-early", "drops-too-early",
+        "update-not-logged",
+        "restart-forgets-tombstones",
+        "restart-reuses-stamps",
+        "retry-restamped",
+        "delete-keeps-stamp",
+        "stale-digest",
+        "oldest-wins",
+        "merkle-misses-deletes",
+        "exchange-merges-nothing",
+        "tombstone-dropped-early",
+        "drops-too-early",
     ],
     "dcc": [
-        "exchange-merges-all-entries", "dot-log-pruned-early", "strip-without-fill", "clock-before-fill",
-        "counter-reused", "siblings-dropped", "empty-container-removed-early", "context-ignored", "hint-without-context",
+        "exchange-merges-all-entries",
+        "dot-log-pruned-early",
+        "strip-without-fill",
+        "clock-before-fill",
+        "counter-reused",
+        "siblings-dropped",
+        "empty-container-removed-early",
+        "context-ignored",
+        "hint-without-context",
     ],
 }
 
@@ -244,7 +310,12 @@ def promise_campaign(seed: int, nodes_max: int) -> Section:
     near_ms = phase_ms + choice.skew_ms + nodes * choice.anti_entropy_ms + rng.randint(300, 1000)
     grace_ms, interval = {"short": 1000, "near": near_ms, "long": 60_000}[choice.grace], f"{choice.anti_entropy_ms}ms"
     settings: Section = {"nodes": nodes, "replication": choice.replication, "conflict": choice.data[0], "sloppy": choice.sloppy}
-    settings |= {"read_repair": choice.read_repair, "tombstone_grace": f"{grace_ms}ms", "merkle_interval": interval, "exchange_interval": interval}
+    settings |= {
+        "read_repair": choice.read_repair,
+        "tombstone_grace": f"{grace_ms}ms",
+        "merkle_interval": interval,
+        "exchange_interval": interval,
+    }
     settings |= PROMISE_TIMING | vary(rng, PROMISE_SETTINGS)
     if choice.write_any or rng.random() < 1 / 3:
         settings |= {"hints": "coordinator", **vary(rng, HINT_SETTINGS)}
@@ -253,7 +324,12 @@ def promise_campaign(seed: int, nodes_max: int) -> Section:
         "about": f"Tests the boundary: {boundary}",
         "cluster": settings,
         "workload": promise_workload(rng, choice),
-        "phases": {"warmup": choice.warmup, "faults": f"{phase_ms}ms", "healed": "2s", "converge_within": "90s" if choice.anti_entropy_ms else "10s"},
+        "phases": {
+            "warmup": choice.warmup,
+            "faults": f"{phase_ms}ms",
+            "healed": "2s",
+            "converge_within": "90s" if choice.anti_entropy_ms else "10s",
+        },
         "faults": schedule,
         "expect": "all-guarantees",
     }
