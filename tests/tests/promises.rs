@@ -122,3 +122,16 @@ fn the_command_expresses_each_condition() {
         assert_ne!(assumes_no_return, arguments.contains("--returning-nodes"));
     }
 }
+
+#[test]
+fn stored_runs_that_earlier_releases_passed_are_violations() {
+    for (run, model) in [
+        ("tiny-skew-run", "monotonic-reads"),
+        ("read-after-timeout-run", "monotonic-reads"),
+        ("resurrected-sibling", "convergence"),
+        ("misplaced-replicas", "convergence"),
+    ] {
+        let path = format!("{}/guarantees/{run}", env!("CARGO_MANIFEST_DIR"));
+        hearsay_tests::TestDirectory::new().run(&["check", &path, "--model", model]).expect_code(1);
+    }
+}

@@ -158,12 +158,16 @@ impl RegisterSpec {
         for number in 0..count {
             let (key, position) = (key_name(last_key + 1 + number), (number * existing.len() as u64 / count) as usize);
             let mut add = |position: usize, action| added.push(GeneratedOperation { action, ..*existing[position] });
-            if self.mix.delete > 0 && number % 2 == 1 {
-                add(position / 2, Action::Write { key: key.clone(), value: 0 });
-                add(position, Action::Delete { key });
-            } else {
-                add(position, Action::Write { key, value: 0 });
-            }
+            let (write, delete) = (Action::Write { key: key.clone(), value: 0 }, Action::Delete { key });
+            // The long gaps let each change reach all replicas before the next one replaces it.
+            let changes = match (number % 6, self.mix.delete > 0) {
+                (1 | 3 | 5, true) => vec![write, delete],
+                (4, true) => vec![write.clone(), delete, write],
+                (2, _) => vec![write.clone(), write],
+                _ => vec![write],
+            };
+            let steps = changes.len();
+            (1..).zip(changes).for_each(|(step, change)| add(position * step / steps, change));
         }
         operations.extend(added);
         operations.sort_by_key(|operation| (operation.client, operation.at_ms));

@@ -11,6 +11,8 @@ use crate::history::event::{Function, OpIndex, Operation};
 
 /// The number of a replica's latest transitions in which a repeated value is noticed.
 const RELAPSE_DISTANCE_MAX: usize = 16;
+/// The time by which the effects of a fault can precede its recorded start.
+const INJECTION_TIME: u64 = 1_000_000_000;
 
 /// A difference between two consecutive polls of one key at one node.
 #[derive(Debug)]
@@ -216,7 +218,9 @@ impl Polls for KeyPolls<'_> {
         }
 
         // During and after a fault, a node may base a write on the stale copy of another replica.
-        let (node, _) = receiver.filter(|_| !state.setup.has_faults)?;
+        let first_fault = facts.outages.iter().map(|outage| outage.period.start).min().unwrap_or(0);
+        let is_early = later.acknowledged().is_some_and(|end| state.usable(end, first_fault.max(end)) > INJECTION_TIME);
+        let (node, _) = receiver.filter(|_| !state.setup.has_faults || is_early)?;
         let has_acknowledged = earlier.node == later.node
             && earlier.acknowledged().is_some_and(|time| time < later.invoked)
             && (key.deletes.is_empty() || !facts.deletes_reveal_conflicts);

@@ -72,7 +72,13 @@ pub fn judge_run(
     given: &[Verdict],
 ) -> Result<Vec<JudgedVerdict>, UnknownChecker> {
     let semantics = semantics_of(plan, case, records);
-    let polled = gossip::run_verdicts(plan, case, &records.observations, &records.delays, &semantics);
+    let check_polls =
+        |semantics: &Semantics| gossip::run_verdicts(plan, case, &records.observations, &records.delays, semantics);
+    let mut polled = check_polls(&semantics);
+    for (at, verdict) in polled.iter_mut().enumerate() {
+        qualify_pass((plan, case, records), &semantics, verdict, |stricter| check_polls(stricter)[at].judgement);
+    }
+
     let facts = LazyCell::new(|| gossip::facts_of(plan, case, &semantics));
     let mut verdicts = judge_each(case, expect, &[given, &polled].concat(), |name| {
         let options = options(name);

@@ -5,7 +5,7 @@ mod sessions;
 mod tests;
 mod write_order;
 
-use hearsay_checkers::{Case, Judgement, Reason, Semantics, Verdict, checkers, implies};
+use hearsay_checkers::{Case, CheckOptions, Judgement, Reason, Semantics, Verdict, implies, judge_with_semantics};
 use hearsay_plan::Plan;
 use hearsay_plan::subject::WriteOrder;
 
@@ -36,11 +36,17 @@ pub fn semantics_of(plan: &Plan, case: &Case, records: &Records) -> Semantics {
     }
     if let Some(subject) = plan.subject.as_ref().filter(|_| !semantics.real_time_writes) {
         let promised = subject.promised_models(plan.workload.name());
-        let implied = checkers().iter().filter(|checker| promised.iter().any(|model| implies(model, checker.name)));
-        semantics.promised = implied.map(|checker| checker.name.to_owned()).collect();
         semantics.causal_writes = true;
         semantics.replacements = write_order::replacements(&records.observations);
         semantics.final_values = write_order::final_values(plan, case);
+
+        // A promise that this run breaks says nothing about the order of its writes.
+        let is_kept = |model: &&str| {
+            promised.iter().any(|stronger| implies(stronger, model))
+                && judge_with_semantics(case, model, &CheckOptions::default(), &semantics)
+                    .is_ok_and(|verdict| verdict.judgement != Judgement::Violated)
+        };
+        semantics.promised = USE_WRITE_ORDER.into_iter().filter(is_kept).map(str::to_owned).collect();
     }
     semantics
 }
@@ -68,7 +74,8 @@ pub(crate) fn qualify_pass(
             add_note(verdict, note);
         }
     }
-    if !USE_WRITE_ORDER.contains(&verdict.checker.as_str()) {
+    let compares_replicas = verdict.checker == "convergence" && plan.workload.name() == "register";
+    if !compares_replicas && !USE_WRITE_ORDER.contains(&verdict.checker.as_str()) {
         return;
     }
     match (subject.write_order() == WriteOrder::Version, records.versions.is_empty()) {
@@ -81,7 +88,7 @@ pub(crate) fn qualify_pass(
         }
         (false, false) => add_note(verdict, "To use the client's versions, set `write_order: version`."),
         (false, true) if semantics.causal_writes && fails_with(&|stricter| stricter.real_time_writes = true) => {
-            let note = "Some reads are stale if the later of two writes must win. If it must, set \
+            let note = "This run passes only because an earlier write may win. If the later write must win, set \
                 `write_order: real-time` in the subject file.";
             add_note(verdict, note);
         }

@@ -67,7 +67,7 @@ fn the_order_of_writes_comes_from_declarations_and_records() {
     let case = dsl::case(&format!("{WRITES}p1 r x=2 [7200..7210]\np1 r x=1 [7400..7410]")).unwrap();
     let versions = |first: u64| {
         let lines = [(0, "invoke", 0), (1, "ok", first), (2, "invoke", 0), (3, "ok", 5)].map(|(index, kind, version)| {
-            format!(r#"{{"index":{index},"time":0,"type":"{kind}","process":0,"f":"write","key":"x","value":1,"version":{version}}}"#)
+            format!(r#"{{"index":{index},"time":0,"type":"{kind}","process":0,"f":"write","key":"x","value":1,"reported_version":{version}}}"#)
         });
         Records { versions: ReportedVersions::read(&mut lines.join("\n").as_bytes()).unwrap(), ..Records::default() }
     };
@@ -103,5 +103,15 @@ fn an_earlier_clock_fault_excuses_only_the_writes_that_it_can_reach() {
         let clock = format!("{{clock: {{nodes: one, offset: {offset}, for: 100ms}}}}");
         let plan = plan(&format!("phases: {{warmup: 1s, faults: 8s}}\nfaults: {{between: 1s, kinds: [{clock}]}}"));
         assert_eq!(monotonic_reads(&plan, &case, &Records::default()).judgement, expected, "{offset}");
+    }
+}
+
+#[test]
+fn only_a_promise_that_the_run_keeps_orders_its_writes() {
+    let plan = subject_plan(PROGRAM, r#", "promises": {"register": ["monotonic-reads", "read-your-writes"]}"#);
+    let backward = "p0 w x=1 [0..10]\np0 w x=2 [20..30]\np1 r x=2 [40..50]\np1 r x=1 [60..70]\n";
+    for (own_read, expected) in [("", Judgement::Violated), ("p0 r x=1 [80..90]", Judgement::Holds)] {
+        let case = dsl::case(&format!("{backward}{own_read}")).unwrap();
+        assert_eq!(monotonic_reads(&plan, &case, &Records::default()).judgement, expected);
     }
 }

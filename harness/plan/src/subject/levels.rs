@@ -71,8 +71,11 @@ pub(super) mod model_lists {
     }
 
     pub(in crate::subject) fn deserialize<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Joined, D::Error> {
-        let mut promises = Promises::deserialize(deserializer)?;
-        promises.retain(|_, models| !models.names().is_empty());
+        let promises = Promises::deserialize(deserializer)?;
+        if let Some((workload, _)) = promises.iter().find(|(_, models)| models.names().is_empty()) {
+            let message = format!("`promises.{workload}` is empty; name a model, or remove the workload");
+            return Err(serde::de::Error::custom(message));
+        }
         Ok(promises.into_iter().map(|(workload, models)| (workload, models.names().join(", "))).collect())
     }
 }

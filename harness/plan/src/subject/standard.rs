@@ -183,7 +183,7 @@ impl Survived {
 }
 
 impl Plan {
-    /// Returns notes on the faults that a subject's standard campaign omits. A plan counts as
+    /// Returns notes on the faults and deletes that a subject's standard campaign omits. A plan counts as
     /// standard if it has the name of its subject.
     pub fn untested_faults(&self) -> Vec<String> {
         let Some(subject) = self.subject.as_ref().filter(|subject| subject.name == self.campaign) else {
@@ -199,6 +199,12 @@ impl Plan {
                 (false, true) => undeclared.push(format!("`{name}`")),
                 _ => {}
             }
+        }
+        let lacks_deletes = self.workload.name() == "register" && self.workload.load().mix.delete == 0;
+        if lacks_deletes && subject.deletes().is_none() && Needs::of(subject, "register").sessions {
+            notes.push(
+                "Not tested: deletes. The standard campaign sends them if the subject declares `deletes`.".to_owned(),
+            );
         }
         if !undeclared.is_empty() && Needs::of(subject, self.workload.name()).stale_replicas() {
             notes.push(format!(

@@ -93,8 +93,8 @@ pub(in crate::campaign) const REGISTER_KEYS: &[KeySpec] = workload_keys![
     key!("cold_keys", Shape::Integer(0, 10_000),
         derived "50 if a subject promises `convergence` and the campaign has faults but no `expect` or `key_life`, \
          otherwise 0",
-        "Additional keys that clients write once and never read, so that only anti-entropy can repair them. If `mix` \
-         has deletes, half of them are deleted later."),
+        "Additional keys that clients change up to three times and never read, so that only anti-entropy can repair \
+        them. If `mix` has deletes, half of them end with a delete."),
     key!("deletes", Shape::Word(&["required", "if-supported"]), unset "`required`",
         "With `if-supported`, reads replace the deletes in `mix` if the subject cannot delete, and the report says so."),
     SUCCESS_IN_FAULTS,
