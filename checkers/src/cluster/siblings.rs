@@ -72,7 +72,7 @@ fn changes_by_key<'h>(history: &'h History, facts: &Facts<'_>) -> BTreeMap<&'h s
             let scan = scans.get(&client).filter(|scan| previous.is_none_or(|previous| previous.index < scan.index));
             let context = previous.filter(|read| read.f == Function::Read && scan.is_none());
             key.written_by = key.written_by.max(scan.and_then(|scan| scan.completed));
-            if operation.f == Function::Delete && context.is_none_or(|read| read.value.is_none()) {
+            if operation.f == Function::Delete && context.is_none() {
                 key.written_by = key.written_by.max(Some(ended));
             }
             // The process may continue any client.

@@ -71,7 +71,7 @@ impl<'a> WriteOrder<'a> {
             return Some(vec![Source { change, visible_at, observer, version }]);
         }
 
-        let tombstone = self.has_all_tombstones.then(|| stamp.unwrap_or(0));
+        let tombstone = stamp.filter(|_| self.has_all_tombstones);
         let deletes = key.deletes.iter().map(|delete| key.operation(*delete)).map(|change| Source {
             change,
             visible_at: change.acknowledged().unwrap_or(u64::MAX),

@@ -100,6 +100,15 @@ fn verdicts_agree_with_the_truth() {
 }
 
 #[test]
+fn a_tombstone_that_was_dropped_early_is_not_a_lost_write() {
+    require!(python);
+    let (store, mut survey) = (TestDirectory::new(), Survey::new());
+    plans("4802+1").for_each(|plan| compare(&plan, store.path(), &mut survey));
+    let run = &survey[&(Evidence::Complete, "acknowledged-writes".to_owned())][0];
+    assert_eq!((run.anomalies, run.judgement), (0, Judgement::Holds));
+}
+
+#[test]
 fn collecting_the_truth_does_not_change_a_run() {
     require!(python);
     for plan in plans("1+5") {
