@@ -12,17 +12,17 @@ const OTHER_CHECKERS: [&str; 6] = [LIMITS, RESTARTS, "forbidden-logs", "lost-wri
 /// The kinds of violation other than the anomalies of transactions.
 const KINDS: &str = "G2 acquired-twice append-order asymmetric causal-reverse contradiction corrupt-reply created \
     cyclic-causal-order disconnected duplicate duplicated ended-by-itself equal-no-longer equal-token \
-    failed-write-kept failed-write-read falling-token flawed-tables former-member hints-left impossible-sum \
-    inconsistent-offsets initial-read int-nonmonotonic-poll int-nonmonotonic-send int-poll-skip int-send-skip \
-    log-too-long long-fork lost lost-append lost-sibling lost-update lost-write low-success missed-change \
-    missed-delete missing missing-at-origin missing-balance missing-member negative-balance no-order \
+    failed-write-kept failed-write-read falling-token final-read-differs flawed-tables former-member hints-left \
+    impossible-sum inconsistent-offsets initial-read int-nonmonotonic-poll int-nonmonotonic-send int-poll-skip \
+    int-send-skip log-too-long long-fork lost lost-append lost-sibling lost-update lost-write low-success \
+    missed-change missed-delete missing missing-at-origin missing-balance missing-member negative-balance no-order \
     nonmonotonic-poll nonmonotonic-send not-2-atomic not-empty not-equal not-first not-held not-linearizable \
     not-on-top not-sequential other-answer other-order out-of-order out-of-range outage over-limit overlap poll-skip \
-    precommitted-read read-before-write repeated replicas-differ resurrected resurrection revision-went-back revived \
-    second-exchange self stale stale-read thin-air too-early too-high too-large too-low too-many-permits too-stale \
-    twice two-holders two-leaders undetected unexpected unexpected-account unexpected-delete unknown unseen \
-    unwritten unwritten-value vanished version-of-two-values version-order version-written-twice wrong-balance \
-    wrong-sum wrong-total";
+    precommitted-read read-before-write repeated replicas-change replicas-differ resurrected resurrection \
+    revision-went-back revived second-exchange self stale stale-read thin-air too-early too-high too-large too-low \
+    too-many-permits too-stale twice two-holders two-leaders undetected unexpected unexpected-account \
+    unexpected-delete unknown unseen unwritten unwritten-value vanished version-of-two-values version-order \
+    version-written-twice wrong-balance wrong-sum wrong-total";
 
 /// The beginnings of the names that contain a counter, a log pattern or a panic message.
 const PREFIXES: [&str; 4] = ["too-many-", "too-few-", "logged-", "a node died"];

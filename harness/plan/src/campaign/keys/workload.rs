@@ -91,7 +91,7 @@ pub(in crate::campaign) const REGISTER_KEYS: &[KeySpec] = workload_keys![
     key!("write_primaries", READ_LEVELS, unset "no minimum",
         "With `cluster.sloppy`, how many of the replicas that acknowledge a write must be primary replicas (PW)."),
     key!("cold_keys", Shape::Integer(0, 10_000),
-        derived "50 if a subject promises `convergence` and the campaign has faults but no `expect` or `key_life`, \
+        unset "50 if a subject promises `convergence` and the campaign has faults but no `expect` or `key_life`, \
          otherwise 0",
         "Additional keys that clients change up to three times and never read, so that only anti-entropy can repair \
         them. If `mix` has deletes, half of them end with a delete."),
