@@ -66,7 +66,7 @@ fn a_malformed_version_matters_only_if_versions_order_the_writes() {
 
     run("erase, '1.5'", "").expect_code(0);
     let output = run("erase, '1.5'", "write_order: version");
-    output.expect_code(2);
+    output.expect_code(4);
     assert!(output.stdout.contains("`version` is 1.5"), "{}", output.stdout);
-    assert!(run("erase, '7'", "").stdout.contains("To use the client's versions"));
+    assert!(hearsay_tests::unwrapped(&run("erase, '7'", "").stdout).contains("To use the client's versions"));
 }

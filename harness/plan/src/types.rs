@@ -169,6 +169,14 @@ impl Plan {
         self.subject.as_ref().is_none_or(|subject| subject.serves_clients(node))
     }
 
+    /// Returns notes on the faults and deletes that a subject's standard campaign omits. A plan counts
+    /// as standard if it has the name of its subject.
+    pub fn untested_faults(&self) -> Vec<String> {
+        let faults: Vec<&str> = self.faults.iter().map(|planned| planned.fault.kind()).collect();
+        let subject = self.subject.as_ref().filter(|subject| subject.name == self.campaign);
+        subject.map_or_else(Vec::new, |subject| subject.untested(&self.workload, self.cluster.members.len(), &faults))
+    }
+
     /// Returns the names of the read level and the write level, as the clients receive them.
     pub fn level_names(&self) -> (String, String) {
         let levels = self.subject.as_ref().map(|subject| &subject.levels);

@@ -1,11 +1,11 @@
 //! Derives the standard campaign of a subject from its promises.
 
 use hearsay_checkers::depends_on_sessions;
+use hearsay_workloads::WorkloadSpec;
 
 use super::Subject;
 use super::behavior::Survived;
 use super::load::has_key;
-use crate::Plan;
 
 /// Keys retire all the time, so every fault leaves some that only anti-entropy can repair. The popular
 /// keys provoke races. The others live for many seconds, so they reach every replica before a fault.
@@ -182,31 +182,26 @@ impl Survived {
     }
 }
 
-impl Plan {
-    /// Returns notes on the faults and deletes that a subject's standard campaign omits. A plan counts as
-    /// standard if it has the name of its subject.
-    pub fn untested_faults(&self) -> Vec<String> {
-        let Some(subject) = self.subject.as_ref().filter(|subject| subject.name == self.campaign) else {
-            return Vec::new();
-        };
-        let is_absent = |fault: &Survived| self.faults.iter().all(|planned| planned.fault.kind() != fault.name());
-
+impl Subject {
+    /// Returns notes on the faults and deletes that a standard campaign with these `faults` omits.
+    pub(crate) fn untested(&self, workload: &WorkloadSpec, members: usize, faults: &[&str]) -> Vec<String> {
+        let is_absent = |fault: &Survived| !faults.contains(&fault.name());
         let (mut notes, mut undeclared) = (Vec::new(), Vec::new());
         for fault in Survived::ALL.into_iter().filter(is_absent) {
             let (name, nodes) = (fault.name(), fault.nodes_min());
-            match (subject.levels.behavior.survives.contains(&fault), self.cluster.members.len() >= nodes.into()) {
+            match (self.levels.behavior.survives.contains(&fault), members >= nodes.into()) {
                 (true, false) => notes.push(format!("Not tested: `{name}`, which needs at least {nodes} nodes.")),
                 (false, true) => undeclared.push(format!("`{name}`")),
                 _ => {}
             }
         }
-        let lacks_deletes = self.workload.name() == "register" && self.workload.load().mix.delete == 0;
-        if lacks_deletes && subject.deletes().is_none() && Needs::of(subject, "register").sessions {
+        let lacks_deletes = workload.name() == "register" && workload.load().mix.delete == 0;
+        if lacks_deletes && self.deletes().is_none() && Needs::of(self, "register").sessions {
             notes.push(
                 "Not tested: deletes. The standard campaign sends them if the subject declares `deletes`.".to_owned(),
             );
         }
-        if !undeclared.is_empty() && Needs::of(subject, self.workload.name()).stale_replicas() {
+        if !undeclared.is_empty() && Needs::of(self, workload.name()).stale_replicas() {
             notes.push(format!(
                 "Not tested: {}. The standard campaign injects such a fault if the subject lists it under `survives`.",
                 undeclared.join(", ")
