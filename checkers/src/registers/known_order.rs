@@ -5,7 +5,7 @@
 //! between two concurrent writes. This check can only add violations. Two results of `null` never
 //! conflict, because no client can tell them apart.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use super::reads_from::{Graph, INITIAL, UNKNOWN};
 use super::visibility::cycles::{EdgeGraph, EdgeKind, Overwrite};
@@ -61,6 +61,7 @@ impl<'h> KnownOrder<'h> {
         };
         order.bound_writes(semantics);
         order.bound_null_reads(semantics);
+        order.raise_null_reads(semantics);
         Some(order)
     }
 
@@ -123,6 +124,25 @@ impl<'h> KnownOrder<'h> {
                     begun.partition_point(|(invoked, _)| op.completed - invoked >= semantics.tombstone_lifetime);
                 self.bounds[at].version = begun[..expired].last().map_or((0, 0), |(_, bounds)| bounds.version);
             }
+        }
+    }
+
+    /// Gives each `null` read without a version a lower bound: the oldest delete that is as new as the
+    /// earlier reads of its session. Only the models that include monotonic reads use this bound.
+    fn raise_null_reads(&mut self, semantics: &Semantics) {
+        let deletes = (0..self.bounds.len() as u32).map(|at| self.graph.op(at)).filter(|op| op.f == Function::Delete);
+        let deletes: BTreeSet<_> = deletes.filter_map(|op| Some((op.key, semantics.versions.get(op.index)?))).collect();
+
+        let mut floors = BTreeMap::new();
+        for (at, node) in (0..).zip(&self.graph.nodes).filter(|(_, node)| node.is_read) {
+            let (op, (lowest, highest)) = (self.graph.op(at), &mut self.bounds[at as usize].version);
+            let floor = floors.entry((node.session, op.key)).or_insert(0);
+            // If a delete has no version, the read has no upper bound, and that delete may explain it.
+            if op.absent && *lowest == 0 && *highest < u64::MAX && (1..=*highest).contains(floor) {
+                *lowest =
+                    deletes.range((op.key, *floor)..=(op.key, *highest)).next().map_or(0, |(_, version)| *version);
+            }
+            *floor = (*floor).max(*lowest);
         }
     }
 
@@ -263,8 +283,9 @@ impl<'h> KnownOrder<'h> {
             "it is the initial value, because the system reported no tombstone".to_owned()
         } else if older.time.1 >= newer.time.0 {
             let bound = if older.version.0 == older.version.1 { "" } else { "at most " };
+            let or_greater = if newer.version.0 == newer.version.1 { "" } else { " or greater" };
             format!(
-                "the system reported version {} for the first, and {bound}{} for the second",
+                "the system reported version {}{or_greater} for the first, and {bound}{} for the second",
                 newer.version.0, older.version.1
             )
         } else {

@@ -193,6 +193,19 @@ fn reported_versions_decide_the_order() {
 }
 
 #[test]
+fn a_null_without_a_version_is_as_new_as_the_oldest_delete_that_explains_it() {
+    for (other_delete, is_violated) in [("v3", true), ("v6", false), ("v8", true), ("?", false)] {
+        let changes = format!("p0 w x=1 v5; p2 w x=2 v7; p3 d x v9; p4 d x {other_delete}");
+        let run = Run::new(&format!("{changes}; p1 r x=1; p1 r x=null; p1 r x=2"));
+        for model in [READS, "monotonic-quorum-reads", "monotonic-writes", "writes-follow-reads"] {
+            assert_eq!(run.violates(model), is_violated, "{model}: {changes}");
+        }
+        assert!(!run.violates(OWN_WRITES));
+        assert!(!Run::new(&format!("{changes}; p1 r x=null; p1 r x=2")).violates(READS));
+    }
+}
+
+#[test]
 fn siblings_are_compared_by_their_contexts() {
     for (model, is_violated, steps) in [
         (READS, true, "p0 w x=5; p2 w x=9; p1 r x=9 +5; p1 r x=9"),

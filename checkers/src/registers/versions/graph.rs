@@ -415,8 +415,8 @@ impl<'k> VersionGraph<'k> {
         self.add_visit_family(EdgeReason::RealTimeVisits, members, required);
     }
 
-    /// Adds a family of visits. If deletes are visits too or are assumed to be read, splits the family to separate *some
-    /// delete* from the versions that it may equal.
+    /// Adds a family of visits. If deletes are visits too or are assumed to be read, splits the
+    /// family to separate *some delete* from the versions that it may equal.
     fn add_visit_family(&mut self, reason: EdgeReason, members: Vec<Member>, required: SessionGuarantee) {
         let version = |member: &Member| self.nodes[member.node as usize].version;
         let is_some_delete = |member: &&Member| matches!(version(member), Version::SomeDelete(_));
