@@ -181,6 +181,11 @@ impl Primitives for Simulation<'_> {
     /// Pauses `node`. The result holds its start count (`process`) and the number of inputs that it
     /// has handled (`used`), which `stood_still` compares later.
     async fn pause(&self, evidence: &mut Evidence, node: NodeId) -> HarnessResult<Option<PausedProcess>> {
+        // A fault that ran late may have just restarted the node, which boots within twice `start_ns`.
+        if self.world(|world| world.nodes[node_index(node)].process == Process::Starting) {
+            Sleep::until(self, self.now() + self.world(|world| 2 * world.settings.start_ns)).await;
+        }
+
         let paused = self.world(|world| {
             let already_paused = world.nodes[node_index(node)].process == Process::Paused;
             let is_paused = already_paused || world.pause(node);

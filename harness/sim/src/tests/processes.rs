@@ -246,3 +246,15 @@ fn a_client_distinguishes_unsent_from_indeterminate_requests() {
     });
     assert!(kind == EventType::Info && error.contains("reset by peer"), "{kind:?}: {error}");
 }
+
+#[test]
+fn a_pause_takes_effect_on_a_process_that_is_starting() {
+    let (mut world, mut faults) = (settled(3, Settings::default()), Faults::new());
+    assert!(world.kill(n(3)).is_some() && world.start(n(3)));
+
+    let pause = fault("f1", Fault::Pause { nodes: vec![n(3)] });
+    faults.inject(&mut world, &pause);
+    pass(&mut world, SECOND);
+    let evidence = faults.heal(&mut world, &pause);
+    assert_eq!((evidence.bit, evidence.healed), (Some(true), Some(true)));
+}
