@@ -138,7 +138,7 @@ impl TraceInput {
         if report.commit != hearsay_engine::commit()
             && let (Some(Ok(case)), Some(replayed)) = (&simulated.case, &simulated.ran.simulation)
             // Earlier releases did not watch the replicas after the final reads.
-            && (replayed.events == simulation.events || replayed.virtual_ns > simulation.virtual_ns)
+            && ((replayed.events, replayed.virtual_ns) == (simulation.events, simulation.virtual_ns) || replayed.virtual_ns > simulation.virtual_ns)
             && load_case(&self.path).map_err(input_error)?.history == case.history
         {
             return Ok(());
