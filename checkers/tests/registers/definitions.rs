@@ -504,3 +504,11 @@ fn indeterminate_write_follows_tied_write_of_its_session() {
     assert!(!is_linearizable(&history));
     assert!(violation_operations("linearizable", &history, true).is_some());
 }
+
+#[test]
+fn a_counterexample_rules_out_every_delete_for_a_null_read() {
+    let steps = ["p2 d k", "p1 w k=1", "p0 d k", "p0 r k=1", "p2 r k=1", "p1 r k=null"];
+    let history = hearsay_checkers::dsl::history(&steps.map(|step| format!("{step} [0..0]\n")).concat()).unwrap();
+    let named = violation_operations("read-your-writes", &history, true).unwrap();
+    assert_eq!(named.len(), steps.len(), "{named:?}");
+}

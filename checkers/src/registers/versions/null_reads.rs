@@ -3,7 +3,7 @@
 //! The search takes a read that fits no delete, and assumes in turn that it observed each possible
 //! version. If every assumption leads to a cycle, the guarantee is violated.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use super::deletes::{may_observe, unexplained_read};
 use super::explanation::{Explanation, explain_cycle};
@@ -43,7 +43,8 @@ impl Search {
         let Some(position) = unexplained_read(graph, self.guarantee) else { return Decision::Holds };
         let (history, read) = (graph.history, graph.history.operation(position));
 
-        let mut example = None;
+        // The text explains one assumption, but the counterexample needs the operations that refute each.
+        let (mut example, mut operations) = (None, vec![read.index]);
         // The latest delete is the most likely source, and the initial version the least likely.
         for (node, candidate) in graph.nodes.iter().enumerate().rev() {
             let source = match candidate.version {
@@ -61,10 +62,9 @@ impl Search {
             let decision =
                 self.decide(&VersionGraph::assuming(history, self.guarantee, graph.semantics, &self.assumed));
             self.assumed.remove(&position);
-            match decision {
-                Decision::Violated(explanation) => example.get_or_insert((source, explanation)),
-                other => return other,
-            };
+            let Decision::Violated(mut explanation) = decision else { return decision };
+            operations.append(&mut explanation.operations);
+            example.get_or_insert((source, explanation));
         }
 
         let (source, mut explanation) = example.expect("the initial version is a candidate");
@@ -74,7 +74,8 @@ impl Search {
             history.key, read.process, read.index
         );
         explanation.sentences.insert(0, claim);
-        explanation.operations.insert(0, read.index);
+        let mut listed = BTreeSet::new();
+        explanation.operations = operations.into_iter().filter(|index| listed.insert(*index)).collect();
         Decision::Violated(explanation)
     }
 }
